@@ -18,6 +18,7 @@ import { seriesOf } from '../../wire/schedules/schedule-log.ts';
 import { SMALL_GAIN_EVERY_MS, urgencyOfCompaction } from './core/compaction.ts';
 import type { ScheduledEntry } from './core/entries.ts';
 import { EntryKind } from './core/entries.ts';
+import { ScheduleErasure } from './erasure.ts';
 import type { ScheduleJournal } from './journal.ts';
 
 const LOOK_EVERY_MS = 5_000;
@@ -29,7 +30,9 @@ const AT_BUDGET_EVERY_MS = 500;
 const SMALL_COPY_SIZE = 1024 * 1024;
 
 export class ScheduleCompactor {
+  readonly erasure: ScheduleErasure;
   readonly #journal: ScheduleJournal;
+  readonly #markForErasure: () => Promise<void>;
   #isRunning = false;
   #lookedMs = -Infinity;
   #compactedMs: number;
@@ -37,13 +40,15 @@ export class ScheduleCompactor {
   #compactedBytes = 0;
   #tidyBytes = 0;
 
-  constructor(journal: ScheduleJournal) {
+  constructor(journal: ScheduleJournal, markForErasure: () => Promise<void>) {
+    this.erasure = new ScheduleErasure(journal);
     this.#journal = journal;
+    this.#markForErasure = markForErasure;
     this.#compactedMs = journal.service.clockMs;
   }
 
   get isIdle(): boolean {
-    return !this.#isRunning && this.#tidyBytes === this.#journal.book.finishedBytes;
+    return !this.#isRunning && this.#tidyBytes === this.#journal.book.finishedBytes && !this.erasure.hasWork;
   }
 
   tick(nowMs: number): void {
@@ -68,26 +73,32 @@ export class ScheduleCompactor {
   async #look(nowMs: number): Promise<void> {
     const { book, replica } = this.#journal;
     const { finishedBytes, liveBytes } = book;
+    const { erasure } = this;
     const lowest = book.lowestOffset();
-    const kept = replica.log.segmentSummaries().filter(({ nextOffset }) => nextOffset > lowest);
+    const keptFrom = erasure.isActive ? replica.logStart : lowest;
+    const kept = replica.log.segmentSummaries().filter(({ nextOffset }) => nextOffset > keptFrom);
     const urgency = urgencyOfCompaction({
       keptBytes: liveBytes === 0 ? 0 : kept.reduce((sum, { bytes }) => sum + bytes, 0),
       liveBytes,
       finishedBytes: finishedBytes - this.#compactedBytes,
       isAtBudget: isAtBudget(replica),
     });
-    const compacts =
+    const reclaims =
       urgency === 'high' || (urgency === 'low' && nowMs - this.#compactedMs >= SMALL_GAIN_EVERY_MS);
+    const awaitsTrim = erasure.isActive && erasure.trimEnd !== null;
+    const compacts = !awaitsTrim && (reclaims || erasure.isCompactionDue(nowMs));
     if (compacts) {
-      await this.#compact(lowest);
+      erasure.compacted(await this.#compact(lowest), finishedBytes, nowMs);
       this.#compactedMs = nowMs;
       this.#compactedBytes = finishedBytes;
     }
-    await this.#trim(compacts);
+    if (erasure.isActive) await this.#erase(finishedBytes !== this.#tidyBytes);
+    else await this.#trim(compacts);
     if (compacts || urgency === 'none') this.#tidyBytes = finishedBytes;
   }
 
-  async #compact(lowest: number): Promise<void> {
+  /** Resolves with the first offset of the new segment. */
+  async #compact(lowest: number): Promise<number> {
     const journal = this.#journal;
     const { book, replica, context } = journal;
     const end = replica.overlay.nextOffset;
@@ -111,13 +122,30 @@ export class ScheduleCompactor {
       (entry, offset) => entry.kind === EntryKind.SCHEDULED && seen.push([entry, offset]),
       copy,
     );
+    return end;
   }
 
-  /** Stages a checkpoint and trims. A trim that frees no file is skipped, unless it follows a compaction. */
-  async #trim(hasCompacted: boolean): Promise<void> {
+  /** Trims the log at the last compaction, once the records that were on their way have been delivered. */
+  async #erase(needsCheckpoint: boolean): Promise<void> {
+    const { erasure } = this;
+    const { book, replica } = this.#journal;
+    const { trimEnd } = erasure;
+    if (trimEnd !== null && book.lowestOffset() >= trimEnd) {
+      await this.#checkpoint();
+      this.#journal.checkWrites();
+      replica.writes.trimByRetention(trimEnd);
+      await this.#journal.committed();
+      await this.#markForErasure();
+      return erasure.trimmed();
+    }
+    if (replica.logStart === 0) await this.#markForErasure();
+    if (needsCheckpoint) await this.#checkpoint();
+  }
+
+  /** Stages a checkpoint, and resolves with the offset up to which it allows a trim. */
+  async #checkpoint(): Promise<number> {
     const journal = this.#journal;
     const { book, replica } = journal;
-    const { log } = replica;
     // The checkpoint and the trim must not include records that are delivered after the target was described.
     const { checkpoint } = book;
     const lowest = Math.min(book.lowestOffset(), replica.committedEnd);
@@ -127,6 +155,15 @@ export class ScheduleCompactor {
     // Checkpoint even without a trim. Otherwise the next leader would rediscover the delivered records, and
     // would restart the expiry of their idempotency keys.
     replica.modules.stage(SCHEDULE, { series: seriesOf(replica.name), ...checkpoint });
+    return lowest;
+  }
+
+  /** Stages a checkpoint and trims. A trim that frees no file is skipped, unless it follows a compaction. */
+  async #trim(hasCompacted: boolean): Promise<void> {
+    const journal = this.#journal;
+    const { replica } = journal;
+    const { log } = replica;
+    const lowest = await this.#checkpoint();
     const sealed = log.segmentSummaries().slice(0, -1);
     const freesFile = sealed.some(({ nextOffset }) => nextOffset > replica.logStart && nextOffset <= lowest);
     if (!freesFile && !hasCompacted) return;

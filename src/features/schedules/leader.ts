@@ -33,6 +33,8 @@ export interface LeaderPorts {
   enter(request: EnterRequest): Promise<EnterResponse>;
   /** Rejects with ProtocolError or DiskError. */
   deleteOrphan(replica: LogReplica): Promise<void>;
+  /** Sets the log's flag `feedsCompacted`. Rejects with ProtocolError or DiskError. */
+  markForErasure(): Promise<void>;
   /** Called with an IdleSummary when the log may be closed, and with null when it must stay open again. */
   rests(rest: IdleSummary | null): void;
 }
@@ -83,6 +85,10 @@ export class ScheduleLeader implements LeaderTask {
     return stats.lateMs > 0 ? { ...stats, blocked: delivery.failure } : stats;
   }
 
+  get isErasureLate(): boolean {
+    return this.#parts.compactor.erasure.isLate(this.#ports.service.clockMs);
+  }
+
   tick(nowMs: number): void {
     this.isIdle = false;
     this.#renewIfEnded();
@@ -91,6 +97,7 @@ export class ScheduleLeader implements LeaderTask {
     const targetUid = targetUidOf(this.#ports.service, this.#replica.name);
     if (targetUid !== this.#targetUid && delivery.doubtTarget()) this.#targetUid = targetUid;
     this.#pump();
+    compactor.erasure.tick(nowMs);
     if (delivery.isInStep) compactor.tick(nowMs);
     const { size, capacity } = journal.book.table;
     const isIdle = delivery.isIdle && compactor.isIdle && this.#openRequests === 0;
@@ -208,7 +215,7 @@ export class ScheduleLeader implements LeaderTask {
     const parts: Parts = {
       journal,
       delivery,
-      compactor: new ScheduleCompactor(journal),
+      compactor: new ScheduleCompactor(journal, this.#ports.markForErasure),
       logStart,
       loaded,
       isLoaded: false,

@@ -3,14 +3,16 @@
 import type { LeaderService } from '../../node/leader-work.ts';
 import type { Node } from '../../node/node.ts';
 import type { LogSlot } from '../../node/opener.ts';
+import { SCHEDULE } from '../../replica/modules/schedule.ts';
 import type { LogReplica } from '../../replica/replica.ts';
 import { Errand } from '../../serve/client.ts';
 import { SERVER_IDENTITY } from '../../serve/policy.ts';
 import type { NodeService } from '../../serve/service.ts';
 import { ErrorCode, ProtocolError } from '../../wire/errors.ts';
 import type { Operation } from '../../wire/operation.ts';
-import { isScheduleLog, targetOf } from '../../wire/schedules/schedule-log.ts';
+import { isScheduleLog, seriesPrefix, targetOf } from '../../wire/schedules/schedule-log.ts';
 import type { ScheduleStats } from '../../wire/schedules/schedules.ts';
+import { erasureRetainMs } from './erasure.ts';
 import { scheduleHandlers } from './handlers.ts';
 import type { LeaderPorts, ScheduleLeader } from './leader.ts';
 import { ScheduleLogs } from './life.ts';
@@ -57,6 +59,7 @@ export class ScheduleService implements LeaderService<ScheduleLeader> {
           ? this.ask(ENTER_SCHEDULED, request)
           : this.ask(ENTER_SCHEDULED_IDS, { ...request, runs }),
       deleteOrphan: (orphan) => this.logs.deleteOrphan(orphan),
+      markForErasure: () => this.#node.replicas.mark(slot, 'feedsCompacted'),
       rests: (rest) => (rest === null ? this.#rests.delete(slot) : this.#rests.set(slot, rest)),
     };
     return new this.#Leader(ports, replica);
@@ -71,6 +74,7 @@ export class ScheduleService implements LeaderService<ScheduleLeader> {
     if (!isScheduleLog(slot.name)) return this.logs.mustLookAt(slot);
     const rest = this.#rests.get(slot);
     if (rest === undefined || rest.targetUid !== targetUidOf(this.service, slot.name)) return true;
+    if (!slot.descriptor.feedsCompacted && erasureRetainMs(this.service, slot) > 0) return true;
     return rest.nextDue - (this.#node.context.dueClock.nowMs() ?? 0) < DUE_SOON_MS;
   }
 
@@ -106,6 +110,13 @@ export class ScheduleService implements LeaderService<ScheduleLeader> {
       if (stats !== null) all.set(targetOf(slot.name), { log: targetOf(slot.name), ...stats });
     }
     return [...all.values()].sort((a, b) => (a.log < b.log ? -1 : 1));
+  }
+
+  /** Returns the name of the target's schedule log if this node leads it, and has not erased its records in time. */
+  lateScheduleLogOf({ name, state: { modules } }: LogReplica): string | null {
+    if (!modules.has(SCHEDULE)) return null;
+    const slot = this.#node.directory.find(seriesPrefix(modules.of(SCHEDULE).series) + name)?.here;
+    return slot != null && this.#node.leaderWork.taskOf(this, slot)?.isErasureLate ? slot.name : null;
   }
 
   async #loadLeader(): Promise<void> {

@@ -22,3 +22,11 @@ export function urgencyOfCompaction(usage: Usage): 'none' | 'low' | 'high' {
   if (finishedBytes === 0 || finishedBytes < liveBytes || keptBytes < 2 * liveBytes) return 'none';
   return isAtBudget || keptBytes - liveBytes >= GAIN_BYTES_MIN ? 'high' : 'low';
 }
+
+/** The rate at which a compaction that only erases may copy pending records, unless the deadline needs more. */
+const ERASURE_BYTES_PER_MS = 32;
+
+/** Returns the pause between two compactions that erase finished records. `retainMs` is that of the target. */
+export function erasureEveryMs(retainMs: number, liveBytes: number): number {
+  return Math.min(retainMs / 2, Math.max(SMALL_GAIN_EVERY_MS, liveBytes / ERASURE_BYTES_PER_MS));
+}
