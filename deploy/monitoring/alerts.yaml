@@ -379,7 +379,7 @@ groups:
           summary: "{{ $labels.replica }} may still have erased values of {{ $labels.log }} after the deadline"
           description: >-
             Writes continue. Start or repair that node, and check that compaction has not stopped. If you remove the
-            node instead, wipe its disk.
+            node instead, wipe its disk. "sidelog status" on the node names any other copy that it has.
 
       - alert: SidelogCompactionStopped
         expr: max by (job, log) (sidelog_compaction_stopped) == 1
@@ -409,6 +409,15 @@ groups:
           description: >-
             Writes continue beyond the limit. Run `sidelog log alter {{ $labels.log }} --retain-bytes 0`, and use
             --budget instead.
+
+      - alert: SidelogCompactionKeylessRecords
+        expr: max by (job, log) (delta(sidelog_compaction_keyless_records[15m])) > 0
+        labels: { severity: warning }
+        annotations:
+          summary: "The compacted log {{ $labels.log }} receives records without a key"
+          description: >-
+            They change no key, and are deleted after the retention time. Writes continue. Find the producer that
+            omits the key, and send the records again.
 
       - alert: SidelogCompactionDeletedKeylessRecords
         expr: max by (job, log) (increase(sidelog_compaction_keyless_expired_records_total[15m])) > 0

@@ -58,6 +58,11 @@ export class Ages {
     return this.#logs.has(uid);
   }
 
+  /** The marks of a log, oldest first. */
+  marksOf(uid: string): readonly Mark[] {
+    return this.#logs.get(uid) ?? [];
+  }
+
   /** True once after a log got a new limit: its records are then noted by append_time. */
   takeNewLimit(uid: string): boolean {
     return this.#limited.delete(uid);

@@ -8,7 +8,7 @@ import type { CompactionView, Snapshot } from './sight.ts';
 
 const COLUMNS = [
   ...['Log', 'State'].map(textColumn),
-  ...['Live keys', 'Live size', 'Garbage', 'Counted', 'Expired without key'].map(numberColumn),
+  ...['Live keys', 'Live size', 'Garbage', 'Counted', 'Without key', 'Expired without key'].map(numberColumn),
 ];
 
 /** A `log` of '' selects all logs. */
@@ -23,6 +23,7 @@ export function showCompaction({ compactedLogs, status }: Snapshot, log: string)
     known(view.liveBytes, size),
     known(view.garbageBytes, size),
     known(view.countedMs, ago),
+    number(view.keylessRetained ?? 0),
     number(view.keylessExpired),
   ]);
   showSection('compaction', 'Compaction', COLUMNS, rows);
@@ -48,7 +49,8 @@ export function isTombstone(log: string, { key, value }: { key?: unknown; value:
 }
 
 export const TOMBSTONE_TEXT = 'This record is a tombstone, which deletes its key.';
-export const COPY_TEXT = 'Compaction appended this unchanged value again, because the original had expired.';
+export const COPY_TEXT =
+  'Compaction appended this unchanged value again, so that the original can be deleted or skipped.';
 
 export const tombstoneMark = (): Element => element('mark', { title: TOMBSTONE_TEXT }, 'tombstone');
 

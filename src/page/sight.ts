@@ -108,6 +108,10 @@ export interface CompactionView {
   readonly garbageBytes: number | null;
   /** The records that compaction has deleted because they had no key. */
   readonly keylessExpired: number;
+  /** The records without a key that it will delete. Absent before release 0.8, like `otherCopies`. */
+  readonly keylessRetained?: number;
+  /** The folders and logs of this node that may have erased values, and that erasure has not reached. */
+  readonly otherCopies?: readonly string[];
   /** The nodes that may still have erased values after the deadline. */
   readonly overdueNodes: readonly string[];
   /** Why compaction cannot continue, or ''. Only the leader knows it. */

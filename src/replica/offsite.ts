@@ -10,6 +10,8 @@ export interface Offsite {
   readonly holdsAcks: boolean;
   /** Why writes are refused now, or '' if they are accepted. */
   readonly refusal: string;
+  /** The time on the clock of the copy's store, in Unix milliseconds, or null if it is unknown. */
+  dateMs(): number | null;
   /** Reports a log's new descriptor, or null if the log was deleted. The change is already on disk. */
   changed(uid: string, descriptor: LogDescriptor | null): void;
   /**

@@ -34,8 +34,8 @@ export function attachFeatures(node: Node, service: NodeService, alarm: Alarm | 
   const groups = new GroupService(service, node);
   const keyIndex = new KeyIndexService(service, node);
   const keyStreams = new KeyStreamService(service, keyIndex);
-  const compaction = new CompactionService(service, node, keyIndex);
   const schedules = new ScheduleService(service, node);
+  const compaction = new CompactionService(service, node, keyIndex, schedules);
   const cron = new CronService(service, node);
   schedules.alarm = alarm;
   cron.alarm = alarm;

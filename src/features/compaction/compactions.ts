@@ -10,7 +10,7 @@ import { Compactor, type SharedResources } from './compactor.ts';
 import { enableCompaction } from './enable.ts';
 import { type CompactionLimits, compactionLimits } from './limits.ts';
 import { ReplicaWatch } from './replica-watch.ts';
-import type { CompactionStats } from './stats.ts';
+import type { CompactionStats, ScheduledCopies } from './stats.ts';
 import type { LiveKeyScan } from './live-key-scan.ts';
 
 export class Compactions implements SharedResources {
@@ -20,13 +20,20 @@ export class Compactions implements SharedResources {
   readonly enable = enableCompaction;
   liveKeys: LiveKeyScan | null = null;
   readonly #node: Node;
+  readonly #schedules: ScheduledCopies;
   readonly #watches = new WeakMap<LogSlot, ReplicaWatch>();
   readonly #compactors = new WeakMap<LogReplica, Compactor>();
   readonly #marking = new WeakSet<LogSlot>();
 
-  constructor(node: Node, indexes: KeyIndexes, limits: Partial<CompactionLimits>) {
+  constructor(
+    node: Node,
+    indexes: KeyIndexes,
+    limits: Partial<CompactionLimits>,
+    schedules: ScheduledCopies,
+  ) {
     const { memoryBudget } = node.context;
     this.#node = node;
+    this.#schedules = schedules;
     this.indexes = indexes;
     this.limits = { ...compactionLimits(memoryBudget.plan.bufferBytes), ...limits };
     memoryBudget.addHolder('keys', this);
@@ -37,13 +44,17 @@ export class Compactions implements SharedResources {
     return this.liveKeys?.memoryBytes ?? 0;
   }
 
+  get activeVersion(): number {
+    return this.#node.directory.activeVersion.current;
+  }
+
   readonly nodeNameOf = (nodeId: string): string => {
     const nodes = this.#node.directory.cluster?.describe().nodes ?? [];
     return nodes.find((node) => node.nodeId.toString('hex') === nodeId)?.node ?? nodeId;
   };
 
-  start(replica: LogReplica): Compactor {
-    const compactor = new Compactor(replica, this);
+  start(replica: LogReplica, slot: LogSlot): Compactor {
+    const compactor = new Compactor(replica, this, this.#watchOf(slot).ages);
     this.#compactors.set(replica, compactor);
     return compactor;
   }
@@ -51,18 +62,28 @@ export class Compactions implements SharedResources {
   /** Returns the log's current statistics. */
   watch(replica: LogReplica, slot: LogSlot): CompactionStats {
     if (!slot.descriptor.isCompacted) this.#mark(slot);
-    const watch = this.#watches.get(slot) ?? new ReplicaWatch();
-    this.#watches.set(slot, watch);
-    return watch.update(replica, this.#compactors.get(replica)?.failure ?? '');
+    const compactor = this.#compactors.get(replica);
+    return this.#watchOf(slot).update(replica, {
+      activeVersion: this.activeVersion,
+      failure: compactor?.failure ?? '',
+      isScanBehind: compactor?.isScanBehind ?? false,
+      lateScheduleLog: this.#schedules.lateScheduleLogOf(replica),
+    });
   }
 
   /** A compacted log is opened once after startup, because a restart may have interrupted a pass. */
   needsOpen(slot: LogSlot): boolean {
-    return this.#watches.get(slot)?.hasWork ?? true;
+    return this.#watches.get(slot)?.hasWork(this.activeVersion) ?? true;
   }
 
   stats(): CompactionStats[] {
     return this.#node.replicas.slots().flatMap((slot) => this.#watches.get(slot)?.stats ?? []);
+  }
+
+  #watchOf(slot: LogSlot): ReplicaWatch {
+    const watch = this.#watches.get(slot) ?? new ReplicaWatch(this.#node.context);
+    this.#watches.set(slot, watch);
+    return watch;
   }
 
   /** The flag tells the disk's reserve and the bucket about a closed log. After a failure, `watch` tries again. */

@@ -1,5 +1,6 @@
 // The leader task of a compacted log. It takes the place of retention: when records expire, it decides whether to
-// count the log's keys and whether to run a pass. docs/internals/compaction.md describes the design.
+// count the log's keys and whether to run a pass. It also moves the table start.
+// docs/internals/compaction.md describes the design.
 //
 // Invariant: an error leaves the expired records in the log, and is reported until a later run succeeds.
 import { DiskError } from '../../index/disk.ts';
@@ -12,6 +13,7 @@ import { DamageError, messageOf } from '../../segment/damage.ts';
 import type { SyncGate } from '../../segment/gates.ts';
 import { TrimmedError } from '../../segment/reader.ts';
 import { ProtocolError } from '../../wire/errors.ts';
+import { TABLES_VERSION } from '../../wire/operations/compaction.ts';
 import { KeyHasher, SALT_SIZE } from '../key-index/hash.ts';
 import type { KeyIndexes } from '../key-index/indexes.ts';
 import { ErasureWatch } from './erasure-watch.ts';
@@ -19,8 +21,11 @@ import { NewlyExpired } from './expired.ts';
 import type { CompactionLimits } from './limits.ts';
 import { Pass } from './pass.ts';
 import * as policy from './policy.ts';
-import { LiveKeyScan } from './live-key-scan.ts';
+import { LiveKeyScan, type ScanRange } from './live-key-scan.ts';
 import { InterruptedError, CompactionRun } from './run.ts';
+import type { InheritedAges } from './tail/inherited-ages.ts';
+import { moveTableStart } from './tail/table-start.ts';
+import { TailKeeper } from './tail/tail-keeper.ts';
 
 const CHECK_EVERY_MS = 500;
 const RETRY_MS = 1_000;
@@ -31,6 +36,7 @@ const EXPECTED_ERRORS = [ProtocolError, DiskError, DamageError, TrimmedError];
 export interface SharedResources {
   readonly indexes: KeyIndexes;
   readonly limits: CompactionLimits;
+  readonly activeVersion: number;
   /** Only one log at a time scans its keys, because the scan's table may take all of compaction's memory. */
   readonly keyScanGate: SyncGate;
   liveKeys: LiveKeyScan | null;
@@ -43,13 +49,17 @@ export class Compactor implements LeaderTask {
   readonly #replica: LogReplica;
   readonly #shared: SharedResources;
   readonly #erasure: ErasureWatch;
+  readonly #ages: InheritedAges;
+  /** Null below the active version that it needs. */
+  #tail: TailKeeper | null = null;
   #run: CompactionRun | null = null;
   #newlyExpired = new NewlyExpired(0);
   #checkAtMs = 0;
   #retryAtMs = 0;
   #failures = 0;
 
-  constructor(replica: LogReplica, shared: SharedResources) {
+  constructor(replica: LogReplica, shared: SharedResources, ages: InheritedAges) {
+    this.#ages = ages;
     this.#replica = replica;
     this.#shared = shared;
     this.#erasure = new ErasureWatch(replica, shared.nodeNameOf);
@@ -59,7 +69,12 @@ export class Compactor implements LeaderTask {
     return this.#run === null;
   }
 
+  get isScanBehind(): boolean {
+    return this.#replica.condition.writes === 0 && this.#tail?.scan.isBehind === true;
+  }
+
   stop(): void {
+    this.#tail = null;
     this.#run?.stop();
     this.#setFailure('');
   }
@@ -79,6 +94,9 @@ export class Compactor implements LeaderTask {
     // A crash or a backup can separate a trim from the state that announced it.
     if (this.#state.trimEnd > replica.overlay.logStart) this.#repeatTrim();
     this.#erasure.check(this.#newlyExpired.tombstoneMs > 0);
+    if (this.#shared.activeVersion >= TABLES_VERSION)
+      this.#tail ??= new TailKeeper(replica, this.#ages, this.#shared.limits);
+    this.#tail?.storeIfDue();
     if (this.#run === null && nowMs >= this.#retryAtMs && this.#hasWork()) this.#start();
   }
 
@@ -94,8 +112,9 @@ export class Compactor implements LeaderTask {
   get #expiredEnd(): number {
     const { context, descriptor, committedEnd } = this.#replica;
     const { retainMs, expiredEnd } = this.#state;
-    const byAge =
-      retainMs === 0 ? 0 : context.ages.expired(descriptor.uid, context.clock.passedMs(), retainMs);
+    if (retainMs === 0) return expiredEnd;
+    const own = context.ages.expired(descriptor.uid, context.clock.passedMs(), retainMs);
+    const byAge = Math.max(own, this.#ages.expiredEnd(retainMs));
     return Math.max(expiredEnd, Math.min(byAge, committedEnd));
   }
 
@@ -107,6 +126,7 @@ export class Compactor implements LeaderTask {
   #hasWork(): boolean {
     const { expiredEnd } = this.#state;
     if (this.#newlyExpired.start !== expiredEnd) this.#newlyExpired = new NewlyExpired(expiredEnd);
+    if (this.isScanBehind || this.#tail?.isMoveDue) return true;
     return this.#expiredEnd > this.#newlyExpired.end || this.#isKeyScanDue();
   }
 
@@ -140,7 +160,21 @@ export class Compactor implements LeaderTask {
 
   async #perform(run: CompactionRun): Promise<void> {
     await run.committed();
+    const tail = this.#tail;
     const expiredEnd = await this.#batchStartAt(this.#expiredEnd);
+    await tail?.scan.read(run, this.#replica.committedEnd);
+    run.requireLeading();
+    tail?.storeIfDue();
+    await this.#compactExpired(run, expiredEnd);
+    if (!tail?.isMoveDue) return;
+    await this.#withLiveKeys(
+      run,
+      () => tail.tableRange,
+      (liveKeys) => moveTableStart(run, liveKeys, tail.scan),
+    );
+  }
+
+  async #compactExpired(run: CompactionRun, expiredEnd: number): Promise<void> {
     const expired = this.#newlyExpired;
     await expired.read(run, expiredEnd, policy.recountBytes(run.state, this.#lacksRoom));
     run.store(policy.withExpiredTombstone(run.state, expired.tombstoneMs));
@@ -150,20 +184,41 @@ export class Compactor implements LeaderTask {
       run.store({ ...run.state, expiredEnd: expired.end, expiredLiveBytes });
     }
     if (!this.#isKeyScanDue()) return;
-    await this.#shared.keyScanGate.run(() =>
-      this.#countAndCompact(run, expiredEnd).finally(() => {
-        this.#shared.liveKeys = null;
-      }),
+    await this.#withLiveKeys(
+      run,
+      () => ({ start: this.#replica.logStart, expiredEnd, markedEnd: expiredEnd }),
+      (liveKeys) => this.#countAndCompact(run, liveKeys),
     );
   }
 
-  async #countAndCompact(run: CompactionRun, expiredEnd: number): Promise<void> {
+  /** Waits for the node's memory for keys, and counts the range as of that moment. */
+  #withLiveKeys(
+    run: CompactionRun,
+    range: () => ScanRange,
+    use: (liveKeys: LiveKeyScan) => Promise<void>,
+  ): Promise<void> {
+    const shared = this.#shared;
+    return shared.keyScanGate.run(async () => {
+      run.requireLeading();
+      const hasher = new KeyHasher(
+        this.#replica.context.randomBytes(SALT_SIZE),
+        shared.indexes.limits.hashBits,
+      );
+      const liveKeys = new LiveKeyScan(run, hasher, range());
+      shared.liveKeys = liveKeys;
+      try {
+        await liveKeys.run();
+        await use(liveKeys);
+      } finally {
+        shared.liveKeys = null;
+      }
+    });
+  }
+
+  async #countAndCompact(run: CompactionRun, liveKeys: LiveKeyScan): Promise<void> {
     const { context, log, name } = this.#replica;
-    run.requireLeading();
-    const hasher = new KeyHasher(context.randomBytes(SALT_SIZE), this.#shared.indexes.limits.hashBits);
-    const liveKeys = new LiveKeyScan(run, hasher, expiredEnd);
-    this.#shared.liveKeys = liveKeys;
-    await liveKeys.run();
+    const { expiredEnd, liveBytes } = liveKeys.count;
+    this.#tail?.scan.update({ liveBytes });
     const segmentBytes = log
       .segmentSummaries()
       .filter(({ nextOffset }) => nextOffset > liveKeys.start && nextOffset <= expiredEnd)

@@ -7,6 +7,9 @@ export interface CompactionLimits {
   readonly passRecordsMax: number;
   /** The size of one read from the log, and of the copies that wait for one commit. */
   readonly windowBytes: number;
+  /** The table start stays until the records after it have reached this number or this size. */
+  readonly moveRecordsMin: number;
+  readonly moveBytesMin: number;
 }
 
 const TABLE_BYTES_MAX = 64 * 1024 * 1024;
@@ -14,5 +17,11 @@ const TABLE_BYTES_MAX = 64 * 1024 * 1024;
 /** `bufferBytes` is the node's memory for buffers, or Infinity. */
 export function compactionLimits(bufferBytes: number): CompactionLimits {
   const tableBytes = Math.floor(Math.min(TABLE_BYTES_MAX, bufferBytes / 3));
-  return { tableBytes, passRecordsMax: tableBytes, windowBytes: 256 * 1024 };
+  return {
+    tableBytes,
+    passRecordsMax: tableBytes,
+    windowBytes: 256 * 1024,
+    moveRecordsMin: 10_000,
+    moveBytesMin: 16 * 1024 * 1024,
+  };
 }

@@ -1,8 +1,8 @@
-// Finds the latest record of each key by reading the committed log from start to end. If the keys do not fit into the
+// Finds the latest record of each key by reading the committed log up to its end. If the keys do not fit into the
 // table, each round of reading covers one range of their hashes.
 //
-// Invariant: an expired record is reported as live unless it has no key, is a tombstone, or is followed by a committed
-// record with the same key.
+// Invariant: a record is reported as live unless it has no key, is a tombstone, or is followed by a committed record
+// with the same key.
 import { recordEnd } from '../../replica/records/unpack.ts';
 import { assert } from '../../wire/assert.ts';
 import { appendTime, isCopy } from '../../wire/batch.ts';
@@ -17,6 +17,15 @@ import type { CompactionRun } from './run.ts';
 const HASH_END = 2 ** 32;
 /** The smallest table holds the longest key, even if the log is small because its batches are compressed. */
 const TABLE_BYTES_MIN = 256 * 1024;
+
+export interface ScanRange {
+  /** The start of a batch. No earlier record may be live. */
+  readonly start: number;
+  /** The records below this offset are also counted separately, as expired. */
+  readonly expiredEnd: number;
+  /** `isLive` covers the records below this offset, which must be the end of a batch. */
+  readonly markedEnd: number;
+}
 
 export class LiveKeyScan {
   readonly start: number;
@@ -33,17 +42,17 @@ export class LiveKeyScan {
   #hashStart = 0;
   #hashEnd = HASH_END;
 
-  /** Every entry of the log must be committed up to its last trim. `expiredEnd` must be the end of a batch. */
-  constructor(run: CompactionRun, hasher: KeyHasher, expiredEnd: number) {
+  /** Every entry of the log must be committed up to its last trim. */
+  constructor(run: CompactionRun, hasher: KeyHasher, { start, expiredEnd, markedEnd }: ScanRange) {
     const { replica, limits } = run;
-    const { logStart, committedEnd: end, log } = replica;
+    const { committedEnd: end, log } = replica;
     this.#run = run;
     this.#hasher = hasher;
-    this.start = logStart;
-    this.passEnd = Math.min(expiredEnd, logStart + limits.passRecordsMax);
-    const bits = Math.min(expiredEnd, this.passEnd + BATCH_RECORDS_MAX) - logStart;
+    this.start = start;
+    this.passEnd = Math.min(markedEnd, start + limits.passRecordsMax);
+    const bits = Math.min(markedEnd, this.passEnd + BATCH_RECORDS_MAX) - start;
     this.#live = new Uint8Array(Math.ceil(bits / 8));
-    const tableBytes = Math.max(TABLE_BYTES_MIN, KeyTable.sizeFor(end - logStart, log.sizeBytes));
+    const tableBytes = Math.max(TABLE_BYTES_MIN, KeyTable.sizeFor(end - start, log.sizeBytes));
     this.table = new KeyTable(Math.min(limits.tableBytes, tableBytes));
     this.count = {
       end,
@@ -126,8 +135,7 @@ export class LiveKeyScan {
     if (size === 0) return;
     count.liveKeys++;
     count.liveBytes += size;
-    if (this.start + bit >= count.expiredEnd) return;
-    count.expiredLiveBytes += size;
+    if (this.start + bit < count.expiredEnd) count.expiredLiveBytes += size;
     if (bit < 8 * this.#live.length) this.#live[bit >>> 3]! |= 1 << (bit & 7);
   }
 }

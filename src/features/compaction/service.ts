@@ -12,7 +12,7 @@ import * as ops from '../../wire/operations/compaction.ts';
 import type { KeyIndexService } from '../key-index/service.ts';
 import type { Compactions } from './compactions.ts';
 import type { CompactionLimits } from './limits.ts';
-import type { CompactionStats } from './stats.ts';
+import type { CompactionStats, ScheduledCopies } from './stats.ts';
 
 const NOT_COMPACTED: ops.CompactionDescription = {
   enabled: 0,
@@ -30,10 +30,12 @@ export class CompactionService implements LeaderService {
   limits: Partial<CompactionLimits> = {};
   readonly #node: Node;
   readonly #keyIndex: KeyIndexService;
+  readonly #schedules: ScheduledCopies;
   #compactions: Compactions | null = null;
 
-  constructor(service: NodeService, node: Node, keyIndex: KeyIndexService) {
+  constructor(service: NodeService, node: Node, keyIndex: KeyIndexService, schedules: ScheduledCopies) {
     this.#node = node;
+    this.#schedules = schedules;
     this.#keyIndex = keyIndex;
     node.leaderWork.add(this);
     service.addHandlers({
@@ -44,8 +46,8 @@ export class CompactionService implements LeaderService {
     });
   }
 
-  start(replica: LogReplica): LeaderTask | null {
-    return replica.state.modules.has(COMPACTION) ? (this.#compactions?.start(replica) ?? null) : null;
+  start(replica: LogReplica, slot: LogSlot): LeaderTask | null {
+    return replica.state.modules.has(COMPACTION) ? (this.#compactions?.start(replica, slot) ?? null) : null;
   }
 
   watch(replica: LogReplica, slot: LogSlot): void {
@@ -68,7 +70,7 @@ export class CompactionService implements LeaderService {
     replica.pin();
     const loading = Promise.all([import('./compactions.ts'), this.#keyIndex.load()]);
     const [{ Compactions }, indexes] = await loading.finally(() => replica.unpin());
-    this.#compactions ??= new Compactions(this.#node, indexes, this.limits);
+    this.#compactions ??= new Compactions(this.#node, indexes, this.limits, this.#schedules);
     return this.#compactions;
   }
 

@@ -29,7 +29,9 @@ function viewOf(stats: CompactionStats): CompactionView {
     liveBytes: ifCounted(stats.liveBytes),
     garbageBytes: ifCounted(stats.garbageBytes),
     keylessExpired,
+    keylessRetained: stats.keylessRetained ?? 0,
     overdueNodes,
+    otherCopies: stats.otherCopies,
     failure,
     retainMs,
     retainBytes,
@@ -57,6 +59,11 @@ const METRICS = metricsOf((facts: SidecarFacts) => ({
     'sidelog_compaction_keyless_expired_records_total',
     'Records that compaction has deleted because they had no key.',
     ({ keylessExpired }) => keylessExpired,
+  )
+  .gauge(
+    'sidelog_compaction_keyless_records',
+    'Records without a key that a compacted log has, and will delete when they expire.',
+    ({ keylessRetained = 0 }) => keylessRetained,
   )
   .gauge(
     'sidelog_compaction_stopped',
@@ -106,12 +113,38 @@ const WARNINGS: readonly Warning[] = [
     phrases: ['erasure is overdue on'],
     explanation:
       'A replica of a compacted log may still have erased values after the deadline. Start or repair the ' +
-      'named node. If you remove it instead, wipe its disk.',
+      'named node. If you remove it instead, wipe its disk. Downtime does not count toward the age of a ' +
+      'tombstone in a cluster; shorten the retention time to erase the values now.',
     ...shownAs(
       ({ overdueNodes }) =>
         overdueNodes.length > 0 &&
         `erasure is overdue on ${overdueNodes.join(', ')}, where erased values may still be on disk → ` +
           'check that the node runs and that compaction has not stopped',
+    ),
+  },
+  {
+    phrases: ['erasure has not reached'],
+    explanation:
+      'Another copy on this node may have erased values of a compacted log. Delete a folder in set-aside/ ' +
+      'after you have saved the records that you need. A schedule log is erased once its due records are delivered.',
+    ...shownAs(
+      ({ otherCopies = [] }) =>
+        otherCopies.length > 0 &&
+        `erasure has not reached ${otherCopies.join(', ')} → delete what is in set-aside/, and make room for ` +
+          'scheduled records that are due',
+    ),
+  },
+  {
+    phrases: ['without a key'],
+    explanation:
+      'A compacted log keeps the latest record of each key. Records without a key change no table, and are ' +
+      'deleted after the retention time. Send them again with keys.',
+    ...shownAs(
+      ({ keylessRetained = 0 }) =>
+        keylessRetained > 0 &&
+        `compaction will delete ${keylessRetained === 1 ? '1 record' : `${keylessRetained} records`} without a key → ` +
+          'give each record a key, for example with sidelog produce --key-field NAME',
+      true,
     ),
   },
   {
@@ -156,6 +189,7 @@ export const COMPACTION_REPORT: Report<CompactionFields> = {
       LIVE: ({ liveBytes }) => (liveBytes === null ? UNKNOWN : size(liveBytes)),
       GARBAGE: ({ garbageBytes }) => (garbageBytes === null ? UNKNOWN : size(garbageBytes)),
       'AGE OF COUNT': ({ countedMs }) => format.age(countedMs && Math.max(0, timeMs - countedMs)),
+      'WITHOUT KEY': ({ keylessRetained = 0 }) => keylessRetained,
       'EXPIRED WITHOUT KEY': ({ keylessExpired }) => keylessExpired,
     }),
   clusterView,
@@ -179,7 +213,7 @@ function clusterView(): ClusterView {
       for (const own of local) {
         const leader = views.get(own.log);
         if (leader === undefined || leader.isStale) views.set(own.log, own);
-        else views.set(own.log, { ...leader, overdueNodes: union(leader.overdueNodes, own.overdueNodes) });
+        else views.set(own.log, withOwnErasures(leader, own));
       }
       const isTroubled = ({ failure, overdueNodes }: CompactionView): boolean =>
         failure !== '' || overdueNodes.length > 0;
@@ -193,9 +227,11 @@ async function describeAtLeader(logs: Logs, log: string, { node }: SidecarFacts)
   const description = await logs.invoke(DESCRIBE_COMPACTION, { log });
   const settings = node.directory.find(log)?.log.settings;
   if (description.enabled === 0 || settings === undefined) return [];
-  return [viewOf({ ...description, log, retainMs: settings.retainMs, retainBytes: settings.retainBytes })];
+  const { retainMs, retainBytes } = settings;
+  return [viewOf({ ...description, log, otherCopies: [], retainMs, retainBytes })];
 }
 
-function union(a: readonly string[], b: readonly string[]): string[] {
-  return [...new Set([...a, ...b])].sort();
+function withOwnErasures(leader: CompactionView, own: CompactionView): CompactionView {
+  const overdueNodes = [...new Set([...leader.overdueNodes, ...own.overdueNodes])].sort();
+  return { ...leader, overdueNodes, otherCopies: own.otherCopies ?? [] };
 }

@@ -1,10 +1,9 @@
-// The state module of a compacted log (features/compaction/). A change replaces the whole state, and the snapshot
-// section has the same encoding. The state is never removed, because retention would then delete current values.
-import type { Reader, Writer } from '../../wire/bytes.ts';
+// The state module of a compacted log (features/compaction/). The state is never removed, because retention would
+// then delete current values.
 import { ErrorCode, FieldError } from '../../wire/errors.ts';
 import { listOf, str, struct, u64, type Values } from '../../wire/layout.ts';
 import { COMPACTION_VERSION } from '../../wire/operations/compaction.ts';
-import type { ModuleState, StateModule } from './module.ts';
+import { currentOf, type ModuleViews, type WholeModule, wholeModule } from './whole-state.ts';
 
 /** A pass needs free space for the copies of one segment before it can delete that segment. */
 export const COMPACTED_SEGMENT_BYTES_MAX = 16 * 1024 * 1024;
@@ -46,47 +45,21 @@ const compactionCodec = struct({
 
 export type Compaction = Readonly<Values<typeof compactionCodec>>;
 
-class CompactionState implements ModuleState<Compaction> {
-  current: Compaction | null = null;
-
-  get isEmpty(): boolean {
-    return this.current === null;
-  }
-
-  apply(change: Compaction): void {
-    this.current = change;
-  }
-
-  write(w: Writer): void {
-    compactionCodec.write(w, this.current!);
-  }
-
-  read(r: Reader): void {
-    this.current = compactionCodec.read(r);
-  }
-}
-
-export const COMPACTION: StateModule<CompactionState, Compaction> = {
-  id: 14,
-  activeVersion: COMPACTION_VERSION,
-  codec: compactionCodec,
-  create: (): CompactionState => new CompactionState(),
-};
-
-interface States {
-  has(module: typeof COMPACTION): boolean;
-  of(module: typeof COMPACTION): CompactionState;
-}
+export const COMPACTION: WholeModule<Compaction> = wholeModule<Compaction>(
+  14,
+  COMPACTION_VERSION,
+  compactionCodec,
+);
 
 /** Returns null unless the log is compacted. Pass `state.modules`, or `overlay.modules` for the leader's view. */
-export function compactionOf(modules: States): Compaction | null {
-  return modules.has(COMPACTION) ? modules.of(COMPACTION).current : null;
+export function compactionOf(modules: ModuleViews): Compaction | null {
+  return currentOf(modules, COMPACTION);
 }
 
 interface Views {
   readonly condition: { readonly writes: number };
-  readonly state: { readonly modules: States };
-  readonly overlay: { readonly modules: States };
+  readonly state: { readonly modules: ModuleViews };
+  readonly overlay: { readonly modules: ModuleViews };
 }
 
 /** On a leader, this includes a change that is not yet committed. */

@@ -12,6 +12,7 @@ import { NONE } from '../../wire/limits.ts';
 import { moduleChanges, StateError } from '../control.ts';
 import type { ModuleChange } from '../control.ts';
 import { COMPACTION } from './compaction.ts';
+import { COMPACTION_TAIL, RECORD_AGES } from './compaction-tail.ts';
 import { CRONS } from './crons.ts';
 import { FORWARDS } from './forwards.ts';
 import { GROUPS } from './groups.ts';
@@ -42,6 +43,8 @@ export const MODULES: readonly AnyModule[] = [
   COMPACTION,
   STREAM_CUTOFFS,
   KAFKA_PRODUCERS,
+  COMPACTION_TAIL,
+  RECORD_AGES,
 ];
 
 export class ModuleStates {

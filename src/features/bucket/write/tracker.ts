@@ -69,6 +69,10 @@ export class Tracker implements Offsite {
     this.#unreachableAfterMs = limits.unreachableAfterMs + intervalMs;
   }
 
+  dateMs(): number | null {
+    return this.#ports.store.dateMs();
+  }
+
   /** Registers the logs that are on disk at startup. */
   add(logs: readonly LocalLog[]): void {
     for (const { descriptor, firstIndex, endIndex } of logs) {
