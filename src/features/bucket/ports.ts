@@ -36,6 +36,8 @@ export interface BucketLimits {
   /** A new base is due after `basePacks` packs, or after `baseBytes` bytes of packs. */
   readonly basePacks: number;
   readonly baseBytes: number;
+  /** It is also due this long after a pack if a log has a retention time, because only a base has the records' ages. */
+  readonly baseAfterMs: number;
   /** How long objects are kept after a base replaces them, so that running restores can finish. */
   readonly keepMs: number;
   /**
@@ -53,6 +55,7 @@ export const BUCKET_LIMITS: BucketLimits = {
   objectSize: 8 * 1024 * 1024,
   basePacks: 256,
   baseBytes: 64 * 1024 * 1024,
+  baseAfterMs: 3_600_000,
   keepMs: 600_000,
   unreachableAfterMs: 10_000,
   pollMs: 2_000,

@@ -80,6 +80,8 @@ export class BucketCompactor {
   #isSweepDeferred = false;
   /** The value of `ledger.packBytes` as of the last base. */
   #bytesAtBase = 0;
+  /** When the ages of records that no base covers must be stored, in monotonic milliseconds. */
+  #agesDueAtMs = Infinity;
   #failures = 0;
   #retryAtMs = -Infinity;
   /** The newest base after which ownership was confirmed. The objects that it replaces may be deleted. */
@@ -108,12 +110,18 @@ export class BucketCompactor {
     const isLong = ledger.number - (this.base?.number ?? 0) >= limits.basePacks;
     const isWanted = this.#isWanted || this.missingObjects > 0;
     if (isWanted || isLong || this.#newBytes >= limits.baseBytes) return this.#retryAtMs;
-    return Math.max(this.#retryAtMs, (tracker.garbageSinceMs ?? Infinity) + limits.keepMs);
+    const garbageDueAtMs = (tracker.garbageSinceMs ?? Infinity) + limits.keepMs;
+    const agesDueAtMs = this.#isCovered ? Infinity : this.#agesDueAtMs;
+    return Math.max(this.#retryAtMs, Math.min(garbageDueAtMs, agesDueAtMs));
   }
 
   /** Whether the bucket is known to lack objects that a successor needs. */
   get needsRepair(): boolean {
     return this.missingObjects > 0 || this.#suspectsLoss;
+  }
+
+  get #isCovered(): boolean {
+    return this.#parts.ledger.cutNumber <= (this.base?.number ?? 0);
   }
 
   get #newBytes(): number {
@@ -129,6 +137,8 @@ export class BucketCompactor {
    */
   beginIfDue(): PlannedBase | null {
     const { ports, limits, ledger, tracker } = this.#parts;
+    if (this.#isCovered) this.#agesDueAtMs = Infinity;
+    this.#scheduleAges();
     if (this.dueAtMs > ports.clock.monotonicMs()) return null;
     this.#isBusy = true;
     const logs = tracker.captureAll();
@@ -178,10 +188,17 @@ export class BucketCompactor {
     if (this.missingObjects > 0) await this.#writeIfBehind();
   }
 
+  #scheduleAges(): void {
+    const { ports, limits, tracker } = this.#parts;
+    if (this.#agesDueAtMs < Infinity) return;
+    const hasAges = [...tracker.logs.values()].some(({ descriptor }) => descriptor.settings.retainMs > 0);
+    if (hasAges) this.#agesDueAtMs = ports.clock.monotonicMs() + limits.baseAfterMs;
+  }
+
   async #writeIfBehind(): Promise<void> {
     while (this.#isBusy) await this.#jobEnded.wait();
-    const { ledger, tracker } = this.#parts;
-    const isCovered = ledger.cutNumber <= (this.base?.number ?? 0) && this.missingObjects === 0;
+    const { tracker } = this.#parts;
+    const isCovered = this.#isCovered && this.missingObjects === 0;
     if (isCovered || tracker.hasEnded || this.time === null) return;
     this.#isWanted = true;
     this.#retryAtMs = -Infinity;
@@ -219,6 +236,8 @@ export class BucketCompactor {
       if (this.base === before) tracker.garbageSinceMs = garbageSinceMs ?? tracker.garbageSinceMs;
     }
     this.#bytesAtBase = await bytesAtBase;
+    this.#agesDueAtMs = Infinity;
+    this.#scheduleAges();
     this.#failures = 0;
     this.#isWanted = false;
     if (isRepair) this.#repaired();
