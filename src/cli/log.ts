@@ -7,6 +7,7 @@ import { exactDuration, exactSize, formatSize } from '../text/units.ts';
 import { CliError, Exit } from './command.ts';
 import type { Command, CommandInput, ExitCode, OptionValues } from './command.ts';
 import { compactionRows, compactionStatus, isCompacted } from './compaction/describe.ts';
+import { type ListedLog, markCompacted } from './compaction/listing.ts';
 import { CONNECTION_OPTIONS, connectOptions, withClient } from './connection.ts';
 import { backlogOf } from './log-backlog.ts';
 import { ALTER_OPTIONS, alteration, BUFFER_OPTIONS, bufferChanges, CREATE_OPTIONS, createSettings } from './log-options.ts';
@@ -49,7 +50,8 @@ const COMMANDS: readonly LogCommand[] = [
     },
     prepare: ({ values, operands }) => async (client) => {
       const trash = values['deleted'] === true;
-      const logs = await client.logs.list({ prefix: operands[0] ?? '', trash });
+      const listed = await client.logs.list({ prefix: operands[0] ?? '', trash });
+      const logs = trash ? listed : await markCompacted(client, listed);
       if (wantsJson(values)) logs.forEach(printJson);
       else if (logs.length > 0) void writeStdout(tableOf(logs, trash ? 'DELETED' : 'CREATED'));
       else {
@@ -322,12 +324,14 @@ function fieldTable(description: LogDescription, compaction: CompactionStatus | 
   return formatTable([['FIELD', 'VALUE'], ...rows, ...(compaction === null ? [] : compactionRows(compaction))]);
 }
 
-function tableOf(logs: readonly LogDescription[], timeColumn: string): string {
-  const rows = logs.map(({ log, logStart, committedEnd, bytes, durability, created, logUid }) => [
+function tableOf(logs: readonly ListedLog[], timeColumn: string): string {
+  const marks = logs.some(({ compact }) => compact);
+  const rows = logs.map(({ log, logStart, committedEnd, bytes, durability, created, logUid, compact }) => [
     // Even an empty log has bytes: none means that no node with a copy has answered.
     log, ...(bytes === 0 ? ['?', '?', '?'] : [String(committedEnd - logStart), String(logStart), formatSize(bytes)]), durability, shown('created', created), logUid,
+    ...(marks ? [compact ? 'yes' : 'no'] : []),
   ]);
-  return formatTable([['LOG', 'RECORDS', 'FROM', 'SIZE', 'DURABILITY', timeColumn, 'LOG_UID'], ...rows]);
+  return formatTable([['LOG', 'RECORDS', 'FROM', 'SIZE', 'DURABILITY', timeColumn, 'LOG_UID', ...(marks ? ['COMPACTED'] : [])], ...rows]);
 }
 
 /** A field of a description for a person: sizes, durations and times with their units. */

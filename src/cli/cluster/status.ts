@@ -1,7 +1,9 @@
 // `sidelog cluster status`: shows the health of the cluster, or waits until the cluster is healthy.
 import { setTimeout as pause } from 'node:timers/promises';
 import type { LogStatus, ReplicaStatus } from '../../catalog/status.ts';
+import { overdueErasuresIn } from '../../features/compaction/stats.ts';
 import type { Status } from '../../monitor/status.ts';
+import type { OverdueErasure } from '../../node/cluster/inspector.ts';
 import type { ClusterStatus } from '../../node/cluster/report.ts';
 import { formatSize, parseDuration } from '../../text/units.ts';
 import { fetchCluster } from './page.ts';
@@ -27,6 +29,7 @@ interface SingleNode {
   /** Empty if there is no problem. */
   readonly problem: string;
   readonly note: string;
+  readonly overdueErasures?: readonly OverdueErasure[];
 }
 
 type Shown = ClusterStatus | SingleNode;
@@ -94,7 +97,15 @@ async function fetchStatus(server: ServerOptions): Promise<Shown> {
     ...stopped.map(({ log, reason }) => `${log}: ${reason}`),
   ];
   const problem = problems.filter(Boolean).join('; ');
-  return { node, isSingleNode: true, isWell: problem === '', problem, note: notes.join('; ') };
+  const overdueErasures = overdueErasuresIn(status.compactedLogs ?? []);
+  return {
+    node,
+    isSingleNode: true,
+    isWell: problem === '',
+    problem,
+    note: notes.join('; '),
+    overdueErasures,
+  };
 }
 
 /**
@@ -169,7 +180,7 @@ export function abridged(all: readonly string[]): string {
 }
 
 export function describe(status: Shown): string {
-  const problems = problemsOf(status);
+  const problems = [...problemsOf(status), ...(status.overdueErasures ?? []).map(erasureText)];
   const verdict = problems.length === 0 ? 'All is well.\n' : `${problems.join('\n')}\n`;
   if ('isSingleNode' in status) {
     const growth = 'To let others join, restart it with --cluster-secret-file or --tls-dir.';
@@ -207,6 +218,11 @@ export function describe(status: Shown): string {
     ...notes.map((note) => `Note: ${note}\n`),
     verdict,
   ].join('');
+}
+
+function erasureText({ log, nodes }: OverdueErasure): string {
+  const remedy = 'check that the node runs, and see "sidelog status" there';
+  return `${log}: erasure is overdue on ${nodes.join(', ')}, where erased values may still be on disk\n  ${remedy}`;
 }
 
 /** Marks deleted logs, because an existing log may have the same name as a deleted one. */

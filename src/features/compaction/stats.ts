@@ -1,4 +1,5 @@
 // What a node reports about each of its replicas of a compacted log.
+import type { OverdueErasure } from '../../node/cluster/inspector.ts';
 import type { LogReplica } from '../../replica/replica.ts';
 import type { CompactionDescription } from '../../wire/operations/compaction.ts';
 
@@ -10,6 +11,14 @@ export interface CompactionStats extends Omit<CompactionDescription, 'enabled'> 
   /** The log's settings. Without a retention time nothing is compacted, and a size limit is ignored. */
   readonly retainMs: number;
   readonly retainBytes: number;
+}
+
+export function overdueErasuresIn(
+  logs: readonly { readonly log: string; readonly overdueNodes: readonly string[] }[],
+): OverdueErasure[] {
+  return logs.flatMap(({ log, overdueNodes }) =>
+    overdueNodes.length === 0 ? [] : { log, nodes: overdueNodes },
+  );
 }
 
 /** What compaction asks about the records that waited in a log's schedule log. */

@@ -29,7 +29,7 @@ import { DiskReadiness } from './disk-readiness.ts';
 import { Evacuation } from './evacuation.ts';
 import { ClusterFacts } from './facts.ts';
 import { Filling } from './filling.ts';
-import { Inspector } from './inspector.ts';
+import { Inspector, type OverdueErasure } from './inspector.ts';
 import { Keeper } from './keeper.ts';
 import { Leads } from './leads.ts';
 import { leave } from './leaving.ts';
@@ -79,6 +79,8 @@ export class Cluster {
   readonly standing: Standing;
   readonly paths: Paths;
   readonly evacuation: Evacuation;
+  /** Compaction sets this, for the node's report. */
+  overdueErasures: () => readonly OverdueErasure[] = () => [];
   readonly #options: ClusterOptions;
   readonly #leader: CatalogLeader;
   readonly #facts: ClusterFacts;
@@ -129,6 +131,7 @@ export class Cluster {
       silences: () => this.#leader.silences(),
       notReady: () => this.notReady,
       notes: () => this.notes,
+      overdueErasures: () => this.overdueErasures(),
       withholds: (log) => this.#withholds(log),
     });
     this.#selfEntry = new SelfEntry(parts, options.self);

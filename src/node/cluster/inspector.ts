@@ -39,6 +39,12 @@ interface LedLog {
   readonly refusal?: string | undefined;
 }
 
+/** A compacted log, and the nodes that may still have its erased values after the deadline. */
+export interface OverdueErasure {
+  readonly log: string;
+  readonly nodes: readonly string[];
+}
+
 export interface NodeReport {
   readonly logs: readonly LedLog[];
   /** Null unless the reporting node leads the catalog. */
@@ -49,6 +55,7 @@ export interface NodeReport {
   readonly diskProblem?: string;
   readonly notReady?: string | null;
   readonly notes?: readonly string[];
+  readonly overdueErasures?: readonly OverdueErasure[];
   /** The nodes that the reporting node cannot connect to, with the reason for each. */
   readonly unreached?: Readonly<Record<Id, string>>;
   /** The nodes in `unreached` with which a handshake was refused. */
@@ -61,6 +68,7 @@ interface InspectorOptions extends ClusterParts {
   silences(): Silences | null;
   notReady(): string | null;
   notes(): string[];
+  overdueErasures(): readonly OverdueErasure[];
   /**
    * Returns why this node serves no records of the log, regardless of its replica's state, or '' if it serves
    * them.
@@ -141,6 +149,7 @@ export class Inspector {
       diskProblem: context.diskHealth.problem,
       notReady: notReady(),
       notes: notes(),
+      overdueErasures: this.#options.overdueErasures(),
       unreached: Object.fromEntries(unreached.map((peer) => [peer.nodeId, peer.unreachable ?? ''])),
       refused: unreached.filter(({ wasRefused }) => wasRefused).map(({ nodeId }) => nodeId),
       settings,

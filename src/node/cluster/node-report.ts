@@ -55,6 +55,7 @@ const isReport = shape({
   diskProblem: optional(isText),
   notReady: optional(isText),
   notes: optional(listOf(isText)),
+  overdueErasures: optional(listOf(shape({ log: isText, nodes: listOf(isText) }))),
   unreached: optional(mapOf(isText)),
   refused: optional(listOf(isText)),
   settings: optional(mapOf(optional(isNumber))),

@@ -10,6 +10,7 @@ import type { LogFigures } from '../../replica/settings.ts';
 import { tellsOfRefusedHandshake } from '../../wire/older-sentences.ts';
 import { NodeState } from '../../wire/ops.ts';
 import type { ClusterFacts, NodeFigures } from './facts.ts';
+import type { OverdueErasure } from './inspector.ts';
 import type { ClusterParts } from './own-catalog.ts';
 import { differences } from './shared-settings.ts';
 import type { Survey } from './survey.ts';
@@ -50,6 +51,8 @@ export interface ClusterStatus {
   /** Why the node that answers may see the cluster wrongly, as one that was removed does; '' = none. */
   readonly doubt: string;
   readonly nodes: readonly NodeStatus[];
+  /** They do not affect `isWell`, because a restart is as safe as before. Absent before release 0.8. */
+  readonly overdueErasures?: readonly OverdueErasure[];
   /** `figures`: as the leader has them. */
   readonly logs: readonly (LogStatus & { readonly figures?: LogFigures | undefined })[];
 }
@@ -69,7 +72,16 @@ export function clusterStatus(
   const isWell = doubt === '' && logs.length > 0 && [...logs, ...nodes].every(({ problem }) => !problem);
   const { activeVersion, newestVersion } = catalog;
   const { catalogLeader } = described;
-  return { clusterId, isWell, catalogLeader, doubt, activeVersion, newestVersion, logs, nodes };
+  const overdueErasures = overdueErasuresOf(survey);
+  return { clusterId, isWell, catalogLeader, doubt, activeVersion, newestVersion, logs, nodes, overdueErasures };
+}
+
+function overdueErasuresOf({ answers }: Survey): OverdueErasure[] {
+  const byLog = new Map<string, string[]>();
+  for (const { overdueErasures = [] } of answers.values()) {
+    for (const { log, nodes } of overdueErasures) byLog.set(log, [...(byLog.get(log) ?? []), ...nodes]);
+  }
+  return [...byLog.keys()].sort().map((log) => ({ log, nodes: [...new Set(byLog.get(log))].sort() }));
 }
 
 function nodeStatus(survey: Survey, figures: NodeFigures, asker: Id): NodeStatus {
