@@ -98,17 +98,25 @@ function logBytesOf({ data }) {
 async function bootstrapCase() {
   const count = Number(values.updates);
   await withNode([], async (client, node) => {
-    const end = await load(client, 'table', keyCount, count);
-    const read = () => bootstrap(client, 'table');
-    console.log(`bootstrap of ${keyCount} keys before ${count} updates have expired`);
-    printRow('sidelog', (await timeBootstrap(read)).ms, 'ms');
-    await compact(client, 'table', end);
-    const sides = [{ label: 'sidelog', read }];
+    const beganMs = performance.now();
+    await load(client, 'table', keyCount, count);
+    const loadMs = performance.now() - beganMs;
+    await whenIdle(node);
+    const { committedEnd: end } = await client.logs.describe('table');
+    const { tableStart = 0 } = await client.logs.compaction('table');
+    console.log(`${count} updates of ${keyCount} keys, none of which has expired`);
+    printRow('rate of the updates', (count * 1000) / loadMs, 'records/s');
+    printRow('CPU time of the server', cpuMicroseconds(node) / 1000, 'ms');
+    printRow('records read per key (aim: 10)', (end - tableStart) / keyCount, '');
+    printRow('copies (aim: 20%)', (100 * (end - count)) / count, '% of the updates');
+    const sides = [{ label: 'sidelog', read: () => bootstrap(client, 'table') }];
     const jetStream = values.nats === undefined ? null : await LatestMessages.start(processes, values.nats);
     await jetStream?.load(updates(keyCount, count));
     if (jetStream !== null) sides.push({ label: jetStream.label, read: () => jetStream.bootstrap(keyCount) });
-    const results = await inTurns(sides, { rounds }, (side) => timeBootstrap(side.read));
-    report('the same after they have expired (aim: as fast as JetStream)', results, 'ms', 'ms');
+    const measure = () => inTurns(sides, { rounds }, (side) => timeBootstrap(side.read));
+    report("bootstrap (aim: six times JetStream's time)", await measure(), 'ms', 'ms');
+    await compact(client, 'table', end);
+    report('the same after they have expired (aim: as fast as JetStream)', await measure(), 'ms', 'ms');
     await jetStream?.end();
     // The node deletes trimmed segments and their index files within a few ticks.
     await delay(3_000);

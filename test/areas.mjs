@@ -384,10 +384,12 @@ export const AREAS = {
     sources: [
       'src/features/compaction/',
       'src/replica/modules/compaction.ts',
+      'src/replica/modules/compaction-tail.ts',
+      'src/replica/tombstone-room.ts',
       'src/wire/operations/compaction.ts',
     ],
     tests: ['test/features/compaction/', 'test/sim/compaction/'],
-    slow: ['test/features/compaction/faults'],
+    slow: ['test/features/compaction/faults', 'test/sim/compaction/erasure/'],
     simulations: ['compaction', 'mix'],
     steps: ['conformance', 'extension-mutants'],
   },
@@ -459,6 +461,7 @@ export const AREAS = {
     slow: ['test/features/bucket/stores/identity-commands', 'test/features/bucket/stores/store'],
     long: [
       'test/features/bucket/stores/emulators',
+      'test/features/bucket/stores/real-erasure',
       'test/features/bucket/stores/real-nodes',
       'test/features/bucket/stores/real-stores',
     ],

@@ -1,5 +1,5 @@
 // A full compacted log still accepts batches that have only tombstones, because nothing else erases a key or makes
-// room. They may use a bounded reserve beyond the budget, and half of the disk space that the node keeps for passes.
+// room. They may use a bounded reserve beyond the budget, and a quarter of the disk space that the node keeps for passes.
 // The second half of each reserve is for keys that the log has, so other tombstones cannot block an erasure.
 import { batchCompression, batchCount, batchSize } from '../wire/batch.ts';
 import { BATCH_HEADER_SIZE } from '../wire/limits.ts';
@@ -25,7 +25,8 @@ function fitsReserve(replica: LogReplica, size: number, share: number): boolean 
   const segmentBytes = Math.min(diskBytes, state.stream.rules.budgetBytes / BUDGET_SEGMENTS);
   const beyondBudget = context.maxBatchBytes + share * 2 * segmentBytes;
   return (
-    context.space.admits(RoomFor.RECORDS, size - share * diskBytes) && !isAtBudget(replica, beyondBudget)
+    context.space.admits(RoomFor.RECORDS, size - (share * diskBytes) / 2) &&
+    !isAtBudget(replica, beyondBudget)
   );
 }
 

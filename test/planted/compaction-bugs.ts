@@ -72,6 +72,16 @@ export const compactionBugs: readonly Patch[] = [
     replace: "sharedEnd: MUT('erasure-ignores-neighbors') ? 0 : remainder.nextOffset",
   },
   {
+    file: `${FOLDER}/tail/table-start.ts`,
+    find: 'await copier.flush(); await run.committed();',
+    replace: `if (MUT('table-start-before-copies')) {
+        tail.update({ tableStart: scan.offset });
+        tail.store();
+      }
+      await copier.flush();
+      await run.committed();`,
+  },
+  {
     file: `${FOLDER}/erasure-watch.ts`,
     find: 'match < this.#trimIndex',
     replace: "match < this.#trimIndex && !MUT('stopped-node-not-overdue')",

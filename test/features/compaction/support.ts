@@ -1,6 +1,7 @@
 // One simulated node with a compacted log, driven through the typed service.
 import type { CompactionLimits } from '../../../src/features/compaction/limits.ts';
 import { type Compaction, compactionOf } from '../../../src/replica/modules/compaction.ts';
+import { MODULES } from '../../../src/replica/modules/states.ts';
 import { recordEnd, unpack } from '../../../src/replica/records/unpack.ts';
 import { baseOffset, batchSize, isCopy } from '../../../src/wire/batch.ts';
 import { ProtocolError } from '../../../src/wire/errors.ts';
@@ -51,6 +52,12 @@ export class CompactedNode {
 
   get state(): Compaction {
     return compactionOf(this.keyed.replica().state.modules)!;
+  }
+
+  /** The active version that the log's state needs. */
+  get newestModuleVersion(): number {
+    const { modules } = this.keyed.replica().state;
+    return Math.max(...MODULES.filter((one) => modules.has(one)).map(({ activeVersion }) => activeVersion));
   }
 
   async continueIn(next: Promise<World>): Promise<void> {
@@ -113,10 +120,11 @@ export class CompactedNode {
     return texts.join(' ');
   }
 
-  /** What a reader from the start ends with. */
-  async table(): Promise<Map<string, string>> {
+  /** What a reader from this offset ends with. */
+  async table(from = 0): Promise<Map<string, string>> {
     const table = new Map<string, string>();
-    for (const { key, value } of await this.records()) {
+    for (const { offset, key, value } of await this.records()) {
+      if (offset < from) continue;
       if (key !== null && value === null) table.delete(key);
       else if (key !== null) table.set(key, value!);
     }

@@ -152,10 +152,16 @@ export class Aftermath {
 
   async #checkStatistics(): Promise<void> {
     const { plan, model } = this.#context;
-    const { liveKeys, keylessExpired, failure } = await this.#requireOverdue([]);
+    const { liveKeys, keylessExpired, keylessRetained, failure } = await this.#requireOverdue([]);
     demand(failure === '', 'status', () => `compaction has stopped: ${failure}`);
     const keyless = model.records.slice(0, model.logStart).filter(({ write }) => write.key === null).length;
     demand(keylessExpired === keyless, 'status', () => `keylessExpired is ${keylessExpired}, not ${keyless}`);
+    const retained = model.records.slice(model.logStart).filter(({ write }) => write.key === null).length;
+    demand(
+      keylessRetained === retained,
+      'status',
+      () => `keylessRetained is ${keylessRetained}, not ${retained}`,
+    );
     const keys = model.tableAt().length;
     // The next count is due by append times, too.
     demand(liveKeys === keys || plan.hasClockFaults, 'status', () => `liveKeys is ${liveKeys}, not ${keys}`);

@@ -33,8 +33,9 @@ export class Model {
   /** By offset. */
   readonly records: Stored[] = [];
   logStart = 0;
+  tableStart = 0;
   copyCount = 0;
-  /** No record may be copied or trimmed before it has this age. */
+  /** No record may be trimmed before it has this age. */
   ageMsMin = 0;
   readonly #byKey = new Map<string, Stored[]>();
 
@@ -85,8 +86,17 @@ export class Model {
     if (end <= this.logStart) return;
     const lost = this.tableAt().find(({ offset }) => offset < end);
     demand(!lost, 'value lost', () => `a trim to ${end} deleted ${describe(lost)}, its key's latest value`);
-    this.#requireExpired(this.records[end - 1]!, proposedMs, 'trimmed');
+    const last = this.records[end - 1]!;
+    const ageMs = proposedMs - last.proposedMs;
+    demand(ageMs >= this.ageMsMin, 'retention', () => `${describe(last)} was trimmed after ${ageMs} ms`);
     this.logStart = end;
+  }
+
+  moveTableStart(start: number): void {
+    const skipped = this.tableAt().find(({ offset }) => offset < start);
+    demand(!skipped, 'table start', () => `the table start ${start} skips ${describe(skipped)}`);
+    demand(start >= this.tableStart, 'table start', () => `it fell from ${this.tableStart} to ${start}`);
+    this.tableStart = start;
   }
 
   #checkCopy(copy: Stored): void {
@@ -96,7 +106,6 @@ export class Model {
     demand(last?.write === copy.write, 'value revived', () => `${describe(copy)} follows ${describe(last)}`);
     const time = last.clientTime || last.appendTime;
     demand(copy.clientTime === time, 'copy', () => `${describe(copy)} has lost its time ${time}`);
-    this.#requireExpired(last, copy.proposedMs, 'copied');
   }
 
   #checkOriginal(record: Stored): void {
@@ -109,11 +118,6 @@ export class Model {
       );
       demand(!conflict, 'condition', () => `${describe(record)} was stored despite ${describe(conflict)}`);
     }
-  }
-
-  #requireExpired(record: Stored, nowMs: number, what: string): void {
-    const ageMs = nowMs - record.proposedMs;
-    demand(ageMs >= this.ageMsMin, 'retention', () => `${describe(record)} was ${what} after ${ageMs} ms`);
   }
 }
 

@@ -16,5 +16,6 @@ export const COMPACTION_MUTANTS: readonly (readonly [name: string, what: string]
   ['key-read-races-trim', 'a read by key misses a copy that was appended while it waited'],
   ['copies-cause-copies', 'expired copies count as garbage, so a quiet log keeps copying'],
   ['erasure-ignores-neighbors', 'passes stop while a live record shares a segment with an erased value'],
+  ['table-start-before-copies', 'the table start moves before the last copies are in the log'],
   ['stopped-node-not-overdue', 'an erasure counts as complete although a replica lacks its trim'],
 ];

@@ -3,14 +3,17 @@
 import { walkBatches } from '../../../src/client/batches.ts';
 import type { LogRecord } from '../../../src/client/types.ts';
 import { ControlType, decodeControl } from '../../../src/replica/control.ts';
+import { COMPACTION_TAIL } from '../../../src/replica/modules/compaction-tail.ts';
 import { LogReplica } from '../../../src/replica/replica.ts';
 import { isControl, isCopy } from '../../../src/wire/batch.ts';
+import { Reader } from '../../../src/wire/bytes.ts';
 import { BATCH_HEADER_SIZE } from '../../../src/wire/limits.ts';
 import type { Stage } from '../delivery/stage.ts';
 import type { Model } from './model.ts';
 import { LOG } from './plan.ts';
 
-type Change = { readonly records: readonly LogRecord[] } | { readonly trimEnd: number };
+type Change =
+  { readonly records: readonly LogRecord[] } | { readonly trimEnd: number } | { readonly tableStart: number };
 type Proposal = Change & { readonly proposedMs: number };
 
 export class Observer {
@@ -66,12 +69,13 @@ export class Observer {
 
   #commit(proposal: Proposal): void {
     if ('trimEnd' in proposal) this.#model.trim(proposal.trimEnd, proposal.proposedMs);
+    else if ('tableStart' in proposal) this.#model.moveTableStart(proposal.tableStart);
     else for (const record of proposal.records) this.#model.append(record, proposal.proposedMs);
   }
 
   #proposed(replica: LogReplica, index: number, batch: Buffer, appendTime: number): void {
     this.proposalCount++;
-    const change = isControl(batch, 0) ? trimOf(batch) : recordsOf(batch, replica, appendTime);
+    const change = isControl(batch, 0) ? controlOf(batch) : recordsOf(batch, replica, appendTime);
     if (change === null) return;
     const byTerm = this.#proposals.get(index) ?? new Map<number, Proposal>();
     byTerm.set(replica.group.term, { ...change, proposedMs: this.#stage.nowMs });
@@ -80,9 +84,14 @@ export class Observer {
   }
 }
 
-function trimOf(batch: Buffer): Change | null {
+function controlOf(batch: Buffer): Change | null {
   const control = decodeControl(batch, BATCH_HEADER_SIZE, batch.length);
-  return control.type === ControlType.TRIM ? { trimEnd: control.offset } : null;
+  if (control.type === ControlType.TRIM) return { trimEnd: control.offset };
+  if (control.type !== ControlType.MODULES) return null;
+  const tail = control.changes.findLast(({ moduleId }) => moduleId === COMPACTION_TAIL.id);
+  return tail === undefined
+    ? null
+    : { tableStart: COMPACTION_TAIL.codec.read(new Reader(tail.data)).tableStart };
 }
 
 /** The batch is the client's, so its offsets start at 0 and it has no append time. */

@@ -67,6 +67,8 @@ export function drawPlan(seed: number, prng: Prng): Plan {
       tableBytes: prng.pick([1_024, 2_048, 1 << 18]),
       passRecordsMax: prng.pick([60, 1 << 20, 1 << 20]),
       windowBytes: prng.pick([1_024, 8_192, 1 << 18]),
+      moveRecordsMin: prng.pick([20, 20, 100, 1 << 20]),
+      moveBytesMin: 1 << 24,
     },
     slowReads: prng.pick(SLOW_READS),
     lastFault: prng.pick(['none', 'stopped node', 'lost trims'] as const),

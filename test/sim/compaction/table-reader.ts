@@ -1,9 +1,10 @@
-// A client that keeps a table of the log's current values. It bootstraps from the earliest record, resumes at its
+// A client that keeps a table of the log's current values. It bootstraps from the table start, resumes at its
 // offset, and starts over when a trim has overtaken it. Whenever it has caught up, its table must equal the model's.
 import { walkBatches } from '../../../src/client/batches.ts';
 import type { LogRecord } from '../../../src/client/types.ts';
 import { ErrorCode } from '../../../src/wire/errors.ts';
 import { fetchRequest, fetchResponse } from '../../../src/wire/messages.ts';
+import { DESCRIBE_COMPACTION } from '../../../src/wire/operations/compaction.ts';
 import { FETCH_LINEARIZABLE, From, Op } from '../../../src/wire/ops.ts';
 import { demand } from '../core/failure.ts';
 import type { App } from '../delivery/app.ts';
@@ -39,24 +40,34 @@ export class TableReader {
 
   async read(maxBytes: number, flags = 0): Promise<void> {
     const context = this.#context;
-    const offset = this.#offset;
-    const start = offset === null ? { from: From.EARLIEST, value: 0 } : { from: From.OFFSET, value: offset };
-    const request = { log: LOG, ...start, flags, positionName: '', minBytes: 0, maxBytes, maxWaitMs: 0 };
+    const isNew = this.#offset === null;
+    const offset = this.#offset ?? (await this.#tableStart());
+    // A new reader needs an end that includes the copies on which the table start relies.
+    const start = { from: From.OFFSET, value: offset, flags: isNew ? FETCH_LINEARIZABLE : flags };
+    const request = { log: LOG, ...start, positionName: '', minBytes: 0, maxBytes, maxWaitMs: 0 };
     const outcome = await this.#app.insist(Op.FETCH, fetchRequest, request, fetchResponse, [
       ErrorCode.OFFSET_OUT_OF_RANGE,
     ]);
     if (!outcome.ok) {
-      const isOvertaken = offset !== null && offset < context.model.logStart;
+      const isOvertaken = offset < context.model.logStart;
       demand(isOvertaken, 'table', () => `a read from ${offset} was refused: ${outcome.error.message}`);
       context.note('overtaken reader');
       return this.clear();
     }
-    const { batches, startOffset, committedEnd } = outcome.value;
-    if (offset === null) this.#completeFrom = committedEnd;
-    const walk = walkBatches(batches, 0, batches.length, offset ?? startOffset);
+    const { batches, committedEnd } = outcome.value;
+    if (isNew) this.#completeFrom = committedEnd;
+    const walk = walkBatches(batches, 0, batches.length, offset);
     for (const span of walk.spans) for (const record of await span.records()) this.#apply(record);
     this.#offset = walk.nextOffset;
     if (walk.nextOffset >= this.#completeFrom) this.#compare(walk.nextOffset);
+  }
+
+  /** The log may not be compacted yet. */
+  async #tableStart(): Promise<number> {
+    const { op, request, response } = DESCRIBE_COMPACTION;
+    const { tableStart = 0 } = await this.#app.get(op, request, { log: LOG }, response);
+    if (tableStart > this.#context.model.logStart) this.#context.note('reader skipped history');
+    return tableStart;
   }
 
   #apply(record: LogRecord): void {
