@@ -10,6 +10,7 @@
 import { DiskError, isShortage, readWholeFile, replaceFile } from '../index/disk.ts';
 import type { Disk } from '../index/disk.ts';
 import type { LogEvent } from '../replica/context.ts';
+import type { RecordAge } from '../replica/modules/record-ages.ts';
 import { messageOf } from '../segment/damage.ts';
 import { crc32 } from '../wire/checksum.ts';
 import type { StreamProperties } from '../wire/streams/stream.ts';
@@ -58,9 +59,17 @@ export class Ages {
     return this.#logs.has(uid);
   }
 
-  /** The marks of a log, oldest first. */
-  marksOf(uid: string): readonly Mark[] {
-    return this.#logs.get(uid) ?? [];
+  /** The ages of a log's records at `nowMs`, oldest first. */
+  agesOf(uid: string, nowMs: number): RecordAge[] {
+    return (this.#logs.get(uid) ?? []).map(({ offset, atMs }) => ({ end: offset, ageMs: Math.max(0, Math.floor(nowMs - atMs)) }));
+  }
+
+  /** Adds ages that were measured elsewhere. Of two ages of a record, the higher one counts. */
+  merge(uid: string, start: number, ages: readonly RecordAge[], nowMs: number, retainMs: number): void {
+    const added = ages.map(({ end, ageMs }) => ({ offset: end, atMs: nowMs - ageMs }));
+    const marks = [...(this.#logs.get(uid) ?? []), ...added].sort((a, b) => a.offset - b.offset);
+    this.#logs.delete(uid);
+    for (const { offset, atMs } of marks) this.note(uid, start, offset, atMs, retainMs);
   }
 
   /** True once after a log got a new limit: its records are then noted by append_time. */

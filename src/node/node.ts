@@ -27,6 +27,7 @@ import { RaftStateJournal } from '../segment/journal.ts';
 import { ErrorCode, ProtocolError } from '../wire/errors.ts';
 import { Durability } from '../wire/ops.ts';
 import { Ages, readTime, TimeFile } from './ages.ts';
+import { AgeHandover } from './cluster/age-handover.ts';
 import { TrustedClock } from './clock.ts';
 import type { Clock } from './clock.ts';
 import { AFTER_MS, DiskHealth } from './disk-health.ts';
@@ -204,6 +205,7 @@ export class Node {
     this.#scrub = new Scrub(context, this.replicas, config.scrubBytes);
     this.leaderWork = new LeaderWork(() => this.replicas.slots(), this.replicas.opener);
     this.leaderWork.add(new Expiry(context, this.directory));
+    if (this.cluster !== null) this.leaderWork.add(new AgeHandover(context, this.directory.activeVersion));
     const { clock, ages, disk, logEvent } = context;
     this.#timeFile = new TimeFile(disk, () => ({ clock: clock.store(), ages: ages.store() }), logEvent);
     this.#inbox = new PeerInbox(this.replicas, context.raft.watch);

@@ -1,4 +1,4 @@
-// The state modules that describe the records of a compacted log before they expire (features/compaction/tail/).
+// The state module that describes the records of a compacted log before they expire (features/compaction/tail/).
 import { listOf, struct, u64, type Values } from '../../wire/layout.ts';
 import { TABLES_VERSION } from '../../wire/operations/compaction.ts';
 import { type WholeModule, wholeModule } from './whole-state.ts';
@@ -24,17 +24,3 @@ const tailCodec = struct({
 export type Tail = Readonly<Values<typeof tailCodec>>;
 
 export const COMPACTION_TAIL: WholeModule<Tail> = wholeModule<Tail>(17, TABLES_VERSION, tailCodec);
-
-/** The records below `end` had at least this age. */
-const recordAge = struct({ end: u64, ageMs: u64 });
-export type RecordAge = Readonly<Values<typeof recordAge>>;
-
-const agesCodec = struct({
-  /** When the ages were stored, if the clock of a bucket confirmed that time. Otherwise 0. */
-  confirmedMs: u64,
-  /** Oldest first. */
-  ages: listOf(recordAge),
-});
-export type StoredAges = Readonly<Values<typeof agesCodec>>;
-
-export const RECORD_AGES: WholeModule<StoredAges> = wholeModule<StoredAges>(18, TABLES_VERSION, agesCodec);

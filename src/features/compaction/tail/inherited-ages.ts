@@ -6,7 +6,7 @@
 import { isDeepStrictEqual } from 'node:util';
 import { Ages } from '../../../node/ages.ts';
 import type { NodeContext } from '../../../node/context.ts';
-import { RECORD_AGES, type RecordAge, type StoredAges } from '../../../replica/modules/compaction-tail.ts';
+import { RECORD_AGES, type RecordAge, type StoredAges } from '../../../replica/modules/record-ages.ts';
 import { currentOf } from '../../../replica/modules/whole-state.ts';
 import type { LogReplica } from '../../../replica/replica.ts';
 
@@ -58,26 +58,12 @@ export class InheritedAges {
   store(replica: LogReplica, start: number): void {
     const { uid, settings } = replica.descriptor;
     const nowMs = this.#context.clock.passedMs();
-    const marks = [
-      ...this.#context.ages.marksOf(uid),
-      ...this.#ages().map(({ end, ageMs }) => ({ offset: end, atMs: nowMs - ageMs })),
-      { offset: replica.committedEnd, atMs: nowMs },
-    ];
-    // `note` keeps the earliest time of each offset, and bounds the number of marks.
+    const own = this.#context.ages.agesOf(uid, nowMs).filter(({ end }) => end <= replica.committedEnd);
+    const known = [...own, ...this.#ages(), { end: replica.committedEnd, ageMs: 0 }];
     const merged = new Ages();
-    for (const { offset, atMs } of marks.sort((a, b) => a.offset - b.offset)) {
-      merged.note(
-        uid,
-        start,
-        Math.min(offset, replica.committedEnd),
-        Math.min(atMs, nowMs),
-        settings.retainMs,
-      );
-    }
-    const ages = merged
-      .marksOf(uid)
-      .map(({ offset, atMs }) => ({ end: offset, ageMs: Math.floor(nowMs - atMs) }));
-    replica.modules.stage(RECORD_AGES, { confirmedMs: this.#confirmedMs(), ages });
+    merged.merge(uid, start, known, nowMs, settings.retainMs);
+    const ages = merged.agesOf(uid, nowMs);
+    replica.modules.stage(RECORD_AGES, { logUid: replica.uid, confirmedMs: this.#confirmedMs(), ages });
     this.#stored = null;
     this.observe(replica);
   }

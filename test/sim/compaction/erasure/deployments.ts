@@ -1,5 +1,5 @@
 // The deployments on which the erasure check runs. In each, no node keeps its disk for a whole retention time.
-import { BUCKET_LIMITS } from '../../../../src/features/bucket/ports.ts';
+import { BUCKET_LIMITS, type BucketLimits } from '../../../../src/features/bucket/ports.ts';
 import type { Logs } from '../../../../src/wire/session/logs.ts';
 import type { Prng } from '../../../support/prng.ts';
 import type { SimDisk } from '../../../support/sim-disk.ts';
@@ -42,9 +42,9 @@ export class BucketNode implements Deployment {
   #host: Host;
   #lives = 0;
 
-  constructor(prng: Prng, faults: BucketFaults) {
+  constructor(prng: Prng, faults: BucketFaults, limits: Partial<BucketLimits> = {}) {
     this.#story = new BucketStory(prng.next32());
-    this.#story.limits = { ...BUCKET_LIMITS, keepMs: BUCKET_KEEP_MS };
+    this.#story.limits = { ...BUCKET_LIMITS, keepMs: BUCKET_KEEP_MS, ...limits };
     this.#prng = prng;
     this.#faults = faults;
     this.#host = this.#story.newHost();

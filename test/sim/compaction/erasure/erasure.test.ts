@@ -1,6 +1,10 @@
 // Searches every file and object for erased values, while nodes are replaced faster than tombstones expire.
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
+import { buildBatch } from '../../../../src/wire/batch.ts';
+import { NONE } from '../../../../src/wire/limits.ts';
+import { DEFAULT_SETTINGS } from '../../../../src/wire/session/logs.ts';
+import { NO_NOTE } from '../../../../src/wire/streams/stream.ts';
 import { Prng, testSeed } from '../../../support/prng.ts';
 import { Customers, DEADLINE_SECONDS } from './customers.ts';
 import { BucketNode, type Deployment, RETAIN_SECONDS, ThreeNodes } from './deployments.ts';
@@ -83,6 +87,30 @@ for (const [name, scenario] of Object.entries(SCENARIOS)) {
     test(`erasure holds on ${name}${isFull ? ', with a full log' : ''} (SEED=${SEED})`, () =>
       play(scenario, new Prng(SEED + Number(isFull)), isFull));
   }
+}
+
+for (const [name, deploy] of Object.entries({
+  'replaced bucket nodes': (prng: Prng) =>
+    new BucketNode(prng, { downSecondsMax: 0, hasWrongClocks: false }, { baseAfterMs: 10_000 }),
+  'a cluster whose nodes are replaced': () => new ThreeNodes(),
+})) {
+  test(`the retention of a plain log, which may feed a table, continues on ${name} (SEED=${SEED})`, async () => {
+    const site = deploy(new Prng(SEED));
+    const orders = { log: 'orders' };
+    await site.start();
+    await site.finish(
+      site.logs.create(orders.log, { ...DEFAULT_SETTINGS, retainMs: RETAIN_SECONDS * 1_000 }),
+    );
+    const sentAt = site.nowSeconds;
+    const batch = buildBatch([{ value: 'order' }]);
+    await site.finish(site.logs.append(orders, { batch, note: NO_NOTE, expectedOffset: NONE }));
+    while ((await site.finish(site.logs.confirmedState(orders))).logStart === 0) {
+      assert.ok(site.nowSeconds - sentAt < 2 * RETAIN_SECONDS, 'the record has not expired');
+      await site.pass(25);
+      await site.replaceNode();
+    }
+    assert.ok(site.nowSeconds - sentAt >= RETAIN_SECONDS, 'the record has expired early');
+  });
 }
 
 test.run();
