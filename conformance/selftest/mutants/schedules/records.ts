@@ -104,7 +104,7 @@ export const recordMutants = [
     {
       name: 'scheduled-ignores-budget',
       bug: 'records are appended to a full log',
-      at: '«requireRoom(replica, batch.length + CHANGE_SIZE)»',
+      at: '«requireRoom(replica, batch.length + CHANGE_SIZE, [batch])»',
       code: 'null',
     },
   ]),
