@@ -17,10 +17,10 @@ export function admitsRecords(replica: LogReplica, size: number): boolean {
  * Whether the segments have reached the budget. The size of the next batch does not matter: else small batches would
  * overtake a refused one, and a large one might never fit.
  */
-export function isAtBudget(replica: LogReplica, reserveBytes = 0): boolean {
+export function isAtBudget(replica: LogReplica): boolean {
   const { budgetBytes } = replica.state.stream.rules;
   if (budgetBytes === 0) return false;
-  const excess = replica.log.sizeBytes - budgetBytes - reserveBytes;
+  const excess = replica.log.sizeBytes - budgetBytes;
   return excess >= 0 && excess >= bytesKeptForOthers(replica);
 }
 

@@ -10,6 +10,9 @@ import { RoomFor } from './context.ts';
 import { COMPACTED_SEGMENT_BYTES_MAX, COMPACTION } from './modules/compaction.ts';
 import type { LogReplica } from './replica.ts';
 
+/** The smallest size at which each open log was found to be at its budget. */
+const fullSizes = new WeakMap<LogReplica, { readonly budgetBytes: number; readonly bytes: number }>();
+
 /** Like `admitsRecords`, for the valid or empty batch at `buffer[start]`, which needs `size` bytes with its other entries. */
 export function admitsBatch(replica: LogReplica, buffer: Buffer, start: number, size: number): boolean {
   if (admitsRecords(replica, size)) return true;
@@ -18,16 +21,25 @@ export function admitsBatch(replica: LogReplica, buffer: Buffer, start: number, 
   return fitsReserve(replica, size, 0.5) || mayDeleteKey(replica, buffer, start);
 }
 
-/** The last accepted batch may have exceeded the budget, so the reserve begins one batch above it. */
 function fitsReserve(replica: LogReplica, size: number, share: number): boolean {
   const { context, descriptor, state } = replica;
-  const diskBytes = Math.min(descriptor.settings.segmentBytes, COMPACTED_SEGMENT_BYTES_MAX);
-  const segmentBytes = Math.min(diskBytes, state.stream.rules.budgetBytes / BUDGET_SEGMENTS);
-  const beyondBudget = context.maxBatchBytes + share * 2 * segmentBytes;
-  return (
-    context.space.admits(RoomFor.RECORDS, size - (share * diskBytes) / 2) &&
-    !isAtBudget(replica, beyondBudget)
+  const { budgetBytes } = state.stream.rules;
+  const segmentBytes = Math.min(descriptor.settings.segmentBytes, COMPACTED_SEGMENT_BYTES_MAX);
+  if (!context.space.admits(RoomFor.RECORDS, size - (share * segmentBytes) / 2)) return false;
+  if (!isAtBudget(replica)) return true;
+  const reserveBytes = Math.max(
+    context.maxBatchBytes,
+    2 * Math.min(segmentBytes, budgetBytes / BUDGET_SEGMENTS),
   );
+  return replica.log.sizeBytes < fullSizeOf(replica, budgetBytes) + share * reserveBytes;
+}
+
+/** A log can be far above its budget, for example if that was lowered, so the reserve begins at its own size. */
+function fullSizeOf(replica: LogReplica, budgetBytes: number): number {
+  const known = fullSizes.get(replica);
+  const bytes = Math.min(replica.log.sizeBytes, known?.budgetBytes === budgetBytes ? known.bytes : Infinity);
+  fullSizes.set(replica, { budgetBytes, bytes });
+  return bytes;
 }
 
 function recordsAt(buffer: Buffer, start: number): RecordReader {

@@ -93,6 +93,7 @@ export class Compactor implements LeaderTask {
     this.#checkAtMs = nowMs + CHECK_EVERY_MS;
     // A crash or a backup can separate a trim from the state that announced it.
     if (this.#state.trimEnd > replica.overlay.logStart) this.#repeatTrim();
+    this.#resumeErasure();
     this.#erasure.check(this.#newlyExpired.tombstoneMs > 0);
     if (this.#shared.activeVersion >= TABLES_VERSION)
       this.#tail ??= new TailKeeper(replica, this.#ages, this.#shared.limits);
@@ -121,6 +122,16 @@ export class Compactor implements LeaderTask {
   #repeatTrim(): void {
     this.#replica.writes.trimByRetention(this.#state.trimEnd);
     this.#erasure.trimmed();
+  }
+
+  /** Passes continue if a segment has retained records although its age should have ended it before them. */
+  #resumeErasure(): void {
+    const { log, logStart, modules, overlay } = this.#replica;
+    const state = this.#state;
+    if (log.firstOffset >= state.tombstoneEnd || state.sharedEnd > 0 || state.trimEnd > logStart) return;
+    const first = log.segmentSummaries().find(({ nextOffset }) => nextOffset > logStart);
+    if (first === undefined || first.firstOffset >= state.tombstoneEnd) return;
+    modules.stage(COMPACTION, { ...state, sharedEnd: overlay.nextOffset });
   }
 
   #hasWork(): boolean {

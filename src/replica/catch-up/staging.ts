@@ -17,6 +17,7 @@ import { assert } from '../../wire/assert.ts';
 import * as batch from '../../wire/batch.ts';
 import { snapshotName, SnapshotStore } from '../snapshot-store.ts';
 import type { Offer } from './messages.ts';
+import { isSegmentBreak } from '../segment-break.ts';
 import { firstDifference, keepIfNoted, offsetsOf, writeNote } from './set-aside.ts';
 import type { SetAsideNote } from './set-aside.ts';
 
@@ -89,6 +90,7 @@ export class Staging implements Replacement {
     const log = await SegmentedLog.create({ ...options.logOptions(directory), durability: { mode: 'memory' }, cacheBytes: 0 }, {
       firstIndex: offer.firstIndex, firstOffset: offer.firstOffset, termBefore: offer.termBefore, appendTimeBefore: offer.appendTimeBefore,
     });
+    log.breakSegmentsAt(isSegmentBreak);
     // Its durable marks name this index.
     log.commitIndex = offer.snapshotIndex;
     const snapshot = await disk.open(`${directory}/${snapshotName(offer.snapshotIndex)}`, 'create');

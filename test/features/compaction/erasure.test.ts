@@ -3,6 +3,7 @@ import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { withTombstones } from '../../../src/features/compaction/tail/policy.ts';
 import { replaceFile } from '../../../src/index/disk.ts';
+import { COMPACTION } from '../../../src/replica/modules/compaction.ts';
 import { buildBatch } from '../../../src/wire/batch.ts';
 import { LOG } from '../key-index/support.ts';
 import { CompactedNode, EXPIRY_MS, RETAIN_MS } from './support.ts';
@@ -72,6 +73,31 @@ for (const [bound, start] of Object.entries(BOUNDS)) {
     assert.equal([(await node.describe()).failure, (await node.table()).has('k0')], ['', false]);
   });
 }
+
+test('a log that is far above a lowered budget accepts tombstones', async () => {
+  const node = await CompactedNode.start();
+  for (let count = 0; count < 80; count++) await node.write(`k${count}=${LARGE}`);
+  await node.keyed.use((logs) => logs.alter({ log: LOG }, { budgetBytes: MIB }));
+  assert.equal([await isAccepted(node, 'k0=1'), await isAccepted(node, 'k0')], [false, true]);
+});
+
+test('an erasure starts again if a segment turns out to have both the value and retained records', async () => {
+  const node = await CompactedNode.start();
+  // The files of a takeover by release 0.7 could be like this.
+  const { log } = node.keyed.replica();
+  log.setMaxSegmentAge(100 * RETAIN_MS);
+  log.completeSegment = () => {};
+  await node.write('a=secret', 'a');
+  await node.pass(RETAIN_MS - 5_000);
+  await node.write('neighbor=1');
+  await node.pass(20_000);
+  node.keyed.replica().modules.stage(COMPACTION, { ...node.state, sharedEnd: 0, unconfirmedMs: 0 });
+  await node.continueIn(node.world.restart());
+  await node.pass(2_000);
+  assert.ok(await node.isOnDisk('secret'));
+  await node.pass(2 * EXPIRY_MS);
+  assert.equal([await node.isOnDisk('secret'), await node.contents()], [false, 'neighbor=1*']);
+});
 
 test('records without a key are reported after their append, until a pass has deleted them', async () => {
   const node = await CompactedNode.start();

@@ -89,7 +89,7 @@ async function planLog(disk: Disk, log: LocalLog, earlier: BaseLog | undefined):
 }
 
 /** True if a tombstone in a compacted log may have erased the values of this log's trimmed records. */
-function needsErasure({ isCompacted, feedsCompacted }: LogDescriptor): boolean {
+export function needsErasure({ isCompacted, feedsCompacted }: LogDescriptor): boolean {
   return isCompacted === true || feedsCompacted === true;
 }
 

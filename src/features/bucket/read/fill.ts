@@ -5,7 +5,7 @@ import { relabel } from '../../../node/restore.ts';
 import { CURRENT, FIRST_GENERATION } from '../../../replica/catch-up/staging.ts';
 import { StateError } from '../../../replica/control.ts';
 import { COMPACTED_SEGMENT_BYTES_MAX } from '../../../replica/modules/compaction.ts';
-import { encodeDescriptor, type LogDescriptor } from '../../../replica/settings.ts';
+import { encodeDescriptor, type LogDescriptor, type LogSettings } from '../../../replica/settings.ts';
 import { decodeSnapshot, encodeSnapshot } from '../../../replica/snapshot.ts';
 import { snapshotName } from '../../../replica/snapshot-store.ts';
 import { segmentName } from '../../../segment/head.ts';
@@ -100,7 +100,15 @@ export class Fill {
     await forEachAtOnce(renamed, LOGS_AT_ONCE, ({ from, to }) => this.#rename(from, to));
     for (const { descriptor, start } of logs) {
       if (start !== null) await this.beginLog(descriptorOf(descriptor), start);
+      else this.#alter(descriptorOf(descriptor));
     }
+  }
+
+  #alter(descriptor: LogDescriptor): void {
+    const log = this.#logs.get(descriptor.uid);
+    if (log === undefined) return;
+    log.sink.alter(segmentSettingsOf(descriptor));
+    this.#logs.set(descriptor.uid, { ...log, descriptor });
   }
 
   async addFromPack(key: string, { part, bytes }: LoadedPart): Promise<void> {
@@ -207,11 +215,16 @@ export class Fill {
     }
   }
 
-  #sinkFor({ uid, settings: own, isCompacted }: LogDescriptor): SegmentSink {
-    const segmentBytes = Math.min(own.segmentBytes, isCompacted ? COMPACTED_SEGMENT_BYTES_MAX : Infinity);
-    const settings = { ...own, segmentBytes };
+  #sinkFor(descriptor: LogDescriptor): SegmentSink {
+    const { uid } = descriptor;
+    const settings = segmentSettingsOf(descriptor);
     return new SegmentSink({ disk: this.#disk, directory: generationOf(uid), uid, settings });
   }
+}
+
+function segmentSettingsOf({ settings, isCompacted }: LogDescriptor): LogSettings {
+  const segmentBytes = Math.min(settings.segmentBytes, isCompacted ? COMPACTED_SEGMENT_BYTES_MAX : Infinity);
+  return { ...settings, segmentBytes };
 }
 
 export function incomingFolder(uid: string): string {

@@ -1,6 +1,7 @@
 // Writes entries from a bucket into new segment files. No file stays open between two calls, because a
 // thousand logs may be filled at once.
 import type { Disk } from '../../../index/disk.ts';
+import { isSegmentBreak } from '../../../replica/segment-break.ts';
 import { type LogSettings, segmentAgeMsMax } from '../../../replica/settings.ts';
 import {
   encodeHead,
@@ -32,11 +33,16 @@ interface SinkTarget {
 
 /** Each method rejects with DiskError. The caller syncs the folder. */
 export class SegmentSink {
-  readonly #target: SinkTarget;
+  #target: SinkTarget;
   #segment: OpenSegment | null = null;
 
   constructor(target: SinkTarget) {
     this.#target = target;
+  }
+
+  /** A log's retention time limits the age of its segments, on which erasure relies. */
+  alter(settings: LogSettings): void {
+    this.#target = { ...this.#target, settings };
   }
 
   /** Appends complete batches that continue from `from`. Starts a new segment after a gap. */
@@ -98,6 +104,7 @@ export class SegmentSink {
   #fits(segment: OpenSegment, addedSize: number, bytes: Buffer, at: number): boolean {
     const { settings } = this.#target;
     return (
+      !isSegmentBreak(bytes, at) &&
       segment.size + addedSize + batch.batchSize(bytes, at) <= settings.segmentBytes &&
       batch.appendTime(bytes, at) - segment.firstMs < segmentAgeMsMax(settings) &&
       batch.baseOffset(bytes, at) - segment.before.nextOffset < U32_MAX

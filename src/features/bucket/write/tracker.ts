@@ -6,6 +6,7 @@
 import type { LocalEntries, Offsite, OffsiteLog, OffsiteWatcher } from '../../../replica/offsite.ts';
 import type { LogDescriptor } from '../../../replica/settings.ts';
 import { ErrorCode, ProtocolError } from '../../../wire/errors.ts';
+import { needsErasure } from '../compaction/base-plan.ts';
 import type { LocalLog } from '../local/inventory.ts';
 import { LogReader } from '../local/log-reader.ts';
 import type { BucketOptions, BucketPorts } from '../ports.ts';
@@ -145,8 +146,9 @@ export class Tracker implements Offsite {
     this.#noteWork();
   }
 
-  noteGarbage(): void {
-    this.garbageSinceMs ??= this.#ports.clock.monotonicMs();
+  /** Garbage that `mayBeOld` is removed by a base immediately. */
+  noteGarbage(mayBeOld = false): void {
+    this.garbageSinceMs = mayBeOld ? -Infinity : (this.garbageSinceMs ?? this.#ports.clock.monotonicMs());
     this.onWork();
   }
 
@@ -229,6 +231,7 @@ class TrackedLog implements OffsiteLog {
   #term = 0;
   #storedTerm = 0;
   #entries: LocalEntries | null = null;
+  #wasTrimmed = false;
 
   constructor(tracker: Tracker, descriptor: LogDescriptor, reader: LogReader) {
     this.offsite = tracker;
@@ -271,7 +274,9 @@ class TrackedLog implements OffsiteLog {
   trimmed(firstIndex: number): void {
     if (firstIndex === this.firstIndex) return;
     this.firstIndex = firstIndex;
-    this.offsite.noteGarbage();
+    // The first trim may repeat that of a predecessor. Nodes that die early would otherwise never erase the bucket.
+    this.offsite.noteGarbage(!this.#wasTrimmed && needsErasure(this.descriptor));
+    this.#wasTrimmed = true;
   }
 
   capture(): CapturedLog | null {

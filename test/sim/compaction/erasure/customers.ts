@@ -72,13 +72,13 @@ export class Customers {
     this.#erasedAt.set(key!, this.#site.nowSeconds);
   }
 
-  /** Returns a place that has a value whose tombstone is at least this old, or null. */
-  findErased(ageSeconds: number): string | null {
+  /** Returns a place that has a value whose tombstone has at least the age for that kind of place, or null. */
+  findErased(fileSeconds: number, objectSeconds: number): string | null {
     const site = this.#site;
     for (const [place, bytes] of site.contents()) {
       for (const [, key] of bytes.toString('latin1').matchAll(SECRET_PATTERN)) {
         const erasedFor = site.nowSeconds - (this.#erasedAt.get(key!) ?? Infinity);
-        if (erasedFor >= ageSeconds)
+        if (erasedFor >= (place.startsWith('bucket:') ? objectSeconds : fileSeconds))
           return `${place} has ${key}, ${Math.round(erasedFor)} s after its tombstone`;
       }
     }

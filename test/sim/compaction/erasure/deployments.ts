@@ -9,7 +9,8 @@ import { ADMIN } from '../../delivery/stage.ts';
 import { Story as ClusterStory, kill } from '../../story.ts';
 
 export const RETAIN_SECONDS = 160;
-const BUCKET_KEEP_MS = 5_000;
+/** Longer than a node's life, so that a successor starts from packs that have trimmed entries. */
+export const BUCKET_KEEP_SECONDS = 140;
 
 export interface Deployment {
   readonly logs: Logs;
@@ -31,7 +32,7 @@ function* filesOn(name: string, disk: SimDisk): Iterable<readonly [string, Buffe
 export interface BucketFaults {
   /** The longest time without a node. */
   readonly downSecondsMax: number;
-  /** Every second node has a clock that is far ahead or behind. */
+  /** Every second node has a clock that is wrong by more than the minute that a node believes immediately. */
   readonly hasWrongClocks: boolean;
 }
 
@@ -44,7 +45,7 @@ export class BucketNode implements Deployment {
 
   constructor(prng: Prng, faults: BucketFaults, limits: Partial<BucketLimits> = {}) {
     this.#story = new BucketStory(prng.next32());
-    this.#story.limits = { ...BUCKET_LIMITS, keepMs: BUCKET_KEEP_MS, ...limits };
+    this.#story.limits = { ...BUCKET_LIMITS, keepMs: BUCKET_KEEP_SECONDS * 1_000, ...limits };
     this.#prng = prng;
     this.#faults = faults;
     this.#host = this.#story.newHost();
@@ -76,7 +77,7 @@ export class BucketNode implements Deployment {
     await this.pass(this.#prng.between(0, downSecondsMax));
     this.#host = this.#story.newHost();
     if (hasWrongClocks && ++this.#lives % 2 === 1) {
-      this.#host.clock.jumpWall(this.#prng.pick([-86_400_000, 50_000, 3_600_000, 400 * 86_400_000]));
+      this.#host.clock.jumpWall(this.#prng.pick([-86_400_000, 90_000, 3_600_000, 400 * 86_400_000]));
     }
     await this.start();
   }

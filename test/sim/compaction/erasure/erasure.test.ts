@@ -7,12 +7,18 @@ import { DEFAULT_SETTINGS } from '../../../../src/wire/session/logs.ts';
 import { NO_NOTE } from '../../../../src/wire/streams/stream.ts';
 import { Prng, testSeed } from '../../../support/prng.ts';
 import { Customers, DEADLINE_SECONDS } from './customers.ts';
-import { BucketNode, type Deployment, RETAIN_SECONDS, ThreeNodes } from './deployments.ts';
+import {
+  BUCKET_KEEP_SECONDS,
+  BucketNode,
+  type Deployment,
+  RETAIN_SECONDS,
+  ThreeNodes,
+} from './deployments.ts';
 
 const test = suite('sim/compaction/erasure');
 const SEED = testSeed('sim/compaction/erasure');
-/** The bucket needs a base and a sweep after the pass. */
-const BUCKET_SECONDS = 20;
+/** The bucket needs a base and a sweep after the pass, and a replacement can delay them. */
+const BUCKET_SECONDS = 3 * BUCKET_KEEP_SECONDS;
 
 interface Scenario {
   deploy(prng: Prng): Deployment;
@@ -47,7 +53,10 @@ const SCENARIOS: Record<string, Scenario> = {
 async function check(customers: Customers, { promise }: Scenario): Promise<void> {
   await customers.requireNothingTrimmedEarly();
   if (promise === 'erased later') return;
-  const found = customers.findErased(DEADLINE_SECONDS + BUCKET_SECONDS);
+  const found = customers.findErased(
+    DEADLINE_SECONDS,
+    promise === 'erased' ? DEADLINE_SECONDS + BUCKET_SECONDS : Infinity,
+  );
   const overdueNodes = await customers.overdueNodes();
   if (promise === 'erased') assert.equal([found, overdueNodes], [null, []]);
   else assert.ok(found === null || overdueNodes.length > 0, `${found}, and nothing is reported`);
@@ -75,8 +84,8 @@ async function play(scenario: Scenario, prng: Prng, isFull: boolean): Promise<vo
     if (prng.chance(0.7)) await customers.erase(prng.next(customers.present.length));
     await turn();
   }
-  for (let turns = 0; customers.findErased(0) !== null; turns++) {
-    assert.ok(turns < 30, customers.findErased(0)!);
+  for (let turns = 0; customers.findErased(0, 0) !== null; turns++) {
+    assert.ok(turns < 30, customers.findErased(0, 0)!);
     await turn();
   }
   await customers.requireValues();
