@@ -1,6 +1,6 @@
 // Restores the node's time state at startup. After downtime, a node distrusts its wall clock for ten minutes,
 // which is longer than many containers run. The store's clock is used to confirm the wall clock instead.
-import { readTime, TimeFile, type TimeKept } from '../../../node/ages.ts';
+import { Ages, readTime, TimeFile, type TimeKept } from '../../../node/ages.ts';
 import { CLOCK_SET_MS } from '../../../node/clock.ts';
 import type { Ledger } from '../ledger.ts';
 import type { BucketPorts } from '../ports.ts';
@@ -21,10 +21,15 @@ export async function settleTime(ports: BucketPorts, ofBase: TimeKept | null, le
   // If the wall clock was set back, `downMs` includes that jump, so it is not counted as elapsed time.
   const counts =
     isConfirmed && downMs > 0 && kept.clock.nowMs >= CLOCK_SET_MS && kept.clock.putBackMs < CLOCKS_AGREE_MS;
-  const clock = counts
-    ? { ...kept.clock, nowMs, passedMs: kept.clock.passedMs + downMs, doubt: [] }
-    : kept.clock;
-  await new TimeFile(disk, () => ({ ...kept, clock }), logEvent).close();
+  await new TimeFile(disk, () => (counts ? afterDowntime(kept, downMs) : kept), logEvent).close();
+}
+
+function afterDowntime({ clock, ages: stored }: TimeKept, downMs: number): TimeKept {
+  const ages = new Ages(stored);
+  // A clock that was behind has not counted an earlier downtime, so `downMs` includes time before its marks.
+  if (clock.silentLeftMs > 0) ages.shift(clock.vagueSinceMs, downMs);
+  const moved = { nowMs: clock.nowMs + downMs, passedMs: clock.passedMs + downMs };
+  return { clock: { ...clock, ...moved, doubt: [], silentLeftMs: 0 }, ages: ages.store() };
 }
 
 function underPresentUids({ clock, ages }: TimeKept, ledger: Ledger): TimeKept {
