@@ -16,7 +16,9 @@ import { Interrupt } from './interrupt.ts';
 import { checkName } from './operands.ts';
 import { counted, JSON_OPTION, printResult } from './output.ts';
 import { CONDITION_OPTIONS, conditionsOption, produceIfUnchanged } from './produce/conditional.ts';
+import { KEY_FIELD_DETAILS, KEY_FIELD_OPTION, keyFieldOption } from './produce/key-field/keyed-input.ts';
 import { DUE_DETAILS, DUE_OPTIONS, dueOption, produceLater, REPLACE_OPTION } from './produce/later.ts';
+import { MissingKeys } from './produce/missing-keys.ts';
 import { idempotencyKeyOption, produceOnce } from './produce/once.ts';
 import { parseJsonRecord } from './record-json.ts';
 import { ResumedInput, resumingProducer, tellUnfinished } from './resumed-input.ts';
@@ -47,6 +49,7 @@ export const produceCommand: Command = {
   arity: [1, 2],
   options: {
     key: { type: 'string', hint: 'KEY', help: 'the key of each record' },
+    ...KEY_FIELD_OPTION,
     tombstone: { type: 'boolean', help: 'append one record without a value, which deletes --key from a compacted log' },
     header: {
       type: 'string', multiple: true, hint: 'NAME=VALUE',
@@ -78,6 +81,8 @@ JSON input: value, key and header values are strings, or {"base64":"…"} for by
 arrays, numbers and booleans are stored as their JSON text. A null value is a tombstone.
 A header cannot be null.
 
+${KEY_FIELD_DETAILS}
+
 When piped, the command prints {"records":N,"firstOffset":N,"lastOffset":N,"seconds":S}.
 The acknowledged records are always a prefix of the input, and the exit code is 0 only if they
 are all of it. Without --producer a lost connection ends the command, and a few more records
@@ -98,12 +103,12 @@ ${DUE_DETAILS}`,
     const conditions = conditionsOption(input.values);
     const key = idempotencyKeyOption(input.values);
     const due = dueOption(input.values);
-    const send = (client: Client): Promise<ExitCode> => {
+    const send = (client: Client, plan: ProducePlan): Promise<ExitCode> => {
       if (conditions !== undefined) return produceIfUnchanged(client, plan, conditions, input.values);
       if (due !== undefined) return produceLater(client, plan, due, key, input.values);
       return key === undefined ? produce(client, plan, input.values) : produceOnce(client, plan, key, input.values);
     };
-    return withClient(input.values, send, { connectTimeoutMs });
+    return withClient(input.values, (client) => checkingKeys(client, plan, send), { connectTimeoutMs });
   },
 };
 
@@ -120,16 +125,20 @@ interface ProducePlan {
   readonly timeoutMs: number;
   /** Given as an argument; undefined: the records come from stdin. */
   readonly value: string | undefined;
+  /** True if the input can contain tombstones. */
+  readonly isJson: boolean;
   readonly split: typeof textLines;
   /** Null for an empty line. */
   readonly parse: (line: Buffer, number: number) => RecordInput | null;
 }
 
 function planOf({ values, operands, literals }: CommandInput): ProducePlan {
+  const operand = operands[1] === '-' && literals?.at(-1) !== '-' ? undefined : operands[1];
+  const keyed = keyFieldOption(values, operand);
   const format = choiceOption(values, 'input', INPUT_FORMATS, 'lines');
   const isTombstone = tombstoneOption(values, operands[1]);
   // The empty VALUE makes a tombstone one record, for which stdin is not read.
-  const value = isTombstone ? '' : operands[1] === '-' && literals?.at(-1) !== '-' ? undefined : operands[1];
+  const value = isTombstone ? '' : operand;
   const plain = isTombstone ? asTombstone : values['input'] === undefined && value === undefined ? warningOfFormatting() : asValue;
   const plan: ProducePlan = {
     log: operands[0]!,
@@ -141,8 +150,9 @@ function planOf({ values, operands, literals }: CommandInput): ProducePlan {
     compression: choiceOption(values, 'compression', COMPRESSIONS, 'none'),
     timeoutMs: durationOption(values, 'timeout') ?? TIMEOUT_MS_DEFAULT,
     value,
-    split: format === 'lines' ? splitLines : textLines,
-    parse: withKeyAndHeaders(values, format === 'json' ? parseJsonRecord : plain),
+    isJson: format === 'json',
+    split: keyed?.split.bind(keyed) ?? (format === 'lines' ? splitLines : textLines),
+    parse: withKeyAndHeaders(values, keyed?.parse.bind(keyed) ?? (format === 'json' ? parseJsonRecord : plain)),
   };
   if (plan.producer !== undefined) checkName('--producer', plan.producer);
   if (plan.resume !== undefined) {
@@ -153,6 +163,24 @@ function planOf({ values, operands, literals }: CommandInput): ProducePlan {
   }
   if (plan.expect !== undefined && plan.producer !== undefined) throw new CliError('--expect and --producer do not go together', Exit.usage);
   return plan;
+}
+
+/** Runs `send` with a plan that also checks each record for a missing key. */
+async function checkingKeys(
+  client: Client,
+  plan: ProducePlan,
+  send: (client: Client, plan: ProducePlan) => Promise<ExitCode>,
+): Promise<ExitCode> {
+  const missingKeys = new MissingKeys(client, plan.log);
+  if (plan.isJson) await missingKeys.prepareForTombstones();
+  const parse: ProducePlan['parse'] = (line, number) => {
+    const record = plan.parse(line, number);
+    if (record !== null) missingKeys.check(record, number);
+    return record;
+  };
+  const code = await send(client, { ...plan, parse });
+  await missingKeys.settled();
+  return code;
 }
 
 /** Throws CliError (usage). */

@@ -25,6 +25,6 @@ export function parseJsonRecord(bytes: Buffer, line: number): RecordInput | null
 }
 
 /** DOS tools end a file with Ctrl-Z. */
-function isBlank(bytes: Buffer): boolean {
+export function isBlank(bytes: Buffer): boolean {
   return bytes.length <= 1024 && ['', '\x1a'].includes(bytes.toString('utf8').trim());
 }
