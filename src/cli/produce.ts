@@ -20,6 +20,7 @@ import { KEY_FIELD_DETAILS, KEY_FIELD_OPTION, keyFieldOption } from './produce/k
 import { DUE_DETAILS, DUE_OPTIONS, dueOption, produceLater, REPLACE_OPTION } from './produce/later.ts';
 import { MissingKeys } from './produce/missing-keys.ts';
 import { idempotencyKeyOption, produceOnce } from './produce/once.ts';
+import { StreamProducer } from './produce/stream-producer.ts';
 import { parseJsonRecord } from './record-json.ts';
 import { ResumedInput, resumingProducer, tellUnfinished } from './resumed-input.ts';
 import { checkStdout, outputTaken } from './stdout.ts';
@@ -86,8 +87,9 @@ ${KEY_FIELD_DETAILS}
 When piped, the command prints {"records":N,"firstOffset":N,"lastOffset":N,"seconds":S}.
 The acknowledged records are always a prefix of the input, and the exit code is 0 only if they
 are all of it. Without --producer a lost connection ends the command, and a few more records
-may have been stored; with it they are retried without duplicates. Ctrl-C stops reading,
-waits briefly for what was sent, and exits 130.
+may have been stored; with it they are retried without duplicates. With several addresses, a
+command that runs for over a second also retries. Ctrl-C stops reading, waits briefly for
+what was sent, and exits 130.
 
 --resume NAME stores each line once, however often you restart the command. Always give the
 input from its first line; the server knows how many lines it has under NAME. A last line
@@ -251,7 +253,8 @@ async function produce(client: Client, plan: ProducePlan, values: OptionValues):
     stop.now();
   };
   interrupt.whenRaised(() => stop.now());
-  const producer = client.producer(plan.log, {
+  const hasSeveralAddresses = connectOptions(values).address.length > 1;
+  const producer = new StreamProducer(client, plan.log, {
     ...(plan.resume === undefined ? { name: plan.producer, batchRecords: plan.batchRecords } : resumingProducer(plan.resume)),
     inOrder: true,
     expectedOffset: plan.expect,
@@ -261,9 +264,9 @@ async function produce(client: Client, plan: ProducePlan, values: OptionValues):
     deliveryTimeoutMs: plan.timeoutMs,
     onAck: (receipt, count) => note(tally, receipt, count),
     onError: fail,
-  });
+  }, hasSeveralAddresses);
   // An idempotent producer fails here if the log does not exist.
-  producer.ready().catch(fail);
+  producer.current.ready().catch(fail);
   const fault = await Promise.race([appendAll(plan, producer, stop, tally), stop.happened]).catch(fail);
   // The records before a wrong line are sent, so that `records` tells where to continue.
   const isDone = await interrupt.finish(producer.close().catch(fail));
@@ -312,7 +315,7 @@ class Stop {
 /** Appends a record for each line; returns what is wrong with the input, or null. Throws the producer's error. */
 async function appendAll(
   { value, split, parse, resume }: ProducePlan,
-  producer: Producer,
+  producer: StreamProducer,
   stop: Stop,
   tally: Tally,
 ): Promise<CliError | null> {
@@ -320,7 +323,7 @@ async function appendAll(
     return new CliError('cannot read stdin: it is a directory');
   }
   const inputSize = value === undefined ? stdinSize() : null;
-  const resumed = resume === undefined ? null : new ResumedInput(resume, (await producer.ready())!.nextSeq);
+  const resumed = resume === undefined ? null : new ResumedInput(resume, (await producer.current.ready())!.nextSeq);
   const progress = new Progress();
   let number = 0;
   let bytes = 0;
@@ -329,13 +332,15 @@ async function appendAll(
     const unfinished = resumed === null ? undefined : tellUnfinished;
     const input = value === undefined ? split(process.stdin, unfinished) : [[Buffer.from(value)]];
     for await (const lines of input) {
+      await producer.switchIfRegistered();
+      if (stop.isSet) return null;
       for (const line of lines) {
         bytes += line.length + 1;
         number++;
         const record = parse(line, number);
         const isNew = record !== null && resumed?.skips() !== true;
         if (isNew) sent++;
-        if (isNew && !append(producer, record, number)) await producer.drained();
+        if (isNew && !append(producer.current, record, number)) await producer.current.drained();
         if (stop.isSet) return null;
       }
       // The bar shows what is stored, not what is read.
