@@ -1,7 +1,7 @@
 // Tracks the senders of the logs that have a replica on this node, for status and metrics. A hub whose
 // senders are all silent is idle, so this must also cover logs that are closed or have not been used since
 // startup.
-import { SENDERS, type SenderTable } from '../replica/modules/senders.ts';
+import { SENDERS, type SenderRow, type SenderTable } from '../replica/modules/senders.ts';
 import type { LogReplica } from '../replica/replica.ts';
 import type { LeaderService } from './leader-work.ts';
 import type { Node } from './node.ts';
@@ -19,6 +19,14 @@ interface SilentSender {
   readonly origin: string;
   readonly identity: string;
   readonly silentMs: number;
+}
+
+/** Release 0.7.0 stored a row with the server's own identity for each `local://` forward. */
+const LOCAL_FORWARD_IDENTITY = '$server';
+
+/** Returns the senders, least recently seen first. */
+export function clientRows(table: SenderTable): SenderRow[] {
+  return [...table.rows()].filter(({ identity }) => identity !== LOCAL_FORWARD_IDENTITY);
 }
 
 export class SenderWatch implements LeaderService {
@@ -55,14 +63,11 @@ export class SenderWatch implements LeaderService {
     for (const slot of this.#node.replicas.slots()) {
       if (slot.replica !== null) this.watch(slot.replica, slot);
       const table = this.#tables.get(slot);
-      if (table == null || table.isEmpty) continue;
-      counts.push({ log: slot.name, count: table.size });
-      const end = silent.length + most;
-      for (const { origin, identity, lastSeen } of table.rows()) {
-        if (
-          silent.push({ log: slot.name, origin, identity, silentMs: Math.max(0, nowMs - lastSeen) }) === end
-        )
-          break;
+      const rows = table == null ? [] : clientRows(table);
+      if (rows.length === 0) continue;
+      counts.push({ log: slot.name, count: rows.length });
+      for (const { origin, identity, lastSeen } of rows.slice(0, most)) {
+        silent.push({ log: slot.name, origin, identity, silentMs: Math.max(0, nowMs - lastSeen) });
       }
       silent = silent.sort((a, b) => b.silentMs - a.silentMs).slice(0, most);
     }

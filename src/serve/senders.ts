@@ -1,5 +1,6 @@
 // Records the senders of a log (wire/forwards/senders.ts) as they append, and handles the requests that list and
 // forget them.
+import { clientRows } from '../node/sender-watch.ts';
 import { RoomFor } from '../replica/context.ts';
 import { ORIGINS } from '../replica/modules/origins.ts';
 import { SENDERS, type SenderRow } from '../replica/modules/senders.ts';
@@ -40,6 +41,8 @@ export function noteSender(
   // The origin of a forward's dead letters is not tracked, because it is silent in normal operation.
   if (isServerOrigin(origin) || isLetterOrigin(origin) || lacksVersion(service, SENDERS.activeVersion))
     return;
+  // A `local://` forward has its own status and alerts, and is silent whenever its source is.
+  if (sender.isServer === true) return;
   const identity = sender.name.slice(0, IDENTITY_LENGTH_MAX).toWellFormed();
   const lastSeen = Math.floor(replica.context.clock.nowMs());
   const known = replica.modules.view(SENDERS).get(origin);
@@ -58,7 +61,7 @@ async function handleSenders(
 }
 
 async function list(replica: LogReplica, after: string, deadlineMs: number): Promise<SendersResponse> {
-  const rows = [...replica.modules.view(SENDERS).rows()].filter(({ origin }) => origin > after);
+  const rows = clientRows(replica.modules.view(SENDERS)).filter(({ origin }) => origin > after);
   const senders: SendersResponse['senders'] = [];
   let size = 0;
   for (const row of rows.sort((a, b) => (a.origin < b.origin ? -1 : 1))) {

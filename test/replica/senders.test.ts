@@ -44,6 +44,15 @@ async function singleNode() {
 
 const silentAt = (node) => node.features.senders.stats(10).silent.map(({ identity }) => identity);
 
+test('the row that release 0.7.0 stored for a local forward is neither listed nor reported', async () => {
+  const { story, node } = await singleNode();
+  await story.finish(send(node, '$server', 'uid/local', 1));
+  await story.finish(send(node, 'box', 'uid/remote', 1));
+  assert.equal(await listed(story, node), [['uid/remote', 'box', 1, 0]]);
+  assert.equal(silentAt(node), ['box']);
+  assert.equal(node.features.senders.stats(10).counts, [{ log: 'readings', count: 1 }]);
+});
+
 test('the identity that sent last and its time outlive the leader, and every replica reports them', async () => {
   const story = await new Story(3).start();
   await story.create(story.nodes[0], 'readings');

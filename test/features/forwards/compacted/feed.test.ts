@@ -65,6 +65,14 @@ test('keys, headers, client times, tombstones and order survive', async () => {
   });
 });
 
+test('the forward is not a sender of its target', async () => {
+  const edge = await startFeed();
+  await edge.produceBatch(changes('a=1'));
+  await edge.advance(1_000);
+  assert.equal(await tableOf(edge), { a: '1' });
+  assert.equal((await edge.run(edge.logs.senders({ log: 'customers' }, ''))).senders, []);
+});
+
 for (const order of [
   [createSource, createTarget],
   [createTarget, createSource],
