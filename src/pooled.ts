@@ -19,8 +19,9 @@ import { makeDataDirectory, StartError } from './start/start-checks.ts';
 import type { Logger } from './text/logger.ts';
 import { parseAddress } from './text/units.ts';
 import { type ClosableStore, storeAt } from './wiring/bucket.ts';
+import { DiskProgress } from './wiring/disk-progress.ts';
 import { poolPorts } from './wiring/pool/ports.ts';
-import { within } from './wiring/within.ts';
+import { within, withinOrUntilStalled } from './wiring/within.ts';
 
 /** Minimum time allowed for a shutdown step, however short the grace period is. */
 const STEP_MS = 1_000;
@@ -63,6 +64,7 @@ class PooledSidecar implements Sidecar {
   readonly #unlock: () => Promise<void>;
   readonly #folder: string;
   readonly #member: PoolMember;
+  readonly #diskProgress = new DiskProgress();
   /** The most recently started instance. */
   #current: Sidecar | undefined;
   #isDiskStuck = false;
@@ -75,7 +77,7 @@ class PooledSidecar implements Sidecar {
     this.#folder = join(settings.dataDir, 'pool-instances');
     const logEvent: LogEvent = (level, event, fields) => logger.log(level, event, fields);
     const ports = {
-      ...poolPorts(store, settings, this.#folder, logEvent),
+      ...poolPorts(store, settings, this.#folder, logEvent, this.#diskProgress),
       startOwn: (start: OwnStart) => this.#startOwn(start),
       onFailure: (error: unknown) => this.#giveUp(error),
     };
@@ -112,10 +114,12 @@ class PooledSidecar implements Sidecar {
   async stop(): Promise<boolean> {
     const stopped = this.#member.stop();
     // Allow one grace period for stopping the node and one for cleaning up its prefix.
-    await within(2 * Math.max(this.#settings.shutdownGrace, STEP_MS), stopped);
+    const graceMs = Math.max(this.#settings.shutdownGrace, STEP_MS);
+    await withinOrUntilStalled(2 * graceMs, stopped, this.#diskProgress, graceMs);
     // If closing the store interrupts any work, another instance finishes it once the marker is stale.
     this.#store.close();
-    if (!(await within(2 * STEP_MS, stopped)) || this.#isDiskStuck) return false;
+    const hasStopped = await withinOrUntilStalled(2 * STEP_MS, stopped, this.#diskProgress, 2 * STEP_MS);
+    if (!hasStopped || this.#isDiskStuck) return false;
     await this.#unlock();
     return true;
   }
@@ -129,6 +133,7 @@ class PooledSidecar implements Sidecar {
       this.#logger,
       {
         handlers: POOL_REFUSALS,
+        diskProgress: this.#diskProgress,
         status: () => this.#member.status,
         join: ({ owner }) => {
           owner.onFenced = onFenced;
@@ -153,8 +158,7 @@ class PooledSidecar implements Sidecar {
       this.#isDiskStuck = true;
       return null;
     }
-    // Files that cannot be removed now are removed at the next startup.
-    await rm(dataDir, { recursive: true, force: true }).catch(() => undefined);
+    await this.#diskProgress.removeDirectory(dataDir);
     if (measured === null) return null;
     const { unsent, obstacles } = measured.backlog;
     const added = addedSince(measured.extents, extentsOf(sidecar.node));

@@ -50,6 +50,7 @@ import type { Address } from './text/units.ts';
 import { ErrorCode } from './wire/errors.ts';
 import type { SessionConfig } from './wire/session/ports.ts';
 import { Watched } from './start/watched.ts';
+import type { DiskProgress } from './wiring/disk-progress.ts';
 import { createHttp } from './wiring/main-port.ts';
 import { monotonicMs } from './wiring/monotonic.ts';
 import { RunningSidecar } from './wiring/running.ts';
@@ -67,7 +68,7 @@ export async function startSidecar(given: Settings, logger: Logger, seat?: PoolS
   return startWithStandby(given, logger, (settings, tenure) => startNode(settings, logger, undefined, tenure), onStandby);
 }
 
-interface PreparedNode extends Omit<OptionalParts, 'links'> {
+interface PreparedNode extends Omit<OptionalParts, 'links' | 'diskProgress'> {
   readonly settings: Settings;
   readonly trust: PeerTrust;
   readonly access: Access;
@@ -111,7 +112,7 @@ async function startNode(given: Settings, logger: Logger, seat?: PoolSeat, tenur
   try {
     await openProbes(probes, settings);
     links = await openLinks(settings, logger, tenure);
-    return await bringUp(settings, logger, trust, access, probes, lock, watch, { forwards, pushes, links }, bucket, seat);
+    return await bringUp(settings, logger, trust, access, probes, lock, watch, { forwards, pushes, links, diskProgress: (seat ?? tenure)?.diskProgress }, bucket, seat);
   } catch (error) {
     await bucket.opened?.abandon();
     probes.close();
@@ -154,6 +155,7 @@ interface OptionalParts {
   readonly forwards: readonly Forward[];
   readonly pushes: Pushes | null;
   readonly links: Links | null;
+  readonly diskProgress: DiskProgress | undefined;
 }
 
 async function bringUp(
@@ -164,7 +166,7 @@ async function bringUp(
   probes: ProbePort,
   lock: Lock,
   watch: LockWatch,
-  { forwards: configuredForwards, pushes, links }: OptionalParts,
+  { forwards: configuredForwards, pushes, links, diskProgress }: OptionalParts,
   bucketStart: BucketStart,
   seat: PoolSeat | undefined,
 ): Promise<RunningSidecar> {
@@ -194,6 +196,7 @@ async function bringUp(
       onMemoryPause: (paused) => running?.listener.setPaused(paused),
       ...(peers === null ? {} : { peers }),
       offsite: bucket?.owner.offsite,
+      onDiskHealth: (health) => diskProgress?.watch(settings.dataDir, health),
     },
     config,
   );

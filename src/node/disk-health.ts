@@ -44,6 +44,8 @@ export class DiskHealth {
   readonly #logEvent: LogEvent;
   /** Oldest first. */
   readonly #unfinished = new Set<Operation>();
+  /** When the operation that was then the oldest last succeeded. */
+  #advancedAtMs = 0;
   #tickedMs: number | null = null;
   #stuckAtMs = -Infinity;
   #suspectAtMs = -Infinity;
@@ -63,6 +65,7 @@ export class DiskHealth {
     this.#unfinished.add(operation);
     result.then(
       () => {
+        if (operation === this.#oldest) this.#advancedAtMs = this.nowMs;
         this.#unfinished.delete(operation);
         this.finishedCount++;
       },
@@ -128,6 +131,11 @@ export class DiskHealth {
   /** The age of the oldest unfinished operation as of the last tick, or 0 if there is none. */
   get oldestMs(): number {
     return this.nowMs - (this.#oldest?.sinceMs ?? this.nowMs);
+  }
+
+  /** Like `oldestMs`, but without the time in which that operation was queued behind earlier ones. */
+  get blockedMs(): number {
+    return Math.min(this.oldestMs, this.nowMs - this.#advancedAtMs);
   }
 
   /** Whether the last probe has failed. */

@@ -71,6 +71,8 @@ export interface NodePorts {
   readonly peers?: ClusterPeers;
   /** Only without peers. */
   readonly offsite?: Offsite | undefined;
+  /** Gets the node's disk health before its first disk operation. */
+  readonly onDiskHealth?: (health: DiskHealth) => void;
 }
 
 export interface NodeConfig {
@@ -218,6 +220,7 @@ export class Node {
     const clustering = ports.peers ? await loadCluster(ports.peers) : null;
     const counters = new Counters();
     const diskHealth = new DiskHealth(ports.logEvent);
+    ports.onDiskHealth?.(diskHealth);
     const disk = new MeteredDisk(ports.disk, ports.clock, counters, diskHealth);
     const { indexBlocks, ...buffers } = memoryOf(ports, config, counters);
     const kept = await readTime(disk, ports.logEvent);

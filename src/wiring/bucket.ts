@@ -22,12 +22,15 @@ import type { StandbyState } from './standby/state.ts';
 import type { Service } from '../wire/session/ports.ts';
 import { type ClientInterfaces, watchClients } from './standby/client-activity.ts';
 import type { WaitingRoom, WaitingRoomParts } from './standby/waiting-room.ts';
-import { within } from './within.ts';
+import type { DiskProgress } from './disk-progress.ts';
+import { type DiskActivity, within, withinOrUntilStalled } from './within.ts';
 
 export const INTERVAL_MS: Record<AckKind, number> = { bucket: 100, disk: 1_000 };
 const MONTH_MS = 30 * 24 * 3600 * 1000;
 /** How long a node whose startup has failed tries to hand the bucket over to a standby. */
 const ABANDON_MS = 2_000;
+/** A stopping node whose disk has been idle for this long may be waiting for the bucket. */
+const DISK_IDLE_MS = 250;
 
 export type { ClosableStore };
 
@@ -67,6 +70,7 @@ export interface Tenure {
   readonly startsAsStandby: boolean;
   readonly lastStatus: Status | null;
   readonly state: StandbyState;
+  readonly diskProgress: DiskProgress;
   /** Called before the takeover begins. */
   onCreated(bucket: SidecarBucket): void;
 }
@@ -187,15 +191,18 @@ export class SidecarBucket {
 
   /**
    * Stops the node and uploads the remaining records. After `ms` the upload is abandoned, which lets the node
-   * stop.
+   * stop. If closing the logs makes progress but uses up that time, the upload still gets half as much.
    */
-  async stop(ms: number, stopNode: () => Promise<void>): Promise<void> {
-    const timer = setTimeout(() => this.close(), ms);
+  async stop(ms: number, stopNode: () => Promise<void>, disk: DiskActivity): Promise<void> {
     const deadlineMs = performance.now() + ms;
-    await stopNode();
-    await this.owner.finish(deadlineMs);
-    clearTimeout(timer);
+    const stopped = stopNode();
+    const finished = stopped.then(() => this.owner.finish(deadlineMs));
+    const afterStop = withinOrUntilStalled(ms, stopped, disk, DISK_IDLE_MS).then(
+      (hasStopped) => hasStopped && within(ms / 2, finished),
+    );
+    await Promise.all([within(ms, finished), afterStop]);
     this.close();
+    await finished;
     if (this.owner.fencedReason === null) this.#sayUnshipped('start sidelog again with this data directory');
     if (!this.owner.needsRepair) return;
     this.#logger.log('error', 'bucket not repaired', {

@@ -16,6 +16,7 @@ import type { DescriptorShares } from '../start/descriptor-shares.ts';
 import type { Logger } from '../text/logger.ts';
 import type { Turn } from '../tls/turn.ts';
 import type { SidecarBucket } from './bucket.ts';
+import type { DiskProgress } from './disk-progress.ts';
 import type { Features } from './features.ts';
 import type { nodeConfig } from './from-settings.ts';
 import type { Gossiping } from './gossiping.ts';
@@ -77,6 +78,7 @@ export interface Sidecar {
 export interface PoolSeat {
   /** These handlers replace the features' handlers for the same ops. */
   readonly handlers: Handlers;
+  readonly diskProgress: DiskProgress;
   status(): PoolStatus;
   /** Joins the pool. Awaited after the node has taken over its prefix and before it serves anything. */
   join(bucket: SidecarBucket): Promise<void>;

@@ -215,7 +215,7 @@ export class RunningSidecar implements Sidecar {
     const leftMs = settings.shutdownGrace - (monotonicMs() - startedMs);
     const closeMs = Math.max(leftMs, CLOSE_MS_MIN);
     const stopNode = (): Promise<void> => node.stop(closeMs);
-    const closing = bucket === null ? stopNode() : bucket.stop(closeMs, stopNode);
+    const closing = bucket === null ? stopNode() : bucket.stop(closeMs, stopNode, node.context.diskHealth);
     const limitMs = bucket === null ? closeMs : closeMs + CLOSE_MS_MIN;
     const stallMs = Math.max(settings.shutdownGrace, CLOSE_MS_MIN);
     const stopped = await withinOrUntilStalled(limitMs, closing, node.context.diskHealth, stallMs);

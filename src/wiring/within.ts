@@ -7,6 +7,8 @@ const STEP_MS = 10;
 /** A step whose timer fires late counts as at most this long. */
 const STEP_MS_MAX = 50;
 
+export type DiskActivity = Pick<DiskHealth, 'finishedCount' | 'blockedMs'>;
+
 /** Resolves with true when `work` is done, or with false after `ms`. */
 export function within(ms: number, work: Promise<unknown>): Promise<boolean> {
   return unless((elapsedMs) => elapsedMs >= ms, work);
@@ -14,12 +16,12 @@ export function within(ms: number, work: Promise<unknown>): Promise<boolean> {
 
 /**
  * Like `within`, but keeps waiting after `ms` while the disk makes progress. Progress has ended when one operation has
- * taken `stallMs`, or when none has finished for that long.
+ * been the oldest for `stallMs`, or when none has finished for that long.
  */
 export function withinOrUntilStalled(
   ms: number,
   work: Promise<unknown>,
-  disk: Pick<DiskHealth, 'finishedCount' | 'oldestMs'>,
+  disk: DiskActivity,
   stallMs: number,
 ): Promise<boolean> {
   let { finishedCount } = disk;
@@ -27,7 +29,7 @@ export function withinOrUntilStalled(
   return unless((elapsedMs) => {
     if (disk.finishedCount !== finishedCount) progressMs = elapsedMs;
     finishedCount = disk.finishedCount;
-    return elapsedMs >= ms && Math.max(disk.oldestMs, elapsedMs - progressMs) >= stallMs;
+    return elapsedMs >= ms && Math.max(disk.blockedMs, elapsedMs - progressMs) >= stallMs;
   }, work);
 }
 

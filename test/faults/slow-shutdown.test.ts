@@ -4,13 +4,31 @@ import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
-import { endAll, type Server, serve, temporaryFolder } from '../support/sidecar.ts';
+import { Receiver } from '../features/forwards/http/support.ts';
+import { S3Mock } from '../support/s3-mock.ts';
+import { endAll, type ServeOptions, type Server, serve, temporaryFolder } from '../support/sidecar.ts';
 
 const test = suite('faults/slow-shutdown');
+let mock: S3Mock;
+let endpoint: Receiver;
+test.before(async () => {
+  mock = await S3Mock.start();
+  endpoint = await Receiver.start();
+});
 test.after.each(endAll);
+test.after(() => {
+  mock.close();
+  endpoint.close();
+});
+
+const PAUSE = 'Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 2200)';
 
 /** `onSync` is the body of a function that gets `finish`, which reports success, and `count`, which starts at 1. */
-async function serveWithSyncs(grace: string, onSync: string): Promise<Server> {
+async function serveWithSyncs(
+  grace: string,
+  onSync: string,
+  { args = [], env }: ServeOptions = {},
+): Promise<Server> {
   const script = join(temporaryFolder(), 'syncs.cjs');
   writeFileSync(
     script,
@@ -25,8 +43,8 @@ async function serveWithSyncs(grace: string, onSync: string): Promise<Server> {
     }`,
   );
   const server = await serve({
-    args: ['--shutdown-grace', grace],
-    env: { NODE_OPTIONS: `--require ${script}` },
+    args: ['--shutdown-grace', grace, ...args],
+    env: { ...env, NODE_OPTIONS: `--require ${script}` },
   });
   const url = `http://${server.address}/v1/logs/default/records`;
   const headers = { 'content-type': 'application/json' };
@@ -41,8 +59,7 @@ async function expectCleanExit(server: Server): Promise<void> {
 }
 
 test('a server that is paused while it closes its logs exits cleanly', async () => {
-  const pause = 'Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 2200)';
-  await expectCleanExit(await serveWithSyncs('2s', `if (count === 1) ${pause}; finish();`));
+  await expectCleanExit(await serveWithSyncs('2s', `if (count === 1) ${PAUSE}; finish();`));
 });
 
 test('a server exits cleanly if its syncs outlast the grace period only together', async () => {
@@ -51,6 +68,40 @@ test('a server exits cleanly if its syncs outlast the grace period only together
 
 test('a server kills itself if its disk stalls in the middle of the shutdown', async () => {
   const server = await serveWithSyncs('500ms', 'if (count === 1) setTimeout(finish, 300);');
+  assert.is(await server.end(), null);
+  assert.is(server.child.signalCode, 'SIGKILL');
+});
+
+test('a pause does not make a server abandon its last upload', async () => {
+  const args = ['--bucket', mock.url('paused'), '--bucket-ack', 'disk', '--bucket-interval', '1h'];
+  const server = await serveWithSyncs('2s', `if (count === 1) ${PAUSE}; finish();`, { args, env: mock.env });
+  await expectCleanExit(server);
+});
+
+/** An instance whose logs need more syncs than the pool's own limits have time for. */
+async function serveInPool(name: string, onSync: string): Promise<Server> {
+  const forward = ['--forward', `hooks=${endpoint.url}`];
+  const options = { args: ['--bucket-pool', mock.url(name), ...forward, '--drain', '0'], env: mock.env };
+  const server = await serveWithSyncs('1s', onSync, options);
+  for (let i = 0; i < 8; i++) {
+    const url = `http://${server.address}/v1/logs/log-${i}`;
+    const headers = { 'content-type': 'application/json' };
+    assert.ok((await fetch(url, { method: 'PUT', headers, body: '{}' })).ok);
+    assert.ok((await fetch(`${url}/records`, { method: 'POST', headers, body: '{"value":"a"}' })).ok);
+  }
+  return server;
+}
+
+test('an instance of a pool exits cleanly while its queue of syncs advances', async () => {
+  const inTurn =
+    'global.queue = Promise.resolve(global.queue).then(() => new Promise((next) => setTimeout(next, 300)))';
+  await expectCleanExit(
+    await serveInPool('slow', `if (count > 16) return finish(); (${inTurn}).then(finish);`),
+  );
+});
+
+test('an instance of a pool kills itself if its disk stalls', async () => {
+  const server = await serveInPool('stalled', '');
   assert.is(await server.end(), null);
   assert.is(server.child.signalCode, 'SIGKILL');
 });

@@ -1,7 +1,7 @@
 // An adopted node, which runs as a second node in the process. It has no listener, is restored from another
 // instance's prefix, and runs this process's forwards on the restored logs.
 import { randomBytes } from 'node:crypto';
-import { mkdir, rm } from 'node:fs/promises';
+import { mkdir } from 'node:fs/promises';
 import { BadObjectError, BucketError, EndedError } from '../../features/bucket/errors.ts';
 import { BucketOwner } from '../../features/bucket/owner.ts';
 import type { Forwards } from '../../features/forwards/forwards.ts';
@@ -22,6 +22,7 @@ import { ProtocolError } from '../../wire/errors.ts';
 import { bucketPorts, type ClosableStore, INTERVAL_MS } from '../bucket.ts';
 import { bucketLimitsOf, downloadsMaxOf } from '../bucket-memory.ts';
 import { nodeConfig } from '../from-settings.ts';
+import type { DiskProgress } from '../disk-progress.ts';
 import { within } from '../within.ts';
 
 const TICK_MS = 50;
@@ -38,6 +39,7 @@ const NOT_KNOWN: Backlog = { unsent: 1, obstacles: [] };
 export class Adopted implements AdoptedNode {
   readonly #settings: Settings;
   readonly #store: ClosableStore;
+  readonly #diskProgress: DiskProgress;
   readonly #logEvent: LogEvent;
   #owner: BucketOwner | null = null;
   #node: Node | null = null;
@@ -48,7 +50,8 @@ export class Adopted implements AdoptedNode {
    * `settings.dataDir` belongs to this node alone, and is inside a directory that the process has locked or
    * created.
    */
-  constructor(settings: Settings, store: ClosableStore, logEvent: LogEvent) {
+  constructor(settings: Settings, store: ClosableStore, diskProgress: DiskProgress, logEvent: LogEvent) {
+    this.#diskProgress = diskProgress;
     this.#settings = settings;
     this.#store = store;
     this.#logEvent = logEvent;
@@ -93,8 +96,7 @@ export class Adopted implements AdoptedNode {
     this.#endBucket();
     await this.#node?.stop(0);
     clearInterval(this.#ticking);
-    // Files that cannot be removed now are removed at the next startup.
-    await rm(this.#settings.dataDir, { recursive: true, force: true }).catch(() => undefined);
+    await this.#diskProgress.removeDirectory(this.#settings.dataDir);
   }
 
   async #start(signal: AbortSignal): Promise<void> {
@@ -123,7 +125,13 @@ export class Adopted implements AdoptedNode {
     };
     const { defer } = new Turn();
     const node = await Node.start(
-      { ...ports, defer, onMemoryPause: () => {}, offsite: owner.offsite },
+      {
+        ...ports,
+        defer,
+        onMemoryPause: () => {},
+        offsite: owner.offsite,
+        onDiskHealth: (health) => this.#diskProgress.watch(settings.dataDir, health),
+      },
       config,
     );
     this.#node = node;

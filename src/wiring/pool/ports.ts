@@ -8,6 +8,7 @@ import type { PoolPorts } from '../../features/pool/ports.ts';
 import type { LogEvent } from '../../replica/context.ts';
 import type { Settings } from '../../start/config.ts';
 import { storeAt } from '../bucket.ts';
+import { DiskProgress } from '../disk-progress.ts';
 import { Adopted } from './adopted.ts';
 
 const ID_SIZE = 8;
@@ -18,6 +19,7 @@ export function poolPorts(
   settings: Settings,
   folder: string,
   logEvent: LogEvent,
+  diskProgress: DiskProgress = new DiskProgress(),
 ): PoolPorts {
   const newId = (): string => randomBytes(ID_SIZE).toString('hex');
   return {
@@ -32,7 +34,7 @@ export function poolPorts(
         nodeName: nodeNameOf(instance),
         dataDir: join(folder, `adopted-${newId()}`),
       };
-      const node = new Adopted(own, await storeAt(url), (level, event, fields) =>
+      const node = new Adopted(own, await storeAt(url), diskProgress, (level, event, fields) =>
         logEvent(level, event, { adopted: instance, ...fields }),
       );
       await node.open(signal);

@@ -6,9 +6,10 @@ import type { Settings } from '../../start/config.ts';
 import type { Logger } from '../../text/logger.ts';
 import { parseAddress } from '../../text/units.ts';
 import type { SidecarBucket, Tenure } from '../bucket.ts';
+import { DiskProgress } from '../disk-progress.ts';
 import type { Sidecar } from '../parts.ts';
 import type { RunningSidecar } from '../running.ts';
-import { within } from '../within.ts';
+import { withinOrUntilStalled } from '../within.ts';
 import { StandbyState } from './state.ts';
 
 type StartNode = (settings: Settings, tenure: Tenure) => Promise<RunningSidecar>;
@@ -39,6 +40,7 @@ class StandbySidecar implements Sidecar {
   readonly #startNode: StartNode;
   readonly #onStandby: OnStandby;
   readonly #state = new StandbyState();
+  readonly #diskProgress = new DiskProgress();
   /** The newest node that has started. In a standby it has been shut down. */
   #current: RunningSidecar | undefined;
   /** The bucket of the newest startup. */
@@ -111,7 +113,7 @@ class StandbySidecar implements Sidecar {
     try {
       this.#current = await this.#startNode(
         { ...this.#settings, listen },
-        { startsAsStandby, lastStatus, onCreated, state: this.#state },
+        { startsAsStandby, lastStatus, onCreated, state: this.#state, diskProgress: this.#diskProgress },
       );
     } catch (error) {
       if (this.#state.isStopping || !this.#wasFenced) throw error;
@@ -126,8 +128,13 @@ class StandbySidecar implements Sidecar {
   async stop(): Promise<boolean> {
     this.#state.stop();
     this.#bucket?.cancelTakeover();
-    const waitMs = 2 * Math.max(this.#settings.shutdownGrace, CANCEL_MS_MIN);
-    const hasStartupEnded = await within(waitMs, this.#starting);
+    const stallMs = Math.max(this.#settings.shutdownGrace, CANCEL_MS_MIN);
+    const hasStartupEnded = await withinOrUntilStalled(
+      2 * stallMs,
+      this.#starting,
+      this.#diskProgress,
+      stallMs,
+    );
     if (hasStartupEnded && !this.isStandby) await this.#stopNode();
     return hasStartupEnded && !this.#isDiskStuck;
   }
