@@ -41,6 +41,7 @@ import { Descriptors } from './segment/node-disk-descriptors.ts';
 import { LockWatch, OwnedDisk } from './segment/ownership.ts';
 import { NodeService } from './serve/service.ts';
 import { checkCluster, checkReach, checkReserve, makeDataDirectory, StartError, threadPoolSize } from './start/start-checks.ts';
+import { reportEarlierSegmentSize } from './start/segment-size.ts';
 import { settingWarnings } from './start/setting-warnings.ts';
 import { shareDescriptors } from './start/descriptor-shares.ts';
 import { addressWarning } from './tls/own-address.ts';
@@ -214,6 +215,7 @@ async function bringUp(
   if (pushes !== null || configuredForwards.length > 0) running.startingReason = 'it is creating the logs of its forwards and pushes';
   await running.listen();
   await node.settleIn(config);
+  reportEarlierSegmentSize(settings.segmentBytes, node.directory, logger);
   if (identity.fresh) await settleIdentity(disk, identity);
   return finishStartup(running, Promise.all([forwards.begin(), pushes?.begin({ service, turn, logger, node: config })]));
 }

@@ -194,7 +194,7 @@ export const SETTINGS: readonly Setting[] = [
   { key: 'bucketAck', kind: 'choice', fallback: 'bucket', choices: ['bucket', 'disk'], help: 'acknowledge a record once the bucket has it, or once the disk has' },
   { key: 'bucketInterval', kind: 'duration', fallback: null, min: 1, max: 3_600_000, hint: 'TIME', help: 'minimum time between two uploads (default: 100ms; 1s with --bucket-ack disk)' },
   { key: 'indexBackend', kind: 'choice', fallback: 'auto', choices: ['auto', 'mmap', 'mirror'], help: 'how index files are held in memory' },
-  { key: 'segmentBytes', kind: 'size', fallback: '64MiB', min: MIB, max: 1024 * MIB, help: 'segment size of logs that do not set their own' },
+  { key: 'segmentBytes', kind: 'size', fallback: '64MiB', min: MIB, max: 1024 * MIB, help: 'segment size of new logs that do not set their own' },
   { key: 'maxBatch', kind: 'size', fallback: '1MiB', min: 64 * 1024, max: 32 * MIB, help: 'maximum size of a record batch' },
   { key: 'maxFrame', kind: 'size', fallback: '4MiB', min: 64 * 1024 + 8192, max: 64 * MIB, help: 'maximum size of a frame; at least --max-batch + 8 KiB' },
   { key: 'maxInflight', kind: 'count', fallback: 1024, min: 1, max: 65_535, help: 'maximum pending requests per connection' },

@@ -17,6 +17,8 @@ export interface ForwardSettings {
   readonly deadLetterLog: string;
   /** The budget of the log, if the forward has to create it. */
   readonly budgetBytes: number;
+  /** True if the settings name a budget. */
+  readonly isBudgetGiven?: boolean | undefined;
   /** HTTP only: how many records one request may carry. 1 = no joining. */
   readonly joinRecords: number;
   /** HTTP only: the maximum total size of the values in a joined request. A larger record is sent alone. */

@@ -132,7 +132,8 @@ export class LogSetup {
       const logUid = await this.#createPositions().finally(() => this.#makeBuffer());
       const isFirstTime = this.#lacksDeadLetterLog;
       await this.#prepareDeadLetterLogs();
-      if (isFirstTime && this.createsLog) await this.#warnIfUnlimited();
+      const isUnlimited = isFirstTime && this.createsLog && (await this.#warnIfUnlimited());
+      if (!isUnlimited) await this.#warnIfBudgetDiffers();
       this.#readyUid = logUid;
       this.problem = '';
     } catch (error) {
@@ -212,26 +213,55 @@ export class LogSetup {
   /**
    * A crash between creating a log and setting its rules leaves a log that looks like one whose records the
    * user wants to keep. Drop-read would delete those records, so this only warns and lets the operator
-   * decide.
+   * decide. Resolves with true if it has warned.
    */
-  async #warnIfUnlimited(): Promise<void> {
+  async #warnIfUnlimited(): Promise<boolean> {
     const log = this.#log;
     const { directory, context } = this.#service.parts;
     const settings = directory.find(log)?.log.settings;
-    if (settings?.retainBytes !== 0 || settings.retainMs !== 0) return;
-    try {
-      const { rules } = await this.#logs.confirmedState({ log });
-      if (rules.budgetBytes > 0 || rules.dropRead) return;
-    } catch (error) {
-      if (!(error instanceof ProtocolError)) throw error;
-      return;
-    }
+    if (settings?.retainBytes !== 0 || settings.retainMs !== 0) return false;
+    const rules = await this.#rules();
+    if (rules === null || rules.budgetBytes > 0 || rules.dropRead) return false;
     const command = `sidelog log buffer ${log} --budget ${exactSize(this.#budgetBytes)} --drop-read`;
     context.logEvent('warn', 'forwarded log has no limit', {
       log,
       effect: 'it existed before and keeps its settings: records stay after they are forwarded',
       remedy: `none if that is meant; else make it a buffer with "${command}"`,
     });
+    return true;
+  }
+
+  /**
+   * The budget in the settings is not applied to an existing log, because that would undo `sidelog log buffer` at each
+   * startup, and nodes with different settings would overwrite each other.
+   */
+  async #warnIfBudgetDiffers(): Promise<void> {
+    const given = this.#forwards.filter(({ isBudgetGiven }) => isBudgetGiven);
+    if (given.length === 0) return;
+    const wantedBytes = Math.max(...given.map(({ budgetBytes }) => budgetBytes));
+    const rules = await this.#rules();
+    if (rules === null || rules.budgetBytes === wantedBytes) return;
+    const log = this.#log;
+    const wanted = exactSize(wantedBytes);
+    const apply = `run "sidelog log buffer ${log} --budget ${wanted}"`;
+    this.#service.parts.context.logEvent('warn', 'setting is not applied', {
+      setting: 'budget',
+      forward: given.find(({ budgetBytes }) => budgetBytes === wantedBytes)!.name,
+      wanted,
+      log,
+      actual: rules.budgetBytes === 0 ? 'none' : exactSize(rules.budgetBytes),
+      remedy: `${apply}, or remove the budget from the forward's settings`,
+    });
+  }
+
+  /** Resolves with null if the log's leader does not respond. */
+  async #rules(): Promise<{ readonly budgetBytes: number; readonly dropRead: boolean } | null> {
+    try {
+      return (await this.#logs.confirmedState({ log: this.#log })).rules;
+    } catch (error) {
+      if (!(error instanceof ProtocolError)) throw error;
+      return null;
+    }
   }
 
   /**

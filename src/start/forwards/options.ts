@@ -71,6 +71,7 @@ export function checkedForward(given: GivenForward): ForwardOptions {
     ...(target.kind === 'http' ? {} : { targetLog: target.log, isLocal: target.kind === 'local' }),
     deadLetterLog: values.log('deadLetterLog') ?? defaultDeadLetterLog(name),
     budgetBytes: values.size('budget', MIB) ?? FORWARD_DEFAULTS.budgetBytes,
+    ...(values.has('budget') && { isBudgetGiven: true }),
     joinRecords:
       values.count('joinRecords', JOIN_RECORDS_MAX) ?? (format === null ? 1 : JOIN_RECORDS_DEFAULT),
     joinBytes: values.size('joinBytes', 1, JOIN_SIZE_MAX) ?? FORWARD_DEFAULTS.joinBytes,

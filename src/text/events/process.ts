@@ -19,6 +19,11 @@ export const PROCESS_EVENTS: EventTable = {
   request: { message: 'A client sent a request.' },
   'error answered': { message: 'A request failed.' },
   'connection refused': { message: 'A fatal error closed a connection.' },
+  'setting is not applied': {
+    message: 'A setting applies only to new logs, and an existing log has another value.',
+    effect: 'the log keeps its value; writes continue',
+    remedy: 'change the log with "sidelog log buffer" or "sidelog log alter", or correct the setting',
+  },
   'check this setting': {
     message: 'A setting is ambiguous or cannot take effect.',
     effect: 'the server starts with it',
