@@ -82,11 +82,12 @@ test('a CSV row is stored as written, and its key is unquoted', async () => {
   ]);
 });
 
-test('the header decides the separator', async () => {
+test('the header decides the separator and the column', async () => {
   assert.equal(await keysOf('id', 'sep=;\nprice;id\n1,5;a,b\n'), ['a,b']);
   assert.equal(await keysOf('id', 'last, first, middle|id\nx, y|a\n'), ['a']);
   assert.equal(await keysOf('id', '"two\nlines"\tid\n\ta\n'), ['a']);
   assert.equal(await keysOf('nº', Buffer.from('\uFEFFnº\tcity\r\nà\tOslo\r\n', 'utf16le')), ['à']);
+  assert.equal(await keysOf('id', 'City,ID\nOslo,a\n'), ['a']);
   assert.equal(await keysOf('[id]', '[id]\n[id]\n'), ['[id]']);
 });
 
@@ -102,8 +103,9 @@ test('input without a usable key is refused with its line', async () => {
     ['{"id":1}\n7', /^line 2: not an object/],
     ['{\n"id":1\n}', /^line 1: not JSON.*jq -c \./],
     ['[{"id":1}]', /jq -c '\.\[\]'/],
-    ['ID,city\n1,Oslo', /^line 1: the CSV header has no column "id", only: ID, city; did you mean ID\?/],
+    ['ids,city\n1,Oslo', /^line 1: the CSV header has no column "id", only: ids, city; did you mean ids\?/],
     ['c1,Oslo\n', /the first line must name the columns/],
+    ['id,city\n1,Oslo\ncity,id\nRome,2\n', /^line 3: the header is repeated .* in another order/],
     ['id,id\n', /several columns/],
     ['city,id\n"a\nb",\n', /^line 2: the column "id" is empty/],
     ['city,id\nOslo\n', /^line 2: the column "id" is empty/],

@@ -20,13 +20,22 @@ export function parseHeader(text: string, keyName: string): CsvHeader {
   const candidates = [...SEPARATORS]
     .map((separator): CsvHeader => {
       const columns = columnsOf(text, separator);
-      return { separator, columns, keyColumn: columns.indexOf(wanted) };
+      return { separator, columns, keyColumn: indexOfColumn(columns, wanted) };
     })
     .sort((a, b) => b.columns.length - a.columns.length);
   const header = candidates.find(({ keyColumn }) => keyColumn >= 0);
   if (header === undefined) throw missingColumn(keyName, candidates[0]!.columns);
-  if (header.columns.lastIndexOf(wanted) === header.keyColumn) return header;
+  const { columns, keyColumn } = header;
+  if (columns.lastIndexOf(columns[keyColumn]!) === keyColumn) return header;
   throw new RangeError(`the CSV header has several columns named "${excerpt(keyName)}"; rename all but one`);
+}
+
+/** Ignores the case of ASCII letters if exactly one column then matches. Returns -1 if there is no such column. */
+function indexOfColumn(columns: readonly string[], name: string): number {
+  if (columns.includes(name)) return columns.indexOf(name);
+  const fold = (text: string): string => text.replace(/[A-Z]/g, (letter) => letter.toLowerCase());
+  const matches = columns.filter((column) => fold(column) === fold(name));
+  return matches.length === 1 ? columns.indexOf(matches[0]!) : -1;
 }
 
 /** Returns no columns if the quotes do not fit this separator. */

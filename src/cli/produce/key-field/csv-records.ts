@@ -68,8 +68,7 @@ export class CsvRecords {
       return null;
     }
     const { columns, keyColumn, separator } = this.#header;
-    // Concatenated files repeat their header. With one column, such a row may also be data.
-    if (columns.length > 1 && columns.every((column, i) => column === fields[i])) return null;
+    if (isRepeatedHeader(columns, fields)) return null;
     if (count > columns.length) {
       const problem = `the row has ${count} fields, but the header has ${columns.length}`;
       throw new RangeError(`${problem}; a field that contains ${JSON.stringify(separator)} must be quoted`);
@@ -84,4 +83,16 @@ export class CsvRecords {
       key.length === 0 ? 'is empty; every row must have a key' : 'is not UTF-8; save the file as UTF-8';
     throw new RangeError(`the column "${excerpt(this.#keyName)}" ${problem}`);
   }
+}
+
+/** Concatenated files repeat their header. With one column, such a row may also be data. Throws RangeError. */
+function isRepeatedHeader(columns: readonly string[], fields: readonly string[]): boolean {
+  const first = columns.find((column) => column !== '')!;
+  if (columns.length === 1 || !fields.includes(first)) return false;
+  if (columns.every((column, i) => column === fields[i])) return true;
+  const names = new Set(fields);
+  if (!columns.every((column) => names.has(column))) return false;
+  throw new RangeError(
+    'the header is repeated with its columns in another order; import each file by itself',
+  );
 }
