@@ -125,13 +125,13 @@ test('--key-field refuses options that contradict it', () => {
 });
 
 test('an import stops at a bad row, and --resume then stores each row once', async () => {
-  await client.logs.create('import');
-  const command = 'produce import --key-field id --resume file';
+  await client.logs.create('notes');
+  const command = 'produce notes --key-field id --resume file';
   const failed = await sidelog(command, 'id,note\n1,"a\nb"\n,c\n3,d\n');
   assert.is(failed.code, 1);
   assert.match(failed.stderr, /line 4: the column "id" is empty/);
   assert.is((await sidelog(command, 'id,note\n1,"a\nb"\n2,c\n3,d\n')).code, 0);
-  assert.equal(await stored('import'), [
+  assert.equal(await stored('notes'), [
     ['1', '1,"a\nb"'],
     ['2', '2,c'],
     ['3', '3,d'],

@@ -21,7 +21,10 @@ test.after(() => {
   endpoint.close();
 });
 
-const PAUSE = 'Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 2200)';
+/** Returns a statement that blocks the server. */
+function pause(ms: number): string {
+  return `Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, ${ms})`;
+}
 
 /** `onSync` is the body of a function that gets `finish`, which reports success, and `count`, which starts at 1. */
 async function serveWithSyncs(
@@ -59,7 +62,7 @@ async function expectCleanExit(server: Server): Promise<void> {
 }
 
 test('a server that is paused while it closes its logs exits cleanly', async () => {
-  await expectCleanExit(await serveWithSyncs('2s', `if (count === 1) ${PAUSE}; finish();`));
+  await expectCleanExit(await serveWithSyncs('2s', `if (count === 1) ${pause(2_200)}; finish();`));
 });
 
 test('a server exits cleanly if its syncs outlast the grace period only together', async () => {
@@ -74,7 +77,7 @@ test('a server kills itself if its disk stalls in the middle of the shutdown', a
 
 test('a pause does not make a server abandon its last upload', async () => {
   const args = ['--bucket', mock.url('paused'), '--bucket-ack', 'disk', '--bucket-interval', '1h'];
-  const server = await serveWithSyncs('2s', `if (count === 1) ${PAUSE}; finish();`, { args, env: mock.env });
+  const server = await serveWithSyncs('5s', `if (count === 1) ${pause(5_200)}; finish();`, { args, env: mock.env });
   await expectCleanExit(server);
 });
 
@@ -82,7 +85,7 @@ test('a pause does not make a server abandon its last upload', async () => {
 async function serveInPool(name: string, onSync: string): Promise<Server> {
   const forward = ['--forward', `hooks=${endpoint.url}`];
   const options = { args: ['--bucket-pool', mock.url(name), ...forward, '--drain', '0'], env: mock.env };
-  const server = await serveWithSyncs('1s', onSync, options);
+  const server = await serveWithSyncs('2s', onSync, options);
   for (let i = 0; i < 8; i++) {
     const url = `http://${server.address}/v1/logs/log-${i}`;
     const headers = { 'content-type': 'application/json' };
@@ -94,7 +97,7 @@ async function serveInPool(name: string, onSync: string): Promise<Server> {
 
 test('an instance of a pool exits cleanly while its queue of syncs advances', async () => {
   const inTurn =
-    'global.queue = Promise.resolve(global.queue).then(() => new Promise((next) => setTimeout(next, 300)))';
+    'global.queue = Promise.resolve(global.queue).then(() => new Promise((next) => setTimeout(next, 450)))';
   await expectCleanExit(
     await serveInPool('slow', `if (count > 16) return finish(); (${inTurn}).then(finish);`),
   );
