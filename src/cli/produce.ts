@@ -269,7 +269,7 @@ async function produce(client: Client, plan: ProducePlan, values: OptionValues):
   producer.current.ready().catch(fail);
   const fault = await Promise.race([appendAll(plan, producer, stop, tally), stop.happened]).catch(fail);
   // The records before a wrong line are sent, so that `records` tells where to continue.
-  const isDone = await interrupt.finish(producer.close().catch(fail));
+  const isDone = await interrupt.finish(producer.current.close().catch(fail));
   const seconds = Number(((performance.now() - startedMs) / 1000).toFixed(3));
   printResult(values, { ...tally, seconds }, summaryOf(plan.log, tally));
   const stored = tally.records === 0 ? '' : `; records stored before that: ${tally.records}`;
@@ -332,7 +332,7 @@ async function appendAll(
     const unfinished = resumed === null ? undefined : tellUnfinished;
     const input = value === undefined ? split(process.stdin, unfinished) : [[Buffer.from(value)]];
     for await (const lines of input) {
-      await producer.switchIfRegistered();
+      await producer.switchIfDue();
       if (stop.isSet) return null;
       for (const line of lines) {
         bytes += line.length + 1;

@@ -1,5 +1,4 @@
 // `produce` with several addresses, when a node cannot tell whether a batch was stored.
-import { setTimeout as sleep } from 'node:timers/promises';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { ErrorCode } from '../../src/wire/errors.ts';
@@ -36,9 +35,10 @@ test('a pipe that stays open survives a lost leader, and stores each line once',
     child.stdin!.write(`${lines++}\n`);
     await until(() => first.log.end >= lines || child.exitCode !== null);
   };
-  await writeLine();
-  await until(() => first.log.producers.size === 1);
-  while (!hasIdempotentBatch() && child.exitCode === null) await writeLine().then(() => sleep(10));
+  await until(async () => {
+    await writeLine();
+    return hasIdempotentBatch();
+  });
 
   // The leader stores the batch, but the node does not learn that. The node then has no leader.
   let attempts = 0;
@@ -53,6 +53,24 @@ test('a pipe that stays open survives a lost leader, and stores each line once',
   assert.is(await exitOf(child), 0);
   assert.is(first.log.end, lines);
   assert.ok(second.produced.length > 0);
+});
+
+test('a line waits for the registration, which another node can serve', async () => {
+  first.hooks.set(Op.INIT_PRODUCER, (conn, id) => {
+    conn.error(Op.INIT_PRODUCER, id, ErrorCode.TIMEOUT);
+    return true;
+  });
+  const child = spawnSidelog(command());
+  let lines = 0;
+  await until(async () => {
+    child.stdin!.write(`${lines++}\n`);
+    await until(() => first.log.end === lines);
+    return second.produced.length > 0;
+  });
+  child.stdin!.end();
+  assert.is(await exitOf(child), 0);
+  assert.ok(hasIdempotentBatch());
+  assert.is(first.log.end, lines);
 });
 
 test('an idempotent producer gives one node only a part of --timeout', async () => {

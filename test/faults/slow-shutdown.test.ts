@@ -77,7 +77,10 @@ test('a server kills itself if its disk stalls in the middle of the shutdown', a
 
 test('a pause does not make a server abandon its last upload', async () => {
   const args = ['--bucket', mock.url('paused'), '--bucket-ack', 'disk', '--bucket-interval', '1h'];
-  const server = await serveWithSyncs('5s', `if (count === 1) ${pause(5_200)}; finish();`, { args, env: mock.env });
+  const server = await serveWithSyncs('5s', `if (count === 1) ${pause(5_200)}; finish();`, {
+    args,
+    env: mock.env,
+  });
   await expectCleanExit(server);
 });
 

@@ -5,7 +5,13 @@
 //
 // Invariant: the idempotent producer gets its first record after the plain one has had all of its records acknowledged.
 import { randomUUID } from 'node:crypto';
-import type { Client, Producer, ProducerOptions, Receipt } from '../../client/client.ts';
+import {
+  type Client,
+  ErrorCode,
+  type Producer,
+  type ProducerOptions,
+  SidelogError,
+} from '../../client/client.ts';
 
 /** How long a command must run before it registers a name. */
 const LONG_RUN_MS = 1_000;
@@ -25,71 +31,47 @@ export class StreamProducer {
   readonly #client: Client;
   readonly #options: Options;
   readonly #startedMs = performance.now();
-  #mayRegister: boolean;
-  #isClosed = false;
-  #timer: NodeJS.Timeout | undefined;
-  #registering: Promise<void> | null = null;
-  /** The idempotent producer, from its registration until the switch. */
-  #registered: Producer | null = null;
+  #maySwitch: boolean;
+  /** A log with a weaker durability can forget a producer's batches in a crash, which would end the command. */
+  #isFsync = false;
 
   constructor(client: Client, log: string, options: Options, hasSeveralAddresses: boolean) {
     this.#client = client;
     this.#options = options;
     const isNamed = options.name !== undefined;
-    this.#mayRegister = hasSeveralAddresses && !isNamed && options.expectedOffset === undefined;
+    this.#maySwitch = hasSeveralAddresses && !isNamed && options.expectedOffset === undefined;
     this.current = client.producer(log, {
       ...options,
       timeoutMs: hasSeveralAddresses && isNamed ? this.#nodeTimeoutMs : undefined,
       onAck: (receipt, count) => {
+        this.#isFsync = receipt.durability === 'fsync';
         options.onAck(receipt, count);
-        this.#scheduleRegistration(receipt);
       },
     });
   }
 
-  /** Switches to the idempotent producer if it is registered. Rejects with the plain producer's error. */
-  async switchIfRegistered(): Promise<void> {
-    const next = this.#registered;
-    if (next === null) return;
-    this.#registered = null;
-    await this.current.close();
-    this.current = next;
-  }
-
-  /** Rejects as `Producer.close` does. */
-  async close(): Promise<void> {
-    this.#isClosed = true;
-    clearTimeout(this.#timer);
-    await this.current.close();
-    // Closing the client would report a registration that fails as a failed write.
-    await this.#registering;
+  /** Await this before appending more input. Rejects with SidelogError if records cannot be delivered. */
+  async switchIfDue(): Promise<void> {
+    if (!this.#maySwitch || !this.#isFsync || performance.now() - this.#startedMs < LONG_RUN_MS) return;
+    this.#maySwitch = false;
+    const plain = this.current;
+    await plain.flush();
+    const own = { name: `cli.${randomUUID()}`, maxInFlight: 1, timeoutMs: this.#nodeTimeoutMs };
+    const idempotent = this.#client.producer(plain.log, { ...this.#options, ...own });
+    try {
+      await idempotent.ready();
+    } catch (error) {
+      await idempotent.close().catch(() => undefined);
+      // After a permanent refusal the plain producer continues, and reports it if it also affects records.
+      if (error instanceof SidelogError && !error.retriable && error.code !== ErrorCode.TIMED_OUT) return;
+      throw error;
+    }
+    this.current = idempotent;
+    await plain.close();
   }
 
   get #nodeTimeoutMs(): number {
     const shareMs = Math.floor(this.#options.deliveryTimeoutMs * NODE_SHARE);
     return Math.min(NODE_MS_MAX, Math.max(NODE_MS_MIN, shareMs));
-  }
-
-  /** A log with a weaker durability can forget a producer's batches in a crash, which would end the command. */
-  #scheduleRegistration({ durability }: Receipt): void {
-    if (!this.#mayRegister || this.#isClosed || durability !== 'fsync') return;
-    this.#mayRegister = false;
-    const delayMs = Math.max(0, this.#startedMs + LONG_RUN_MS - performance.now());
-    this.#timer = setTimeout(() => {
-      this.#registering = this.#register();
-    }, delayMs);
-  }
-
-  async #register(): Promise<void> {
-    const own = { name: `cli.${randomUUID()}`, maxInFlight: 1, timeoutMs: this.#nodeTimeoutMs };
-    const producer = this.#client.producer(this.current.log, { ...this.#options, ...own });
-    try {
-      await producer.ready();
-      this.#registered = producer;
-    } catch {
-      // The plain producer continues, and reports any problem that also affects records.
-      await producer.close().catch(() => undefined);
-      this.#mayRegister = true;
-    }
   }
 }
