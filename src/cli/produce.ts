@@ -127,8 +127,6 @@ interface ProducePlan {
   readonly timeoutMs: number;
   /** Given as an argument; undefined: the records come from stdin. */
   readonly value: string | undefined;
-  /** True if the input can contain tombstones. */
-  readonly isJson: boolean;
   readonly split: typeof textLines;
   /** Null for an empty line. */
   readonly parse: (line: Buffer, number: number) => RecordInput | null;
@@ -152,7 +150,6 @@ function planOf({ values, operands, literals }: CommandInput): ProducePlan {
     compression: choiceOption(values, 'compression', COMPRESSIONS, 'none'),
     timeoutMs: durationOption(values, 'timeout') ?? TIMEOUT_MS_DEFAULT,
     value,
-    isJson: format === 'json',
     split: keyed?.split.bind(keyed) ?? (format === 'lines' ? splitLines : textLines),
     parse: withKeyAndHeaders(values, keyed?.parse.bind(keyed) ?? (format === 'json' ? parseJsonRecord : plain)),
   };
@@ -174,7 +171,6 @@ async function checkingKeys(
   send: (client: Client, plan: ProducePlan) => Promise<ExitCode>,
 ): Promise<ExitCode> {
   const missingKeys = new MissingKeys(client, plan.log);
-  if (plan.isJson) await missingKeys.prepareForTombstones();
   const parse: ProducePlan['parse'] = (line, number) => {
     const record = plan.parse(line, number);
     if (record !== null) missingKeys.check(record, number);

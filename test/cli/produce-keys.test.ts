@@ -176,14 +176,13 @@ test('keys, and plain logs, cause no warning', async () => {
   }
 });
 
-test('a compacted log gets no tombstone without a key', async () => {
+test('a tombstone without a key causes a warning on a compacted log', async () => {
   const { code, stderr } = await sidelog(
     'produce strict --input json',
     '{"key":"a","value":"1"}\n{"value":null}\n',
   );
-  assert.is(code, 1);
-  assert.match(stderr, /line 2: a tombstone .* must have a key/);
-  assert.equal(await stored('strict'), [['a', '1']]);
+  assert.is(code, 0);
+  assert.match(stderr, /warning: line 2 has a null value and no key, so it deletes nothing/);
   assert.match((await sidelog('produce strict --tombstone --key=')).stderr, /warning: --key is empty/);
 });
 
@@ -191,13 +190,13 @@ test('if the settings are refused, only a tombstone without a key causes a warni
   const settings = (): Promise<never> => Promise.reject(new ProtocolError(ErrorCode.FORBIDDEN));
   const refusing = { server: client.server, logs: { settings } } as unknown as Client;
   const missingKeys = new MissingKeys(refusing, 'table');
-  await missingKeys.prepareForTombstones();
   const { write } = process.stderr;
   const written: string[] = [];
   process.stderr.write = (text): boolean => written.push(String(text)) > 0;
   try {
     missingKeys.check({ value: 'a' }, 1);
     missingKeys.check({ value: null }, 2);
+    await missingKeys.settled();
   } finally {
     process.stderr.write = write;
   }
