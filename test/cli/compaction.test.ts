@@ -55,6 +55,17 @@ test('log create refuses settings that contradict --compact, and leaves no log',
   assert.equal(await client.logs.list({ prefix: 'refused' }), []);
 });
 
+test('log list marks compacted logs', async () => {
+  await client.logs.create('listed.compacted', { compact: true, retainMs: HOUR_MS });
+  await client.logs.create('listed.indexed', { keyIndex: true });
+  await client.logs.create('listed.plain');
+  const lines = (await output('log list listed.')).trim().split('\n');
+  assert.equal(
+    lines.map((line) => JSON.parse(line).compact),
+    [true, undefined, undefined],
+  );
+});
+
 test('produce writes tombstones, and consume tells them from empty values', async () => {
   await output('log create table --compact --retain-time 1h');
   await output('produce table --input json', '{"key":"a","value":""}\n{"key":"a","value":null}\n');

@@ -1,10 +1,12 @@
 // Runs this node's configured forwards on the logs that it leads, and reports their status.
+import { DiskError } from '../../index/disk.ts';
 import type { LeaderService, LeaderTask } from '../../node/leader-work.ts';
 import type { Node } from '../../node/node.ts';
 import type { LogSlot } from '../../node/opener.ts';
 import { FORWARDS } from '../../replica/modules/forwards.ts';
 import type { ForwardRow } from '../../replica/modules/forwards.ts';
 import type { LogReplica } from '../../replica/replica.ts';
+import { ProtocolError } from '../../wire/errors.ts';
 import { BacklogAges } from './ages.ts';
 import type { Engine } from './engine.ts';
 import { OrphanWarnings, warnOfRename } from './orphans.ts';
@@ -91,10 +93,27 @@ export class ForwardService implements LeaderService<LogTask> {
     return this.#byLog.has(name);
   }
 
-  watch(replica: LogReplica): void {
+  watch(replica: LogReplica, slot: LogSlot): void {
+    this.#markIfFeeding(slot);
     if (replica.group.office !== 'leading' || !replica.state.modules.has(FORWARDS)) return;
     this.#orphanWarnings.report(replica, this.#orphansIn(replica));
     void this.renewAges(replica);
+  }
+
+  /**
+   * Any node may lead the source's schedule log, which must erase its finished records if the source feeds a compacted
+   * log. A node without a replica of the target cannot tell, and assumes so. After a failure, `watch` tries again.
+   */
+  #markIfFeeding(slot: LogSlot): void {
+    if (slot.descriptor.feedsCompacted || slot.changing !== null) return;
+    const mayFeed = this.forwardsOf(slot.name).some(({ settings: { isLocal, targetLog = '' } }) => {
+      const here = isLocal ? this.#node.directory.find(targetLog)?.here : undefined;
+      return here === null || here?.descriptor.isCompacted === true;
+    });
+    if (!mayFeed) return;
+    void this.#node.replicas.mark(slot, 'feedsCompacted').catch((error: unknown) => {
+      if (!(error instanceof DiskError || error instanceof ProtocolError)) throw error;
+    });
   }
 
   #orphansIn(replica: LogReplica): ForwardRow[] {

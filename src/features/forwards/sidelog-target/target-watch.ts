@@ -139,7 +139,7 @@ export class TargetWatch {
     this.#hasCheckedDeadLetterLog = true;
   }
 
-  /** Only a single node can have a bucket, so the flag is not needed on other replicas. */
+  /** The flag makes a bucket erase trimmed entries, and only a single node can have a bucket. */
   async #markForErasure(log: string): Promise<void> {
     const slot = this.#find(log)?.here;
     if (slot != null) await this.#ports.replicas.mark(slot, 'feedsCompacted');
