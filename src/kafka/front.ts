@@ -47,6 +47,10 @@ export class KafkaFront {
   readonly pace: WorkPace;
   readonly members: Members;
   readonly notices: Notices;
+  /** Retries the request of each connection that waits for its quota, in the order in which they began to wait. */
+  readonly throttled = new Set<() => void>();
+  /** While this is set, the node closes every connection. Clients never leave a broker that still responds. */
+  isCutOff = false;
   connectionCount = 0;
   readonly requestCounts = new Map<string, number>();
   readonly errorCounts = new Map<string, number>();
@@ -78,6 +82,11 @@ export class KafkaFront {
   tick(nowMs: number): void {
     for (const gate of Object.values(this.gates)) gate.tick(nowMs);
     this.members.tick(nowMs);
+    for (const retry of [...this.throttled]) retry();
+    const { directory, context } = this.service.parts;
+    const isCutOff = directory.cluster?.isCutOff === true;
+    if (isCutOff && !this.isCutOff) context.logEvent('warn', 'kafka clients sent away', {});
+    this.isCutOff = isCutOff;
   }
 
   /** Refuses new members, and shortens the leases of the current ones. Never rejects. */

@@ -46,6 +46,7 @@ import type { Identity } from '../wire/session/ports.ts';
 import * as stream from '../wire/streams/stream.ts';
 import type { AppendStreamResponse } from '../wire/streams/stream.ts';
 import type { Action } from './policy.ts';
+import type { Excess } from './quotas.ts';
 import type { NodeService } from './service.ts';
 
 export const READ_TRIES_MAX = 3;
@@ -205,6 +206,10 @@ export class Caller extends Exchange implements Logs {
 
   mayAppend(log: string): boolean {
     return this.#service.parts.policy.allows(this.identity, 'produce', log);
+  }
+
+  takeQuota(size: number): Excess | null {
+    return this.dead ? null : this.#service.takeQuota(this, size);
   }
 
   async refuseAppend(log: string): Promise<void> {

@@ -310,6 +310,8 @@ export class Forwarder {
     const { uid, name } = first.log;
     const features = FEATURES_FORWARDED.reduce((bits, bit) => (client.session.lacksFeature?.(bit) ? bits : bits | bit), 0);
     while (!task.over) {
+      // The producer has sent this batch again on another connection, and may have been told that it is not stored.
+      if (op === Op.KAFKA_APPEND && client.session.dead) return task.end();
       const place = this.#service.find(name, uid);
       const leader = place === null ? null : this.leaderOf(place);
       // Of a deleted log there will be no leader.

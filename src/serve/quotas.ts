@@ -49,12 +49,19 @@ export class Quotas {
       for (const one of user.clients) open += one.subscriptions.size + one.tasks.size;
       return open < subscriptions ? null : excess(PAUSE_MS, `${subscriptions} subscriptions`);
     }
-    if (rate === Infinity || traitsOf(op).effect !== 'append') return null;
+    // A Kafka request is charged before it is read (kafka/connection/throttle.ts).
+    if (rate === Infinity || traitsOf(op).effect !== 'append' || op === Op.KAFKA_APPEND) return null;
     user.left = Math.min(rate, user.left + ((nowMs - user.atMs) * rate) / 1000);
     user.atMs = nowMs;
     if (user.left <= 0) return excess(Math.ceil((-user.left * 1000) / rate) + 1, `${rate} bytes a second`);
     user.left -= size;
     return null;
+  }
+
+  /** Charges further bytes of a request that `judge` has admitted. */
+  charge(name: string, size: number): void {
+    const user = this.#users.get(name);
+    if (user !== undefined) user.left -= size;
   }
 
   left(client: Client): void {

@@ -263,6 +263,11 @@ export class NodeService implements Service, LogService {
     return session.identity.isServer === true ? null : quotas.judge(client, op, size, this.clockMs);
   }
 
+  /** Charges an append that has not been read yet to the client's quota, or returns why it must wait. */
+  takeQuota(session: Session, size: number): Excess | null {
+    return this.#judge((session.attachment as Client | undefined) ?? this.#attach(session), Op.PRODUCE, size);
+  }
+
   #useOf(client: Client, place: Place, mayProduce: boolean): LogUse {
     let use = client.useOf(place.log.name);
     if (use === null || use.uid !== place.log.uid) {

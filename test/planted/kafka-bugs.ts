@@ -32,8 +32,8 @@ export const kafkaBugs: readonly Patch[] = [
   },
   {
     file: LANES,
-    find: 'return GAP_CODES.has(code) ?',
-    replace: "return GAP_CODES.has(code) && !MUT('kafka-gap-not-explained') ?",
+    find: 'isBehindRetry && GAP_CODES.has(code)',
+    replace: "isBehindRetry && GAP_CODES.has(code) && !MUT('kafka-gap-not-explained')",
   },
   {
     file: APPEND,

@@ -54,6 +54,8 @@ export class KafkaCaller {
   isHurried = false;
   /** Set when the connection starts no more requests. */
   isEnding = false;
+  /** Set when the client has closed its side of the connection. */
+  hasPeerEnded = false;
   isClosed = false;
   #clientId = '';
   #logs: Logs | null = null;

@@ -6,7 +6,6 @@
 // Invariants: a batch is sent only when no earlier batch can be stored after it. After a transient failure, the
 // batches that are still queued fail too, so that they do not overtake the client's retry.
 import { lacksVersion } from '../../serve/version.ts';
-import { ErrorCode, hasCode } from '../../wire/errors.ts';
 import { NONE } from '../../wire/limits.ts';
 import {
   type AppendResponse,
@@ -14,15 +13,13 @@ import {
   KAFKA_APPEND,
   KAFKA_VERSION,
 } from '../leader/operations.ts';
-import { SEQUENCE_END } from '../leader/sequences.ts';
 import { KafkaCode, KafkaError, KafkaRefusal, toProduceError } from '../protocol/errors.ts';
 import type { KafkaCaller } from './caller.ts';
+import { FailedBatches, type SequencePlace } from './failures.ts';
 
 /** A request to the leader takes no further batch once it has this size, or this many batches. */
 const BUNDLE_SIZE = 1024 * 1024;
 const BUNDLE_BATCHES_MAX = 1024;
-/** The number of logs for which a connection remembers a failed batch. */
-const FAILURES_MAX = 1024;
 
 const TRANSIENT_CODES: ReadonlySet<number> = new Set([
   KafkaCode.UNKNOWN_TOPIC_OR_PARTITION,
@@ -45,7 +42,7 @@ export interface AppendOutcome {
 
 interface Queued {
   readonly batch: ConvertedBatch;
-  /** Until this time, the batch waits for the client's quota. */
+  /** The batch is not sent after this time, because its request has timed out. */
   readonly deadlineMs: number;
   resolve(outcome: AppendOutcome): void;
 }
@@ -54,11 +51,9 @@ interface AppendLane {
   readonly log: string;
   readonly queue: Queued[];
   inFlight: number;
-  /** Whether the request in flight went through the handlers, where a later one could overtake it. */
-  isExclusive: boolean;
+  /** The bundle in flight, if it went through the handlers, where a later one could overtake it. */
+  exclusive: readonly Queued[] | null;
 }
-
-type SequencePlace = Pick<ConvertedBatch, 'producerId' | 'epoch' | 'sequence'>;
 
 export function failedOutcome(error: KafkaError): AppendOutcome {
   return { error, offset: NONE, logStart: NONE };
@@ -73,8 +68,9 @@ const behindFailure = (): KafkaError =>
 export class AppendLanes {
   readonly #caller: KafkaCaller;
   readonly #lanes = new Map<string, AppendLane>();
-  /** By log: the first batch of an idempotent producer that has failed transiently and was not retried yet. */
-  readonly #failures = new Map<string, SequencePlace>();
+  /** The failures that the client retries, and all failures. */
+  readonly #transientFailures = new FailedBatches();
+  readonly #failures = new FailedBatches();
 
   constructor(caller: KafkaCaller) {
     this.#caller = caller;
@@ -84,8 +80,15 @@ export class AppendLanes {
     return this.#lanes.size === 0;
   }
 
+  /** Whether a batch of an idempotent producer may not have reached its leader yet. */
+  get hasUndeliveredSequences(): boolean {
+    return [...this.#lanes.values()].some(({ queue, exclusive }) =>
+      [...queue, ...(exclusive ?? [])].some(({ batch }) => batch.producerId !== NONE),
+    );
+  }
+
   append(log: string, batch: ConvertedBatch, deadlineMs: number): Promise<AppendOutcome> {
-    const lane = this.#lanes.get(log) ?? { log, queue: [], inFlight: 0, isExclusive: false };
+    const lane = this.#lanes.get(log) ?? { log, queue: [], inFlight: 0, exclusive: null };
     this.#lanes.set(log, lane);
     return new Promise((resolve) => {
       // Sending waits for the other requests of the same chunk of input.
@@ -93,81 +96,81 @@ export class AppendLanes {
     });
   }
 
+  /** Called for a batch that was refused before it reached a lane. */
+  noteRefusal(log: string, batch: SequencePlace): void {
+    this.#failures.add(log, batch);
+  }
+
   #advance(lane: AppendLane): void {
     const { logs, front } = this.#caller;
-    while (lane.queue.length > 0 && !lane.isExclusive) {
+    while (lane.queue.length > 0 && lane.exclusive === null) {
       const isDirect = !lacksVersion(front.service, KAFKA_VERSION.version) && logs.stateAtHand(lane) !== null;
       if (!isDirect && lane.inFlight > 0) return;
-      lane.isExclusive = !isDirect;
+      if (front.nowMs >= lane.queue[0]!.deadlineMs) {
+        this.#failQueue(lane);
+        break;
+      }
+      const bundle = takeBundle(lane.queue);
+      const isOldest = lane.inFlight === 0 && this.#followsNoFailure(lane.log, bundle[0]!.batch);
+      lane.exclusive = isDirect ? null : bundle;
       lane.inFlight++;
-      void this.#run(lane, takeBundle(lane.queue));
+      void this.#run(lane, bundle, isOldest);
     }
     if (lane.inFlight === 0 && this.#lanes.get(lane.log) === lane) this.#lanes.delete(lane.log);
   }
 
-  async #run(lane: AppendLane, bundle: readonly Queued[]): Promise<void> {
+  /** `isOldest` tells whether the bundle begins with its producer's oldest unacknowledged batch. */
+  async #run(lane: AppendLane, bundle: readonly Queued[], isOldest: boolean): Promise<void> {
+    const { log } = lane;
+    const batches = bundle.map(({ batch }) => batch);
     let outcomes: AppendOutcome[];
     try {
-      outcomes = outcomesOf(await this.#send(lane.log, bundle));
+      const request = { log, batches, beginsWithOldest: isOldest || undefined };
+      outcomes = outcomesOf(await this.#caller.logs.invoke(KAFKA_APPEND, request));
     } catch (error) {
       const outcome = failedOutcome(toProduceError(error));
       outcomes = bundle.map(() => outcome);
     }
-    for (const [i, { batch, resolve }] of bundle.entries())
-      resolve(this.#reviewed(lane.log, batch, outcomes[i]!));
-    if (outcomes.some(({ error }) => error !== null && TRANSIENT_CODES.has(error.code))) {
-      for (const { batch, resolve } of lane.queue.splice(0))
-        resolve(this.#reviewed(lane.log, batch, failedOutcome(behindFailure())));
-    }
+    outcomes = outcomes.map((outcome, i) => this.#reviewed(log, batches[i]!, outcome, isOldest && i === 0));
+    for (const [i, { resolve }] of bundle.entries()) resolve(outcomes[i]!);
+    if (outcomes.some(({ error }) => error !== null && TRANSIENT_CODES.has(error.code)))
+      this.#failQueue(lane);
     lane.inFlight--;
-    lane.isExclusive = false;
+    lane.exclusive = null;
     this.#advance(lane);
   }
 
-  /** Waits while the client is over its quota, which is how Kafka throttles. */
-  async #send(log: string, bundle: readonly Queued[]): Promise<AppendResponse> {
-    const caller = this.#caller;
-    const batches = bundle.map(({ batch }) => batch);
-    for (;;) {
-      try {
-        return await caller.logs.invoke(KAFKA_APPEND, { log, batches });
-      } catch (error) {
-        if (!hasCode(error, ErrorCode.OVERLOADED) || error.retryAfterMs === 0 || caller.isHurried)
-          throw error;
-        const dueMs = caller.front.nowMs + error.retryAfterMs;
-        if (dueMs > bundle[0]!.deadlineMs) throw error;
-        await caller.alarms.waitUntil(dueMs);
-      }
-    }
+  #failQueue({ log, queue }: AppendLane): void {
+    for (const { batch, resolve } of queue.splice(0))
+      resolve(this.#reviewed(log, batch, failedOutcome(behindFailure()), false));
+  }
+
+  #followsNoFailure(log: string, batch: SequencePlace): boolean {
+    return !this.#failures.hasForgotten && !this.#failures.precedes(log, batch);
   }
 
   /**
-   * Reports a gap in the sequence as transient if an earlier failure on this connection explains it. After error 45
-   * or 59 a client may stop, or start a new epoch, in which the retry of the earlier batch would be stored again.
+   * Reports a gap in the sequence as transient if a retry can close it. After error 45 or 59 a client may stop, or
+   * start a new epoch, in which the retry of an earlier batch would be stored again.
    */
-  #reviewed(
-    log: string,
-    { producerId, epoch, sequence }: SequencePlace,
-    outcome: AppendOutcome,
-  ): AppendOutcome {
-    if (producerId === NONE) return outcome;
-    const code = outcome.error?.code ?? KafkaCode.NONE;
-    const failure = this.#failures.get(log);
-    const isSameEpoch = failure?.producerId === producerId && failure.epoch === epoch;
-    if (isSameEpoch && isAfter(sequence, failure.sequence) && code !== KafkaCode.NONE)
-      return GAP_CODES.has(code) ? failedOutcome(behindFailure()) : outcome;
-    if (TRANSIENT_CODES.has(code)) {
-      if (this.#failures.size >= FAILURES_MAX) this.#failures.clear();
-      this.#failures.set(log, { producerId, epoch, sequence });
-    } else if (isSameEpoch && !isAfter(failure.sequence, sequence)) {
-      this.#failures.delete(log);
+  #reviewed(log: string, batch: SequencePlace, given: AppendOutcome, wasOldest: boolean): AppendOutcome {
+    if (batch.producerId === NONE) return given;
+    if (given.error === null) {
+      this.#transientFailures.clearThrough(log, batch);
+      this.#failures.clearThrough(log, batch);
+      return given;
     }
-    return outcome;
+    const { code } = given.error;
+    const isBehindRetry = this.#transientFailures.precedes(log, batch);
+    // The retry of this batch will be sent as the oldest, and a log that has forgotten the producer accepts that.
+    const hasBecomeOldest =
+      code === KafkaCode.UNKNOWN_PRODUCER_ID && !wasOldest && this.#followsNoFailure(log, batch);
+    const isExplained = (isBehindRetry && GAP_CODES.has(code)) || hasBecomeOldest;
+    this.#failures.add(log, batch);
+    if (isExplained || TRANSIENT_CODES.has(code)) this.#transientFailures.add(log, batch);
+    else if (!isBehindRetry) this.#transientFailures.clearThrough(log, batch);
+    return isExplained ? failedOutcome(behindFailure()) : given;
   }
-}
-
-function isAfter(sequence: number, other: number): boolean {
-  return sequence !== other && (sequence - other + SEQUENCE_END) % SEQUENCE_END < SEQUENCE_END / 2;
 }
 
 function takeBundle(queue: Queued[]): Queued[] {

@@ -18,6 +18,7 @@ import { RequestFrames } from './frames.ts';
 import { MemoryShare, type MemoryUser, NEVER_STALLS } from './memory.ts';
 import { type KafkaEntry, KafkaCaller } from './caller.ts';
 import { ResponseQueue, type ResponseSlot } from './responses.ts';
+import { Throttle } from './throttle.ts';
 
 /** The size limit of requests other than Produce, which are decoded into objects. */
 const OTHER_REQUEST_SIZE_MAX = 1024 * 1024;
@@ -63,6 +64,7 @@ export class KafkaSession implements MemoryUser {
   readonly #frames = new RequestFrames();
   readonly #responses = new ResponseQueue();
   readonly #requestMemory: MemoryShare;
+  readonly #throttle: Throttle;
   /** The progress of the request that is being received, as of the last tick. */
   readonly #input = { isWaitingForPeer: false, bytesMoved: 0 };
   readonly #sinceMs: number;
@@ -73,10 +75,11 @@ export class KafkaSession implements MemoryUser {
   #responseBytes = 0;
   /** Whether the latest request lets no other one start yet. */
   #isBusy = false;
+  /** Whether the next request is already charged to the client's quota. */
+  #isAdmitted = false;
   #isWaitingForMemory = false;
   #isAdvancing = false;
   #isPaused = false;
-  #hasPeerEnded = false;
   #isFinished = false;
 
   constructor(front: KafkaFront, host: KafkaHost, entry: KafkaEntry) {
@@ -89,6 +92,7 @@ export class KafkaSession implements MemoryUser {
       appendMemory: new MemoryShare(appends, this, NEVER_STALLS),
       responseMemory: new MemoryShare(responses, this, this.#responses),
     });
+    this.#throttle = new Throttle(this.#caller, () => this.#advance());
     this.#requestMemory.watch();
     this.#caller.responseMemory.watch();
     this.#sinceMs = front.nowMs;
@@ -112,7 +116,7 @@ export class KafkaSession implements MemoryUser {
     const { alarms, appendMemory, responseMemory } = this.#caller;
     // The gates need frequent ticks to find the connections that have stalled.
     const isWaiting = this.#isWaitingForMemory || appendMemory.isRefused || responseMemory.isRefused;
-    return isWaiting ? 0 : Math.min(alarms.dueMs, this.#closeAtMs);
+    return isWaiting || this.#throttle.isWaiting ? 0 : Math.min(alarms.dueMs, this.#closeAtMs);
   }
 
   get #closeAtMs(): number {
@@ -121,6 +125,7 @@ export class KafkaSession implements MemoryUser {
   }
 
   receive(chunk: Buffer, nowMs: number): void {
+    if (this.#front.isCutOff) this.#close();
     if (this.#caller.isEnding) return;
     this.#activeMs = nowMs;
     this.#receivedBytes += chunk.length;
@@ -128,9 +133,13 @@ export class KafkaSession implements MemoryUser {
     this.#advance();
   }
 
-  /** The requests that have arrived are still served, because a producer with `acks=0` does not wait for them. */
+  /**
+   * The requests that have arrived are still served, because a producer with `acks=0` does not wait for them. The
+   * batches of an idempotent producer are dropped, because their retry may already have been refused as not stored.
+   */
   peerEnded(): void {
-    this.#hasPeerEnded = true;
+    this.#caller.hasPeerEnded = true;
+    if (this.#caller.lanes.hasUndeliveredSequences) this.#close();
     this.#caller.hurry();
     this.#advance();
   }
@@ -138,6 +147,7 @@ export class KafkaSession implements MemoryUser {
   peerClosed(): void {
     if (this.isClosed) return;
     this.#front.connectionCount--;
+    this.#throttle.cancel();
     this.#caller.close();
     this.#requestMemory.close();
     this.#requestMemory.release(this.#frameBytes);
@@ -164,7 +174,7 @@ export class KafkaSession implements MemoryUser {
     this.#input.isWaitingForPeer = hostReads && this.#frameBytes > 0;
     this.#input.bytesMoved = this.#receivedBytes - (this.#receivedBytes % PROGRESS_SIZE);
     if (!hostReads) this.#activeMs = nowMs;
-    if (nowMs >= this.#closeAtMs) this.#close();
+    if (nowMs >= this.#closeAtMs || this.#front.isCutOff) this.#close();
   }
 
   turnEnd(): void {
@@ -191,7 +201,7 @@ export class KafkaSession implements MemoryUser {
     let state: 'started' | 'needs-input' | 'blocked' = 'started';
     while (state === 'started' && !this.#caller.isEnding) state = this.#startNext();
     this.#isAdvancing = false;
-    if (state === 'needs-input' && this.#hasPeerEnded) this.#caller.end();
+    if (state === 'needs-input' && this.#caller.hasPeerEnded) this.#caller.end();
     this.#setPaused(state === 'blocked' && !this.#caller.isEnding);
     if (!this.#caller.isEnding || this.#responses.openCount > 0) return;
     this.#isFinished = true;
@@ -208,7 +218,9 @@ export class KafkaSession implements MemoryUser {
       const refusal = this.#caller.entry.refusal ?? this.#sizeRefusal(next.size, isProduce);
       if (refusal !== null) this.#fail(refusal);
       if (refusal !== null || !this.#mayStart(isProduce)) return 'blocked';
+      if (isProduce && !this.#admit(next.size)) return 'blocked';
       if (!this.#takeMemory(chargeOf(next.size, isProduce))) return 'blocked';
+      this.#isAdmitted = false;
       frames.open(next.size);
     }
     const frame = frames.take();
@@ -234,6 +246,14 @@ export class KafkaSession implements MemoryUser {
     if (isProduce) return openCount < OPEN_REQUESTS_MAX && this.#responseBytes < UNSENT_SIZE_MAX;
     // Waiting for the previous response to be written limits a connection to one such request per turn.
     return openCount === 0 && this.#responseBytes === 0;
+  }
+
+  #admit(size: number): boolean {
+    const wasWaiting = this.#throttle.isWaiting;
+    this.#isAdmitted ||= this.#throttle.admit(size);
+    // An idle node has to compute its next tick again.
+    if (!this.#isAdmitted && !wasWaiting) this.#host.outputReady();
+    return this.#isAdmitted;
   }
 
   #takeMemory(size: number): boolean {

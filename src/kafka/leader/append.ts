@@ -25,12 +25,12 @@ const CURSOR_ENTRY_SIZE = 128;
 
 export async function appendBatches(
   replica: LogReplica,
-  { batches }: AppendRequest,
+  { batches, beginsWithOldest }: AppendRequest,
   deadlineMs: number,
 ): Promise<AppendResponse> {
   requireWritable(replica);
   const run = new AppendRun(replica);
-  const results = batches.map((batch) => run.append(batch));
+  const results = batches.map((batch, i) => run.append(batch, i === 0 && beginsWithOldest === true));
   const hasRefusal = results.some(({ code }) => code !== KafkaCode.NONE);
   try {
     await (hasRefusal ? replica.modules.confirmed(deadlineMs) : replica.modules.committed(deadlineMs));
@@ -62,9 +62,10 @@ class AppendRun {
     this.#replica = replica;
   }
 
-  append(batch: ConvertedBatch): AppendResult {
+  append(batch: ConvertedBatch, isOldest: boolean): AppendResult {
     try {
-      const offset = batch.producerId === NONE ? this.#appendPlain(batch) : this.#appendIdempotent(batch);
+      const offset =
+        batch.producerId === NONE ? this.#appendPlain(batch) : this.#appendIdempotent(batch, isOldest);
       return { code: KafkaCode.NONE, message: '', offset };
     } catch (error) {
       const { code, message } = toProduceError(error);
@@ -80,7 +81,10 @@ class AppendRun {
     return nextOffset;
   }
 
-  #appendIdempotent({ producerId, epoch, sequence, checksum, parts }: ConvertedBatch): number {
+  #appendIdempotent(
+    { producerId, epoch, sequence, checksum, parts }: ConvertedBatch,
+    isOldest: boolean,
+  ): number {
     const { modules, overlay } = this.#replica;
     const count = parts.reduce((sum, part) => sum + batchCount(part, 0), 0);
     const batch = {
@@ -92,7 +96,7 @@ class AppendRun {
       storedCount: 0,
       offset: overlay.nextOffset,
     };
-    const original = findOriginal(modules.view(KAFKA_PRODUCERS).batchesOf(producerId), batch);
+    const original = findOriginal(modules.view(KAFKA_PRODUCERS).batchesOf(producerId), batch, isOldest);
     if (original !== null) return this.#repeat(original, parts);
     this.#admit(parts);
     return this.#store(batch, parts);

@@ -9,6 +9,7 @@ import {
   layout,
   list,
   listOf,
+  marker,
   name,
   oneOf,
   str,
@@ -42,7 +43,14 @@ export type ConvertedBatch = Values<typeof convertedBatch>;
 const appendResult = struct({ code: u16, message: str, offset: u64OrNone });
 export type AppendResult = Values<typeof appendResult>;
 
-const appendRequest = layout({ log: name, batches: list(convertedBatch) }, { logUid: logUidTlv });
+const appendRequest = layout(
+  { log: name, batches: list(convertedBatch) },
+  {
+    logUid: logUidTlv,
+    /** No earlier batch of the first batch's producer awaits a retry. A leader of release 0.7 ignores this. */
+    beginsWithOldest: marker(3, false),
+  },
+);
 export type AppendRequest = Values<typeof appendRequest>;
 
 const appendResponse = answer({ logStart: u64, results: list(appendResult) });

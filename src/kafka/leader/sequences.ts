@@ -10,16 +10,20 @@ type IncomingBatch = Pick<ProducerBatch, 'epoch' | 'sequence' | 'count' | 'check
 /**
  * Returns the remembered batch that `incoming` repeats, or null if `incoming` is the producer's next batch. A
  * sequence number alone does not identify a batch, because kafkajs reuses it for other records after a timeout.
+ *
+ * A log forgets a producer when it is recreated or restored, or has too many. The producer may then continue at any
+ * sequence number, but only with its oldest unacknowledged batch (`isOldest`).
  * @throws KafkaError if the batch is neither
  */
 export function findOriginal(
   remembered: readonly ProducerBatch[],
   incoming: IncomingBatch,
+  isOldest: boolean,
 ): ProducerBatch | null {
   const { epoch, sequence, count, checksum } = incoming;
   const last = remembered.at(-1);
   if (last === undefined) {
-    if (sequence === 0) return null;
+    if (sequence === 0 || isOldest) return null;
     // An earlier batch may have failed. Storing this one would leave no place for the retry of that one.
     throw new KafkaError(KafkaCode.UNKNOWN_PRODUCER_ID, 'the log has no earlier batch of this producer');
   }

@@ -45,6 +45,13 @@ export function isCompressed(batch: Buffer): boolean {
   return batch.length >= HEADER_SIZE && (batch[AT_ATTRIBUTES + 1]! & Attribute.CODEC) !== Codec.NONE;
 }
 
+/** Returns the producer's id, epoch and sequence number from a batch that may be invalid. */
+export function sequenceOf(batch: Buffer): Pick<ConvertedBatch, 'producerId' | 'epoch' | 'sequence'> {
+  const header = batch.length < HEADER_SIZE ? null : batchHeader.read(new MessageReader(batch));
+  if (header === null || header.producerId < 0) return { producerId: NONE, epoch: 0, sequence: 0 };
+  return { producerId: header.producerId, epoch: header.producerEpoch, sequence: header.baseSequence };
+}
+
 /** @throws KafkaError */
 export function convertBatch(batch: Buffer, limits: BatchLimits): ConvertedBatch {
   try {

@@ -1,5 +1,6 @@
 // Produce and InitProducerId.
 import { SMALL_SIZE } from '../../memory-gate/budget.ts';
+import { isNameText } from '../../wire/layout.ts';
 import { NONE, TIMEOUT_MS_DEFAULT } from '../../wire/limits.ts';
 import { type AppendOutcome, failedOutcome } from '../connection/lanes.ts';
 import { ITEM_COST_BYTES } from '../connection/pace.ts';
@@ -29,13 +30,16 @@ import {
   type ValueOf,
 } from '../protocol/schema.ts';
 import { randomId } from '../random-id.ts';
-import { convertBatch, isCompressed, NO_TRANSACTIONS } from '../records/decode.ts';
+import { convertBatch, isCompressed, NO_TRANSACTIONS, sequenceOf } from '../records/decode.ts';
 import { arrangeLike, type KafkaCall, kafkaApi, requirePartition, UNPACED_ITEMS } from './api.ts';
 
 /** A request with more partitions runs alone and stays charged, because each partition needs memory until the end. */
 const OVERLAP_PARTITIONS_MAX = 64;
 /** Clients know KAFKA_STORAGE_ERROR from this version on. */
 const STORAGE_ERROR_VERSION = 4;
+const ALL_ACKS = -1;
+/** A shorter timeout is raised to this, because a single Kafka broker waits for no sync and so never exceeds one. */
+const TIMEOUT_MS_MIN = 1_000;
 
 const request = struct({
   transactionalId: string,
@@ -80,28 +84,65 @@ export const INIT_PRODUCER_ID = kafkaApi({
   },
 });
 
+/** A batch of a request. `outcome` is null until the batch is stored or has failed. */
+interface Submitted {
+  readonly log: string;
+  readonly index: number;
+  outcome: AppendOutcome | null;
+}
+
+/** What the batches of one request share. */
+interface ProduceRun {
+  readonly given: ProduceRequest;
+  readonly deadlineMs: number;
+  /** The bytes by which the conversion has enlarged the batches since the request last had its quota. */
+  growth: number;
+}
+
 async function produce(call: KafkaCall, given: ProduceRequest): Promise<ValueOf<typeof response> | null> {
   const { caller } = call;
-  const deadlineMs = caller.front.nowMs + Math.min(given.timeoutMs, TIMEOUT_MS_DEFAULT);
-  const pending: Promise<ValueOf<typeof partitionResponse>>[] = [];
+  const run = { given, deadlineMs: caller.front.nowMs + timeoutOf(given), growth: 0 };
+  const batches: Submitted[] = [];
+  const pending: Promise<unknown>[] = [];
   for (const { name, partitions } of given.topics) {
     for (const partition of partitions) {
+      if (run.growth > caller.front.batchLimits.rawSizeMax) await waitForQuota(caller, run);
       const isPaced = pending.length >= UNPACED_ITEMS;
       while (!mayConvert(caller, partition.records, isPaced)) await waitToConvert(caller);
       if (isPaced) caller.front.pace.add(caller, ITEM_COST_BYTES);
-      const outcome = submit(caller, given, name, partition, deadlineMs);
-      pending.push(outcome.then((result) => toResponse(call, name, partition.index, result)));
+      const batch: Submitted = { log: name, index: partition.index, outcome: null };
+      batches.push(batch);
+      pending.push(submit(caller, run, name, partition).then((outcome) => (batch.outcome = outcome)));
       partition.records = NO_BYTES;
     }
   }
   if (Math.max(pending.length, given.topics.length) <= OVERLAP_PARTITIONS_MAX) call.allowNext();
-  const results = await Promise.all(pending);
+  const finished = Promise.all(pending);
+  if (run.deadlineMs !== Infinity) await caller.alarms.waitUntil(run.deadlineMs, finished);
+  // The alarm also rings when the connection is about to end.
+  if (caller.front.nowMs < run.deadlineMs) await finished;
+  const results = batches.map((batch) => toResponse(call, batch));
   if (given.acks !== 0) return { topics: arrangeLike(given.topics, results) };
   const failed = results.find(({ error }) => error !== KafkaCode.NONE);
   if (failed === undefined) return null;
   throw new FatalRequestError(
     `a batch with acks=0 got error ${failed.error}, which only a closed connection can report`,
   );
+}
+
+/** As in Kafka, the timeout applies only to `acks=all`. The service's own timeout covers the longer ones. */
+function timeoutOf({ acks, timeoutMs }: ProduceRequest): number {
+  return acks === ALL_ACKS && timeoutMs < TIMEOUT_MS_DEFAULT ? Math.max(TIMEOUT_MS_MIN, timeoutMs) : Infinity;
+}
+
+/** A request is admitted at its compressed size, so one with many batches could exceed the quota without limit. */
+async function waitForQuota(caller: KafkaCaller, run: ProduceRun): Promise<void> {
+  run.growth = 0;
+  while (!caller.isHurried) {
+    const excess = caller.logs.takeQuota(0);
+    if (excess === null) return;
+    await caller.alarms.waitUntil(caller.front.nowMs + excess.retryAfterMs);
+  }
 }
 
 /**
@@ -122,29 +163,37 @@ function waitToConvert(caller: KafkaCaller): Promise<unknown> {
 /** Converts and queues the batch before it returns. */
 function submit(
   caller: KafkaCaller,
-  { acks, transactionalId }: ProduceRequest,
+  run: ProduceRun,
   log: string,
   { index, records }: ProduceRequest['topics'][number]['partitions'][number],
-  deadlineMs: number,
 ): Promise<AppendOutcome> {
-  const { appendMemory, logs, front } = caller;
+  const { appendMemory, logs, lanes, front } = caller;
+  const { acks, transactionalId } = run.given;
   let size = 0;
   try {
-    if (caller.isClosed) throw new KafkaError(KafkaCode.NOT_LEADER_OR_FOLLOWER);
+    if (caller.isClosed || (caller.hasPeerEnded && sequenceOf(records).producerId !== NONE))
+      throw new KafkaError(KafkaCode.NOT_LEADER_OR_FOLLOWER);
     if (acks < -1 || acks > 1)
       throw new KafkaRefusal(KafkaCode.INVALID_REQUIRED_ACKS, 'acks must be all, 0 or 1');
     if (transactionalId !== '')
       throw new KafkaRefusal(KafkaCode.TRANSACTIONAL_ID_AUTHORIZATION_FAILED, NO_TRANSACTIONS);
     requirePartition(log, index);
-    if (!logs.mayAppend(log)) return refuseForbidden(caller, log);
+    if (!logs.mayAppend(log)) {
+      lanes.noteRefusal(log, sequenceOf(records));
+      return refuseForbidden(caller, log);
+    }
     // A batch that fails to convert may have expanded to the limit first.
     const worstSize = isCompressed(records) ? front.batchLimits.rawSizeMax : records.length;
     front.pace.add(caller, worstSize);
     const batch = convertBatch(records, front.batchLimits);
     for (const part of batch.parts) size += part.length;
     front.pace.add(caller, size - worstSize);
-    return caller.lanes.append(log, batch, deadlineMs).finally(() => appendMemory.release(size));
+    const growth = Math.max(0, size - records.length);
+    run.growth += growth;
+    front.service.parts.quotas?.charge(caller.identity.name, growth);
+    return lanes.append(log, batch, run.deadlineMs).finally(() => appendMemory.release(size));
   } catch (error) {
+    if (isNameText(log)) lanes.noteRefusal(log, sequenceOf(records));
     return Promise.resolve(failedOutcome(toProduceError(error)));
   } finally {
     appendMemory.commit(size);
@@ -161,10 +210,11 @@ function refuseForbidden({ logs }: KafkaCaller, log: string): Promise<AppendOutc
 
 function toResponse(
   { caller, version }: KafkaCall,
-  log: string,
-  index: number,
-  { error, offset, logStart }: AppendOutcome,
+  { log, index, outcome }: Submitted,
 ): ValueOf<typeof partitionResponse> {
+  const { error, offset, logStart } =
+    outcome ??
+    failedOutcome(new KafkaError(KafkaCode.REQUEST_TIMED_OUT, 'the batch was not committed in time'));
   if (error === null) return { index, error: KafkaCode.NONE, offset, logStart, message: null };
   const { code, message } = caller.report(error, error.code, log);
   const isTooNew = code === KafkaCode.KAFKA_STORAGE_ERROR && version < STORAGE_ERROR_VERSION;

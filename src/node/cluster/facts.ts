@@ -86,6 +86,13 @@ export class ClusterFacts {
     return this.#own.catalog.nodes.get(nodeId)?.name ?? '';
   }
 
+  /** Whether this node has had no contact with a majority of the catalog's voters for five seconds. */
+  get isCutOff(): boolean {
+    const voters = votingNodes(this.#own.catalog.own);
+    const apart = voters.filter((nodeId) => (this.#peers.whyApart?.(nodeId) ?? '') !== '');
+    return apart.length > 0 && apart.length * 2 >= voters.length;
+  }
+
   /** Where clients reach a node; undefined when it is unknown. */
   hint(nodeId: Id, term: number): LeaderHint | undefined {
     const node = this.#own.catalog.nodes.get(nodeId);

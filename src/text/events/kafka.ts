@@ -10,6 +10,13 @@ export const KAFKA_EVENTS: EventTable = {
     effect: 'the client got an error, or its connection was closed; other clients are not affected',
     remedy: 'follow the reason; docs/guides/kafka.md lists what does not work',
   },
+  'kafka clients sent away': {
+    message:
+      "This node cannot reach a majority of its cluster, so it closes the connections of Kafka's clients.",
+    effect:
+      'clients move to another bootstrap server; this node accepts them again when it reaches the majority',
+    remedy: 'check the other nodes and the network between them',
+  },
   'kafka offset out of range': {
     message: 'A Kafka consumer asked for an offset that the log does not have.',
     effect: 'the consumer follows its auto.offset.reset, and by default skips to the end; writes continue',

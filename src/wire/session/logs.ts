@@ -165,6 +165,8 @@ export interface Logs {
    * append.
    */
   mayAppend(log: string): boolean;
+  /** Charges `size` bytes to the quota, for an op that is not charged by itself. Otherwise returns why it must wait. */
+  takeQuota(size: number): { readonly retryAfterMs: number; readonly message: string } | null;
   /** Rejects as `append` would without the permission. Call it after `mayAppend` returns false. */
   refuseAppend(log: string): Promise<void>;
   /** Resolves once the entry is committed, or the log has refused it: see `outcome`. */

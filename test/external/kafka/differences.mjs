@@ -44,7 +44,6 @@ export const DIFFERENCES = {
   'a batch that is not the gzip that it declares': 87,
   'a timestamp that is a day ahead': 'offset 0',
   'a reused sequence with other records': 45,
-  'an unknown producer with a sequence above 0': 59,
   'a commit from an unknown member': 22,
   'a heartbeat from an unknown member': 22,
   'a join with an unknown member id': 0,

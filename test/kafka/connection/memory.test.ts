@@ -63,20 +63,19 @@ test('a request above the whole budget is served while consumers wait for record
   assert.is(produced.value?.offset, 0);
 });
 
-/** Returns a connection that reads nothing, and whose next batch waits about two seconds for the quota. */
-async function startWithDeafClient(): Promise<[SimulatedNode, SimulatedConnection]> {
-  const node = await start(new Quotas({ rate: KIB, connections: Infinity, subscriptions: Infinity }));
+/** Returns a connection that reads nothing, and the function that lets its batches be stored. */
+async function startWithDeafClient(): Promise<[SimulatedNode, SimulatedConnection, () => void]> {
+  const node = await start();
   const deaf = node.connect('deaf');
-  await node.run(deaf.client.produce('default', ['x'.repeat(3 * KIB)]));
   deaf.isStalled = true;
-  return [node, deaf];
+  return [node, deaf, node.holdAppends()];
 }
 
 /** A response repeats the name of its topic. */
 const LONG_NAME = 'n'.repeat(15_000);
 
 test('a client that reads nothing cannot keep the memory that it was granted for a request', async () => {
-  const [node, deaf] = await startWithDeafClient();
+  const [node, deaf, release] = await startWithDeafClient();
   const request = produceRequest('default', ['a']);
   const topics = [...request.topics, ...Array(5).fill({ name: LONG_NAME, partitions: [] })];
   deaf.client.send(PRODUCE, { ...request, topics });
@@ -85,7 +84,9 @@ test('a client that reads nothing cannot keep the memory that it was granted for
   holder.client.socket.write(largeRequest(BUDGET).subarray(0, 1_000));
   await node.settle();
   deaf.client.socket.write(largeRequest(BUDGET));
-  await node.advance(3_000);
+  await node.advance(2_000);
+  release();
+  await node.advance(1_000);
   holder.destroy();
   const produced = track(node.connect().client.produce('default', recordsOf(64 * KIB)));
   await node.advance(2 * STALL_MS);
@@ -93,14 +94,15 @@ test('a client that reads nothing cannot keep the memory that it was granted for
 });
 
 test('a connection is not read while its responses pile up, also behind one that is not ready', async () => {
-  const [node, deaf] = await startWithDeafClient();
+  const [node, deaf, release] = await startWithDeafClient();
   const sent = ['default', ...Array(100).fill(LONG_NAME)].map((topic) => deaf.client.produce(topic, ['a']));
   for (const ms of [0, 3_000]) {
     await node.advance(ms);
     assert.ok(deaf.isPaused && node.chargedBytes < BUDGET, `${node.chargedBytes} bytes`);
+    release();
   }
   deaf.isStalled = false;
-  assert.is((await node.run(Promise.all(sent)))[0]!.offset, 1);
+  assert.is((await node.run(Promise.all(sent)))[0]!.offset, 0);
   assert.is(node.chargedBytes, 0);
 });
 
@@ -229,6 +231,34 @@ test('whenever connections stall or close, the others are served and all memory 
   assert.equal([node.chargedBytes, node.waitingReads.count, node.front.connectionCount], [0, 0, 0]);
   for (const gate of Object.values(node.front.gates))
     assert.equal([gate.budget.bytes, gate.watched.size], [0, 0]);
+});
+
+test("a client that waits for its quota does not delay another client's large batch", async () => {
+  const node = await start(new Quotas({ rate: 32 * KIB, connections: Infinity, subscriptions: Infinity }));
+  const batches = [encodeBatch(recordsOf(64 * KIB)), encodeBatch(recordsOf(64 * KIB), { codec: 'gzip' })];
+  const flood = Array.from({ length: 12 }, (_, i) =>
+    track(node.connect('noisy').client.produce('default', batches[i % 2]!)),
+  );
+  await node.settle();
+  assert.is(node.chargedBytes, 0);
+  assert.is((await node.run(node.connect('quiet').client.produce('default', batches[0]!))).error, 0);
+  await node.advance(10_000);
+  assert.is(flood.filter(({ value }) => value !== undefined).length, 6);
+  await node.advance(12_000);
+  assert.ok(flood.every(({ value }) => value?.error === 0));
+});
+
+test('the connections of a throttled client take turns, and no batch with acks=0 is refused', async () => {
+  const node = await start(new Quotas({ rate: 100, connections: Infinity, subscriptions: Infinity }));
+  for (const name of ['a', 'b']) {
+    const { client } = node.connect();
+    for (let i = 0; i < 3; i++) client.send(PRODUCE, produceRequest('default', [name.repeat(4 * KIB)], 0));
+  }
+  await node.advance(220_000, 1_000);
+  const { values } = await node.run(node.connect().client.fetch('default', 0));
+  assert.match(values.map((value) => value[0]).join(''), /^aa?(ba)+b+$/);
+  assert.is(values.length, 6);
+  assert.match(node.refusals.join(), /100 bytes a second/);
 });
 
 test.run();

@@ -7,8 +7,8 @@ import { API_VERSIONS } from '../../../src/kafka/requests/api-versions.ts';
 import { FETCH } from '../../../src/kafka/requests/fetch.ts';
 import { METADATA } from '../../../src/kafka/requests/metadata.ts';
 import { PRODUCE } from '../../../src/kafka/requests/produce.ts';
-import { Quotas } from '../../../src/serve/quotas.ts';
 import { ErrorCode } from '../../../src/wire/errors.ts';
+import { encodeBatch } from '../support/batches.ts';
 import { decodeResponse, encodeRequest, fetchRequest, produceRequest, withSize } from '../support/client.ts';
 import { SimulatedNode, track } from '../support/node.ts';
 
@@ -64,16 +64,14 @@ test('any other request runs after the earlier ones, and before the later ones',
 });
 
 test('a Produce request with many partitions does not overlap with the next one', async () => {
-  const node = await SimulatedNode.start({
-    quotas: new Quotas({ rate: 1024, connections: 1, subscriptions: 1 }),
-  });
+  const node = await SimulatedNode.start();
   const { client } = node.connect();
-  await node.run(client.produce('default', ['x'.repeat(2048)]));
-  const request = produceRequest('default', ['waits for the quota']);
+  node.holdAppends();
+  const request = produceRequest('default', ['a']);
   const wide = { ...request, topics: Array(65).fill(request.topics[0]) };
   for (const one of [request, wide, request]) client.send(PRODUCE, one);
   await node.settle();
-  assert.is(node.front.requestCounts.get('Produce'), 3);
+  assert.is(node.front.requestCounts.get('Produce'), 2);
 });
 
 test('a client that sends many cheap requests at once gets one per turn, so that others are served', async () => {
@@ -197,6 +195,38 @@ test('a client without a token cannot make the server allocate a large request',
   connection.client.socket.write(headOf(MIB, API_VERSIONS.key));
   await node.settle();
   assert.equal([connection.isFinished, node.chargedBytes], [true, 0]);
+});
+
+test('overlapping batches of a producer that the log has forgotten are stored in order, without error 59', async () => {
+  const node = await SimulatedNode.start();
+  const { client } = node.connect();
+  const send = async (sequence: number): Promise<number> =>
+    (await client.produce('default', encodeBatch([`${sequence}`], { producerId: 7, sequence }))).error;
+  // The plain batch takes the first place in the request to the leader.
+  const [, ...errors] = await node.run(Promise.all([client.produce('default', ['plain']), send(5), send(6)]));
+  assert.equal(errors, [KafkaCode.NOT_LEADER_OR_FOLLOWER, KafkaCode.NOT_LEADER_OR_FOLLOWER]);
+  assert.is(await node.run(send(6)), KafkaCode.NOT_LEADER_OR_FOLLOWER);
+  assert.equal(await node.run(Promise.all([send(5), send(6)])), [0, 0]);
+  assert.equal((await node.run(client.fetch('default', 0))).values, ['plain', '5', '6']);
+});
+
+test('a timeout of Produce applies only to acks=all, and its batch stays charged until it is stored', async () => {
+  const node = await SimulatedNode.start();
+  const release = node.holdAppends();
+  const [all, one] = [-1, 1].map((acks) =>
+    track(
+      node.connect().client.call(PRODUCE, { ...produceRequest('default', ['a'], acks), timeoutMs: 2_000 }),
+    ),
+  );
+  await node.advance(1_750);
+  assert.is(all!.value, undefined);
+  const { chargedBytes } = node;
+  await node.advance(250);
+  assert.is(all!.value?.topics[0]?.partitions[0]?.error, KafkaCode.REQUEST_TIMED_OUT);
+  assert.equal([one!.value, node.chargedBytes], [undefined, chargedBytes]);
+  release();
+  await node.settle();
+  assert.equal([one!.value?.topics[0]?.partitions[0]?.error, node.chargedBytes], [0, 0]);
 });
 
 test.run();

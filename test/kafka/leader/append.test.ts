@@ -4,6 +4,7 @@ import * as assert from 'uvu/assert';
 import { KAFKA_APPEND } from '../../../src/kafka/leader/operations.ts';
 import { KafkaCode } from '../../../src/kafka/protocol/errors.ts';
 import { convertBatch } from '../../../src/kafka/records/decode.ts';
+import { API_VERSIONS } from '../../../src/kafka/requests/api-versions.ts';
 import { PRODUCE } from '../../../src/kafka/requests/produce.ts';
 import { KAFKA_PRODUCERS } from '../../../src/replica/modules/kafka-producers.ts';
 import { batchCount, buildBatch } from '../../../src/wire/batch.ts';
@@ -12,6 +13,7 @@ import { trimRequest, trimResponse } from '../../../src/wire/messages.ts';
 import { Durability, Op } from '../../../src/wire/ops.ts';
 import { BUDGET_BYTES_MIN } from '../../../src/wire/streams/stream.ts';
 import { KafkaStory, PART_BYTES } from '../../sim/kafka/story.ts';
+import { replicaOn } from '../../sim/story.ts';
 import { encodeBatch } from '../support/batches.ts';
 import { type Produced, produceRequest } from '../support/client.ts';
 
@@ -125,13 +127,79 @@ test('a log that fills up with the first part of a batch stores the other parts 
   assert.is(story.leadingReplica(log).committedEnd, committedEnd + VALUES.length);
 });
 
-test("an unknown producer with a sequence above 0 gets error 59 and the log's start", async () => {
+test('a log without a cursor accepts the oldest batch of a producer, and then refuses gaps', async () => {
+  const log = await story.newLog();
+  const send = async (sequence: number): Promise<string> => {
+    const { error, offset } = await produce(log, encodeBatch([`v${sequence}`], { ...PRODUCER, sequence }));
+    return `${error}:${offset}`;
+  };
+  assert.equal([await send(5), await send(5), await send(7), await send(6)], ['0:0', '0:0', '45:-1', '0:1']);
+  assert.equal(await valuesIn(log), ['v5', 'v6']);
+});
+
+test("a batch does not overtake a first batch that was refused, and gets error 59 with the log's start", async () => {
   const log = await story.newLog({ replication: 1 });
   await produce(log, encodeBatch(['a', 'b', 'c']));
   assert.is(await trimAll(log), 3);
-  const { error, logStart } = await produce(log, encodeBatch(['d'], { ...PRODUCER, sequence: 5 }));
+  const connection = story.dial(story.leaderOf(log)!);
+  const send = async (value: string, sequence: number): Promise<Produced> => {
+    const request = produceRequest(log, encodeBatch([value], { ...PRODUCER, sequence }));
+    return (await story.finish(connection.call(PRODUCE, request)))!.topics[0]!.partitions[0]!;
+  };
+  assert.is((await send('.'.repeat(PART_BYTES), 0)).error, KafkaCode.MESSAGE_TOO_LARGE);
+  const { error, logStart } = await send('d', 1);
   assert.equal([error, logStart], [KafkaCode.UNKNOWN_PRODUCER_ID, 3]);
   assert.equal(await valuesIn(log), []);
+});
+
+test('a node does not forward the batches of an idempotent producer that has closed its connection', async () => {
+  const log = await story.newLog();
+  const [follower] = story.followersOf(log);
+  const connection = story.dial(follower);
+  const send = (sequence: number): unknown =>
+    connection.call(PRODUCE, produceRequest(log, encodeBatch([`v${sequence}`], { ...PRODUCER, sequence })));
+  await story.finish(send(0) as Promise<unknown>);
+  story.cutOff(follower);
+  await story.until(() => replicaOn(follower, log)!.group.core.leaderNode === '');
+  for (const sequence of [1, 2]) {
+    send(sequence);
+    await story.pass(0.1);
+  }
+  connection.abandon();
+  await story.pass(0.1);
+  story.network.heal();
+  await story.pass(10);
+  assert.equal(await valuesIn(log), ['v0']);
+});
+
+test("Produce's timeout ends the wait for a majority with error 7, and the retry is stored once", async () => {
+  const log = await story.newLog();
+  const leader = story.leaderOf(log)!;
+  const request = { ...produceRequest(log, encodeBatch(['a'], PRODUCER)), timeoutMs: 1_000 };
+  const connection = story.dial(story.followersOf(log)[0]);
+  story.cutOff(leader);
+  const response = await story.finish(connection.call(PRODUCE, request));
+  const { error, message } = response!.topics[0]!.partitions[0]!;
+  assert.equal([error, message], [KafkaCode.REQUEST_TIMED_OUT, 'the batch was not committed in time']);
+  story.network.heal();
+  await story.pass(10);
+  assert.is((await produce(log, encodeBatch(['a'], PRODUCER))).offset, 0);
+  assert.equal(await valuesIn(log), ['a']);
+});
+
+test('a node that is cut off from the majority closes its connections until it is in contact again', async () => {
+  const [apart, other] = story.nodes;
+  const connections = [story.dial(apart!), story.dial(other!)];
+  const isServed = async (): Promise<boolean> =>
+    (await story.finish(story.dial(apart!).call(API_VERSIONS, {}))) !== null;
+  story.cutOff(apart!);
+  await story.pass(4);
+  assert.ok(connections.every(({ isOpen }) => isOpen));
+  await story.pass(3);
+  assert.equal([...connections.map(({ isOpen }) => isOpen), await isServed()], [false, true, false]);
+  story.network.heal();
+  await story.pass(10);
+  assert.ok(await isServed());
 });
 
 test('a gap behind a failed batch gets error 6 on that connection, until the batch is retried', async () => {
@@ -172,9 +240,9 @@ test("more than 10,000 producers displace only each other, and no origin's curso
   await story.use(leader, (logs) => logs.invoke(KAFKA_APPEND, { log, batches }));
 
   const next = (producerId: number): Promise<Produced> =>
-    produce(log, encodeBatch(['b'], { producerId, sequence: 1 }));
-  assert.is((await next(0)).error, KafkaCode.UNKNOWN_PRODUCER_ID);
-  assert.is((await next(1)).error, KafkaCode.NONE);
+    produce(log, encodeBatch(['b'], { producerId, sequence: 2 }));
+  assert.is((await next(1)).error, KafkaCode.OUT_OF_ORDER_SEQUENCE_NUMBER);
+  assert.is((await next(0)).error, KafkaCode.NONE);
   const moved = await story.use(leader, (logs) =>
     logs.appendOrigin({ log }, { ...append, expected: 1, next: 2 }),
   );

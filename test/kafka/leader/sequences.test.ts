@@ -35,7 +35,7 @@ function statesWith(batches: readonly Partial<ProducerBatch>[]): ModuleStates {
 function classify(states: ModuleStates, fields: Partial<ProducerBatch>): ProducerBatch | 'new' | number {
   const incoming = batch(fields);
   try {
-    return findOriginal(states.of(KAFKA_PRODUCERS).batchesOf(incoming.producerId), incoming) ?? 'new';
+    return findOriginal(states.of(KAFKA_PRODUCERS).batchesOf(incoming.producerId), incoming, false) ?? 'new';
   } catch (error) {
     if (!(error instanceof KafkaError)) throw error;
     return error.code;

@@ -5,6 +5,7 @@ import { Duplex } from 'node:stream';
 import type { KafkaEntry } from '../../../src/kafka/connection/caller.ts';
 import { type KafkaHost, KafkaSession } from '../../../src/kafka/connection/session.ts';
 import { KafkaFront } from '../../../src/kafka/front.ts';
+import { Op } from '../../../src/wire/ops.ts';
 import type { Logs } from '../../../src/wire/session/logs.ts';
 import { type TestClient, World, type WorldOptions } from '../../replica/support.ts';
 import { KafkaClient } from './client.ts';
@@ -174,6 +175,21 @@ export class SimulatedNode {
     });
     this.#connections.push(connection);
     return connection;
+  }
+
+  /** Keeps the appends of Kafka's clients from reaching their logs, until the returned function is called. */
+  holdAppends(): () => void {
+    const { directHandlers } = this.world.service;
+    const direct = directHandlers.get(Op.KAFKA_APPEND)!;
+    let release = (): void => {};
+    const released = new Promise<void>((resolve) => {
+      release = resolve;
+    });
+    directHandlers.set(Op.KAFKA_APPEND, {
+      ...direct,
+      run: (...args) => released.then(() => direct.run(...args)),
+    });
+    return release;
   }
 
   settle(): Promise<void> {
