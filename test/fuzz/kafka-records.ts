@@ -33,6 +33,14 @@ export const kafkaBatches: Target = {
   name: 'kafka-batches',
   make(mutator) {
     const records = Array.from({ length: 1 + mutator.prng.next(6) }, () => randomRecord(mutator.prng));
+    if (mutator.chance(0.3))
+      records.push({
+        value: '',
+        headers: [
+          ['sidelog-null-headers', '0'],
+          ['a', null],
+        ],
+      });
     const codec = mutator.chance(0.6) ? 'none' : mutator.pick(CODEC_NAMES);
     const batch = mutator.spoil(encodeBatch(records, { codec, producerId: mutator.pick([-1, 7]) }));
     // With a valid length and checksum, the records are read.

@@ -8,6 +8,7 @@ import { KafkaCode, type KafkaError, KafkaRefusal, toKafkaError } from '../proto
 import type { Alarms } from './alarms.ts';
 import { AppendLanes } from './lanes.ts';
 import type { MemoryShare } from './memory.ts';
+import { ReadPlaces } from './read-places.ts';
 import { LogWatches } from './watches.ts';
 
 const CLIENT_ID_LENGTH_MAX = 200;
@@ -47,6 +48,7 @@ export class KafkaCaller {
   readonly responseMemory: MemoryShare;
   readonly lanes = new AppendLanes(this);
   readonly watches = new LogWatches(this);
+  readonly places = new ReadPlaces();
   identity: Identity;
   needsToken: boolean;
   saslStep: SaslStep = 'handshake';

@@ -1,4 +1,4 @@
-// What one connection knows about the logs that it reads: their log_uids, and its waits for new records.
+// One connection's waits for new records.
 //
 // A Fetch of several logs ends when one of them has records. The waits at the other logs cannot be canceled singly,
 // so they stay, and serve the next Fetch.
@@ -16,8 +16,6 @@ export interface LogEnd {
 }
 
 export class LogWatches {
-  /** The log_uid under which the connection has last read each log. */
-  readonly uids = new Map<string, Buffer>();
   readonly #caller: KafkaCaller;
   readonly #watched = new Set<string>();
   #wake: () => void = () => {};

@@ -22,6 +22,7 @@ import {
   HEADER_SIZE,
   MAGIC,
 } from './format.ts';
+import { encodeNullList, isNullListName, NULL_HEADERS_MAX } from './null-headers.ts';
 import { batchTooLarge } from './window.ts';
 
 export interface BatchLimits {
@@ -36,6 +37,7 @@ const RECORD_HEAD_SIZE = 4 + RECORD_FIXED_SIZE;
 const AT_CLIENT_TIME = 5;
 const KAFKA_RECORD_SIZE_MIN = 7;
 const NO_TIMESTAMP = -1;
+const TOO_MANY_HEADERS = 'a record must have at most 65,535 headers, and at most 10,000 with a null value';
 
 export const NO_TRANSACTIONS = 'sidelog has no transactions: remove transactional.id from the producer';
 
@@ -103,6 +105,8 @@ class RecordConverter {
   #at = 0;
   /** The end of the record that is being read. */
   #end = 0;
+  /** The header to add to that record, if it has headers. */
+  #nullList: Buffer | null = null;
   #output: Bytes;
   #length = 0;
 
@@ -170,35 +174,46 @@ class RecordConverter {
     return { checksum, parts };
   }
 
-  /** Validates the headers, and returns their converted size. */
+  /** Validates the headers, sets `#nullList`, and returns their converted size. */
   #measureHeaders(count: number): number {
     if (count < 0) throw new MalformedError('a record has a negative number of headers');
-    if (count > U16_MAX) throw invalid('a record must have at most 65,535 headers');
+    if (count > U16_MAX) throw invalid(TOO_MANY_HEADERS);
+    const { buffer } = this.#input;
+    let nulls: number[] | null = null;
     let size = 2;
     for (let i = 0; i < count; i++) {
       const nameSize = this.#varint();
-      if (nameSize < 0 || !isUtf8Range(this.#input.buffer, this.#skip(nameSize), this.#at))
+      if (nameSize < 0 || !isUtf8Range(buffer, this.#skip(nameSize), this.#at))
         throw invalid('the name of a header must be UTF-8');
+      // Without a list after it, a Fetch would take the producer's own header for the list.
+      if (i === count - 1 && isNullListName(buffer, this.#at - nameSize, nameSize)) nulls ??= [];
       const valueSize = this.#varint();
-      if (valueSize < 0) throw invalid('the value of a header must not be null: send an empty value instead');
+      if (valueSize < 0) {
+        nulls ??= [];
+        nulls.push(i);
+      }
       this.#skip(valueSize);
       if (Math.max(nameSize, valueSize) > U16_MAX)
         throw invalid('the name and the value of a header must each have at most 65,535 bytes');
-      size += 4 + nameSize + valueSize;
+      size += 4 + nameSize + Math.max(0, valueSize);
     }
-    return size;
+    if (nulls !== null && (nulls.length > NULL_HEADERS_MAX || count === U16_MAX))
+      throw invalid(TOO_MANY_HEADERS);
+    this.#nullList = nulls === null ? null : encodeNullList(nulls);
+    return size + (this.#nullList?.length ?? 0);
   }
 
   #writeHeaders(from: number, count: number, start: number): number {
+    const nullList = this.#nullList;
     this.#at = from;
-    this.#output.view.setUint16(start, count);
+    this.#output.view.setUint16(start, nullList === null ? count : count + 1);
     let to = start + 2;
     // Names and values have the same layout.
     for (let i = 0; i < 2 * count; i++) {
-      const size = this.#varint();
+      const size = Math.max(0, this.#varint());
       to = this.#writeSized(this.#skip(size), size, to);
     }
-    return to;
+    return nullList === null ? to : to + nullList.copy(this.#output.buffer, to);
   }
 
   #writeSized(from: number, size: number, to: number): number {

@@ -11,6 +11,7 @@ import { encodeMessage, NO_BYTES } from '../protocol/schema.ts';
 import { Bytes } from './copy.ts';
 import { crc32c } from './crc32c.ts';
 import { AT_ATTRIBUTES, AT_CRC, AT_LEADER_EPOCH, batchHeader, HEADER_SIZE } from './format.ts';
+import { decodeNullList } from './null-headers.ts';
 
 export interface StoredBatch {
   readonly buffer: Buffer;
@@ -51,6 +52,8 @@ class RecordEncoder {
   count = 0;
   readonly #startOffset: number;
   readonly #reader = new RecordReader();
+  /** The indexes of the null headers in the current record, if it has headers and the last one lists them. */
+  #nulls: ReadonlySet<number> | null = null;
   #output: Bytes;
   #length = HEADER_SIZE;
   #baseTimestamp = 0;
@@ -104,9 +107,10 @@ class RecordEncoder {
     const timeDelta = timestamp - this.#baseTimestamp;
     const keySize = keyStart < 0 ? -1 : keyEnd - keyStart;
     const valueSize = valueStart < 0 ? -1 : valueEnd - valueStart;
-    const headerCount = headersCount + Number(isMarked);
     const headersSize =
       (headersCount === 0 ? 0 : this.#measureHeaders()) + (isMarked ? COPY_HEADER.length : 0);
+    const ownCount = headersCount > 0 && this.#nulls !== null ? headersCount - 1 : headersCount;
+    const headerCount = ownCount + Number(isMarked);
     const numbersSize = varintSize(timeDelta) + varintSize(this.count) + varintSize(headerCount);
     const size = 1 + numbersSize + fieldSize(keySize) + fieldSize(valueSize) + headersSize;
     if (this.#length + LENGTH_SIZE_MAX + size > this.#output.capacity) this.#grow(LENGTH_SIZE_MAX + size);
@@ -117,23 +121,34 @@ class RecordEncoder {
     this.#writeField(source, keyStart, keySize);
     this.#writeField(source, valueStart, valueSize);
     this.#writeVarint(headerCount);
-    if (headersCount > 0) this.#writeHeaders(source);
+    if (ownCount > 0) this.#writeHeaders(source, ownCount);
     if (isMarked) this.#writeBytes(COPY_HEADER, 0, COPY_HEADER.length);
   }
 
-  /** Names and values have the same layout: a u16 size and the bytes. */
+  /** Sets `#nulls`, and returns the size of the other headers. A null value has the size of an empty one. */
   #measureHeaders(): number {
     const { buffer, headersStart, headersEnd } = this.#reader;
     let size = 0;
-    for (let at = headersStart; at < headersEnd; at += 2 + readU16(buffer, at))
-      size += fieldSize(readU16(buffer, at));
+    for (let at = headersStart; at < headersEnd; ) {
+      const nameSize = readU16(buffer, at);
+      const valueSize = readU16(buffer, at + 2 + nameSize);
+      const end = at + 4 + nameSize + valueSize;
+      this.#nulls = end === headersEnd ? decodeNullList(buffer, at) : null;
+      if (this.#nulls === null) size += fieldSize(nameSize) + fieldSize(valueSize);
+      at = end;
+    }
     return size;
   }
 
-  #writeHeaders(source: Bytes): void {
-    const { buffer, headersStart, headersEnd } = this.#reader;
-    for (let at = headersStart; at < headersEnd; at += 2 + readU16(buffer, at))
-      this.#writeField(source, at + 2, readU16(buffer, at));
+  #writeHeaders(source: Bytes, count: number): void {
+    const { buffer, headersStart } = this.#reader;
+    for (let i = 0, at = headersStart; i < count; i++) {
+      const nameSize = readU16(buffer, at);
+      const valueSize = readU16(buffer, at + 2 + nameSize);
+      this.#writeField(source, at + 2, nameSize);
+      this.#writeField(source, at + 4 + nameSize, valueSize === 0 && this.#nulls?.has(i) ? -1 : valueSize);
+      at += 4 + nameSize + valueSize;
+    }
   }
 
   #writeField(source: Bytes, from: number, size: number): void {

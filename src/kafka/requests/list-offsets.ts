@@ -19,7 +19,8 @@ import {
 import { kafkaApi, mapPartitions, requirePartition } from './api.ts';
 
 const LATEST = -1;
-const EARLIEST = -2;
+/** kafkajs also commits this value, to rewind a group. */
+export const EARLIEST = -2;
 const NOT_FOUND = { timestamp: NONE, offset: NONE };
 
 export const LIST_OFFSETS = kafkaApi({
@@ -47,6 +48,7 @@ export const LIST_OFFSETS = kafkaApi({
     const topics = await mapPartitions(caller, request.topics, async (log, { index, timestamp }) => {
       try {
         requirePartition(log, index);
+        caller.places.forget(log);
         return { index, error: KafkaCode.NONE, ...(await findOffset(caller.logs, log, timestamp)) };
       } catch (error) {
         return {

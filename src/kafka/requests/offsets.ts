@@ -24,6 +24,7 @@ import {
   type ValueOf,
 } from '../protocol/schema.ts';
 import { type KafkaCall, kafkaApi, mapPartitions, requirePartition } from './api.ts';
+import { EARLIEST } from './list-offsets.ts';
 import { GROUP_BUSY, instanceId, memberFields, requireGroupName, requireMember } from './membership.ts';
 import { visibleLogs } from './metadata.ts';
 
@@ -70,18 +71,20 @@ async function commit(
 ): Promise<void> {
   requireGroupName(request.group);
   if (given > Number.MAX_SAFE_INTEGER) throw new KafkaError(KafkaCode.OFFSET_OUT_OF_RANGE);
-  // A negative offset means that the group has none.
-  const offset = Math.max(NONE, given);
+  // Any other negative offset means that the group has none.
+  const offset =
+    given === EARLIEST ? (await caller.logs.confirmedState({ log })).logStart : Math.max(NONE, given);
   if (request.generation < 0)
     return commitWithoutMember(caller, request.group, log, offset, KafkaCode.UNKNOWN_MEMBER_ID);
   const subscription = requireMember(caller, request).subscriptions.get(log);
-  if (subscription === undefined) throw new KafkaError(KafkaCode.ILLEGAL_GENERATION);
+  if (subscription === undefined)
+    return commitWithoutMember(caller, request.group, log, offset, KafkaCode.ILLEGAL_GENERATION);
   await subscription.commit(caller.logs, offset);
 }
 
 /**
- * Commits for a tool, or for a consumer that assigns its own partitions. Fails with `heldCode` while a member
- * holds the log.
+ * Commits for a tool, for a consumer that assigns its own partitions, or for a member that does not subscribe to
+ * the log. Fails with `heldCode` while a member holds the log.
  */
 export async function commitWithoutMember(
   caller: KafkaCaller,
@@ -130,6 +133,7 @@ async function fetchOffsets(
   const topics = await mapPartitions(caller, asked, async (log, index) => {
     try {
       requireGroupName(group);
+      caller.places.forget(log);
       return { index, offset: await positionOf(caller, group, log, index), error: KafkaCode.NONE };
     } catch (error) {
       return { index, offset: NONE, error: caller.report(error, GROUP_BUSY, log).code };

@@ -18,7 +18,6 @@ const newerCode = (code) => (client) => (client === 'aiokafka' ? -1 : code);
 
 export const DIFFERENCES = {
   zstd: zlib.zstdDecompressSync === undefined ? newerCode(76) : 'ok',
-  'a null header value': newerCode(87),
   'a transactional producer': (client) => (client === 'kafkajs' ? /Failed to find group coordinator/ : 53),
   'a search by time among records with old timestamps': 0,
   'group.protocol=consumer': (client) => (client === 'java' ? 35 : /API version not supported/),

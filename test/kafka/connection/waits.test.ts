@@ -128,4 +128,29 @@ test("compaction's copies wake a consumer, have the header sidelog-copy, and kee
   assert.is((await node.run(client.fetch(LOG, 0))).error, KafkaCode.OFFSET_OUT_OF_RANGE);
 });
 
+test('a Fetch waits for fetch.min.bytes without holding records, and at most for its time', async () => {
+  const [node, consumer, producer] = await start('a', 'b');
+  const fetched = track(consumer.fetchMany({ a: 0, b: 0 }, { ...LONG, minBytes: 50_000 }));
+  await node.run(producer.produce('a', ['x'.repeat(30_000)]));
+  await node.advance(5_000);
+  assert.equal([fetched.value, node.chargedBytes], [undefined, 0]);
+  await node.run(producer.produce('b', ['x'.repeat(30_000)]));
+  assert.equal(
+    fetched.value?.map(({ values }) => values.length),
+    [1, 1],
+  );
+  const late = track(consumer.fetch('a', 0, { maxWaitMs: 1_000, minBytes: 50_000 }));
+  await node.advance(750);
+  assert.is(late.value, undefined);
+  await node.advance(250);
+  assert.is(late.value?.values.length, 1);
+});
+
+test('a Fetch does not wait for more bytes than its limit admits', async () => {
+  const [node, consumer, producer] = await start('a');
+  for (const value of ['first', 'second']) await node.run(producer.produce('a', [value]));
+  const fetched = await node.run(consumer.fetch('a', 0, { ...LONG, minBytes: 50_000, partitionMaxBytes: 1 }));
+  assert.equal(fetched.values, ['first']);
+});
+
 test.run();

@@ -164,7 +164,6 @@ test('a key, a header or a list of headers that sidelog cannot store gets error 
   assertRefused(() => convert([{ key: long, value: '' }]), INVALID_RECORD, /key must have at most 65,535/);
   assertRefused(() => withHeader(long, ''), INVALID_RECORD, /at most 65,535 bytes/);
   assertRefused(() => withHeader('name', long), INVALID_RECORD, /at most 65,535 bytes/);
-  assertRefused(() => withHeader('name', null), INVALID_RECORD, /must not be null/);
   assertRefused(() => withHeader(null, ''), INVALID_RECORD, /UTF-8/);
   assertRefused(() => withHeader(Buffer.of(0xc3), ''), INVALID_RECORD, /UTF-8/);
 });
@@ -273,6 +272,19 @@ test('a malformed record gets error 87', () => {
   ];
   assert.is(convertBatch(rawRecord(0, 0, -1, -1, 0), LIMITS).parts.length, 1);
   for (const batch of batches) assertRefused(() => convertBatch(batch, LIMITS), INVALID_RECORD, /malformed/);
+});
+
+test('a null header value is stored as an empty one with a list, and is fetched as null', () => {
+  const LIST = 'sidelog-null-headers';
+  const withHeaders = (...headers: [string, string | null][]): RecordInput => ({ value: 'v', headers });
+  const record = withHeaders(['a', null], ['b', ''], ['a', null]);
+  const native = withHeaders(['a', ''], ['b', ''], ['a', ''], [LIST, '0,2']);
+  assertSame(convert([record]).parts, [nativeBatch([native])]);
+  const nulls = (count: number): RecordInput => withHeaders(...Array(count).fill(['', null]));
+  // A producer may use the reserved name itself.
+  const lookalikes = [native, withHeaders([LIST, null]), withHeaders([LIST, '']), withHeaders([LIST, 'x'])];
+  assertRoundTrip([record, { value: 'no headers' }, ...lookalikes, withHeaders(['b', '']), nulls(10_000)]);
+  assertRefused(() => convert([nulls(10_001)]), INVALID_RECORD, /10,000 with a null value/);
 });
 
 test.run();

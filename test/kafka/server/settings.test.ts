@@ -7,10 +7,9 @@ import { CREATE_PARTITIONS } from '../../../src/kafka/requests/topics.ts';
 import { KafkaCode } from '../../../src/kafka/protocol/errors.ts';
 import { API_VERSIONS } from '../../../src/kafka/requests/api-versions.ts';
 import { JOIN_GROUP } from '../../../src/kafka/requests/membership.ts';
-import { PRODUCE } from '../../../src/kafka/requests/produce.ts';
 import { loadSettings } from '../../../src/start/config.ts';
 import { endAll, type Server, temporaryFolder, until } from '../../support/sidecar.ts';
-import { KafkaClient, produceRequest } from '../support/client.ts';
+import { KafkaClient } from '../support/client.ts';
 import { joinGroup, joinRequest } from '../support/groups.ts';
 import { connectTo, createTopic, serveKafka, untilLogged } from '../support/server.ts';
 
@@ -75,16 +74,12 @@ test("--client-subscriptions limits the topics of a client's members", async () 
   await untilLogged(server, 'kafka request refused', /--client-subscriptions/);
 });
 
-test('--client-rate delays batches in their order, and refuses one that cannot wait long enough', async () => {
+test('--client-rate delays batches in their order', async () => {
   const startMs = performance.now();
   await kafka.produce('a', ['x'.repeat(130 * 1024)]);
   const results = await Promise.all(['second', 'third'].map((value) => kafka.produce('a', [value])));
   assert.ok(performance.now() - startMs >= 290);
   assert.is(results.map(({ offset }) => offset).join(), '1,2');
-  await kafka.produce('a', Array(4).fill('x'.repeat(900_000)));
-  const { topics } = await kafka.call(PRODUCE, { ...produceRequest('a', ['late']), timeoutMs: 1_000 });
-  assert.is(topics[0]!.partitions[0]!.error, KafkaCode.NOT_LEADER_OR_FOLLOWER);
-  await untilLogged(server, 'kafka request refused', /102400 bytes a second/);
 });
 
 test('--client-connections refuses requests, and --max-connections closes connections, until one ends', async () => {

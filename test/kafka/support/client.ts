@@ -24,6 +24,7 @@ export type Batch = Buffer | readonly (RecordInput | string)[];
 
 export interface FetchOptions {
   readonly maxWaitMs?: number;
+  readonly minBytes?: number;
   readonly maxBytes?: number;
   readonly partitionMaxBytes?: number;
 }
@@ -80,12 +81,12 @@ export function produceRequest(topic: string, batch: Batch, acks = -1): RequestO
 /** `offsets` has the offset to read for each topic. */
 export function fetchRequest(
   offsets: Readonly<Record<string, number>>,
-  { maxWaitMs = 0, maxBytes = 50 * MIB, partitionMaxBytes = MIB }: FetchOptions = {},
+  { maxWaitMs = 0, minBytes = 1, maxBytes = 50 * MIB, partitionMaxBytes = MIB }: FetchOptions = {},
 ): RequestOf<typeof FETCH> {
   const topics = Object.entries(offsets).map(([name, offset]) => {
     return { name, partitions: [{ index: 0, offset, maxBytes: partitionMaxBytes }] };
   });
-  return { maxWaitMs, minBytes: 1, maxBytes, topics };
+  return { maxWaitMs, minBytes, maxBytes, topics };
 }
 
 export const plainCredentials = (token: string): Buffer => Buffer.from(`\0user\0${token}`);
