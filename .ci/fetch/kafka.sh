@@ -11,9 +11,16 @@ fetch_kafka() {
     echo "${packages[*]} ${python_packages[*]}" > "$folder/fetched"
 }
 
-# The same clients, and for the long checks Apache Kafka's jars and the Go modules of franz-go and sarama.
+# The same clients, and for the long checks Apache Kafka's jars, Quix Streams and the Go modules of franz-go and sarama.
 fetch_kafka_long() {
-  fetch_kafka && fetch_kafka_jars && (cd test/external/kafka/drivers/go && timeout 600 go mod download)
+  fetch_kafka && fetch_kafka_jars && fetch_quix && (cd test/external/kafka/drivers/go && timeout 600 go mod download)
+}
+
+fetch_quix() {
+  local folder=$cache/kafka/quix packages=(quixstreams==3.28.1 confluent-kafka==2.12.2)
+  [[ $(cat "$folder/fetched" 2> /dev/null) == "${packages[*]}" ]] && return
+  python3 -m venv "$folder" && timeout 300 "$folder/bin/pip" install -q "${packages[@]}" &&
+    echo "${packages[*]}" > "$folder/fetched"
 }
 
 # Apache Kafka's broker, Java client, console tools and Connect runtime. The POM pins their version.

@@ -6,9 +6,11 @@ import type { NodeService } from '../serve/service.ts';
 import type { WaitingReads } from '../wire/session/open-requests.ts';
 import { WorkPace } from './connection/pace.ts';
 import { Members } from './groups/members.ts';
+import { PositionIndex } from './groups/position-index.ts';
 import { addKafkaHandlers } from './leader/handlers.ts';
 import { Notices } from './notices.ts';
 import type { BatchLimits } from './records/decode.ts';
+import { TopicIds } from './topics/ids.ts';
 
 const MIB = 1024 * 1024;
 const REQUEST_SIZE_MAX = 16 * MIB;
@@ -46,7 +48,9 @@ export class KafkaFront {
   readonly gates: Readonly<Record<'requests' | 'appends' | 'responses', MemoryGate>>;
   readonly pace: WorkPace;
   readonly members: Members;
+  readonly positionIndex = new PositionIndex();
   readonly notices: Notices;
+  readonly topicIds: TopicIds;
   /** Retries the request of each connection that waits for its quota, in the order in which they began to wait. */
   readonly throttled = new Set<() => void>();
   /** While this is set, the node closes every connection. Clients never leave a broker that still responds. */
@@ -72,6 +76,7 @@ export class KafkaFront {
     this.pace = new WorkPace(() => context.yieldTurn());
     this.members = new Members(service, { total: waitingReads.max, perClient: subscriptionsPerClientMax });
     this.notices = new Notices(context);
+    this.topicIds = new TopicIds(service.parts.directory);
     addKafkaHandlers(service);
   }
 
@@ -82,6 +87,7 @@ export class KafkaFront {
   tick(nowMs: number): void {
     for (const gate of Object.values(this.gates)) gate.tick(nowMs);
     this.members.tick(nowMs);
+    this.positionIndex.tick(nowMs);
     for (const retry of [...this.throttled]) retry();
     const { directory, context } = this.service.parts;
     const isCutOff = directory.cluster?.isCutOff === true;

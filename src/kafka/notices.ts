@@ -39,6 +39,7 @@ class ReportLimit {
 export class Notices {
   readonly #context: Pick<ReplicaContext, 'clock' | 'logEvent'>;
   readonly #refusals = new ReportLimit(Infinity);
+  readonly #configs = new ReportLimit(Infinity);
   readonly #overtaken = new ReportLimit(OVERTAKEN_EVERY_MS);
 
   constructor(context: Pick<ReplicaContext, 'clock' | 'logEvent'>) {
@@ -50,6 +51,26 @@ export class Notices {
     if (!this.#refusals.isDue(reason, this.#context.clock.monotonicMs())) return;
     const fields = { reason, clientId, peer: address, ...(isNameText(log) && { log }) };
     this.#context.logEvent('warn', 'kafka request refused', fields);
+  }
+
+  /** Logs each config once, and `max.message.bytes` once for each log, because its producers depend on it. */
+  ignoredConfig(config: string, reason: string, { clientId, address }: Culprit, log: string): void {
+    const isLimit = config === 'max.message.bytes';
+    if (!this.#configs.isDue(isLimit ? `${config} ${log}` : config, this.#context.clock.monotonicMs()))
+      return;
+    const fields = { config, reason, log, clientId, peer: address };
+    this.#context.logEvent(isLimit ? 'warn' : 'info', 'kafka config ignored', fields);
+  }
+
+  /** A consumer continues at the start of a compacted topic. */
+  behindCompaction(log: string, offset: number, { clientId, address }: Culprit): void {
+    if (!this.#overtaken.isDue(log, this.#context.clock.monotonicMs())) return;
+    this.#context.logEvent('warn', 'kafka consumer behind compaction', {
+      log,
+      offset,
+      clientId,
+      peer: address,
+    });
   }
 
   /** A consumer got OFFSET_OUT_OF_RANGE, after which most clients silently continue elsewhere. */

@@ -5,7 +5,7 @@ import { Reader } from '../wire/bytes.ts';
 import { ProtocolError } from '../wire/errors.ts';
 import { Op } from '../wire/ops.ts';
 
-const KAFKA_OPS = [Op.KAFKA_APPEND, Op.KAFKA_LEASE, Op.KAFKA_COMMIT, Op.KAFKA_GROUPS];
+const KAFKA_OPS = [Op.KAFKA_TOPIC, Op.KAFKA_APPEND, Op.KAFKA_LEASE, Op.KAFKA_COMMIT, Op.KAFKA_GROUPS];
 
 export function addKafkaOnDemand(service: NodeService): void {
   const handlers: Handlers = {};

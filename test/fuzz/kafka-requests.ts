@@ -2,6 +2,7 @@
 import type { KafkaApi } from '../../src/kafka/requests/api.ts';
 import { API_VERSIONS, APIS } from '../../src/kafka/requests/api-versions.ts';
 import { JOIN_GROUP } from '../../src/kafka/requests/membership.ts';
+import { topicIdOf } from '../../src/kafka/topics/ids.ts';
 import { FilePolicy } from '../../src/serve/policy.ts';
 import { parseRules } from '../../src/serve/rules.ts';
 import { encodeBatch } from '../kafka/support/batches.ts';
@@ -15,10 +16,13 @@ import {
 } from '../kafka/support/client.ts';
 import { joinRequest } from '../kafka/support/groups.ts';
 import { SimulatedNode } from '../kafka/support/node.ts';
+import { createTopic } from '../kafka/support/server.ts';
 import type { Target } from './fuzzer.ts';
 import type { Mutator } from './mutator.ts';
 
 const LOG = 'fuzz-1';
+const LOG_ID = topicIdOf(LOG);
+const OTHER_ID = topicIdOf('fuzz-2');
 const POLICY = ['produce', 'consume', 'admin']
   .map((grant) => `p, fuzz, fuzz*, ${grant}\np, honest, *, ${grant}`)
   .join('\n');
@@ -52,6 +56,8 @@ const TEXTS = [
     LOG,
     'fuzz-2',
     'honest',
+    'compact',
+    'fuzz-table',
     'g',
     'm',
     '.',
@@ -70,7 +76,9 @@ const CONFIGS = Object.entries({
   'retention.ms': '1000',
   'retention.bytes': '-1',
   'segment.bytes': '2097152',
-});
+  'cleanup.policy': 'delete',
+  'delete.retention.ms': '1000',
+}).map(([name, value]) => ({ name, value }));
 
 /** A valid request for each API that has fields. */
 const SAMPLES: Readonly<Record<string, object>> = {
@@ -95,7 +103,7 @@ const SAMPLES: Readonly<Record<string, object>> = {
         name: 'fuzz-2',
         partitionCount: 1,
         replicationFactor: 1,
-        configs: CONFIGS.map(([name, value]) => ({ name, value })),
+        configs: CONFIGS,
       },
     ],
     timeoutMs: 1_000,
@@ -105,7 +113,45 @@ const SAMPLES: Readonly<Record<string, object>> = {
   DeleteTopics: { names: ['fuzz-2'], timeoutMs: 1_000 },
   InitProducerId: { transactionalId: '', transactionTimeoutMs: 0 },
   DescribeConfigs: { resources: [{ type: 2, name: LOG, keys: ['retention.ms'] }] },
+  AlterConfigs: { resources: [{ type: 2, name: LOG, configs: CONFIGS }], validateOnly: false },
+  IncrementalAlterConfigs: {
+    resources: [{ type: 2, name: LOG, configs: CONFIGS.map((config) => ({ ...config, operation: 0 })) }],
+    validateOnly: false,
+  },
+  DeleteRecords: { ...partitionOf({ index: 0, offset: 1 }), timeoutMs: 1_000 },
+  OffsetDelete: { group: 'g', ...partitionOf(0) },
+  DescribeLogDirs: partitionOf(0),
 };
+
+/** The fields that replace those of a sample from the given version on. */
+const NEWER_SAMPLES: Readonly<Record<string, readonly [number, object]>> = {
+  Fetch: [13, fetchRequest({ [LOG_ID]: 0, [OTHER_ID]: 0 }, { maxWaitMs: 500, minBytes: 100 })],
+  Metadata: [10, { topics: [{ id: LOG_ID }, { id: OTHER_ID }, 'fuzz-2'] }],
+  DeleteTopics: [6, { names: [{ id: OTHER_ID }, 'fuzz-2'] }],
+  OffsetFetch: [
+    8,
+    {
+      groups: [
+        { group: 'g', ...partitionOf(0) },
+        { group: 'a::b', topics: [] },
+      ],
+    },
+  ],
+  FindCoordinator: [4, { keys: ['g', 'h'] }],
+  LeaveGroup: [3, { members: [{ memberId: 'm' }, { memberId: '', instanceId: 'i' }] }],
+  ListGroups: [4, { states: ['Stable'], types: ['classic'] }],
+};
+
+/** Valid tagged fields, and some with an extreme count, tag or size. */
+const TAGGED_FIELDS = [
+  '010003616263',
+  '020100ff7f0100',
+  '0100ffffffff0f',
+  'ffffffff0f',
+  '8080808080',
+  '8000',
+].map((hex) => Buffer.from(hex, 'hex'));
+const NO_TAGGED_FIELDS = Buffer.of(0);
 
 /** Replaces some values with extreme ones, so that the request is well formed and reaches its handler. */
 function vary(value: unknown, mutator: Mutator): unknown {
@@ -126,7 +172,10 @@ function vary(value: unknown, mutator: Mutator): unknown {
 function makeRequest(api: KafkaApi<unknown, unknown>, mutator: Mutator): Buffer {
   const version = mutator.prng.between(...api.versions);
   const clientId = mutator.chance(0.1) ? mutator.pick(TEXTS) : 'fuzz';
-  const request = encodeRequest(api, vary(SAMPLES[api.name] ?? {}, mutator), { version, clientId });
+  const [newerVersion, newer] = NEWER_SAMPLES[api.name] ?? [Infinity, {}];
+  const sample = { ...SAMPLES[api.name], ...(version >= newerVersion && newer) };
+  const taggedFields = (): Buffer => (mutator.chance(0.05) ? mutator.pick(TAGGED_FIELDS) : NO_TAGGED_FIELDS);
+  const request = encodeRequest(api, vary(sample, mutator), { version, clientId, taggedFields });
   return mutator.chance(0.15) ? withSize(mutator.spoil(request.subarray(4))) : request;
 }
 
@@ -138,10 +187,12 @@ class Subject {
   #inputs = 0;
 
   static async current(): Promise<Subject> {
-    if (Subject.#current === null || Subject.#current.#inputs >= INPUTS_MAX)
-      Subject.#current = new Subject(
-        await SimulatedNode.start({ policy: new FilePolicy(parseRules(POLICY)) }),
-      );
+    if (Subject.#current !== null && Subject.#current.#inputs < INPUTS_MAX) return Subject.#current;
+    const node = await SimulatedNode.start({ policy: new FilePolicy(parseRules(POLICY)) });
+    Subject.#current = new Subject(node);
+    // This loads compaction, for which an input would otherwise wait in real time.
+    const configs = [{ name: 'cleanup.policy', value: 'compact' }];
+    await node.finish(createTopic(Subject.#current.#honest, { name: 'fuzz-table', configs }));
     return Subject.#current;
   }
 

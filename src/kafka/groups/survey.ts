@@ -6,9 +6,10 @@ import { KAFKA_GROUPS, type LeaseHolder } from '../leader/operations.ts';
 import { KafkaCode, KafkaRefusal } from '../protocol/errors.ts';
 import { mapLimited } from '../requests/api.ts';
 import { visibleLogs } from '../requests/metadata.ts';
+import { findPositionName } from './names.ts';
 
 /** The positions and members that one survey collects. */
-const FINDINGS_MAX = 100_000;
+export const FINDINGS_MAX = 100_000;
 /** A log that fails with one of these codes is left out, because retrying would not help. */
 const SKIPPED_CODES = [ErrorCode.LOG_NOT_FOUND, ErrorCode.FORBIDDEN, ErrorCode.LOG_STOPPED];
 
@@ -26,12 +27,15 @@ export interface SurveyedGroup {
   protocol: string | null;
 }
 
-/** Returns the groups with the given names, or all groups for null. Rejects if a log's leader does not respond. */
+/**
+ * Returns the groups with the given names, or all groups for null, by the names of their positions. Rejects if a log's
+ * leader does not respond.
+ */
 export async function surveyGroups(
   caller: KafkaCaller,
   names: readonly string[] | null,
 ): Promise<Map<string, SurveyedGroup>> {
-  const wanted = names === null ? null : new Set(names);
+  const wanted = names === null ? null : new Set(names.map(findPositionName));
   const groups = new Map<string, SurveyedGroup>();
   let findings = 0;
   const note = (name: string): SurveyedGroup | null => {

@@ -1,5 +1,6 @@
 // Registers the handlers of the Kafka ops, which run on a log's leader.
 import { requireWritable } from '../../replica/admission.ts';
+import { KAFKA_TOPIC_MARK } from '../../replica/modules/kafka-topic.ts';
 import type { LogReplica } from '../../replica/replica.ts';
 import { handler, type RequestFor } from '../../serve/request.ts';
 import type { NodeService } from '../../serve/service.ts';
@@ -15,6 +16,7 @@ import {
   KAFKA_COMMIT,
   KAFKA_GROUPS,
   KAFKA_LEASE,
+  KAFKA_TOPIC,
   KAFKA_VERSION,
   LeaseAction,
 } from './operations.ts';
@@ -27,6 +29,7 @@ export function addKafkaHandlers(service: NodeService): void {
     ...handler(KAFKA_LEASE, changeLease),
     ...handler(KAFKA_COMMIT, commit),
     ...handler(KAFKA_GROUPS, listGroups),
+    ...handler(KAFKA_TOPIC, markTopic),
   });
   service.directHandlers.set(KAFKA_APPEND.op, {
     permission: 'produce',
@@ -99,4 +102,16 @@ async function listGroups(
     positions: replica.state.positions.list().map(({ name, offset }) => ({ group: name, offset })),
     holders,
   };
+}
+
+async function markTopic(
+  { fields }: RequestFor<typeof KAFKA_TOPIC>,
+  replica: LogReplica,
+  deadlineMs: number,
+): Promise<ResponseOf<typeof KAFKA_TOPIC>> {
+  requireWritable(replica);
+  if (fields.setsMark === 1 && !replica.overlay.modules.has(KAFKA_TOPIC_MARK))
+    replica.modules.stage(KAFKA_TOPIC_MARK, true);
+  await replica.modules.confirmed(deadlineMs);
+  return { isMarked: Number(replica.state.modules.has(KAFKA_TOPIC_MARK)) };
 }

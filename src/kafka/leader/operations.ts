@@ -1,6 +1,7 @@
 // The private ops with which a node that serves Kafka's clients reaches a log's leader. A client connection cannot
 // send them.
 import { PARTIAL_FAILURES_VERSION } from '../../node/active-version.ts';
+import { KAFKA_TOPIC_MARK } from '../../replica/modules/kafka-topic.ts';
 import type { Values } from '../../wire/layout.ts';
 import {
   answer,
@@ -129,6 +130,17 @@ export const KAFKA_GROUPS = logOperation({
   response: answer({ positions: list(struct({ group: name, offset: u64 })), holders: list(holder) }),
   permission: 'consume',
   version: GROUPS_VERSION,
+  retry: 'always',
+  audit: null,
+});
+
+/** Returns whether a log has the mark of a compacted topic (topics/compacted.ts), and can set the mark first. */
+export const KAFKA_TOPIC = logOperation({
+  op: Op.KAFKA_TOPIC,
+  request: layout({ log: name, setsMark: oneOf(0, 1) }, { logUid: logUidTlv }),
+  response: answer({ isMarked: u8 }),
+  permission: ({ setsMark }) => (setsMark === 1 ? 'manage' : 'describe'),
+  version: needs(KAFKA_TOPIC_MARK.activeVersion, 'a topic with cleanup.policy=compact'),
   retry: 'always',
   audit: null,
 });

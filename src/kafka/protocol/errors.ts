@@ -44,7 +44,9 @@ export const KafkaCode = {
   UNSUPPORTED_COMPRESSION_TYPE: 76,
   MEMBER_ID_REQUIRED: 79,
   GROUP_MAX_SIZE_REACHED: 81,
+  GROUP_SUBSCRIBED_TO_TOPIC: 86,
   INVALID_RECORD: 87,
+  UNKNOWN_TOPIC_ID: 100,
 } as const;
 export type KafkaCode = (typeof KafkaCode)[keyof typeof KafkaCode];
 

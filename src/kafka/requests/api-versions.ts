@@ -1,20 +1,22 @@
 // The table of the served requests, and ApiVersions, which lists them for clients.
 import { KafkaCode } from '../protocol/errors.ts';
-import { array, int16, since, struct, throttleTime } from '../protocol/schema.ts';
+import { array, int16, preset, since, string, struct, throttleTime } from '../protocol/schema.ts';
 import { type KafkaApi, kafkaApi } from './api.ts';
-import { DESCRIBE_CONFIGS } from './configs.ts';
+import { ALTER_CONFIGS, DESCRIBE_CONFIGS, INCREMENTAL_ALTER_CONFIGS } from './configs.ts';
 import { CONSUMER_GROUP_HEARTBEAT } from './consumer-group-heartbeat.ts';
 import { FETCH } from './fetch.ts';
-import { DELETE_GROUPS, DESCRIBE_GROUPS, LIST_GROUPS } from './group-admin.ts';
+import { DELETE_GROUPS, DESCRIBE_GROUPS, LIST_GROUPS, OFFSET_DELETE } from './group-admin.ts';
 import { LIST_OFFSETS } from './list-offsets.ts';
 import { FIND_COORDINATOR, HEARTBEAT, JOIN_GROUP, LEAVE_GROUP, SYNC_GROUP } from './membership.ts';
-import { METADATA } from './metadata.ts';
-import { OFFSET_COMMIT, OFFSET_FETCH } from './offsets.ts';
+import { DESCRIBE_CLUSTER, METADATA } from './metadata.ts';
+import { OFFSET_COMMIT } from './offset-commit.ts';
+import { OFFSET_FETCH } from './offset-fetch.ts';
 import { INIT_PRODUCER_ID, PRODUCE } from './produce.ts';
 import { SASL_AUTHENTICATE, SASL_HANDSHAKE } from './sasl.ts';
+import { DELETE_RECORDS, DESCRIBE_LOG_DIRS } from './storage.ts';
 import { CREATE_PARTITIONS, CREATE_TOPICS, DELETE_TOPICS } from './topics.ts';
 
-const VERSION_MAX = 2;
+const VERSION_MAX = 4;
 
 const response = struct({
   error: int16,
@@ -26,7 +28,8 @@ export const API_VERSIONS = kafkaApi({
   key: 18,
   name: 'ApiVersions',
   versions: [0, VERSION_MAX],
-  request: struct({}),
+  flexibleSince: 3,
+  request: struct({ software: since(3, preset(string, '')), softwareVersion: since(3, preset(string, '')) }),
   response,
   serve: ({ version }): { error: number; apis: typeof LISTED } => ({
     error: version >= 0 && version <= VERSION_MAX ? KafkaCode.NONE : KafkaCode.UNSUPPORTED_VERSION,
@@ -52,11 +55,17 @@ const SERVED: readonly KafkaApi<unknown, unknown>[] = [
   API_VERSIONS,
   CREATE_TOPICS,
   DELETE_TOPICS,
+  DELETE_RECORDS,
   INIT_PRODUCER_ID,
   DESCRIBE_CONFIGS,
+  ALTER_CONFIGS,
+  DESCRIBE_LOG_DIRS,
   SASL_AUTHENTICATE,
   CREATE_PARTITIONS,
   DELETE_GROUPS,
+  INCREMENTAL_ALTER_CONFIGS,
+  OFFSET_DELETE,
+  DESCRIBE_CLUSTER,
   CONSUMER_GROUP_HEARTBEAT,
 ];
 

@@ -1,5 +1,7 @@
 // The declaration of one kind of Kafka request, and the steps that several handlers share.
+import { ErrorCode } from '../../wire/errors.ts';
 import { isNameText } from '../../wire/layout.ts';
+import type { Op } from '../../wire/ops.ts';
 import { ITEM_COST_BYTES } from '../connection/pace.ts';
 import type { KafkaCaller } from '../connection/caller.ts';
 import { KafkaCode, KafkaError } from '../protocol/errors.ts';
@@ -23,6 +25,8 @@ export interface KafkaApi<Request, Response> {
   readonly key: number;
   readonly name: string;
   readonly versions: readonly [first: number, last: number];
+  /** The first version that has the flexible encoding. */
+  readonly flexibleSince?: number;
   readonly request: Schema<Request>;
   readonly response: Schema<Response>;
   /** Whether the response can be much larger than the request. It is built again if it has to wait for memory. */
@@ -36,9 +40,25 @@ export function kafkaApi<Request, Response>(api: KafkaApi<Request, Response>): K
   return api;
 }
 
+export function isFlexible(
+  { flexibleSince = Infinity }: KafkaApi<unknown, unknown>,
+  version: number,
+): boolean {
+  return version >= flexibleSince;
+}
+
 /** @throws KafkaError unless a log can have this partition */
 export function requirePartition(topic: string, index: number): void {
   if (index !== 0 || !isNameText(topic)) throw new KafkaError(KafkaCode.UNKNOWN_TOPIC_OR_PARTITION);
+}
+
+/** Checks the permission for a request that may end without calling the service. A refusal is audited as `op`. */
+export function requireAdmin(caller: KafkaCaller, op: Op, log: string): void {
+  if (caller.may('manage', log)) return;
+  const { identity, front } = caller;
+  front.service.parts.judged(identity, op, log, false);
+  front.service.parts.context.counters.error(ErrorCode.FORBIDDEN);
+  throw new KafkaError(KafkaCode.TOPIC_AUTHORIZATION_FAILED, `"${identity.name}" needs admin for ${log}`);
 }
 
 /** Like `Promise.all` over `items.map(work)`, but with a limited number of calls in progress and in each turn. */

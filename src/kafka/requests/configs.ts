@@ -1,7 +1,7 @@
-// Topic configs: the settings that CreateTopics takes from them, and DescribeConfigs.
-import { excerpt } from '../../text/lines.ts';
-import { faultOfSegmentBytes } from '../../wire/log-rules.ts';
-import { DEFAULT_SETTINGS, type NewSettings } from '../../wire/session/logs.ts';
+// DescribeConfigs, AlterConfigs and IncrementalAlterConfigs.
+import { ErrorCode, hasCode } from '../../wire/errors.ts';
+import { Op } from '../../wire/ops.ts';
+import type { LogRef } from '../../wire/session/logs.ts';
 import type { KafkaCaller } from '../connection/caller.ts';
 import { KafkaCode, KafkaError, KafkaRefusal } from '../protocol/errors.ts';
 import {
@@ -9,7 +9,6 @@ import {
   boolean,
   int8,
   int16,
-  inVersions,
   nullableArray,
   nullableString,
   preset,
@@ -17,79 +16,34 @@ import {
   string,
   struct,
   throttleTime,
+  until,
+  type ValueOf,
 } from '../protocol/schema.ts';
-import { kafkaApi, mapLimited, requirePartition } from './api.ts';
+import { compactTopic, requireCompactedTopics } from '../topics/compacted.ts';
+import {
+  applyConfigs,
+  type ConfigChanges,
+  type DescribedConfig,
+  describeConfig,
+  describeTopic,
+  invalidConfig,
+  type TopicSettings,
+} from '../topics/configs.ts';
+import { kafkaApi, mapLimited, requireAdmin, requirePartition } from './api.ts';
 
 const ResourceType = { TOPIC: 2, BROKER: 4 } as const;
-const TOPIC_SOURCE = 1;
-const DEFAULT_SOURCE = 5;
-const UNLIMITED = '-1';
+const Operation = { SET: 0, DELETE: 1, APPEND: 2, SUBTRACT: 3 } as const;
+/** AlterConfigs replaces all configs, so it restores the defaults of these unless it sets them. */
+const REPLACED_CONFIGS = ['cleanup.policy', 'retention.ms', 'retention.bytes', 'delete.retention.ms'];
 
-/** The configs that tune Kafka's storage and replication. They do not change what a client reads. */
-const IGNORED_CONFIGS: ReadonlySet<string> = new Set([
-  'compression.type',
-  'delete.retention.ms',
-  'file.delete.delay.ms',
-  'flush.messages',
-  'flush.ms',
-  'index.interval.bytes',
-  'max.compaction.lag.ms',
-  'max.message.bytes',
-  'min.cleanable.dirty.ratio',
-  'min.compaction.lag.ms',
-  'min.insync.replicas',
-  'preallocate',
-  'segment.index.bytes',
-  'segment.jitter.ms',
-  'segment.ms',
-  'unclean.leader.election.enable',
-]);
-
-/** The configs of which only one value is possible, with the advice for any other. */
-const FIXED_CONFIGS: ReadonlyMap<string, { readonly value: string; readonly advice: string }> = new Map([
-  [
-    'cleanup.policy',
-    {
-      value: 'delete',
-      advice: 'for a table, run "sidelog log create NAME --compact", whose readers must expect copies',
-    },
-  ],
-  ['message.timestamp.type', { value: 'CreateTime', advice: "a record keeps its producer's timestamp" }],
-]);
-
-const invalidConfig = (message: string): KafkaError => new KafkaRefusal(KafkaCode.INVALID_CONFIG, message);
-
-/** @throws KafkaError for a config that a log cannot honor */
-export function settingsOfConfigs(configs: readonly { name: string; value: string | null }[]): NewSettings {
-  const settings = { ...DEFAULT_SETTINGS };
-  for (const { name, value } of configs) {
-    if (value === null || IGNORED_CONFIGS.has(name)) continue;
-    const fixed = FIXED_CONFIGS.get(name);
-    if (name === 'retention.ms') settings.retainMs = limitOf(name, value);
-    else if (name === 'retention.bytes') settings.retainBytes = limitOf(name, value);
-    else if (name === 'segment.bytes') settings.segmentBytes = limitOf(name, value);
-    else if (fixed === undefined)
-      throw invalidConfig(`sidelog does not support the topic config ${excerpt(name)}`);
-    else if (value !== fixed.value) throw invalidConfig(`${name} must be ${fixed.value}: ${fixed.advice}`);
-  }
-  const fault = faultOfSegmentBytes(settings.segmentBytes);
-  if (fault !== null) throw invalidConfig(fault.message);
-  return settings;
-}
-
-/** Kafka writes "no limit" as −1 or as the largest int64. A log writes it as 0, so Kafka's 0 becomes 1. */
-function limitOf(name: string, text: string): number {
-  if (text.trim() === UNLIMITED) return 0;
-  if (!/^\s*\d{1,19}\s*$/.test(text))
-    throw invalidConfig(`${name} must be -1 or a whole number, not ${excerpt(text)}`);
-  return Number.isSafeInteger(Number(text)) ? Math.max(1, Number(text)) : 0;
-}
+const resourceFields = { type: int8, name: string };
+const resultFields = { error: int16, message: nullableString, ...resourceFields };
 
 const config = struct({
   name: string,
   value: nullableString,
-  isReadOnly: preset(boolean, true),
-  isDefault: inVersions(0, 0, boolean),
+  isReadOnly: boolean,
+  isDefault: until(0, boolean),
   source: since(1, int8),
   isSensitive: preset(boolean, false),
   synonyms: since(1, preset(array(struct({ name: string, value: nullableString, source: int8 })), [])),
@@ -100,25 +54,21 @@ const config = struct({
 export const DESCRIBE_CONFIGS = kafkaApi({
   key: 32,
   name: 'DescribeConfigs',
-  versions: [0, 3],
+  versions: [0, 4],
+  flexibleSince: 4,
   request: struct({
-    resources: array(struct({ type: int8, name: string, keys: nullableArray(string) })),
+    resources: array(struct({ ...resourceFields, keys: nullableArray(string) })),
     includeSynonyms: since(1, preset(boolean, false)),
     includeDocumentation: since(3, preset(boolean, false)),
   }),
-  response: struct({
-    throttleTime,
-    results: array(
-      struct({ error: int16, message: nullableString, type: int8, name: string, configs: array(config) }),
-    ),
-  }),
+  response: struct({ throttleTime, results: array(struct({ ...resultFields, configs: array(config) })) }),
   isListing: true,
   async serve({ caller }, { resources }) {
     const results = await mapLimited(caller, resources, async ({ type, name, keys }) => {
       try {
-        const configs = (await configsOf(caller, type, name))
-          .filter((one) => !keys?.length || keys.includes(one.name))
-          .map((one) => ({ ...one, source: one.isDefault ? DEFAULT_SOURCE : TOPIC_SOURCE }));
+        const configs = (await configsOf(caller, type, name)).filter(
+          (one) => !keys?.length || keys.includes(one.name),
+        );
         return { error: KafkaCode.NONE, message: null, type, name, configs };
       } catch (error) {
         const { code, message } = caller.report(error, KafkaCode.REQUEST_TIMED_OUT);
@@ -129,41 +79,130 @@ export const DESCRIBE_CONFIGS = kafkaApi({
   },
 });
 
-interface Config {
-  readonly name: string;
-  readonly value: string;
-  readonly isDefault: boolean;
+const alterResponse = struct({ throttleTime, results: array(struct(resultFields)) });
+
+export const ALTER_CONFIGS = kafkaApi({
+  key: 33,
+  name: 'AlterConfigs',
+  versions: [0, 2],
+  flexibleSince: 2,
+  request: struct({
+    resources: array(
+      struct({ ...resourceFields, configs: array(struct({ name: string, value: nullableString })) }),
+    ),
+    validateOnly: boolean,
+  }),
+  response: alterResponse,
+  serve: ({ caller }, { resources, validateOnly }) =>
+    alterAll(caller, resources, validateOnly, ({ configs }) => {
+      const changes = new Map<string, string | null>(REPLACED_CONFIGS.map((name) => [name, null]));
+      for (const { name, value } of configs) changes.set(name, value);
+      return changes;
+    }),
+});
+
+const configChange = struct({ name: string, operation: int8, value: nullableString });
+
+export const INCREMENTAL_ALTER_CONFIGS = kafkaApi({
+  key: 44,
+  name: 'IncrementalAlterConfigs',
+  versions: [0, 1],
+  flexibleSince: 1,
+  request: struct({
+    resources: array(struct({ ...resourceFields, configs: array(configChange) })),
+    validateOnly: boolean,
+  }),
+  response: alterResponse,
+  serve: ({ caller }, { resources, validateOnly }) =>
+    alterAll(caller, resources, validateOnly, ({ configs }, current) => {
+      return new Map(configs.map((change) => [change.name, valueAfter(change, current)]));
+    }),
+});
+
+function valueAfter(
+  { name, operation, value }: ValueOf<typeof configChange>,
+  current: TopicSettings,
+): string | null {
+  if (operation === Operation.DELETE) return null;
+  if (value === null) throw new KafkaRefusal(KafkaCode.INVALID_REQUEST, 'a config must not be set to null');
+  if (operation === Operation.SET) return value;
+  if (name === 'cleanup.policy') {
+    const policy = current.isCompacted ? 'compact' : 'delete';
+    if (operation === Operation.APPEND) return `${policy},${value}`;
+    if (operation === Operation.SUBTRACT) return value.includes(policy) ? '' : policy;
+  }
+  throw invalidConfig('a config must be set or deleted; only cleanup.policy is a list');
 }
 
-function configOf(name: string, value: string | number, usual = value): Config {
-  return { name, value: String(value), isDefault: value === usual };
-}
-
-async function configsOf({ logs, front }: KafkaCaller, type: number, log: string): Promise<Config[]> {
-  const { maxBatch } = front.options;
+async function configsOf(caller: KafkaCaller, type: number, log: string): Promise<DescribedConfig[]> {
   if (type === ResourceType.BROKER) {
     return [
-      configOf('auto.create.topics.enable', 'true'),
-      configOf('default.replication.factor', 1),
-      configOf('message.max.bytes', maxBatch),
-      configOf('num.partitions', 1),
+      describeConfig('auto.create.topics.enable', 'true'),
+      describeConfig('default.replication.factor', 1),
+      describeConfig('message.max.bytes', caller.front.options.maxBatch),
+      describeConfig('num.partitions', 1),
     ];
   }
   if (type !== ResourceType.TOPIC)
     throw new KafkaError(KafkaCode.INVALID_REQUEST, 'only topics and brokers have configs');
   requirePartition(log, 0);
-  const [{ retainMs, retainBytes, segmentBytes }, { compact }] = await Promise.all([
-    logs.describe({ log }),
-    logs.state({ log }),
-  ]);
-  return [
-    configOf('cleanup.policy', compact ? 'compact' : 'delete', 'delete'),
-    configOf('compression.type', 'uncompressed'),
-    configOf('max.message.bytes', maxBatch),
-    configOf('message.timestamp.type', 'CreateTime'),
-    configOf('min.insync.replicas', 1),
-    configOf('retention.bytes', retainBytes || UNLIMITED, UNLIMITED),
-    configOf('retention.ms', retainMs || UNLIMITED, UNLIMITED),
-    configOf('segment.bytes', segmentBytes, front.service.parts.cluster.segmentBytes),
-  ];
+  const [info, { compact }] = await Promise.all([caller.logs.describe({ log }), caller.logs.state({ log })]);
+  return describeTopic(caller, { ...info, isCompacted: compact });
+}
+
+async function alterAll<Resource extends { type: number; name: string }>(
+  caller: KafkaCaller,
+  resources: readonly Resource[],
+  isTrial: boolean,
+  changesOf: (resource: Resource, current: TopicSettings) => ConfigChanges,
+): Promise<ValueOf<typeof alterResponse>> {
+  const results = await mapLimited(caller, resources, async (resource) => {
+    const { type, name } = resource;
+    try {
+      if (type !== ResourceType.TOPIC)
+        throw new KafkaRefusal(KafkaCode.INVALID_REQUEST, "only a topic's configs can be changed");
+      await alterTopic(caller, name, isTrial, (current) => changesOf(resource, current));
+      return { error: KafkaCode.NONE, message: null, type, name };
+    } catch (error) {
+      const { code, message } = caller.report(error, KafkaCode.REQUEST_TIMED_OUT, name);
+      return { error: code, message, type, name };
+    }
+  });
+  return { results };
+}
+
+async function alterTopic(
+  caller: KafkaCaller,
+  log: string,
+  isTrial: boolean,
+  changesOf: (current: TopicSettings) => ConfigChanges,
+): Promise<void> {
+  const { logs, front } = caller;
+  requirePartition(log, 0);
+  requireAdmin(caller, Op.ALTER_LOG, log);
+  const { logUid, compact } = await logs.confirmedState({ log });
+  const ref: LogRef = { log, logUid };
+  const current = { ...(await logs.describe(ref)), isCompacted: compact };
+  const changes = changesOf(current);
+  const { settings, ignored } = applyConfigs(caller, current, changes);
+  const setsCompaction = settings.isCompacted && changes.has('cleanup.policy');
+  if (setsCompaction) await requireCompactedTopics(logs, log);
+  if (isTrial) return;
+  const { retainMs, retainBytes, compressions } = current;
+  if (setsCompaction) {
+    await compactTopic(logs, ref, settings.retainMs).catch(async (error: unknown) => {
+      // The log was prepared for compaction before it could refuse.
+      if (!compact && hasCode(error, ErrorCode.INVALID_ARGUMENT))
+        await logs.alter(ref, { retainBytes, compressions });
+      throw error;
+    });
+  } else {
+    // Only the named limits are sent, so that a concurrent change of another one is kept.
+    const isNamed = (name: string): boolean => !compact && changes.has(name);
+    await logs.alter(ref, {
+      retainMs: isNamed('retention.ms') || settings.retainMs !== retainMs ? settings.retainMs : undefined,
+      retainBytes: isNamed('retention.bytes') ? settings.retainBytes : undefined,
+    });
+  }
+  for (const [name, reason] of ignored) front.notices.ignoredConfig(name, reason, caller, log);
 }

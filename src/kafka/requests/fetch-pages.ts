@@ -1,15 +1,18 @@
 // Reads the logs of one Fetch until their pages together reach a limit.
 import { unpackedSize } from '../../replica/records/unpack.ts';
 import { baseOffset, batchCount, batchSize } from '../../wire/batch.ts';
+import { ErrorCode, hasCode } from '../../wire/errors.ts';
 import { From } from '../../wire/ops.ts';
-import type { ReadResult } from '../../wire/session/logs.ts';
+import type { LogRef, ReadResult } from '../../wire/session/logs.ts';
 import type { KafkaCaller } from '../connection/caller.ts';
 import { KafkaCode, KafkaError } from '../protocol/errors.ts';
 import type { StoredBatch } from '../records/encode.ts';
+import { isCompactedTopic } from '../topics/compacted.ts';
 import { requirePartition } from './api.ts';
 
 export interface Wanted {
   readonly log: string;
+  readonly hasUnknownId: boolean;
   readonly index: number;
   readonly offset: number;
   readonly maxBytes: number;
@@ -52,8 +55,9 @@ export class PageReader {
     }
   }
 
-  async #readPage({ log, index, offset, maxBytes }: Wanted): Promise<Page> {
+  async #readPage({ log, hasUnknownId, index, offset, maxBytes }: Wanted): Promise<Page> {
     const { logs, places } = this.#caller;
+    if (hasUnknownId) throw new KafkaError(KafkaCode.UNKNOWN_TOPIC_ID);
     requirePartition(log, index);
     if (!Number.isSafeInteger(offset) || offset < 0) {
       // This read fails for a missing log or permission, so only a log's consumers can cause a report about it.
@@ -73,13 +77,30 @@ export class PageReader {
       return { logUid, logStart, end, offset, nextOffset: offset, batches: [], size: 0 };
     }
     const sizeMax = Math.max(1, Math.min(maxBytes, this.#sizeMax - this.size));
-    const start = { from: From.OFFSET, value: offset };
-    const result = await logs.read({ log, logUid }, start, { maxBytes: sizeMax, waitMs: 0 });
+    const result = await this.#readFrom({ log, logUid }, offset, sizeMax);
+    const { logStart, committedEnd: end, startOffset } = result;
     const { batches, size } = this.#select(result, sizeMax);
     const last = batches.at(-1);
     const nextOffset =
       last === undefined ? offset : baseOffset(last.buffer, last.at) + batchCount(last.buffer, last.at);
-    return { logUid, logStart: result.logStart, end: result.committedEnd, offset, nextOffset, batches, size };
+    return { logUid, logStart, end, offset: startOffset, nextOffset, batches, size };
+  }
+
+  /** In a compacted topic, a consumer that is behind the start continues there. */
+  async #readFrom(ref: LogRef, offset: number, maxBytes: number): Promise<ReadResult> {
+    const { logs, front } = this.#caller;
+    const limits = { maxBytes, waitMs: 0 };
+    try {
+      return await logs.read(ref, { from: From.OFFSET, value: offset }, limits);
+    } catch (error) {
+      const isBehind = hasCode(error, ErrorCode.OFFSET_OUT_OF_RANGE) && offset < error.detail.range!.logStart;
+      if (!isBehind || !(await isCompactedTopic(logs, ref))) throw error;
+      const result = await logs.read(ref, { from: From.EARLIEST }, limits);
+      // In an empty log, only the error can move the consumer, and no reset skips anything.
+      if (result.logStart === result.committedEnd) throw error;
+      if (offset > 0) front.notices.behindCompaction(ref.log, offset, this.#caller);
+      return result;
+    }
   }
 
   /** As in Kafka, the first batch of the response may exceed every limit, so that a consumer always progresses. */

@@ -10,6 +10,7 @@ import { KafkaCode, KafkaError } from '../protocol/errors.ts';
 import {
   array,
   bytes,
+  changedIn,
   int8,
   int16,
   int32,
@@ -17,11 +18,14 @@ import {
   leaderEpoch,
   NO_BYTES,
   preset,
+  type Schema,
   since,
   string,
   struct,
   throttleTime,
-  topicsOf,
+  type Topics,
+  until,
+  uuid,
   type ValueOf,
 } from '../protocol/schema.ts';
 import { encodeBatches } from '../records/encode.ts';
@@ -32,9 +36,15 @@ import { PageReader, type Reading, type Wanted } from './fetch-pages.ts';
 const BUDGET_SHARE = 0.25;
 /** A Fetch that has fewer than `minBytes` reads its logs again at most this often, and not for every append. */
 const REREAD_EVERY_MS = 50;
+const TOPIC_ID_VERSION = 13;
+
+/** `name` is the topic's id from TOPIC_ID_VERSION on. */
+function topicsOf<Partition>(partition: Schema<Partition>): Schema<Topics<Partition>> {
+  return array(struct({ name: changedIn(TOPIC_ID_VERSION, string, uuid), partitions: array(partition) }));
+}
 
 const request = struct({
-  replicaId: preset(int32, -1),
+  replicaId: until(14, preset(int32, -1)),
   maxWaitMs: int32,
   minBytes: int32,
   maxBytes: int32,
@@ -46,6 +56,7 @@ const request = struct({
       index: int32,
       leaderEpoch: since(9, leaderEpoch),
       offset: int64,
+      lastFetchedEpoch: since(12, leaderEpoch),
       logStart: since(5, preset(int64, -1)),
       maxBytes: int32,
     }),
@@ -73,18 +84,27 @@ const response = struct({
   topics: topicsOf(partitionResponse),
 });
 
-export const FETCH = kafkaApi({ key: 1, name: 'Fetch', versions: [4, 11], request, response, serve: fetch });
+export const FETCH = kafkaApi({
+  key: 1,
+  name: 'Fetch',
+  versions: [4, 15],
+  flexibleSince: 12,
+  request,
+  response,
+  serve: fetch,
+});
 
 async function fetch(
-  { caller }: KafkaCall,
+  { caller, version }: KafkaCall,
   given: ValueOf<typeof request>,
 ): Promise<ValueOf<typeof response>> {
   if (given.sessionId) return { error: KafkaCode.FETCH_SESSION_ID_NOT_FOUND, topics: [] };
   const { front, responseMemory, places } = caller;
   const deadlineMs = front.nowMs + (given.minBytes > 0 ? Math.min(given.maxWaitMs, TIMEOUT_MS_DEFAULT) : 0);
-  const wanted = given.topics.flatMap(({ name, partitions }) =>
-    partitions.map((one) => ({ log: name, ...one })),
-  );
+  const wanted = given.topics.flatMap(({ name, partitions }) => {
+    const log = version < TOPIC_ID_VERSION ? name : front.topicIds.nameOf(name);
+    return partitions.map((one) => ({ log: log ?? '', hasUnknownId: log === null, ...one }));
+  });
   places.keepOnly(new Set(wanted.map(({ log }) => log)));
 
   /** Returns the response, or the wait after which the logs have to be read again. */

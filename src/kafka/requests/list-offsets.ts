@@ -2,7 +2,7 @@
 import { appendTime } from '../../wire/batch.ts';
 import { NONE } from '../../wire/limits.ts';
 import { From } from '../../wire/ops.ts';
-import type { Logs } from '../../wire/session/logs.ts';
+import type { Logs, ReadStart } from '../../wire/session/logs.ts';
 import { KafkaCode, KafkaError } from '../protocol/errors.ts';
 import {
   int8,
@@ -21,12 +21,16 @@ import { kafkaApi, mapPartitions, requirePartition } from './api.ts';
 const LATEST = -1;
 /** kafkajs also commits this value, to rewind a group. */
 export const EARLIEST = -2;
+const NEWEST_RECORD = -3;
+/** The start of the part that is not in tiered storage. */
+const EARLIEST_LOCAL = -4;
 const NOT_FOUND = { timestamp: NONE, offset: NONE };
 
 export const LIST_OFFSETS = kafkaApi({
   key: 2,
   name: 'ListOffsets',
-  versions: [1, 5],
+  versions: [1, 8],
+  flexibleSince: 6,
   request: struct({
     replicaId: preset(int32, -1),
     isolationLevel: since(2, preset(int8, 0)),
@@ -63,11 +67,19 @@ export const LIST_OFFSETS = kafkaApi({
 });
 
 async function findOffset(logs: Logs, log: string, timestamp: number): Promise<typeof NOT_FOUND> {
-  if (timestamp < EARLIEST) throw new KafkaError(KafkaCode.UNSUPPORTED_VERSION);
+  if (timestamp < EARLIEST_LOCAL) throw new KafkaError(KafkaCode.UNSUPPORTED_VERSION);
   // This also brings a follower up to date for the search by time.
   const { logStart, nextOffset } = await logs.confirmedState({ log });
+  // Append times never decrease, so the last record has the highest one.
+  if (timestamp === NEWEST_RECORD)
+    return nextOffset > logStart
+      ? findRecord(logs, log, { from: From.OFFSET, value: nextOffset - 1 })
+      : NOT_FOUND;
   if (timestamp < 0) return { timestamp: NONE, offset: timestamp === LATEST ? nextOffset : logStart };
-  const start = { from: From.TIME, value: Math.min(timestamp, Number.MAX_SAFE_INTEGER) };
+  return findRecord(logs, log, { from: From.TIME, value: Math.min(timestamp, Number.MAX_SAFE_INTEGER) });
+}
+
+async function findRecord(logs: Logs, log: string, start: ReadStart): Promise<typeof NOT_FOUND> {
   const { batches, startOffset } = await logs.read({ log }, start, { maxBytes: 1, waitMs: 0 });
   const first = batches.find((run) => run.length > 0);
   return first === undefined ? NOT_FOUND : { timestamp: appendTime(first, 0), offset: startOffset };

@@ -5,13 +5,16 @@ import { isNameText } from '../../wire/layout.ts';
 import type { KafkaCaller } from '../connection/caller.ts';
 import { decodeSubscription, encodeAssignment, PROTOCOL_TYPE } from '../groups/consumer-protocol.ts';
 import type { GroupMember } from '../groups/member.ts';
+import { positionNameOf } from '../groups/names.ts';
 import { KafkaCode, KafkaError, KafkaRefusal } from '../protocol/errors.ts';
 import {
   array,
+  boolean,
   bytes,
   int8,
   int16,
   int32,
+  inVersions,
   NO_BYTES,
   nullableString,
   preset,
@@ -19,15 +22,17 @@ import {
   string,
   struct,
   throttleTime,
+  until,
   type ValueOf,
 } from '../protocol/schema.ts';
 import { NO_TRANSACTIONS } from '../records/decode.ts';
-import { BROKER_ID, type KafkaCall, kafkaApi } from './api.ts';
+import { BROKER_ID, type KafkaCall, kafkaApi, mapLimited } from './api.ts';
 
 /** Clients retry a group request after this code, without looking for another coordinator. */
 export const GROUP_BUSY = KafkaCode.COORDINATOR_LOAD_IN_PROGRESS;
 
 const GROUP_KEY = 0;
+const NO_BROKER = { id: -1, host: '', port: -1 };
 const ABSENT_LEADER = 'sidelog';
 const SESSION_MS_MIN = 1_000;
 const SESSION_MS_MAX = 1_800_000;
@@ -47,26 +52,44 @@ const REFUSAL_DELAY_MS = 500;
 /** Static members are treated like all others. */
 export const instanceId = preset(nullableString, null);
 export const memberFields = { group: string, generation: int32, memberId: string };
-const plainResponse = struct({ throttleTime: since(1, throttleTime), error: int16 });
+const reason = preset(nullableString, null);
+const protocolType = preset(nullableString, PROTOCOL_TYPE);
 
 export const FIND_COORDINATOR = kafkaApi({
   key: 10,
   name: 'FindCoordinator',
-  versions: [0, 2],
-  request: struct({ key: string, keyType: since(1, int8, GROUP_KEY) }),
+  versions: [0, 4],
+  flexibleSince: 3,
+  request: struct({
+    key: until(3, preset(string, '')),
+    keyType: since(1, int8, GROUP_KEY),
+    keys: since(4, preset(array(string), [])),
+  }),
   response: struct({
     throttleTime: since(1, throttleTime),
-    error: int16,
-    message: since(1, nullableString),
-    id: int32,
-    host: string,
-    port: int32,
+    error: until(3, int16),
+    message: inVersions(1, 3, nullableString),
+    id: until(3, int32),
+    host: until(3, string),
+    port: until(3, int32),
+    coordinators: since(
+      4,
+      array(
+        struct({ key: string, id: int32, host: string, port: int32, error: int16, message: nullableString }),
+      ),
+    ),
   }),
-  serve({ caller }, { keyType }) {
-    if (keyType === GROUP_KEY)
-      return { error: KafkaCode.NONE, message: null, id: BROKER_ID, ...caller.entry.broker };
-    const error = caller.refuse(KafkaCode.TRANSACTIONAL_ID_AUTHORIZATION_FAILED, NO_TRANSACTIONS);
-    return { error, message: NO_TRANSACTIONS, id: -1, host: '', port: -1 };
+  isListing: true,
+  serve({ caller }, { keyType, keys = [] }) {
+    const found =
+      keyType === GROUP_KEY
+        ? { error: KafkaCode.NONE, message: null, id: BROKER_ID, ...caller.entry.broker }
+        : {
+            error: caller.refuse(KafkaCode.TRANSACTIONAL_ID_AUTHORIZATION_FAILED, NO_TRANSACTIONS),
+            message: NO_TRANSACTIONS,
+            ...NO_BROKER,
+          };
+    return { ...found, coordinators: keys.map((key) => ({ key, ...found })) };
   },
 });
 
@@ -78,14 +101,17 @@ const joinRequest = struct({
   instanceId: since(5, instanceId),
   protocolType: string,
   protocols: array(struct({ name: string, metadata: bytes })),
+  reason: since(8, reason),
 });
 
 const joinResponse = struct({
   throttleTime: since(2, throttleTime),
   error: int16,
   generation: int32,
+  protocolType: since(7, protocolType),
   protocol: string,
   leader: string,
+  skipsAssignment: since(9, preset(boolean, false)),
   memberId: string,
   members: preset(array(struct({ memberId: string, instanceId: since(5, instanceId), metadata: bytes })), []),
 });
@@ -93,7 +119,8 @@ const joinResponse = struct({
 export const JOIN_GROUP = kafkaApi({
   key: 11,
   name: 'JoinGroup',
-  versions: [0, 5],
+  versions: [0, 9],
+  flexibleSince: 6,
   request: joinRequest,
   response: joinResponse,
   serve: joinGroup,
@@ -102,22 +129,29 @@ export const JOIN_GROUP = kafkaApi({
 export const SYNC_GROUP = kafkaApi({
   key: 14,
   name: 'SyncGroup',
-  versions: [0, 3],
+  versions: [0, 5],
+  flexibleSince: 4,
   request: struct({
     ...memberFields,
     instanceId: since(3, instanceId),
+    protocolType: since(5, protocolType),
+    protocol: since(5, preset(nullableString, null)),
     assignments: preset(array(struct({ memberId: string, assignment: bytes })), []),
   }),
-  response: struct({ throttleTime: since(1, throttleTime), error: int16, assignment: bytes }),
+  response: struct({
+    throttleTime: since(1, throttleTime),
+    error: int16,
+    protocolType: since(5, protocolType),
+    protocol: since(5, nullableString),
+    assignment: bytes,
+  }),
   isListing: true,
   serve({ caller }, request) {
     try {
-      return {
-        error: KafkaCode.NONE,
-        assignment: encodeAssignment(requireMember(caller, request).assignment),
-      };
+      const { protocol, assignment } = requireMember(caller, request);
+      return { error: KafkaCode.NONE, protocol, assignment: encodeAssignment(assignment) };
     } catch (error) {
-      return { error: caller.report(error, GROUP_BUSY).code, assignment: NO_BYTES };
+      return { error: caller.report(error, GROUP_BUSY).code, protocol: null, assignment: NO_BYTES };
     }
   },
 });
@@ -125,9 +159,10 @@ export const SYNC_GROUP = kafkaApi({
 export const HEARTBEAT = kafkaApi({
   key: 12,
   name: 'Heartbeat',
-  versions: [0, 3],
+  versions: [0, 4],
+  flexibleSince: 4,
   request: struct({ ...memberFields, instanceId: since(3, instanceId) }),
-  response: plainResponse,
+  response: struct({ throttleTime: since(1, throttleTime), error: int16 }),
   async serve({ caller }, request) {
     try {
       const member = requireMember(caller, request);
@@ -142,26 +177,40 @@ export const HEARTBEAT = kafkaApi({
 export const LEAVE_GROUP = kafkaApi({
   key: 13,
   name: 'LeaveGroup',
-  versions: [0, 2],
-  request: struct({ group: string, memberId: string }),
-  response: plainResponse,
-  async serve({ caller }, { group, memberId }) {
-    try {
-      const member = caller.front.members.find(caller.identity.name, group, memberId);
-      if (member === null) throw new KafkaError(KafkaCode.UNKNOWN_MEMBER_ID);
-      await waitBriefly(caller, caller.front.members.remove(member));
-      return { error: KafkaCode.NONE };
-    } catch (error) {
-      return { error: caller.report(error, GROUP_BUSY).code };
-    }
+  versions: [0, 5],
+  flexibleSince: 4,
+  request: struct({
+    group: string,
+    memberId: until(2, preset(string, '')),
+    members: since(3, preset(array(struct({ memberId: string, instanceId, reason: since(5, reason) })), [])),
+  }),
+  response: struct({
+    throttleTime: since(1, throttleTime),
+    error: int16,
+    members: since(3, array(struct({ memberId: string, instanceId, error: int16 }))),
+  }),
+  async serve({ caller }, { group, memberId = '', members }) {
+    if (members === undefined) return { error: await leave(caller, group, memberId), members: [] };
+    const results = await mapLimited(caller, members, async (member) => {
+      return { ...member, error: await leave(caller, group, member.memberId) };
+    });
+    // Clients expect only this code for a single member, and the others for the whole request.
+    const failed = results.find(
+      ({ error }) => error !== KafkaCode.NONE && error !== KafkaCode.UNKNOWN_MEMBER_ID,
+    );
+    return { error: failed?.error ?? KafkaCode.NONE, members: results };
   },
 });
 
-/** @throws KafkaError unless a position can have this name */
-export function requireGroupName(group: string): void {
-  if (isNameText(group)) return;
-  const message = 'group.id must have 1 to 200 letters, digits, ".", "_" or "-", and must not begin with "."';
-  throw new KafkaRefusal(KafkaCode.INVALID_GROUP_ID, message);
+async function leave(caller: KafkaCaller, group: string, memberId: string): Promise<KafkaCode> {
+  try {
+    const member = caller.front.members.find(caller.identity.name, positionNameOf(group), memberId);
+    if (member === null) throw new KafkaError(KafkaCode.UNKNOWN_MEMBER_ID);
+    await waitBriefly(caller, caller.front.members.remove(member));
+    return KafkaCode.NONE;
+  } catch (error) {
+    return caller.report(error, GROUP_BUSY).code;
+  }
 }
 
 /**
@@ -172,7 +221,7 @@ export function requireMember(
   { front, identity }: KafkaCaller,
   { group, generation, memberId }: { group: string; generation: number; memberId: string },
 ): GroupMember {
-  const member = front.members.find(identity.name, group, memberId);
+  const member = front.members.find(identity.name, positionNameOf(group), memberId);
   if (member?.generation !== generation) throw new KafkaError(KafkaCode.ILLEGAL_GENERATION);
   member.keepAlive();
   return member;
@@ -206,7 +255,7 @@ function checkJoin({
   protocolType,
   protocols,
 }: ValueOf<typeof joinRequest>): void {
-  requireGroupName(group);
+  positionNameOf(group);
   if (sessionTimeoutMs < SESSION_MS_MIN || sessionTimeoutMs > SESSION_MS_MAX) {
     const message = `session.timeout.ms must be ${SESSION_MS_MIN} to ${SESSION_MS_MAX}`;
     throw new KafkaRefusal(KafkaCode.INVALID_SESSION_TIMEOUT, message);
@@ -229,7 +278,8 @@ function checkJoin({
 
 async function join(caller: KafkaCaller, request: ValueOf<typeof joinRequest>): Promise<GroupMember> {
   const { front, logs, clientId } = caller;
-  const { group, memberId, sessionTimeoutMs: leaseMs } = request;
+  const { memberId, sessionTimeoutMs: leaseMs } = request;
+  const group = positionNameOf(request.group);
   const { name, metadata } = request.protocols[0]!;
   const { topics, owned } = decodeSubscription(metadata);
   // A log cannot have any other name. The client learns that from Metadata.

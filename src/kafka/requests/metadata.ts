@@ -1,13 +1,22 @@
-// Metadata. This node is the only broker and leads every topic, because it passes requests on to each log's leader.
+// Metadata and DescribeCluster. This node is the only broker and leads every topic, because it passes requests on to
+// each log's leader.
 import { ErrorCode, hasCode } from '../../wire/errors.ts';
 import { isNameText } from '../../wire/layout.ts';
 import { DEFAULT_SETTINGS } from '../../wire/session/logs.ts';
 import type { KafkaCaller } from '../connection/caller.ts';
-import { FatalRequestError, KafkaCode, KafkaRefusal } from '../protocol/errors.ts';
+import { FatalRequestError, KafkaCode, KafkaError, KafkaRefusal } from '../protocol/errors.ts';
 import {
   array,
   authorizedOperations,
   boolean,
+  changedIn,
+  asGiven,
+  inVersions,
+  NO_UUID,
+  type Schema,
+  type TopicRef,
+  topicRef,
+  uuid,
   int16,
   int32,
   leaderEpoch,
@@ -20,13 +29,14 @@ import {
   throttleTime,
   type ValueOf,
 } from '../protocol/schema.ts';
+import { topicIdOf } from '../topics/ids.ts';
 import { BROKER_ID, type KafkaCall, kafkaApi, mapLimited } from './api.ts';
 
 const request = struct({
   /** Null asks for all topics. In version 0, an empty list does. */
-  topics: nullableArray(string),
+  topics: nullableArray(topicRef(struct({ id: since(10, uuid, NO_UUID), name: nullableString }))),
   allowsCreation: since(4, boolean, true),
-  includeClusterOperations: since(8, preset(boolean, false)),
+  includeClusterOperations: inVersions(8, 10, preset(boolean, false)),
   includeTopicOperations: since(8, preset(boolean, false)),
 });
 
@@ -40,59 +50,114 @@ const partition = struct({
   offlineReplicas: since(5, preset(array(int32), [])),
 });
 
+const emptyForNull: Schema<string | null> = {
+  read: string.read,
+  write: (w, name) => string.write(w, name ?? ''),
+};
+
 const topic = struct({
   error: int16,
-  name: string,
+  name: changedIn<string | null>(12, emptyForNull, nullableString),
+  id: since(10, uuid),
   isInternal: since(1, preset(boolean, false)),
   partitions: array(partition),
   operations: since(8, authorizedOperations),
 });
 
+const brokerFields = { id: int32, host: string, port: int32 };
+const rack = preset(nullableString, null);
+
 const response = struct({
   throttleTime: since(3, throttleTime),
-  brokers: array(
-    struct({ id: int32, host: string, port: int32, rack: since(1, preset(nullableString, null)) }),
-  ),
+  brokers: array(struct({ ...brokerFields, rack: since(1, rack) })),
   clusterId: since(2, nullableString),
   controllerId: since(1, preset(int32, BROKER_ID)),
   topics: array(topic),
-  operations: since(8, authorizedOperations),
+  operations: inVersions(8, 10, authorizedOperations),
 });
 
 export const METADATA = kafkaApi({
   key: 3,
   name: 'Metadata',
-  versions: [0, 8],
+  versions: [0, 12],
+  flexibleSince: 9,
   request,
   response,
   isListing: true,
   serve: metadata,
 });
 
+export const DESCRIBE_CLUSTER = kafkaApi({
+  key: 60,
+  name: 'DescribeCluster',
+  versions: [0, 0],
+  flexibleSince: 0,
+  request: struct({ includeOperations: preset(boolean, false) }),
+  response: struct({
+    throttleTime,
+    error: preset(int16, KafkaCode.NONE),
+    message: preset(nullableString, null),
+    clusterId: string,
+    controllerId: preset(int32, BROKER_ID),
+    brokers: array(struct({ ...brokerFields, rack })),
+    operations: authorizedOperations,
+  }),
+  serve: ({ caller }) => clusterOf(caller),
+});
+
+function clusterOf({
+  entry,
+  front,
+}: KafkaCaller): Pick<ValueOf<typeof response>, 'brokers'> & { clusterId: string } {
+  return {
+    brokers: [{ id: BROKER_ID, ...entry.broker }],
+    clusterId: front.service.parts.cluster.clusterId.toString('base64url'),
+  };
+}
+
 async function metadata(
   { caller, version }: KafkaCall,
   { topics, allowsCreation }: ValueOf<typeof request>,
 ): Promise<ValueOf<typeof response>> {
   const isForAll = topics === null || (version === 0 && topics.length === 0);
-  const names = isForAll ? visibleLogs(caller, 'describe') : [...new Set(topics)];
+  const refs = isForAll ? visibleLogs(caller, 'describe') : [...new Set(topics)];
   return {
-    brokers: [{ id: BROKER_ID, ...caller.entry.broker }],
-    clusterId: caller.front.service.parts.cluster.clusterId.toString('base64url'),
-    topics: await mapLimited(caller, names, async (name) => {
+    ...clusterOf(caller),
+    topics: await mapLimited(caller, refs, async (ref) => {
       try {
-        await requireTopic(caller, name, allowsCreation && !isForAll);
-        return { error: KafkaCode.NONE, name, partitions: [{}] };
+        const name = topicNameOf(caller, ref);
+        await requireTopic(caller, name, allowsCreation && !isForAll && ref === name);
+        return { error: KafkaCode.NONE, name, id: topicIdOf(name), partitions: [{}] };
       } catch (error) {
-        return { error: caller.report(error, KafkaCode.LEADER_NOT_AVAILABLE).code, name, partitions: [] };
+        return {
+          error: caller.report(error, KafkaCode.LEADER_NOT_AVAILABLE).code,
+          ...asGiven(ref),
+          partitions: [],
+        };
       }
     }),
   };
 }
 
+/** @throws KafkaError for an id that no topic has, or whose topic the client may not see */
+export function topicNameOf(caller: KafkaCaller, ref: TopicRef): string {
+  if (typeof ref === 'string') return ref;
+  const { topicIds, service } = caller.front;
+  const name = topicIds.nameOf(ref.id);
+  if (name === null || service.find(name, null) === null || !caller.may('describe', name))
+    throw new KafkaError(KafkaCode.UNKNOWN_TOPIC_ID);
+  return name;
+}
+
 /** @throws FatalRequestError while the node does not know the logs, because no response could say so */
+export function requireKnownLogs({ front }: KafkaCaller): void {
+  if (front.service.parts.directory.size < 0)
+    throw new FatalRequestError('this node has not joined its cluster yet');
+}
+
 export function visibleLogs(caller: KafkaCaller, action: 'describe' | 'consume'): string[] {
   const { directory } = caller.front.service.parts;
-  if (directory.size < 0) throw new FatalRequestError('this node has not joined its cluster yet');
+  requireKnownLogs(caller);
   return directory.list('').flatMap(({ log: { name } }) => (caller.may(action, name) ? name : []));
 }
 

@@ -63,7 +63,8 @@ const response = struct({ topics: topicsOf(partitionResponse), throttleTime });
 export const PRODUCE = kafkaApi({
   key: 0,
   name: 'Produce',
-  versions: [3, 8],
+  versions: [3, 9],
+  flexibleSince: 9,
   request,
   response,
   serve: produce,
@@ -73,8 +74,15 @@ export const PRODUCE = kafkaApi({
 export const INIT_PRODUCER_ID = kafkaApi({
   key: 22,
   name: 'InitProducerId',
-  versions: [0, 1],
-  request: struct({ transactionalId: string, transactionTimeoutMs: int32 }),
+  versions: [0, 4],
+  flexibleSince: 2,
+  request: struct({
+    transactionalId: string,
+    transactionTimeoutMs: int32,
+    /** As in Kafka, a producer without transactions always gets a new id. */
+    formerId: since(3, preset(int64, -1)),
+    formerEpoch: since(3, preset(int16, -1)),
+  }),
   response: struct({ throttleTime, error: int16, producerId: int64, epoch: int16 }),
   serve({ caller }, { transactionalId }) {
     if (transactionalId === '')

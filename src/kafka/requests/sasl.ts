@@ -38,7 +38,8 @@ export const SASL_HANDSHAKE = kafkaApi({
 export const SASL_AUTHENTICATE = kafkaApi({
   key: 36,
   name: 'SaslAuthenticate',
-  versions: [0, 1],
+  versions: [0, 2],
+  flexibleSince: 2,
   request: struct({ credentials: bytes }),
   response: struct({
     error: int16,

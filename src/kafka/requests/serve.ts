@@ -4,7 +4,7 @@
 import type { KafkaCaller } from '../connection/caller.ts';
 import { FatalRequestError } from '../protocol/errors.ts';
 import { int16, int32, MessageReader, MessageWriter, string, struct } from '../protocol/schema.ts';
-import type { KafkaApi, KafkaCall } from './api.ts';
+import { isFlexible, type KafkaApi, type KafkaCall } from './api.ts';
 import { API_VERSIONS, APIS } from './api-versions.ts';
 import { acceptBareToken, SASL_AUTHENTICATE, SASL_HANDSHAKE } from './sasl.ts';
 
@@ -33,11 +33,18 @@ export function serveRequest(
     const { apiKey, version, correlationId, clientId } = requestHeader.read(r);
     caller.clientId = clientId;
     const api = admit(caller, apiKey, version);
-    r.version = version;
+    r.version = layoutVersion(api, version);
+    r.isFlexible = isFlexible(api, r.version);
+    r.skipTaggedFields();
     return respond(api, { caller, version, allowNext }, api.request.read(r), correlationId);
   } catch (error) {
     return Promise.reject(error);
   }
+}
+
+/** A client learns from the layout of version 0 that its version of ApiVersions is too new. */
+function layoutVersion({ versions }: KafkaApi<unknown, unknown>, version: number): number {
+  return version > versions[1] ? 0 : version;
 }
 
 function admit(caller: KafkaCaller, apiKey: number, version: number): KafkaApi<unknown, unknown> {
@@ -68,10 +75,12 @@ async function respond<Request, Response>(
   const build = async (): Promise<readonly Buffer[] | null> => {
     const response = await api.serve(call, request);
     if (response === null) return [];
-    // A client learns from the layout of version 0 that its version of ApiVersions is too new.
-    const w = new MessageWriter(call.version > api.versions[1] ? 0 : call.version);
+    const w = new MessageWriter(layoutVersion(api, call.version));
+    w.isFlexible = isFlexible(api, w.version);
     int32.write(w, 0);
     int32.write(w, correlationId);
+    // The header of this response never changes, so that every client can read it.
+    if (api.key !== API_VERSIONS.key) w.endTaggedFields();
     api.response.write(w, response);
     w.patchU32(0, w.size - 4);
     return api.isListing !== true || responseMemory.reserve(w.size) ? w.chunks() : null;

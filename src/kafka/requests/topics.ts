@@ -1,13 +1,21 @@
 // CreateTopics, CreatePartitions and DeleteTopics.
-import { ErrorCode, ProtocolError } from '../../wire/errors.ts';
+import { UNCOMPRESSED_ONLY } from '../../wire/keys.ts';
+import { Op } from '../../wire/ops.ts';
 import { DEFAULT_SETTINGS, type NewSettings } from '../../wire/session/logs.ts';
 import type { KafkaCaller } from '../connection/caller.ts';
-import { KafkaCode, KafkaError, KafkaRefusal } from '../protocol/errors.ts';
+import { KafkaCode, KafkaError, KafkaRefusal, toKafkaError } from '../protocol/errors.ts';
 import {
   array,
   boolean,
+  asGiven,
+  changedIn,
+  int8,
   int16,
   int32,
+  NO_UUID,
+  type TopicRef,
+  topicRef,
+  uuid,
   nullableArray,
   nullableString,
   preset,
@@ -17,9 +25,11 @@ import {
   throttleTime,
   type ValueOf,
 } from '../protocol/schema.ts';
-import { kafkaApi, mapLimited, requirePartition } from './api.ts';
-import { settingsOfConfigs } from './configs.ts';
-import { requireTopicName } from './metadata.ts';
+import { compactTopic, requireCompactedTopics } from '../topics/compacted.ts';
+import { applyConfigs, type ConfigChanges, describeTopic } from '../topics/configs.ts';
+import { topicIdOf } from '../topics/ids.ts';
+import { kafkaApi, mapLimited, requireAdmin, requirePartition } from './api.ts';
+import { requireTopicName, topicNameOf } from './metadata.ts';
 
 /** Asks for the broker's default number of partitions or replicas. */
 const BY_DEFAULT = -1;
@@ -33,17 +43,31 @@ const newTopic = struct({
   configs: array(struct({ name: string, value: nullableString })),
 });
 
-const results = struct({
-  throttleTime,
-  topics: array(struct({ name: string, error: int16, message: nullableString })),
+const createdConfig = struct({
+  name: string,
+  value: nullableString,
+  isReadOnly: boolean,
+  source: int8,
+  isSensitive: preset(boolean, false),
+});
+
+const createdTopic = struct({
+  name: string,
+  id: since(7, preset(uuid, NO_UUID)),
+  error: int16,
+  message: nullableString,
+  partitionCount: since(5, preset(int32, -1)),
+  replicationFactor: since(5, preset(int16, -1)),
+  configs: since(5, preset(array(createdConfig), [])),
 });
 
 export const CREATE_TOPICS = kafkaApi({
   key: 19,
   name: 'CreateTopics',
-  versions: [2, 4],
+  versions: [2, 7],
+  flexibleSince: 5,
   request: struct({ topics: array(newTopic), timeoutMs: int32, validateOnly: boolean }),
-  response: results,
+  response: struct({ throttleTime, topics: array(createdTopic) }),
   serve: ({ caller }, { topics, validateOnly }) =>
     resultsOf(caller, topics, (topic) => createTopic(caller, topic, validateOnly)),
 });
@@ -52,55 +76,73 @@ export const CREATE_TOPICS = kafkaApi({
 export const CREATE_PARTITIONS = kafkaApi({
   key: 37,
   name: 'CreatePartitions',
-  versions: [0, 1],
+  versions: [0, 3],
+  flexibleSince: 2,
   request: struct({
     topics: array(
-      struct({ name: string, count: int32, assignments: preset(nullableArray(array(int32)), null) }),
+      struct({
+        name: string,
+        count: int32,
+        assignments: preset(nullableArray(struct({ brokers: array(int32) })), null),
+      }),
     ),
     timeoutMs: int32,
     validateOnly: boolean,
   }),
-  response: results,
+  response: struct({
+    throttleTime,
+    topics: array(struct({ name: string, error: int16, message: nullableString })),
+  }),
   serve: ({ caller }, { topics }) =>
     resultsOf(caller, topics, async ({ name, count }) => {
       requirePartition(name, 0);
       await caller.logs.state({ log: name });
       checkPartitions(caller, count);
+      return {};
     }),
 });
 
 export const DELETE_TOPICS = kafkaApi({
   key: 20,
   name: 'DeleteTopics',
-  versions: [0, 3],
-  request: struct({ names: array(string), timeoutMs: int32 }),
+  versions: [0, 6],
+  flexibleSince: 4,
+  request: struct({
+    names: array(changedIn<TopicRef>(6, string, topicRef(struct({ name: nullableString, id: uuid })))),
+    timeoutMs: int32,
+  }),
   response: struct({
     throttleTime: since(1, throttleTime),
-    topics: array(struct({ name: string, error: int16 })),
+    topics: array(
+      struct({ name: nullableString, id: since(6, uuid), error: int16, message: since(5, nullableString) }),
+    ),
   }),
   async serve({ caller }, { names }) {
-    const topics = await mapLimited(caller, names, async (name) => {
+    const topics = await mapLimited(caller, names, async (ref) => {
       try {
+        const name = topicNameOf(caller, ref);
         requirePartition(name, 0);
         await caller.logs.delete({ log: name });
-        return { name, error: KafkaCode.NONE };
+        return { ...asGiven(ref), name, error: KafkaCode.NONE, message: null };
       } catch (error) {
-        return { name, error: caller.report(error, KafkaCode.REQUEST_TIMED_OUT, name).code };
+        const { code, message } = caller.report(error, KafkaCode.REQUEST_TIMED_OUT);
+        return { ...asGiven(ref), error: code, message: message || null };
       }
     });
     return { topics };
   },
 });
 
+type TopicResult = ValueOf<typeof createdTopic>;
+
 async function resultsOf<Topic extends { name: string }>(
   caller: KafkaCaller,
   asked: readonly Topic[],
-  work: (topic: Topic) => Promise<void>,
-): Promise<ValueOf<typeof results>> {
-  const topics = await mapLimited(caller, asked, async (topic) => {
+  work: (topic: Topic) => Promise<Partial<TopicResult>>,
+): Promise<{ topics: TopicResult[] }> {
+  const topics = await mapLimited(caller, asked, async (topic): Promise<TopicResult> => {
     try {
-      await work(topic);
-      return { name: topic.name, error: KafkaCode.NONE, message: null };
+      return { ...(await work(topic)), name: topic.name, error: KafkaCode.NONE, message: null };
     } catch (error) {
       const { code, message } = caller.report(error, KafkaCode.REQUEST_TIMED_OUT);
       return { name: topic.name, error: code, message };
@@ -113,23 +155,52 @@ async function createTopic(
   caller: KafkaCaller,
   topic: ValueOf<typeof newTopic>,
   isTrial: boolean,
-): Promise<void> {
-  const { name, assignments = [] } = topic;
-  requireTopicName(name);
+): Promise<Partial<TopicResult>> {
+  const { name: log, assignments = [] } = topic;
+  const { logs, front } = caller;
+  const configs = new Map(
+    topic.configs.flatMap(({ name, value }) => (value === null ? [] : [[name, value] as const])),
+  );
+  requireTopicName(log);
   // Applications create their topics at every startup, and accept this error. It therefore precedes all refusals.
-  if (caller.may('describe', name) && caller.front.service.find(name, null) !== null)
-    throw new KafkaError(KafkaCode.TOPIC_ALREADY_EXISTS, `the topic ${name} already exists`);
-  if (!caller.may('manage', name)) {
-    // The service builds, counts and audits the refusal.
-    if (!isTrial) await caller.logs.create(name, DEFAULT_SETTINGS);
-    throw new ProtocolError(ErrorCode.FORBIDDEN);
+  if (caller.may('describe', log) && front.service.find(log, null) !== null) {
+    if (!isTrial) {
+      await finishCompactedTopic(caller, log, configs).catch((error: unknown) => {
+        if (!(toKafkaError(error, KafkaCode.REQUEST_TIMED_OUT) instanceof KafkaRefusal)) throw error;
+      });
+    }
+    throw new KafkaError(KafkaCode.TOPIC_ALREADY_EXISTS, `the topic ${log} already exists`);
   }
+  requireAdmin(caller, Op.CREATE_LOG, log);
   checkPartitions(caller, assignments.length || topic.partitionCount);
-  const settings = {
-    ...settingsOfConfigs(topic.configs),
-    replication: replicationOf(caller, topic.replicationFactor),
-  };
-  if (!isTrial) await caller.logs.create(name, settings);
+  const { settings, ignored } = applyConfigs(caller, null, configs);
+  const replication = replicationOf(caller, topic.replicationFactor);
+  if (settings.isCompacted) await requireCompactedTopics(logs, log);
+  const shape = { partitionCount: 1, replicationFactor: 1 };
+  if (isTrial) return shape;
+  const { retainMs, retainBytes, segmentBytes } = settings;
+  // The retention would delete current values if it took effect before compaction.
+  const limits = settings.isCompacted ? { compressions: UNCOMPRESSED_ONLY } : { retainMs, retainBytes };
+  const logUid = await logs.create(log, { ...DEFAULT_SETTINGS, ...limits, segmentBytes, replication });
+  if (settings.isCompacted) await compactTopic(logs, { log, logUid }, retainMs);
+  for (const [name, reason] of ignored) front.notices.ignoredConfig(name, reason, caller, log);
+  return { ...shape, id: topicIdOf(log), configs: describeTopic(caller, settings) };
+}
+
+/** An earlier CreateTopics may have failed after it had created the log. That log is empty and has no retention. */
+async function finishCompactedTopic(caller: KafkaCaller, log: string, configs: ConfigChanges): Promise<void> {
+  const { logs, front } = caller;
+  const { compressions, retainMs } = front.service.find(log, null)!.log.settings;
+  const mayBeUnfinished = compressions === UNCOMPRESSED_ONLY && retainMs === 0;
+  if (!mayBeUnfinished || configs.get('cleanup.policy')?.trim() !== 'compact' || !caller.may('manage', log))
+    return;
+  const state = await logs.confirmedState({ log });
+  if (state.nextOffset > 0 || (state.keyIndex && !state.compact)) return;
+  await compactTopic(
+    logs,
+    { log, logUid: state.logUid },
+    applyConfigs(caller, null, configs).settings.retainMs,
+  );
 }
 
 function checkPartitions({ front }: KafkaCaller, count: number): void {

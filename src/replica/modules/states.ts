@@ -18,6 +18,7 @@ import { FORWARDS } from './forwards.ts';
 import { GROUPS } from './groups.ts';
 import { HANDOFFS } from './handoffs.ts';
 import { KAFKA_PRODUCERS } from './kafka-producers.ts';
+import { KAFKA_TOPIC_MARK } from './kafka-topic.ts';
 import { KEY_INDEX } from './key-index.ts';
 import { KEYS } from './keys.ts';
 import type { AnyModule, ModuleState, StateModule } from './module.ts';
@@ -46,6 +47,7 @@ export const MODULES: readonly AnyModule[] = [
   KAFKA_PRODUCERS,
   COMPACTION_TAIL,
   RECORD_AGES,
+  KAFKA_TOPIC_MARK,
 ];
 
 export class ModuleStates {

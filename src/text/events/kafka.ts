@@ -17,6 +17,16 @@ export const KAFKA_EVENTS: EventTable = {
       'clients move to another bootstrap server; this node accepts them again when it reaches the majority',
     remedy: 'check the other nodes and the network between them',
   },
+  'kafka config ignored': {
+    message: 'A Kafka client has set a topic config that has no effect here.',
+    effect: 'the topic works without this config, and DescribeConfigs shows the real values',
+    remedy: 'for max.message.bytes, check that --max-batch admits your largest record',
+  },
+  'kafka consumer behind compaction': {
+    message: 'A Kafka consumer asked for an offset that compaction has removed, and continues at the start.',
+    effect: 'the consumer gets every current value, but may have missed tombstones; writes continue',
+    remedy: "rebuild the consumer's state if it must forget deleted keys, and raise delete.retention.ms",
+  },
   'kafka offset out of range': {
     message: 'A Kafka consumer asked for an offset that the log does not have.',
     effect: 'the consumer follows its auto.offset.reset, and by default skips to the end; writes continue',

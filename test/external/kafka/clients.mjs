@@ -7,7 +7,7 @@ import { home } from '../../support/script-processes.mjs';
 import { Driver } from './drivers/driver.mjs';
 import { KcatDriver } from './drivers/kcat.mjs';
 import { RawDriver } from './drivers/raw.mjs';
-import { CLASS_PATH, PYTHON, QUICK_JVM } from './programs.mjs';
+import { CLASS_PATH, PYTHON, QUICK_JVM, QUIX_PYTHON } from './programs.mjs';
 
 const run = promisify(execFile);
 const driverPath = (path) => fileURLToPath(new URL(`drivers/${path}`, import.meta.url));
@@ -37,6 +37,9 @@ const startJava = () => new Driver('java', [...javaArguments, 'Driver']);
  * - `commit`: the driver commits each record itself.
  * - `missing-topics`: it subscribes to a topic that does not exist, without creating it.
  * - `kip-848`: it has `group.protocol=consumer`.
+ * - `resume`: the driver can pause a producer after its first record.
+ * - `rewind`: it resets a group by committing -2.
+ * - `state`: it keeps state in a compacted topic.
  */
 export const CLIENTS = {
   raw: { isInGate: true, start: () => new RawDriver(), features: 'raw' },
@@ -44,16 +47,17 @@ export const CLIENTS = {
   kafkajs: {
     isInGate: true,
     start: () => new Driver(process.execPath, [driverPath('kafkajs.mjs')]),
-    features: 'basic fields offsets admin commit',
+    features: 'basic fields offsets admin commit resume rewind',
   },
   'confluent-kafka': {
     isInGate: true,
     start: () => new Driver(PYTHON, [driverPath('python/with_confluent.py')]),
-    features: 'basic codecs fields null-headers offsets admin cooperative commit missing-topics kip-848',
+    features:
+      'basic codecs fields null-headers offsets admin cooperative commit missing-topics kip-848 resume',
   },
   aiokafka: {
     start: () => new Driver(PYTHON, [driverPath('python/with_aiokafka.py')]),
-    features: 'basic codecs fields null-headers offsets commit',
+    features: 'basic codecs fields null-headers offsets commit resume',
   },
   'franz-go': {
     build: buildGo,
@@ -72,5 +76,6 @@ export const CLIENTS = {
     concurrency: 4,
     features: 'basic codecs fields null-headers offsets admin cooperative commit missing-topics kip-848',
   },
+  quix: { start: () => new Driver(QUIX_PYTHON, [driverPath('python/with_quix.py')]), features: 'state' },
   tools: { build: buildJava, start: startJava, features: 'tools' },
 };

@@ -9,7 +9,7 @@ const POLL_EVERY_MS = 200;
 const LONG_SESSION_MS = 200_000;
 
 const DEFAULTS = {
-  produce: { codec: 'none', idempotent: false, batchSize: 1_000_000, transactionalId: '' },
+  produce: { codec: 'none', idempotent: false, batchSize: 1_000_000, transactionalId: '', resumeOn: '' },
   consume: { sessionMs: LONG_SESSION_MS, cooperative: false, protocol: 'classic', commitOn: '' },
   createTopic: { partitions: 1, configs: {} },
 };
@@ -67,6 +67,12 @@ class Client {
     await this.call('createTopic', fields);
     const hasLeader = async () => (await this.call('end', fields)) !== null;
     await this.context.until('the topic has a leader', hasLeader);
+  }
+
+  async recreateTopic() {
+    await this.call('deleteTopic');
+    await this.context.until('the topic is gone', async () => (await this.call('end')) === null);
+    await this.createTopic();
   }
 
   /** Starts a group member. Kafka's range assignor prefers the member with the lowest `clientId`. */

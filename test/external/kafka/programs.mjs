@@ -7,6 +7,8 @@ export const KAFKA_CACHE = join(CACHE, 'kafka');
 export const KCAT = 'kcat';
 /** A Python interpreter that has confluent-kafka and aiokafka. */
 export const PYTHON = join(KAFKA_CACHE, 'python/bin/python');
+/** Quix Streams needs another version of confluent-kafka. */
+export const QUIX_PYTHON = join(KAFKA_CACHE, 'quix/bin/python');
 /** The folder with Apache Kafka's broker, Java client, console tools and Connect runtime. */
 export const JARS = join(KAFKA_CACHE, 'jars');
 export const CLASS_PATH = join(JARS, '*');

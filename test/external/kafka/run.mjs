@@ -9,6 +9,8 @@ import { ADMIN_SCENARIOS } from './scenarios/admin.mjs';
 import { GROUP_SCENARIOS } from './scenarios/groups.mjs';
 import { RAW_SCENARIOS } from './scenarios/raw.mjs';
 import { RECORD_SCENARIOS } from './scenarios/records.mjs';
+import { RECREATION_SCENARIOS } from './scenarios/recreation.mjs';
+import { STATE_SCENARIOS } from './scenarios/state.mjs';
 import { TOOL_SCENARIOS } from './scenarios/tools.mjs';
 import { startKafka, startSidelog } from './servers.mjs';
 
@@ -16,6 +18,8 @@ const SCENARIOS = {
   ...GROUP_SCENARIOS,
   ...ADMIN_SCENARIOS,
   ...RECORD_SCENARIOS,
+  ...RECREATION_SCENARIOS,
+  ...STATE_SCENARIOS,
   ...RAW_SCENARIOS,
   ...TOOL_SCENARIOS,
 };

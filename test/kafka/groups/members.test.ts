@@ -3,7 +3,7 @@ import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { KafkaCode } from '../../../src/kafka/protocol/errors.ts';
 import { HEARTBEAT, JOIN_GROUP, LEAVE_GROUP, SYNC_GROUP } from '../../../src/kafka/requests/membership.ts';
-import { OFFSET_COMMIT } from '../../../src/kafka/requests/offsets.ts';
+import { OFFSET_COMMIT } from '../../../src/kafka/requests/offset-commit.ts';
 import {
   assignedTopics,
   commitRequest,

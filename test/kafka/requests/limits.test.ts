@@ -2,7 +2,7 @@
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { KafkaCode } from '../../../src/kafka/protocol/errors.ts';
-import { OFFSET_COMMIT } from '../../../src/kafka/requests/offsets.ts';
+import { OFFSET_COMMIT } from '../../../src/kafka/requests/offset-commit.ts';
 import { PRODUCE } from '../../../src/kafka/requests/produce.ts';
 import { produceRequest } from '../support/client.ts';
 import { SimulatedNode } from '../support/node.ts';

@@ -7,15 +7,33 @@ import * as assert from 'uvu/assert';
 import { makeToken, tokenLine } from '../../../src/access/tokens.ts';
 import { KafkaCode } from '../../../src/kafka/protocol/errors.ts';
 import { API_VERSIONS, APIS } from '../../../src/kafka/requests/api-versions.ts';
-import { DESCRIBE_CONFIGS } from '../../../src/kafka/requests/configs.ts';
-import { DELETE_GROUPS, DESCRIBE_GROUPS, LIST_GROUPS } from '../../../src/kafka/requests/group-admin.ts';
+import {
+  ALTER_CONFIGS,
+  DESCRIBE_CONFIGS,
+  INCREMENTAL_ALTER_CONFIGS,
+} from '../../../src/kafka/requests/configs.ts';
+import {
+  DELETE_GROUPS,
+  DESCRIBE_GROUPS,
+  LIST_GROUPS,
+  OFFSET_DELETE,
+} from '../../../src/kafka/requests/group-admin.ts';
+import { DELETE_RECORDS, DESCRIBE_LOG_DIRS } from '../../../src/kafka/requests/storage.ts';
 import { LIST_OFFSETS } from '../../../src/kafka/requests/list-offsets.ts';
 import { HEARTBEAT, JOIN_GROUP, LEAVE_GROUP, SYNC_GROUP } from '../../../src/kafka/requests/membership.ts';
-import { OFFSET_FETCH } from '../../../src/kafka/requests/offsets.ts';
+import { FETCH } from '../../../src/kafka/requests/fetch.ts';
+import { METADATA } from '../../../src/kafka/requests/metadata.ts';
+import { OFFSET_FETCH } from '../../../src/kafka/requests/offset-fetch.ts';
 import { SASL_AUTHENTICATE, SASL_HANDSHAKE } from '../../../src/kafka/requests/sasl.ts';
 import { DELETE_TOPICS } from '../../../src/kafka/requests/topics.ts';
 import { endAll, type Server, temporaryFolder, until } from '../../support/sidecar.ts';
-import { ConnectionClosedError, type KafkaClient, plainCredentials, withSize } from '../support/client.ts';
+import {
+  fetchRequest,
+  ConnectionClosedError,
+  type KafkaClient,
+  plainCredentials,
+  withSize,
+} from '../support/client.ts';
 import { commit, committed, joinGroup, joinRequest, nonMember } from '../support/groups.ts';
 import { connectTo, createTopic, jsonLines, serveKafka, untilLogged } from '../support/server.ts';
 
@@ -73,6 +91,7 @@ async function tryEverything(client: KafkaClient, name: string): Promise<Record<
     return topics[0]!.partitions[0]!;
   };
   const resources = [{ type: 2, name, keys: null }];
+  const change = { type: 2, name, configs: [{ name: 'retention.ms', operation: 0, value: '-1' }] };
   return {
     metadata: (await client.metadata([name], true)).topics[0]!,
     produce: await client.produce(name, ['x']),
@@ -83,6 +102,15 @@ async function tryEverything(client: KafkaClient, name: string): Promise<Record<
     commit: { error: await commit(client, nonMember('trial'), name, 0) },
     committed: await committed(client, 'trial', name),
     join: await client.call(JOIN_GROUP, joinRequest('joined', [name])),
+    alter: (await client.call(INCREMENTAL_ALTER_CONFIGS, { resources: [change], validateOnly: false }))
+      .results[0]!,
+    replace: (await client.call(ALTER_CONFIGS, { resources: [change], validateOnly: true })).results[0]!,
+    trim: (
+      await client.call(DELETE_RECORDS, {
+        topics: [{ name, partitions: [{ index: 0, offset: 0 }] }],
+        timeoutMs: 0,
+      })
+    ).topics[0]!.partitions[0]!,
     validate: await createTopic(client, { name }, true),
     create: await createTopic(client, { name }),
     delete: (await client.call(DELETE_TOPICS, { names: [name], timeoutMs: 30_000 })).topics[0]!,
@@ -205,14 +233,35 @@ test("a forbidden client can neither see nor disturb another identity's member",
   assert.is(await commit(reader, member, 'orders', 2), 0);
 });
 
+test("a topic's id, size and offsets are hidden from a client without a permission on it", async () => {
+  const outsider = await connectAs('outsider');
+  const { id } = (await root.metadata(['orders'])).topics[0]!;
+  const [byId] = (await outsider.call(METADATA, { topics: [{ id }], allowsCreation: false })).topics;
+  assert.equal([byId!.error, byId!.name], [KafkaCode.UNKNOWN_TOPIC_ID, null]);
+  const fetched = await outsider.call(FETCH, fetchRequest({ [id]: 0 }), 15);
+  assert.is(fetched.topics[0]!.partitions[0]!.error, FORBIDDEN);
+  for (const topics of [null, [{ name: 'orders', partitions: [0] }]]) {
+    const [dir] = (await outsider.call(DESCRIBE_LOG_DIRS, { topics })).dirs;
+    assert.equal([dir!.topics.some(({ name }) => name === 'orders'), dir!.totalBytes], [false, -1]);
+  }
+  await commit(root, nonMember('private'), 'orders', 1);
+  const deletion = { group: 'private', topics: [{ name: 'orders', partitions: [0] }] };
+  assert.is((await outsider.call(OFFSET_DELETE, deletion)).error, KafkaCode.GROUP_ID_NOT_FOUND);
+  assert.is((await root.call(OFFSET_FETCH, { group: 'private', topics: null })).topics.length, 1);
+  assert.equal((await outsider.call(OFFSET_FETCH, { group: 'private', topics: null })).topics, []);
+});
+
 test('changes of topics and refused requests are audited', async () => {
   const log = 'audited';
   await createTopic(root, { name: log });
   await (await connectAs('reader')).produce(log, ['x']);
   await (await connectAs('writer')).fetch(log, 0);
-  await root.call(DELETE_TOPICS, { names: [log], timeoutMs: 30_000 });
-  for (const op of ['CREATE_LOG', 'DELETE_LOG'])
+  await tryEverything(await connectAs('outsider'), log);
+  await tryEverything(root, log);
+  for (const op of ['CREATE_LOG', 'ALTER_LOG', 'TRIM', 'DELETE_LOG']) {
     await untilAudited({ event: 'allowed', subject: 'root', mechanism: 'token', op, log });
+    await untilAudited({ event: 'refused', subject: 'outsider', op, log });
+  }
   for (const subject of ['reader', 'writer']) await untilAudited({ event: 'refused', subject, log });
 });
 

@@ -7,7 +7,7 @@ import { DESCRIBE_CONFIGS } from '../../../src/kafka/requests/configs.ts';
 import { DELETE_GROUPS, DESCRIBE_GROUPS, LIST_GROUPS } from '../../../src/kafka/requests/group-admin.ts';
 import { FIND_COORDINATOR, JOIN_GROUP, LEAVE_GROUP } from '../../../src/kafka/requests/membership.ts';
 import { METADATA } from '../../../src/kafka/requests/metadata.ts';
-import { OFFSET_FETCH } from '../../../src/kafka/requests/offsets.ts';
+import { OFFSET_FETCH } from '../../../src/kafka/requests/offset-fetch.ts';
 import { INIT_PRODUCER_ID } from '../../../src/kafka/requests/produce.ts';
 import { CREATE_PARTITIONS, DELETE_TOPICS } from '../../../src/kafka/requests/topics.ts';
 import { endAll, type Server, until } from '../../support/sidecar.ts';
@@ -96,7 +96,11 @@ test('CreateTopics refuses what a log cannot be, and says what to do', async () 
     [{ partitionCount: 3 }, KafkaCode.INVALID_PARTITIONS, /--kafka-ignore-partitions/],
     [{ partitionCount: 0 }, KafkaCode.INVALID_PARTITIONS, /not 0/],
     [{ replicationFactor: 3 }, KafkaCode.INVALID_REPLICATION_FACTOR, /ask for 1/],
-    [{ configs: configsOf({ 'cleanup.policy': 'compact' }) }, KafkaCode.INVALID_CONFIG, /--compact/],
+    [
+      { configs: configsOf({ 'cleanup.policy': 'shrink' }) },
+      KafkaCode.INVALID_CONFIG,
+      /delete, compact or both/,
+    ],
     [{ configs: configsOf({ 'retention.ms': 'soon' }) }, KafkaCode.INVALID_CONFIG, /whole number/],
     [{ configs: configsOf({ 'segment.bytes': '1' }) }, KafkaCode.INVALID_CONFIG, /segment/],
     [{ configs: configsOf({ unknown: '1' }) }, KafkaCode.INVALID_CONFIG, /unknown/],
@@ -130,7 +134,7 @@ test("a committed offset is the position with the group's name", async () => {
   const { topics } = await kafka.call(OFFSET_FETCH, { group: 'shared', topics: null });
   const offsets = topics.map(({ name, partitions }) => `${name}:${partitions[0]!.offset}`);
   assert.equal(offsets, ['first:1', 'second:2']);
-  assert.is(await commit(kafka, nonMember('no name'), 'first', 1), KafkaCode.INVALID_GROUP_ID);
+  assert.is(await commit(kafka, nonMember(''), 'first', 1), KafkaCode.INVALID_GROUP_ID);
 });
 
 test('a group is listed and described, and can be deleted once its member has left', async () => {

@@ -95,14 +95,18 @@ test("HTTP and Kafka read each other's records, and a stream's internal header s
 });
 
 test('every served version of Produce and Fetch works', async () => {
-  await kafka.createTopics('versions');
+  const { id } = (await kafka.metadata(['versions'], true)).topics[0]!;
   let count = 0;
   for (let version = PRODUCE.versions[0]; version <= PRODUCE.versions[1]; version++) {
     const { topics } = await kafka.call(PRODUCE, produceRequest('versions', ['a']), version);
     assert.is(topics[0]!.partitions[0]!.offset, count++);
   }
   for (let version = FETCH.versions[0]; version <= FETCH.versions[1]; version++) {
-    const { topics } = await kafka.call(FETCH, fetchRequest({ versions: 0 }), version);
+    const { topics } = await kafka.call(
+      FETCH,
+      fetchRequest({ [version < 13 ? 'versions' : id]: 0 }),
+      version,
+    );
     assert.is(decodeBatches(topics[0]!.partitions[0]!.records).length, count);
   }
 });

@@ -3,7 +3,8 @@ import { once } from 'node:events';
 import { connect, type Socket } from 'node:net';
 import { type ConnectionOptions, connect as connectTls } from 'node:tls';
 import { int32, MessageReader, MessageWriter } from '../../../src/kafka/protocol/schema.ts';
-import type { KafkaApi } from '../../../src/kafka/requests/api.ts';
+import { isFlexible, type KafkaApi } from '../../../src/kafka/requests/api.ts';
+import { API_VERSIONS } from '../../../src/kafka/requests/api-versions.ts';
 import { FETCH } from '../../../src/kafka/requests/fetch.ts';
 import { METADATA } from '../../../src/kafka/requests/metadata.ts';
 import { PRODUCE } from '../../../src/kafka/requests/produce.ts';
@@ -30,13 +31,24 @@ export interface FetchOptions {
 }
 
 export interface HeaderOptions {
-  /** The default is the newest version that the server serves. */
+  /** The default is the newest version that names one group, member or topic as the older ones do. */
   readonly version?: number | undefined;
   readonly correlationId?: number;
   readonly clientId?: string;
+  /** Returns the tagged fields, with their count, that end each struct of a flexible request. */
+  readonly taggedFields?: (() => Buffer) | undefined;
 }
 
 const MIB = 1024 * 1024;
+const USUAL_VERSIONS: Readonly<Record<string, number>> = {
+  Fetch: 12,
+  OffsetFetch: 7,
+  FindCoordinator: 3,
+  LeaveGroup: 2,
+};
+
+const usualVersion = ({ name, versions }: KafkaApi<unknown, unknown>): number =>
+  USUAL_VERSIONS[name] ?? versions[1];
 
 export function withSize(bytes: Buffer): Buffer {
   const size = Buffer.alloc(4);
@@ -48,10 +60,13 @@ export function withSize(bytes: Buffer): Buffer {
 export function encodeRequest<Request>(
   api: KafkaApi<Request, unknown>,
   request: NoInfer<Request>,
-  { version = api.versions[1], correlationId = 0, clientId = 'test' }: HeaderOptions = {},
+  { version = usualVersion(api), correlationId = 0, clientId = 'test', taggedFields }: HeaderOptions = {},
 ): Buffer {
   const w = new MessageWriter(version);
   requestHeader.write(w, { apiKey: api.key, version, correlationId, clientId });
+  w.isFlexible = isFlexible(api, version);
+  if (w.isFlexible && taggedFields !== undefined) w.endTaggedFields = () => w.raw(taggedFields());
+  w.endTaggedFields();
   api.request.write(w, request);
   return withSize(Buffer.concat(w.chunks()));
 }
@@ -60,13 +75,15 @@ export function encodeRequest<Request>(
 export function decodeResponse<Response>(
   api: KafkaApi<unknown, Response>,
   frame: Buffer,
-  { version = api.versions[1], correlationId = 0 }: HeaderOptions = {},
+  { version = usualVersion(api), correlationId = 0 }: HeaderOptions = {},
 ): Response {
   const r = new MessageReader(frame);
   r.version = version;
   r.elementsLeft = Infinity;
   const id = int32.read(r);
   if (id !== correlationId) throw new Error(`expected the response ${correlationId}, but got ${id}`);
+  r.isFlexible = isFlexible(api, version);
+  if (api.key !== API_VERSIONS.key) r.skipTaggedFields();
   const response = api.response.read(r);
   if (r.remaining > 0) throw new Error(`the ${api.name} response has ${r.remaining} extra bytes`);
   return response;

@@ -2,7 +2,8 @@
 import { assignmentSchema, encodeSubscription } from '../../../src/kafka/groups/consumer-protocol.ts';
 import { MessageReader } from '../../../src/kafka/protocol/schema.ts';
 import { JOIN_GROUP, SYNC_GROUP } from '../../../src/kafka/requests/membership.ts';
-import { OFFSET_COMMIT, OFFSET_FETCH } from '../../../src/kafka/requests/offsets.ts';
+import { OFFSET_COMMIT } from '../../../src/kafka/requests/offset-commit.ts';
+import { OFFSET_FETCH } from '../../../src/kafka/requests/offset-fetch.ts';
 import type { KafkaClient, RequestOf } from './client.ts';
 
 export interface Member {

@@ -204,6 +204,13 @@ export class SimulatedNode {
     return promise;
   }
 
+  /** Like `run`, for a request that may load a feature, which takes real time. */
+  async finish<T>(promise: Promise<T>): Promise<T> {
+    const tracked = track(promise);
+    while (!('value' in tracked || 'error' in tracked)) await this.settle();
+    return promise;
+  }
+
   async advance(ms: number, stepMs = TICK_MS): Promise<void> {
     await this.settle();
     for (let left = ms; left > 0; left -= stepMs) {

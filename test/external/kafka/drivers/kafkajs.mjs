@@ -66,7 +66,7 @@ function runMember(request, eachMessage, until, afterStart = () => {}) {
     const crash = new Promise((resolve) => {
       consumer.on(consumer.events.CRASH, ({ payload }) => payload.restart || resolve(payload.error));
     });
-    await consumer.subscribe({ topics, fromBeginning: true });
+    await consumer.subscribe({ topics, fromBeginning: request.fromBeginning ?? true });
     const running = consumer.run({ autoCommit: false, eachMessage: (one) => eachMessage(one, consumer) });
     afterStart(consumer);
     await running;
@@ -75,22 +75,28 @@ function runMember(request, eachMessage, until, afterStart = () => {}) {
   });
 }
 
+function pause({ resumeOn }, emit) {
+  emit({ paused: true });
+  return signal(resumeOn).promise;
+}
+
 const operations = {
   signal: ({ name }) => signal(name).resolve(),
 
-  produce(request) {
+  produce(request, emit) {
     const { topic, records, codec, batchSize, idempotent, transactionalId } = request;
     const options = { idempotent, transactionalId, createPartitioner: Partitioners.DefaultPartitioner };
     return using(kafkaOf(request).producer(options), async (producer) => {
       if (transactionalId) return producer.transaction().then(() => []);
       const compression = codec === 'gzip' ? CompressionTypes.GZIP : CompressionTypes.None;
       // Each call of `send` makes one batch.
-      const recordsPerBatch = Math.ceil(batchSize / JSON.stringify(records[0]).length);
+      const recordsPerBatch = request.resumeOn ? 1 : Math.ceil(batchSize / JSON.stringify(records[0]).length);
       const offsets = [];
       while (records.length > 0) {
         const messages = records.splice(0, recordsPerBatch).map(messageOf);
         const [{ baseOffset }] = await producer.send({ topic, compression, messages });
         offsets.push(...messages.map((_, i) => Number(baseOffset) + i));
+        if (request.resumeOn) await pause(request, emit);
       }
       return offsets;
     });
@@ -156,6 +162,7 @@ const operations = {
     const [{ partitions }] = await client.fetchOffsets({ groupId: group, topics: [topic] });
     return Number(partitions[0].offset);
   }),
+  rewind: admin((client, { group, topic }) => client.resetOffsets({ groupId: group, topic, earliest: true })),
   deleteGroup: admin((client, { group }) => client.deleteGroups([group])),
 };
 

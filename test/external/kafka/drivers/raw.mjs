@@ -17,19 +17,22 @@ const Api = {
   PRODUCE: [0, 7],
   FETCH: [1, 4],
   LIST_OFFSETS: [2, 1],
+  FLEXIBLE_METADATA: [3, 9],
   OFFSET_COMMIT: [8, 2],
   OFFSET_FETCH: [9, 1],
   FIND_COORDINATOR: [10, 0],
   JOIN_GROUP: [11, 4],
   HEARTBEAT: [12, 0],
+  SYNC_GROUP: [14, 0],
   DESCRIBE_GROUPS: [15, 0],
   SASL_HANDSHAKE: [17, 1],
   CREATE_TOPICS: [19, 2],
+  DELETE_TOPICS: [20, 1],
   SASL_AUTHENTICATE: [36, 0],
 };
 
-/** Sends one request on a new connection, and resolves with a decoder of the response's body. */
-async function exchange({ address, ca, user, password }, api, body) {
+/** The function `send` of the result resolves with a decoder of the response's body. */
+async function open({ address, ca, user, password }) {
   const [host, port] = address.split(':');
   const socket = ca ? connectTls({ host, port, ca: readFileSync(ca) }) : connect({ host, port });
   const chunks = socket[Symbol.asyncIterator]();
@@ -44,20 +47,23 @@ async function exchange({ address, ca, user, password }, api, body) {
     }
     return new Decoder(response.subarray(8));
   };
-  try {
-    if (ca) {
-      await send(Api.SASL_HANDSHAKE, new Encoder().writeString('PLAIN'));
-      await send(Api.SASL_AUTHENTICATE, new Encoder().writeBytes(`\0${user}\0${password}`));
-    }
-    return await send(api, body);
-  } finally {
-    socket.destroy();
+  if (ca) {
+    await send(Api.SASL_HANDSHAKE, new Encoder().writeString('PLAIN'));
+    await send(Api.SASL_AUTHENTICATE, new Encoder().writeBytes(`\0${user}\0${password}`));
   }
+  return { send, close: () => socket.destroy() };
 }
 
-function encodeRecord(value, offsetDelta, timeDelta) {
+/** Sends one request on `request.connection`, or else on a new connection. */
+async function exchange(request, api, body) {
+  if (request.connection) return request.connection.send(api, body);
+  const { send, close } = await open(request);
+  return send(api, body).finally(close);
+}
+
+function encodeRecord(key, value, offsetDelta, timeDelta) {
   const record = new Encoder().writeInt8(0).writeVarLong(timeDelta).writeVarInt(offsetDelta);
-  record.writeVarIntBytes(null).writeVarIntBytes(value).writeVarInt(0);
+  record.writeVarIntBytes(key).writeVarIntBytes(value).writeVarInt(0);
   return new Encoder().writeVarIntBytes(record.buffer).buffer;
 }
 
@@ -79,7 +85,7 @@ function encodeBatch({ values = ['a'], ...given }) {
     offsetStep = 1,
   } = given;
   const records = Buffer.concat(
-    values.map((value, i) => encodeRecord(value, i * offsetStep, times[i] - times[0])),
+    values.map((value, i) => encodeRecord(given.key ?? null, value, i * offsetStep, times[i] - times[0])),
   );
   const checked = new Encoder().writeInt16(attributes).writeInt32(lastOffsetDelta);
   checked.writeInt64(times[0] ?? -1).writeInt64(Math.max(-1, ...times));
@@ -108,12 +114,55 @@ function skipToPartition(response) {
   return response;
 }
 
+async function joinGroup(request) {
+  const { group, topic, sessionMs = 30_000, protocolType = 'consumer', memberId = '' } = request;
+  const subscription = new Encoder().writeInt16(0).writeArray([topic]).writeBytes(null);
+  const body = new Encoder()
+    .writeString(group)
+    .writeInt32(sessionMs)
+    .writeInt32(30_000)
+    .writeString(memberId);
+  body.writeString(protocolType).writeInt32(1).writeString('range').writeBytes(subscription.buffer);
+  const response = await exchange(request, Api.JOIN_GROUP, body);
+  response.forward(4);
+  const [error, generation] = [response.readInt16(), response.readInt32()];
+  const [, , givenId] = Array.from({ length: 3 }, () => response.readString());
+  return { error, generation, memberId: givenId };
+}
+
 export class RawDriver {
   call(request) {
     return this[request.op](request);
   }
 
   kill() {}
+
+  /** Returns a value for the field `connection` of other requests. */
+  connect(request) {
+    return open(request);
+  }
+
+  /** Returns the number of brokers. The client does not ask for the versions first. */
+  async brokerCount(request) {
+    // The header's tagged fields, no topics, three flags, and the body's tagged fields.
+    const body = new Encoder().writeBuffer(Buffer.of(0, 1, 0, 0, 0, 0));
+    const response = await exchange(request, Api.FLEXIBLE_METADATA, body);
+    response.forward(5);
+    return response.readUVarInt() - 1;
+  }
+
+  async deleteTopic(request) {
+    await exchange(request, Api.DELETE_TOPICS, new Encoder().writeArray([request.topic]).writeInt32(30_000));
+  }
+
+  /** Joins as the only member. Returns the fields with which that member commits. */
+  async becomeMember(request) {
+    const { memberId } = await joinGroup(request);
+    const { error, generation } = await joinGroup({ ...request, memberId });
+    assert.equal(error, 0);
+    await exchange(request, Api.SYNC_GROUP, memberOf({ ...request, generation, memberId }).writeInt32(0));
+    return { generation, memberId };
+  }
 
   /** Returns the error code, or `offset N`. `cut` removes bytes from the end of the batch. */
   async produceBatch(request) {
@@ -152,8 +201,12 @@ export class RawDriver {
   }
 
   /** Returns the end of the log, or null after an error. */
-  async end(request) {
-    const body = onePartition(new Encoder().writeInt32(-1), request).writeInt64(-1);
+  end(request) {
+    return this.offset({ ...request, time: -1 });
+  }
+
+  async offset(request) {
+    const body = onePartition(new Encoder().writeInt32(-1), request).writeInt64(request.time);
     const response = skipToPartition(await exchange(request, Api.LIST_OFFSETS, body));
     if (response.readInt16() !== 0) return null;
     response.forward(8);
@@ -211,16 +264,6 @@ export class RawDriver {
   }
 
   async join(request) {
-    const { group, topic, sessionMs = 30_000, protocolType = 'consumer', memberId = '' } = request;
-    const subscription = new Encoder().writeInt16(0).writeArray([topic]).writeBytes(null);
-    const body = new Encoder()
-      .writeString(group)
-      .writeInt32(sessionMs)
-      .writeInt32(30_000)
-      .writeString(memberId);
-    body.writeString(protocolType).writeInt32(1).writeString('range').writeBytes(subscription.buffer);
-    const response = await exchange(request, Api.JOIN_GROUP, body);
-    response.forward(4);
-    return response.readInt16();
+    return (await joinGroup(request)).error;
   }
 }

@@ -1,57 +1,93 @@
-// Reads the requests that pass the proxies, to tell a client's own repetitions from a fault of the server.
+// Reads the requests and responses that pass the proxies, to tell a client's own repetitions from a fault of the server.
 import type { Socket } from 'node:net';
+import { KafkaCode } from '../../../../src/kafka/protocol/errors.ts';
+import { MessageReader } from '../../../../src/kafka/protocol/schema.ts';
+import { sequenceOf } from '../../../../src/kafka/records/decode.ts';
+import { isFlexible, type KafkaApi } from '../../../../src/kafka/requests/api.ts';
+import { OFFSET_COMMIT } from '../../../../src/kafka/requests/offset-commit.ts';
+import { PRODUCE } from '../../../../src/kafka/requests/produce.ts';
+import { requestHeader } from '../../../../src/kafka/requests/serve.ts';
+import { decodeResponse } from '../../../kafka/support/client.ts';
 import type { TcpProxy } from '../../../support/proxy.ts';
 import { TOPIC } from './nodes.ts';
 
-const PRODUCE_KEY = 0;
-const OFFSET_COMMIT_KEY = 8;
-/** The position of the client id within a request. */
-const CLIENT_ID_AT = 8;
-/** The range of the producer's id and epoch within a partition of Produce, which begins with the batch's size. */
-const PRODUCER_RANGE = [47, 57] as const;
+const GAP_CODES: readonly number[] = [KafkaCode.OUT_OF_ORDER_SEQUENCE_NUMBER, KafkaCode.UNKNOWN_PRODUCER_ID];
 
-function observe(proxies: readonly TcpProxy[], apiKey: number, onRequest: (request: Buffer) => void): void {
-  const partialFrames = new WeakMap<Socket, Buffer>();
+/** Returns a consumer of a socket's chunks, which calls `onFrame` with each frame without its size. */
+function readFrames(onFrame: (frame: Buffer) => void): (chunk: Buffer) => void {
+  let input: Buffer = Buffer.alloc(0);
+  return (chunk) => {
+    input = Buffer.concat([input, chunk]);
+    while (input.length >= 4 && input.length >= 4 + input.readUInt32BE(0)) {
+      const end = 4 + input.readUInt32BE(0);
+      onFrame(input.subarray(4, end));
+      input = input.subarray(end);
+    }
+  };
+}
+
+/** `onRequest` may return a function, which gets the server's response even if the proxy then discards it. */
+function observe<Request, Response>(
+  proxies: readonly TcpProxy[],
+  api: KafkaApi<Request, Response>,
+  onRequest: (request: Request) => ((response: Response) => void) | undefined,
+): void {
+  const readers = new WeakMap<Socket, (chunk: Buffer) => void>();
+  const startReading = (upstream: Socket): ((chunk: Buffer) => void) => {
+    const waiting = new Map<number, (frame: Buffer) => void>();
+    upstream.on(
+      'data',
+      readFrames((frame) => waiting.get(frame.readInt32BE(0))?.(frame)),
+    );
+    return readFrames((frame) => {
+      const r = new MessageReader(frame);
+      const { apiKey, version, correlationId } = requestHeader.read(r);
+      if (apiKey !== api.key) return;
+      Object.assign(r, { version, isFlexible: isFlexible(api, version) }).skipTaggedFields();
+      const onResponse = onRequest(api.request.read(r));
+      waiting.set(correlationId, (response) =>
+        onResponse?.(decodeResponse(api, response, { version, correlationId })),
+      );
+    });
+  };
   for (const proxy of proxies) {
-    proxy.onRequest = (chunk, { client, upstream }) => {
-      let input = Buffer.concat([partialFrames.get(client) ?? Buffer.alloc(0), chunk]);
-      while (input.length >= 4 && input.length >= 4 + input.readUInt32BE(0)) {
-        const end = 4 + input.readUInt32BE(0);
-        if (input.readUInt16BE(4) === apiKey) onRequest(input.subarray(4, end));
-        input = input.subarray(end);
-      }
-      partialFrames.set(client, input);
+    proxy.onRequest = (chunk, { upstream }) => {
+      if (!readers.has(upstream)) readers.set(upstream, startReading(upstream));
+      readers.get(upstream)!(chunk);
       upstream.write(chunk);
     };
   }
 }
 
-/** Skips the topic's name, the number of partitions and the index of the only partition. */
-function partitionOf(request: Buffer): Buffer {
-  return request.subarray(request.indexOf(TOPIC) + TOPIC.length + 8);
-}
-
 /**
- * Returns a function that counts the epochs in which one of `libraries` has sent a record, without compression.
+ * Returns a function that counts the epochs in which one of `libraries` may have stored a record, without compression.
  *
  * When a record times out, librdkafka starts a new epoch and renumbers the records behind it, including those that
  * may be stored already. Java does the same when it notices a request timeout and a delivery timeout at once. No broker
- * can recognize such a retry, so the record may be stored once for each epoch.
+ * can recognize such a retry, so the record may be stored once for each epoch. An epoch does not count if its last
+ * attempt got error 45 or 59, because the server has then claimed that the record is not stored.
  */
 export function observeEpochs(
   proxies: readonly TcpProxy[],
   libraries: readonly string[],
 ): (name: string) => number {
-  const epochs = new Map<string, Set<string>>();
+  const lastAttempts = new Map<string, Map<string, { isRefused: boolean }>>();
   // A name is followed by dots only in the record's value.
   const names = new RegExp(`(?:${libraries.join('|')}):\\d+(?=\\.\\.)`, 'g');
-  observe(proxies, PRODUCE_KEY, (request) => {
-    const partition = partitionOf(request);
-    const epoch = partition.toString('hex', ...PRODUCER_RANGE);
-    for (const [name] of partition.toString('latin1').matchAll(names))
-      epochs.set(name, (epochs.get(name) ?? new Set<string>()).add(epoch));
+  observe(proxies, PRODUCE, ({ topics }) => {
+    const { records } = topics[0]!.partitions[0]!;
+    const { producerId, epoch } = sequenceOf(records);
+    const attempt = { isRefused: false };
+    for (const [name] of records.toString('latin1').matchAll(names))
+      lastAttempts.set(name, (lastAttempts.get(name) ?? new Map()).set(`${producerId} ${epoch}`, attempt));
+    return (response) => {
+      attempt.isRefused = GAP_CODES.includes(response.topics[0]!.partitions[0]!.error);
+    };
   });
-  return (name) => epochs.get(name)?.size ?? 1;
+  return (name) => {
+    const attempts = lastAttempts.get(name);
+    return attempts === undefined ? 1 : [...attempts.values()].filter(({ isRefused }) => !isRefused).length;
+  };
 }
 
 export type IsOwnRewind = (group: string, from: number, to: number) => boolean;
@@ -64,15 +100,12 @@ export type IsOwnRewind = (group: string, from: number, to: number) => boolean;
  */
 export function observeCommits(proxies: readonly TcpProxy[]): IsOwnRewind {
   const commits = new Map<string, { group: string; offsets: number[] }>();
-  observe(proxies, OFFSET_COMMIT_KEY, (request) => {
-    const stringEnd = (at: number): number => at + 2 + Math.max(0, request.readInt16BE(at));
-    const groupAt = stringEnd(CLIENT_ID_AT);
-    const generationAt = stringEnd(groupAt);
-    const member = request.toString('hex', groupAt, stringEnd(generationAt + 4));
-    if (!request.includes(TOPIC)) return;
-    const group = request.toString('utf8', groupAt + 2, generationAt);
+  observe(proxies, OFFSET_COMMIT, ({ group, generation, memberId, topics }) => {
+    const member = `${group} ${generation} ${memberId}`;
+    const offset = topics.find(({ name }) => name === TOPIC)?.partitions[0]?.offset;
+    if (offset === undefined) return;
     if (!commits.has(member)) commits.set(member, { group, offsets: [] });
-    commits.get(member)!.offsets.push(Number(partitionOf(request).readBigInt64BE(0)));
+    commits.get(member)!.offsets.push(offset);
   });
   return (name, from, to) =>
     [...commits.values()].some(

@@ -189,10 +189,23 @@ export const GROUP_SCENARIOS = {
     run: (t) => outcomeOfMember(t, { protocol: 'consumer' }),
   },
 
-  'a group name with a space': {
+  'a group that was rewound reads from the start, although its members would begin at the end': {
+    needs: 'rewind',
+    expected: ['a', 'b'],
+    async run(t) {
+      await t.setup.createTopic();
+      await t.setup.produce(['a', 'b']);
+      await t.client.call('rewind');
+      const member = t.client.join({ fromBeginning: false });
+      await member.receives('b');
+      return member.values;
+    },
+  },
+
+  'a group name with a space and colons': {
     needs: 'basic',
     expected: 'ok',
-    run: (t) => outcomeOfMember(t, { group: `${t.group} 2` }),
+    run: (t) => outcomeOfMember(t, { group: `${t.group} shop::2` }),
   },
 };
 

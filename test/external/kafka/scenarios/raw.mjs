@@ -20,6 +20,10 @@ function batches(expected, ...all) {
 
 /** Sends one request about a topic with one record, and about a group without members. */
 function request(expected, op, fields) {
+  return withGroup(expected, (t) => t.client.call(op, fields));
+}
+
+function withGroup(expected, run) {
   return {
     needs: 'raw',
     expected,
@@ -32,7 +36,7 @@ function request(expected, op, fields) {
         'the group exists',
         async () => !COORDINATOR_CODES.includes(await t.client.call('commitAt', { offset: 0 })),
       );
-      return t.client.call(op, fields);
+      return run(t);
     },
   };
 }
@@ -73,15 +77,26 @@ export const RAW_SCENARIOS = {
   'a gap in the sequence': batches(45, at(0, 0), at(0, 2)),
   'a negative sequence': batches(87, at(0, -1)),
   'an unknown producer with a sequence above 0': batches('offset 1', {}, at(0, 5)),
+  'an unknown producer with a sequence above 0 in an empty topic': batches(45, at(0, 5)),
   'a new epoch': batches('offset 1', at(0, 0), at(1, 0)),
   'a new epoch with a sequence above 0': batches(45, at(0, 0), at(1, 1)),
   'an old epoch': batches(47, at(1, 0), at(0, 1)),
 
+  'a flexible Metadata request without negotiation': request(1, 'brokerCount', {}),
   'a fetch at the end': request(0, 'fetchAt', { offset: 1 }),
   'a fetch beyond the end': request(1, 'fetchAt', { offset: 2 }),
   'a fetch at a negative offset': request(1, 'fetchAt', { offset: -1 }),
   'a fetch from partition 1': request(3, 'fetchAt', { offset: 0, partition: 1 }),
   'a commit without a member': request(0, 'commitAt', { offset: 1 }),
+  'a commit of -2, read back': withGroup(-2, async ({ client }) => {
+    await client.call('commitAt', { offset: -2 });
+    return client.call('position');
+  }),
+  "a member's commit for a topic outside its subscription": withGroup(0, async ({ client, setup, topic }) => {
+    const other = { topic: `${topic}-other` };
+    await setup.createTopic(other);
+    return client.call('commitAt', { ...(await client.call('becomeMember')), ...other, offset: 0 });
+  }),
   'a commit beyond the end': request(0, 'commitAt', { offset: 100 }),
   'a commit for a missing topic': request(3, 'commitAt', { offset: 0, topic: 'missing' }),
   'a commit from an unknown member': request(25, 'commitAt', { offset: 1, ...stranger }),

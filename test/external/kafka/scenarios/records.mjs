@@ -117,10 +117,22 @@ export const RECORD_SCENARIOS = {
 
   'a null header value': {
     needs: 'null-headers',
-    expected: 'ok',
+    expected: [
+      ['name', null],
+      ['other', 'x'],
+    ],
     async run({ client, setup }) {
       await setup.createTopic();
-      return outcomeOf(client.produce([{ value: 'a', headers: [['name', null]] }]));
+      await client.produce([
+        {
+          value: 'a',
+          headers: [
+            ['name', null],
+            ['other', 'x'],
+          ],
+        },
+      ]);
+      return (await client.call('read', { offset: 0, count: 1 }))[0].headers;
     },
   },
 

@@ -1,5 +1,8 @@
 // Kafka's console tools.
 import assert from 'node:assert/strict';
+import { writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { home } from '../../../support/script-processes.mjs';
 
 const MAIN_CLASSES = {
   topics: 'org.apache.kafka.tools.TopicCommand',
@@ -8,6 +11,9 @@ const MAIN_CLASSES = {
   'consumer-groups': 'org.apache.kafka.tools.consumer.group.ConsumerGroupCommand',
   'get-offsets': 'org.apache.kafka.tools.GetOffsetShell',
   configs: 'kafka.admin.ConfigCommand',
+  'delete-records': 'org.apache.kafka.tools.DeleteRecordsCommand',
+  'log-dirs': 'org.apache.kafka.tools.LogDirsCommand',
+  cluster: 'org.apache.kafka.tools.ClusterTool',
 };
 
 /**
@@ -82,28 +88,78 @@ export const TOOL_SCENARIOS = {
     },
   },
 
-  'console commands that need other requests': {
+  'kafka-configs changes the retention and the cleanup policy': {
     needs: 'tools',
-    expected: [],
+    async run(t) {
+      const sh = shellOf(t);
+      const untilDescribed = (pattern) =>
+        t.until(`the configs match ${pattern}`, async () =>
+          pattern.test(await sh('configs --describe --topic TOPIC')),
+        );
+      await t.setup.createTopic();
+      await sh('configs --alter --topic TOPIC --add-config retention.ms=60000');
+      await untilDescribed(/retention.ms=60000/);
+      await sh('configs --alter --topic TOPIC --delete-config retention.ms');
+      await sh('configs --alter --topic TOPIC --add-config cleanup.policy=compact,delete.retention.ms=70000');
+      await untilDescribed(
+        /^(?!.*retention.ms=60000)(?=.*cleanup.policy=compact)(?=.*delete.retention.ms=70000)/s,
+      );
+    },
+  },
+
+  'kafka-consumer-groups lists by state and deletes offsets': {
+    needs: 'tools',
     async run(t) {
       const sh = shellOf(t);
       await t.setup.createTopic();
       await t.setup.produce(['a']);
       await sh('consumer-groups --reset-offsets --group GROUP --topic TOPIC --to-latest --execute');
-      const commands = [
-        'configs --alter --topic TOPIC --add-config retention.ms=60000',
-        'consumer-groups --delete-offsets --group GROUP --topic TOPIC',
-        'consumer-groups --list --state Empty',
-        'get-offsets --topic TOPIC --time max-timestamp',
-        'topics --alter --topic TOPIC --partitions 2',
-      ];
-      const unsupported = [];
-      for (const command of commands) {
-        const output = await sh(command).catch((error) => error.message);
-        if (/Unsupported|not support|must have 1 partition/.test(output)) unsupported.push(command);
-        else assert.doesNotMatch(output, /error|exception/i);
-      }
-      return unsupported;
+      assert.match(await sh('consumer-groups --list --state Empty'), /^GROUP Empty/m);
+      assert.doesNotMatch(await sh('consumer-groups --list --state Stable'), /^GROUP Empty/m);
+      assert.match(
+        await sh('consumer-groups --delete-offsets --group GROUP --topic TOPIC'),
+        /TOPIC 0 Successful/,
+      );
+      await t.untilPosition(-1);
+    },
+  },
+
+  'kafka-get-offsets, kafka-log-dirs and kafka-cluster': {
+    needs: 'tools',
+    async run(t) {
+      const sh = shellOf(t);
+      await t.setup.createTopic();
+      await t.setup.produce(['a']);
+      assert.match(await sh('get-offsets --topic TOPIC --time max-timestamp'), /^TOPIC:0:0$/m);
+      assert.match(await sh('log-dirs --describe --topic-list TOPIC'), /"partition":"TOPIC-0","size":[1-9]/);
+      assert.match(await sh('cluster cluster-id'), /^Cluster ID: \S{22}$/m);
+    },
+  },
+
+  'kafka-delete-records at the end of a batch': {
+    needs: 'tools',
+    expected: 2,
+    run: (t) => deleteRecords(t, 2),
+  },
+  'kafka-delete-records inside a batch': { needs: 'tools', expected: 3, run: (t) => deleteRecords(t, 3) },
+
+  'kafka-topics adds a partition': {
+    needs: 'tools',
+    expected: '',
+    async run(t) {
+      await t.setup.createTopic();
+      return shellOf(t)('topics --alter --topic TOPIC --partitions 2').catch((error) => error.message);
     },
   },
 };
+
+/** Returns the start of a topic with two batches of two records, after the deletion. */
+async function deleteRecords(t, offset) {
+  const file = join(home, `${t.topic}.json`);
+  writeFileSync(file, JSON.stringify({ version: 1, partitions: [{ topic: t.topic, partition: 0, offset }] }));
+  await t.setup.createTopic();
+  await t.setup.produce(['a', 'b']);
+  await t.setup.produce(['c', 'd']);
+  const output = await shellOf(t)(`delete-records --offset-json-file ${file}`);
+  return Number(/low_watermark: (\d+)/.exec(output)[1]);
+}

@@ -118,7 +118,8 @@ public class Driver {
   static JsonNode convert(ConsumerRecord<String, String> record) {
     var json = JSON.createObjectNode().put("topic", record.topic()).put("offset", record.offset());
     var headers = json.put("key", record.key()).put("value", record.value()).putArray("headers");
-    for (var header : record.headers()) headers.addArray().add(header.key()).add(new String(header.value(), UTF_8));
+    for (var header : record.headers())
+      headers.addArray().add(header.key()).add(header.value() == null ? null : new String(header.value(), UTF_8));
     return json.put("time", record.timestamp());
   }
 

@@ -42,6 +42,10 @@ async def produce(request):
             key, value = encode(record["key"]), encode(record["value"])
             headers = [(name, encode(data)) for name, data in record["headers"]]
             deliveries.append(await producer.send(request.topic, value, key, None, record["time"], headers))
+            if request.resumeOn:
+                await deliveries[-1]
+                request.emit(paused=True)
+                await asyncio.to_thread(signal(request.resumeOn).wait)
         return [delivery.offset for delivery in await asyncio.gather(*deliveries)]
 
 

@@ -41,6 +41,10 @@ def produce(request):
             timestamp=record["time"],
             on_delivery=lambda error, message: reports.append((error, message.offset())),
         )
+        if request.resumeOn:
+            producer.flush()
+            request.emit(paused=True)
+            signal(request.resumeOn).wait()
     # librdkafka reports a failed authentication to the callback, and keeps the records for a retry.
     while producer.flush(0.2) > 0:
         for error in errors:

@@ -1,0 +1,119 @@
+// DeleteRecords and DescribeLogDirs.
+import { ErrorCode, hasCode } from '../../wire/errors.ts';
+import { isNameText } from '../../wire/layout.ts';
+import { NONE } from '../../wire/limits.ts';
+import { trimRequest, trimResponse } from '../../wire/messages.ts';
+import { logOperation } from '../../wire/operation.ts';
+import { Op } from '../../wire/ops.ts';
+import type { KafkaCaller } from '../connection/caller.ts';
+import { KafkaCode, KafkaError, KafkaRefusal } from '../protocol/errors.ts';
+import {
+  array,
+  boolean,
+  int16,
+  int32,
+  int64,
+  nullableArray,
+  preset,
+  since,
+  string,
+  struct,
+  throttleTime,
+  topicsOf,
+} from '../protocol/schema.ts';
+import { kafkaApi, mapLimited, mapPartitions, requireAdmin, requirePartition } from './api.ts';
+import { visibleLogs } from './metadata.ts';
+
+const HIGH_WATERMARK = -1;
+/** The logs of a cluster are in the directories of several nodes, so this is not a real path. */
+const LOG_DIR = '/sidelog';
+
+const TRIM = logOperation({
+  op: Op.TRIM,
+  request: trimRequest,
+  response: trimResponse,
+  permission: 'manage',
+  version: null,
+  retry: 'always',
+  audit: null,
+});
+
+export const DELETE_RECORDS = kafkaApi({
+  key: 21,
+  name: 'DeleteRecords',
+  versions: [0, 2],
+  flexibleSince: 2,
+  request: struct({ topics: topicsOf(struct({ index: int32, offset: int64 })), timeoutMs: int32 }),
+  response: struct({
+    throttleTime,
+    topics: topicsOf(struct({ index: int32, logStart: int64, error: int16 })),
+  }),
+  async serve({ caller }, request) {
+    const topics = await mapPartitions(caller, request.topics, async (log, { index, offset }) => {
+      try {
+        requirePartition(log, index);
+        return { index, logStart: await trim(caller, log, offset), error: KafkaCode.NONE };
+      } catch (error) {
+        return { index, logStart: NONE, error: caller.report(error, KafkaCode.REQUEST_TIMED_OUT, log).code };
+      }
+    });
+    return { topics };
+  },
+});
+
+/** Resolves with the log's new start. That is below `offset` if the offset is inside a batch. */
+async function trim(caller: KafkaCaller, log: string, offset: number): Promise<number> {
+  requireAdmin(caller, Op.TRIM, log);
+  const { logUid, nextOffset, compact } = await caller.logs.confirmedState({ log });
+  if (compact)
+    throw new KafkaRefusal(
+      KafkaCode.POLICY_VIOLATION,
+      'the records of a compacted topic cannot be deleted by offset',
+    );
+  if (offset < HIGH_WATERMARK || offset > nextOffset) throw new KafkaError(KafkaCode.OFFSET_OUT_OF_RANGE);
+  const request = { log, logUid, offset: offset === HIGH_WATERMARK ? nextOffset : offset };
+  return (await caller.logs.invoke(TRIM, request)).logStart;
+}
+
+const logDir = struct({
+  error: preset(int16, KafkaCode.NONE),
+  path: preset(string, LOG_DIR),
+  topics: topicsOf(
+    struct({ index: int32, size: int64, offsetLag: preset(int64, 0), isFuture: preset(boolean, false) }),
+  ),
+  totalBytes: since(4, preset(int64, NONE)),
+  freeBytes: since(4, preset(int64, NONE)),
+});
+
+export const DESCRIBE_LOG_DIRS = kafkaApi({
+  key: 35,
+  name: 'DescribeLogDirs',
+  versions: [0, 4],
+  flexibleSince: 2,
+  /** Null asks for all topics. */
+  request: struct({ topics: nullableArray(struct({ name: string, partitions: array(int32) })) }),
+  response: struct({ throttleTime, error: since(3, preset(int16, KafkaCode.NONE)), dirs: array(logDir) }),
+  isListing: true,
+  async serve({ caller }, { topics }) {
+    const named = topics?.flatMap(({ name, partitions }) =>
+      partitions.includes(0) && isNameText(name) ? name : [],
+    );
+    const names = [...new Set(named ?? visibleLogs(caller, 'describe'))];
+    const sizes = await mapLimited(caller, names, async (name) => {
+      try {
+        return [
+          { name, partitions: [{ index: 0, size: (await caller.logs.describe({ log: name })).bytes }] },
+        ];
+      } catch (error) {
+        // A topic has no error of its own here, and Kafka leaves out the partitions that are offline.
+        if (!hasCode(error, ErrorCode.LOG_NOT_FOUND))
+          caller.report(error, KafkaCode.LEADER_NOT_AVAILABLE, name);
+        return [];
+      }
+    });
+    const { policy, context } = caller.front.service.parts;
+    const { totalBytes, freeBytes } = context.space;
+    const disk = policy.allows(caller.identity, 'admin', '') ? { totalBytes, freeBytes } : {};
+    return { dirs: [{ topics: sizes.flat(), ...disk }] };
+  },
+});

@@ -1,0 +1,32 @@
+// Compacted topics. A compacted log trims its start, where Kafka leaves gaps in the offsets. Kafka's clients expect
+// every old offset of such a topic to stay valid, and after OFFSET_OUT_OF_RANGE most of them skip to the end. A log
+// that was compacted through Kafka's protocol therefore has a mark, and its consumers continue at its start.
+import { ErrorCode, hasCode } from '../../wire/errors.ts';
+import { UNCOMPRESSED_ONLY } from '../../wire/keys.ts';
+import type { LogRef, Logs } from '../../wire/session/logs.ts';
+import { KAFKA_TOPIC } from '../leader/operations.ts';
+
+/** Rejects below the active version that compacted topics need. The log need not exist. */
+export async function requireCompactedTopics(logs: Logs, log: string): Promise<void> {
+  try {
+    await logs.invoke(KAFKA_TOPIC, { log, setsMark: 0 });
+  } catch (error) {
+    if (!hasCode(error, ErrorCode.LOG_NOT_FOUND)) throw error;
+  }
+}
+
+/** Can be repeated. The mark comes first, because it has no effect on a plain log. */
+export async function compactTopic(logs: Logs, ref: LogRef, retainMs: number): Promise<void> {
+  await logs.invoke(KAFKA_TOPIC, { ...ref, setsMark: 1 });
+  await logs.alter(ref, { compact: true, retainMs, retainBytes: 0, compressions: UNCOMPRESSED_ONLY });
+}
+
+export async function isCompactedTopic(logs: Logs, ref: LogRef): Promise<boolean> {
+  if (!(await logs.state(ref)).compact) return false;
+  try {
+    return (await logs.invoke(KAFKA_TOPIC, { ...ref, setsMark: 0 })).isMarked === 1;
+  } catch (error) {
+    if (hasCode(error, ErrorCode.UNSUPPORTED_FEATURE)) return false;
+    throw error;
+  }
+}
