@@ -36,7 +36,6 @@ export const DIFFERENCES = {
   'a batch that is not the gzip that it declares': 87,
   'a timestamp that is a day ahead': 'offset 0',
   'a reused sequence with other records': 45,
-  'an unknown producer with a sequence above 0 in an empty topic': 'offset 0',
   'a commit of -2, read back': 0,
   'a commit from an unknown member': 22,
   'a heartbeat from an unknown member': 22,

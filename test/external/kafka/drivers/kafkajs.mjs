@@ -162,7 +162,11 @@ const operations = {
     const [{ partitions }] = await client.fetchOffsets({ groupId: group, topics: [topic] });
     return Number(partitions[0].offset);
   }),
-  rewind: admin((client, { group, topic }) => client.resetOffsets({ groupId: group, topic, earliest: true })),
+  // The first call commits -2, and the second replaces a negative offset with the start or the end.
+  rewind: admin(async (client, { group, topic }) => {
+    await client.resetOffsets({ groupId: group, topic, earliest: true });
+    await client.fetchOffsets({ groupId: group, topics: [topic], resolveOffsets: true });
+  }),
   deleteGroup: admin((client, { group }) => client.deleteGroups([group])),
 };
 

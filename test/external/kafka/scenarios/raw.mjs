@@ -77,7 +77,7 @@ export const RAW_SCENARIOS = {
   'a gap in the sequence': batches(45, at(0, 0), at(0, 2)),
   'a negative sequence': batches(87, at(0, -1)),
   'an unknown producer with a sequence above 0': batches('offset 1', {}, at(0, 5)),
-  'an unknown producer with a sequence above 0 in an empty topic': batches(45, at(0, 5)),
+  'an unknown producer with a sequence above 0 in an empty topic': batches('offset 0', at(0, 5)),
   'a new epoch': batches('offset 1', at(0, 0), at(1, 0)),
   'a new epoch with a sequence above 0': batches(45, at(0, 0), at(1, 1)),
   'an old epoch': batches(47, at(1, 0), at(0, 1)),

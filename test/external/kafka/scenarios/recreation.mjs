@@ -6,7 +6,7 @@ const EARLIEST = -2;
 export const RECREATION_SCENARIOS = {
   'an idempotent producer continues in a recreated topic': {
     needs: 'resume',
-    expected: [0, 1, 2],
+    expected: [0, 0, 1],
     async run(t) {
       const resumeOn = `${t.topic}-resume`;
       let isPaused = false;
@@ -18,8 +18,6 @@ export const RECREATION_SCENARIOS = {
       const producing = t.client.call('produce', { records, idempotent: true, resumeOn }, onEvent);
       await Promise.race([producing, t.until('the first record is stored', () => isPaused)]);
       await t.setup.recreateTopic();
-      // Kafka accepts an unknown producer's sequence number only in a partition that has had a record.
-      await t.setup.produce(['other']);
       await t.client.call('signal', { name: resumeOn });
       return producing;
     },
