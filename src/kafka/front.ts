@@ -4,6 +4,7 @@ import { Budget } from '../memory-gate/budget.ts';
 import { MemoryGate } from '../memory-gate/gate.ts';
 import type { NodeService } from '../serve/service.ts';
 import type { WaitingReads } from '../wire/session/open-requests.ts';
+import { NewProducers } from './connection/new-producers.ts';
 import { WorkPace } from './connection/pace.ts';
 import { Members } from './groups/members.ts';
 import { PositionIndex } from './groups/position-index.ts';
@@ -48,6 +49,7 @@ export class KafkaFront {
   readonly gates: Readonly<Record<'requests' | 'appends' | 'responses', MemoryGate>>;
   readonly pace: WorkPace;
   readonly members: Members;
+  readonly newProducers = new NewProducers();
   readonly positionIndex = new PositionIndex();
   readonly notices: Notices;
   readonly topicIds: TopicIds;

@@ -123,9 +123,11 @@ export class AppendLanes {
   async #run(lane: AppendLane, bundle: readonly Queued[], isOldest: boolean): Promise<void> {
     const { log } = lane;
     const batches = bundle.map(({ batch }) => batch);
+    const { newProducers, nowMs } = this.#caller.front;
+    const mayBeForgotten = isOldest && !newProducers.has(batches[0]!.producerId, nowMs);
     let outcomes: AppendOutcome[];
     try {
-      const request = { log, batches, beginsWithOldest: isOldest || undefined };
+      const request = { log, batches, beginsWithOldest: mayBeForgotten || undefined };
       outcomes = outcomesOf(await this.#caller.logs.invoke(KAFKA_APPEND, request));
     } catch (error) {
       const outcome = failedOutcome(toProduceError(error));
@@ -155,6 +157,9 @@ export class AppendLanes {
    */
   #reviewed(log: string, batch: SequencePlace, given: AppendOutcome, wasOldest: boolean): AppendOutcome {
     if (batch.producerId === NONE) return given;
+    // A batch that has timed out may be stored.
+    if (given.error === null || given.error.code === KafkaCode.REQUEST_TIMED_OUT)
+      this.#caller.front.newProducers.delete(batch.producerId);
     if (given.error === null) {
       this.#transientFailures.clearThrough(log, batch);
       this.#failures.clearThrough(log, batch);

@@ -85,8 +85,12 @@ export const INIT_PRODUCER_ID = kafkaApi({
   }),
   response: struct({ throttleTime, error: int16, producerId: int64, epoch: int16 }),
   serve({ caller }, { transactionalId }) {
-    if (transactionalId === '')
-      return { error: KafkaCode.NONE, producerId: randomId(caller.front.service), epoch: 0 };
+    const { service, newProducers, nowMs } = caller.front;
+    if (transactionalId === '') {
+      const producerId = randomId(service);
+      newProducers.add(producerId, nowMs);
+      return { error: KafkaCode.NONE, producerId, epoch: 0 };
+    }
     const error = caller.refuse(KafkaCode.TRANSACTIONAL_ID_AUTHORIZATION_FAILED, NO_TRANSACTIONS);
     return { error, producerId: -1, epoch: -1 };
   },

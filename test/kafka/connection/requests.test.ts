@@ -6,7 +6,7 @@ import { ELEMENTS_MAX } from '../../../src/kafka/protocol/schema.ts';
 import { API_VERSIONS } from '../../../src/kafka/requests/api-versions.ts';
 import { FETCH } from '../../../src/kafka/requests/fetch.ts';
 import { METADATA } from '../../../src/kafka/requests/metadata.ts';
-import { PRODUCE } from '../../../src/kafka/requests/produce.ts';
+import { INIT_PRODUCER_ID, PRODUCE } from '../../../src/kafka/requests/produce.ts';
 import { ErrorCode } from '../../../src/wire/errors.ts';
 import { encodeBatch } from '../support/batches.ts';
 import { decodeResponse, encodeRequest, fetchRequest, produceRequest, withSize } from '../support/client.ts';
@@ -208,6 +208,17 @@ test('overlapping batches of a producer that the log has forgotten are stored in
   assert.is(await node.run(send(6)), KafkaCode.NOT_LEADER_OR_FOLLOWER);
   assert.equal(await node.run(Promise.all([send(5), send(6)])), [0, 0]);
   assert.equal((await node.run(client.fetch('default', 0))).values, ['plain', '5', '6']);
+});
+
+test('a producer that has just got its id must start at the sequence number 0', async () => {
+  const node = await SimulatedNode.start();
+  const { client } = node.connect();
+  const { producerId } = await node.run(
+    client.call(INIT_PRODUCER_ID, { transactionalId: '', transactionTimeoutMs: 0 }),
+  );
+  const send = async (sequence: number): Promise<number> =>
+    (await node.run(client.produce('default', encodeBatch([`${sequence}`], { producerId, sequence })))).error;
+  assert.equal([await send(1), await send(0), await send(1)], [KafkaCode.UNKNOWN_PRODUCER_ID, 0, 0]);
 });
 
 test('a timeout of Produce applies only to acks=all, and its batch stays charged until it is stored', async () => {
