@@ -73,13 +73,12 @@ export const compactionBugs: readonly Patch[] = [
   },
   {
     file: `${FOLDER}/tail/table-start.ts`,
-    find: 'await copier.flush(); await run.committed();',
+    find: 'const { end, passedBytes } =',
     replace: `if (MUT('table-start-before-copies')) {
-        tail.update({ tableStart: scan.offset });
+        tail.update({ tableStart: Math.min(wanted, liveKeys.passEnd) });
         tail.store();
       }
-      await copier.flush();
-      await run.committed();`,
+      const { end, passedBytes } =`,
   },
   {
     file: `${FOLDER}/erasure-watch.ts`,

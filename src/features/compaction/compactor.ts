@@ -16,6 +16,7 @@ import { ProtocolError } from '../../wire/errors.ts';
 import { TABLES_VERSION } from '../../wire/operations/compaction.ts';
 import { KeyHasher, SALT_SIZE } from '../key-index/hash.ts';
 import type { KeyIndexes } from '../key-index/indexes.ts';
+import { copyEarly, hasRoomForCopies } from './early-copies.ts';
 import { ErasureWatch } from './erasure-watch.ts';
 import { NewlyExpired } from './expired.ts';
 import type { CompactionLimits } from './limits.ts';
@@ -26,6 +27,7 @@ import { InterruptedError, CompactionRun } from './run.ts';
 import type { InheritedAges } from './tail/inherited-ages.ts';
 import { moveTableStart } from './tail/table-start.ts';
 import { TailKeeper } from './tail/tail-keeper.ts';
+import { TrimDelay } from './trim-delay.ts';
 
 const CHECK_EVERY_MS = 500;
 const RETRY_MS = 1_000;
@@ -49,6 +51,7 @@ export class Compactor implements LeaderTask {
   readonly #replica: LogReplica;
   readonly #shared: SharedResources;
   readonly #erasure: ErasureWatch;
+  readonly #trimDelay: TrimDelay;
   readonly #ages: InheritedAges;
   /** Null below the active version that it needs. */
   #tail: TailKeeper | null = null;
@@ -60,6 +63,7 @@ export class Compactor implements LeaderTask {
 
   constructor(replica: LogReplica, shared: SharedResources, ages: InheritedAges) {
     this.#ages = ages;
+    this.#trimDelay = new TrimDelay(replica);
     this.#replica = replica;
     this.#shared = shared;
     this.#erasure = new ErasureWatch(replica, shared.nodeNameOf);
@@ -75,6 +79,7 @@ export class Compactor implements LeaderTask {
 
   stop(): void {
     this.#tail = null;
+    this.#trimDelay.end();
     this.#run?.stop();
     this.#setFailure('');
   }
@@ -86,6 +91,7 @@ export class Compactor implements LeaderTask {
     const { retainMs } = replica.descriptor.settings;
     if (retainMs !== this.#state.retainMs) {
       this.#run?.stop();
+      this.#trimDelay.end();
       this.#newlyExpired = new NewlyExpired(0);
       replica.modules.stage(COMPACTION, policy.withRetention(this.#state, retainMs, replica.nextAppendTime));
     }
@@ -113,7 +119,7 @@ export class Compactor implements LeaderTask {
   get #expiredEnd(): number {
     const { context, descriptor, committedEnd } = this.#replica;
     const { retainMs, expiredEnd } = this.#state;
-    if (retainMs === 0) return expiredEnd;
+    if (retainMs === 0 || this.#trimDelay.hasBegun) return expiredEnd;
     const own = context.ages.expired(descriptor.uid, context.clock.passedMs(), retainMs);
     const byAge = Math.max(own, this.#ages.expiredEnd(retainMs));
     return Math.max(expiredEnd, Math.min(byAge, committedEnd));
@@ -142,6 +148,7 @@ export class Compactor implements LeaderTask {
   }
 
   #isKeyScanDue(): boolean {
+    if (this.#trimDelay.hasBegun) return !this.#trimDelay.isWaiting || this.#lacksRoom;
     const { committedEnd, nextAppendTime, log } = this.#replica;
     const state = this.#state;
     const { tombstoneMs, originalBytes } = this.#newlyExpired;
@@ -236,7 +243,15 @@ export class Compactor implements LeaderTask {
       .reduce((sum, { bytes }) => sum + bytes, 0);
     run.store(policy.withCount(run.state, liveKeys.count, segmentBytes, this.#replica.nextAppendTime));
     this.#newlyExpired = new NewlyExpired(expiredEnd);
-    if (!policy.isPassDue(run.state, this.#lacksRoom)) return;
+    const isDue = policy.isPassDue(run.state, this.#lacksRoom);
+    const mayWait = isDue && hasRoomForCopies(this.#replica, liveKeys.count.expiredLiveBytes);
+    if (mayWait && this.#trimDelay.isNeeded(run.state)) {
+      await copyEarly(run, liveKeys, expiredEnd);
+      run.requireLeading();
+      return this.#trimDelay.begin(run.state);
+    }
+    this.#trimDelay.end();
+    if (!isDue) return;
     const cause = run.state.expiredTombstones > 0 || run.state.sharedEnd > 0 ? 'erasure' : 'space';
     const copies = await new Pass(run, liveKeys, () => this.#erasure.trimmed()).run();
     const records = this.#replica.logStart - liveKeys.start;

@@ -1,6 +1,7 @@
 // When a pass runs, what it copies, and what it erases.
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
+import { KAFKA_TOPIC_MARK } from '../../../src/replica/modules/kafka-topic.ts';
 import { Prng } from '../../support/prng.ts';
 import { LOG } from '../key-index/support.ts';
 import { CompactedNode, EXPIRY_MS, RETAIN_MS } from './support.ts';
@@ -25,6 +26,20 @@ test('a pass keeps the latest record of each key, and deletes tombstones and rec
   );
   const { liveKeys, garbageBytes, keylessExpired, overdueNodes, failure } = await node.describe();
   assert.equal([liveKeys, garbageBytes, keylessExpired, overdueNodes, failure], [3, 0, 1, [], '']);
+});
+
+test("a Kafka topic's originals outlast their copies, for readers that stop at an earlier end", async () => {
+  const node = await CompactedNode.start();
+  node.keyed.replica().modules.stage(KAFKA_TOPIC_MARK, true);
+  await node.write('a=1', 'b=secret', 'b');
+  const writtenMs = node.world.clock.wall;
+  while (node.keyed.replica().committedEnd === 3) await node.pass(1_000);
+  await node.pass(RETAIN_MS / 8 - 2_000);
+  assert.is(await node.contents(), 'a=1 b=secret b a=1*');
+  await node.pass(4_000);
+  assert.is(await node.contents(), 'a=1*');
+  await node.pass(writtenMs + 2 * RETAIN_MS - node.world.clock.wall);
+  assert.not.ok(await node.isOnDisk('secret'));
 });
 
 test('a key with a record that has not expired gets no copy', async () => {

@@ -1,11 +1,11 @@
 // The part of a leader's task that concerns the records that have not expired. It needs active version 7.
 import { compactionOf } from '../../../replica/modules/compaction.ts';
 import type { LogReplica } from '../../../replica/replica.ts';
+import { hasRoomForCopies } from '../early-copies.ts';
 import type { CompactionLimits } from '../limits.ts';
 import type { ScanRange } from '../live-key-scan.ts';
 import type { InheritedAges } from './inherited-ages.ts';
 import { awaitsExpiry, isTableLong, preferredStart } from './policy.ts';
-import { hasRoomForCopies } from './table-start.ts';
 import { TailScan } from './tail-scan.ts';
 
 export class TailKeeper {
