@@ -446,9 +446,11 @@ export class Client {
   /**
    * Forgets which log was seen under a name. Without this, requests about a log that was deleted and made
    * again fail with LOG_CHANGED as long as the client lives, except for appends that name only the log.
+   * After WRONG_CLUSTER, it also lets a client with several addresses continue in a restored cluster.
    */
   forget(log: string): void {
     this.#context.pins.forget(checkName('log', log));
+    this.#link.acceptNewCluster();
   }
 
   describeCluster(): Promise<ClusterDescription> {

@@ -62,6 +62,8 @@ export interface LinkListener {
   linkUnserved?(): void;
   /** An attempt has failed, and at every address the last one was refused: no server listens there. */
   linkRefused?(): void;
+  /** An attempt has failed, and another cluster has taken the place of the link's own. See `toNewCluster`. */
+  linkReplaced?(): void;
   /** Connecting cannot succeed, or the client was closed. */
   linkFailed(error: ProtocolError): void;
   /** For writers: resolves when all their records are answered, with the error of a loss that was not reported, or null. */
@@ -98,6 +100,10 @@ export class Link {
   #failures = 0;
   /** The last failure of each address since a connection was ready. */
   readonly #lastErrors = new Map<Target, ProtocolError>();
+  /** The addresses at which a connection has been ready. */
+  readonly #usedTargets = new Set<Target>();
+  /** Like `followsNewCluster`, but only until a connection is ready. */
+  #acceptsNewCluster = false;
   #retryTimer: NodeJS.Timeout | null = null;
   #attemptTimer: NodeJS.Timeout | null = null;
   #isUnref = false;
@@ -223,6 +229,19 @@ export class Link {
     return link;
   }
 
+  /** A new link with the same addresses and credentials, which first tries those that belong to another cluster now. */
+  toNewCluster(): Link {
+    const targets = [...new Set([...this.#replacedTargets(), ...this.#options.targets])];
+    const link = new Link({ ...this.#options, targets });
+    if (this.#isUnref) link.unref();
+    return link;
+  }
+
+  /** If there is no connection, the next one may go to a new cluster, provided that every address belongs to it. */
+  acceptNewCluster(): void {
+    this.#acceptsNewCluster = this.machine === null;
+  }
+
   get #target(): Target {
     return this.#options.targets[this.#at]!;
   }
@@ -253,6 +272,8 @@ export class Link {
       this.#failover?.connected();
       this.#failures = 0;
       this.#lastErrors.clear();
+      this.#usedTargets.add(this.#target);
+      this.#acceptsNewCluster = false;
       this.server = server;
       this.#clusterId = Buffer.from(server.clusterId, 'hex');
       if (this.isClosed) return;
@@ -308,11 +329,25 @@ export class Link {
     this.#retryTimer = setTimeout(() => this.#connect(), retryInMs);
     if (this.#isUnref) this.unref();
     if (error.status === Status.WRONG_CLUSTER && targets.length > 1) warnOnce(error.message);
-    if (this.followsNewCluster && targets.length > 1) this.#forgetReplacedCluster();
+    if ((this.followsNewCluster || this.#acceptsNewCluster) && targets.length > 1) this.#forgetReplacedCluster();
+    if (this.#isClusterReplaced()) for (const listener of [...this.#listeners]) listener.linkReplaced?.();
     const isHopeless = this.#lastErrors.size === targets.length && [...this.#lastErrors.values()].every(isLasting);
     if (isHopeless) this.#tellFailed(error);
     const isRefused = this.#lastErrors.size === targets.length && [...this.#lastErrors.values()].every(isRefusal);
     if (isRefused) for (const listener of [...this.#listeners]) listener.linkRefused?.();
+  }
+
+  /** The addresses that this link has used, and that belong to another cluster now. */
+  #replacedTargets(): Target[] {
+    return [...this.#usedTargets].filter((target) => this.#lastErrors.get(target)?.status === Status.WRONG_CLUSTER);
+  }
+
+  /** A restored cluster begins with one node, so the other addresses need not respond. A configured cluster is never replaced. */
+  #isClusterReplaced(): boolean {
+    const { targets, machine } = this.#options;
+    // The first failure is the loss of the connection, and not an attempt.
+    const hasTriedAll = this.#failures > targets.length;
+    return hasTriedAll && !this.#clusterId.equals(machine.clusterId) && this.#replacedTargets().length > 0;
   }
 
   /** A cluster id that the application has configured is never forgotten. */

@@ -18,6 +18,7 @@ import { clearTimeout, setTimeout } from '../timers.ts';
 import type { LogRecord } from '../types.ts';
 import { type Checkpoint, formatCheckpoint } from './checkpoint.ts';
 import type { TableChunk, TableRecord } from './table-events.ts';
+import { TableLink } from './table-link.ts';
 
 const FETCH = { op: Op.FETCH, request: fetchRequest, response: fetchResponse, retry: 'always' } as const;
 const READ_END = { ...readStart('next'), flags: FETCH_LINEARIZABLE, minBytes: 1, maxBytes: 1, maxWaitMs: 0 };
@@ -43,8 +44,10 @@ export class TableSource {
   readonly #context: ClientContext;
   readonly #log: string;
   readonly #route: () => Way | undefined;
-  readonly #stop = new AbortController();
+  readonly #link: TableLink;
   readonly #pauses: Backoff;
+  /** Aborted when the reader is closed, or moves to another link. */
+  #attempt = new AbortController();
   #subscription: Subscription | null = null;
   #removeListener: (() => void) | undefined;
 
@@ -53,18 +56,19 @@ export class TableSource {
     this.#context = context;
     this.#log = log;
     this.#route = route;
+    this.#link = new TableLink(context.link, () => this.#endAttempt());
     this.#pauses = new Backoff(PAUSE_MS_MIN, PAUSE_MS_MAX, context.link.random);
   }
 
   close(): void {
     this.isClosed = true;
-    // An explicit reason saves the cost of creating a DOMException.
-    this.#stop.abort(null);
-    this.#subscription?.close();
+    this.#endAttempt();
+    this.#link.close();
     this.#removeListener?.();
   }
 
   async *chunks(given: Checkpoint | null, signal?: AbortSignal): AsyncGenerator<TableChunk, undefined> {
+    this.#link.open();
     this.#removeListener = signal && whenAborted(signal, () => this.close());
     try {
       for (let checkpoint = given; !this.isClosed; checkpoint = null) {
@@ -82,19 +86,21 @@ export class TableSource {
     }
   }
 
+  #endAttempt(): void {
+    // An explicit reason saves the cost of creating a DOMException.
+    this.#attempt.abort(null);
+    this.#subscription?.close();
+  }
+
   async *#follow(range: LogRange, checkpoint: Checkpoint | null): AsyncGenerator<TableChunk, undefined> {
     const { logUid, logStart, committedEnd } = range;
     const resumes = checkpoint !== null && canResume(checkpoint, range);
     const offset = resumes ? checkpoint.nextOffset : logStart;
     // The client's own pins would refuse a log that was restored or recreated.
     const options = { from: { offset }, logUid, isTolerant: true };
-    const subscription = new Subscription(
-      this.#context.link,
-      new LogPins(),
-      this.#log,
-      options,
-      this.#route(),
-    );
+    const link = this.#link.current;
+    const way = link === this.#context.link ? this.#route() : undefined;
+    const subscription = new Subscription(link, new LogPins(), this.#log, options, way);
     this.#subscription = subscription;
     this.logUid = logUid;
     if (!resumes) yield { type: 'reset', checkpoint: formatCheckpoint(logUid, offset) };
@@ -114,20 +120,22 @@ export class TableSource {
   /** Waits as long as the log is unavailable. Resolves with null if the reader was closed. */
   async #findRange(): Promise<LogRange | null> {
     while (!this.isClosed) {
+      this.#attempt = new AbortController();
+      const { signal } = this.#attempt;
       try {
-        return await this.#readRange();
+        return await this.#readRange(signal);
       } catch (error) {
-        if (!this.isClosed && !isTransient(error)) throw error;
+        if (!signal.aborted && !isTransient(error)) throw error;
         await this.#pause();
       }
     }
     return null;
   }
 
-  async #readRange(): Promise<LogRange> {
-    const context = this.#context;
+  async #readRange(signal: AbortSignal): Promise<LogRange> {
+    const context = { ...this.#context, link: this.#link.current };
     const log = this.#log;
-    const options = { signal: this.#stop.signal };
+    const options = { signal };
     const { logUid, logStart, committedEnd } = await invoke(context, FETCH, { log, ...READ_END }, options);
     const hasEveryKey =
       logStart === 0 ||
@@ -140,13 +148,13 @@ export class TableSource {
     throw new ProtocolError(ErrorCode.INVALID_ARGUMENT, { message });
   }
 
-  /** Ends early if the reader is closed. */
+  /** Ends early if the reader is closed, or moves to another link. */
   async #pause(): Promise<void> {
     let timer: NodeJS.Timeout | undefined;
     let removeListener: (() => void) | undefined;
     await new Promise<void>((resume) => {
       timer = setTimeout(resume, this.#pauses.nextMs());
-      removeListener = whenAborted(this.#stop.signal, resume);
+      removeListener = whenAborted(this.#attempt.signal, resume);
     });
     clearTimeout(timer);
     removeListener?.();
