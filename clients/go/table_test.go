@@ -185,7 +185,7 @@ func TestAfterAPassCopiesAreMarkedAndAnOvertakenTableResets(t *testing.T) {
 	copies := []sidelog.Record{events[3].Record}
 	takeOne := func(record sidelog.Record) error { copies = append(copies, record); return errEnough }
 	wantError(t, client.Read(ctx, "table", sidelog.Earliest, takeOne), errEnough)
-	for _, options := range []sidelog.FetchKeyOptions{{From: sidelog.Earliest}, {Last: true}, {From: sidelog.Earliest, Last: true}} {
+	for _, options := range []sidelog.FetchKeyOptions{{}, {From: sidelog.Earliest}, {Last: true}, {From: sidelog.Earliest, Last: true}} {
 		history, err := client.FetchKey(ctx, "table", "kept", options)
 		must(t, err)
 		copies = append(copies, history.Records...)
@@ -193,12 +193,13 @@ func TestAfterAPassCopiesAreMarkedAndAnOvertakenTableResets(t *testing.T) {
 	// A follower whose function has failed gets the same copy again.
 	limited, cancel := context.WithTimeout(ctx, 15*time.Second)
 	defer cancel()
-	from := sidelog.Earliest
-	for range 2 {
-		from, err = client.FollowKey(limited, "table", "kept", from, takeOne)
-		wantError(t, err, errEnough)
+	for _, from := range []uint64{sidelog.Earliest, 0} {
+		for range 2 {
+			from, err = client.FollowKey(limited, "table", "kept", from, takeOne)
+			wantError(t, err, errEnough)
+		}
 	}
-	wantEqual(t, len(copies), 7)
+	wantEqual(t, len(copies), 10)
 	for _, record := range copies {
 		wantEqual(t, []any{string(record.Value), record.IsCopy()}, []any{"new", true})
 		wantEqual(t, record.AppendTime.String(), record.AppendTime.Local().String())
@@ -208,6 +209,6 @@ func TestAfterAPassCopiesAreMarkedAndAnOvertakenTableResets(t *testing.T) {
 	history, err := client.FetchKey(ctx, "table", "kept", sidelog.FetchKeyOptions{From: sidelog.Earliest})
 	must(t, err)
 	wantEqual(t, []bool{history.Records[0].IsCopy(), history.Records[1].IsCopy()}, []bool{true, false})
-	wantError(t, errorOf(client.FetchKey(ctx, "table", "kept", sidelog.FetchKeyOptions{})), sidelog.OffsetOutOfRange)
-	wantError(t, errorOf(client.FollowKey(ctx, "table", "kept", 0, takeOne)), sidelog.OffsetOutOfRange)
+	wantError(t, errorOf(client.FetchKey(ctx, "table", "kept", sidelog.FetchKeyOptions{From: 1})), sidelog.OffsetOutOfRange)
+	wantError(t, errorOf(client.FollowKey(ctx, "table", "kept", 1, takeOne)), sidelog.OffsetOutOfRange)
 }

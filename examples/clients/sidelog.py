@@ -4799,7 +4799,8 @@ class KeyedLogs:
             text(log) + long_bytes(encode_key(key)) + pack(">B", LINEARIZABLE | (LAST_OF_KEY if last else 0))
         )
         # In a compacted log, only a read from 0 returns the copy that replaces a key's trimmed records.
-        first = 0 if start == "earliest" else start
+        # In any other log, it is a read of the whole history.
+        first = 0 if start == "earliest" or (start is None and not last) else start
         offset = NONE if first is None else ranged('a start other than "earliest"', first, 0, U64_MAX)
         count_max = count_limit(limit)
         records: list[Record] = []
@@ -4915,7 +4916,8 @@ class KeyFollowerState:
         if self._offset is None and self._start == "latest":
             end, pin, _ = yield from send_pinned(end_request(self._log, self._pin))
             self._advance(end, pin)
-        first, delay = 0 if self._start == "earliest" else NONE, 0.0
+        # In a compacted log, the offset 0 is the earliest record. In any other, it is the whole history.
+        first, delay = 0, 0.0
         while not self._buffer:
             request = self._request(first if self._offset is None else self._offset, delay)
             try:
@@ -4923,7 +4925,8 @@ class KeyFollowerState:
             except Refused as error:
                 kept = error.range if error.code == Code.OFFSET_OUT_OF_RANGE else None
                 # Only the first read of "earliest" may skip trimmed records. A later gap is an error.
-                if self._offset is not None or kept is None or kept.start <= first:
+                may_skip = self._start == "earliest" and self._offset is None
+                if not may_skip or kept is None or kept.start <= first:
                     raise
                 first = kept.start
                 continue
@@ -6339,7 +6342,8 @@ class Client:
         """Returns the records of one key, or with `last` only the newest.
 
         The log needs a key index. Without `start`, the call raises OFFSET_OUT_OF_RANGE if retention may
-        have removed some of these records. `start="earliest"` returns those that remain.
+        have removed some of these records. `start="earliest"` returns those that remain, and is the default
+        on a compacted log.
         """
         self._ignored.check_key_read(last, limit)
         return self._run(self._keyed_logs.fetch_key(log, key, start, last, limit), timeout)

@@ -3,8 +3,7 @@
 // Invariant: each request starts where the previous response ended and names the same log uid, so a record is
 // never skipped or repeated.
 import { ErrorCode, ProtocolError } from '../wire/errors.ts';
-import type { FetchKeyRequest } from '../wire/keys.ts';
-import { NONE } from '../wire/limits.ts';
+import { defaultKeyStart, type FetchKeyRequest } from '../wire/keys.ts';
 import { fetchRequest, fetchResponse } from '../wire/messages.ts';
 import { FETCH_KEY } from '../wire/operations/keys.ts';
 import { FETCH_LINEARIZABLE, From, Op } from '../wire/ops.ts';
@@ -27,6 +26,7 @@ export interface FollowKeyOptions {
   /**
    * The offset to start at, `earliest` for the earliest record that the log still has, or `next` for the log's end
    * when the iteration starts. By default the key's whole history is read, which fails if the log was trimmed.
+   * On a compacted log, the default is `earliest`.
    */
   from?: number | 'earliest' | 'next' | undefined;
   /** The uid (hex) of the log. The default is the log that this client first saw under the name. */
@@ -62,7 +62,7 @@ export class KeyFollower implements AsyncIterableIterator<LogRecord> {
 
   /** Use `client.followKey`. */
   constructor(context: ClientContext, log: string, key: BytesInput, options?: FollowKeyOptions) {
-    const { from = NONE, logUid, signal } = checkOptions('options', options, OPTIONS);
+    const { from = defaultKeyStart(false), logUid, signal } = checkOptions('options', options, OPTIONS);
     this.#context = context;
     this.#start = typeof from === 'number' ? null : from;
     this.#request = {
@@ -80,7 +80,7 @@ export class KeyFollower implements AsyncIterableIterator<LogRecord> {
 
   /** Pass this as `from`, together with `logUid`, to resume after the last record returned. Null until known. */
   get nextOffset(): number | null {
-    return this.#start === null ? Math.max(0, this.#request.from) : null;
+    return this.#start === null ? this.#request.from : null;
   }
 
   /** The uid (hex) of the log. Null until known. */

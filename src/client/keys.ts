@@ -2,7 +2,7 @@
 import { randomBytes } from 'node:crypto';
 import { ErrorCode, FieldError, hasCode, ProtocolError } from '../wire/errors.ts';
 import * as wire from '../wire/keys.ts';
-import { NONE, RECORD_KEY_SIZE_MAX, TIMEOUT_MS_DEFAULT, U16_MAX, U64_MAX } from '../wire/limits.ts';
+import { RECORD_KEY_SIZE_MAX, TIMEOUT_MS_DEFAULT, U16_MAX, U64_MAX } from '../wire/limits.ts';
 import { APPEND_IF, DESCRIBE_KEY_INDEX, FETCH_KEY, SET_KEY_INDEX } from '../wire/operations/keys.ts';
 import { type BytesInput, bytesOf, checkNumber, RecordReader, refused } from '../wire/record.ts';
 import { type ClientContext, uidFor } from './call.ts';
@@ -18,7 +18,7 @@ export type KeyConditions = Readonly<Record<string, number>> | Iterable<readonly
 export interface FetchKeyOptions {
   /**
    * The offset to start at, or `earliest` for the earliest record that the log still has. By default the key's
-   * whole history is read, which fails if the log was trimmed.
+   * whole history is read, which fails if the log was trimmed. On a compacted log, the default is `earliest`.
    */
   from?: number | 'earliest' | undefined;
   /** Return only the key's newest record. */
@@ -84,7 +84,7 @@ export async function fetchKey(
     key: checkKey('key', key),
     flags:
       (options.last ? wire.FETCH_KEY_LAST : 0) | (options.linearizable ? wire.FETCH_KEY_LINEARIZABLE : 0),
-    from: options.from === 'earliest' ? 0 : (options.from ?? NONE),
+    from: options.from === 'earliest' ? 0 : (options.from ?? wire.defaultKeyStart(options.last === true)),
     maxRecords: options.maxRecords ?? 0,
     maxBytes: 0,
     after: pins.endOf(log, logUid),

@@ -20,7 +20,7 @@ import {
   u64,
   u64OrNone,
 } from './layout.ts';
-import { RECORD_KEY_SIZE_MAX } from './limits.ts';
+import { NONE, RECORD_KEY_SIZE_MAX } from './limits.ts';
 import { logUidAnswerTlv, logUidTlv } from './messages.ts';
 import { Compression } from './ops.ts';
 
@@ -118,4 +118,12 @@ export type KeyIndexDescription = Values<typeof describeKeyIndexResponse>;
 /** Formats a key for an error message: quoted, on one line, and truncated if it is long. */
 export function quoteKey(bytes: Buffer): string {
   return JSON.stringify(bytes.toString('utf8', 0, 60) + (bytes.length > 60 ? '...' : ''));
+}
+
+/**
+ * The `from` of a read whose caller names no start. In a compacted log, the offset 0 stands for the earliest retained
+ * record. In any other log it fails after a trim, which must not happen to a read of the last record.
+ */
+export function defaultKeyStart(isLast: boolean): number {
+  return isLast ? NONE : 0;
 }

@@ -109,13 +109,20 @@ test('consume marks copies or warns about them, and produce accepts its JSON', a
   assert.match(stderr, /^sidelog: warning: record 5 is a copy.*--json/);
 });
 
-test('consume --key finds a copy with --last and from the earliest record', async () => {
+test('consume --key finds a copy by default, with --last and from the earliest record', async () => {
   await afterPass();
-  for (const start of ['--last', '--last 3', '--from earliest', '--scan']) {
+  for (const start of [
+    '--count 9',
+    '--follow --count 1',
+    '--last',
+    '--last 3',
+    '--from earliest',
+    '--scan',
+  ]) {
     assert.is(await output(`consume expired --key a ${start} --template {value}:{copy}`), '2:true\n', start);
   }
   assert.is(await output('consume expired --key b --last'), '');
-  assert.match(await refusal('consume expired --key a'), /--from earliest.*--last prints the key's current/);
+  assert.is(await output('consume expired --key b'), '');
 });
 
 test('an overtaken reader is told to clear its state, and the advised command works', async () => {

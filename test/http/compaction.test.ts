@@ -95,14 +95,23 @@ test('SQS refuses a compacted log, and does not change its retention', async () 
 
 test('every read marks a copy, which can be appended elsewhere', async () => {
   await afterPass();
-  for (const query of ['', 'key=a&last=true', 'key=a&from=earliest', 'key=a&scan=true']) {
+  for (const query of [
+    '',
+    'key=a',
+    'key=a&wait=30s',
+    'key=a&last=true',
+    'key=a&from=earliest',
+    'key=a&scan=true',
+  ]) {
     const { records } = (await api(`expired/records?${query}`)).json;
     assert.equal([records.length, records[0].value, records[0].copy], [1, 'latest', true], query);
     assert.is((await api('default/records', 'POST', records)).status, 200);
   }
   assert.not.match((await api('default/records')).text, 'copy');
-  const events = new Raw(server.port, head('GET', '/v1/logs/expired/records?key=a&from=earliest&live=sse'));
-  assert.match(await events.last(/event: control/), /"copy":true.*"value":"latest"/);
+  for (const start of ['', '&from=earliest']) {
+    const events = new Raw(server.port, head('GET', `/v1/logs/expired/records?key=a${start}&live=sse`));
+    assert.match(await events.last(/event: control/), /"copy":true.*"value":"latest"/);
+  }
 });
 
 test('a stream read is refused, even if it began before the log was compacted', async () => {
@@ -118,7 +127,7 @@ test('an overtaken read is told to clear its state, and the status has the count
   const { status, json } = await api('expired/records?from=1');
   assert.is(status, 410);
   assert.match(json.message, /from=earliest and an empty state/);
-  assert.match((await api('expired/records?key=a')).json.message, /last=true/);
+  assert.match((await api('expired/records?key=a&from=1')).json.message, /last=true/);
   const { enabled, liveKeys, keylessExpired, overdueNodes, failure } = (await api('expired/compaction')).json;
   assert.equal([enabled, liveKeys, keylessExpired, overdueNodes, failure], [true, 1, 1, [], '']);
   assert.is((await api('default/compaction')).json.enabled, false);

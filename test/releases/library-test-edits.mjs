@@ -23,6 +23,14 @@ const CHANGED_BY_A_RELEASE = [
     "of [client.produce('t', value('b')), client.fetch(",
     "of [client.produce('t', value('b'), { expectedOffset: 0 }), client.fetch(",
   ],
+  // Since 0.8, a read by key without a start succeeds on a compacted log after a pass. An expired start still fails.
+  ['clients/python/tests/test_table.py', 'fetch_key(log, "kept")', 'fetch_key(log, "kept", start=1)'],
+  [
+    'clients/go/table_test.go',
+    '"kept", sidelog.FetchKeyOptions{})',
+    '"kept", sidelog.FetchKeyOptions{From: 1})',
+  ],
+  ['clients/go/table_test.go', '"kept", 0, takeOne', '"kept", 1, takeOne'],
 ];
 
 // This test passes objects of an internal class to the library, so it is not registered.

@@ -451,7 +451,8 @@ class Client:
         """Returns the records of one key, or with `last` only the newest.
 
         The log needs a key index. Without `start`, the call raises OFFSET_OUT_OF_RANGE if retention may
-        have removed some of these records. `start="earliest"` returns those that remain.
+        have removed some of these records. `start="earliest"` returns those that remain, and is the default
+        on a compacted log.
         """
         self._ignored.check_key_read(last, limit)
         return self._run(self._keyed_logs.fetch_key(log, key, start, last, limit), timeout)

@@ -231,12 +231,14 @@ async def test_after_a_pass_copies_are_marked_and_an_overtaken_reader_resets(cli
         copies = [
             [await reader.__anext__() for _ in range(2)][1].record,
             await awaited.follow_key(log, "kept", start="earliest").__anext__(),
+            next(client.follow_key(log, "kept", timeout=PATIENT)),
+            *client.fetch_key(log, "kept").records,
             next(client.consume(log)),
             next(client.position(log, "audit").consume()),
             *client.fetch_key(log, "kept", start="earliest").records,
             *client.fetch_key(log, "kept", last=True).records,
         ]
-    assert [(record.value, record.copy) for record in copies] == [(b"new", True)] * 6
+    assert [(record.value, record.copy) for record in copies] == [(b"new", True)] * 8
     _value, _key, original_time, _offset = copies[0]
     assert original_time < copies[0].append_time and copies[0]._replace(value=b"").copy
 
@@ -246,5 +248,6 @@ async def test_after_a_pass_copies_are_marked_and_an_overtaken_reader_resets(cli
         False,
     ]
     assert client.fetch_key(log, "erased", last=True).records == []
+    assert client.fetch_key(log, "erased").records == []
     with pytest.raises(sidelog.Refused, match="OFFSET_OUT_OF_RANGE"):
-        client.fetch_key(log, "kept")
+        client.fetch_key(log, "kept", start=1)

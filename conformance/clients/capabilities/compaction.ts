@@ -50,8 +50,10 @@ export const COMPACTION_CHECKS: Checks = {
     await t.call('read_key', { key: 'k', from: 'earliest' }, { records });
     await t.call('read_key', { key: 'k', last: true }, { records });
     await t.call('follow_key', { key: 'k', from: 'earliest', count: 1 }, { records });
-    await t.refuses('read_key', { key: 'k' }, 'OFFSET_OUT_OF_RANGE');
-    await t.refuses('follow_key', { key: 'k', count: 1 }, 'OFFSET_OUT_OF_RANGE');
+    await t.call('read_key', { key: 'k' }, { records });
+    await t.call('follow_key', { key: 'k', count: 1 }, { records });
+    await t.refuses('read_key', { key: 'k', from: 1 }, 'OFFSET_OUT_OF_RANGE');
+    await t.refuses('follow_key', { key: 'k', from: 1, count: 1 }, 'OFFSET_OUT_OF_RANGE');
     await t.call('describe_compaction', {}, { live_keys: 1 });
   },
 

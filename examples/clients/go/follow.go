@@ -19,6 +19,8 @@ const (
 // a key index.
 //
 // from is an offset, 0 for the key's whole history, Earliest for the records that retention has kept, or Latest.
+// On a compacted log, 0 is the same as Earliest.
+//
 // The error is OffsetOutOfRange if retention may have removed a record before it was read, and LogChanged or
 // WrongCluster if the log is replaced.
 //
@@ -90,7 +92,7 @@ func (f *keyFollower) nextPage(ctx context.Context) (page KeyHistory, canWait bo
 		wait = time.Millisecond
 	}
 	ext := message{}.raw(f.pin).u16(tlvMaxWait).sized(message{}.ms(wait))
-	for from := keyReadStart(f.next); ; {
+	for from := keyReadStart(f.next, false); ; {
 		var seen message
 		r := &request{op: opFetchKey, needs: featureKeys, wait: wait, patience: math.MaxInt64}
 		r.payload = message{}.text(f.log).bytes([]byte(f.key)).u8(0).u64(from).u16(0).u32(0).sized(ext)

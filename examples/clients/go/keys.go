@@ -28,7 +28,8 @@ func (c *Client) CreateLogWithKeyIndex(ctx context.Context, log string) error {
 	return c.call(ctx, &request{op: opSetKeyIndex, payload: payload, parse: readEmpty, needs: featureKeys})
 }
 
-// FetchKeyOptions may be left at its zero value, which reads the whole history of a key.
+// FetchKeyOptions may be left at its zero value, which reads the whole history of a key. On a compacted log, it reads
+// the records that the log still has.
 type FetchKeyOptions struct {
 	From  uint64 // the first offset to consider, or Earliest for the records that retention has kept
 	Last  bool   // return only the newest record
@@ -43,7 +44,7 @@ type KeyHistory struct {
 }
 
 // FetchKey returns the records of one key, including all that were acknowledged before the call. The error is
-// OffsetOutOfRange if retention may have removed some of them, unless From is Earliest.
+// OffsetOutOfRange if retention may have removed some of them, unless From is Earliest or the log is compacted.
 //
 // FetchKey and AppendIf use the log that this client first saw under the name, because an offset is valid in one
 // log only. If that log is replaced, they fail with LogChanged or WrongCluster until you call Forget.
@@ -57,7 +58,7 @@ func (c *Client) FetchKey(ctx context.Context, log, key string, options FetchKey
 		flags |= flagLast
 	}
 	var history KeyHistory
-	for from := keyReadStart(options.From); !history.IsComplete && len(history.Records) < limit; {
+	for from := keyReadStart(options.From, options.Last); !history.IsComplete && len(history.Records) < limit; {
 		pin := c.keyedPin(log)
 		if pin == nil && options.From != 0 && options.From != Earliest {
 			pin = c.identityOf(log)
@@ -88,12 +89,13 @@ func (c *Client) FetchKey(ctx context.Context, log, key string, options FetchKey
 
 // keyReadStart converts a caller's start to the field "from" of FETCH_KEY. In a compacted log, the offset 0 stands
 // for the earliest record, and a read from any other offset skips the copy that replaces a key's trimmed records.
-func keyReadStart(from uint64) uint64 {
-	switch from {
-	case Earliest:
+// In any other log, a read from 0 fails after a trim.
+func keyReadStart(from uint64, isLast bool) uint64 {
+	switch {
+	case from == Earliest:
 		return 0
-	case 0:
-		return none // the whole history
+	case from == 0 && isLast:
+		return none // A trim does not matter if the key has a record.
 	}
 	return from
 }
@@ -104,7 +106,7 @@ func startAfter(err error, from uint64) (start uint64, isTrimmed bool) {
 	if !errors.As(err, &refusal) || !errors.Is(refusal, OffsetOutOfRange) {
 		return 0, false
 	}
-	return refusal.RangeStart, from == none || refusal.RangeStart > from
+	return refusal.RangeStart, refusal.RangeStart > from
 }
 
 // readKeyPage also returns the log_uid field of the response, or pin if the response has none.

@@ -1,7 +1,6 @@
 // `sidelog consume --key`: prints the records of one key from a log that has a key index.
 import { type Client, ErrorCode, type LogRecord, type ReadFrom, SidelogError } from '../../client/client.ts';
 import { CliError, Exit, type ExitCode, type OptionValues } from '../command.ts';
-import { isCompacted } from '../compaction/describe.ts';
 import { scanPages } from './scan.ts';
 import { isStdoutGone, whenStdoutGone, writeStdout } from '../stdout.ts';
 
@@ -30,7 +29,7 @@ export function checkKeyOptions(values: OptionValues, { from, follow }: KeyPlan)
   throw new CliError('with --key, --from must be an offset or earliest, or next with --follow', Exit.usage);
 }
 
-/** Where a read continues. Without `from` the whole history is wanted, so a trimmed log causes an error. */
+/** Where a read continues. Without `from` the whole history is wanted, so a trimmed plain log causes an error. */
 interface Cursor {
   from: number | 'earliest' | undefined;
   logUid?: string;
@@ -39,9 +38,6 @@ interface Cursor {
 export async function consumeKey(client: Client, plan: KeyPlan, values: OptionValues): Promise<ExitCode> {
   const key = values['key'] as string;
   const cursor: Cursor = { from: startOf(plan, values) };
-  // The newest records of a compacted log begin with a copy if the key's history has expired.
-  if (plan.last !== undefined && plan.last !== 1 && (await isCompacted(client, plan.log)))
-    cursor.from = 'earliest';
   if (plan.from === 'next') {
     await follow(client.followKey(plan.log, key, { from: 'next' }), plan, plan.count);
     return Exit.ok;
@@ -102,8 +98,8 @@ async function* pagesOf(
     const options = { from: cursor.from, last: last === 1, maxRecords: PAGE_RECORDS, linearizable: true };
     const { records, nextOffset, committedEnd, logUid } = await client
       .fetchKey(log, key, options)
-      .catch(async (error: unknown) => {
-        throw cursor.from === undefined ? await explainTrimmed(client, { log, last }, error) : error;
+      .catch((error: unknown) => {
+        throw cursor.from === undefined ? explainTrimmed({ log, last }, error) : error;
       });
     cursor.from = nextOffset;
     cursor.logUid = logUid;
@@ -112,16 +108,11 @@ async function* pagesOf(
   }
 }
 
-async function explainTrimmed(
-  client: Client,
-  { log, last }: Pick<KeyPlan, 'log' | 'last'>,
-  error: unknown,
-): Promise<unknown> {
+function explainTrimmed({ log, last }: Pick<KeyPlan, 'log' | 'last'>, error: unknown): unknown {
   if (!(error instanceof SidelogError) || error.code !== ErrorCode.OFFSET_OUT_OF_RANGE) return error;
   const problem = `log "${log}" was trimmed at offset ${error.detail.range?.logStart}, so the key may have had older records`;
   const rest = `--from earliest${last === undefined ? '' : ', instead of --last,'} prints those that are left`;
-  const current = (await isCompacted(client, log)) ? ", and --last prints the key's current value" : '';
-  return new CliError(`${problem}; ${rest}${current}`, Exit.failed, { cause: error });
+  return new CliError(`${problem}; ${rest}`, Exit.failed, { cause: error });
 }
 
 async function print(records: readonly LogRecord[], { format }: KeyPlan): Promise<void> {

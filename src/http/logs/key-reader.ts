@@ -1,8 +1,13 @@
 // Reads pages of one key for an HTTP request.
 import { Writer } from '../../wire/bytes.ts';
 import { ErrorCode, hasCode } from '../../wire/errors.ts';
-import { FETCH_KEY_LAST, FETCH_KEY_LINEARIZABLE, type FetchKeyResponse } from '../../wire/keys.ts';
-import { NONE, U16_MAX } from '../../wire/limits.ts';
+import {
+  defaultKeyStart,
+  FETCH_KEY_LAST,
+  FETCH_KEY_LINEARIZABLE,
+  type FetchKeyResponse,
+} from '../../wire/keys.ts';
+import { U16_MAX } from '../../wire/limits.ts';
 import { FETCH_KEY } from '../../wire/operations/keys.ts';
 import { From } from '../../wire/ops.ts';
 import type { LogState } from '../../wire/session/logs.ts';
@@ -44,7 +49,10 @@ export class KeyReader {
     this.#maxRecords = Math.min(limit, U16_MAX);
     this.#isAtEarliest = from?.from === From.EARLIEST;
     // A compacted log returns a key's copy only to a read from 0, and `state` may not show yet that it is compacted.
-    this.#from = from === undefined ? NONE : (from.value ?? (this.#isAtEarliest ? 0 : state.nextOffset));
+    this.#from =
+      from === undefined
+        ? defaultKeyStart(last === 'true')
+        : (from.value ?? (this.#isAtEarliest ? 0 : state.nextOffset));
     this.#flags = FETCH_KEY_LINEARIZABLE | (last === 'true' ? FETCH_KEY_LAST : 0);
   }
 

@@ -14,7 +14,7 @@ from .keys import KeyPage, encode_key, parse_key_page
 from .read import end_request
 from .records import Record
 from .request import Operation, Request
-from .wire import NO_EXT, NONE, U64_MAX, Feature, Text, long_bytes, ranged, text
+from .wire import NO_EXT, U64_MAX, Feature, Text, long_bytes, ranged, text
 
 FollowStart = Union[int, Literal["earliest", "latest"], None]
 _TLV_MAX_WAIT = 3
@@ -52,7 +52,8 @@ class KeyFollowerState:
         if self._offset is None and self._start == "latest":
             end, pin, _ = yield from send_pinned(end_request(self._log, self._pin))
             self._advance(end, pin)
-        first, delay = 0 if self._start == "earliest" else NONE, 0.0
+        # In a compacted log, the offset 0 is the earliest record. In any other, it is the whole history.
+        first, delay = 0, 0.0
         while not self._buffer:
             request = self._request(first if self._offset is None else self._offset, delay)
             try:
@@ -60,7 +61,8 @@ class KeyFollowerState:
             except Refused as error:
                 kept = error.range if error.code == Code.OFFSET_OUT_OF_RANGE else None
                 # Only the first read of "earliest" may skip trimmed records. A later gap is an error.
-                if self._offset is not None or kept is None or kept.start <= first:
+                may_skip = self._start == "earliest" and self._offset is None
+                if not may_skip or kept is None or kept.start <= first:
                     raise
                 first = kept.start
                 continue

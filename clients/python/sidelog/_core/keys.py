@@ -74,7 +74,8 @@ class KeyedLogs:
             text(log) + long_bytes(encode_key(key)) + pack(">B", LINEARIZABLE | (LAST_OF_KEY if last else 0))
         )
         # In a compacted log, only a read from 0 returns the copy that replaces a key's trimmed records.
-        first = 0 if start == "earliest" else start
+        # In any other log, it is a read of the whole history.
+        first = 0 if start == "earliest" or (start is None and not last) else start
         offset = NONE if first is None else ranged('a start other than "earliest"', first, 0, U64_MAX)
         count_max = wire.count_limit(limit)
         records: list[Record] = []
