@@ -571,6 +571,8 @@ export const AREAS = {
     tests: ['test/client/'],
     slow: [
       'test/client/compaction/passes',
+      'test/client/compaction/replaced-cluster',
+      'test/client/compaction/table-start',
       'test/client/direct',
       'test/client/failover',
       'test/client/job-waits',
@@ -650,7 +652,7 @@ export const AREAS = {
     sources: ['clients/go/', 'examples/clients/go/'],
     tests: ['test/libraries/tables'],
     slow: ['test/libraries/examples/go'],
-    long: ['test/libraries/go'],
+    long: ['test/libraries/go', 'test/libraries/table-readers'],
     needs: ['go', 'gocache', 'releases'],
     steps: ['go', 'clients', 'capabilities', 'released-libraries'],
   },

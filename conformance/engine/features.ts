@@ -28,6 +28,7 @@ const FEATURE_PROBES: Readonly<Record<Feature, readonly [OpName, object]>> = {
   budget: ['DESCRIBE_BUDGET', {}],
   'job-search': ['FIND_JOBS', { group: 'g', states: 1 }],
   compaction: ['DESCRIBE_COMPACTION', {}],
+  'table-start': ['DESCRIBE_COMPACTION', {}],
 };
 const NO_LOG = 'no-such-log-anywhere';
 

@@ -6,6 +6,7 @@ import { namesIn } from '../../test/planted/plant.ts';
 import type { Patch } from '../../test/planted/plant.ts';
 import { boundaryMutants } from './mutants/boundaries.ts';
 import { compactionMutants } from './mutants/compaction.ts';
+import { tableStartMutants } from './mutants/table-start.ts';
 import { groupMutants } from './mutants/groups/index.ts';
 import { listenerMutants } from './mutants/listener.ts';
 import { replicaMutants } from './mutants-replica.ts';
@@ -25,6 +26,7 @@ export const patches: readonly Fault[] = [
   ...jobMutants,
   ...groupMutants,
   ...compactionMutants,
+  ...tableStartMutants,
   ...listenerMutants,
   ...boundaryMutants,
 ];

@@ -54,7 +54,10 @@ test('a command that the adapter lacks takes its profile out of the verdict, and
       ...it,
       ...(it.profile === profile ? { status: 'skip', capability: 'command' } : { status: 'pass' }),
     })) as unknown as CaseResult[];
-  assert.match(clientVerdict(lacking('tls')), /^sidelog 1\.1 client: core, auth, .*groups, jobs; suite/);
+  assert.match(
+    clientVerdict(lacking('tls')),
+    /^sidelog 1\.1 client: core, auth, .*groups, jobs, table-start; suite/,
+  );
   assert.is(clientVerdict(lacking('core')), '');
 });
 

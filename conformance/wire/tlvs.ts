@@ -30,6 +30,8 @@ const IN_RESPONSES: readonly AddedTlv[] = [
   ['JOB_STATUS', 16, 'completion', 'attempts'],
   ['DESCRIBE_BUDGET', 1, 'compacted', 'compaction'],
   ['FETCH_KEY', 3, 'first_is_copy', 'compaction'],
+  ['DESCRIBE_COMPACTION', 1, 'table_start', 'table-start'],
+  ['DESCRIBE_COMPACTION', 2, 'keyless_retained', 'table-start'],
 ];
 
 /** Returns the TLV types that an OK response may have on a connection with these feature bits. */

@@ -108,6 +108,7 @@ class Feature(enum.IntFlag):
     FAIR = 8192
     JOB_SEARCH = 16384
     COMPACTION = 32768
+    TABLE_START = 65536
 
 
 @functools.lru_cache(maxsize=None)
@@ -3622,6 +3623,7 @@ def _encode_tlv_settings(settings: GroupChanges) -> bytes:
 # ---- _core/compaction.py
 
 TLV_COMPACTED = 1  # in the response to DESCRIBE_BUDGET
+_TLV_TABLE_START, _TLV_KEYLESS_RETAINED = 1, 2  # in the response to DESCRIBE_COMPACTION
 
 
 @dataclass(frozen=True)
@@ -3636,10 +3638,17 @@ class CompactionStatus:
     keyless_expired: int  # the number of records that compaction has deleted because they had no key
     overdue_nodes: list[str]  # the nodes that may still have erased values after the deadline
     failure: str  # why compaction cannot continue; empty if it can
+    # The next two fields are None for a plain log, and with a server of release 0.7.
+    table_start: int | None = None  # the offset below which no record is a key's current value
+    keyless_retained: int | None = None  # the number of records without a key that the log still has
 
 
 def describe_compaction(log: str) -> Operation[CompactionStatus]:
-    return send(Request(DESCRIBE_COMPACTION, text(log) + NO_EXT, _parse_compaction, Feature.COMPACTION))
+    return send(compaction_request(log, NO_EXT))
+
+
+def compaction_request(log: str, pin: bytes) -> Request[CompactionStatus]:
+    return Request(DESCRIBE_COMPACTION, text(log) + pin, _parse_compaction, Feature.COMPACTION)
 
 
 def require_compaction(log: str) -> Operation[None]:
@@ -3674,11 +3683,24 @@ def compacted_request(log: str, pin: bytes) -> Request[bool]:
 def _parse_compaction(fields: Fields) -> CompactionStatus:
     enabled, counted_ms, live_keys, live_bytes, garbage_bytes, keyless_expired = fields.numbers("?5Q")
     overdue_nodes = [fields.text() for _ in range(fields.number("H"))]
-    failure, _ = fields.text(), fields.end()
+    failure, ext = fields.text(), fields.end()
     counted_at = datetime_of(counted_ms) if counted_ms else None
     return CompactionStatus(
-        enabled, counted_at, live_keys, live_bytes, garbage_bytes, keyless_expired, overdue_nodes, failure
+        enabled,
+        counted_at,
+        live_keys,
+        live_bytes,
+        garbage_bytes,
+        keyless_expired,
+        overdue_nodes,
+        failure,
+        table_start=_optional_number(ext.get(_TLV_TABLE_START)),
+        keyless_retained=_optional_number(ext.get(_TLV_KEYLESS_RETAINED)),
     )
+
+
+def _optional_number(value: bytes | None) -> int | None:
+    return None if value is None else Fields(value).number("Q")
 
 
 # ---- _core/cron.py
@@ -4724,14 +4746,14 @@ def end_request(log: str, pin: bytes) -> Request[tuple[int, bytes, bytes]]:
     return _fetch(log, _FROM_END, 0, pin, 0)
 
 
-def range_request(log: str) -> Request[tuple[int, int, bytes]]:
+def range_request(log: str, pin: bytes) -> Request[tuple[int, int, bytes]]:
     """Like `end_request`, but waits for an unavailable log. The response is its start, end and pin."""
 
     def parse(fields: Fields) -> tuple[int, int, bytes]:
         _offset, log_start, committed_end = fields.numbers("3Q")
-        return log_start, committed_end, log_pin(fields.ext())
+        return log_start, committed_end, log_pin(fields.ext()) or pin
 
-    return Request(FETCH, end_request(log, NO_EXT).payload, parse, patience=math.inf)
+    return Request(FETCH, end_request(log, pin).payload, parse, patience=math.inf)
 
 
 def follow_request(log: str, offset: int, pin: bytes) -> Request[tuple[int, bytes, bytes]]:
@@ -4978,7 +5000,7 @@ _RESET_CODES = (Code.OFFSET_OUT_OF_RANGE, Code.LOG_CHANGED, Code.LOG_NOT_FOUND, 
 
 @dataclass(frozen=True)
 class TableReset:
-    """The app must clear its state, because the reader starts at the earliest record."""
+    """The app must clear its state, because the reader loads the whole table."""
 
     checkpoint: str  # valid for the cleared state
     type: Literal["reset"] = "reset"
@@ -5067,21 +5089,38 @@ class TableState:
                 self._pin, self._is_started, self._caught_up_at = NO_EXT, False, None
             self._delay, self._backoff = self._backoff, min(2 * self._backoff, _PAUSE_MAX)
         else:
-            if response.pin != self._pin or not response.start <= self._offset <= response.end:
+            if not self._can_resume(response):
                 self._pin, self._offset, self._must_reset = response.pin, response.start, True
             self._is_started, self._caught_up_at = True, response.end
 
     def _find_range(self) -> Operation[_LogRange]:
-        request = range_request(self._log)
+        request = range_request(self._log, NO_EXT)
         request.delay, self._delay = self._delay, 0
         found = _LogRange(*(yield from send(request)))
-        if found.start > 0 and not (yield from self._is_compacted(found.pin)):
+        is_compacted = yield from self._is_compacted(found.pin)
+        if found.start > 0 and not is_compacted:
             message = (
                 f"the log {self._log} is not compacted, and its records before offset {found.start} were "
                 "deleted, so a table could lack keys: read a compacted log, or use consume"
             )
             raise refusal(Code.INVALID_ARGUMENT, message)
-        return found
+        # A reader that has state needs the tombstones below the table start.
+        if not is_compacted or self._can_resume(found):
+            return found
+        return (yield from self._from_table_start(found))
+
+    def _from_table_start(self, retained: _LogRange) -> Operation[_LogRange]:
+        request = compaction_request(self._log, retained.pin)
+        request.patience = float("inf")
+        table_start = (yield from send(request)).table_start
+        if table_start is None or table_start <= retained.start:
+            return retained
+        # Only an end that is read after the table start includes the copies that it relies on.
+        start, end, pin = yield from send(range_request(self._log, retained.pin))
+        return _LogRange(max(table_start, start), end, pin)
+
+    def _can_resume(self, found: _LogRange) -> bool:
+        return found.pin == self._pin and found.start <= self._offset <= found.end
 
     def _is_compacted(self, pin: bytes) -> Operation[bool]:
         request = compacted_request(self._log, pin)

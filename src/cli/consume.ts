@@ -6,6 +6,7 @@ import type { BufferPage } from '../http/streams/stream-buffer.ts';
 import { CliError, Exit } from './command.ts';
 import type { Command, CommandInput, ExitCode, OptionValues } from './command.ts';
 import { explainOvertaken, warningOfCopies } from './compaction/reading.ts';
+import { findTableStart } from './compaction/table-start.ts';
 import {
   choiceOption, CONNECTION_OPTIONS, connectOptions, numberOption, parsedOption, withClient,
 } from './connection.ts';
@@ -34,7 +35,7 @@ export const consumeCommand: Command = {
   summary: 'print records to stdout',
   arity: [1, 1],
   options: {
-    from: { type: 'string', hint: 'WHERE', help: 'an offset, earliest (default), next, time:ISO or position:NAME' },
+    from: { type: 'string', hint: 'WHERE', help: 'an offset, earliest (default), table, next, time:ISO or position:NAME' },
     offset: { type: 'string', help: 'the old name of --from', unlisted: true },
     since: { type: 'string', hint: 'TIME', help: 'begin this long ago, such as 5m, or at an ISO time' },
     last: { type: 'string', hint: 'N', implied: '1', help: 'begin with the last N records (default 1)' },
@@ -65,6 +66,9 @@ interrupted, and 0 when stdout is closed. On a terminal, control characters are 
 
 ${TEMPLATE_HELP}
 
+To load a compacted log into an empty state, begin at its table start with --from=table. That skips
+old records, but prints the current value of every key.
+
 A new --position starts at the earliest record. It is stored every second and at the end, so a
 crash may repeat a second of records. If two consumers use one name, one of them exits.
 
@@ -75,11 +79,11 @@ none: it runs COMMAND once per chunk of about 1 MiB, and repeats a failed chunk 
     const asked = planOf(input);
     if (input.values['key'] !== undefined) {
       checkKeyOptions(input.values, asked);
-      return withClient(input.values, (client) => consumeKey(client, asked, input.values));
+      return withClient(input.values, async (client) => consumeKey(client, await withTableStart(client, asked, input.values), input.values));
     }
     if (input.values['scan'] === true) throw new CliError('--scan needs --key', Exit.usage);
     return withClient(input.values, async (client) => {
-      const plan = await withBounds(client, asked, input.values);
+      const plan = await withBounds(client, await withTableStart(client, asked, input.values), input.values);
       if (plan.position !== undefined && plan.exec === undefined) await warnOfPipe(input.values, plan.log);
       return consume(client, plan);
     });
@@ -122,7 +126,7 @@ function planOf({ values, operands }: CommandInput): AskedPlan {
   if (exec !== undefined && (position === undefined || exec.trim() === '')) {
     throw new CliError('--exec needs a command and --position NAME, which keeps how far it got', Exit.usage);
   }
-  const from = parsedOption(values, 'from', parseWhere) ?? parsedOption(values, 'offset', parseWhere);
+  const from = parsedOption(values, 'from', parseFrom) ?? parsedOption(values, 'offset', parseFrom);
   return {
     log: operands[0]!,
     from: from ?? 'earliest',
@@ -143,8 +147,9 @@ function formatOf(values: OptionValues, isForPerson: boolean): ConsumePlan['form
     const flags = given.map((name) => `--${name}`).join(' and ');
     throw new CliError(`${flags} do not go together: each says how records are printed`, Exit.usage);
   }
-  // A copy of a key's last record is simply its current value.
-  const unmarked = values['key'] !== undefined && values['last'] !== undefined ? (format: ConsumePlan['format']) => format : warningOfCopies;
+  // In a table, and as a key's last record, a copy is simply the current value.
+  const wantsCurrentValues = isFromTable(values) || (values['key'] !== undefined && values['last'] !== undefined);
+  const unmarked = wantsCurrentValues ? (format: ConsumePlan['format']) => format : warningOfCopies;
   // Other programs take a template as --format.
   const isTemplate = /[{%]/.test(String(values['format']));
   const template = isTemplate ? values['format'] : values['template'];
@@ -158,6 +163,23 @@ function formatOf(values: OptionValues, isForPerson: boolean): ConsumePlan['form
     return (record) => forTerminal(jsonLine({ ...record, headers: ownHeaders(record) }));
   }
   return unmarked(isForPerson ? (record) => forTerminal(record.value ?? '') : (record) => record.value ?? NO_VALUE);
+}
+
+/** `withTableStart` resolves `table` once there is a connection. */
+function parseFrom(text: string): ReadFrom {
+  return text === 'table' ? 'earliest' : parseWhere(text, 'N, earliest, table, next, time:ISO or position:NAME');
+}
+
+function isFromTable(values: OptionValues): boolean {
+  return (values['from'] ?? values['offset']) === 'table';
+}
+
+async function withTableStart(client: Client, asked: AskedPlan, values: OptionValues): Promise<AskedPlan> {
+  if (!isFromTable(values)) return asked;
+  const offset = await findTableStart(client, asked.log);
+  // The key index returns a key's copy only to a read from the earliest record.
+  const usesIndex = values['key'] !== undefined && values['scan'] !== true;
+  return usesIndex ? asked : { ...asked, from: { offset } };
 }
 
 function parseUntil(text: string): Until {

@@ -25,13 +25,13 @@ export function checkName(what: string, text: string): void {
 }
 
 /** WHERE a read begins: `12`, `earliest`, `next`, `time:2026-01-31T12:00:00Z`, `position:NAME`. Throws RangeError. */
-export function parseWhere(text: string): ReadFrom {
+export function parseWhere(text: string, accepted = 'N, earliest, next, time:ISO or position:NAME'): ReadFrom {
   if (text === 'earliest' || text === 'next') return text;
   if (text === 'end') return 'next';
   if (/^\d+$/.test(text) && Number.isSafeInteger(Number(text))) return { offset: Number(text) };
   if (text.startsWith('position:') && text.length > 'position:'.length) return { position: text.slice('position:'.length) };
   if (text.startsWith('time:')) return { time: parseTime(text.slice('time:'.length)) };
-  throw new RangeError('N, earliest, next, time:ISO or position:NAME');
+  throw new RangeError(accepted);
 }
 
 /**

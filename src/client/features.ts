@@ -6,8 +6,10 @@ import type { ServerFeatures, ServerInfo } from './types.ts';
 
 export type Feature = keyof ServerFeatures;
 
-/** No call requires `attempts`, so the client does not report it. */
-const REPORTED = FEATURE_NAMES.filter((name): name is Feature => name !== 'attempts');
+/** No call requires `attempts` or `tableStart`, so the client does not report them. */
+const REPORTED = FEATURE_NAMES.filter(
+  (name): name is Feature => name !== 'attempts' && name !== 'tableStart',
+);
 
 export function featuresOf(bits: number): ServerFeatures {
   return Object.fromEntries(REPORTED.map((name) => [name, (bits & FEATURE[name]) !== 0])) as ServerFeatures;

@@ -99,7 +99,7 @@ export interface ServerInfo {
 }
 
 /** What older servers lack. A call that needs it fails there with UNSUPPORTED_FEATURE, and sends nothing. */
-export interface ServerFeatures extends Omit<FeatureFlags, 'attempts'> {}
+export interface ServerFeatures extends Omit<FeatureFlags, 'attempts' | 'tableStart'> {}
 
 export type CompressionName = 'none' | 'gzip' | 'zstd';
 export type DurabilityName = 'fsync' | 'interval' | 'memory';

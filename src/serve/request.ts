@@ -45,6 +45,7 @@ export class LogRequest<Fields extends declared.LogFields, Response> implements 
   readonly permission: declared.Permission;
   protected readonly required: declared.RequiredVersion | null;
   readonly #response: Codec<Response>;
+  readonly #laterTlvs: declared.LaterTlvs | undefined;
   readonly #audit: Audited | undefined;
 
   /** @throws ProtocolError if the payload is malformed */
@@ -65,6 +66,7 @@ export class LogRequest<Fields extends declared.LogFields, Response> implements 
     const mustNotRaise = required?.mayRaise && this.permission === 'jobs' && !this.isAdmin;
     this.required = mustNotRaise ? { ...required, mayRaise: false } : required;
     this.#response = operation.response;
+    this.#laterTlvs = operation.laterTlvs;
     this.#audit = audit === null ? undefined : () => audit(this.fields);
   }
 
@@ -132,7 +134,7 @@ export class LogRequest<Fields extends declared.LogFields, Response> implements 
       (reply) => {
         if (reply === undefined) return;
         client.session.reply(id, op, (w) =>
-          Buffer.isBuffer(reply) ? w.raw(reply) : this.#response.write(w, reply),
+          Buffer.isBuffer(reply) ? w.raw(reply) : this.#response.write(w, this.#withoutInactiveTlvs(reply)),
         );
       },
       (error: unknown) => {
@@ -140,6 +142,12 @@ export class LogRequest<Fields extends declared.LogFields, Response> implements 
         client.refuse(id, op, error);
       },
     );
+  }
+
+  #withoutInactiveTlvs(response: Response): Response {
+    const later = this.#laterTlvs;
+    if (later === undefined || !this.client.session.lacksFeature?.(later.feature)) return response;
+    return { ...response, ...Object.fromEntries(later.names.map((name) => [name, undefined])) };
   }
 
   /** Checks the permission and finds the log. Returns null if the request was refused. */

@@ -106,6 +106,13 @@ export const FEATURE_TABLE = {
     noun: 'compacted logs',
     isForwarded: true,
   },
+  tableStart: {
+    bit: 16,
+    specName: 'table-start',
+    description: 'A compacted log reports where a new reader may start, and its records without a key.',
+    noun: 'the table start of compacted logs',
+    isForwarded: true,
+  },
 } as const satisfies Record<string, FeatureRow>;
 
 export type FeatureName = keyof typeof FEATURE_TABLE;

@@ -53,6 +53,11 @@ export interface LogFields {
   readonly logUid?: Buffer | undefined;
 }
 
+export interface LaterTlvs {
+  readonly feature: number;
+  readonly names: readonly string[];
+}
+
 /** An op about one log. The server checks the permission and the active version before the handler runs. */
 export interface LogOperation<Fields, Response> extends Operation<Fields, Response> {
   readonly permission: Permission | ((fields: NoInfer<Fields>, requester: Requester) => Permission);
@@ -60,6 +65,8 @@ export interface LogOperation<Fields, Response> extends Operation<Fields, Respon
   readonly version: Rule<NoInfer<Fields>, RequiredVersion> | null;
   /** The result must never contain record contents or claim tokens. */
   readonly audit: ((fields: NoInfer<Fields>) => AuditFields) | null;
+  /** The TLVs of the response that belong to a later feature bit than the op. They are sent only if it is active. */
+  readonly laterTlvs?: LaterTlvs;
 }
 
 export type FieldsOf<Declared> = Declared extends { request: Layout<infer Fields> } ? Fields : never;

@@ -127,7 +127,7 @@ test('consume --key finds a copy by default, with --last and from the earliest r
 
 test('an overtaken reader is told to clear its state, and the advised command works', async () => {
   await afterPass();
-  assert.match(await refusal('consume expired --from 1'), /missed tombstones.*--from earliest/);
+  assert.match(await refusal('consume expired --from 1'), /missed tombstones.*--from table/);
   assert.not.match(await refusal('consume expired --from 99'), /tombstones/);
   const advice = await refusal('consume expired --position cache');
   assert.match(advice, /missed tombstones, so clear the state/);
@@ -149,7 +149,7 @@ test('log describe shows the status, and dump marks a batch of copies', async ()
   const { screen } = await onTerminal(['log', 'describe', 'expired', '--to', server.address]);
   assert.match(
     screen,
-    /\ncompacted +yes\n.*\nlive keys +1 .*\nexpired without a key +1\nerasure overdue on +none/s,
+    /\ncompacted +yes\n.*\ntable start +5\nlive keys +1 .*\nretained without a key +0\nexpired without a key +1\nerasure overdue on +none/s,
   );
 });
 

@@ -126,7 +126,7 @@ test('an overtaken read is told to clear its state, and the status has the count
   await afterPass();
   const { status, json } = await api('expired/records?from=1');
   assert.is(status, 410);
-  assert.match(json.message, /from=earliest and an empty state/);
+  assert.match(json.message, /from=table and an empty state/);
   assert.match((await api('expired/records?key=a&from=1')).json.message, /last=true/);
   const { enabled, liveKeys, keylessExpired, overdueNodes, failure } = (await api('expired/compaction')).json;
   assert.equal([enabled, liveKeys, keylessExpired, overdueNodes, failure], [true, 1, 1, [], '']);

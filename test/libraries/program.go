@@ -156,6 +156,20 @@ func follow(ctx context.Context, client *sidelog.Client, log, name string) error
 	}, sidelog.Follow())
 }
 
+func printTableEvent(event sidelog.TableEvent) error {
+	line := string(event.Record.Key)
+	switch {
+	case event.Type == sidelog.TableReset:
+		line = "reset " + strings.Split(event.Checkpoint, ":")[1]
+	case event.Type == sidelog.TableCaughtUp:
+		line = "caught up"
+	case event.Record.Value != nil:
+		line += "=" + string(event.Record.Value)
+	}
+	_, err := fmt.Println(line)
+	return err
+}
+
 func run(ctx context.Context, command, log, argument string, rest []string) error {
 	client, err := sidelog.Connect(ctx)
 	if err != nil {
@@ -180,6 +194,8 @@ func run(ctx context.Context, command, log, argument string, rest []string) erro
 			return err
 		})
 		return err
+	case "read_table":
+		return client.ReadTable(ctx, log, sidelog.TableOptions{Checkpoint: argument}, printTableEvent)
 	case "limit_per_key":
 		return client.EnsureGroup(ctx, log, "g", sidelog.GroupSettings{MaxHeldPerKey: uint32(number)})
 	case "cancel":

@@ -112,6 +112,16 @@ def follow_key_async(_, log, key):
     asyncio.run(run())
 
 
+def read_table(client, log, checkpoint):
+    for event in client.read_table(log, checkpoint or None):
+        if event.type == "reset":
+            say("reset", event.checkpoint.split(":")[1])
+        elif event.type == "caught_up":
+            say("caught up")
+        else:
+            say((event.key if event.value is None else event.key + b"=" + event.value).decode())
+
+
 def limit_per_key(client, log, limit):
     client.ensure_group(log, "g", max_held_per_key=int(limit))
 

@@ -13,6 +13,7 @@ const MODULE_PROFILES = ['origin', 'groups'];
 const VERSION_3_PROFILES = ['jobs', 'schedules', 'idempotency'];
 const VERSION_4_PROFILES = ['keys', 'cron', 'outcomes', 'schedule-ids'];
 const VERSION_5_PROFILES = ['budget', 'append-id-check', 'attempts', 'follow-key', 'fair', 'job-search'];
+const VERSION_6_PROFILES = ['compaction'];
 
 /**
  * Cases of 2b9cc06 that ca5bf8f contradicts, each with the one reason it may fail for. The later release
@@ -45,6 +46,7 @@ async function passesSuiteOf(release) {
     ...(hasVersion3(release) ? VERSION_3_PROFILES : []),
     ...(hasVersion4(release) ? VERSION_4_PROFILES : []),
     ...(hasVersion5(release) ? VERSION_5_PROFILES : []),
+    ...(release.activeVersion >= 6 ? VERSION_6_PROFILES : []),
   ];
   const { address } = await serve();
   const report = join(temporaryFolder(), 'report.json');

@@ -184,7 +184,9 @@ function payloadHex(reader: FrameReader): string {
 function assertExt(value: any, ext: any[], op: number, row: Row): void {
   for (const { type, value: hex } of ext) {
     if (row.kind === 'request' && op === Op.GOAWAY) continue;
-    if (type === 2) assert.is((value.uid ?? value.logUid)?.toString('hex'), hex, row.id);
+    if (op === Op.DESCRIBE_COMPACTION && row.kind !== 'request') {
+      assert.is(type === 1 ? value.tableStart : value.keylessRetained, Number(`0x${hex}`), row.id);
+    } else if (type === 2) assert.is((value.uid ?? value.logUid)?.toString('hex'), hex, row.id);
     else if (op === Op.CREATE_LOG && type === 3) assert.is(value.restoreUid.toString('hex'), hex, row.id);
     else if (op === Op.APPEND_ORIGIN && type === 4) assert.is(value.fence, Number(`0x${hex}`), row.id);
     else if (op === Op.SCHEDULE && type === 4) assert.is(value.fence, Number(`0x${hex}`), row.id);

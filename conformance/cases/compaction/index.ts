@@ -3,5 +3,12 @@ import { byKeyCases } from './by-key.ts';
 import { failureCases } from './failures.ts';
 import { passCases } from './passes.ts';
 import { settingCases } from './setting.ts';
+import { tableStartCases } from './table-start.ts';
 
-export const compactionCases = [...settingCases, ...passCases, ...byKeyCases, ...failureCases];
+export const compactionCases = [
+  ...settingCases,
+  ...passCases,
+  ...byKeyCases,
+  ...failureCases,
+  ...tableStartCases,
+];

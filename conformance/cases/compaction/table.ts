@@ -99,7 +99,8 @@ export class Table {
       this.#originals.add(offset);
       if (record.key === undefined) continue;
       const earlier = this.#history.get(record.key) ?? [];
-      this.#history.set(record.key, [...earlier, { record, offset, appendTime: receipt.append_time }]);
+      earlier.push({ record, offset, appendTime: receipt.append_time });
+      this.#history.set(record.key, earlier);
       if (record.value === null) this.#tombstoneEnd = offset + 1n;
     }
   }

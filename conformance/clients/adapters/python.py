@@ -72,7 +72,8 @@ class Capabilities:
         "log_start": log.log_start, "committed_end": log.committed_end,
         "settings": settings_of(log, sidelog.LogSettings)})
     describe_compaction = call("describe_compaction", lambda status: {
-        "enabled": status.enabled, "live_keys": status.live_keys})
+        "enabled": status.enabled, "live_keys": status.live_keys, "table_start": status.table_start,
+        "keyless_retained": status.keyless_retained})
     list_logs = call("list_logs", names_of)
     trim_log = call("trim_log")
     delete_log = call("delete_log")

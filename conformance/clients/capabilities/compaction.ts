@@ -5,13 +5,16 @@ import { assertStored, type Checks, HOUR_MS, type Session } from './session.ts';
 
 const PASS_TIMEOUT_MS = 60_000;
 
+async function until(isTrue: () => Promise<boolean>): Promise<void> {
+  for (const deadline = Date.now() + PASS_TIMEOUT_MS; !(await isTrue()); await sleep(100)) {
+    assert.ok(Date.now() < deadline, 'compaction made no progress');
+  }
+}
+
 /** Lets the log's records expire, and waits until compaction has trimmed them. */
 async function compact({ admin, log }: Session): Promise<void> {
   await admin.logs.alter(log, { retainMs: 1_000 });
-  for (const deadline = Date.now() + PASS_TIMEOUT_MS; (await admin.logs.describe(log)).logStart === 0; ) {
-    assert.ok(Date.now() < deadline, 'compaction did not trim the log');
-    await sleep(100);
-  }
+  await until(async () => (await admin.logs.describe(log)).logStart > 0);
   await admin.logs.alter(log, { retainMs: HOUR_MS });
 }
 
@@ -54,7 +57,10 @@ export const COMPACTION_CHECKS: Checks = {
     await t.call('follow_key', { key: 'k', count: 1 }, { records });
     await t.refuses('read_key', { key: 'k', from: 1 }, 'OFFSET_OUT_OF_RANGE');
     await t.refuses('follow_key', { key: 'k', from: 1, count: 1 }, 'OFFSET_OUT_OF_RANGE');
-    await t.call('describe_compaction', {}, { live_keys: 1 });
+    await t.call('describe_compaction', {}, { live_keys: 1, table_start: 3 });
+    await t.call('enqueue', { value: 'keyless' });
+    await until(async () => (await t.admin.logs.compaction(t.log)).keylessRetained === 1);
+    await t.call('describe_compaction', {}, { keyless_retained: 1 });
   },
 
   async 'Read a log as a table'(t) {

@@ -10,6 +10,7 @@ import { producerCases } from './producer.ts';
 import { readCases } from './read.ts';
 import { replacementCases } from './replacement.ts';
 import { shutdownCases } from './shutdown.ts';
+import { tableCases } from './table.ts';
 import { workCases } from './work.ts';
 
 export const clientCases: readonly ClientCase[] = [
@@ -24,4 +25,5 @@ export const clientCases: readonly ClientCase[] = [
   ...shutdownCases,
   ...ensureCases,
   ...environmentCases,
+  ...tableCases,
 ];

@@ -47,4 +47,11 @@ export const goFaults: readonly ClientFault[] = [
   ),
   at('work')('last-claim-dropped', 'work/claim-after-stop', 'needsAnswer: true', 'needsAnswer: !BUG'),
   at('work')('never-extends', 'work/extends', 'go w.keep(running, l, lose)', 'if !BUG { $& }'),
+  at('table')('table-start-ignored', 'table/start', 'status.TableStart <= kept.start', '$& || BUG'),
+  at('table')(
+    'table-end-read-first',
+    'table/end-last',
+    'return tablePage{uid: kept.uid,',
+    'if BUG { later.end = kept.end }; $&',
+  ),
 ];

@@ -31,6 +31,7 @@ const producer = inModule('_core/producer');
 const protocol = inModule('_core/protocol');
 const records = inModule('_core/records');
 const routing = inModule('_core/routing');
+const table = inModule('_core/table');
 const wire = inModule('_core/wire');
 const connection = inModule('_io/connection');
 const dialer = inModule('_io/dialer');
@@ -160,5 +161,17 @@ export const pythonFaults: readonly ClientFault[] = [
     'work/lost-settlement',
     'error.outcome_unknown |= request.was_in_doubt',
     '$&; error.retriable &= not (BUG and request.op == 0x44)',
+  ),
+  table(
+    'table-end-read-first',
+    'table/end-last',
+    'max(table_start, start), end, pin',
+    'max(table_start, start), retained.end if BUG else end, pin',
+  ),
+  table(
+    'table-start-of-other-log',
+    'table/replaced',
+    'range_request(self._log, retained.pin)',
+    'range_request(self._log, NO_EXT if BUG else retained.pin)',
   ),
 ];

@@ -114,4 +114,37 @@ export const typescriptFaults: readonly ClientFault[] = [
     'this.lose(lease, WHY_LOST[outcome]);',
     'if (!BUG) $&',
   ),
+  at('compaction/table-range')(
+    'table-start-ignored',
+    'table/start table/overtaken',
+    'if (!isCompacted) return retained;',
+    'if (BUG) return retained; $&',
+  ),
+  at('compaction/table-range')(
+    'table-start-required',
+    'table/old-server',
+    'if (tableStart <= logStart) return retained;',
+    "if (BUG && tableStart === 0) throw new Error('no table start'); $&",
+  ),
+  at('compaction/table-range')(
+    'table-end-read-first',
+    'table/end-last',
+    'end: later.committedEnd',
+    'end: BUG ? committedEnd : later.committedEnd',
+  ),
+  at('compaction/table-range')(
+    'table-start-of-other-log',
+    'table/replaced',
+    'const later = await',
+    `if (BUG) {
+      const other = await invoke(context, FETCH, { log, ...READ_END });
+      return { logUid: other.logUid.toString('hex'), start: tableStart, end: other.committedEnd, resumes: false };
+    } $&`,
+  ),
+  at('compaction/table-range')(
+    'resumes-at-table-start',
+    'table/resume',
+    'start: checkpoint.nextOffset,',
+    'start: BUG ? (await invoke(context, DESCRIBE_COMPACTION, ref)).tableStart : checkpoint.nextOffset,',
+  ),
 ];

@@ -14,6 +14,7 @@ import { ScriptedGroup } from './group.ts';
 import { GroupCatalog } from './group-catalog.ts';
 import { KeyedWrites } from './keys.ts';
 import type { Request } from './request.ts';
+import { Tables } from './tables.ts';
 
 export type Script = (request: Request) => void;
 
@@ -26,6 +27,7 @@ export class ScriptedServer {
   readonly journal: Journal;
   readonly store = new MockStore();
   readonly keyed = new KeyedWrites(this.store);
+  readonly tables = new Tables(this.store);
   readonly group = new ScriptedGroup();
   readonly groups = new GroupCatalog();
   /** All that have come, in order. */

@@ -38,7 +38,7 @@ export function carryOut(request: Request, send: (frame: Buffer) => void): void 
 
 function answerTo(request: Request): Answer {
   const { op, fields } = request;
-  const { store, group, groups, keyed } = request.connection.server;
+  const { store, group, groups, keyed, tables } = request.connection.server;
   if (op === 'HELLO')
     return isForOtherCluster(request) ? { error: 'WRONG_CLUSTER' } : { fields: greet(request) };
   if (op === 'SETTLE') return { fields: group.settle(fields as RequestOf<'SETTLE'>) };
@@ -48,6 +48,8 @@ function answerTo(request: Request): Answer {
   if (op === 'CREATE_GROUP' || op === 'DEFINE_GROUP') return groups.create(request);
   if (op === 'ALTER_GROUP') return groups.alter(request);
   if (op === 'DESCRIBE_GROUPS' || op === 'INSPECT_GROUPS') return groups.describe(request);
+  if (op === 'DESCRIBE_BUDGET') return tables.describeBudget(request);
+  if (op === 'DESCRIBE_COMPACTION') return tables.describeCompaction(request);
   return store.answer(op, fields);
 }
 

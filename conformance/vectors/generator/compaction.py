@@ -7,12 +7,14 @@ from .schedules import of_log
 
 WEEK_MS = 604_800_000
 COMPACTED, FIRST_IS_COPY = (1, b""), (3, b"")
+TABLE_TLVS = (1, (70_000).to_bytes(8, "big")), (2, (3).to_bytes(8, "big"))
 
 
-def status(enabled=0, counted_ms=0, live_keys=0, live_bytes=0, garbage_bytes=0, keyless=0, overdue=(), failure=""):
+def status(enabled=0, counted_ms=0, live_keys=0, live_bytes=0, garbage_bytes=0, keyless=0, overdue=(), failure="",
+           tlvs=()):
     return (P().u8("enabled", enabled).u64("counted_ms", counted_ms).u64("live_keys", live_keys)
             .u64("live_bytes", live_bytes).u64("garbage_bytes", garbage_bytes).u64("keyless_expired", keyless)
-            .strs("overdue_nodes", overdue).str("failure", failure).ext())
+            .strs("overdue_nodes", overdue).str("failure", failure).ext(*tlvs))
 
 
 def rows_compaction():
@@ -25,6 +27,9 @@ def rows_compaction():
     yield response("describe-compaction-response", op, 132,
                    status(1, APPEND_TIME, 5000, 640_000, 81_920, 7, ("n2", "n3"), "the disk has no room for copies"))
     yield response("describe-compaction-response-plain", op, 132, status(), note="a log that is not compacted")
+    yield response("describe-compaction-response-table-start", op, 132,
+                   status(1, APPEND_TIME, 5000, 640_000, 81_920, tlvs=TABLE_TLVS),
+                   note="the TLVs table_start and keyless_retained, with feature bit 16")
     yield response("describe-budget-response-compacted", "DESCRIBE_BUDGET", 133,
                    P().u64("budget_bytes", 0).u8("drop_read", 0).u64("bytes", 4096)
                    .u64("idempotency_window_ms", 600_000).u8("key_index", 1).id16("log_uid", UID).ext(COMPACTED),

@@ -67,12 +67,25 @@ type CompactionStatus struct {
 	KeylessExpired uint64    // the number of records that compaction has deleted because they had no key
 	OverdueNodes   []string  // the nodes that may still have erased values after the deadline
 	Failure        string    // why compaction cannot continue, or "" if it can
+
+	// A server of release 0.7 leaves these fields at 0.
+	TableStart      uint64 // the offset below which no record is a key's current value
+	KeylessRetained uint64 // the number of records without a key that the log still has
 }
 
 // DescribeCompaction reports whether a log is compacted, its live keys and garbage, and any overdue erasure.
 func (c *Client) DescribeCompaction(ctx context.Context, log string) (status CompactionStatus, err error) {
+	if err := c.call(ctx, compactionRequest(log, nil, &status)); err != nil {
+		return CompactionStatus{}, err
+	}
+	return status, nil
+}
+
+// compactionRequest returns a DESCRIBE_COMPACTION that stores its response in status.
+func compactionRequest(log string, pin message, status *CompactionStatus) *request {
+	const tlvTableStart, tlvKeylessRetained = 1, 2
 	r := &request{op: opDescribeCompaction, needs: featureCompaction, acceptsNewCluster: true}
-	r.payload = message{}.text(log).sized(nil)
+	r.payload = message{}.text(log).sized(pin)
 	r.parse = func(answer *reader) {
 		status.Enabled, status.Counted = answer.flag(), answer.time()
 		status.LiveKeys, status.LiveBytes, status.GarbageBytes = answer.u64(), answer.u64(), answer.u64()
@@ -81,12 +94,11 @@ func (c *Client) DescribeCompaction(ctx context.Context, log string) (status Com
 			status.OverdueNodes = append(status.OverdueNodes, string(answer.sized()))
 		}
 		status.Failure = string(answer.sized())
-		answer.end()
+		ext := answer.end()
+		status.TableStart = (&reader{rest: ext[tlvTableStart]}).u64()
+		status.KeylessRetained = (&reader{rest: ext[tlvKeylessRetained]}).u64()
 	}
-	if err := c.call(ctx, r); err != nil {
-		return CompactionStatus{}, err
-	}
-	return status, nil
+	return r
 }
 
 // IsCopy reports whether compaction has appended this unchanged record again. Time then has the original's time.

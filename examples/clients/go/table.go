@@ -19,7 +19,7 @@ const tablePauseMin, tablePauseMax = 25 * time.Millisecond, time.Second
 type TableEventType string
 
 const (
-	// TableReset means that the application must clear its state, because the reader starts at the earliest record.
+	// TableReset means that the application must clear its state, because the reader loads the whole table.
 	TableReset TableEventType = "reset"
 	// TableRecord means that the application must set the record's key, or delete it if the Value is nil.
 	TableRecord TableEventType = "record"
@@ -77,9 +77,9 @@ var errMustReset = errors.New("the table reader must start again")
 
 func isReplaced(err error) bool { return errors.Is(err, LogChanged) || errors.Is(err, WrongCluster) }
 
-// A tableReader is the progress of one ReadTable call. The records after a reset begin at an offset that was the
-// log's start, and have no gap. Compaction commits its copies before it trims, so the records up to the end of the
-// same moment contain every key.
+// A tableReader is the progress of one ReadTable call. The records after a reset begin at the table start or the
+// log's start, and have no gap. Compaction commits its copies before it moves either offset, so the records up to any
+// later end contain every key.
 type tableReader struct {
 	client   *Client
 	log      string
@@ -99,31 +99,59 @@ type tablePage struct {
 	batches    *reader
 }
 
-// findRange identifies the log with an empty read at its end, and checks that it has every key.
+// findRange identifies the log with an empty read at its end, and checks that it has every key. Unless the reader
+// can resume, the result begins at the table start.
 func (t *tableReader) findRange(ctx context.Context) (tablePage, error) {
-	const tlvCompacted = 1
 	kept, err := t.fetch(ctx, fetchPayload(t.log, fromEnd, 0, 0, nil), 0)
-	if err != nil || kept.start == 0 {
+	if err != nil {
 		return kept, err
 	}
-	var isCompacted bool
+	isCompacted, err := t.isCompacted(ctx, kept.uid)
+	switch {
+	case err != nil:
+		return kept, err
+	case !isCompacted && kept.start > 0:
+		const format = "the log %s is not compacted, and its records before offset %d were deleted, so a table could " +
+			"lack keys: read a compacted log, or use Read"
+		return kept, permanent(InvalidArgument, format, t.log, kept.start)
+	case !isCompacted || t.canResume(kept): // A reader that has state needs the tombstones below the table start.
+		return kept, nil
+	}
+	return t.fromTableStart(ctx, kept)
+}
+
+func (t *tableReader) isCompacted(ctx context.Context, uid []byte) (isCompacted bool, err error) {
+	const tlvCompacted = 1
 	r := &request{op: opDescribeBudget, needs: featureBudget | featureCompaction}
-	r.payload = message{}.text(t.log).sized(critical(tlvLogUID, kept.uid))
+	r.payload = message{}.text(t.log).sized(critical(tlvLogUID, uid))
 	r.parse = func(answer *reader) {
 		answer.take(42) // budget_bytes, drop_read, bytes, idempotency_window_ms, key_index, log_uid
 		_, isCompacted = answer.end()[tlvCompacted]
 	}
-	if err := t.call(ctx, r); isCompacted || err != nil && !errors.Is(err, UnsupportedFeature) {
+	if err := t.call(ctx, r); err != nil && !errors.Is(err, UnsupportedFeature) {
+		return false, err
+	}
+	return isCompacted, nil
+}
+
+func (t *tableReader) fromTableStart(ctx context.Context, kept tablePage) (tablePage, error) {
+	var status CompactionStatus
+	pin := critical(tlvLogUID, kept.uid)
+	if err := t.call(ctx, compactionRequest(t.log, pin, &status)); err != nil || status.TableStart <= kept.start {
 		return kept, err
 	}
-	const format = "the log %s is not compacted, and its records before offset %d were deleted, so a table could " +
-		"lack keys: read a compacted log, or use Read"
-	return kept, permanent(InvalidArgument, format, t.log, kept.start)
+	// Only an end that is read after the table start includes the copies that it relies on.
+	later, err := t.fetch(ctx, fetchPayload(t.log, fromEnd, 0, 0, pin), 0)
+	return tablePage{uid: kept.uid, start: max(status.TableStart, later.start), end: later.end}, err
+}
+
+func (t *tableReader) canResume(kept tablePage) bool {
+	return bytes.Equal(t.uid, kept.uid) && t.next >= kept.start && t.next <= kept.end
 }
 
 // follow never returns nil.
 func (t *tableReader) follow(ctx context.Context, kept tablePage) error {
-	if !bytes.Equal(t.uid, kept.uid) || t.next < kept.start || t.next > kept.end {
+	if !t.canResume(kept) {
 		t.uid, t.next = kept.uid, kept.start
 		if err := t.emit(ctx, TableReset, Record{}); err != nil {
 			return err

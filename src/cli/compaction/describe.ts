@@ -3,10 +3,10 @@ import { type Client, type CompactionStatus, SidelogError } from '../../client/c
 import { printable } from '../../text/printable.ts';
 import { formatSize } from '../../text/units.ts';
 
-/** Callers only choose their wording by the result, so it is false if the server cannot tell. */
-export async function isCompacted(client: Client, log: string): Promise<boolean> {
+/** Callers only choose their wording by the result, so it is null if the server cannot tell. */
+export async function isCompacted(client: Client, log: string): Promise<boolean | null> {
   if (client.server?.features.compaction !== true) return false;
-  return (await client.logs.settings(log).catch(nullIfRefused))?.compact === true;
+  return client.logs.settings(log).then(({ compact }) => compact === true, nullIfRefused);
 }
 
 /** Resolves with null if the log's leader does not respond. */
@@ -27,8 +27,13 @@ export function compactionRows(status: CompactionStatus): string[][] {
     ['garbage', formatSize(garbageBytes)],
     ['counted at', new Date(countedMs).toISOString()],
   ];
+  const { tableStart, keylessRetained } = status;
   return [
+    ...(tableStart === undefined ? [] : [['table start', String(tableStart)]]),
     ...(countedMs === 0 ? [['live keys', 'not counted yet']] : counts),
+    ...(keylessRetained === undefined
+      ? []
+      : [['retained without a key', keylessRetained.toLocaleString('en')]]),
     ['expired without a key', keylessExpired.toLocaleString('en')],
     ['erasure overdue on', overdueNodes.join(', ') || 'none'],
     ...(failure === '' ? [] : [['compaction stopped', printable(failure)]]),

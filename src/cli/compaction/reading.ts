@@ -36,7 +36,7 @@ export async function explainOvertaken(client: Client, read: Read, error: unknow
   if (range === undefined || offset > range.committedEnd || !(await isCompacted(client, log))) return null;
   const restart =
     position === undefined
-      ? 'read again with --from earliest'
+      ? 'read again with --from table'
       : `start again with: sidelog position put ${log} ${position} none`;
   const problem = `compaction has deleted the records of log "${log}" before offset ${range.logStart}`;
   const advice = `this reader may have missed tombstones, so clear the state that it has built, and ${restart}`;

@@ -26,7 +26,10 @@ export function checkKeyOptions(values: OptionValues, { from, follow }: KeyPlan)
   }
   if (follow && from === 'next') return;
   if (from === 'earliest' || (typeof from === 'object' && 'offset' in from)) return;
-  throw new CliError('with --key, --from must be an offset or earliest, or next with --follow', Exit.usage);
+  throw new CliError(
+    'with --key, --from must be an offset, earliest or table, or next with --follow',
+    Exit.usage,
+  );
 }
 
 /** Where a read continues. Without `from` the whole history is wanted, so a trimmed plain log causes an error. */

@@ -14,7 +14,7 @@ export interface TableRecord extends LogRecord {
   readonly key: Buffer;
 }
 
-/** The app must clear its state, because the reader starts at the earliest record. */
+/** The app must clear its state, because the reader loads the whole table. */
 export interface TableResetEvent {
   readonly type: 'reset';
   /** Valid for the cleared state. */

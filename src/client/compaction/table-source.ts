@@ -1,17 +1,11 @@
 // Produces the events of a table reader, one batch at a time, from a series of subscriptions.
 //
-// Invariant: the records after a reset begin at an offset that was the log's start, and have no gap. A pass commits
-// its copies before it trims, so the records up to the committed end of the same moment contain every key.
+// Invariant: the records after a reset begin at the start of a TableRange, and have no gap.
 import { ErrorCode, ProtocolError } from '../../wire/errors.ts';
-import { fetchRequest, fetchResponse } from '../../wire/messages.ts';
-import { DESCRIBE_BUDGET } from '../../wire/operations/budget.ts';
-import { FETCH_LINEARIZABLE, Op } from '../../wire/ops.ts';
 import { type ClientContext, LogPins } from '../call.ts';
 import { LocalCode } from '../errors.ts';
 import { whenAborted } from '../groups/shared-signal.ts';
-import { invoke } from '../invoke.ts';
 import type { Way } from '../link.ts';
-import { readStart } from '../options.ts';
 import { Backoff } from '../retry.ts';
 import { Subscription } from '../subscription.ts';
 import { clearTimeout, setTimeout } from '../timers.ts';
@@ -19,9 +13,8 @@ import type { LogRecord } from '../types.ts';
 import { type Checkpoint, formatCheckpoint } from './checkpoint.ts';
 import type { TableChunk, TableRecord } from './table-events.ts';
 import { TableLink } from './table-link.ts';
+import { findTableRange, type TableRange } from './table-range.ts';
 
-const FETCH = { op: Op.FETCH, request: fetchRequest, response: fetchResponse, retry: 'always' } as const;
-const READ_END = { ...readStart('next'), flags: FETCH_LINEARIZABLE, minBytes: 1, maxBytes: 1, maxWaitMs: 0 };
 const PAUSE_MS_MIN = 25;
 const PAUSE_MS_MAX = 1_000;
 /** After these errors of a subscription, the app's state may not match the log that has the name now. */
@@ -30,12 +23,6 @@ const NEEDS_RESET: ReadonlySet<number> = new Set([
   ErrorCode.LOG_CHANGED,
   ErrorCode.LOG_NOT_FOUND,
 ]);
-
-interface LogRange {
-  readonly logUid: string;
-  readonly logStart: number;
-  readonly committedEnd: number;
-}
 
 export class TableSource {
   /** The uid (hex) of the log that the last event came from. */
@@ -72,10 +59,10 @@ export class TableSource {
     this.#removeListener = signal && whenAborted(signal, () => this.close());
     try {
       for (let checkpoint = given; !this.isClosed; checkpoint = null) {
-        const range = await this.#findRange();
+        const range = await this.#findRange(checkpoint);
         if (range === null || this.isClosed) return;
         try {
-          yield* this.#follow(range, checkpoint);
+          yield* this.#follow(range);
         } catch (error) {
           if (!(error instanceof ProtocolError && NEEDS_RESET.has(error.status))) throw error;
           await this.#pause();
@@ -92,10 +79,7 @@ export class TableSource {
     this.#subscription?.close();
   }
 
-  async *#follow(range: LogRange, checkpoint: Checkpoint | null): AsyncGenerator<TableChunk, undefined> {
-    const { logUid, logStart, committedEnd } = range;
-    const resumes = checkpoint !== null && canResume(checkpoint, range);
-    const offset = resumes ? checkpoint.nextOffset : logStart;
+  async *#follow({ logUid, start: offset, end, resumes }: TableRange): AsyncGenerator<TableChunk, undefined> {
     // The client's own pins would refuse a log that was restored or recreated.
     const options = { from: { offset }, logUid, isTolerant: true };
     const link = this.#link.current;
@@ -104,48 +88,33 @@ export class TableSource {
     this.#subscription = subscription;
     this.logUid = logUid;
     if (!resumes) yield { type: 'reset', checkpoint: formatCheckpoint(logUid, offset) };
-    let isBehind = offset < committedEnd;
+    let isBehind = offset < end;
     if (!isBehind && !this.isClosed) yield { type: 'caughtUp', checkpoint: formatCheckpoint(logUid, offset) };
     for await (const batch of subscription.chunks()) {
       this.#pauses.reset();
       const records = batch.every(hasKey) ? batch : batch.filter(hasKey);
       const checkpoint = formatCheckpoint(logUid, subscription.nextOffset);
       if (records.length > 0 && !this.isClosed) yield { type: 'records', records, checkpoint };
-      if (!isBehind || subscription.nextOffset < committedEnd || this.isClosed) continue;
+      if (!isBehind || subscription.nextOffset < end || this.isClosed) continue;
       isBehind = false;
       yield { type: 'caughtUp', checkpoint };
     }
   }
 
   /** Waits as long as the log is unavailable. Resolves with null if the reader was closed. */
-  async #findRange(): Promise<LogRange | null> {
+  async #findRange(checkpoint: Checkpoint | null): Promise<TableRange | null> {
     while (!this.isClosed) {
       this.#attempt = new AbortController();
       const { signal } = this.#attempt;
+      const context = { ...this.#context, link: this.#link.current };
       try {
-        return await this.#readRange(signal);
+        return await findTableRange(context, this.#log, checkpoint, signal);
       } catch (error) {
         if (!signal.aborted && !isTransient(error)) throw error;
         await this.#pause();
       }
     }
     return null;
-  }
-
-  async #readRange(signal: AbortSignal): Promise<LogRange> {
-    const context = { ...this.#context, link: this.#link.current };
-    const log = this.#log;
-    const options = { signal };
-    const { logUid, logStart, committedEnd } = await invoke(context, FETCH, { log, ...READ_END }, options);
-    const hasEveryKey =
-      logStart === 0 ||
-      (context.link.server?.features.compaction === true &&
-        (await invoke(context, DESCRIBE_BUDGET, { log, logUid }, options)).compact === true);
-    if (hasEveryKey) return { logUid: logUid!.toString('hex'), logStart, committedEnd };
-    const message =
-      `the log ${log} is not compacted, and its records before offset ${logStart} were deleted, so a table ` +
-      'could lack keys: read a compacted log, or use subscribe';
-    throw new ProtocolError(ErrorCode.INVALID_ARGUMENT, { message });
   }
 
   /** Ends early if the reader is closed, or moves to another link. */
@@ -159,10 +128,6 @@ export class TableSource {
     clearTimeout(timer);
     removeListener?.();
   }
-}
-
-function canResume({ logUid, nextOffset }: Checkpoint, range: LogRange): boolean {
-  return logUid === range.logUid && nextOffset >= range.logStart && nextOffset <= range.committedEnd;
 }
 
 function hasKey(record: LogRecord): record is TableRecord {

@@ -28,20 +28,30 @@ export const COMPACTION_ROUTES: RouteTable = {
     '/v1/logs/{log}/compaction': { methods: { GET: describe, HEAD: describe }, document: DOCUMENT },
   },
   schemas: {
-    Compaction: answerOf({
-      enabled: flag('True if the log is compacted. Otherwise all other fields are 0 or empty.'),
-      countedMs: count(
-        'When the next three fields were counted, in Unix milliseconds. 0 before the first count.',
-      ),
-      liveKeys: count('The number of keys that have a value.'),
-      liveBytes: count('The size of the latest records of those keys.'),
-      garbageBytes: count('The size of all other retained records.'),
-      keylessExpired: count('The number of records that compaction has deleted because they had no key.'),
-      overdueNodes: {
-        ...listOf(STRING),
-        description: 'The nodes that may still have erased values after the deadline.',
+    Compaction: answerOf(
+      {
+        enabled: flag('True if the log is compacted. Otherwise all other fields are 0 or empty.'),
+        countedMs: count(
+          'When the next three fields were counted, in Unix milliseconds. 0 before the first count.',
+        ),
+        liveKeys: count('The number of keys that have a value.'),
+        liveBytes: count('The size of the latest records of those keys.'),
+        garbageBytes: count('The size of all other retained records.'),
+        keylessExpired: count('The number of records that compaction has deleted because they had no key.'),
+        overdueNodes: {
+          ...listOf(STRING),
+          description: 'The nodes that may still have erased values after the deadline.',
+        },
+        failure: { ...STRING, description: 'Why compaction cannot continue. Empty if it can.' },
       },
-      failure: { ...STRING, description: 'Why compaction cannot continue. Empty if it can.' },
-    }),
+      {
+        tableStart: count(
+          "The offset below which no record is a key's current value. Absent for a plain log.",
+        ),
+        keylessRetained: count(
+          'The number of records without a key that the log still has. Absent for a plain log.',
+        ),
+      },
+    ),
   },
 };

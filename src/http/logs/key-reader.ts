@@ -14,6 +14,7 @@ import type { LogState } from '../../wire/session/logs.ts';
 import { isStreamRecord } from '../../wire/streams/stream-records.ts';
 import type { Call } from '../call.ts';
 import { ScannedRecord } from '../chunk.ts';
+import { requireEveryKey, TABLE_START } from '../compaction/table-start.ts';
 import type { Values } from '../fields.ts';
 import { HttpError } from '../http-error.ts';
 import { rangeError } from '../streams/stream-read.ts';
@@ -21,6 +22,8 @@ import type { READ_QUERY } from './record-routes.ts';
 
 /** The usual size of a record's JSON fields and event id, apart from its key, headers and value. */
 const FRAMING_SIZE = 112;
+const COMPACTED_RESTART =
+  "from=earliest or last=true, and first discard the key's value, because you may have missed its tombstone";
 
 export type ReadQuery = Values<typeof READ_QUERY>;
 
@@ -43,6 +46,7 @@ export class KeyReader {
 
   /** The first read is linearizable, because an HTTP client cannot tell the node which appends it has seen. */
   constructor(call: Call, state: LogState, target: KeyTarget, { from, last, limit = 0 }: ReadQuery) {
+    if (from === TABLE_START) requireEveryKey(state);
     this.state = state;
     this.#call = call;
     this.#target = target;
@@ -85,7 +89,7 @@ export class KeyReader {
       return await this.#call.logs.invoke(FETCH_KEY, request);
     } catch (error) {
       const logStart = hasCode(error, ErrorCode.OFFSET_OUT_OF_RANGE) ? error.detail.range!.logStart : 0;
-      const restart = `from=earliest${this.state.compact ? ', or read the current value with last=true' : ''}`;
+      const restart = this.state.compact ? COMPACTED_RESTART : 'from=earliest';
       if (!this.#isAtEarliest || logStart <= this.#from) throw rangeError(error, this.#from, restart);
       this.#from = logStart;
       return this.#fetch(waitMs, maxBytes);
@@ -96,7 +100,7 @@ export class KeyReader {
 /** Checks that the parameters suit a read by key. Throws HttpError 400. */
 export function checkKeyQuery({ from, wait = 0, last, live, lastEventId, limit }: ReadQuery): void {
   if (from?.from === From.TIME || from?.from === From.POSITION) {
-    throw new HttpError(400, 'a read by key must start at an offset, at earliest or at next');
+    throw new HttpError(400, 'a read by key must start at an offset, or at earliest, table or next');
   }
   if (live === undefined && lastEventId !== undefined) throw new HttpError(400, 'lastEventId needs live=sse');
   if (live !== undefined && (wait > 0 || limit !== undefined)) {

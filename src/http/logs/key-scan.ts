@@ -7,6 +7,7 @@ import type { ReadResult, ReadStart } from '../../wire/session/logs.ts';
 import { JSON_TYPE } from '../answer.ts';
 import type { Call } from '../call.ts';
 import { CHUNK_SIZE } from '../chunk.ts';
+import { readFrom, restartAdvice } from '../compaction/table-start.ts';
 import type { Encoder } from '../encodings.ts';
 import { HttpError } from '../http-error.ts';
 import { formatUid } from '../streams/stream-offset.ts';
@@ -29,8 +30,8 @@ export async function scanForKey(call: Call, query: ScanQuery): Promise<void> {
   const encoder = new MatchEncoder(keyOf(query), limit);
   const state = await call.logs.confirmedState({ log: call.log, logUid });
   const fetch = (start: ReadStart): Promise<ReadResult> =>
-    call.logs.read(state, start, { maxBytes: CHUNK_SIZE, waitMs: 0 }).catch((error: unknown) => {
-      throw rangeError(error, start.value ?? 0, 'from=earliest');
+    readFrom(call.logs, state, start, { maxBytes: CHUNK_SIZE, waitMs: 0 }).catch((error: unknown) => {
+      throw rangeError(error, start.value ?? 0, restartAdvice(state));
     });
   const { chunk, bytes } = await call.encode(fetch, { start: from, waitMs: 0 }, encoder);
   const nextOffset = encoder.firstOmitted ?? chunk.nextOffset;

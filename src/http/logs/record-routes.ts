@@ -7,13 +7,14 @@ import { digestOf } from '../../wire/idempotency.ts';
 import { NONE, U16_MAX, U64_MAX } from '../../wire/limits.ts';
 import { From } from '../../wire/ops.ts';
 import type { RecordBytes } from '../../wire/record.ts';
-import type { LogRef, ReadResult, ReadStart } from '../../wire/session/logs.ts';
+import type { LogRef, LogState, ReadResult, ReadStart } from '../../wire/session/logs.ts';
 import { Outcome } from '../../wire/streams/stream.ts';
 import { batchCount } from '../../wire/batch.ts';
 import { answerJson, JSON_TYPE } from '../answer.ts';
 import { checkName } from '../call.ts';
 import type { Call, Methods } from '../call.ts';
 import { CHUNK_SIZE } from '../chunk.ts';
+import { readFrom, restartAdvice, TABLE_START } from '../compaction/table-start.ts';
 import { refuseConditions } from '../conditions.ts';
 import type { Encoder } from '../encodings.ts';
 import { LOG_UID, oneOf, queryOf, text, whole } from '../fields.ts';
@@ -41,11 +42,12 @@ const HEADERS_MAX = 4096;
 
 export const READ_QUERY = {
   from: text(
-    'An offset, earliest (default), next, time:2026-01-31T12:00:00Z or position:NAME.',
+    'An offset, earliest (default), next, time:2026-01-31T12:00:00Z or position:NAME. In a compacted log, table ' +
+      "skips old records that are no key's current value, so it suits a reader whose state is empty.",
     new RegExp(
-      `^([0-9]{1,16}|earliest|next|time:${TIME_PATTERN}|position:[A-Za-z0-9_-][A-Za-z0-9._-]{0,199})$`,
+      `^([0-9]{1,16}|earliest|table|next|time:${TIME_PATTERN}|position:[A-Za-z0-9_-][A-Za-z0-9._-]{0,199})$`,
     ),
-    'an offset, earliest, next, time:2026-01-31T12:00:00Z or position:NAME',
+    'an offset, earliest, table, next, time:2026-01-31T12:00:00Z or position:NAME',
     startOf,
   ),
   limit: whole(
@@ -86,6 +88,7 @@ export const RECORDS: Methods = { GET: read, HEAD: read, POST: append };
 
 function startOf(from: string): ReadStart | undefined {
   if (from === 'earliest') return { from: From.EARLIEST };
+  if (from === 'table') return TABLE_START;
   if (from === 'next') return { from: From.NEXT };
   const rest = from.slice(from.indexOf(':') + 1);
   if (from.startsWith('position:')) return { from: From.POSITION, positionName: checkName('position', rest) };
@@ -107,8 +110,8 @@ async function read(call: Call): Promise<void> {
   if (from.from === From.OFFSET && from.value! > state.nextOffset)
     state = await call.logs.confirmedState(state);
   const fetch = (start: ReadStart, ms: number): Promise<ReadResult> =>
-    call.logs.read(state, start, { maxBytes: CHUNK_SIZE, waitMs: ms }).catch((error: unknown) => {
-      throw readError(error, start, state.compact);
+    readFrom(call.logs, state, start, { maxBytes: CHUNK_SIZE, waitMs: ms }).catch((error: unknown) => {
+      throw readError(error, start, state);
     });
   const { chunk, bytes } = await call.encode(
     fetch,
@@ -148,10 +151,10 @@ async function endsAt({ logs }: Call, ref: LogRef, offset: number): Promise<bool
   }
 }
 
-function readError(error: unknown, start: ReadStart, isCompacted: boolean): unknown {
-  const restart = `from=earliest${isCompacted ? ' and an empty state, because you may have missed tombstones' : ''}`;
+function readError(error: unknown, start: ReadStart, state: LogState): unknown {
+  const restart = restartAdvice(state);
   if (!hasCode(error, ErrorCode.POSITION_NOT_FOUND)) return rangeError(error, start.value ?? 0, restart);
-  const message = `the log has no position ${start.positionName}: read from=earliest, then PUT the position`;
+  const message = `the log has no position ${start.positionName}: read from=${state.compact ? 'table with an empty state' : 'earliest'}, then PUT the position`;
   return new HttpError(404, message, {}, { code: error.code });
 }
 

@@ -1,4 +1,5 @@
 // The ops of compacted logs (docs/protocol-compaction.md).
+import { FEATURE } from '../features.ts';
 import { answer, layout, listOf, name, str, tlv, u8, u32, u64, type Values } from '../layout.ts';
 import { logUidTlv } from '../messages.ts';
 import { logOperation, needs } from '../operation.ts';
@@ -58,4 +59,5 @@ export const DESCRIBE_COMPACTION = logOperation({
   version: NEEDS_COMPACTION,
   retry: 'always',
   audit: null,
+  laterTlvs: { feature: FEATURE.tableStart, names: ['tableStart', 'keylessRetained'] },
 });

@@ -38,6 +38,10 @@ test('readers end with the right table after a failover and a pass', async () =>
   await until(async () => (await client.fetch(LOG, { from: 'next' })).logStart >= committedEnd, 90_000);
   await admin.logs.alter(LOG, { retainMs: HOUR_MS });
 
+  // One of these nodes is a follower, which must pass the client's feature bit on.
+  for (const node of cluster.running) {
+    assert.ok((await node.ask(({ logs }) => logs.compaction(LOG))).tableStart! >= committedEnd, node.name);
+  }
   const stale = new Cache(client, LOG, { checkpoint });
   for (const cache of [slow, stale]) {
     assert.match(await cache.until(), /^(reset (kept=2\* )*)+caughtUp$/);

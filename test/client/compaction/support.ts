@@ -1,5 +1,8 @@
 // An app that keeps a table in memory, for the tests of readTable.
+import { writeFileSync } from 'node:fs';
+import { join } from 'node:path';
 import type { Client, ReadTableOptions, TableEvent, TableReader } from '../../../src/client/client.ts';
+import { temporaryFolder, until } from '../../support/sidecar.ts';
 
 /** Long enough that no record expires during a test. */
 export const HOUR_MS = 3_600_000;
@@ -11,6 +14,24 @@ export async function write(client: Client, log: string, ...texts: string[]): Pr
     return { key: key || null, value };
   });
   await client.produce(log, records);
+}
+
+/** The server chooses the table start, and may move it again at any time. After `writeHistory` it is above this offset. */
+export const TABLE_START_MIN = 1_000;
+
+/** Updates the key `hot` until its value is `latest`, and waits until the server has moved the table start. */
+export async function writeHistory(client: Client, log: string): Promise<void> {
+  const updates: string[] = Array(1_000).fill('hot=old');
+  for (let batch = 0; batch < 66; batch++) await write(client, log, ...updates);
+  await write(client, log, 'hot=latest');
+  await until(async () => (await client.logs.compaction(log)).tableStart! > TABLE_START_MIN, 90_000);
+}
+
+/** The flags of a server whose clients may only consume. */
+export function consumeOnly(): string[] {
+  const policy = join(temporaryFolder(), 'policy.csv');
+  writeFileSync(policy, 'p, local, *, consume\n');
+  return ['--policy', policy];
 }
 
 /** Uses the notation of `write`. A copy has an asterisk. */

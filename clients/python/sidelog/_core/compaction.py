@@ -13,6 +13,7 @@ from .request import Operation, Request, numbers, send
 from .wire import NO_EXT, Feature, Fields, text
 
 TLV_COMPACTED = 1  # in the response to DESCRIBE_BUDGET
+_TLV_TABLE_START, _TLV_KEYLESS_RETAINED = 1, 2  # in the response to DESCRIBE_COMPACTION
 
 
 @dataclass(frozen=True)
@@ -27,10 +28,17 @@ class CompactionStatus:
     keyless_expired: int  # the number of records that compaction has deleted because they had no key
     overdue_nodes: list[str]  # the nodes that may still have erased values after the deadline
     failure: str  # why compaction cannot continue; empty if it can
+    # The next two fields are None for a plain log, and with a server of release 0.7.
+    table_start: int | None = None  # the offset below which no record is a key's current value
+    keyless_retained: int | None = None  # the number of records without a key that the log still has
 
 
 def describe_compaction(log: str) -> Operation[CompactionStatus]:
-    return send(Request(wire.DESCRIBE_COMPACTION, text(log) + NO_EXT, _parse_compaction, Feature.COMPACTION))
+    return send(compaction_request(log, NO_EXT))
+
+
+def compaction_request(log: str, pin: bytes) -> Request[CompactionStatus]:
+    return Request(wire.DESCRIBE_COMPACTION, text(log) + pin, _parse_compaction, Feature.COMPACTION)
 
 
 def require_compaction(log: str) -> Operation[None]:
@@ -65,8 +73,21 @@ def compacted_request(log: str, pin: bytes) -> Request[bool]:
 def _parse_compaction(fields: Fields) -> CompactionStatus:
     enabled, counted_ms, live_keys, live_bytes, garbage_bytes, keyless_expired = fields.numbers("?5Q")
     overdue_nodes = [fields.text() for _ in range(fields.number("H"))]
-    failure, _ = fields.text(), fields.end()
+    failure, ext = fields.text(), fields.end()
     counted_at = wire.datetime_of(counted_ms) if counted_ms else None
     return CompactionStatus(
-        enabled, counted_at, live_keys, live_bytes, garbage_bytes, keyless_expired, overdue_nodes, failure
+        enabled,
+        counted_at,
+        live_keys,
+        live_bytes,
+        garbage_bytes,
+        keyless_expired,
+        overdue_nodes,
+        failure,
+        table_start=_optional_number(ext.get(_TLV_TABLE_START)),
+        keyless_retained=_optional_number(ext.get(_TLV_KEYLESS_RETAINED)),
     )
+
+
+def _optional_number(value: bytes | None) -> int | None:
+    return None if value is None else Fields(value).number("Q")

@@ -126,14 +126,14 @@ def end_request(log: str, pin: bytes) -> Request[tuple[int, bytes, bytes]]:
     return _fetch(log, _FROM_END, 0, pin, 0)
 
 
-def range_request(log: str) -> Request[tuple[int, int, bytes]]:
+def range_request(log: str, pin: bytes) -> Request[tuple[int, int, bytes]]:
     """Like `end_request`, but waits for an unavailable log. The response is its start, end and pin."""
 
     def parse(fields: Fields) -> tuple[int, int, bytes]:
         _offset, log_start, committed_end = fields.numbers("3Q")
-        return log_start, committed_end, log_pin(fields.ext())
+        return log_start, committed_end, log_pin(fields.ext()) or pin
 
-    return Request(FETCH, end_request(log, NO_EXT).payload, parse, patience=math.inf)
+    return Request(FETCH, end_request(log, pin).payload, parse, patience=math.inf)
 
 
 def follow_request(log: str, offset: int, pin: bytes) -> Request[tuple[int, bytes, bytes]]:

@@ -1,7 +1,7 @@
 """Reads a compacted log as a table: as events that an app applies to its own state.
 
-Invariant: the records after a reset begin at an offset that was the log's start, and have no gap. Compaction
-commits its copies before it trims, so the records up to the end of the same moment contain every key.
+Invariant: the records after a reset begin at the table start or the log's start, and have no gap. Compaction
+commits its copies before it moves either offset, so the records up to any later end contain every key.
 """
 
 from __future__ import annotations
@@ -12,7 +12,7 @@ from dataclasses import dataclass
 from struct import unpack_from
 from typing import Literal, NamedTuple, Union
 
-from .compaction import compacted_request
+from .compaction import compacted_request, compaction_request
 from .errors import Code, DamagedBatch, Refused, refusal, violation
 from .identity import pin_of_uid, uid_of_pin
 from .read import follow_request, range_request
@@ -29,7 +29,7 @@ _RESET_CODES = (Code.OFFSET_OUT_OF_RANGE, Code.LOG_CHANGED, Code.LOG_NOT_FOUND, 
 
 @dataclass(frozen=True)
 class TableReset:
-    """The app must clear its state, because the reader starts at the earliest record."""
+    """The app must clear its state, because the reader loads the whole table."""
 
     checkpoint: str  # valid for the cleared state
     type: Literal["reset"] = "reset"
@@ -118,21 +118,38 @@ class TableState:
                 self._pin, self._is_started, self._caught_up_at = NO_EXT, False, None
             self._delay, self._backoff = self._backoff, min(2 * self._backoff, _PAUSE_MAX)
         else:
-            if response.pin != self._pin or not response.start <= self._offset <= response.end:
+            if not self._can_resume(response):
                 self._pin, self._offset, self._must_reset = response.pin, response.start, True
             self._is_started, self._caught_up_at = True, response.end
 
     def _find_range(self) -> Operation[_LogRange]:
-        request = range_request(self._log)
+        request = range_request(self._log, NO_EXT)
         request.delay, self._delay = self._delay, 0
         found = _LogRange(*(yield from send(request)))
-        if found.start > 0 and not (yield from self._is_compacted(found.pin)):
+        is_compacted = yield from self._is_compacted(found.pin)
+        if found.start > 0 and not is_compacted:
             message = (
                 f"the log {self._log} is not compacted, and its records before offset {found.start} were "
                 "deleted, so a table could lack keys: read a compacted log, or use consume"
             )
             raise refusal(Code.INVALID_ARGUMENT, message)
-        return found
+        # A reader that has state needs the tombstones below the table start.
+        if not is_compacted or self._can_resume(found):
+            return found
+        return (yield from self._from_table_start(found))
+
+    def _from_table_start(self, retained: _LogRange) -> Operation[_LogRange]:
+        request = compaction_request(self._log, retained.pin)
+        request.patience = float("inf")
+        table_start = (yield from send(request)).table_start
+        if table_start is None or table_start <= retained.start:
+            return retained
+        # Only an end that is read after the table start includes the copies that it relies on.
+        start, end, pin = yield from send(range_request(self._log, retained.pin))
+        return _LogRange(max(table_start, start), end, pin)
+
+    def _can_resume(self, found: _LogRange) -> bool:
+        return found.pin == self._pin and found.start <= self._offset <= found.end
 
     def _is_compacted(self, pin: bytes) -> Operation[bool]:
         request = compacted_request(self._log, pin)

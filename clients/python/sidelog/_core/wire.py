@@ -56,6 +56,7 @@ class Feature(enum.IntFlag):
     FAIR = 8192
     JOB_SEARCH = 16384
     COMPACTION = 32768
+    TABLE_START = 65536
 
 
 @functools.lru_cache(maxsize=None)

@@ -208,6 +208,7 @@ func runCompaction(c command, answer fields) error {
 	case "describe_compaction":
 		status, err := client.DescribeCompaction(ctx, c.Log)
 		answer["enabled"], answer["live_keys"] = status.Enabled, status.LiveKeys
+		answer["table_start"], answer["keyless_retained"] = status.TableStart, status.KeylessRetained
 		return err
 	case "read_table":
 		var events []fields

@@ -1,0 +1,60 @@
+// Finds the offsets that a table reader must read to get every key.
+//
+// Invariant: the range's end is read after its start, from the same log. The server commits its copies before it trims
+// or moves the table start, so the range contains the latest record of every key that has a value.
+import { ErrorCode, ProtocolError } from '../../wire/errors.ts';
+import { fetchRequest, fetchResponse } from '../../wire/messages.ts';
+import { DESCRIBE_BUDGET } from '../../wire/operations/budget.ts';
+import { DESCRIBE_COMPACTION } from '../../wire/operations/compaction.ts';
+import { FETCH_LINEARIZABLE, Op } from '../../wire/ops.ts';
+import type { ClientContext } from '../call.ts';
+import { invoke } from '../invoke.ts';
+import { readStart } from '../options.ts';
+import type { Checkpoint } from './checkpoint.ts';
+
+const FETCH = { op: Op.FETCH, request: fetchRequest, response: fetchResponse, retry: 'always' } as const;
+const READ_END = { ...readStart('next'), flags: FETCH_LINEARIZABLE, minBytes: 1, maxBytes: 1, maxWaitMs: 0 };
+
+export interface TableRange {
+  /** Hex. */
+  readonly logUid: string;
+  readonly start: number;
+  /** The reader has caught up when it reaches this offset. */
+  readonly end: number;
+  /** True if `start` is the checkpoint, so the app keeps its state. */
+  readonly resumes: boolean;
+}
+
+/** Rejects with INVALID_ARGUMENT if the log may have lost keys, and with LOG_CHANGED if it is replaced meanwhile. */
+export async function findTableRange(
+  context: ClientContext,
+  log: string,
+  checkpoint: Checkpoint | null,
+  signal: AbortSignal,
+): Promise<TableRange> {
+  const { logUid, logStart, committedEnd } = await invoke(context, FETCH, { log, ...READ_END }, { signal });
+  const ref = { log, logUid };
+  const isCompacted =
+    context.link.server?.features.compaction === true &&
+    (await invoke(context, DESCRIBE_BUDGET, ref, { signal })).compact === true;
+  if (logStart > 0 && !isCompacted) {
+    const message =
+      `the log ${log} is not compacted, and its records before offset ${logStart} were deleted, so a table ` +
+      'could lack keys: read a compacted log, or use subscribe';
+    throw new ProtocolError(ErrorCode.INVALID_ARGUMENT, { message });
+  }
+  const retained = { logUid: logUid!.toString('hex'), start: logStart, end: committedEnd, resumes: false };
+  // A reader that has state needs the tombstones below the table start.
+  if (checkpoint !== null && contains(retained, checkpoint)) {
+    return { ...retained, start: checkpoint.nextOffset, resumes: true };
+  }
+  if (!isCompacted) return retained;
+  const { tableStart = 0 } = await invoke(context, DESCRIBE_COMPACTION, ref, { signal });
+  if (tableStart <= logStart) return retained;
+  const later = await invoke(context, FETCH, { ...ref, ...READ_END }, { signal });
+  return { ...retained, start: Math.max(tableStart, later.logStart), end: later.committedEnd };
+}
+
+function contains({ logUid, start, end }: TableRange, checkpoint: Checkpoint): boolean {
+  return checkpoint.logUid === logUid && checkpoint.nextOffset >= start && checkpoint.nextOffset <= end;
+}
