@@ -172,8 +172,9 @@ groups:
         annotations:
           summary: "Consumer {{ $labels.position }} of {{ $labels.log }} has lost records before it read them"
           description: >-
-            Retention or a trim deleted them, and the consumer cannot continue. Writes continue. Move or delete
-            its position with `sidelog position put`, and raise the log's retention.
+            Retention or a trim deleted them, and the consumer cannot continue. Writes continue. If the log is
+            compacted, the consumer may have missed tombstones, so clear its state and let it load the table again.
+            Move or delete its position with `sidelog position put`, and raise the log's retention.
 
       - alert: SidelogSlowDisk
         expr: histogram_quantile(0.99, rate(sidelog_fsync_seconds_bucket[5m])) > 0.25

@@ -5,7 +5,7 @@ import type { Client, FetchResult, LogRecord, ReadFrom, Subscription } from '../
 import type { BufferPage } from '../http/streams/stream-buffer.ts';
 import { CliError, Exit } from './command.ts';
 import type { Command, CommandInput, ExitCode, OptionValues } from './command.ts';
-import { explainOvertaken, warningOfCopies } from './compaction/reading.ts';
+import { explainLostRecords, warningOfCopies } from './compaction/reading.ts';
 import { findTableStart } from './compaction/table-start.ts';
 import {
   choiceOption, CONNECTION_OPTIONS, connectOptions, numberOption, parsedOption, withClient,
@@ -228,8 +228,8 @@ async function consume(client: Client, plan: ConsumePlan): Promise<ExitCode> {
     if (plan.exec !== undefined) return await consumeInto(plan.exec, client, plan, position!);
     return await read(client, plan, position);
   } catch (error) {
-    const overtaken = await explainOvertaken(client, { ...plan, from: position?.start ?? plan.from }, error);
-    throw overtaken ?? position?.explain(error) ?? error;
+    const lost = await explainLostRecords(client, { ...plan, from: position?.start ?? plan.from }, error);
+    throw lost ?? position?.explain(error) ?? error;
   }
 }
 

@@ -2,6 +2,7 @@
 import type { Node } from '../node/node.ts';
 import type { LogSlot } from '../node/opener.ts';
 import type { OvertakenPosition } from '../page/sight.ts';
+import { isCompacted } from '../replica/modules/compaction.ts';
 import { furthestBehind, readerLags } from '../replica/read.ts';
 import type { ReaderLag } from '../replica/read.ts';
 import { ErrorCode } from '../wire/errors.ts';
@@ -26,14 +27,22 @@ export function nodeLags(node: Node, most: number): ReaderLag[] {
 
 /** At most `most` named positions that are below their log's start. Those that lost the most records come first. */
 export function overtakenPositions(node: Node, most: number): OvertakenPosition[] {
-  const all = slotsByName(node).flatMap(({ replica, figures, lags }) => {
+  const all = slotsByName(node).flatMap(({ replica, figures, lags, descriptor }) => {
     const logStart = (replica ?? figures)?.logStart ?? 0;
     if (logStart === 0) return [];
+    const compact = replica === null ? descriptor.isCompacted === true : isCompacted(replica);
     return (
       (replica === null ? lags : readerLags(replica, most))
         // The names with a colon belong to groups and forwards, which count their own lost records.
         .filter(({ position, offset }) => offset < logStart && !position.includes(':'))
-        .map(({ log, position, offset }) => ({ log, position, offset, logStart, lost: logStart - offset }))
+        .map(({ log, position, offset }) => ({
+          log,
+          position,
+          offset,
+          logStart,
+          lost: logStart - offset,
+          compact,
+        }))
     );
   });
   return all.sort((a, b) => b.lost - a.lost).slice(0, most);

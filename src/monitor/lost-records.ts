@@ -3,17 +3,27 @@
 import type { OvertakenPosition } from '../page/sight.ts';
 import type { Warning } from './report.ts';
 
-export function describeLoss({ log, position, offset, logStart }: OvertakenPosition): string {
+export function describeLoss(overtaken: OvertakenPosition): string {
+  const { position, offset, logStart } = overtaken;
   const records = logStart - offset === 1 ? `offset ${offset}` : `offsets ${offset} to ${logStart - 1}`;
-  const command = `sidelog position put ${log} ${position} ${logStart}`;
-  return `position ${position} has lost unread records (${records}) → to skip them, run ${command}`;
+  return `position ${position} has lost unread records (${records}) → ${adviceFor(overtaken)}`;
+}
+
+/** A consumer that skips the lost records of a compacted log would keep the keys that they deleted. */
+function adviceFor({ log, position, logStart, compact }: OvertakenPosition): string {
+  const put = `sidelog position put ${log} ${position}`;
+  const reload = `clear the consumer's state, and let it load the table again: ${put} none`;
+  if (compact === true) return `they may include tombstones, so ${reload}`;
+  const skip = `to skip them, run ${put} ${logStart}`;
+  return compact === false ? skip : `if the log is compacted, ${reload}; otherwise, ${skip}`;
 }
 
 export const LOST_RECORDS: Warning = {
   phrases: ['has lost unread records'],
   explanation:
     'Retention or a trim deleted records before a consumer read them, so its reads fail with ' +
-    '`OFFSET_OUT_OF_RANGE`. Move or delete its position with `sidelog position put`.',
+    '`OFFSET_OUT_OF_RANGE`. Move or delete its position with `sidelog position put`. On a compacted log, ' +
+    'the consumer may have missed tombstones, so it must clear its state and load the table again.',
   findings: ({ status: { overtakenPositions = [] } }) =>
     overtakenPositions.map((one) => ({ subject: one.log, message: describeLoss(one) })),
 };

@@ -130,6 +130,8 @@ export interface OvertakenPosition {
   readonly logStart: number;
   /** The records from `offset` to `logStart`, which were deleted unread. */
   readonly lost: number;
+  /** Whether the log is compacted, so that the lost records may include tombstones. Absent before release 0.8. */
+  readonly compact?: boolean;
 }
 
 export interface PushView {

@@ -5,6 +5,7 @@
 // Invariants: a read is in exactly one place at a time (judged now, waiting at the log, postponed at the client,
 // reading, done), and keeps its log open until it is done. It gets on even if only one sealed segment may be open: it
 // uses a segment as soon as that is opened, and does not repeat the steps that needed another.
+import { COMPACTION } from '../replica/modules/compaction.ts';
 import { isBeyondEnd, judgeStart, readErrorOptions, specOf, startOf } from '../replica/read.ts';
 import type { LogWait, ReadSpec } from '../replica/read.ts';
 import type { LogReplica } from '../replica/replica.ts';
@@ -210,9 +211,17 @@ export abstract class StartingRead implements LogWait, StoredReader, Waiting {
   /** Ends it with an error. */
   fail(code: ErrorCode, options: ErrorOptions = {}): void {
     if (this.done) return;
+    const advice = code === ErrorCode.OFFSET_OUT_OF_RANGE ? overtakenAdvice(this.replica, this.offset) : {};
     this.drop();
-    this.client.fail(this.id, this.op, code, { ...readErrorOptions(this.replica, code), ...options });
+    this.client.fail(this.id, this.op, code, { ...readErrorOptions(this.replica, code), ...advice, ...options });
   }
+}
+
+/** The error's range alone would suggest continuing at the log's start, which in a compacted log keeps deleted keys. */
+function overtakenAdvice({ logStart, state }: LogReplica, offset: number): ErrorOptions {
+  if (offset >= logStart || !state.modules.has(COMPACTION)) return {};
+  const problem = `compaction has deleted the records before offset ${logStart}, which may include tombstones`;
+  return { message: `${problem}: clear the reader's state, and load the table again` };
 }
 
 /** Leadership was not confirmed in time. */

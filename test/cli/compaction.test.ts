@@ -3,8 +3,12 @@ import { readdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
+import { explainLostRecords } from '../../src/cli/compaction/reading.ts';
 import { type Client, connect } from '../../src/client/client.ts';
+import { findingsOf } from '../../src/monitor/warnings.ts';
+import { ErrorCode, ProtocolError } from '../../src/wire/errors.ts';
 import { HOUR_MS, write } from '../client/compaction/support.ts';
+import { errorOf } from '../client/support.ts';
 import { run, serve } from '../support/in-process.ts';
 import { endAll, type RunResult, type Server, skipUnless, until } from '../support/sidecar.ts';
 import { hasTerminal, onTerminal } from '../support/terminal.ts';
@@ -123,6 +127,40 @@ test('consume --key finds a copy by default, with --last and from the earliest r
   }
   assert.is(await output('consume expired --key b --last'), '');
   assert.is(await output('consume expired --key b'), '');
+});
+
+test('status, the dashboard and the errors of the library tell an overtaken reader to clear its state', async () => {
+  await afterPass();
+  const status = await (await fetch(`http://${server.address}/status`)).json();
+  const [warning] = findingsOf({ ...status, status }).filter(({ message }) =>
+    message.includes('position cache'),
+  );
+  assert.match(
+    warning!.message,
+    /tombstones, so clear the consumer's state.* position put expired cache none$/,
+  );
+  const from = { position: 'cache' };
+  const reads = [
+    client.fetch('expired', { from }),
+    client.subscribe('expired', { from })[Symbol.asyncIterator]().next(),
+  ];
+  for (const { message } of await Promise.all(reads.map(errorOf)))
+    assert.match(message, /tombstones: clear the reader's state/);
+  assert.not.match((await errorOf(client.fetch('expired', { from: { offset: 99 } }))).message, 'tombstones');
+  assert.match(await refusal('consume expired --key b --from 1'), /deleted, so discard its value/);
+  assert.match(await refusal('consume expired --key b --from 1 --scan'), /clear the reader's state/);
+});
+
+test('a reader is not told to skip unreadable records of a log that may be compacted', async () => {
+  const error = new ProtocolError(ErrorCode.DATA_LOSS, { range: { logStart: 2, committedEnd: 4 } });
+  const explain = (log: string) =>
+    explainLostRecords(client, { log, from: 'earliest', position: 'cache' }, error);
+  assert.match(
+    String(await explain('expired')),
+    /offsets 2 to 3 .* can keep deleted keys; .*restore the file/,
+  );
+  assert.is(await explain('default'), null);
+  assert.is(await explain('unknown'), error);
 });
 
 test('an overtaken reader is told to clear its state, and the advised command works', async () => {

@@ -127,7 +127,14 @@ test('an overtaken read is told to clear its state, and the status has the count
   const { status, json } = await api('expired/records?from=1');
   assert.is(status, 410);
   assert.match(json.message, /from=table and an empty state/);
-  assert.match((await api('expired/records?key=a&from=1')).json.message, /last=true/);
+  assert.match(
+    (await api('expired/records?key=a&from=1')).json.message,
+    /last=true.*discard the key's value/,
+  );
+  assert.match(
+    (await api('expired/records?key=a&from=1&scan=true')).json.message,
+    /from=table and an empty state/,
+  );
   const { enabled, liveKeys, keylessExpired, overdueNodes, failure } = (await api('expired/compaction')).json;
   assert.equal([enabled, liveKeys, keylessExpired, overdueNodes, failure], [true, 1, 1, [], '']);
   assert.is((await api('default/compaction')).json.enabled, false);

@@ -2,6 +2,7 @@
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { connect } from '../../src/client/client.ts';
+import { describeLoss } from '../../src/monitor/lost-records.ts';
 import { findingsOf } from '../../src/monitor/warnings.ts';
 import { run, serve } from '../support/in-process.ts';
 import { endAll, freePort, until } from '../support/sidecar.ts';
@@ -27,10 +28,10 @@ test('a position below the start of its log is reported until it is moved', asyn
 
     const after = await status();
     assert.equal(after.overtakenPositions, [
-      { log: 'out', position: 'audit', offset: 2, logStart: 5, lost: 3 },
+      { log: 'out', position: 'audit', offset: 2, logStart: 5, lost: 3, compact: false },
     ]);
     const messages = findingsOf({ ...after, status: after }).map(({ message }) => message);
-    assert.match(messages.join(), /\(offsets 2 to 4\).* sidelog position put out audit 5/);
+    assert.match(messages.join(), /\(offsets 2 to 4\) → to skip them, run sidelog position put out audit 5/);
     assert.equal((await get('/metrics')).match(/^sidelog_position_lost_records.*/gm), [
       'sidelog_position_lost_records{log="out",position="audit"} 3',
     ]);
@@ -44,6 +45,11 @@ test('a position below the start of its log is reported until it is moved', asyn
   } finally {
     await client.close();
   }
+});
+
+test('the advice covers both kinds of log if an older server does not say whether it is compacted', () => {
+  const advice = describeLoss({ log: 'out', position: 'audit', offset: 2, logStart: 5, lost: 3 });
+  assert.match(advice, /if the log is compacted, clear the consumer's state.*; otherwise, to skip them/);
 });
 
 test.run();

@@ -63,7 +63,8 @@ export const PROTOCOL_ERRORS: Readonly<Record<keyof typeof ErrorCode, ErrorExpla
   },
   OFFSET_OUT_OF_RANGE: {
     meaning: 'The offset was trimmed, or is beyond the end.',
-    remedy: 'Read within the reported range.',
+    remedy:
+      "Read within the reported range. On a compacted log, clear the reader's state and load the table again.",
   },
   CORRUPT_BATCH: {
     meaning: 'A batch has a wrong layout or checksum.',
@@ -79,7 +80,8 @@ export const PROTOCOL_ERRORS: Readonly<Record<keyof typeof ErrorCode, ErrorExpla
   },
   DATA_LOSS: {
     meaning: 'These records are damaged on disk.',
-    remedy: 'Restore a backup, or continue after the reported range.',
+    remedy:
+      'Restore a backup, or continue after the reported range. On a compacted log, skipping it can keep deleted keys.',
   },
   CANCELED: {
     meaning: 'The client canceled the request, which had no effect.',

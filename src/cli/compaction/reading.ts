@@ -25,20 +25,39 @@ export function warningOfCopies(format: Format): Format {
 }
 
 /**
- * Returns null unless a pass has overtaken this read. The usual advice, to continue at the log's start, would leave
- * deleted keys in the reader's state.
+ * Returns null unless this read has lost records of a log that may be compacted. The usual advice, to continue after
+ * those records, would leave deleted keys in the reader's state.
  */
-export async function explainOvertaken(client: Client, read: Read, error: unknown): Promise<CliError | null> {
-  if (!(error instanceof SidelogError) || error.code !== ErrorCode.OFFSET_OUT_OF_RANGE) return null;
-  const { log, from, position } = read;
+export async function explainLostRecords(client: Client, read: Read, error: unknown): Promise<unknown> {
+  if (!(error instanceof SidelogError) || error.detail.range === undefined) return null;
+  const { log, from } = read;
+  const { code } = error;
   const { range } = error.detail;
   const offset = typeof from === 'object' && 'offset' in from ? from.offset : 0;
-  if (range === undefined || offset > range.committedEnd || !(await isCompacted(client, log))) return null;
+  const isOvertaken = code === ErrorCode.OFFSET_OUT_OF_RANGE && offset <= range.committedEnd;
+  if (!isOvertaken && code !== ErrorCode.DATA_LOSS) return null;
+  const compact = await isCompacted(client, log);
+  if (compact === false) return null;
+  // Without a response, the server's own message is the only safe advice.
+  if (compact === null) return error;
+  const message = isOvertaken ? overtakenMessage(read, range.logStart) : damageMessage(log, range);
+  return new CliError(`${code}: ${message}`, Exit.failed, { cause: error });
+}
+
+function overtakenMessage({ log, position }: Read, logStart: number): string {
   const restart =
     position === undefined
       ? 'read again with --from table'
       : `start again with: sidelog position put ${log} ${position} none`;
-  const problem = `compaction has deleted the records of log "${log}" before offset ${range.logStart}`;
-  const advice = `this reader may have missed tombstones, so clear the state that it has built, and ${restart}`;
-  return new CliError(`${error.code}: ${problem}; ${advice}`, Exit.failed, { cause: error });
+  const problem = `compaction has deleted the records of log "${log}" before offset ${logStart}`;
+  return `${problem}; this reader may have missed tombstones, so clear the state that it has built, and ${restart}`;
+}
+
+function damageMessage(
+  log: string,
+  { logStart, committedEnd }: { logStart: number; committedEnd: number },
+): string {
+  const problem = `the offsets ${logStart} to ${committedEnd - 1} of the compacted log "${log}" are unreadable`;
+  const risk = 'they may include tombstones, so a reader that skips them can keep deleted keys';
+  return `${problem}; ${risk}; read them at another node, or restore the file that "sidelog verify" names`;
 }

@@ -5,8 +5,12 @@ import { messageOf } from '../../segment/damage.ts';
 import { ErrorCode, ProtocolError } from '../../wire/errors.ts';
 import type { KeyIndex } from './key-index.ts';
 
-/** A read from the start offset of a compacted log skips copies, so advice must never name that offset. */
-export const COMPACTED_READ_ADVICE = 'read the last record of the key, or read it from "earliest"';
+/**
+ * A read from the start offset of a compacted log skips copies, so advice must never name that offset. A key whose
+ * tombstone was trimmed has no record at all, so a new read alone would not remove its value.
+ */
+export const COMPACTED_READ_ADVICE =
+  'the key may have been deleted, so discard its value, and then read its last record, or read it from "earliest"';
 
 export function noKeyIndex({ name }: LogReplica): ProtocolError {
   const message =

@@ -30,6 +30,8 @@ export const KAFKA_EVENTS: EventTable = {
   'kafka offset out of range': {
     message: 'A Kafka consumer asked for an offset that the log does not have.',
     effect: 'the consumer follows its auto.offset.reset, and by default skips to the end; writes continue',
-    remedy: "check what the consumer has missed; set auto.offset.reset to none, or raise the log's retention",
+    remedy:
+      "check what the consumer has missed; set auto.offset.reset to none, or raise the log's retention; " +
+      'on a compacted log, clear its state and read from the beginning',
   },
 };

@@ -58,8 +58,9 @@ test('the server reads a copy as a retained record, and never advises a read tha
   const read = { log: LOG, key, flags: 0, from: 1, maxRecords: 0, maxBytes: 0 };
   const batch = buildBatch([{ key, value: '3' }]);
   const append = { log: LOG, appendId: 0, fence: 0, conditions: [{ key, since: 1 }], batch };
-  assert.match(await node.attempt((logs) => logs.invoke(FETCH_KEY, read)), /trimmed: read the last record/);
-  assert.match(await node.attempt((logs) => logs.invoke(APPEND_IF, append)), /trimmed: read the last record/);
+  const advice = /trimmed: .*discard its value, and then read its last record/;
+  assert.match(await node.attempt((logs) => logs.invoke(FETCH_KEY, read)), advice);
+  assert.match(await node.attempt((logs) => logs.invoke(APPEND_IF, append)), advice);
 });
 
 test('a following read from the start gets the copy', async () => {
