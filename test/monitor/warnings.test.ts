@@ -48,7 +48,17 @@ const UNHEALTHY = {
     { ...FORWARD, isRefused: true },
     { ...FORWARD, compactedTarget: 'table', deadWaiting: 1, lost: 0 },
   ],
-  compactedLogs: [{ ...COMPACTED, overdueNodes: ['n3'], failure: 'EIO', retainMs: 0, retainBytes: 1 }],
+  compactedLogs: [
+    {
+      ...COMPACTED,
+      otherCopies: ['set-aside/a-1'],
+      keylessRetained: 2,
+      overdueNodes: ['n3'],
+      failure: 'EIO',
+      retainMs: 0,
+      retainBytes: 1,
+    },
+  ],
   forwardsElsewhere: ['other'],
   groups: [{ ...GROUP, isUnattended: true, paused: true, blockedReason: 'records cannot be read: EIO' }],
   pushes: ['unreachable', 'blocked', 'backing-off'].map((state) => ({
