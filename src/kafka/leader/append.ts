@@ -8,7 +8,9 @@
 // never gets a code that means "not stored".
 import { requireValidBatch, requireWritable, stateError, writeError } from '../../replica/admission.ts';
 import { admitsBatch } from '../../replica/tombstone-room.ts';
+import { isCompacted } from '../../replica/modules/compaction.ts';
 import { KAFKA_PRODUCERS, type ProducerBatch } from '../../replica/modules/kafka-producers.ts';
+import { KAFKA_TOPIC_MARK } from '../../replica/modules/kafka-topic.ts';
 import { recordEnd } from '../../replica/records/unpack.ts';
 import type { LogReplica } from '../../replica/replica.ts';
 import { LogState } from '../../segment/log-options.ts';
@@ -16,6 +18,7 @@ import { BatchBuilder, batchCount } from '../../wire/batch.ts';
 import { ErrorCode, ProtocolError } from '../../wire/errors.ts';
 import { BATCH_HEADER_SIZE, NONE } from '../../wire/limits.ts';
 import { Durability } from '../../wire/ops.ts';
+import { RecordReader } from '../../wire/record.ts';
 import { KafkaCode, KafkaError, toProduceError } from '../protocol/errors.ts';
 import type { AppendRequest, AppendResponse, AppendResult, ConvertedBatch } from './operations.ts';
 import { findOriginal } from './sequences.ts';
@@ -131,6 +134,9 @@ class AppendRun {
   #admit(parts: readonly Buffer[]): void {
     const replica = this.#replica;
     for (const part of parts) requireValidBatch(replica, part);
+    // Compaction would delete an acknowledged record without a key. Kafka refuses it too.
+    if (replica.overlay.modules.has(KAFKA_TOPIC_MARK) && isCompacted(replica) && !parts.every(hasOnlyKeys))
+      throw new KafkaError(KafkaCode.INVALID_RECORD, 'every record of a compacted topic must have a key');
     if (stateError(replica, 0) !== null) {
       const reason = replica.overlay.stream.closed
         ? 'is closed'
@@ -142,6 +148,12 @@ class AppendRun {
     if (this.#isFull) throw writeError(replica, ErrorCode.STORAGE_FULL);
     this.mayBeStored = true;
   }
+}
+
+function hasOnlyKeys(part: Buffer): boolean {
+  const reader = new RecordReader().reset(part, BATCH_HEADER_SIZE, part.length);
+  while (reader.next()) if (reader.keyStart < 0) return false;
+  return true;
 }
 
 /** The node that received the first attempt may have split the batch elsewhere, so this can cut a part. */

@@ -172,6 +172,25 @@ test('a consumer that is behind a compacted topic continues at its start, and ge
   assert.is((await node.run(client.fetch(TOPIC, 8))).error, KafkaCode.OFFSET_OUT_OF_RANGE);
 });
 
+test('a compacted topic refuses a record without a key, also after a restart', async () => {
+  await create(COMPACT);
+  await node.finish(node.logs.create('native', { ...DEFAULT_SETTINGS, compressions: UNCOMPRESSED_ONLY }));
+  await node.finish(node.logs.alter({ log: 'native' }, { compact: true, retainMs: 60_000 }));
+  await node.closeAll();
+  node = new SimulatedNode(await node.world.restart());
+  client = node.connect().client;
+  const send = async (topic: string, key: string | null): Promise<number> =>
+    (
+      await node.finish(
+        client.produce(topic, [
+          { key: 'a', value: '1' },
+          { key, value: '2' },
+        ]),
+      )
+    ).error;
+  assert.equal([await send(TOPIC, null), await send(TOPIC, ''), await send('native', null)], [87, 0, 0]);
+});
+
 test('DeleteRecords trims whole batches, and DescribeLogDirs reports the size', async () => {
   await create({});
   for (const batch of [

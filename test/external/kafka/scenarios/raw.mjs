@@ -65,6 +65,14 @@ export const RAW_SCENARIOS = {
   'a control batch': batches(87, { attributes: Attribute.CONTROL }),
   'a batch with LogAppendTime': batches('offset 0', { attributes: Attribute.LOG_APPEND_TIME }),
   'a timestamp that is a day ahead': batches(32, { times: [Date.now() + 86_400_000] }),
+  'a record without a key in a compacted topic': {
+    needs: 'raw',
+    expected: 87,
+    async run({ client, setup }) {
+      await setup.createTopic({ configs: { 'cleanup.policy': 'compact' } });
+      return client.call('produceBatch');
+    },
+  },
   'acks=2': batches(21, { acks: 2 }),
   'a batch for partition 1': batches(3, { partition: 1 }),
   'a batch for a missing topic': batches(3, { topic: 'missing' }),
