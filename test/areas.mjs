@@ -391,7 +391,11 @@ export const AREAS = {
       'src/wire/operations/compaction.ts',
     ],
     tests: ['test/features/compaction/', 'test/sim/compaction/'],
-    slow: ['test/features/compaction/faults', 'test/sim/compaction/erasure/'],
+    slow: [
+      'test/features/compaction/faults',
+      'test/sim/compaction/erasure/erasure',
+      'test/sim/compaction/erasure/reports',
+    ],
     simulations: ['compaction', 'mix'],
     steps: ['conformance', 'extension-mutants'],
   },

@@ -50,9 +50,10 @@ export class ScheduleErasure {
     return this.#journal.replica.descriptor.feedsCompacted === true;
   }
 
-  /** Called at each tick, also while the target cannot be reached. */
+  /** Called at each tick. A due record that the target refuses counts too, because it cannot be canceled. */
   tick(nowMs: number): void {
-    this.#unerasedSinceMs = this.hasWork ? Math.min(this.#unerasedSinceMs, nowMs) : Infinity;
+    const keepsValues = this.hasWork || (this.#journal.book.outbox.ids.length > 0 && this.isActive);
+    this.#unerasedSinceMs = keepsValues ? Math.min(this.#unerasedSinceMs, nowMs) : Infinity;
   }
 
   isLate(nowMs: number): boolean {

@@ -55,8 +55,9 @@ export const STORAGE_EVENTS: EventTable = {
   },
   'budget used up': {
     message: 'The log has reached its disk budget.',
-    effect: 'writes to this log are refused until its consumers catch up',
-    remedy: 'check its consumers with "sidelog position list", or raise it with "sidelog log buffer"',
+    effect: 'writes to this log are refused until its consumers catch up, or until compaction makes room',
+    remedy:
+      'check its consumers with "sidelog position list", lower its retention time, or raise it with "sidelog log buffer"',
   },
   'log limit almost reached': {
     message: 'The log count is near --max-logs.',

@@ -41,7 +41,7 @@ test('cluster status names a stopped node that misses an erasure, until it has r
   assert.match(describe(await status()), 'All is well.');
 });
 
-test('a schedule log is reported while a record that cannot be delivered keeps an erased value in it', async () => {
+test('a schedule log is reported while it has a due value that the full log refuses', async () => {
   const { story, logs, write, status } = await begin();
   const schedule = (key, value, afterMs) =>
     story.finish(schedulesOf(logs).add(TABLE, { batch: buildBatch([{ key, value }]), due: { afterMs } }));
@@ -49,10 +49,7 @@ test('a schedule log is reported while a record that cannot be delivered keeps a
     story.nodes.flatMap(({ features }) => features!.compaction.stats().flatMap((one) => one.otherCopies));
   for (let count = 0; count < 30; count++) await write(`k${count}`, '.'.repeat(50_000));
   await story.finish(logs.alter(TABLE, { budgetBytes: BUDGET_BYTES_MIN }));
-  await schedule('a', 'secret', 3_600_000);
-  await schedule('blocked', 'value', 0);
-  await story.pass(1);
-  await story.finish(schedulesOf(logs).cancelAll(TABLE));
+  await schedule('a', 'secret', 0);
   await write('a', null);
   await story.pass(2 * RETAIN_SECONDS + 70);
   assert.match(otherCopies().join(), /^\$schedule\.\w+\.customers$/);
