@@ -8,6 +8,7 @@ import {
   INCREMENTAL_ALTER_CONFIGS,
 } from '../../../src/kafka/requests/configs.ts';
 import { DELETE_RECORDS, DESCRIBE_LOG_DIRS } from '../../../src/kafka/requests/storage.ts';
+import { ErrorCode, ProtocolError } from '../../../src/wire/errors.ts';
 import { UNCOMPRESSED_ONLY } from '../../../src/wire/keys.ts';
 import { DEFAULT_SETTINGS } from '../../../src/wire/session/logs.ts';
 import type { KafkaClient } from '../support/client.ts';
@@ -204,6 +205,16 @@ test('DeleteRecords trims whole batches, and DescribeLogDirs reports the size', 
   const results: string[] = [];
   for (const offset of [5, -2, 3, 0, -1]) results.push(await deleteRecords(offset));
   assert.equal(results, ['1:-1', '1:-1', '0:2', '0:2', '0:4']);
+});
+
+test('below active version 7, a compacted topic is refused and leaves no log', async () => {
+  const { directory } = node.world.node;
+  Object.defineProperty(directory.activeVersion, 'current', { value: 6 });
+  directory.activeVersion.require = ({ version }) =>
+    version > 6 ? Promise.reject(new ProtocolError(ErrorCode.UNSUPPORTED_FEATURE)) : Promise.resolve();
+  assert.is.not(await create(COMPACT), KafkaCode.NONE);
+  assert.is(directory.find(TOPIC), null);
+  assert.is(await create({}), KafkaCode.NONE);
 });
 
 test.run();
