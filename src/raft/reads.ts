@@ -30,6 +30,8 @@ export function requestRead(s: RaftState): number {
 
 /** At the flush: starts one round, or asks the leader once, for all reads that came in. */
 export function flushReads(s: RaftState): void {
+  // The voter that an open round waits for may have been removed, and then no ack comes to close the round.
+  if (s.role === 'leader') closeRoundIfConfirmed(s);
   if (s.role === 'leader') startRound(s);
   else if (s.readSequence > Math.max(s.readAsked, s.readSettled)) askLeader(s);
 }

@@ -126,6 +126,14 @@ test('§6.4: a group of one confirms a read by itself', () => {
   assert.equal(lone.replica.reads, [{ sequence: 1, index: 1 }]);
 });
 
+test('a round closes when the voter that it waits for is removed', () => {
+  const lone = new Lone({ voters: 2 }).leadCommitted();
+  lone.replica.input((node) => node.requestRead());
+  assert.equal(lone.replica.reads, []);
+  assert.type(lone.replica.input((node) => node.changeConfig(0, { kind: 'remove', replicaId: 2 })), 'number');
+  assert.equal(lone.replica.reads, [{ sequence: 1, index: 1 }]);
+});
+
 test('reads fail when leadership ends, and late acks confirm none of them', () => {
   const lone = new Lone().leadCommitted();
   lone.replica.input((node) => node.requestRead());
