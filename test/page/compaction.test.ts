@@ -53,7 +53,7 @@ inBrowser('the dashboard shows the counts, and marks copies and tombstones', asy
   try {
     await browser.open(`http://${address}/`);
     await browser.sees('#problems', /the compacted log customers lacks records of orders/);
-    await browser.sees('#compaction', /customers active 1 .* ago 1$/);
+    await browser.sees('#compaction', /customers active 1 .* ago 0 1$/);
     await browser.click('customers');
     await browser.sees('#records', /cy tombstone .* <b>ada<\/b> copy ?<i>1<\/i>/);
     await browser.evaluate("[...document.querySelectorAll('#records .record a')].at(-1).click()");

@@ -1,5 +1,6 @@
 // The compacted logs of one node. This file and all that it imports are loaded when the node first needs one.
 import { DiskError } from '../../index/disk.ts';
+import type { OverdueErasure } from '../../node/cluster/inspector.ts';
 import type { Node } from '../../node/node.ts';
 import type { LogSlot } from '../../node/opener.ts';
 import type { LogReplica } from '../../replica/replica.ts';
@@ -10,7 +11,7 @@ import { Compactor, type SharedResources } from './compactor.ts';
 import { enableCompaction } from './enable.ts';
 import { type CompactionLimits, compactionLimits } from './limits.ts';
 import { ReplicaWatch } from './replica-watch.ts';
-import type { CompactionStats, ScheduledCopies } from './stats.ts';
+import { type CompactionStats, overdueErasuresIn, type ScheduledCopies } from './stats.ts';
 import type { LiveKeyScan } from './live-key-scan.ts';
 
 export class Compactions implements SharedResources {
@@ -78,6 +79,10 @@ export class Compactions implements SharedResources {
 
   stats(): CompactionStats[] {
     return this.#node.replicas.slots().flatMap((slot) => this.#watches.get(slot)?.stats ?? []);
+  }
+
+  overdueErasures(): OverdueErasure[] {
+    return overdueErasuresIn(this.stats());
   }
 
   #watchOf(slot: LogSlot): ReplicaWatch {

@@ -12,7 +12,7 @@ import * as ops from '../../wire/operations/compaction.ts';
 import type { KeyIndexService } from '../key-index/service.ts';
 import type { Compactions } from './compactions.ts';
 import type { CompactionLimits } from './limits.ts';
-import { type CompactionStats, overdueErasuresIn, type ScheduledCopies } from './stats.ts';
+import type { CompactionStats, ScheduledCopies } from './stats.ts';
 
 const NOT_COMPACTED: ops.CompactionDescription = {
   enabled: 0,
@@ -38,7 +38,8 @@ export class CompactionService implements LeaderService {
     this.#schedules = schedules;
     this.#keyIndex = keyIndex;
     node.leaderWork.add(this);
-    if (node.cluster !== null) node.cluster.overdueErasures = () => overdueErasuresIn(this.stats());
+    if (node.cluster !== null)
+      node.cluster.overdueErasures = () => this.#compactions?.overdueErasures() ?? [];
     service.addHandlers({
       ...handler(ops.ENABLE_COMPACTION, (request, replica, deadlineMs) =>
         this.#enable(request, replica, deadlineMs),

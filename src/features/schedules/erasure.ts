@@ -3,25 +3,12 @@
 //
 // Invariant: the log is then trimmed only where a compaction has begun a segment on every replica. So no file has
 // records below the log's start, and a new leader finds all finished records when it loads the log.
-import type { LogReplica } from '../../replica/replica.ts';
-import type { NodeService } from '../../serve/service.ts';
-import { targetOf } from '../../wire/schedules/schedule-log.ts';
 import { erasureEveryMs } from './core/compaction.ts';
+import { erasureRetainMs } from './erasure-target.ts';
 import type { ScheduleJournal } from './journal.ts';
 
 /** The time for a compaction, and for the deletion of files. */
 const COMPACTION_MS = 60_000;
-
-/** Returns the target's retention time if its values must be erased, and otherwise 0. */
-export function erasureRetainMs(
-  service: NodeService,
-  { name, descriptor }: Pick<LogReplica, 'name' | 'descriptor'>,
-): number {
-  const place = service.parts.directory.find(targetOf(name));
-  const target = place?.here?.descriptor;
-  const needsErasure = descriptor.feedsCompacted || target?.isCompacted || target?.feedsCompacted;
-  return needsErasure ? (place?.log.settings.retainMs ?? 0) : 0;
-}
 
 export class ScheduleErasure {
   /** The offset at which the last compaction began its segment, until the log is trimmed there. Otherwise null. */

@@ -12,7 +12,7 @@ import { ErrorCode, ProtocolError } from '../../wire/errors.ts';
 import type { Operation } from '../../wire/operation.ts';
 import { isScheduleLog, seriesPrefix, targetOf } from '../../wire/schedules/schedule-log.ts';
 import type { ScheduleStats } from '../../wire/schedules/schedules.ts';
-import { erasureRetainMs } from './erasure.ts';
+import { erasureRetainMs } from './erasure-target.ts';
 import { scheduleHandlers } from './handlers.ts';
 import type { LeaderPorts, ScheduleLeader } from './leader.ts';
 import { ScheduleLogs } from './life.ts';
