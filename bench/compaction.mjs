@@ -101,7 +101,8 @@ async function bootstrapCase() {
     const beganMs = performance.now();
     await load(client, 'table', keyCount, count);
     const loadMs = performance.now() - beganMs;
-    await whenIdle(node);
+    // The leader looks for work about once a second.
+    await whenIdle(node, 2_500);
     const { committedEnd: end } = await client.logs.describe('table');
     const { tableStart = 0 } = await client.logs.compaction('table');
     console.log(`${count} updates of ${keyCount} keys, none of which has expired`);
@@ -147,9 +148,9 @@ async function scaleCase() {
   });
 }
 
-/** Waits until the key index has finished its merges. */
-async function whenIdle(node) {
-  for (let before = -Infinity; cpuMicroseconds(node) - before > 20_000; await delay(300)) {
+/** Waits until the server has finished its background work, such as merges of the key index. */
+async function whenIdle(node, pauseMs = 300) {
+  for (let before = -Infinity; cpuMicroseconds(node) - before > (pauseMs * 1000) / 15; await delay(pauseMs)) {
     before = cpuMicroseconds(node);
   }
 }
