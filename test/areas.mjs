@@ -391,11 +391,7 @@ export const AREAS = {
       'src/wire/operations/compaction.ts',
     ],
     tests: ['test/features/compaction/', 'test/sim/compaction/'],
-    slow: [
-      'test/features/compaction/faults',
-      'test/sim/compaction/erasure/erasure',
-      'test/sim/compaction/erasure/reports',
-    ],
+    slow: ['test/features/compaction/faults', 'test/sim/compaction/erasure/erasure'],
     simulations: ['compaction', 'mix'],
     steps: ['conformance', 'extension-mutants'],
   },

@@ -26,9 +26,7 @@ export async function isServerSilent(client: Client, error: unknown): Promise<bo
 export async function whyUndelivered(server: ServerOptions, log: string, error: unknown): Promise<string> {
   if (!(error instanceof SidelogError) || error.code !== ErrorCode.TIMED_OUT) return '';
   const refusal = error.cause instanceof SidelogError ? error.cause.code : null;
-  // The refusal of a log at its budget has its own advice.
-  if (refusal === ErrorCode.STORAGE_FULL && error.message.includes('used up its budget')) return '';
-  if (refusal === ErrorCode.STORAGE_FULL) return '; free some space on the server, or trim or delete logs';
+  if (refusal === ErrorCode.STORAGE_FULL) return "; free some space on the server, or raise the log's budget";
   // The cluster status is unavailable on a single node, or if this user lacks permission for it.
   const status = await fetchCluster(server).catch(() => null);
   const found = status?.logs.find(({ name, isDeleted }) => name === log && !isDeleted);
