@@ -61,7 +61,8 @@ export class Ages {
 
   /** The ages of a log's records at `nowMs`, oldest first. */
   agesOf(uid: string, nowMs: number): RecordAge[] {
-    return (this.#logs.get(uid) ?? []).map(({ offset, atMs }) => ({ end: offset, ageMs: Math.max(0, Math.floor(nowMs - atMs)) }));
+    const marks = this.#logs.get(uid) ?? [];
+    return marks.map(({ offset, atMs }) => ({ end: offset, ageMs: Math.max(0, Math.floor(nowMs - atMs)) }));
   }
 
   /** Adds ages that were measured elsewhere. Of two ages of a record, the higher one counts. */

@@ -34,7 +34,7 @@ export const CLOCK_SUSPECT_MS = 600_000;
 const STARTUP_GAP_MS_MAX = 4 * 24 * 3_600_000;
 
 /** Clocks of two nodes agree when they differ by no more than this. */
-const CLOCKS_AGREE_MS = 10_000;
+export const CLOCKS_AGREE_MS = 10_000;
 
 /** How far the wall clock of each server is ahead of the one here, in milliseconds; null = it is not heard. */
 export type ServerClocks = readonly (number | null)[];

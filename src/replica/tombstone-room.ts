@@ -1,5 +1,5 @@
 // A full compacted log still accepts batches that have only tombstones, because nothing else erases a key or makes
-// room. They may use a bounded reserve beyond the budget, and a quarter of the disk space that the node keeps for passes.
+// room. They may use a bounded reserve beyond the budget, and a quarter of the disk space that is kept for passes.
 // The second half of each reserve is for keys that the log has, so other tombstones cannot block an erasure.
 import { batchCompression, batchCount, batchSize } from '../wire/batch.ts';
 import { BATCH_HEADER_SIZE } from '../wire/limits.ts';
@@ -13,7 +13,7 @@ import type { LogReplica } from './replica.ts';
 /** The smallest size at which each open log was found to be at its budget. */
 const fullSizes = new WeakMap<LogReplica, { readonly budgetBytes: number; readonly bytes: number }>();
 
-/** Like `admitsRecords`, for the valid or empty batch at `buffer[start]`, which needs `size` bytes with its other entries. */
+/** Like `admitsRecords`, for the valid or empty batch at `buffer[start]`. `size` includes its other entries. */
 export function admitsBatch(replica: LogReplica, buffer: Buffer, start: number, size: number): boolean {
   if (admitsRecords(replica, size)) return true;
   if (!replica.overlay.modules.has(COMPACTION) || !fitsReserve(replica, size, 1)) return false;

@@ -1,7 +1,7 @@
 // Finds the files of a compacted log that this node has set aside. Only an operator may delete them, because they can
 // have acknowledged records that exist nowhere else, so erasure does not reach them.
-import { type Disk, DiskError, readWholeFile } from '../../index/disk.ts';
-import { SET_ASIDE } from '../../replica/catch-up/set-aside.ts';
+import { type Disk, readWholeFile } from '../../index/disk.ts';
+import { noneOnDiskError, SET_ASIDE } from '../../replica/catch-up/set-aside.ts';
 
 const FILE_SIZE_MAX = 64 * 1024;
 /** A folder has the note of a diverged replica, or is the unchanged folder of a damaged log. */
@@ -18,9 +18,4 @@ export async function setAsideCopies(disk: Disk, log: string): Promise<string[]>
     }
   }
   return found;
-}
-
-function noneOnDiskError(error: unknown): string[] {
-  if (!(error instanceof DiskError)) throw error;
-  return [];
 }

@@ -1,7 +1,8 @@
 // Passes the ages of a log's records to its new replicas. Otherwise retention would restart on each new node, and a
 // cluster whose nodes are replaced within the retention time would never delete anything.
 //
-// Invariant: a replica adopts ages only after they were stored, and counts on from then, so they never exceed the truth.
+// Invariant: a replica adopts ages only after they were stored, and counts on from then.
+// So they never exceed the truth.
 import { RECORD_AGES, type StoredAges } from '../../replica/modules/record-ages.ts';
 import { currentOf } from '../../replica/modules/whole-state.ts';
 import type { LogReplica } from '../../replica/replica.ts';

@@ -172,7 +172,7 @@ async function readNote(disk: Disk, folder: string): Promise<SetAsideNote | null
   }
 }
 
-function noneOnDiskError(error: unknown): string[] {
+export function noneOnDiskError(error: unknown): string[] {
   if (!(error instanceof DiskError)) throw error;
   return [];
 }

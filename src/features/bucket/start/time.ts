@@ -1,11 +1,9 @@
 // Restores the node's time state at startup. After downtime, a node distrusts its wall clock for ten minutes,
 // which is longer than many containers run. The store's clock is used to confirm the wall clock instead.
 import { Ages, readTime, TimeFile, type TimeKept } from '../../../node/ages.ts';
-import { CLOCK_SET_MS } from '../../../node/clock.ts';
+import { CLOCK_SET_MS, CLOCKS_AGREE_MS } from '../../../node/clock.ts';
 import type { Ledger } from '../ledger.ts';
 import type { BucketPorts } from '../ports.ts';
-
-const CLOCKS_AGREE_MS = 10_000;
 
 /**
  * Stores the time state from a base, or the directory's own state if `ofBase` is null. The downtime counts as

@@ -5,12 +5,12 @@
 // saw the stored ages, and with a downtime that the clock of a bucket confirms at both ends.
 import { isDeepStrictEqual } from 'node:util';
 import { Ages } from '../../../node/ages.ts';
+import { CLOCKS_AGREE_MS } from '../../../node/clock.ts';
 import type { NodeContext } from '../../../node/context.ts';
 import { RECORD_AGES, type RecordAge, type StoredAges } from '../../../replica/modules/record-ages.ts';
 import { currentOf } from '../../../replica/modules/whole-state.ts';
 import type { LogReplica } from '../../../replica/replica.ts';
 
-const CLOCKS_AGREE_MS = 10_000;
 /** A replaced node loses the time since the ages were last stored, which must be a small part of the retention. */
 const STORES_PER_RETENTION = 8;
 const STORE_EVERY_MS_MIN = 1_000;
