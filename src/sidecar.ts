@@ -1,7 +1,7 @@
 // The composition root: the real clock, randomness, disk and sockets, and the order in which a sidecar starts.
 // It decides nothing about records. wiring/running.ts takes over from the listener on.
 //
-// Start: checks → lock → identity → node (logs) → listener → ready.
+// Start: checks → lock → replay of the write journal → bucket → identity → node (logs) → listener → ready.
 import { randomBytes } from 'node:crypto';
 import { Access, openAccessFiles } from './access/access.ts';
 import { Audit } from './access/audit.ts';
@@ -26,9 +26,10 @@ import { refuseWithoutBucket } from './node/bucket-note.ts';
 import type { Gossiping } from './wiring/gossiping.ts';
 import type { LogFields, Logger, LogLevel } from './text/logger.ts';
 import { isMember } from './node/cluster/belonging.ts';
-import { openIdentity, settleIdentity } from './node/identity.ts';
+import { openIdentity, refuseNewer, settleIdentity } from './node/identity.ts';
 import type { NodeIdentity } from './node/identity.ts';
 import { factsOf, Node } from './node/node.ts';
+import type { JournalConfig } from './node/write-journal/setup.ts';
 import { dialer, needsCertificate } from './wiring/peering.ts';
 import type { PeerTrust } from './wiring/peering.ts';
 import { checkPlatform } from './start/platform.ts';
@@ -39,6 +40,7 @@ import { lockDirectory } from './segment/lock.ts';
 import { NodeDisk } from './segment/node-disk.ts';
 import { Descriptors } from './segment/node-disk-descriptors.ts';
 import { LockWatch, OwnedDisk } from './segment/ownership.ts';
+import { hasWriteJournal } from './segment/write-journal/contents.ts';
 import { NodeService } from './serve/service.ts';
 import { checkCluster, checkReach, checkReserve, makeDataDirectory, StartError, threadPoolSize } from './start/start-checks.ts';
 import { reportEarlierSegmentSize } from './start/segment-size.ts';
@@ -175,6 +177,7 @@ async function bringUp(
   const room = shareDescriptors(settings, logger);
   const nodeDisk = openDisk(settings, lock, () => room.filesMax(running?.socketCount ?? 0));
   const disk = new OwnedDisk(nodeDisk, watch);
+  const writeJournal = await replayJournal(disk, lock, logger);
   await bucketStart.open({ settings, logger, trust, access, probes, lock, disk, forwards: configuredForwards });
   const bucket = bucketStart.opened;
   await seat?.join(bucket!);
@@ -199,7 +202,7 @@ async function bringUp(
       offsite: bucket?.owner.offsite,
       onDiskHealth: (health) => diskProgress?.watch(settings.dataDir, health),
     },
-    config,
+    { ...config, writeJournal },
   );
   bucket?.owner.attach(node);
   const service = new NodeService(node, { cluster: config, policy: access.policy, judged: access.audit.judged, quotas: quotasOf(settings) });
@@ -218,6 +221,15 @@ async function bringUp(
   reportEarlierSegmentSize(settings.segmentBytes, node.directory, logger);
   if (identity.fresh) await settleIdentity(disk, identity);
   return finishStartup(running, Promise.all([forwards.begin(), pushes?.begin({ service, turn, logger, node: config })]));
+}
+
+/** Runs before the bucket is opened, because the takeover compares the local logs with it. */
+async function replayJournal(disk: OwnedDisk, { lease: { isShared } }: Lock, logger: Logger): Promise<JournalConfig> {
+  if (!(await hasWriteJournal(disk))) return { isShared, replayFailure: '' };
+  await refuseNewer(disk);
+  const { replayWriteJournal } = await import('./node/write-journal/startup-replay.ts');
+  const replayFailure = await replayWriteJournal(disk, (level, event, fields) => logger.log(level, event, fields));
+  return { isShared, replayFailure };
 }
 
 async function finishStartup(running: RunningSidecar, logsCreated: Promise<unknown>): Promise<RunningSidecar> {

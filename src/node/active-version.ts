@@ -33,6 +33,9 @@ export const TASKS_VERSION = 5;
  */
 export const PARTIAL_FAILURES_VERSION = 6;
 
+/** From this version on, a node may have a write journal, which earlier releases would not replay. */
+export const WRITE_JOURNAL_VERSION = 7;
+
 export interface VersionNeed {
   readonly version: number;
   /** The feature that needs the version, phrased as the subject of a sentence: "a group". */

@@ -2,6 +2,7 @@
 // behind some of the ports.
 import type { PeerWatch } from '../peers/watch.ts';
 import type { RaftContext, ReplicaContext } from '../replica/context.ts';
+import type { WriteJournal } from '../segment/write-journal/journal.ts';
 import type { Ages } from './ages.ts';
 import type { TrustedClock } from './clock.ts';
 import type { DiskHealth } from './disk-health.ts';
@@ -18,4 +19,5 @@ export interface NodeContext extends ReplicaContext {
   readonly space: Space;
   readonly diskHealth: DiskHealth;
   readonly memoryBudget: MemoryBudget;
+  readonly writeJournal: WriteJournal;
 }

@@ -2,6 +2,7 @@
 // startup without `--join` creates an empty `default` log, which is safe to discard. Any other log is kept,
 // and the join is refused.
 import type { Disk } from '../index/disk.ts';
+import { JournalOverlay } from '../segment/write-journal/overlay.ts';
 import { LOGS } from './files.ts';
 import { checkLog, findLogs } from './offline.ts';
 import { forgetLogs } from './trash.ts';
@@ -14,7 +15,8 @@ export async function findKeptLog(disk: Disk, yieldTurn: () => Promise<void>): P
   for (const log of await findLogs(disk)) {
     const name = typeof log.descriptor === 'string' ? log.uid : log.descriptor.name;
     if (name !== 'default' || !log.folder.startsWith(LOGS)) return name;
-    const { report } = await checkLog(log, { disk, yieldTurn, repairIndex: false, progress: () => {} });
+    const options = { disk: new JournalOverlay(disk), yieldTurn, repairIndex: false, progress: () => {} };
+    const { report } = await checkLog(log, options);
     if (report?.nextOffset !== 0) return name;
   }
   return '';

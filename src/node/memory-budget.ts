@@ -45,6 +45,7 @@ const MEMORY_USES = [
   'pushes',
   'lanes',
   'kafka',
+  'journal',
 ] as const;
 export type MemoryUse = (typeof MEMORY_USES)[number];
 

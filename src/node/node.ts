@@ -52,6 +52,8 @@ import { Replicas } from './replicas.ts';
 import type { ReplicaOwner } from './replicas.ts';
 import { Scrub } from './scrub.ts';
 import { BALLAST_BYTES, copyReserve, Space } from './space.ts';
+import { createWriteJournal } from './write-journal/setup.ts';
+import type { JournalConfig } from './write-journal/setup.ts';
 
 export interface NodePorts {
   readonly disk: Disk;
@@ -123,6 +125,8 @@ export interface NodeConfig {
   readonly catchUpRate?: number;
   /** Stored bytes that are read again per second, to find damage early. */
   readonly scrubBytes?: number;
+  /** Without it, each log syncs its own file. */
+  readonly writeJournal?: JournalConfig | undefined;
 }
 
 const OPEN_LOGS_DEFAULT = 256;
@@ -226,6 +230,11 @@ export class Node {
     const kept = await readTime(disk, ports.logEvent);
     const clock = new TrustedClock(ports.clock, ports.defer, kept?.clock, config.foundedMs);
     const { openLogsLimit = Infinity } = config;
+    const syncGate = new SyncGate(config.syncsMax);
+    const space = spaceOf(disk, config, buffers);
+    const monotonicMs = (): number => ports.clock.monotonicMs();
+    const activeVersion = (): number => node.directory.activeVersion.current;
+    const journalParts = { ...ports, ...buffers, disk, syncGate, space, monotonicMs, activeVersion };
     const context: NodeContext = {
       raft: raftContext(ports, config),
       nodeName: config.nodeName,
@@ -239,17 +248,12 @@ export class Node {
       dueClock: new DueClock(ports.clock, ports.defer, () => clock.serverClocks()),
       logsMax: config.logsMax,
       ages: new Ages(kept?.ages),
-      space: new Space({
-        disk,
-        maxBatchBytes: config.maxBatchBytes,
-        reserveBytes: config.reserveBytes,
-        ballastBytes: config.ballastBytes ?? BALLAST_BYTES,
-        unwrittenBytes: () => buffers.memory.bytes,
-      }),
+      space,
       ...buffers,
       counters,
       handles: new HandleCache({ disk, yieldTurn: ports.yieldTurn, limit: handlesBeside(openLogsLimit), blocks: indexBlocks }),
-      syncGate: new SyncGate(config.syncsMax),
+      syncGate,
+      writeJournal: createWriteJournal(journalParts, config.writeJournal),
       readGate: new SyncGate(READS_AT_ONCE),
       defer: ports.defer,
       yieldTurn: ports.yieldTurn,
@@ -371,6 +375,7 @@ export class Node {
     this.cluster?.tick(nowMs);
     if (this.context.memory.paused && this.context.diskHealth.isStuck) this.#releaseFormerLeads();
     this.leaderWork.tick(nowMs);
+    this.context.writeJournal.tick();
     this.replicas.opener.wake();
     const isDue = nowMs - this.#spaceAtMs >= SPACE_EVERY_MS;
     if (isDue || space.stale) this.#beginTending(nowMs, isDue);
@@ -492,6 +497,7 @@ export class Node {
     if (this.#reading !== null) await this.#reading;
     await this.#scrub.close();
     await this.replicas.stop(snapshotsUntilMs);
+    await this.context.writeJournal.close();
     await this.#timeFile.close();
     await this.context.journal.close();
   }
@@ -517,6 +523,16 @@ function memoryOf(ports: NodePorts, config: NodeConfig, counters: Counters): Nod
       if (paused) counters.memoryPauses++;
       ports.onMemoryPause(paused);
     },
+  });
+}
+
+function spaceOf(disk: Disk, config: NodeConfig, { memory }: Pick<NodeMemory, 'memory'>): Space {
+  return new Space({
+    disk,
+    maxBatchBytes: config.maxBatchBytes,
+    reserveBytes: config.reserveBytes,
+    ballastBytes: config.ballastBytes ?? BALLAST_BYTES,
+    unwrittenBytes: () => memory.bytes,
   });
 }
 

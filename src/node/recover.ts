@@ -18,6 +18,7 @@ import { stateAt } from './offline.ts';
 import { FIRST_REPLICA } from './replicas.ts';
 import { keepStanding } from './standing-note.ts';
 import { forgetLogs } from './trash.ts';
+import { replayWriteJournal } from './write-journal/startup-replay.ts';
 
 const FORMER_IDS_MAX = 16;
 
@@ -61,6 +62,8 @@ export async function planRecovery({ disk, newId, nowMs, yieldTurn }: RecoverOpt
     kept: found.flatMap(({ uid, descriptor }) => (isOver(uid) ? [] : typeof descriptor === 'string' ? uid : descriptor.name)).sort(),
     lost: [...catalog.logs.values()].filter(({ uid }) => uid !== catalogUid && !isOver(uid) && !here.has(uid)).map(({ name }) => name),
     carryOut: async () => {
+      // If this fails, the journal stays, and the next startup tries again.
+      await replayWriteJournal(disk, () => {});
       await keepIdentity(disk, { ...identity, ...version, isRecovering: true });
       for (const { uid, folder, descriptor } of found) {
         // The next start leaves an unreadable one out, and says why. Others may be ready since a first attempt.

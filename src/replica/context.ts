@@ -7,6 +7,7 @@ import type { SyncGate } from '../segment/gates.ts';
 import type { HandleCache } from '../segment/handles.ts';
 import type { RaftStateJournal } from '../segment/journal.ts';
 import type { SlabPool } from '../segment/tail.ts';
+import type { WriteJournal } from '../segment/write-journal/journal.ts';
 import type { CatchUpPace } from './catch-up/pace.ts';
 import type { CommandMachine } from './commands.ts';
 import type { Counters } from './counters.ts';
@@ -104,6 +105,8 @@ export interface ReplicaContext {
   readonly handles: HandleCache;
   /** At most pool − 2 syncs at once. */
   readonly syncGate: SyncGate;
+  /** Lets the small writes of many logs share one sync. */
+  readonly writeJournal?: WriteJournal;
   /** Disk reads at once, over all connections. */
   readonly readGate: SyncGate;
   /** Runs a task at the end of this turn, before answers are written. */

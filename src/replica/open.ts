@@ -169,6 +169,7 @@ function logOptions(context: ReplicaContext, descriptor: LogDescriptor, uid: Buf
     durability: segmentDurability(settings),
     cacheBytes: context.cacheBytes,
     syncGate: context.syncGate,
+    writeJournal: context.writeJournal,
     defer: context.defer,
     yieldTurn: context.yieldTurn,
     slabs: context.slabs,

@@ -7,7 +7,7 @@
 import { readWholeFile } from '../index/disk.ts';
 import type { Disk, DiskFile } from '../index/disk.ts';
 import type { Configuration } from '../raft/config.ts';
-import { endBefore } from '../segment/head.ts';
+import { endBefore, showsEnd } from '../segment/head.ts';
 import { listSegments, readHeads } from '../segment/heads-read.ts';
 import { Scan } from '../segment/scan.ts';
 import type { Segment } from '../segment/segment.ts';
@@ -78,7 +78,7 @@ async function wholeSegments(
   const heads = await readHeads(disk, directory, uid, listSegments(names), () => {
     isDamaged = true;
   });
-  if (isDamaged || heads.length === 0 || heads.some(({ decoded }) => decoded.mark === null)) return null;
+  if (isDamaged || heads.length === 0 || heads.some(({ decoded }) => !showsEnd(decoded.mark))) return null;
   return heads.map(({ segment }) => segment);
 }
 

@@ -1,11 +1,11 @@
 // The one writer of a log. It takes the queued batches as a group, writes and syncs them, writes the mark and
 // reports them durable; then the next group. Truncations, the syncs of durability `interval` and the cut after
-// a full disk run in the same loop, one at a time, so that no two of them meet. It has no timer: batches that
-// queue up during one sync are the next group.
+// a full disk run in the same loop, one at a time, so that no two of them meet. So do the syncs for a checkpoint of the
+// write journal. It has no timer: batches that queue up during one sync are the next group.
 //
-// Invariants: durable(index) is reported only after the write, the sync, the naming of the file and the mark; a
-// failed sync or write is never repeated; durableIndex ≤ lastIndex; a report carries the generation in which
-// its group was taken.
+// Invariants: durable(index) is reported only after the write, the sync, the naming of the file and the mark, or
+// after the sync of its copy in the write journal; a failed sync or write is never repeated; durableIndex ≤ lastIndex;
+// a report carries the generation in which its group was taken.
 import { DiskError, isShortage } from '../index/disk.ts';
 import type { OffsetIndex } from '../index/offset-index.ts';
 import { appendTime, baseOffset, batchCount, batchTerm } from '../wire/batch.ts';
@@ -22,6 +22,7 @@ import { SegmentWriter } from './segment-writer.ts';
 import type { Slab, Tail } from './tail.ts';
 import { performCut } from './truncate.ts';
 import type { PendingCut } from './truncate.ts';
+import { JournalMember } from './write-journal/member.ts';
 
 export interface FlusherParts {
   readonly options: LogOptions;
@@ -49,6 +50,7 @@ export class Flusher {
   commitIndex: number;
   readonly #parts: FlusherParts;
   readonly #writer: SegmentWriter;
+  readonly #member: JournalMember | null;
   readonly #group = new WriteGroup();
   /** The end of the entries reported durable. */
   readonly #durable: LogEnd;
@@ -65,7 +67,9 @@ export class Flusher {
   /** Continues after `durable`, in `newest`, the newest segment that has a file. */
   constructor(parts: FlusherParts, newest: Segment, durable: LogEnd, commitIndex: number) {
     this.#parts = parts;
-    this.#writer = new SegmentWriter(parts, newest);
+    const { writeJournal } = parts.options;
+    this.#member = writeJournal === undefined ? null : new JournalMember(writeJournal, () => this.flush());
+    this.#writer = new SegmentWriter(parts, newest, this.#member);
     this.#durable = durable.copy();
     this.commitIndex = commitIndex;
   }
@@ -86,7 +90,8 @@ export class Flusher {
   /** Starts writing queued batches, unless it is running or must not write. */
   flush(): void {
     if (this.#running || this.state !== LogState.OPEN) return;
-    if (this.#parts.tail.unwrittenBytes === 0 && this.#cut === null && !this.#syncWanted) return;
+    const mustSync = this.#syncWanted || this.#member?.mustSettle === true;
+    if (this.#parts.tail.unwrittenBytes === 0 && this.#cut === null && !mustSync) return;
     void this.#run();
   }
 
@@ -153,12 +158,15 @@ export class Flusher {
     this.state = LogState.FAILED;
     this.error = final;
     this.#cut = null;
+    this.#member?.abandon();
     for (const { reject } of this.#cutWaiters.splice(0)) reject(final);
     this.events?.failed(final);
   }
 
   /** Waits for work in the background. The caller has waited for `whenIdle`. */
-  close(): Promise<void> {
+  async close(): Promise<void> {
+    // A checkpoint may have started the loop since.
+    if (this.#running) await this.#becameIdle.wait();
     return this.#writer.close(this.error !== null || this.#cut !== null, this.commitIndex);
   }
 
@@ -171,6 +179,7 @@ export class Flusher {
         }
         // Before the next group, because under constant load there is always one.
         else if (this.#syncWanted) await this.#syncNewest();
+        else if (this.#member?.mustSettle) await this.#settleCopies(this.#member);
         else if (this.#indexWaiters.length > 0) await this.#rebuildIndex();
         else if (this.#group.take(this.#parts.tail, this.generation)) await this.#writeGroup();
         else break;
@@ -243,6 +252,8 @@ export class Flusher {
     const { options, handles, list, yieldTurn } = this.#parts;
     const { disk, syncGate } = options;
     try {
+      // A power cut can bring back a removed file after the journal is gone.
+      if (cut.removed.some((one) => one === this.#member?.segment)) await this.#writer.settleCopies(this.commitIndex, false);
       await performCut(cut, this.commitIndex, { disk, handles, syncGate, yieldTurn, scratch: this.#writer.scratch });
     } catch (error) {
       if (!(error instanceof DiskError)) throw error;
@@ -257,7 +268,7 @@ export class Flusher {
       for (const { reject } of waiters) reject(error);
       return true;
     }
-    this.#writer.newest = list.segments.findLast((segment) => segment.state !== SegmentState.PLANNED)!;
+    this.#writer.noteCut(list.segments.findLast((segment) => segment.state !== SegmentState.PLANNED)!);
     for (const { resolve } of waiters) resolve();
     // The truncation made earlier reports obsolete, so the durable end is reported again.
     this.events?.durable(this.#durable.index, this.#durable.term, this.generation);
@@ -294,6 +305,15 @@ export class Flusher {
       this.fail(error);
     }
     this.#synced.release();
+  }
+
+  async #settleCopies(member: JournalMember): Promise<void> {
+    try {
+      await this.#writer.settleCopies(this.commitIndex, member.mayStay);
+    } catch (error) {
+      if (!(error instanceof DiskError)) throw error;
+      this.fail(error);
+    }
   }
 }
 

@@ -1,5 +1,6 @@
 // Ways to wait: Latch, for one event that many wait for; SyncGate, which limits the disk syncs that run at once;
 // and SharedSync, which lets one sync serve many callers.
+import { isShortage } from '../index/disk.ts';
 
 export class Latch {
   #waiting: Array<() => void> = [];
@@ -31,6 +32,11 @@ export class SyncGate {
   /** `limit` syncs at once, at least 1. */
   constructor(limit: number) {
     this.limit = Math.max(1, limit);
+  }
+
+  /** The syncs that are running or waiting. */
+  get load(): number {
+    return this.#active + this.#waiting.length;
   }
 
   /** Null when the caller may sync at once, else a promise of its turn. Call `leave` after either. */
@@ -84,4 +90,11 @@ export class SharedSync {
     this.#last = next.catch(() => {});
     return next;
   }
+}
+
+/** Waits for all before it throws, so that no work is in progress after a failure. A shortage, which passes, hides no other error. */
+export async function allOrThrow(work: readonly Promise<void>[]): Promise<void> {
+  const results = await Promise.allSettled(work);
+  const errors = results.flatMap((result) => (result.status === 'rejected' ? [result.reason as unknown] : []));
+  if (errors.length > 0) throw errors.find((error) => !isShortage(error)) ?? errors[0];
 }

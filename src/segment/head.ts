@@ -12,7 +12,8 @@
 //
 //   slot   0 u32 magic "SLMK"   4 u32 crc (bytes 8..511)   8 u64 sequence   16 u64 durable_end (position)
 //         24 u64 index  32 u64 term  40 u64 next_offset  48 u64 append_time   of the batch that ends there
-//         56 u64 commit_index   64 u64 first_index of the segment   72..511 zero
+//         56 u64 commit_index   64 u64 first_index of the segment
+//         72 u64 journal id   80 u64 member number (see JournalTag)   88..511 zero
 //
 // Invariants: uid and checksum lie in one sector, so a new uid is written whole or not at all; a slot is written
 // only after a sync covered `durable_end`; the valid slot with the higher sequence counts; two bad slots are
@@ -40,6 +41,8 @@ const AT_NEXT_OFFSET = 40;
 const AT_APPEND_TIME = 48;
 const AT_COMMIT_INDEX = 56;
 const MARK_AT_FIRST_INDEX = 64;
+const AT_JOURNAL_ID = 72;
+const AT_MEMBER = 80;
 
 /**
  * The state of a log after one batch: what the next batch must continue. `position` is the byte in the
@@ -81,19 +84,41 @@ export class LogEnd {
   }
 }
 
+/** What a mark says about the write journal. */
+export interface JournalTag {
+  /** The last journal that the segment has joined, or 0. */
+  readonly journalId: number;
+  /** Unless this is 0, the journal may have acknowledged batches that the segment lacks, under this number. */
+  readonly member: number;
+}
+
+export const NO_JOURNAL: JournalTag = { journalId: 0, member: 0 };
+
 export interface DurableMark {
   readonly sequence: number;
   readonly end: LogEnd;
   /** Known to be committed when the slot was written; never above `end.index`. */
   readonly commitIndex: number;
+  readonly tag: JournalTag;
+}
+
+/** Whether only a replay of the write journal can tell where the segment ends. */
+export function needsJournal(mark: DurableMark | null): boolean {
+  return mark !== null && mark.tag.member !== 0;
+}
+
+/** Whether the mark of a log's newest segment tells how much of it was durable. */
+export function showsEnd(mark: DurableMark | null): mark is DurableMark {
+  return mark !== null && !needsJournal(mark);
 }
 
 /** Writes a slot's 512 bytes into `target` at `at`. */
 export function encodeMark(
   target: Buffer, at: number, sequence: number, end: LogEnd, commitIndex: number, firstIndex: number,
+  tag: JournalTag = NO_JOURNAL,
 ): void {
   assert(end.index >= firstIndex - 1, 'a mark lies in its segment');
-  target.fill(0, at + MARK_AT_FIRST_INDEX + 8, at + MARK_SLOT_SIZE);
+  target.fill(0, at + AT_MEMBER + 8, at + MARK_SLOT_SIZE);
   writeU32(target, at, MARK_MAGIC);
   writeU64(target, at + AT_SEQUENCE, sequence);
   writeU64(target, at + AT_DURABLE_END, end.position);
@@ -103,6 +128,8 @@ export function encodeMark(
   writeU64(target, at + AT_APPEND_TIME, end.appendTime);
   writeU64(target, at + AT_COMMIT_INDEX, Math.min(commitIndex, end.index));
   writeU64(target, at + MARK_AT_FIRST_INDEX, firstIndex);
+  writeU64(target, at + AT_JOURNAL_ID, tag.journalId);
+  writeU64(target, at + AT_MEMBER, tag.member);
   writeU32(target, at + MARK_AT_CRC, crc32(target, at + AT_SEQUENCE, at + MARK_SLOT_SIZE));
 }
 
@@ -110,7 +137,7 @@ export function encodeMark(
 export function decodeMark(source: Buffer, at: number, slot: 0 | 1, firstIndex: number): DurableMark | null {
   if (readU32(source, at) !== MARK_MAGIC) return null;
   if (readU32(source, at + MARK_AT_CRC) !== crc32(source, at + AT_SEQUENCE, at + MARK_SLOT_SIZE)) return null;
-  for (let field = AT_SEQUENCE; field <= MARK_AT_FIRST_INDEX; field += 8) {
+  for (let field = AT_SEQUENCE; field <= AT_MEMBER; field += 8) {
     const value = readU64(source, at + field);
     if (value < 0 || value > U64_MAX) return null;
   }
@@ -123,7 +150,8 @@ export function decodeMark(source: Buffer, at: number, slot: 0 | 1, firstIndex: 
   // Impossible values are refused here, because callers size tables by them.
   const count = end.index - (firstIndex - 1);
   if (count < 0 || end.position < SEGMENT_HEAD_SIZE + count * BATCH_HEADER_SIZE) return null;
-  return { sequence, end, commitIndex: readU64(source, at + AT_COMMIT_INDEX) };
+  const tag = { journalId: readU64(source, at + AT_JOURNAL_ID), member: readU64(source, at + AT_MEMBER) };
+  return { sequence, end, commitIndex: readU64(source, at + AT_COMMIT_INDEX), tag };
 }
 
 /** The newer of two slots; null when both are bad. */

@@ -57,6 +57,7 @@ export async function readHeads(
       segment.end.set(mark.end);
       segment.synced.set(mark.end);
       segment.markSequence = mark.sequence;
+      segment.tag = mark.tag;
     }
     segment.state = i === raw.length - 1 ? SegmentState.ACTIVE : SegmentState.SEALED;
     const known = head.decoded.head === null && (head.firstIndex === 1 || read[i - 1]?.decoded.mark?.end.index === head.firstIndex - 1);
@@ -177,8 +178,11 @@ export function noSegment(directory: string): DamageRange {
   return { file: directory, position: 0, firstIndex: 1, lastIndex: NONE, firstOffset: 0, lastOffset: NONE, reason: NO_SEGMENT };
 }
 
-/** Both slots of the newest segment's mark are bad; `end` is where its valid batches end. */
+/** The newest segment's mark does not show its end (`showsEnd`); `end` is where its valid batches end. */
 export function unknownEnd(segment: Segment, end: LogEnd): DamageRange {
+  const cause = segment.tag.member === 0
+    ? 'both slots of the durable mark are bad'
+    : 'the write journal that it needs is missing or corrupt';
   return {
     file: segment.path,
     position: MARK_POSITIONS[0],
@@ -186,6 +190,6 @@ export function unknownEnd(segment: Segment, end: LogEnd): DamageRange {
     lastIndex: NONE,
     firstOffset: end.nextOffset,
     lastOffset: NONE,
-    reason: 'both slots of the durable mark are bad: how much was durable is not known',
+    reason: `${cause}: how much was durable is not known`,
   };
 }

@@ -3,6 +3,7 @@ import type { Disk, DiskError } from '../index/disk.ts';
 import type { SyncGate } from './gates.ts';
 import type { HandleCache } from './handles.ts';
 import type { SlabPool } from './tail.ts';
+import type { WriteJournal } from './write-journal/journal.ts';
 
 /** When an entry counts as durable: after a sync, after the write (synced every `ms`), after the write. */
 export type Durability =
@@ -24,6 +25,8 @@ export interface LogOptions {
   readonly cacheBytes: number;
   /** Bounds the syncs in flight over all logs. */
   readonly syncGate: SyncGate;
+  /** Without it, every group syncs its own segment. */
+  readonly writeJournal?: WriteJournal | undefined;
   /** Runs a task at the end of this turn of the event loop. */
   readonly defer: (task: () => void) => void;
   /** Resolves in a later turn, so that long work at opening does not block the process. Default: the next microtask. */

@@ -13,7 +13,7 @@ import { DamageError } from './damage.ts';
 import type { DamageRange } from './damage.ts';
 import { removeIfThere } from './handles.ts';
 import type { HandleCache } from './handles.ts';
-import { endBefore, indexFirstIndex, indexName, MARK_SLOT_SIZE, TEMPORARY_SUFFIX } from './head.ts';
+import { endBefore, indexFirstIndex, indexName, MARK_SLOT_SIZE, needsJournal, showsEnd, TEMPORARY_SUFFIX } from './head.ts';
 import type { LogEnd } from './head.ts';
 import { listSegments, noSegment, readHeads, unknownEnd } from './heads-read.ts';
 import type { ReadSegment } from './heads-read.ts';
@@ -24,6 +24,7 @@ import type { BatchVisitor } from './scan.ts';
 import type { Segment } from './segment.ts';
 import { storeAgain } from './segment-writer.ts';
 import { walkDurable } from './walk.ts';
+import { replayLate } from './write-journal/replay.ts';
 
 export interface RecoveryOptions {
   readonly options: LogOptions;
@@ -42,7 +43,7 @@ export interface RecoveredLog {
   readonly commitIndex: number;
   /** Damage of heads, and missing files; damage of batches is noted in their segments. */
   readonly damage: DamageRange[];
-  /** Both slots of the newest segment's mark are bad: it is unknown how much is missing behind `end`. */
+  /** The newest mark is bad, or needs a journal that is lost: it is unknown how much is missing behind `end`. */
   readonly endUnknown: boolean;
   /** Bytes of an unsynced group that were truncated. */
   readonly cutBytes: number;
@@ -50,12 +51,11 @@ export interface RecoveredLog {
 
 /** Rejects with DiskError, or with DamageError when not even the log's segments can be recognized. */
 export async function recoverLog(recovery: RecoveryOptions): Promise<RecoveredLog> {
-  const { disk, directory, logUid } = recovery.options;
+  const { disk, directory } = recovery.options;
   const damage: DamageRange[] = [];
-  const damaged = (range: DamageRange): void => void damage.push(range);
   const firstIndexes = await tidy(recovery);
   if (firstIndexes.length === 0) throw new DamageError(noSegment(directory));
-  const read = await readHeads(disk, directory, logUid, firstIndexes, damaged);
+  const read = await readReplayedHeads(recovery.options, firstIndexes, damage);
   const newest = read[read.length - 1]!;
   await visitSealed(recovery, read);
   let cutBytes: number;
@@ -67,15 +67,31 @@ export async function recoverLog(recovery: RecoveryOptions): Promise<RecoveredLo
     await newest.segment.dropFiles();
     throw error;
   }
-  if (newest.decoded.mark === null) damaged(unknownEnd(newest.segment, newest.segment.end));
+  if (!showsEnd(newest.decoded.mark)) damage.push(unknownEnd(newest.segment, newest.segment.end));
   return {
     segments: read.map(({ segment }) => segment),
     end: newest.segment.end.copy(),
     commitIndex: Math.max(0, ...read.map(({ decoded }) => decoded.mark?.commitIndex ?? 0)),
     damage,
-    endUnknown: newest.decoded.mark === null,
+    endUnknown: !showsEnd(newest.decoded.mark),
     cutBytes,
   };
+}
+
+/** Reads the heads into a list, and their faults into `damage`. A log is never opened without its journal's copies. */
+async function readReplayedHeads(
+  { disk, directory, logUid, writeJournal }: LogOptions, firstIndexes: readonly number[], damage: DamageRange[],
+): Promise<ReadSegment[]> {
+  const readAll = (): Promise<ReadSegment[]> => {
+    damage.length = 0;
+    return readHeads(disk, directory, logUid, firstIndexes, (range) => damage.push(range));
+  };
+  const read = await readAll();
+  const { segment, decoded } = read[read.length - 1]!;
+  if (!needsJournal(decoded.mark)) return read;
+  const replay = (): Promise<void> => replayLate(disk, segment.path);
+  await (writeJournal === undefined ? replay() : writeJournal.replayGate.run(replay));
+  return readAll();
 }
 
 /** Removes unfinished files of a crash, and returns the first indexes of the segments. */
@@ -148,7 +164,7 @@ async function recoverNewest(recovery: RecoveryOptions, read: ReadSegment): Prom
     segment.firstMs = NONE;
   }
   // The durable end is unknown, so nothing is truncated and no mark is written.
-  if (decoded.mark === null) return 0;
+  if (!showsEnd(decoded.mark)) return 0;
   const cutBytes = Math.max(0, size - segment.end.position);
   if (cutBytes > 0) await file.truncate(segment.end.position);
   // An earlier sync of these bytes may have failed, and then another sync alone would do nothing. This is also done without

@@ -6,7 +6,7 @@ import * as batch from '../wire/batch.ts';
 import { BATCH_HEADER_SIZE, NONE } from '../wire/limits.ts';
 import { DamageError } from './damage.ts';
 import type { DamageRange } from './damage.ts';
-import { encodeHead, endBefore, MARK_POSITIONS, MARK_SLOT_SIZE, SEGMENT_HEAD_SIZE } from './head.ts';
+import { encodeHead, MARK_POSITIONS, MARK_SLOT_SIZE, SEGMENT_HEAD_SIZE, showsEnd } from './head.ts';
 import type { SegmentHead } from './head.ts';
 import { listSegments, readHeads, unknownEnd } from './heads-read.ts';
 import type { SegmentList } from './list.ts';
@@ -130,7 +130,7 @@ async function goesOnAt(file: DiskFile, segment: Segment, range: DamageRange, en
 const HEAD_REST = MARK_POSITIONS[1] + MARK_SLOT_SIZE;
 
 /**
- * Decides where a log ends whose end is unknown, because both slots of the newest mark are bad: after the valid batches of
+ * Decides where a log ends whose end is unknown, because its newest mark does not show it: after the valid batches of
  * the newest segment. The rest is truncated, and acknowledged records in it are lost. So this is done only when an operator
  * asks for it, with the data directory locked. It writes a new mark, and a new head if that is damaged too. Resolves with
  * the range given up, or null when the end was known. Rejects with DiskError, and with DamageError when not even the
@@ -141,12 +141,12 @@ export async function acceptLoss(
 ): Promise<DamageRange | null> {
   const read = await readHeads(disk, directory, null, listSegments(await disk.list(directory)), () => {});
   const newest = read[read.length - 1];
-  if (newest === undefined || newest.decoded.mark !== null) return null;
+  if (newest === undefined || showsEnd(newest.decoded.mark)) return null;
   const { segment } = newest;
   const file = await disk.open(segment.path, 'write');
   try {
-    const scan = new Scan(endBefore(segment), {
-      file, limit: await file.size(), bodiesFrom: 0, controlBodies: true, visit: null, betweenReads: yieldTurn,
+    const scan = new Scan(segment.end.copy(), {
+      file, limit: Math.max(await file.size(), segment.end.position), bodiesFrom: 0, controlBodies: true, visit: null, betweenReads: yieldTurn,
     });
     await scan.run();
     await file.truncate(scan.end.position);
@@ -155,11 +155,11 @@ export async function acceptLoss(
     segment.file = file;
     segment.end.set(scan.end);
     segment.synced.set(scan.end);
-    const scratch = Buffer.alloc(MARK_SLOT_SIZE);
-    segment.writeMark(scratch, 0);
-    segment.writeMark(scratch, 0);
+    const givenUp = unknownEnd(segment, scan.end);
+    segment.leaveJournal();
+    segment.writeBothMarks(Buffer.alloc(MARK_SLOT_SIZE), 0);
     await file.sync();
-    return unknownEnd(segment, scan.end);
+    return givenUp;
   } finally {
     await file.close();
   }

@@ -1,19 +1,21 @@
 // Writes one group into the newest segment, or into a new one: bytes, index entries, sync, mark; and for a new one the
 // steps that end the old segment. It has no queue and no events, and its caller does one thing at a time.
 //
-// Invariant: when `write` has resolved, the group is as durable as the log promises, and the mark says so. When it
-// has rejected, `inDoubt` tells whether a later start may still find the group.
-import { isShortage, WRITE_NOW_SIZE_MAX } from '../index/disk.ts';
+// Invariant: when `write` has resolved, the group is as durable as the log promises, and the mark says so or names the
+// write journal. When it has rejected, `inDoubt` tells whether a later start may still find the group.
+import { WRITE_NOW_SIZE_MAX } from '../index/disk.ts';
 import type { DiskFile } from '../index/disk.ts';
 import { OffsetIndex } from '../index/offset-index.ts';
 import { assert } from '../wire/assert.ts';
 import { NONE } from '../wire/limits.ts';
 import type { FlusherParts, WriteGroup } from './flusher.ts';
+import { allOrThrow } from './gates.ts';
 import { createUnnamed, discardUnnamed, giveName, removeIfThere, writeHead } from './handles.ts';
 import type { UnnamedFile } from './handles.ts';
 import { MARK_SLOT_SIZE, SEGMENT_HEAD_SIZE } from './head.ts';
 import { SegmentState } from './segment.ts';
 import type { Segment } from './segment.ts';
+import type { JournalMember } from './write-journal/member.ts';
 
 /** Index entries to make room for in advance, beyond those of two groups like the last. */
 const ENTRIES_AHEAD = 2048;
@@ -27,13 +29,16 @@ export class SegmentWriter {
   /** Memory for mark slots. */
   readonly scratch = Buffer.alloc(MARK_SLOT_SIZE);
   readonly #parts: FlusherParts;
+  /** Null on a node without a write journal. */
+  readonly #member: JournalMember | null;
   #prepared: Promise<UnnamedFile | null> | null = null;
   /** Entries written since the log was opened. A log that is only read gets a single one, for its new term. */
   #entries = 0;
   #sealing: Promise<void> = Promise.resolve();
 
-  constructor(parts: FlusherParts, newest: Segment) {
+  constructor(parts: FlusherParts, newest: Segment, member: JournalMember | null) {
     this.#parts = parts;
+    this.#member = member;
     this.newest = newest;
   }
 
@@ -47,11 +52,68 @@ export class SegmentWriter {
     const segment = group.segment!;
     if (segment.state === SegmentState.PLANNED) return this.#writeFirst(segment, group, commitIndex);
     assert(segment === this.newest, 'groups go to the newest segment');
-    await this.#writeParts(segment, group);
-    segment.end.set(group.end);
     const { options } = this.#parts;
-    if (options.durability.mode === 'fsync') await this.#syncAndMark(segment, commitIndex);
+    const copied = options.durability.mode === 'fsync' ? this.#writeWithCopy(segment, group, commitIndex) : null;
+    if (copied === null) {
+      await this.#writeParts(segment, group);
+      segment.end.set(group.end);
+      if (options.durability.mode === 'fsync') {
+        this.#tryJoinJournal(segment, group, commitIndex);
+        await this.#syncAndMark(segment, commitIndex);
+      }
+    } else if (!(await copied)) await this.#syncAndMark(segment, commitIndex);
     if (this.#entries > 1 && segment.end.position > options.segmentBytes / 2) this.#prepare();
+  }
+
+  /**
+   * Writes a group to its segment and to the write journal, without waiting. Returns whether the copy became durable,
+   * or null if nothing was written because the group must take the ordinary path. Throws DiskError.
+   */
+  #writeWithCopy(segment: Segment, group: WriteGroup, commitIndex: number): Promise<boolean> | null {
+    const { file, index } = segment;
+    if (this.#member?.accepts(segment, group) !== true || index === null) return null;
+    const growing = index.ensureRoom(group.batchCount);
+    if (growing !== null) {
+      // The ordinary path asks for room again, and handles an error.
+      growing.catch(() => {});
+      return null;
+    }
+    for (const { slab, from, to } of group.parts) file!.writeNow(slab.buffer, from, to - from, slab.filePosition + from);
+    this.#entries += group.batchCount;
+    group.writeIndex(index);
+    index.ensureRoom(2 * group.batchCount + ENTRIES_AHEAD)?.catch(() => {});
+    segment.end.set(group.end);
+    return this.#member.copy(group, commitIndex);
+  }
+
+  /** The sync of `group` also stores the new marks, so joining costs no sync. Throws DiskError. */
+  #tryJoinJournal(segment: Segment, group: WriteGroup, commitIndex: number): void {
+    const tag = this.#member?.tryJoin(segment, group) ?? null;
+    if (tag === null) return;
+    segment.tag = tag;
+    segment.writeBothMarks(this.scratch, commitIndex);
+  }
+
+  /**
+   * Makes the copies in the write journal unnecessary: syncs the segment, and then its mark. Without the second sync,
+   * later corruption of those batches would pass for a torn write. Rejects with DiskError.
+   */
+  async settleCopies(commitIndex: number, mayStay: boolean): Promise<void> {
+    const segment = this.#member?.segment ?? null;
+    if (segment === null) return;
+    if (segment.synced.index < segment.end.index) await this.#sync(segment.file!);
+    segment.synced.set(segment.end);
+    if (!mayStay) segment.leaveJournal();
+    segment.writeBothMarks(this.scratch, commitIndex);
+    await this.#sync(segment.file!);
+    this.#member!.noteSettled(segment.tag.member === 0);
+  }
+
+  /** A truncation has finished, and `newest` is the last segment that has a file. */
+  noteCut(newest: Segment): void {
+    this.newest = newest;
+    // A truncation that shortens the file also syncs marks that have left the journal.
+    if (this.#member?.segment?.tag.member === 0) this.#member.noteSettled(true);
   }
 
   /** Rejects with DiskError. */
@@ -65,6 +127,8 @@ export class SegmentWriter {
    */
   async close(failed: boolean, commitIndex: number): Promise<void> {
     await this.#sealing;
+    if (!failed) await this.settleCopies(commitIndex, false).catch(() => {});
+    this.#member?.abandon();
     if (!failed) await this.#storeCommit(commitIndex).catch(() => {});
     if (!failed && this.newest.file !== null) await cutZeros(this.newest).catch(() => {});
     const prepared = await this.#takePrepared();
@@ -184,6 +248,7 @@ export class SegmentWriter {
   /** Makes a segment's data and its final mark durable. */
   async #settle(segment: Segment, commitIndex: number): Promise<void> {
     if (segment.state === SegmentState.SEALED) return;
+    if (segment === this.#member?.segment) await this.settleCopies(commitIndex, false);
     if (segment.synced.index < segment.end.index) await this.#syncAndMark(segment, commitIndex);
     // Before the folder is synced for the next segment, so that no index file of an earlier run outlives that.
     await segment.index?.store();
@@ -212,13 +277,6 @@ export class SegmentWriter {
     this.#prepared = null;
     return prepared;
   }
-}
-
-/** Waits for all before it throws, so that no work is in progress after a failure. A shortage, which passes, hides no other error. */
-async function allOrThrow(work: readonly Promise<void>[]): Promise<void> {
-  const results = await Promise.allSettled(work);
-  const errors = results.flatMap((result) => (result.status === 'rejected' ? [result.reason as unknown] : []));
-  if (errors.length > 0) throw errors.find((error) => !isShortage(error)) ?? errors[0];
 }
 
 // Zeros are written ahead of a segment's end, so that the sync of a small group only has to write data: a sync that

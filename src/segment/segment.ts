@@ -12,8 +12,10 @@ import { assert } from '../wire/assert.ts';
 import { NONE } from '../wire/limits.ts';
 import type { DamageRange } from './damage.ts';
 import { Latch } from './gates.ts';
-import { encodeMark, endBefore, FIRST_MARK_SEQUENCE, indexName, MARK_POSITIONS, MARK_SLOT_SIZE, segmentName } from './head.ts';
-import type { LogEnd, SegmentHead } from './head.ts';
+import {
+  encodeMark, endBefore, FIRST_MARK_SEQUENCE, indexName, MARK_POSITIONS, MARK_SLOT_SIZE, NO_JOURNAL, segmentName,
+} from './head.ts';
+import type { JournalTag, LogEnd, SegmentHead } from './head.ts';
 
 export const SegmentState = { PLANNED: 0, ACTIVE: 1, SEALED: 2 } as const;
 export type SegmentState = (typeof SegmentState)[keyof typeof SegmentState];
@@ -37,6 +39,8 @@ export class Segment {
   finalBytes = 0;
   /** Sequence of the mark's newest slot. */
   markSequence = FIRST_MARK_SEQUENCE;
+  /** What its next marks say about the write journal. */
+  tag: JournalTag = NO_JOURNAL;
   /** Null while it is not open. */
   file: DiskFile | null = null;
   /** Null while it is not open, or has no batch yet. */
@@ -140,14 +144,25 @@ export class Segment {
   writeMark(scratch: Buffer, commitIndex: number): void {
     assert(this.synced.index <= this.end.index, 'a mark never names what is not written');
     const sequence = this.markSequence + 1;
-    encodeMark(scratch, 0, sequence, this.synced, commitIndex, this.firstIndex);
+    encodeMark(scratch, 0, sequence, this.synced, commitIndex, this.firstIndex, this.tag);
     this.file!.writeNow(scratch, 0, MARK_SLOT_SIZE, MARK_POSITIONS[sequence % 2]!);
     this.markSequence = sequence;
   }
 
+  /** Writes `synced` into both slots, unsynced, so that damage to one cannot bring back an older mark. */
+  writeBothMarks(scratch: Buffer, commitIndex: number): void {
+    this.writeMark(scratch, commitIndex);
+    this.writeMark(scratch, commitIndex);
+  }
+
+  /** Its next marks void its copies in the write journal. All of its bytes must be synced. */
+  leaveJournal(): void {
+    if (this.tag.member !== 0) this.tag = { journalId: this.tag.journalId, member: 0 };
+  }
+
   /** Writes the last mark again with another commit index. The other slot stays: it may be the only synced one. */
   rewriteMark(scratch: Buffer, commitIndex: number): void {
-    encodeMark(scratch, 0, this.markSequence, this.synced, commitIndex, this.firstIndex);
+    encodeMark(scratch, 0, this.markSequence, this.synced, commitIndex, this.firstIndex, this.tag);
     this.file!.writeNow(scratch, 0, MARK_SLOT_SIZE, MARK_POSITIONS[this.markSequence % 2]!);
   }
 }

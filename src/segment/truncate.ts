@@ -155,9 +155,9 @@ async function cutFile(segment: Segment, end: LogEnd, commitIndex: number, tools
   segment.end.set(end);
   segment.synced.set(end);
   segment.forgetAfter(end.index);
+  segment.leaveJournal();
   // Both slots are written: if only one were and got damaged, the other, with the old higher end, would count.
-  segment.writeMark(scratch, commitIndex);
-  segment.writeMark(scratch, commitIndex);
+  segment.writeBothMarks(scratch, commitIndex);
   await syncGate.run(() => file.sync());
   await file.truncate(end.position);
   segment.zeroedTo = 0;

@@ -10,7 +10,7 @@ import { appendTime, baseOffset, batchCount, isControl } from '../wire/batch.ts'
 import { NONE } from '../wire/limits.ts';
 import { DamageError } from './damage.ts';
 import type { DamageRange } from './damage.ts';
-import { endBefore, LogEnd, SEGMENT_HEAD_SIZE } from './head.ts';
+import { endBefore, LogEnd, SEGMENT_HEAD_SIZE, showsEnd } from './head.ts';
 import { listSegments, noSegment, readHeads, unknownEnd } from './heads-read.ts';
 import type { ReadSegment } from './heads-read.ts';
 import { buildIndex, openStoredIndex, StoredPlaces } from './index-build.ts';
@@ -156,7 +156,7 @@ class LogCheck {
       this.#end = segment.end.copy();
       const size = await file.size();
       if (newest) {
-        if (decoded.mark === null) this.#damage.push(unknownEnd(segment, await this.#validEnd(file, segment.end, size)));
+        if (!showsEnd(decoded.mark)) this.#damage.push(unknownEnd(segment, await this.#validEnd(file, segment.end, size)));
         else this.#unsyncedBytes = Math.max(0, size - (await this.#validEnd(file, segment.end, size)).position);
       } else {
         if (size > segment.end.position) this.#damage.push(behindEnd(segment.path, segment.end));

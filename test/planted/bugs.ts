@@ -111,8 +111,8 @@ export const bugs: readonly Patch[] = [
   { file: 'src/segment/segment-writer.ts', find: 'await file.sync();', replace: "await (MUT('sync-again-after-a-failure') ? file.sync().catch(() => file.sync()) : file.sync());" },
   { file: 'src/segment/tail.ts', find: 'this.nextOffset = end.nextOffset; this.lastAppendTime = end.appendTime; this.terms.truncate(from);',
     replace: "if (!MUT('offsets-go-on-after-a-cut')) this.nextOffset = MUT('offsets-used-again-after-a-cut') ? segment.firstOffset : end.nextOffset; this.lastAppendTime = end.appendTime; this.terms.truncate(from);" },
-  { file: 'src/segment/truncate.ts', find: 'segment.writeMark(scratch, commitIndex); segment.writeMark(scratch, commitIndex);',
-    replace: "if (!MUT('mark-not-lowered-before-a-cut')) { segment.writeMark(scratch, commitIndex); segment.writeMark(scratch, commitIndex); }" },
+  { file: 'src/segment/truncate.ts', find: 'segment.writeBothMarks(scratch, commitIndex);',
+    replace: "if (!MUT('mark-not-lowered-before-a-cut')) segment.writeBothMarks(scratch, commitIndex);" },
 ];
 
 /** A statement that stands before `find`. */

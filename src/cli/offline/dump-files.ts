@@ -1,16 +1,22 @@
 // The files of a data directory as JSON lines (docs/storage-format.md): segments, indexes, snapshots and the
-// raft-state journal. Each function returns whether everything could be read.
+// two journals. Each function returns whether everything could be read.
 import { readWholeFile } from '../../index/disk.ts';
+import type { Disk } from '../../index/disk.ts';
 import { BLOCK_SIZE } from '../../index/mapped-file.ts';
 import { ENTRIES_PER_BLOCK, INDEX_MAGIC } from '../../index/offset-index.ts';
 import { decodeControl, StateError } from '../../replica/control.ts';
 import { decodeSnapshot } from '../../replica/snapshot.ts';
 import { SNAPSHOT_BYTES_MAX } from '../../replica/snapshot-store.ts';
-import { decodeHead, decodeMark, endBefore, indexFirstIndex, LogEnd, MARK_POSITIONS, SEGMENT_HEAD_SIZE, segmentFirstIndex } from '../../segment/head.ts';
+import {
+  decodeHead, decodeMark, endBefore, indexFirstIndex, LogEnd, MARK_POSITIONS, needsJournal, SEGMENT_HEAD_SIZE,
+  segmentFirstIndex, showsEnd,
+} from '../../segment/head.ts';
 import type { DurableMark } from '../../segment/head.ts';
 import { JournalVersionError, readRecord, RECORD_SIZE } from '../../segment/journal-format.ts';
 import type { NodeDisk } from '../../segment/node-disk.ts';
 import { Scan } from '../../segment/scan.ts';
+import { readWriteJournal } from '../../segment/write-journal/contents.ts';
+import { decodeCopy, endOfCopy, FRAME_HEAD_SIZE } from '../../segment/write-journal/format.ts';
 import {
   appendTime, baseOffset, batchCompression, batchCount, batchIndex, batchSize, batchTerm, bodyLen, isControl, isCopy, producerEpoch,
   producerId, producerSeq,
@@ -26,7 +32,7 @@ const CONTROL_NAMES = ['ignored', 'noop', 'config', 'init_producer', 'fence', 't
 const LINES_HELD_MAX = 10_000;
 
 /** Head, both slots of the mark, each batch with its position, and why the batches end. */
-export async function dumpSegment(disk: NodeDisk, name: string, emit: Emit): Promise<boolean> {
+export async function dumpSegment(disk: Disk, name: string, emit: Emit): Promise<boolean> {
   const firstIndex = segmentFirstIndex(name);
   const file = await disk.open(name, 'read');
   try {
@@ -51,16 +57,38 @@ export async function dumpSegment(disk: NodeDisk, name: string, emit: Emit): Pro
     });
     await scan.run();
     await flush(lines, emit, 0);
-    const holds = mark !== null && scan.end.position >= mark.end.position;
+    const holds = showsEnd(mark) && scan.end.position >= mark.end.position;
     await emit({
       kind: 'end', position: scan.end.position, nextIndex: scan.end.index + 1, nextOffset: scan.end.nextOffset,
       ...(scan.fault === '' ? {} : { then: scan.fault }), fileSize: size,
-      verdict: mark === null ? 'both slots of the mark are bad' : holds ? 'everything below the durable mark holds' : 'damaged below the durable mark',
+      verdict: verdictOf(mark, holds),
     });
     return head !== null && holds;
   } finally {
     await file.close();
   }
+}
+
+function verdictOf(mark: DurableMark | null, holds: boolean): string {
+  if (mark === null) return 'both slots of the mark are bad';
+  if (needsJournal(mark)) return 'the write journal that it needs is missing or corrupt';
+  return holds ? 'everything below the durable mark holds' : 'damaged below the durable mark';
+}
+
+/** The frames of both files that are not settled, each with its copies. */
+export async function dumpWriteJournal(disk: Disk, _name: string, emit: Emit): Promise<boolean> {
+  const contents = await readWriteJournal(disk);
+  if (contents === null) throw new CliError('the server has just removed the write journal');
+  const { journalId, frames, damage } = contents;
+  await emit({ kind: 'head', journalId, ...(damage !== '' && { fault: damage }) });
+  for (const { number, bytes } of frames) {
+    await emit({ kind: 'frame', number, size: bytes.length });
+    for (let at = FRAME_HEAD_SIZE; at < bytes.length; at = endOfCopy(bytes, at)) {
+      const { bytes: batches, ...copy } = decodeCopy(bytes, at);
+      await emit({ kind: 'copy', ...copy, size: batches.length });
+    }
+  }
+  return damage === '';
 }
 
 async function flush(lines: object[], emit: Emit, keep: number): Promise<void> {
@@ -74,7 +102,8 @@ async function flush(lines: object[], emit: Emit, keep: number): Promise<void> {
 function markFields(mark: DurableMark | null): object {
   if (mark === null) return { fault: 'does not hold' };
   const { position: durableEnd, ...end } = mark.end;
-  return { sequence: mark.sequence, durableEnd, ...end, commitIndex: mark.commitIndex };
+  const tag = needsJournal(mark) && mark.tag;
+  return { sequence: mark.sequence, durableEnd, ...end, commitIndex: mark.commitIndex, ...tag };
 }
 
 function batchFields(buffer: Buffer, at: number, position: number): object {

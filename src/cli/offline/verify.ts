@@ -5,9 +5,11 @@ import { IdentityError, readIdentity } from '../../node/identity.ts';
 import { acceptLossOf, checkLog, excuseUnbegun, findLogs, findMissing, giveUpMissing } from '../../node/offline.ts';
 import type { LogCheck } from '../../node/offline.ts';
 import { readJournal } from '../../node/unbegun.ts';
+import { replayWriteJournal } from '../../node/write-journal/startup-replay.ts';
 import { DamageError, describeDamage, messageOf } from '../../segment/damage.ts';
 import { JOURNAL_PATHS } from '../../segment/journal.ts';
 import type { NodeDisk } from '../../segment/node-disk.ts';
+import { JournalOverlay } from '../../segment/write-journal/overlay.ts';
 import { formatSize } from '../../text/units.ts';
 import { Exit } from '../command.ts';
 import type { Command, ExitCode, OptionValues } from '../command.ts';
@@ -53,12 +55,13 @@ async function verify(disk: NodeDisk, values: OptionValues): Promise<ExitCode> {
   const checks: LogCheck[] = [];
   for (const finding of findings) await say(`DAMAGE ${finding.message}`);
   const progress = new Progress();
+  const replayed = new JournalOverlay(disk);
   for (const found of await findLogs(disk)) {
     // Nobody reads the rest, and without it the result is unknown. Repairs are still done.
     if (isStdoutGone() && !mends) return Exit.failed;
     const given = acceptsLoss ? await accept(found, disk) : [];
     const checked = await checkLog(found, {
-      disk, yieldTurn, repairIndex: values['repair-index'] === true,
+      disk: replayed, yieldTurn, repairIndex: values['repair-index'] === true,
       progress: (log, done, total) => progress.update(`bytes of ${log} checked`, done, done, total === 0 ? 1 : done / total),
     });
     progress.end();
@@ -96,6 +99,8 @@ async function checkNodeFiles(disk: NodeDisk, acceptsLoss: boolean): Promise<Fin
     if (!(error instanceof IdentityError || error instanceof DiskError)) throw error;
     fault(messageOf(error));
   }
+  const replayFailure = acceptsLoss ? await replayWriteJournal(disk, () => {}) : '';
+  if (replayFailure !== '') fault(`the write journal could not be replayed: ${replayFailure}`);
   const merged = await readJournal(disk);
   // The next start repairs one bad copy. Only records that are bad in both are lost.
   if (merged.incomplete) fault(`${JOURNAL_PATHS.join(' and ')}: the same records are bad in both; what they said of terms and votes is lost`);

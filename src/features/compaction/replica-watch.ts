@@ -14,6 +14,8 @@ import { awaitsExpiry, tailAfterTrims } from './tail/policy.ts';
 /** A replica that has just caught up needs this long to delete its trimmed segments. */
 const DELETION_MS = 15_000;
 const LIST_SET_ASIDE_EVERY_MS = 10_000;
+/** Checkpoints wipe the write journal well within this time, unless it has stopped. */
+const JOURNAL_COPY_MS_MAX = 60_000;
 
 /** What the node's other components know about the log. */
 export interface OutsideFacts {
@@ -110,7 +112,10 @@ export class ReplicaWatch {
   #otherCopies(replica: LogReplica, state: Compaction, { lateScheduleLog }: OutsideFacts): string[] {
     if (state.tombstoneEnd === 0) return [];
     this.#listSetAside(replica);
-    return lateScheduleLog === null ? [...this.#setAside] : [...this.#setAside, lateScheduleLog];
+    const copies = [...this.#setAside];
+    if (lateScheduleLog !== null) copies.push(lateScheduleLog);
+    if (this.#context.writeJournal.oldestCopyMs > JOURNAL_COPY_MS_MAX) copies.push('the write journal');
+    return copies;
   }
 
   /** A replica is set aside only at startup, or when another directory replaces it. */

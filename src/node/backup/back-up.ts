@@ -6,6 +6,7 @@
 import type { Catalog } from '../../catalog/catalog.ts';
 import { CLUSTER_LOG } from '../../catalog/types.ts';
 import { DiskError } from '../../index/disk.ts';
+import { JournalOverlay } from '../../segment/write-journal/overlay.ts';
 import { hasKnownNodes } from '../cluster/renewal.ts';
 import { type FoundLog, LogFiles } from '../files.ts';
 import { findIdentity, IdentityError, type NodeIdentity } from '../identity.ts';
@@ -39,7 +40,8 @@ export interface Backup {
 }
 
 /** Rejects with DiskError. */
-export async function backUp(ports: BackupPorts): Promise<Backup> {
+export async function backUp(given: BackupPorts): Promise<Backup> {
+  const ports = { ...given, source: new JournalOverlay(given.source) };
   const own = (await new LogFiles(ports.source).look()).find((found) => nameOf(found) === CLUSTER_LOG);
   const faults: string[] = [];
   // The catalog is read first, so that each log in it is older than the listing of the replicas.

@@ -37,6 +37,19 @@ export const STORAGE_EVENTS: EventTable = {
     remedy:
       'start these nodes, or remove them and wipe their disks; if they run, check "sidelog status" there',
   },
+  'write journal replayed': {
+    message: 'Records that a crash had left in the write journal were written to their logs.',
+  },
+  'write journal stopped': {
+    message: 'The write journal takes no more writes after a disk error.',
+    effect: 'each log syncs its own file, which is slower; writes continue',
+    remedy: 'check the disk and restart sidelog; do not delete the files of the journal',
+  },
+  'write journal is corrupt': {
+    message: 'The write journal is damaged, so the logs that used it may lack their latest records.',
+    effect: 'these logs refuse writes; a cluster replaces their replicas on this node',
+    remedy: 'on a single node, restore a backup, or stop the node and run "sidelog verify --accept-loss"',
+  },
   'disk works again': { message: 'The disk completes its operations again.' },
   'disk stalled': {
     message: 'A disk operation has not finished for 5 seconds.',

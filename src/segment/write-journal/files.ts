@@ -1,0 +1,132 @@
+// The two files of the write journal. Frames go to the active file, while the other one is retired and wiped.
+//
+// Invariants: the files never grow, so a sync has only data to store. A file's header durably says that its frames
+// are settled before any of them is overwritten.
+import { type Disk, type DiskFile, unlinkIfThere, WRITE_NOW_SIZE_MAX } from '../../index/disk.ts';
+import { allOrThrow } from '../gates.ts';
+import { encodeHeader, HEADER_SIZE, sealFrame, WRITE_JOURNAL_PATHS } from './format.ts';
+
+/** Larger writes would get larger pages in the page cache, and a sync stores whole pages. */
+const ZEROS_SIZE = 64 * 1024;
+/** On a busy node, each wait for the thread pool costs a whole turn. */
+const WRITES_AT_ONCE = 16;
+
+interface JournalFile {
+  readonly file: DiskFile;
+  /** Where its next frame begins. */
+  position: number;
+  /** The number of its newest frame. */
+  lastFrame: number;
+  /** When its first frame was written, in monotonic milliseconds, or Infinity while it is empty. */
+  usedSinceMs: number;
+}
+
+export class JournalFiles {
+  readonly journalId: number;
+  readonly #fileBytes: number;
+  #active: JournalFile;
+  #spare: JournalFile;
+  #frameCount = 0;
+
+  private constructor(journalId: number, fileBytes: number, files: readonly DiskFile[]) {
+    this.journalId = journalId;
+    this.#fileBytes = fileBytes;
+    this.#active = { file: files[0]!, position: HEADER_SIZE, lastFrame: 0, usedSinceMs: Infinity };
+    this.#spare = { ...this.#active, file: files[1]! };
+  }
+
+  /** Rejects with DiskError, and then tries to remove what it has created. It never replaces an existing file. */
+  static async create(disk: Disk, journalId: number, fileBytes: number): Promise<JournalFiles> {
+    const header = encodeHeader({ journalId, settledFrame: 0, fileBytes });
+    const files: DiskFile[] = [];
+    try {
+      for (const path of WRITE_JOURNAL_PATHS) {
+        const file = await disk.open(path, 'create');
+        files.push(file);
+        await writeZeros(file, 0, fileBytes);
+        await file.write(header, 0, header.length, 0);
+        await file.sync();
+      }
+      await disk.syncDirectory('');
+    } catch (error) {
+      for (const file of files) {
+        await file.close().catch(() => {});
+        await disk.unlink(file.path).catch(() => {});
+      }
+      throw error;
+    }
+    return new JournalFiles(journalId, fileBytes, files);
+  }
+
+  /** The bytes left in the active file. */
+  get roomBytes(): number {
+    return this.#fileBytes - this.#active.position;
+  }
+
+  /** When the oldest frame that has not been wiped was written, or Infinity if there is none. */
+  get usedSinceMs(): number {
+    return Math.min(this.#active.usedSinceMs, this.#spare.usedSinceMs);
+  }
+
+  /**
+   * Writes and syncs the first `size` bytes of `frame`, for which there must be room. The buffer can be reused as soon
+   * as this returns. Rejects with DiskError.
+   */
+  async append(frame: Buffer, size: number, nowMs: number): Promise<void> {
+    const active = this.#active;
+    const { position } = active;
+    const paddedSize = sealFrame(frame, size, this.journalId, ++this.#frameCount);
+    active.position += paddedSize;
+    active.lastFrame = this.#frameCount;
+    active.usedSinceMs = Math.min(active.usedSinceMs, nowMs);
+    for (let at = 0; at < paddedSize; at += WRITE_NOW_SIZE_MAX) {
+      active.file.writeNow(frame, at, Math.min(WRITE_NOW_SIZE_MAX, paddedSize - at), position + at);
+    }
+    await active.file.sync();
+  }
+
+  /** Makes the other file active. It must be empty, and no frame may be in flight. */
+  swap(): void {
+    [this.#active, this.#spare] = [this.#spare, this.#active];
+  }
+
+  /** Empties the file that is not active. Its copies must be settled. Rejects with DiskError. */
+  async retire(): Promise<void> {
+    const spare = this.#spare;
+    if (spare.position === HEADER_SIZE) return;
+    const { file, lastFrame } = spare;
+    const header = encodeHeader({
+      journalId: this.journalId,
+      settledFrame: lastFrame,
+      fileBytes: this.#fileBytes,
+    });
+    await file.write(header, 0, header.length, 0);
+    await file.sync();
+    await writeZeros(file, HEADER_SIZE, spare.position);
+    await file.sync();
+    spare.position = HEADER_SIZE;
+    spare.usedSinceMs = Infinity;
+  }
+
+  /** Never rejects. */
+  async close(): Promise<void> {
+    for (const { file } of [this.#active, this.#spare]) await file.close().catch(() => {});
+  }
+}
+
+/** No segment may need the journal any more. Rejects with DiskError. */
+export async function removeWriteJournal(disk: Disk): Promise<void> {
+  for (const path of WRITE_JOURNAL_PATHS) await unlinkIfThere(disk, path);
+  await disk.syncDirectory('');
+}
+
+async function writeZeros(file: DiskFile, from: number, to: number): Promise<void> {
+  const zeros = Buffer.alloc(Math.min(ZEROS_SIZE, to - from));
+  for (let at = from; at < to; ) {
+    const writes: Promise<void>[] = [];
+    for (; at < to && writes.length < WRITES_AT_ONCE; at += zeros.length) {
+      writes.push(file.write(zeros, 0, Math.min(zeros.length, to - at), at));
+    }
+    await allOrThrow(writes);
+  }
+}

@@ -1,0 +1,278 @@
+// The write journal lets the small writes of many logs share one sync. A write group still goes to its segment first,
+// and a copy of it goes to the journal, which alone is synced before the acknowledgment. A checkpoint syncs the
+// segments later. After a crash, the copies are written into the segments again (replay.ts).
+//
+// Invariants: the journal only saves syncs, so a group that it does not take syncs its own segment. A copy is dropped
+// only after its segment and then its mark were synced. After any error the journal takes no more groups, so a failed
+// sync is never retried.
+import { type Disk, DiskError } from '../../index/disk.ts';
+import { messageOf } from '../damage.ts';
+import type { WriteGroup } from '../flusher.ts';
+import { SyncGate } from '../gates.ts';
+import type { JournalTag } from '../head.ts';
+import { JournalFiles, removeWriteJournal } from './files.ts';
+import { roundUpToPage } from './format.ts';
+import { FrameQueue } from './frames.ts';
+import type { JournalLimits } from './limits.ts';
+import type { JournalMember } from './member.ts';
+
+export interface JournalPorts {
+  readonly disk: Disk;
+  readonly syncGate: SyncGate;
+  readonly defer: (task: () => void) => void;
+  readonly randomBytes: (size: number) => Buffer;
+  readonly monotonicMs: () => number;
+  /** Why the files must not be created now, or ''. */
+  readonly obstacle: () => string;
+  /** Whether a release that would ignore the journal refuses the directory. Rejects with DiskError. */
+  readonly isVersionStored: () => Promise<boolean>;
+  readonly onStop: (reason: string) => void;
+}
+
+/** A log writes nothing while it is settled, so a checkpoint holds up only a few logs at a time. */
+const SETTLES_AT_ONCE = 8;
+/** Checkpoint intervals between an error and the next attempt with new files. */
+const RETRY_INTERVALS = 6;
+
+interface Running {
+  readonly files: JournalFiles;
+  readonly frames: FrameQueue;
+}
+
+export class WriteJournal {
+  readonly limits: JournalLimits;
+  /** Lets one log at a time read the journal for a late replay. */
+  readonly replayGate = new SyncGate(1);
+  readonly counts = { frames: 0, groups: 0, checkpoints: 0 };
+  /** The number of the current checkpoint interval. It also advances while there are no files. */
+  interval = 0;
+  /** Whether the node has been crowded for long enough to need the journal, or has to keep an earlier one. */
+  isNeeded = false;
+  /** Why the journal has stopped, or ''. */
+  #problem = '';
+  /** Since when the files are kept for a replay, in monotonic milliseconds. Infinity if they are not. */
+  #keptSinceMs = Infinity;
+  readonly #ports: JournalPorts;
+  readonly #members = new Set<JournalMember>();
+  #running: Running | null = null;
+  #lastMember = 0;
+  #intervalSinceMs: number;
+  /** The groups of a crowded node in this interval, while there are no files. */
+  #crowdedGroups = 0;
+  /** The first interval in which files may be created. */
+  #startInterval = 0;
+  /** Set while the files are being created or removed. */
+  #changing: Promise<void> | null = null;
+  #checkpoint: Promise<void> | null = null;
+  #lastSync: Promise<unknown> = Promise.resolve();
+  /** The active file is full, and the checkpoint of the other one has not finished. */
+  #isFull = false;
+
+  constructor(ports: JournalPorts, limits: JournalLimits) {
+    this.#ports = ports;
+    this.limits = limits;
+    this.#intervalSinceMs = ports.monotonicMs();
+  }
+
+  get isRunning(): boolean {
+    return this.#running !== null;
+  }
+
+  /** Whether the files stay until a restart has replayed them. */
+  get isKept(): boolean {
+    return this.#keptSinceMs < Infinity;
+  }
+
+  /** Why it cannot take groups, or ''. */
+  get reason(): string {
+    if (this.#running !== null)
+      return this.#isFull ? 'the write journal is full until its checkpoint ends' : '';
+    return this.#problem || this.#ports.obstacle();
+  }
+
+  /** The memory that it holds. */
+  get bytes(): number {
+    return this.#running?.frames.bufferBytes ?? 0;
+  }
+
+  /** The age of the oldest copy on disk. For files that are kept, it counts from when they were. */
+  get oldestCopyMs(): number {
+    const sinceMs = Math.min(this.#running?.files.usedSinceMs ?? Infinity, this.#keptSinceMs);
+    return Math.max(0, this.#ports.monotonicMs() - sinceMs);
+  }
+
+  /** Whether a group is small, and would have to wait for the syncs of other logs. */
+  suits(group: WriteGroup): boolean {
+    const isCrowded =
+      this.#running?.frames.isBusy === true || this.#ports.syncGate.load >= this.limits.crowdedSyncs;
+    return isCrowded && group.bytes <= this.limits.groupBytes;
+  }
+
+  /** Returns the tag of a new member, or null if the log does not join. It has had `groupCount` suitable groups. */
+  admit(member: JournalMember, groupCount: number): JournalTag | null {
+    if (this.#running === null && ++this.#crowdedGroups >= this.limits.startGroups) this.#start();
+    if (this.#running === null || groupCount < this.limits.memberGroups) return null;
+    this.#members.add(member);
+    return { journalId: this.#running.files.journalId, member: ++this.#lastMember };
+  }
+
+  release(member: JournalMember): void {
+    this.#members.delete(member);
+  }
+
+  accepts(group: WriteGroup): boolean {
+    return (
+      this.#running !== null && !this.#isFull && this.suits(group) && this.#running.frames.hasRoomFor(group)
+    );
+  }
+
+  /** For a group that it accepts. Resolves with whether the copy is durable. */
+  copy(member: number, group: WriteGroup, commitIndex: number): Promise<boolean> {
+    return this.#running!.frames.add(member, group, commitIndex);
+  }
+
+  /** Stops the journal until a restart, because the segment at `path` may need its copies. */
+  keepFor(path: string): void {
+    this.#keep(`the write journal must keep its copies until a restart: ${path} could not be synced`);
+  }
+
+  /** The same for the files of an earlier run. */
+  keepUnreplayed(reason: string): void {
+    this.#keep(`the write journal must keep its copies until a restart: its replay failed: ${reason}`);
+  }
+
+  #keep(problem: string): void {
+    if (this.isKept) return;
+    this.#keptSinceMs = Math.min(this.#running?.files.usedSinceMs ?? Infinity, this.#ports.monotonicMs());
+    this.#stop(problem);
+  }
+
+  /** Call at least once a second. */
+  tick(): void {
+    if (!this.#isIntervalOver) return;
+    if (this.#running === null) this.#beginInterval();
+    else if (!this.#running.frames.isInFlight) this.#beginCheckpoint(this.#running.files);
+  }
+
+  /** Call after the logs are closed. The files are removed unless a log needs them. Never rejects. */
+  async close(): Promise<void> {
+    this.#startInterval = Infinity;
+    await this.#changing;
+    this.#end();
+    await this.#changing;
+  }
+
+  get #isIntervalOver(): boolean {
+    return this.#ports.monotonicMs() - this.#intervalSinceMs >= this.limits.checkpointMs;
+  }
+
+  #beginInterval(): void {
+    this.interval++;
+    this.#intervalSinceMs = this.#ports.monotonicMs();
+    this.#crowdedGroups = 0;
+  }
+
+  #start(): void {
+    if (this.#changing !== null || this.isKept || this.interval < this.#startInterval) return;
+    this.#crowdedGroups = 0;
+    this.isNeeded = true;
+    if (this.#ports.obstacle() === '') this.#change(this.#create());
+  }
+
+  #change(work: Promise<void>): void {
+    const changing = work.catch(this.#fail).finally(() => {
+      if (this.#changing === changing) this.#changing = null;
+    });
+    this.#changing = changing;
+  }
+
+  async #create(): Promise<void> {
+    const { disk, defer, isVersionStored, randomBytes } = this.#ports;
+    if (!(await isVersionStored())) return;
+    // 53 random bits, and never 0.
+    const journalId = Number(randomBytes(8).readBigUInt64BE() >> 11n) || 1;
+    const files = await JournalFiles.create(disk, journalId, this.limits.fileBytes);
+    const store = (frame: Buffer, size: number, groupCount: number): Promise<boolean> =>
+      this.#store(files, frame, size, groupCount);
+    this.#running = { files, frames: new FrameQueue(this.limits.frameBytes, store, defer) };
+    this.#problem = '';
+  }
+
+  async #store(files: JournalFiles, frame: Buffer, size: number, groupCount: number): Promise<boolean> {
+    if (files !== this.#running?.files) return false;
+    if (this.#isIntervalOver || roundUpToPage(size) > files.roomBytes) this.#beginCheckpoint(files);
+    if (roundUpToPage(size) > files.roomBytes) {
+      this.#isFull = true;
+      return false;
+    }
+    const stored = files.append(frame, size, this.#ports.monotonicMs());
+    this.#lastSync = stored;
+    try {
+      await stored;
+    } catch (error) {
+      this.#fail(error);
+      return false;
+    }
+    this.counts.frames++;
+    this.counts.groups += groupCount;
+    return true;
+  }
+
+  /** Does nothing while the previous checkpoint runs. No frame may be in flight. */
+  #beginCheckpoint(files: JournalFiles): void {
+    if (this.#checkpoint !== null) return;
+    this.#beginInterval();
+    if (this.#members.size === 0 && files.usedSinceMs === Infinity) return;
+    files.swap();
+    this.#checkpoint = this.#retire(files)
+      .catch(this.#fail)
+      .finally(() => {
+        this.#checkpoint = null;
+        this.#isFull = false;
+      });
+  }
+
+  async #retire(files: JournalFiles): Promise<void> {
+    await this.#settleMembers();
+    // A member that has failed still needs its copies.
+    if (files !== this.#running?.files) return;
+    await files.retire();
+    this.counts.checkpoints++;
+  }
+
+  async #settleMembers(): Promise<void> {
+    const members = [...this.#members].values();
+    const settleInTurn = async (): Promise<void> => {
+      for (const member of members) await member.settle();
+    };
+    await Promise.all(Array.from({ length: SETTLES_AT_ONCE }, settleInTurn));
+  }
+
+  readonly #fail = (error: unknown): void => {
+    if (!(error instanceof DiskError)) throw error;
+    this.#startInterval = Math.max(this.#startInterval, this.interval + RETRY_INTERVALS);
+    if (!this.isKept) this.#stop(`the write journal has failed: ${messageOf(error)}`);
+  };
+
+  #stop(problem: string): void {
+    if (problem !== this.#problem) this.#ports.onStop(problem);
+    this.#problem = problem;
+    this.isNeeded = true;
+    this.#end();
+  }
+
+  #end(): void {
+    if (this.#running === null) return;
+    const { files } = this.#running;
+    this.#running = null;
+    this.#change(this.#remove(files));
+  }
+
+  async #remove(files: JournalFiles): Promise<void> {
+    await this.#checkpoint;
+    await this.#settleMembers();
+    await this.#lastSync.catch(() => {});
+    await files.close();
+    if (!this.isKept) await removeWriteJournal(this.#ports.disk);
+  }
+}
