@@ -7,6 +7,7 @@ import { corruptionBugs } from './corruption-bugs.ts';
 import { fairBugs } from './fair-bugs.ts';
 import { forwardBugs } from './forward-bugs.ts';
 import { groupBugs } from './group-bugs.ts';
+import { journalBugs } from './journal-bugs.ts';
 import { kafkaBugs } from './kafka-bugs.ts';
 import { mixBugs } from './mix-bugs.ts';
 import { operatorBugs } from './operator-bugs.ts';
@@ -24,6 +25,7 @@ export const bugs: readonly Patch[] = [
   ...operatorBugs,
   ...partialBugs,
   ...corruptionBugs,
+  ...journalBugs,
   ...groupBugs,
   ...fairBugs,
   ...queueBugs,

@@ -21,6 +21,7 @@ which worlds
   --links            nodes talk over the connections that ship, with a bandwidth, instead of by single messages
   --operator         an operator grows, replaces, removes, restores and recovers nodes, instead of faults
   --partial          disks stall or fail, and paths between nodes break, for longer than a client waits
+  --journal          busy logs share the write journal, under crashes, failed syncs and corruption
   --groups           workers share a log, under faults
   --fair             tenants share a group with fairness, order by key or a limit per key, under faults
   --mix              all features together, with restores, takeovers, replaced logs and stalls

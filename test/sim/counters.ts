@@ -32,6 +32,7 @@ export class Counters {
   duplicates = 0;
   coldReads = 0;
   memoryPauses = 0;
+  journalFrames = 0;
   readonly #ended = new Map<string, Map<number, number>>();
 
   /** How often each kind of request ended how: `what CODE`. */
@@ -73,6 +74,7 @@ export class Counters {
     const numbers: (keyof Counters)[] = [
       'elections', 'crashes', 'powerCuts', 'restarts', 'pauses', 'partitions', 'clockJumps', 'wrongStarts', 'diskErrors', 'diskFull', 'bitRot',
       'truncations', 'rolls', 'snapshotWrites', 'snapshotLoads', 'trims', 'duplicates', 'coldReads', 'memoryPauses',
+      'journalFrames',
     ];
     if (nodes > 1) numbers.push('snapshotInstalls', 'repairs', 'configChanges');
     const missing: string[] = numbers.filter((key) => this[key] === 0);

@@ -4,6 +4,7 @@ import { BUCKET_MUTANTS } from './bucket/mutants.ts';
 import { ROLLOUT_MUTANTS } from './bucket/rollouts/mutants.ts';
 import { COMPACTION_MUTANTS } from './compaction/mutants.ts';
 import { FAIR_MUTANTS } from './fair/mutants.ts';
+import { JOURNAL_MUTANTS } from './journal/mutants.ts';
 import { KAFKA_MUTANTS } from './kafka/mutants.ts';
 import { KEY_STREAM_MUTANTS } from './key-streams/mutants.ts';
 import { CLUSTER_EVERY, OPENING_EVERY } from './mix/seeds.ts';
@@ -152,6 +153,7 @@ export const MUTANTS: readonly Mutant[] = [
   among('mix', 'result-dropped-after-4-s', 'a stall of 4 s drops the result of a successful job'),
   among('mix', 'earlier-result-not-voided', 'a job whose last result was not stored shows the result of an earlier attempt'),
   among('mix', 'result-forgotten-with-outcome', 'a result disappears within its retention when later failures displace the outcome'),
+  ...JOURNAL_MUTANTS.map(([name, what]) => ({ ...among('journal', name, what), nodes: 1 as const })),
   ...PARTIAL_MUTANTS.map(([name, what]) => among('partial', name, what)),
   ...FAIR_MUTANTS.map(([name, what]) => among('fair', name, what)),
   ...KEY_STREAM_MUTANTS.map(([name, what]) => among('key-streams', name, what)),

@@ -9,6 +9,8 @@ import { KeyIndexWorld } from './delivery/key-index-world.ts';
 import { KeyWorld } from './delivery/key-world.ts';
 import { FairWorld } from './fair/world.ts';
 import { type Focus, withFocus } from './focus.ts';
+import { JournalUse, usesJournal } from './journal/use.ts';
+import { JournalWorld } from './journal/world.ts';
 import { KafkaWorld } from './kafka/world.ts';
 import { KeyStreamWorld } from './key-streams/world.ts';
 import { MixWorld } from './mix/world.ts';
@@ -17,7 +19,7 @@ import { drawOptions, type OptionWishes, type SimOptions } from './options.ts';
 import { PartialWorld } from './partial/world.ts';
 import { QueueWorld } from './queues/world.ts';
 import { ScheduleWorld } from './schedules/world.ts';
-import { World } from './world.ts';
+import { World, type WorldResult } from './world.ts';
 
 const KINDS = {
   operator: OperatorWorld,
@@ -36,6 +38,7 @@ const KINDS = {
   rollouts: RolloutWorld,
   mix: MixWorld,
   partial: PartialWorld,
+  journal: JournalWorld,
 };
 
 export interface WorldWishes extends OptionWishes {
@@ -49,7 +52,15 @@ export function optionsOf(seed: number, wishes: WorldWishes): SimOptions {
 }
 
 export function worldOf(seed: number, wishes: WorldWishes, lines: ((line: string) => void) | null) {
-  return wishes.kind ? new KINDS[wishes.kind](seed, lines) : new World(optionsOf(seed, wishes), lines);
+  const world = wishes.kind ? new KINDS[wishes.kind](seed, lines) : new World(optionsOf(seed, wishes), lines);
+  if (!usesJournal(seed)) return world;
+  const journal = new JournalUse(world.scheduler, seed);
+  const run = async (): Promise<WorldResult> => {
+    const result = await world.run();
+    result.counters.journalFrames += journal.frames;
+    return { ...result, violation: result.violation ?? journal.violation };
+  };
+  return { scheduler: world.scheduler, run };
 }
 
 /** The arguments that ask for this sort of world. */

@@ -133,6 +133,11 @@ export class SimDisk implements Disk {
     this.halt = null;
   }
 
+  /** Drops the pages that a failed sync has left in the page cache. */
+  evictFailedPages(): void {
+    for (const [, file] of this.media.files()) file.evictForgotten();
+  }
+
   /** Bit rot: flips the bits of `mask` in one byte of a file. */
   corrupt(path: string, position: number, mask = 0xff): void {
     const node = this.find(path);

@@ -193,6 +193,16 @@ export class SimFileNode {
     for (const state of this.dirty.values()) state.forgotten = true;
   }
 
+  /** The kernel drops the pages of a failed sync, so reads return what the disk has. */
+  evictForgotten(): void {
+    for (const [number, { forgotten }] of this.dirty) {
+      if (!forgotten) continue;
+      const wasAllocated = this.isAllocated(number);
+      this.dirty.delete(number);
+      this.allocatedCount += Number(this.isAllocated(number)) - Number(wasAllocated);
+    }
+  }
+
   /** Flips the bits of `mask` in the byte at `position`, in every version of it. */
   rot(position: number, mask: number): void {
     const number = Math.floor(position / SECTOR_SIZE);

@@ -12,6 +12,7 @@ import type { Prng } from '../../support/prng.ts';
 import { type CrashOptions, SimDisk } from '../../support/sim-disk.ts';
 import { TraceKind } from '../core/trace.ts';
 import { ADMIN, type Stage } from '../delivery/stage.ts';
+import { JournalUse } from '../journal/use.ts';
 import { SimProcess } from '../node/process.ts';
 import { SimClock } from '../node/sim-clock.ts';
 import type { SimStore } from './sim-store.ts';
@@ -128,6 +129,8 @@ export class Host {
   async #start(process: SimProcess, options: BucketOptions | null): Promise<Life> {
     const ports = this.ports(process);
     const { disk, randomBytes } = ports;
+    const journal = JournalUse.of(this.#stage.scheduler);
+    const writeJournal = journal && (await journal.replay(this.disk, ports.logEvent));
     const owner = options && new BucketOwner(ports, options);
     this.owner = owner;
     await owner?.start();
@@ -152,6 +155,7 @@ export class Host {
       openLogsMax: this.#prng.pick([1, 100]),
       unusedMs: 0,
       cacheBytes: this.#prng.pick([0, 65_536]),
+      writeJournal,
     };
     const { defer } = new Turn((task) => process.later(1 + this.#prng.next(200), task));
     const node = await Node.start(
@@ -173,8 +177,10 @@ export class Host {
   #emptyDisk(): SimDisk {
     return new SimDisk({
       prng: this.#prng.fork(),
-      schedule: (end, { call }) =>
-        this.process?.later(call.startsWith('sync') ? this.#prng.between(100, 2_000) : 20, end),
+      schedule: (end, operation) => {
+        JournalUse.of(this.#stage.scheduler)?.observe(this.life?.node, operation);
+        this.process?.later(operation.call.startsWith('sync') ? this.#prng.between(100, 2_000) : 20, end);
+      },
     });
   }
 }

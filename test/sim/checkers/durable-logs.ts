@@ -1,9 +1,10 @@
-// What logs have on disk for certain: follows the segments of each log as a power cut would leave them,
-// entry by entry, with a parser of its own.
+// What logs have on disk for certain: follows the segments of each log and their copies in the write journal as a
+// power cut would leave them, entry by entry, with a parser of its own.
 import type { SegmentedLog } from '../../../src/segment/log.ts';
 import * as batch from '../../../src/wire/batch.ts';
 import { BATCH_HEADER_SIZE } from '../../../src/wire/limits.ts';
 import type { SimFileNode } from '../../support/sim-media.ts';
+import { journaledAt } from '../journal/parser.ts';
 import type { SimNode } from '../node/sim-node.ts';
 
 const SEGMENT_HEAD = 4096;
@@ -40,7 +41,7 @@ export class DurableLogs {
   /** The highest entry, at most `wanted`, up to which the disk has all that it had before. */
   reach(node: SimNode, uid: string, wanted: number): number {
     const place = this.#place(node, uid);
-    if (!this.#holds(place)) this.#beginAnew(place);
+    if (!this.#holds(node, place)) this.#beginAnew(place);
     while (place.index < wanted) {
       if (place.file === null && !this.#openAt(node, uid, place, wanted)) break;
       if (this.#step(node, uid, place)) continue;
@@ -64,10 +65,19 @@ export class DurableLogs {
   }
 
   /** A log says that it was cut before its file is: what was read in between may be others by now. */
-  #holds({ file, lastAt, lastCrc }: Place): boolean {
+  #holds(node: SimNode, { file, index, lastAt, lastCrc }: Place): boolean {
     if (file === null || lastAt < 0) return true;
-    const size = file.readDurable(this.#head, 0, BATCH_HEADER_SIZE, lastAt);
-    return size === BATCH_HEADER_SIZE && this.#head.readUInt32BE(batch.AT_HEADER_CRC) === lastCrc;
+    return this.#readHead(node, file, lastAt, index) && this.#head.readUInt32BE(batch.AT_HEADER_CRC) === lastCrc;
+  }
+
+  /** Reads the header of the entry `index` at `position`; false when neither the segment nor the journal has it. */
+  #readHead(node: SimNode, file: SimFileNode, position: number, index: number): boolean {
+    const head = this.#head;
+    // The checksum of the header is compared where the same entry is seen elsewhere.
+    const isEntry = (): boolean => batch.batchIndex(head, 0) === index && head.readUInt32BE(batch.AT_MAGIC) === batch.BATCH_MAGIC;
+    const isStored = file.readDurable(head, 0, BATCH_HEADER_SIZE, position) === BATCH_HEADER_SIZE;
+    if (isStored && isEntry() && position + batch.batchSize(head, 0) <= file.durableSize) return true;
+    return journaledAt(node.disk.media, file, position)?.copy(head) === BATCH_HEADER_SIZE && isEntry();
   }
 
   #beginAnew(place: Place): void {
@@ -108,12 +118,8 @@ export class DurableLogs {
   /** Goes on by one entry; false when there is none that holds. */
   #step(node: SimNode, uid: string, place: Place): boolean {
     const head = this.#head;
-    const file = place.file!;
-    if (file.readDurable(head, 0, BATCH_HEADER_SIZE, place.position) < BATCH_HEADER_SIZE) return false;
+    if (!this.#readHead(node, place.file!, place.position, place.index + 1)) return false;
     const size = batch.batchSize(head, 0);
-    if (batch.batchIndex(head, 0) !== place.index + 1 || place.position + size > file.durableSize) return false;
-    // The checksum of the header is compared where the same entry is seen elsewhere.
-    if (head.readUInt32BE(batch.AT_MAGIC) !== batch.BATCH_MAGIC) return false;
     place.index++;
     place.lastAt = place.position;
     place.lastCrc = head.readUInt32BE(batch.AT_HEADER_CRC);

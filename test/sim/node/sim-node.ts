@@ -32,6 +32,7 @@ import type { SimMedia } from '../../support/sim-media.ts';
 import type { Scheduler } from '../core/scheduler.ts';
 import { TraceKind } from '../core/trace.ts';
 import type { Trace } from '../core/trace.ts';
+import { JournalUse } from '../journal/use.ts';
 import { ask } from '../net/calls.ts';
 import type { Asker } from '../net/calls.ts';
 import type { MessageNet } from '../net/messages.ts';
@@ -203,11 +204,13 @@ export class SimNode {
     const { disk } = this;
     const randomBytes = (size: number): Buffer => this.#prng.bytes(size);
     let counted = true;
+    const logEvent = (level: string, event: string, fields: Record<string, unknown> = {}): void => this.#logged(process, level, event, fields);
+    const journal = JournalUse.of(this.#scheduler);
+    const writeJournal = journal && (await journal.replay(disk, logEvent));
     const opened = await openIdentity(disk, randomBytes, true, () => (counted = false));
     this.#checkStart(opened);
     this.#identity = opened;
     this.#counted = counted;
-    const logEvent = (level: string, event: string, fields: Record<string, unknown> = {}): void => this.#logged(process, level, event, fields);
     this.#identity = await this.#belong(process, opened, logEvent);
     const peers = this.#connect(process, counted);
     const node = await Node.start(
@@ -221,7 +224,7 @@ export class SimNode {
         onMemoryPause: (paused) => this.#pauseAll(paused),
         ...(peers === null ? {} : { peers }),
       },
-      this.#nodeConfig(this.#identity),
+      { ...this.#nodeConfig(this.#identity), writeJournal },
     );
     if (peers === null && this.#identity.fresh) await settleIdentity(disk, this.#identity);
     return node;
@@ -562,6 +565,7 @@ export class SimNode {
     if (process === null) return;
     if (this.#trace.lines !== null) this.#trace.line(`${this.name} disk ${operation.call} ${operation.path} ${operation.position}+${operation.length}`);
     this.#events.operation(this, operation);
+    JournalUse.of(this.#scheduler)?.observe(this.node, operation);
     this.#trace.add(TraceKind.DISK, operation.number, operation.position, operation.length);
     const { folder, untilUs } = this.#stall;
     const isStalled = untilUs > this.#scheduler.nowUs && operation.call === 'write' && operation.path.startsWith(folder);
