@@ -60,6 +60,8 @@ export class Flusher {
   /** Readers that wait for the active segment's index to be rebuilt. */
   readonly #indexWaiters: Waiter[] = [];
   #retriedMs = -Infinity;
+  /** The marks for a checkpoint found no space, and wait for `retry`. */
+  #isSettleDelayed = false;
   readonly #becameIdle = new Latch();
   #syncWanted = false;
   readonly #synced = new Latch();
@@ -90,15 +92,24 @@ export class Flusher {
   /** Starts writing queued batches, unless it is running or must not write. */
   flush(): void {
     if (this.#running || this.state !== LogState.OPEN) return;
-    const mustSync = this.#syncWanted || this.#member?.mustSettle === true;
+    const mustSync = this.#syncWanted || this.#mustSettle;
     if (this.#parts.tail.unwrittenBytes === 0 && this.#cut === null && !mustSync) return;
     void this.#run();
   }
 
-  /** Retries, once a second, a truncation that failed because the host lacked something. `nowMs` is any monotonic time. */
+  get #mustSettle(): boolean {
+    return this.#member?.mustSettle === true && !this.#isSettleDelayed;
+  }
+
+  /**
+   * Retries, once a second, a truncation or the marks for a checkpoint, which failed because the host lacked something.
+   * `nowMs` is any monotonic time.
+   */
   retry(nowMs: number): void {
-    if (this.#cut === null || this.#running || nowMs - this.#retriedMs < RETRY_EVERY_MS) return;
+    if (this.#cut === null && !this.#isSettleDelayed) return;
+    if (this.#running || nowMs - this.#retriedMs < RETRY_EVERY_MS) return;
     this.#retriedMs = nowMs;
+    this.#isSettleDelayed = false;
     if (this.state === LogState.OPEN || this.state === LogState.FULL) void this.#run();
   }
 
@@ -179,7 +190,7 @@ export class Flusher {
         }
         // Before the next group, because under constant load there is always one.
         else if (this.#syncWanted) await this.#syncNewest();
-        else if (this.#member?.mustSettle) await this.#settleCopies(this.#member);
+        else if (this.#mustSettle) await this.#settleCopies(this.#member!);
         else if (this.#indexWaiters.length > 0) await this.#rebuildIndex();
         else if (this.#group.take(this.#parts.tail, this.generation)) await this.#writeGroup();
         else break;
@@ -251,10 +262,15 @@ export class Flusher {
     this.#cutWaiters = [];
     const { options, handles, list, yieldTurn } = this.#parts;
     const { disk, syncGate } = options;
+    const { scratch } = this.#writer;
+    const isMember = (segment: Segment): boolean => segment === this.#member?.segment;
+    const onMarksSynced = (segment: Segment): void => {
+      if (isMember(segment)) this.#member!.noteSettled(true);
+    };
     try {
       // A power cut can bring back a removed file after the journal is gone.
-      if (cut.removed.some((one) => one === this.#member?.segment)) await this.#writer.settleCopies(this.commitIndex, false);
-      await performCut(cut, this.commitIndex, { disk, handles, syncGate, yieldTurn, scratch: this.#writer.scratch });
+      if (cut.removed.some(isMember)) await this.#writer.settleCopies(this.commitIndex, false);
+      await performCut(cut, this.commitIndex, { disk, handles, syncGate, yieldTurn, scratch, onMarksSynced });
     } catch (error) {
       if (!(error instanceof DiskError)) throw error;
       // Every step of a truncation can be repeated, except a failed sync.
@@ -268,7 +284,7 @@ export class Flusher {
       for (const { reject } of waiters) reject(error);
       return true;
     }
-    this.#writer.noteCut(list.segments.findLast((segment) => segment.state !== SegmentState.PLANNED)!);
+    this.#writer.newest = list.segments.findLast((segment) => segment.state !== SegmentState.PLANNED)!;
     for (const { resolve } of waiters) resolve();
     // The truncation made earlier reports obsolete, so the durable end is reported again.
     this.events?.durable(this.#durable.index, this.#durable.term, this.generation);
@@ -312,7 +328,8 @@ export class Flusher {
       await this.#writer.settleCopies(this.commitIndex, member.mayStay);
     } catch (error) {
       if (!(error instanceof DiskError)) throw error;
-      this.fail(error);
+      if (isShortage(error) && !this.#writer.inDoubt) this.#isSettleDelayed = true;
+      else this.fail(error);
     }
   }
 }

@@ -58,8 +58,9 @@ export class SegmentWriter {
       await this.#writeParts(segment, group);
       segment.end.set(group.end);
       if (options.durability.mode === 'fsync') {
-        this.#tryJoinJournal(segment, group, commitIndex);
+        const isJoining = this.#tryJoinJournal(segment, group, commitIndex);
         await this.#syncAndMark(segment, commitIndex);
+        if (isJoining) this.#member!.noteJoined();
       }
     } else if (!(await copied)) await this.#syncAndMark(segment, commitIndex);
     if (this.#entries > 1 && segment.end.position > options.segmentBytes / 2) this.#prepare();
@@ -87,11 +88,12 @@ export class SegmentWriter {
   }
 
   /** The sync of `group` also stores the new marks, so joining costs no sync. Throws DiskError. */
-  #tryJoinJournal(segment: Segment, group: WriteGroup, commitIndex: number): void {
+  #tryJoinJournal(segment: Segment, group: WriteGroup, commitIndex: number): boolean {
     const tag = this.#member?.tryJoin(segment, group) ?? null;
-    if (tag === null) return;
+    if (tag === null) return false;
     segment.tag = tag;
     segment.writeBothMarks(this.scratch, commitIndex);
+    return true;
   }
 
   /**
@@ -109,13 +111,6 @@ export class SegmentWriter {
     this.#member!.noteSettled(segment.tag.member === 0);
   }
 
-  /** A truncation has finished, and `newest` is the last segment that has a file. */
-  noteCut(newest: Segment): void {
-    this.newest = newest;
-    // A truncation that shortens the file also syncs marks that have left the journal.
-    if (this.#member?.segment?.tag.member === 0) this.#member.noteSettled(true);
-  }
-
   /** Rejects with DiskError. */
   async syncNewest(commitIndex: number): Promise<void> {
     if (this.unsynced) await this.#syncAndMark(this.newest, commitIndex);
@@ -127,7 +122,7 @@ export class SegmentWriter {
    */
   async close(failed: boolean, commitIndex: number): Promise<void> {
     await this.#sealing;
-    if (!failed) await this.settleCopies(commitIndex, false).catch(() => {});
+    if (!failed && !this.inDoubt) await this.settleCopies(commitIndex, false).catch(() => {});
     this.#member?.abandon();
     if (!failed) await this.#storeCommit(commitIndex).catch(() => {});
     if (!failed && this.newest.file !== null) await cutZeros(this.newest).catch(() => {});

@@ -102,6 +102,8 @@ export interface CutTools {
   readonly yieldTurn: () => Promise<void>;
   /** 512 bytes for mark slots. */
   readonly scratch: Buffer;
+  /** Called when a segment's lower marks are synced. They void its copies in the write journal. */
+  readonly onMarksSynced: (segment: Segment) => void;
 }
 
 /**
@@ -159,6 +161,7 @@ async function cutFile(segment: Segment, end: LogEnd, commitIndex: number, tools
   // Both slots are written: if only one were and got damaged, the other, with the old higher end, would count.
   segment.writeBothMarks(scratch, commitIndex);
   await syncGate.run(() => file.sync());
+  tools.onMarksSynced(segment);
   await file.truncate(end.position);
   segment.zeroedTo = 0;
   await syncGate.run(() => file.sync());

@@ -1,4 +1,4 @@
-// The bytes of the write journal (docs/storage-format.md §10). A file has a 4 KiB header and then frames, each of
+// The bytes of the write journal (docs/storage-format.md §12). A file has a 4 KiB header and then frames, each of
 // which begins at a multiple of 4 KiB, so that writing one never touches the page of an earlier one.
 //
 //   header slot   0 u32 magic "SLJH"   4 u32 crc (bytes 8..511)   8 u64 journal id   16 u64 settled frame

@@ -50,8 +50,10 @@ export class WriteJournal {
   isNeeded = false;
   /** Why the journal has stopped, or ''. */
   #problem = '';
-  /** Since when the files are kept for a replay, in monotonic milliseconds. Infinity if they are not. */
-  #keptSinceMs = Infinity;
+  /** Whether the files stay until a restart has replayed them. */
+  isKept = false;
+  /** When the oldest copy was written, or found, in files that are no longer in use. Infinity without such files. */
+  #leftSinceMs = Infinity;
   readonly #ports: JournalPorts;
   readonly #members = new Set<JournalMember>();
   #running: Running | null = null;
@@ -78,11 +80,6 @@ export class WriteJournal {
     return this.#running !== null;
   }
 
-  /** Whether the files stay until a restart has replayed them. */
-  get isKept(): boolean {
-    return this.#keptSinceMs < Infinity;
-  }
-
   /** Why it cannot take groups, or ''. */
   get reason(): string {
     if (this.#running !== null)
@@ -95,9 +92,9 @@ export class WriteJournal {
     return this.#running?.frames.bufferBytes ?? 0;
   }
 
-  /** The age of the oldest copy on disk. For files that are kept, it counts from when they were. */
+  /** The age of the oldest copy on disk. For the files of an earlier run, it counts from the startup. */
   get oldestCopyMs(): number {
-    const sinceMs = Math.min(this.#running?.files.usedSinceMs ?? Infinity, this.#keptSinceMs);
+    const sinceMs = Math.min(this.#running?.files.usedSinceMs ?? Infinity, this.#leftSinceMs);
     return Math.max(0, this.#ports.monotonicMs() - sinceMs);
   }
 
@@ -143,7 +140,8 @@ export class WriteJournal {
 
   #keep(problem: string): void {
     if (this.isKept) return;
-    this.#keptSinceMs = Math.min(this.#running?.files.usedSinceMs ?? Infinity, this.#ports.monotonicMs());
+    this.isKept = true;
+    this.#leftSinceMs = Math.min(this.#leftSinceMs, this.#ports.monotonicMs());
     this.#stop(problem);
   }
 
@@ -265,6 +263,7 @@ export class WriteJournal {
     if (this.#running === null) return;
     const { files } = this.#running;
     this.#running = null;
+    this.#leftSinceMs = Math.min(this.#leftSinceMs, files.usedSinceMs);
     this.#change(this.#remove(files));
   }
 
@@ -273,6 +272,8 @@ export class WriteJournal {
     await this.#settleMembers();
     await this.#lastSync.catch(() => {});
     await files.close();
-    if (!this.isKept) await removeWriteJournal(this.#ports.disk);
+    if (this.isKept) return;
+    await removeWriteJournal(this.#ports.disk);
+    this.#leftSinceMs = Infinity;
   }
 }

@@ -15,6 +15,8 @@ export class JournalMember {
   readonly #journal: WriteJournal;
   readonly #wake: () => void;
   readonly #settled = new Latch();
+  /** Whether both slots of that mark durably have its number. */
+  #hasJoined = false;
   /** The position in `segment` up to which the journal has durable copies. */
   #copiedTo = 0;
   /** Its groups on a crowded node: since it was last settled, or else in the checkpoint interval `#interval`. */
@@ -34,7 +36,8 @@ export class JournalMember {
 
   /** Whether the log is busy enough to remain a member after it is settled. */
   get mayStay(): boolean {
-    return this.#journal.isRunning && this.#groupCount >= this.#journal.limits.memberGroups;
+    const { isRunning, limits } = this.#journal;
+    return isRunning && this.#hasJoined && this.#groupCount >= limits.memberGroups;
   }
 
   /** Call before a group syncs its own segment. Returns the tag to put into the mark, if the log joins now. */
@@ -46,13 +49,19 @@ export class JournalMember {
     const tag = journal.admit(this, ++this.#groupCount);
     if (tag === null) return null;
     this.segment = segment;
+    this.#hasJoined = false;
     this.#copiedTo = 0;
     return tag;
   }
 
+  /** The marks with the tag from `tryJoin` were synced. */
+  noteJoined(): void {
+    this.#hasJoined = true;
+  }
+
   /** Whether the journal accepts a group that is about to be written to `segment`. */
   accepts(segment: Segment, group: WriteGroup): boolean {
-    if (segment !== this.segment || segment.tag.member === 0) return false;
+    if (segment !== this.segment || !this.#hasJoined || segment.tag.member === 0) return false;
     const isContinuous = Math.max(segment.synced.position, this.#copiedTo) === segment.end.position;
     return isContinuous && this.#journal.accepts(group);
   }
