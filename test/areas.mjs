@@ -27,8 +27,8 @@ export const AREAS = {
     steps: ['conformance', 'fuzz', 'node-26'],
   },
   storage: {
-    sources: ['src/segment/', 'src/index/'],
-    tests: ['test/segment/', 'test/index/', 'test/disk/', 'test/crash/'],
+    sources: ['src/segment/', 'src/index/', 'src/node/write-journal/'],
+    tests: ['test/segment/', 'test/index/', 'test/disk/', 'test/crash/', 'test/sim/journal/'],
     slow: [
       'test/disk/lock',
       'test/disk/lock-lease',
@@ -38,7 +38,7 @@ export const AREAS = {
       'test/segment/flip',
     ],
     long: ['test/deploy/power-cut'],
-    simulations: ['worlds', 'planted-bugs'],
+    simulations: ['worlds', 'journal', 'planted-bugs'],
     steps: ['crash', 'node-26'],
   },
   raft: {

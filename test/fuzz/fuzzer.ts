@@ -9,6 +9,7 @@ import { kafkaRequests } from './kafka-requests.ts';
 import { modules, stories } from './modules.ts';
 import { Mutator } from './mutator.ts';
 import { batches, frames, peers } from './wires.ts';
+import { writeJournal } from './write-journal.ts';
 
 export interface Target {
   readonly name: string;
@@ -22,6 +23,7 @@ export interface Target {
 
 export const TARGETS: readonly Target[] = [
   frames, batches, peers, stories, modules, policy, configuration, certificates, kafkaRequests, kafkaBatches, snappy, lz4,
+  writeJournal,
 ];
 
 const KEPT = 'test/fuzz/kept';

@@ -129,10 +129,10 @@ export class Host {
   async #start(process: SimProcess, options: BucketOptions | null): Promise<Life> {
     const ports = this.ports(process);
     const { disk, randomBytes } = ports;
-    const journal = JournalUse.of(this.#stage.scheduler);
-    const writeJournal = journal && (await journal.replay(this.disk, ports.logEvent));
     const owner = options && new BucketOwner(ports, options);
     this.owner = owner;
+    const journal = JournalUse.of(this.#stage.scheduler);
+    const writeJournal = journal && (await journal.replay(this.disk, ports.logEvent));
     await owner?.start();
     const identity = await openIdentity(disk, randomBytes, true, () => {});
     const config: NodeConfig = {

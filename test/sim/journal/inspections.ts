@@ -12,7 +12,7 @@ import { SimDisk } from '../../support/sim-disk.ts';
 import { demand } from '../core/failure.ts';
 import { GENERATION } from './log-driver.ts';
 import type { LogModel } from './model.ts';
-import { durableFrames, JOURNAL_FILES } from './parser.ts';
+import { copiesOf, durableFrames, JOURNAL_FILES, markedEnd } from './parser.ts';
 
 const yieldTurn = (): Promise<void> => Promise.resolve();
 
@@ -29,6 +29,20 @@ export function inspectAfterPowerCut(
   disk.media = live.after({ keep: prng.pick(['none', 'random', 'random']) }).media;
   const models = liveModels.filter(({ exists }) => exists).map((model) => model.copy());
   return prng.pick(INSPECTIONS)(disk, models, prng.fork());
+}
+
+/** Call when a checkpoint is about to drop the frames of the file at `path`. */
+export function checkSettled({ media }: SimDisk, path: string): void {
+  const frames = durableFrames(media).filter((frame) => frame.path === path);
+  for (const [segmentPath, segment] of media.files()) {
+    const last = segmentPath.endsWith('.seg') ? copiesOf(segment, frames).at(-1) : undefined;
+    const isCovered = last === undefined || last.position + last.bytes.length <= markedEnd(segment);
+    demand(
+      isCovered,
+      'marks',
+      () => `copies of ${segmentPath} are dropped, and its mark on disk is below them`,
+    );
+  }
 }
 
 async function restart(disk: SimDisk, models: readonly LogModel[]): Promise<void> {

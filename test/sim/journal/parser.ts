@@ -53,21 +53,43 @@ export function durableFrames(media: SimMedia): DurableFrame[] {
     .filter(({ number }, i) => number === settled + 1 + i);
 }
 
-/** The bytes from `position` of a segment to the end of the copy that has them, or null if no durable copy does. */
-export function journaledAt(media: SimMedia, segment: SimFileNode, position: number): Buffer | null {
-  if (media.file(JOURNAL_FILES[0]!) === null) return null;
-  const [mark] = validSlots(durableBytes(segment, 1536), [512, 1024], 'SLMK').sort((a, b) =>
-    Number(b.readBigUInt64BE(8) - a.readBigUInt64BE(8)),
-  );
-  if (mark === undefined) return null;
-  for (const { journalId, bytes } of durableFrames(media)) {
-    if (journalId !== mark.readBigUInt64BE(72)) continue;
-    for (let at = 28; at < bytes.length; at += 24 + bytes.readUInt32BE(at + 20)) {
-      const [from, size] = [bytes.readUInt32BE(at + 16), bytes.readUInt32BE(at + 20)];
-      const isOwn = bytes.readBigUInt64BE(at) === mark.readBigUInt64BE(80);
-      if (isOwn && from <= position && position < from + size)
-        return bytes.subarray(at + 24 + position - from, at + 24 + size);
+export interface DurableCopy {
+  readonly position: number;
+  readonly bytes: Buffer;
+}
+
+/** The newer valid slot of a segment's mark. */
+function markOf(segment: SimFileNode): Buffer | undefined {
+  const slots = validSlots(durableBytes(segment, 1536), [512, 1024], 'SLMK');
+  return slots.sort((a, b) => Number(b.readBigUInt64BE(8) - a.readBigUInt64BE(8)))[0];
+}
+
+/** The position up to which the mark says that a segment is synced. */
+export function markedEnd(segment: SimFileNode): number {
+  return Number(markOf(segment)?.readBigUInt64BE(16) ?? 0);
+}
+
+/** The copies in `frames` that the segment's mark claims. */
+export function copiesOf(segment: SimFileNode, frames: readonly DurableFrame[]): DurableCopy[] {
+  const mark = markOf(segment);
+  const copies: DurableCopy[] = [];
+  for (const { journalId, bytes } of frames) {
+    if (journalId !== mark?.readBigUInt64BE(72)) continue;
+    for (let at = 28, end = 0; at < bytes.length; at = end) {
+      end = at + 24 + bytes.readUInt32BE(at + 20);
+      if (bytes.readBigUInt64BE(at) !== mark.readBigUInt64BE(80)) continue;
+      copies.push({ position: bytes.readUInt32BE(at + 16), bytes: bytes.subarray(at + 24, end) });
     }
   }
-  return null;
+  return copies;
+}
+
+/** The bytes from `at` in a segment to the end of the copy that has them, or null if no durable copy does. */
+export function journaledAt(media: SimMedia, segment: SimFileNode, at: number): Buffer | null {
+  const frames = durableFrames(media);
+  if (frames.length === 0) return null;
+  const copy = copiesOf(segment, frames).find(
+    ({ position, bytes }) => position <= at && at < position + bytes.length,
+  );
+  return copy?.bytes.subarray(at - copy.position) ?? null;
 }

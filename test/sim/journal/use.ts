@@ -41,9 +41,9 @@ export class JournalUse {
   #segmentSyncs = 0;
 
   /** From now on, the nodes that run on `scheduler` have a journal. */
-  constructor(scheduler: Scheduler, seed: number) {
+  constructor(scheduler: Scheduler, seed: number, limits?: JournalLimits) {
     this.#prng = new Prng(seed ^ 0x10c5);
-    this.#limits = smallLimits(this.#prng);
+    this.#limits = limits ?? smallLimits(this.#prng);
     uses.set(scheduler, this);
   }
 

@@ -8,7 +8,7 @@ import { Scheduler } from '../core/scheduler.ts';
 import { Trace, TraceKind } from '../core/trace.ts';
 import { Counters } from '../counters.ts';
 import type { WorldResult } from '../world.ts';
-import { inspectAfterPowerCut } from './inspections.ts';
+import { checkSettled, inspectAfterPowerCut } from './inspections.ts';
 import { Machine } from './machine.ts';
 import { LogModel } from './model.ts';
 import { durableBytes, JOURNAL_FILES, PAGE } from './parser.ts';
@@ -17,8 +17,13 @@ import { smallLimits } from './use.ts';
 const SECOND_US = 1_000_000;
 const FAULT_COUNT = 16;
 const CHECKPOINT_MS = 150;
-/** The chance of an inspection at an operation of a replay, at one on the journal, and at any other. */
-const INSPECTION_CHANCES = { replay: 0.05, journal: 0.015, other: 0.002 };
+/** The chance of an inspection at an operation: on a segment during a replay, on the journal, or any other. */
+const INSPECTION_CHANCES: Readonly<Record<string, number>> = {
+  'replay-write': 0.1,
+  'replay-sync': 0.4,
+  journal: 0.015,
+  other: 0.002,
+};
 
 export class JournalWorld {
   readonly scheduler = new Scheduler();
@@ -52,7 +57,13 @@ export class JournalWorld {
       limits: { ...smallLimits(prng), ...thresholds, checkpointMs: CHECKPOINT_MS },
       isShared: this.#isShared,
       failed: this.#failed,
-      onOperation: (operation) => this.#observe(operation),
+      onOperation: (operation) => {
+        try {
+          this.#observe(operation);
+        } catch (error) {
+          this.#failed(error);
+        }
+      },
     });
   }
 
@@ -155,13 +166,15 @@ export class JournalWorld {
     this.#machine.start();
   }
 
-  /** Without faults the journal works again, an idle one is wiped, and a shutdown removes it. */
+  /** Without faults a replay succeeds, an idle journal is wiped, and a shutdown removes it. */
   async #finish(): Promise<void> {
     const machine = this.#machine;
     await this.#restart();
     await this.#pass(SECOND_US / 2);
-    const { frames } = machine.journals.at(-1)!.counts;
-    demand(this.#isShared || frames > 0, 'coverage', () => 'the last process has not used the journal');
+    const { isKept } = machine.journals.at(-1)!;
+    demand(!isKept, 'replay', () => 'a startup without faults has kept the old journal');
+    const wasUsed = machine.journals.some(({ counts }) => counts.frames > 0);
+    demand(this.#isShared || wasUsed, 'coverage', () => 'no process has used the journal');
     for (const driver of machine.drivers) driver.isPaused = true;
     await this.#pass(10 * CHECKPOINT_MS * 1000);
     for (const path of this.#journalFiles) {
@@ -181,16 +194,20 @@ export class JournalWorld {
     return JOURNAL_FILES.filter((path) => this.#machine.disk.media.file(path) !== null);
   }
 
-  #observe({ path }: DiskOperation): void {
+  #observe({ call, path, position }: DiskOperation): void {
     const isOfJournal = JOURNAL_FILES.includes(path);
     if (isOfJournal && this.#journalFiles.length > 0) {
-      if (this.#storedVersion < 7)
-        this.#failed(new Violation('rollback', 'release 0.7 would ignore this journal'));
-      if (this.#isShared)
-        this.#failed(new Violation('shared disk', 'a paused server could overwrite records'));
+      demand(this.#storedVersion >= 7, 'rollback', () => 'release 0.7 would ignore this journal');
+      demand(!this.#isShared, 'shared disk', () => 'a paused server could overwrite records');
     }
-    const step = this.#machine.isReplaying ? 'replay' : isOfJournal ? 'journal' : 'other';
-    if (!this.#prng.chance(INSPECTION_CHANCES[step])) return;
+    if (isOfJournal && call === 'write' && position === 0) checkSettled(this.#machine.disk, path);
+    const step =
+      this.#machine.isReplaying && path.endsWith('.seg')
+        ? `replay-${call}`
+        : isOfJournal
+          ? 'journal'
+          : 'other';
+    if (!this.#prng.chance(INSPECTION_CHANCES[step] ?? 0)) return;
     this.#counters.operations++;
     inspectAfterPowerCut(this.#machine.disk, this.#models, this.#prng).catch(this.#failed);
   }
