@@ -2,13 +2,14 @@
 // settings, which does not sync. The client is franz-go. Linux only; it needs Go, Java, and the jars that
 // `.ci/long kafka-broker` fetches.
 //
-//   node bench/kafka.mjs [--records 500000] [--rate 2000] [--case one,many,small,snappy,plain,read,latency]
+//   node bench/kafka.mjs [--records 500000] [--rate 2000] [--case one,many,small,snappy,plain,read,latency,topics]
 import { execFileSync, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { join } from 'node:path';
 import { createInterface } from 'node:readline';
 import { startBroker } from '../test/external/kafka/broker.mjs';
 import { cpuMicroseconds, here, residentMiB } from './processes.mjs';
+import { journalCounts } from './support/journal-metrics.mjs';
 import { startNode } from './support/nodes.mjs';
 import { begin, inTurns, report, rounded } from './support/rounds.mjs';
 
@@ -23,6 +24,8 @@ const JVM_OPTIONS = [
 /** The JVM compiles during these rounds. */
 const WARM_ROUNDS = 2;
 const LATENCY_SECONDS = 3;
+/** With many topics, a measured turn of sidelog is long enough to include a checkpoint of its write journal. */
+const TOPICS_SECONDS = { sidelog: 11, other: 3 };
 
 const CASES = {
   one: { title: 'One record at a time', flags: ['-mode', 'await'] },
@@ -34,6 +37,10 @@ const CASES = {
   latency: {
     title: 'Latency at a fixed rate',
     flags: ['-mode', 'paced', '-duration', `${LATENCY_SECONDS}s`],
+  },
+  topics: {
+    title: '128 awaited sends to 128 topics',
+    flags: ['-mode', 'await', '-senders', 128, '-topics', 128],
   },
 };
 
@@ -48,7 +55,8 @@ const sides = [
   await timed('Kafka, default (no sync)', () => startKafka({})),
 ];
 let topicCount = 0;
-for (const name of Object.keys(CASES)) if (wanted.includes(name)) await runCase(name);
+for (const name of Object.keys(CASES))
+  if (wanted.includes(name)) await (name === 'topics' ? runTopics() : runCase(name));
 console.log('Peak resident memory');
 for (const side of sides)
   console.log(`  ${side.label.padEnd(36)}${rounded(residentMiB(side, 'VmHWM')).padStart(10)} MiB`);
@@ -82,6 +90,28 @@ async function runCase(name) {
     report(title, results, 'rate', 'records/s');
     report(`${title}, CPU time of the server`, results, 'cpu', 'µs per record');
   }
+}
+
+/** All rounds use the same topics, and leave out the broker that does not sync. */
+async function runTopics() {
+  const { title, flags } = CASES.topics;
+  const synced = sides.slice(0, 2);
+  const run = (side, seconds) =>
+    runLoad(side, 'many', [...flags, '-duration', `${values.quick ? 1 : seconds}s`]);
+  const warmRounds = values.quick ? 0 : WARM_ROUNDS;
+  await inTurns(synced, { rounds: 0, warmRounds }, (side) => run(side, TOPICS_SECONDS.other));
+  const before = await journalCounts([sides[0].address]);
+  const measure = (side) => run(side, side === sides[0] ? TOPICS_SECONDS.sidelog : TOPICS_SECONDS.other);
+  const results = await inTurns(synced, { rounds, warmRounds: 0 }, measure);
+  const after = await journalCounts([sides[0].address]);
+  const [frames, groups, checkpoints] = ['frames', 'groups', 'checkpoints'].map(
+    (name) => after[name] - before[name],
+  );
+  report(title, results, 'rate', 'records/s');
+  report(`${title}, CPU time of the server`, results, 'cpu', 'µs per record');
+  console.log(
+    `The write journal had ${groups} write groups in ${frames} frames, and ${checkpoints} checkpoints.`,
+  );
 }
 
 async function runLoad(side, topic, flags) {

@@ -7,7 +7,7 @@ import { median, Processes } from '../processes.mjs';
  * Reads the command line of the benchmark `name`. `programs` are the options that give a program's path, and `sizes`
  * maps the options that give a number to their defaults.
  */
-export function begin(name, cases, programs = [], sizes = {}) {
+export function begin(name, cases, programs = [], sizes = {}, defaultCases = cases) {
   const numbers = Object.keys(sizes);
   const paths = programs.map((program) => ` [--${program} PATH]`).join('');
   const counts = numbers.map((size) => ` [--${size} N]`).join('');
@@ -18,7 +18,7 @@ export function begin(name, cases, programs = [], sizes = {}) {
     options: {
       quick: { type: 'boolean', default: false },
       rounds: { type: 'string', default: '5' },
-      case: { type: 'string', default: cases.join() },
+      case: { type: 'string', default: defaultCases.join() },
       dir: { type: 'string', default: tmpdir() },
       ...Object.fromEntries(programs.map((program) => [program, { type: 'string' }])),
       ...Object.fromEntries(numbers.map((size) => [size, { type: 'string', default: String(sizes[size]) }])),

@@ -48,18 +48,18 @@ export async function startRedis(processes, program) {
   return { label, kind: 'redis', ports: async () => [port], end: ending(processes, [server], data) };
 }
 
-async function startJetStream(processes, program, syncs) {
+export async function startJetStream(processes, program, syncs, nodeCount = 3) {
   const data = processes.newFolder();
-  const addresses = await Promise.all(Array.from({ length: 6 }, freeAddress));
-  const ports = addresses.slice(0, 3).map(portOf);
-  const routes = addresses.slice(3).map((address) => `nats://${address}`);
+  const addresses = await Promise.all(Array.from({ length: 2 * nodeCount }, freeAddress));
+  const ports = addresses.slice(0, nodeCount).map(portOf);
+  const routes = addresses.slice(nodeCount).map((address) => `nats://${address}`);
   const servers = routes.map((route, i) => {
     const settings = join(data, `n${i}.conf`);
     const sync = syncs ? ', sync_interval: always' : '';
     writeFileSync(settings, `jetstream { store_dir: ${JSON.stringify(join(data, `n${i}`))}${sync} }\n`);
     return processes.start(program, [
       ...['-c', settings, '-n', `n${i}`, '-a', '127.0.0.1', '-p', ports[i]],
-      ...['--cluster_name', 'bench', '--cluster', route, '--routes', routes.join()],
+      ...(nodeCount > 1 ? ['--cluster_name', 'bench', '--cluster', route, '--routes', routes.join()] : []),
     ]);
   });
   await Promise.all(ports.map(listening));

@@ -26,6 +26,7 @@ var (
 	topic      = flag.String("topic", "", "the topic, which is created if it is missing")
 	mode       = flag.String("mode", "", "await, paced, write or read")
 	senders    = flag.Int("senders", 1, "await: concurrent senders")
+	topics     = flag.Int("topics", 1, "await: spread the senders over this many topics")
 	rate       = flag.Int("rate", 1000, "paced: records per second")
 	duration   = flag.Duration("duration", time.Second, "await and paced: the length of the load")
 	records    = flag.Int("records", 0, "write and read: the number of records")
@@ -67,7 +68,15 @@ func recordAt(offset int) *kgo.Record {
 	return &kgo.Record{Value: values[offset%len(values)]}
 }
 
-// connect returns a consumer, or a producer that has stored the record at offset 0.
+// topicOf returns the topic of a sender.
+func topicOf(sender int) string {
+	if *topics == 1 {
+		return *topic
+	}
+	return fmt.Sprintf("%s-%d", *topic, sender%*topics)
+}
+
+// connect returns a consumer, or a producer that has stored a first record in each topic.
 func connect(ctx context.Context) *kgo.Client {
 	if *mode == "read" {
 		client, err := kgo.NewClient(kgo.SeedBrokers(*address), kgo.ConsumeTopics(*topic))
@@ -93,7 +102,12 @@ func connect(ctx context.Context) *kgo.Client {
 	}
 	client, err := kgo.NewClient(options...)
 	check(err)
-	check(client.ProduceSync(ctx, recordAt(0)).FirstErr())
+	first := make([]*kgo.Record, *topics)
+	for i := range first {
+		first[i] = recordAt(0)
+		first[i].Topic = topicOf(i)
+	}
+	check(client.ProduceSync(ctx, first...).FirstErr())
 	return client
 }
 
@@ -102,10 +116,13 @@ func await(ctx context.Context, client *kgo.Client) result {
 	var sent atomic.Int64
 	var group sync.WaitGroup
 	end := time.Now().Add(*duration)
-	for range *senders {
+	for sender := range *senders {
+		name := topicOf(sender)
 		group.Go(func() {
 			for time.Now().Before(end) {
-				check(client.ProduceSync(ctx, recordAt(int(sent.Add(1)))).FirstErr())
+				record := recordAt(int(sent.Add(1)))
+				record.Topic = name
+				check(client.ProduceSync(ctx, record).FirstErr())
 			}
 		})
 	}

@@ -1,0 +1,140 @@
+// Appends to many busy logs, which share syncs through the write journal. This build takes turns with the last release
+// and, if their paths are given, with Redis and JetStream, both of which sync before they acknowledge. Linux only.
+//
+//   node bench/busy-logs.mjs --redis PATH --nats PATH [--case 16,three-cloud-128] [--baseline OLD.cjs]
+//
+// A case is named [three-][cloud-]LOAD. `three` runs three nodes, without Redis. `cloud` puts each server on a modelled
+// volume with 1 ms per sync and 3,000 syncs per second, and needs `cc`. With many logs, a turn of this build lasts
+// --seconds, which by default includes a checkpoint. Every other turn lasts --short-seconds.
+import { join, resolve } from 'node:path';
+import { buildRelease, RELEASES } from '../test/releases/builds.mjs';
+import { median, product } from './processes.mjs';
+import { jetStreamSide, redisSide, sidelogSide } from './support/busy-logs/sides.mjs';
+import { runWriters } from './support/busy-logs/writers.mjs';
+import { begin, inTurns, report, rounded } from './support/rounds.mjs';
+
+const LOADS = {
+  lone: { title: 'One writer on one log', writerCount: 1, logCount: 1, isBuildsOnly: true },
+  pipelined: { title: '256 appends in flight on one log', writerCount: 256, logCount: 1, isBuildsOnly: true },
+  1: { title: '128 writers on one log', writerCount: 128, logCount: 1 },
+  16: { title: '128 writers on 16 logs', writerCount: 128, logCount: 16 },
+  128: { title: '128 writers on 128 logs', writerCount: 128, logCount: 128 },
+};
+/** The loads on one log come first, while the journal has not started. */
+const LOAD_ORDER = ['lone', 'pipelined', '1', '16', '128'];
+const SETUPS = [
+  { prefix: '', title: 'one node, local disk', nodeCount: 1, isCloud: false },
+  { prefix: 'cloud-', title: 'one node, cloud disk', nodeCount: 1, isCloud: true },
+  { prefix: 'three-', title: 'three nodes, local disk', nodeCount: 3, isCloud: false },
+  { prefix: 'three-cloud-', title: 'three nodes, cloud disk', nodeCount: 3, isCloud: true },
+];
+const CASES = SETUPS.flatMap(({ prefix }) => LOAD_ORDER.map((load) => prefix + load));
+const DEFAULT_CASES = [...LOAD_ORDER, 'cloud-128', 'three-128', 'three-cloud-128'];
+/** V8 compiles during this time, before the first round of a case. */
+const WARM_UP_MS = 2000;
+const WARM_UPS_MAX = 10;
+/** An idle log leaves the journal, and joins it again during this time at the start of a turn. */
+const LEAD_IN_MS = 300;
+
+const programs = ['redis', 'nats', 'baseline'];
+const sizes = { seconds: 11, 'short-seconds': 2 };
+const { values, wanted, processes, rounds, runMs } = begin(
+  'busy-logs',
+  CASES,
+  programs,
+  sizes,
+  DEFAULT_CASES,
+);
+
+for (const setup of SETUPS) {
+  const loads = LOAD_ORDER.filter((name) => wanted.includes(setup.prefix + name)).map((name) => LOADS[name]);
+  if (loads.length === 0) continue;
+  const logs = Array.from({ length: loads.at(-1).logCount }, (_, index) => `log-${index}`);
+  const sides = await startSides({ ...setup, processes, logs }, loads.at(-1).isBuildsOnly);
+  for (const load of loads) {
+    const results = await runLoad(load.isBuildsOnly ? sides.slice(0, 2) : sides, load, logs);
+    report(`\n${load.title}; ${setup.title}`, results, 'rate', 'appends/s');
+    reportDetails(results);
+  }
+  await Promise.all(sides.map((side) => side.end()));
+}
+
+async function startSides(setup, isBuildsOnly) {
+  const { version, commit } = RELEASES.at(-1);
+  const baseline = resolve(values.baseline ?? join(buildRelease(commit), 'dist', 'sidelog.cjs'));
+  const sides = [
+    await sidelogSide(setup, 'this build', product),
+    await sidelogSide(setup, values.baseline ?? `sidelog ${version}`, baseline),
+  ];
+  if (isBuildsOnly) return sides;
+  if (values.redis !== undefined && setup.nodeCount === 1) sides.push(await redisSide(setup, values.redis));
+  if (values.nats !== undefined) sides.push(await jetStreamSide(setup, values.nats));
+  return sides;
+}
+
+async function runLoad(sides, { writerCount, logCount }, allLogs) {
+  const logs = allLogs.slice(0, logCount);
+  const turnMs = (side) => {
+    if (values.quick) return runMs;
+    const mayUseJournal = side === sides[0] || (side === sides[1] && values.baseline !== undefined);
+    return 1000 * (mayUseJournal && logCount > 1 ? values.seconds : values['short-seconds']);
+  };
+  for (const side of values.quick ? [] : sides) await warmUp(side, logs, writerCount);
+  return inTurns(sides, { rounds, warmRounds: 0 }, (side) => takeTurn(side, logs, writerCount, turnMs(side)));
+}
+
+/** A new cluster still balances its leaders, which must not count as elections under load. */
+async function warmUp(side, logs, writerCount) {
+  for (let turn = 0; turn < WARM_UPS_MAX; turn++) {
+    const { movedLeaders, errors, longestMs } = await takeTurn(side, logs, writerCount, WARM_UP_MS);
+    if (movedLeaders === 0 && errors.length === 0 && longestMs < WARM_UP_MS / 2) return;
+  }
+  console.log(`${side.label} is not steady after ${WARM_UPS_MAX} warm-up turns`);
+}
+
+async function takeTurn(side, logs, writerCount, ms) {
+  const leaders = await side.leaders();
+  const clients = await Promise.all(side.ports.map(side.connect));
+  const targets = logs.map((log, index) => ({ log, client: clients[leaders[index]], term: 0 }));
+  await runWriters(targets, writerCount, LEAD_IN_MS);
+  const before = await side.counters();
+  const result = await runWriters(targets, writerCount, ms);
+  const after = await side.counters();
+  for (const client of clients) client.close();
+  const increase = (name) => after[name] - before[name];
+  const leadersAfter = await side.leaders();
+  return {
+    ...result,
+    cpuUs: increase('cpuUs') / result.count,
+    syncs: increase('syncs') / result.count,
+    groupsPerFrame: increase('groups') / increase('frames'),
+    checkpoints: increase('checkpoints'),
+    newTerms: side.hasTerms ? result.newTerms : Number.NaN,
+    movedLeaders: logs.filter((_, index) => leadersAfter[index] !== leaders[index]).length,
+  };
+}
+
+/** Figures per append or frame are medians. Counts are the totals of all rounds and nodes. */
+function reportDetails(results) {
+  const total = (samples, key) => samples.reduce((sum, sample) => sum + sample[key], 0);
+  const columns = {
+    'CPU µs/append': (samples) => median(samples, 'cpuUs'),
+    'syncs/append': (samples) => median(samples, 'syncs'),
+    'groups/frame': (samples) => median(samples, 'groupsPerFrame'),
+    checkpoints: (samples) => total(samples, 'checkpoints'),
+    'longest ms': (samples) => Math.max(...samples.map(({ longestMs }) => longestMs)),
+    elections: (samples) => total(samples, 'newTerms'),
+    'moved leaders': (samples) => total(samples, 'movedLeaders'),
+  };
+  console.log(`${''.padEnd(38)}${Object.keys(columns).join('  ')}`);
+  for (const { label, samples } of results) {
+    const cells = Object.entries(columns).map(([title, figureOf]) => {
+      const figure = figureOf(samples);
+      return (Number.isFinite(figure) ? rounded(figure) : '-').padStart(title.length);
+    });
+    console.log(`  ${label.padEnd(36)}${cells.join('  ')}`);
+    const errors = samples.flatMap((sample) => sample.errors);
+    if (errors.length > 0)
+      console.log(`    ${errors.length} appends failed: ${[...new Set(errors)].join(', ')}`);
+  }
+}
