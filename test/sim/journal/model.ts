@@ -1,7 +1,8 @@
 // What one log must contain after a crash.
+import { DamageError } from '../../../src/segment/damage.ts';
 import type { SegmentedLog } from '../../../src/segment/log.ts';
 import { batchSize } from '../../../src/wire/batch.ts';
-import { demand } from '../core/failure.ts';
+import { demand, Violation } from '../core/failure.ts';
 
 export class LogModel {
   readonly uid: string;
@@ -41,7 +42,9 @@ export class LogModel {
       rule,
       () => `${uid} ends at ${log.lastIndex}, and ${acked} was acknowledged`,
     );
-    const found = await readEntries(log);
+    const found = await readEntries(log).catch((error: unknown) => {
+      throw error instanceof DamageError ? new Violation(rule, error.message) : error;
+    });
     const isPrefixOf = (entries: Buffer[]): boolean => found.every((entry, i) => entries[i]?.equals(entry));
     const isKnown = [this.entries, ...this.earlier].some(isPrefixOf);
     demand(isKnown, rule, () => `${uid} has an entry that was truncated or never appended`);
