@@ -244,7 +244,7 @@ export class SegmentWriter {
   async #settle(segment: Segment, commitIndex: number): Promise<void> {
     if (segment.state === SegmentState.SEALED) return;
     if (segment === this.#member?.segment) await this.settleCopies(commitIndex, false);
-    if (segment.synced.index < segment.end.index) await this.#syncAndMark(segment, commitIndex);
+    if (segment.markedIndex < segment.end.index) await this.#syncAndMark(segment, commitIndex);
     // Before the folder is synced for the next segment, so that no index file of an earlier run outlives that.
     await segment.index?.store();
     await cutZeros(segment);

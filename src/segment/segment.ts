@@ -39,6 +39,8 @@ export class Segment {
   finalBytes = 0;
   /** Sequence of the mark's newest slot. */
   markSequence = FIRST_MARK_SEQUENCE;
+  /** The last entry of the last mark that this process has written. It is below `synced` if that write failed. */
+  markedIndex: number;
   /** What its next marks say about the write journal. */
   tag: JournalTag = NO_JOURNAL;
   /** Null while it is not open. */
@@ -67,6 +69,7 @@ export class Segment {
     this.appendTimeBefore = head.appendTimeBefore;
     this.end = endBefore(head);
     this.synced = endBefore(head);
+    this.markedIndex = head.firstIndex - 1;
   }
 
   get path(): string {
@@ -147,6 +150,7 @@ export class Segment {
     encodeMark(scratch, 0, sequence, this.synced, commitIndex, this.firstIndex, this.tag);
     this.file!.writeNow(scratch, 0, MARK_SLOT_SIZE, MARK_POSITIONS[sequence % 2]!);
     this.markSequence = sequence;
+    this.markedIndex = this.synced.index;
   }
 
   /** Writes `synced` into both slots, unsynced, so that damage to one cannot bring back an older mark. */

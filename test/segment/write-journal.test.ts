@@ -10,7 +10,7 @@ import { WriteJournal } from '../../src/segment/write-journal/journal.ts';
 import { journalLimits } from '../../src/segment/write-journal/limits.ts';
 import { Prng } from '../support/prng.ts';
 import { SimDisk } from '../support/sim-disk.ts';
-import { batchOf, expectHolds, LOG_UID, Model, openLog, optionsOn } from './support.ts';
+import { batchOf, createLog, expectHolds, LOG_UID, Model, openLog, optionsOn } from './support.ts';
 
 const test = suite('segment/write-journal');
 const FOLDER = `logs/${LOG_UID.toString('hex')}`;
@@ -105,6 +105,25 @@ for (const ending of ['another roll', 'a shutdown and a power cut', 'a failure o
     );
   });
 }
+
+test('a roll of an `interval` log that finds no space for the final mark writes it at the next attempt', async () => {
+  const disk = new SimDisk();
+  const log = await createLog(disk, { durability: { mode: 'interval', ms: 1_000 } });
+  const append = () => {
+    const batch = batchOf('entry');
+    log.append(batch, 0, batch.length, 1, 0);
+    return turn();
+  };
+  await append();
+  const endFault = refuseMarks(disk);
+  log.completeSegment();
+  await append();
+  endFault();
+  await append();
+  await log.close();
+  const reopened = await openLog(disk);
+  assert.equal([reopened.damage, reopened.lastIndex, reopened.segmentSummaries().length], [[], 2, 2]);
+});
 
 test('a checkpoint waits for space for a mark, and does not stop the log', async () => {
   const { disk, journal, log, model, append, tick } = await begin();

@@ -10,7 +10,7 @@ import { Prng } from '../../support/prng.ts';
 import type { DiskOperation, SimDisk } from '../../support/sim-disk.ts';
 import { Violation } from '../core/failure.ts';
 import type { Scheduler } from '../core/scheduler.ts';
-import { JOURNAL_FILES, PAGE } from './parser.ts';
+import { PAGE } from './parser.ts';
 
 /** A node that could use the journal has done so after this many syncs of segments. */
 const SYNCS_TO_REACH = 100;
@@ -67,8 +67,7 @@ export class JournalUse {
   /** What a process does first. The kernel may have dropped the pages of a failed sync since the last one. */
   async replay(disk: SimDisk, logEvent: LogEvent): Promise<JournalConfig> {
     if (this.#prng.chance(0.5)) disk.evictFailedPages();
-    const hasFiles = JOURNAL_FILES.some((path) => disk.media.file(path) !== null);
-    const replayFailure = hasFiles ? await replayWriteJournal(disk, logEvent) : '';
+    const replayFailure = await replayWriteJournal(disk, logEvent);
     return { isShared: false, replayFailure, limits: this.#limits };
   }
 
