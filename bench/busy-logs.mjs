@@ -50,7 +50,9 @@ for (const setup of SETUPS) {
   const loads = LOAD_ORDER.filter((name) => wanted.includes(setup.prefix + name)).map((name) => LOADS[name]);
   if (loads.length === 0) continue;
   const logs = Array.from({ length: loads.at(-1).logCount }, (_, index) => `log-${index}`);
+  const beganMs = performance.now();
   const sides = await startSides({ ...setup, processes, logs }, loads.at(-1).isBuildsOnly);
+  console.log(`\nThe servers started in ${rounded((performance.now() - beganMs) / 1000)} s: ${setup.title}`);
   for (const load of loads) {
     const results = await runLoad(load.isBuildsOnly ? sides.slice(0, 2) : sides, load, logs);
     report(`\n${load.title}; ${setup.title}`, results, 'rate', 'appends/s');
