@@ -3,8 +3,9 @@
 // Named producers write all the time, each through a node of its own, and read back what was acked. At the end each node
 // must have every acked record, once, in order.
 //
-//   npm run chaos -- [--minutes M] [--seed S] [--keep] [--operator]
+//   npm run chaos -- [--minutes M] [--seed S] [--logs N] [--keep] [--operator]
 //
+// --logs adds that many busy logs, and fails unless every node uses its write journal and a restart replays one.
 // Every kind of fault occurs at least once, even if that takes longer than M minutes.
 // The seed decides about faults, not about time: a second run is another one. Ends with `N passed, N failed` (faults).
 import { execFileSync } from 'node:child_process';
@@ -15,21 +16,25 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
+import { hasReplayed, journalMetric, untilJournalCounts } from '../crash/busy-logs.mjs';
 import { BUILT as product, launch, whenReady } from '../support/launcher.mjs';
 import { readOptions } from '../support/run-options.mjs';
+import { BusyProducers } from './busy-logs.mjs';
 import { buildSlowServer, fill, mountSmall, unmount } from './disks.mjs';
 import { Network, whyNoNetwork } from './hosts.mjs';
 
 const values = readOptions({
   name: 'chaos',
-  usage: 'usage: npm run chaos -- [--minutes M] [--seed S] [--keep] [--operator]',
+  usage: 'usage: npm run chaos -- [--minutes M] [--seed S] [--logs N] [--keep] [--operator]',
   options: {
     minutes: { type: 'string', default: '5' },
     seed: { type: 'string', default: String(Date.now() % 1_000_000) },
+    logs: { type: 'string', default: '0' },
     keep: { type: 'boolean', default: false },
     operator: { type: 'boolean', default: false },
   },
-  isValid: ({ minutes, seed }) => Number(minutes) > 0 && /^[0-9]+$/.test(seed),
+  isValid: ({ minutes, seed, logs, operator }) =>
+    Number(minutes) > 0 && /^[0-9]+$/.test(seed) && /^[0-9]+$/.test(logs) && !(operator && Number(logs) > 0),
 });
 
 for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP']) process.on(signal, () => process.exit(130));
@@ -63,7 +68,9 @@ const slowServer = buildSlowServer(join(home, 'slow.cjs'));
 const slowSwitch = join(home, 'slow');
 const small = join(home, 'small');
 const noWire = reason || network.whyNoWire();
-const noSmall = mountSmall(small, 256 + 4 * Math.ceil(Number(values.minutes)));
+const busyLogCount = Number(values.logs);
+const busyProducers = busyLogCount > 0 ? new BusyProducers(busyLogCount) : null;
+const noSmall = mountSmall(small, 256 + 4 * Math.ceil(Number(values.minutes)) + 2 * busyLogCount);
 
 /**
  * `begin` returns what ends the fault; `whyNot` says why it cannot be had here; `only` is the one node that can have it.
@@ -82,6 +89,8 @@ const FAULTS = [
   { name: 'slow down the disk of', only: SLOW_NODE, begin: slowDown },
   { name: 'hang the syncs of', isPartial: true, begin: hang },
   { name: 'cut one path, in one direction, at', whyNot: reason, isPartial: true, begin: cutOneWay },
+  // No disk error stops the journal of n1.
+  ...(busyProducers === null ? [] : [{ name: 'kill, while it uses its write journal,', only: 1, begin: killJournaling }]),
 ];
 /** No fault comes again before all others have come. */
 const due = [];
@@ -110,12 +119,17 @@ await Promise.all(NODES.map(start));
 await using(addresses, (client) => client.logs.create(LOG, { segmentBytes: 1024 * 1024 }));
 const writers = NODES.map((number) => new Writer(number));
 await Promise.all(writers.map((writer) => writer.start()));
+await busyProducers?.start(await connect({ address: addresses, tls }));
+for (const number of busyProducers === null ? [] : NODES) {
+  await judge(`n${number} uses its write journal`, () => untilJournaling(number));
+}
 
 const endMs = performance.now() + Number(values.minutes) * 60_000;
 const kinds = FAULTS.filter(({ whyNot }) => !whyNot).length;
 for (let done = 0; done < kinds || performance.now() < endMs; done++) await disturb();
 await Promise.all(writers.map((writer) => writer.stop()));
 for (const number of NODES) await judge(`n${number} has every acked record, once, in order`, () => checkHistory(number));
+if (busyProducers !== null) await checkBusyLogs();
 console.log(`${writers.reduce((sum, { acked }) => sum + acked.length, 0)} records were acked`);
 console.log(`${totals.passed} passed, ${totals.failed} failed`);
 process.exit(totals.failed === 0 ? 0 : 1);
@@ -127,12 +141,13 @@ async function start(number) {
     process.execPath, '--require', hungSyncs, number === SLOW_NODE ? slowServer : product, 'serve', '--node-name', `n${number}`, '--listen', addresses[number - 1],
     '--data-dir', dataDirectory(number),
     '--tls-dir', number === 1 ? certs : join(certs, `n${number}`), '--join', addresses.join(), '--bootstrap-expect', '3',
+    ...(busyProducers === null ? [] : ['--http-open']),
   ];
   const [program, ...args] = network?.on(number, command) ?? command;
   const node = launch(program, args, { stdio: ['ignore', 'pipe', 'pipe'], env: { ...process.env, SIDELOG_SLOW: slowSwitch } });
   nodes.set(number, node);
   node.stderr.pipe(createWriteStream(join(home, `n${number}.log`), { flags: 'a' }));
-  await whenReady(node, READY_MS).catch((error) => Promise.reject(new Error(`n${number}: ${error.message}; see ${home}/n${number}.log`)));
+  return whenReady(node, READY_MS).catch((error) => Promise.reject(new Error(`n${number}: ${error.message}; see ${home}/n${number}.log`)));
 }
 
 function dataDirectory(number) {
@@ -165,12 +180,28 @@ async function disturb() {
     }
     const sinceMs = performance.now();
     await Promise.all(writers.map((writer) => writer.ackAfter(sinceMs, RECOVER_MS)));
+    await busyProducers?.untilAllProgress(RECOVER_MS);
     for (const [other, node] of nodes) if ((node.exitCode ?? node.signalCode) !== null) throw new Error(`n${other} has ended; see ${home}/n${other}.log`);
     // A client stays with the node that it has fled to, and soon all would use the same one.
     for (const writer of writers) await writer.stop().then(writer.start);
     return `; slowest acks ${writers.map(({ slowestMs }) => Math.round(slowestMs)).join(', ')} ms`;
   });
   await delay(between(0, 2000));
+}
+
+function untilJournaling(number) {
+  return untilJournalCounts(addresses[number - 1], 'write_groups_total', 2 * busyLogCount);
+}
+
+async function killJournaling(number) {
+  await untilJournaling(number);
+  await end(number, 'SIGKILL');
+  return async () => {
+    const { output } = await start(number);
+    // The log has its own pipe, and may arrive after the ready line.
+    await fetch(`http://${addresses[number - 1]}/livez`);
+    if (!hasReplayed(output.stderr)) throw new Error(`n${number} did not replay its write journal`);
+  };
 }
 
 function pause(number) {
@@ -276,16 +307,29 @@ function Writer(number) {
   };
 }
 
+async function readLog(client, log) {
+  const records = [];
+  for (let offset = 0; ; ) {
+    const answer = await client.fetch(log, { from: { offset }, linearizable: true, maxBytes: 4 * 1024 * 1024 });
+    records.push(...answer.records.map((record) => ({ value: String(record.value), offset: record.offset })));
+    if (answer.nextOffset >= answer.committedEnd) return records;
+    offset = answer.nextOffset;
+  }
+}
+
+async function checkBusyLogs() {
+  await judge('the producers of the busy logs finish', () => busyProducers.stop());
+  for (const [index, address] of addresses.entries()) {
+    await judge(`n${index + 1} has every acked record of the busy logs, once, in order`, async () => {
+      await using([address], (client) => busyProducers.check((log) => readLog(client, log)));
+      return `; ${await journalMetric(address, 'write_groups_total')} write groups journaled since its last start`;
+    });
+  }
+  console.log(`${busyProducers.ackedCount} records were acked in ${busyLogCount} busy logs`);
+}
+
 async function checkHistory(number) {
-  const found = await using([addresses[number - 1]], async (client) => {
-    const records = [];
-    for (let offset = 0; ; ) {
-      const answer = await client.fetch(LOG, { from: { offset }, linearizable: true, maxBytes: 4 * 1024 * 1024 });
-      records.push(...answer.records.map((record) => ({ value: String(record.value), offset: record.offset })));
-      if (answer.nextOffset >= answer.committedEnd) return records;
-      offset = answer.nextOffset;
-    }
-  });
+  const found = await using([addresses[number - 1]], (client) => readLog(client, LOG));
   const byValue = new Map(found.map(({ value, offset }) => [value, offset]));
   if (byValue.size !== found.length) throw new Error(`${found.length - byValue.size} records are there twice`);
   for (const { name, acked } of writers) {

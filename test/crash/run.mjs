@@ -1,8 +1,9 @@
 // Kill -9 under load, on the built file: rounds of random timing on one data directory. After each
 // round every acked record must be there, once, in order, byte-identical, without any help.
 //
-//   npm run crash -- [--rounds N] [--seed S] [--nodes PATH,PATH] [--keep]
+//   npm run crash -- [--rounds N] [--seed S] [--logs N] [--nodes PATH,PATH] [--keep]
 //
+// --logs: adds that many busy logs, and fails unless the write journal is used, checkpointed and replayed.
 // --nodes: runtimes to take in turn, so that a log written through one index backend is opened by
 // the other. Ends with `N passed, N failed` (rounds).
 import { execFileSync } from 'node:child_process';
@@ -11,8 +12,10 @@ import { existsSync, mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
+import { fileURLToPath } from 'node:url';
 import { BUILT as product, launch, whenReady } from '../support/launcher.mjs';
 import { readOptions } from '../support/run-options.mjs';
+import { BusyLogs, hasReplayed, untilJournalCounts } from './busy-logs.mjs';
 import { Connection, Op, batch, createLog, fetch, initProducer, produce, readAck, readFetch, readInitProducer } from './wire.mjs';
 
 const LOG = 'crash';
@@ -20,17 +23,18 @@ const SEGMENT_BYTES = 1024 * 1024;
 const STATUS_LOG_EXISTS = 201;
 const STATUS_SHUTTING_DOWN = 11;
 
-const USAGE = 'usage: npm run crash -- [--rounds N] [--seed S] [--nodes PATH,PATH] [--keep]';
+const USAGE = 'usage: npm run crash -- [--rounds N] [--seed S] [--logs N] [--nodes PATH,PATH] [--keep]';
 const values = readOptions({
   name: 'crash',
   usage: USAGE,
   options: {
     rounds: { type: 'string', default: '20' },
     seed: { type: 'string', default: String(Date.now() % 1_000_000) },
+    logs: { type: 'string', default: '0' },
     nodes: { type: 'string', default: process.execPath },
     keep: { type: 'boolean', default: false },
   },
-  isValid: ({ rounds, seed }) => /^[1-9][0-9]*$/.test(rounds) && /^[0-9]+$/.test(seed),
+  isValid: ({ rounds, seed, logs }) => /^[1-9][0-9]*$/.test(rounds) && /^[0-9]+$/.test(seed) && /^[0-9]+$/.test(logs),
 });
 const rounds = Number(values.rounds);
 const nodes = values.nodes.split(',').filter((path) => path === process.execPath || existsSync(path));
@@ -40,6 +44,9 @@ const data = join(home, 'data');
 
 /** What must be true: acked batches by base offset, what may or may not be there, what was seen. */
 const model = { acked: new Map(), unknown: new Map(), verifiedEnd: 0, verifiedHash: createHash('sha256'), seen: new Set(), lastOf: new Map() };
+const busyLogs = Number(values.logs) > 0 ? new BusyLogs(Number(values.logs)) : null;
+/** What the rounds have made the write journal do. `hasCopies` is true if the next start must replay it. */
+const journal = { hasCopies: false, replays: 0, interruptedReplays: 0, checkpoints: 0 };
 let server = null;
 let counter = 0;
 /** The idempotent producer's identity and its batches that were never acked, to be resent as they were. */
@@ -57,7 +64,7 @@ for (let round = 1; round <= rounds; round++) {
     if (round % 10 === 0 || round === rounds) console.log(`round ${round}: ${summary}`);
   } catch (error) {
     totals.failed++;
-    console.log(`round ${round} FAILED: ${error.stack}\nreplay: npm run crash -- --rounds ${round} --seed ${values.seed}; data kept in ${data}`);
+    console.log(`round ${round} FAILED: ${error.stack}\nreplay: npm run crash -- --rounds ${round} --seed ${values.seed} --logs ${values.logs}; data kept in ${data}`);
     break;
   }
 }
@@ -74,7 +81,9 @@ console.log(`${totals.passed} passed, ${totals.failed} failed`);
 process.exit(totals.failed === 0 ? 0 : 1);
 
 async function runRound(round) {
+  if (journal.hasCopies && process.platform === 'linux' && random(4) === 0) await killDuringReplay();
   server = await start(round);
+  const firstOutput = server.output;
   // Some rounds kill in the middle of recovery or of the first open, before any load.
   if (random(8) === 0) {
     await delay(random(30));
@@ -82,17 +91,49 @@ async function runRound(round) {
     server = await start(round + 1);
   }
   await verifyTail();
-  const load = Promise.all([plainLoad('a'), plainLoad('b'), idempotentLoad()]);
-  await delay(20 + random(500));
-  await kill();
-  await load;
+  if (round === 1) await busyLogs?.create(server.port);
+  await checkBusyLogs(firstOutput);
+  const loads = [plainLoad('a'), plainLoad('b'), idempotentLoad(), busyLogs?.writeUntilKilled(server.port)];
+  await Promise.all([...loads, killUnderLoad(round)]);
   return `${model.verifiedEnd} records verified, ${model.acked.size} acked batches wait for the next check`;
+}
+
+/** With busy logs, one round in four does not wait for the write journal, so that it can hit the journal's start. */
+async function killUnderLoad(round) {
+  const delayMs = 20 + random(500);
+  journal.hasCopies = busyLogs !== null && round % 4 !== 0;
+  if (journal.hasCopies && round % 4 === 1) {
+    await untilJournalCounts(server.address, 'checkpoints_total', 1);
+    journal.checkpoints++;
+  }
+  if (journal.hasCopies) await untilJournalCounts(server.address, 'write_groups_total', 200);
+  await delay(delayMs);
+  await kill();
+}
+
+/** A replay syncs each log of the journal twice, so it takes more syncs than this kill allows. */
+async function killDuringReplay() {
+  const preload = fileURLToPath(new URL('../support/kill-at-sync.cjs', import.meta.url));
+  const env = { ...process.env, KILL_AT_SEGMENT_SYNC: String(1 + random(busyLogs.logs.length >> 1)) };
+  const child = launch(nodes[0], ['--require', preload, ...serveArguments()], { env, stdio: 'pipe' });
+  const isReady = await whenReady(child).then(() => true, () => false);
+  if (isReady || child.signalCode !== 'SIGKILL') throw new Error('the replay was not interrupted');
+  journal.interruptedReplays++;
+}
+
+/** `output` is that of the first server that became ready after the last load. */
+async function checkBusyLogs(output) {
+  await busyLogs?.adopt(server.port);
+  if (hasReplayed(output.stderr)) journal.replays++;
+  else if (journal.hasCopies) throw new Error(`the start did not replay the write journal: ${output.stderr}`);
 }
 
 /** Two more starts: everything from the first record, and the offline check of every checksum. */
 async function finalCheck() {
   server = await start(1);
   await verifyTail();
+  await checkBusyLogs(server.output);
+  if ((await busyLogs?.countLost(server.port)) > 0) throw new Error('the busy logs have lost records');
   const incremental = model.verifiedHash.copy().digest('hex');
   const again = createHash('sha256');
   await readFrom(0, (record) => again.update(record.value));
@@ -100,11 +141,21 @@ async function finalCheck() {
   await kill();
   execFileSync(nodes[0], [product, 'verify', '--data-dir', data], { stdio: ['ignore', 'ignore', 'inherit'] });
   console.log(`${model.verifiedEnd} records in all, read again and verified offline`);
+  if (busyLogs === null) return;
+  const { replays, interruptedReplays, checkpoints } = journal;
+  console.log(`${busyLogs.knownCount} records in ${values.logs} busy logs; ${replays} replays of the write journal`);
+  console.log(`${interruptedReplays} kills during a replay, and ${checkpoints} after a checkpoint`);
 }
 
 function start(round) {
   const node = nodes[round % nodes.length];
-  return whenReady(launch(node, [product, 'serve', '--data-dir', data, '--listen', '127.0.0.1:0', '--log-level', 'warn'], { stdio: ['ignore', 'pipe', 'pipe'] }));
+  return whenReady(launch(node, serveArguments(), { stdio: ['ignore', 'pipe', 'pipe'] }));
+}
+
+/** The budget makes the journal's files small, so that checkpoints are frequent. A replay is logged at level info. */
+function serveArguments() {
+  const flags = busyLogs === null ? ['--log-level', 'warn'] : ['--log-level', 'info', '--memory-budget', '128MiB'];
+  return [product, 'serve', '--data-dir', data, '--listen', '127.0.0.1:0', ...flags];
 }
 
 async function kill() {
