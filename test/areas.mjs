@@ -37,7 +37,7 @@ export const AREAS = {
       'test/segment/faults',
       'test/segment/flip',
     ],
-    long: ['test/deploy/power-cut'],
+    long: ['test/crash/power-cut', 'test/deploy/power-cut'],
     simulations: ['worlds', 'journal', 'planted-bugs'],
     steps: ['crash', 'node-26'],
   },

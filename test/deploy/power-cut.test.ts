@@ -1,67 +1,16 @@
 // Simulated power cuts on a real file system. An ext4 image is mounted on a loop device. A copy of the image
 // lacks everything that was only in the page cache, as the disk would after a power cut.
-import { execFileSync, spawnSync } from 'node:child_process';
-import { existsSync, mkdirSync, readdirSync, readFileSync, statSync, writeFileSync } from 'node:fs';
+import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { connect } from '../../src/client/client.ts';
-import { endAll, hasProgram, run, serve, skipUnless, temporaryFolder, until } from '../support/sidecar.ts';
+import { canMount, LoopDisk, unmountAll } from '../support/loop-disk.ts';
+import { endAll, serve, skipUnless, temporaryFolder, until } from '../support/sidecar.ts';
 
 const ROUNDS = Number(process.env['ROUNDS'] ?? 5);
-const mounted: string[] = [];
 
-function unmountAll(): void {
-  for (const path of mounted.splice(0)) spawnSync('umount', ['--lazy', path]);
-}
-
-class LoopDisk {
-  readonly #image: string;
-  readonly path: string;
-
-  /** Mounts a copy of `original`, or a new file system. */
-  constructor(original?: string) {
-    const directory = temporaryFolder();
-    this.#image = join(directory, 'image');
-    this.path = join(directory, 'disk');
-    mkdirSync(this.path);
-    if (original === undefined) execFileSync('mkfs.ext4', ['-q', this.#image, '512M'], { stdio: 'pipe' });
-    else execFileSync('cp', ['--sparse=always', original, this.#image]);
-    // The periodic journal commit would hide a missing sync, and could change the image during a copy.
-    const options = 'loop,commit=600,noauto_da_alloc,noinit_itable';
-    execFileSync('mount', ['-o', options, this.#image, this.path], { stdio: 'pipe' });
-    mounted.push(this.path);
-  }
-
-  /** Returns the disk as it would be after a power cut now. No process may be writing to it. */
-  afterPowerCut(): LoopDisk {
-    return new LoopDisk(this.#image);
-  }
-
-  async sidelog(...args: string[]): Promise<string> {
-    const { code, stdout, stderr } = await run(args, { cwd: this.path });
-    assert.is(code, 0, stdout + stderr);
-    return stdout;
-  }
-
-  /** Returns the contents of all files, by path. */
-  files(): Record<string, string> {
-    const names = readdirSync(this.path, { recursive: true, encoding: 'utf8' });
-    const files = names.filter((name) => statSync(join(this.path, name)).isFile());
-    return Object.fromEntries(files.map((name) => [name, readFileSync(join(this.path, name), 'latin1')]));
-  }
-}
-
-function canMount(): boolean {
-  try {
-    return process.getuid?.() === 0 && hasProgram('mkfs.ext4') && existsSync(new LoopDisk().path);
-  } catch {
-    return false;
-  }
-}
-
-process.prependListener('exit', unmountAll);
 const suiteTest = suite('deploy/power-cut');
 suiteTest.after.each(async () => {
   await endAll();
