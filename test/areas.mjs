@@ -715,6 +715,7 @@ export const AREAS = {
       'test/releases/programs',
       'test/releases/rolling-latest',
       'test/releases/surface',
+      'test/releases/write-journal',
     ],
     long: [
       'test/releases/budget',
