@@ -89,9 +89,9 @@ const FAULTS = [
   { name: 'slow down the disk of', only: SLOW_NODE, begin: slowDown },
   { name: 'hang the syncs of', isPartial: true, begin: hang },
   { name: 'cut one path, in one direction, at', whyNot: reason, isPartial: true, begin: cutOneWay },
-  // No disk error stops the journal of n1.
-  ...(busyProducers === null ? [] : [{ name: 'kill, while it uses its write journal,', only: 1, begin: killJournaling }]),
 ];
+// The node is n1, because no disk error stops its journal.
+if (busyProducers !== null) FAULTS.push({ name: 'kill, while it uses its journal,', only: 1, begin: killJournaling });
 /** No fault comes again before all others have come. */
 const due = [];
 
@@ -147,7 +147,9 @@ async function start(number) {
   const node = launch(program, args, { stdio: ['ignore', 'pipe', 'pipe'], env: { ...process.env, SIDELOG_SLOW: slowSwitch } });
   nodes.set(number, node);
   node.stderr.pipe(createWriteStream(join(home, `n${number}.log`), { flags: 'a' }));
-  return whenReady(node, READY_MS).catch((error) => Promise.reject(new Error(`n${number}: ${error.message}; see ${home}/n${number}.log`)));
+  return whenReady(node, READY_MS).catch((error) => {
+    throw new Error(`n${number}: ${error.message}; see ${home}/n${number}.log`);
+  });
 }
 
 function dataDirectory(number) {

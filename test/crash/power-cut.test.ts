@@ -1,5 +1,6 @@
 // Cuts the power of a real ext4 file system while 64 busy logs use the write journal. Unlike kill -9, a cut discards
-// the segments' unsynced pages, so that acknowledged records remain only in the journal. ROUNDS sets the number of cuts.
+// the segments' unsynced pages, so that acknowledged records remain only in the journal.
+// ROUNDS sets the number of cuts in the first test.
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { suite } from 'uvu';

@@ -64,7 +64,8 @@ for (let round = 1; round <= rounds; round++) {
     if (round % 10 === 0 || round === rounds) console.log(`round ${round}: ${summary}`);
   } catch (error) {
     totals.failed++;
-    console.log(`round ${round} FAILED: ${error.stack}\nreplay: npm run crash -- --rounds ${round} --seed ${values.seed} --logs ${values.logs}; data kept in ${data}`);
+    const command = `npm run crash -- --rounds ${round} --seed ${values.seed} --logs ${values.logs}`;
+    console.log(`round ${round} FAILED: ${error.stack}\nreplay: ${command}; data kept in ${data}`);
     break;
   }
 }
