@@ -1,29 +1,22 @@
 // A build that skips the replay of the write journal, to prove that the power-cut test depends on the replay.
+import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { build } from 'esbuild';
-import { temporaryFolder } from '../support/sidecar.ts';
-import { type Patch, planting } from '../planted/plant.ts';
+import { type Patch, plant } from '../planted/plant.ts';
+import { BUILT, temporaryFolder } from '../support/sidecar.ts';
+
+const SOURCE = 'src/segment/write-journal/replay.ts';
 
 /** The replay writes no copies, but still releases the marks and removes the journal. */
 export const NO_REPLAY_PATCHES: readonly Patch[] = [
-  {
-    file: 'src/segment/write-journal/replay.ts',
-    find: '[...contents.copiesOf(member)]',
-    replace: '[]',
-  },
+  { file: SOURCE, find: '[...contents.copiesOf(member)]', replace: '[]' },
 ];
 
-/** Resolves with the command that runs the build. */
-export async function noReplayBuild(): Promise<string[]> {
-  const outfile = join(temporaryFolder(), 'no-replay.cjs');
-  await build({
-    entryPoints: ['src/main.ts'],
-    outfile,
-    bundle: true,
-    platform: 'node',
-    plugins: [planting(NO_REPLAY_PATCHES)],
-    define: { __SIDELOG_VERSION__: '"no-replay"' },
-    logLevel: 'error',
+/** Patches a copy of the built file, which keeps the source's text. Returns the command that runs the copy. */
+export function noReplayBuild(): string[] {
+  const path = join(temporaryFolder(), 'no-replay.cjs');
+  const text = plant(NO_REPLAY_PATCHES, SOURCE, readFileSync(BUILT, 'utf8'), (problem) => {
+    throw new Error(problem);
   });
-  return [process.execPath, outfile];
+  writeFileSync(path, text);
+  return [process.execPath, path];
 }

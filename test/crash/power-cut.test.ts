@@ -148,7 +148,7 @@ test('a backup after a cut has every acknowledged record, and leaves the journal
 });
 
 test('a build without the replay loses acknowledged records, so the cuts above depend on it', async () => {
-  const program = await noReplayBuild();
+  const program = noReplayBuild();
   const machine = await Machine.create({ program });
   await machine.cutWhileJournaling();
   const copy = machine.disk.afterPowerCut();
