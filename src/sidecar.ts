@@ -184,8 +184,7 @@ async function bringUp(
   const { opened, isCounted } = await countStart(settings, logger, disk);
   const turn = new Turn();
   const { identity, listen } = await belong(settings, logger, trust, disk, opened, turn, room.openLogs);
-  const threadPool = threadPoolSize(process.env['UV_THREADPOOL_SIZE']);
-  if (threadPool <= POOL_RESERVED) logger.log('warn', 'small thread pool', { threadPool, effect: 'syncs and reads wait for each other; unset UV_THREADPOOL_SIZE' });
+  const threadPool = checkThreadPool(logger);
   const config = nodeConfig({ ...settings, listen }, identity, threadPool, room.openLogs);
   const gossip = await beginGossip({ ...settings, listen }, logger, identity, trust, disk, () => running);
   const peers = gossip && await createPeers(settings, logger, isCounted ? identity : withoutLastStart(identity), trust, turn, gossip, () => running);
@@ -221,6 +220,12 @@ async function bringUp(
   reportEarlierSegmentSize(settings.segmentBytes, node.directory, logger);
   if (identity.fresh) await settleIdentity(disk, identity);
   return finishStartup(running, Promise.all([forwards.begin(), pushes?.begin({ service, turn, logger, node: config })]));
+}
+
+function checkThreadPool(logger: Logger): number {
+  const threadPool = threadPoolSize(process.env['UV_THREADPOOL_SIZE']);
+  if (threadPool <= POOL_RESERVED) logger.log('warn', 'small thread pool', { threadPool, effect: 'syncs and reads wait for each other; unset UV_THREADPOOL_SIZE' });
+  return threadPool;
 }
 
 /** Runs before the bucket is opened, because the takeover compares the local logs with it. */
