@@ -27,7 +27,7 @@ export const TARGETS: readonly Target[] = [
 ];
 
 const KEPT = 'test/fuzz/kept';
-/** No input is so hard. */
+/** No input needs so much processor time. */
 const SLOW_MS = 2_000;
 
 export class Fuzzer {
@@ -53,10 +53,11 @@ export class Fuzzer {
 
   async #take(input: Buffer): Promise<void> {
     this.count++;
-    const startMs = performance.now();
+    const before = process.cpuUsage();
     try {
       await this.#target.take(input);
-      const ms = performance.now() - startMs;
+      const { user, system } = process.cpuUsage(before);
+      const ms = (user + system) / 1000;
       if (ms > SLOW_MS) throw new Error(`it took ${Math.round(ms)} ms`);
     } catch (error) {
       const { name } = this.#target;
