@@ -32,7 +32,9 @@ const CASES = SETUPS.flatMap(({ prefix }) => LOAD_ORDER.map((load) => prefix + l
 const DEFAULT_CASES = [...LOAD_ORDER, 'cloud-128', 'three-128', 'three-cloud-128'];
 /** V8 compiles during this time, before the first round of a case. */
 const WARM_UP_MS = 2000;
-const WARM_UPS_MAX = 10;
+const WARM_UPS_MAX = 15;
+/** With many logs, a Node.js server needs about this many appends to reach its speed. */
+const WARM_UP_APPENDS = 20_000;
 /** An idle log leaves the journal, and joins it again during this time at the start of a turn. */
 const LEAD_IN_MS = 300;
 
@@ -87,9 +89,11 @@ async function runLoad(sides, { writerCount, logCount }, allLogs) {
 
 /** A new cluster still balances its leaders, which must not count as elections under load. */
 async function warmUp(side, logs, writerCount) {
+  let appendsLeft = side.hasTerms && logs.length > 1 ? WARM_UP_APPENDS : 0;
   for (let turn = 0; turn < WARM_UPS_MAX; turn++) {
-    const { movedLeaders, errors, longestMs } = await takeTurn(side, logs, writerCount, WARM_UP_MS);
-    if (movedLeaders === 0 && errors.length === 0 && longestMs < WARM_UP_MS / 2) return;
+    const { count, movedLeaders, errors, longestMs } = await takeTurn(side, logs, writerCount, WARM_UP_MS);
+    appendsLeft -= count;
+    if (appendsLeft <= 0 && movedLeaders === 0 && errors.length === 0 && longestMs < WARM_UP_MS / 2) return;
   }
   console.log(`${side.label} is not steady after ${WARM_UPS_MAX} warm-up turns`);
 }
