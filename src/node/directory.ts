@@ -54,6 +54,8 @@ export interface Directory {
    * when it is not certain, or not so any more.
    */
   confirm(name: string, uid: string | null, refuse: (code: ErrorCode, options: ErrorOptions) => void): void;
+  /** Resolves when this node knows every change that was complete before the call. Rejects with ProtocolError. */
+  refresh(): Promise<void>;
   /** Logs whose name begins with `prefix`, in the order of their names as bytes (names are ASCII). */
   list(prefix: string): Place[];
   /** The same for deleted logs that can be restored. Of one name the latest deletion comes first. */
@@ -117,6 +119,10 @@ export class LocalDirectory implements Directory, ReplicaOwner {
     if (holder !== '') refuse(ErrorCode.LOG_CHANGED, { logUid: Buffer.from(holder, 'hex') });
     else if (doubt !== '') refuse(ErrorCode.LOG_STOPPED, { message: doubt });
     else refuse(ErrorCode.LOG_NOT_FOUND, {});
+  }
+
+  refresh(): Promise<void> {
+    return Promise.resolve();
   }
 
   list(prefix: string): LocalPlace[] {

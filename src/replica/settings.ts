@@ -6,6 +6,7 @@
 import { crc32 } from '../wire/checksum.ts';
 import { faultOfInterval, faultOfReplication, faultOfSegmentBytes } from '../wire/log-rules.ts';
 import { COMPRESSIONS_DEFAULT, Durability } from '../wire/ops.ts';
+import type { TopicFields } from '../wire/partitions.ts';
 
 export const SEGMENT_BYTES_DEFAULT = 64 * 1024 * 1024;
 
@@ -15,7 +16,7 @@ const COMPRESSIONS_KNOWN = 0b111;
 /** A segment gets no more entries after this time, whatever the retention. */
 const SEGMENT_AGE_MS_MAX = 7 * 24 * 3600 * 1000;
 
-export interface LogSettings {
+export interface LogSettings extends TopicFields {
   durability: Durability;
   /** Milliseconds between syncs with durability `interval`, else 0. */
   intervalMs: number;

@@ -143,6 +143,10 @@ export class ClusterDirectory implements Directory, ReplicaOwner {
     );
   }
 
+  refresh(): Promise<void> {
+    return this.#own.refresh(this.#context.clock.monotonicMs() + CONFIRM_MS);
+  }
+
   list(prefix: string): Place[] {
     const logs = [...this.#own.catalog.logs.values()].filter((log) => isServed(log) && log.name !== CLUSTER_LOG && log.name.startsWith(prefix));
     return logs.sort((a, b) => (a.name < b.name ? -1 : 1)).map((log) => this.#place(log));

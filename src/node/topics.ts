@@ -1,0 +1,38 @@
+// Finds the logs of partitioned topics (wire/partitions.ts) in the directory, without opening a log.
+//
+// Invariant: a log is a topic's partition only if its name, its index and its series all match the head.
+import { parsePartitionName, partitionName, type TopicPartition } from '../wire/partitions.ts';
+import type { Directory, LogFacts, Place } from './directory.ts';
+
+export type LogFinder = Pick<Directory, 'find'>;
+
+/** Returns null if the partition's log is missing, or if an unrelated log has its name. */
+export function findPartition(directory: LogFinder, head: LogFacts, index: number): Place | null {
+  const place = directory.find(partitionName(head.name, index));
+  if (place === null) return null;
+  const { series, partition } = place.log.settings;
+  return series === head.settings.series && partition === index ? place : null;
+}
+
+/** Returns the head of the topic to which a partition belongs. Returns null for any other log, or without a head. */
+export function findHead(directory: LogFinder, log: LogFacts): Place | null {
+  const name = partitionOfLog(log);
+  const head = name === null ? null : directory.find(name.topic);
+  if (head?.log.settings.partitionCount === undefined) return null;
+  return head.log.settings.series === log.settings.series ? head : null;
+}
+
+/** Returns null unless the log was created as a partition. Its head may be missing. */
+export function partitionOfLog({ name, settings }: LogFacts): TopicPartition | null {
+  const parsed = settings.partition === undefined ? null : parsePartitionName(name);
+  return parsed !== null && parsed.index === settings.partition ? parsed : null;
+}
+
+/** Returns the name against which a permission on `log` is checked: its topic's if it is a partition. */
+export function permissionNameOf(directory: LogFinder, log: string): string {
+  const parsed = parsePartitionName(log);
+  if (parsed === null) return log;
+  const place = directory.find(log);
+  if (place !== null) return partitionOfLog(place.log)?.topic ?? log;
+  return parsed.index < (directory.find(parsed.topic)?.log.settings.partitionCount ?? 0) ? parsed.topic : log;
+}
