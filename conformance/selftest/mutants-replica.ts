@@ -151,7 +151,7 @@ export const replicaMutants: readonly Fault[] = [
   { faults: { 'settings-unchecked': 'memory and interval logs may have copies' }, file: 'src/wire/log-rules.ts',
     find: 'if (durability !== Durability.FSYNC && replication > 1) return', replace: "if (durability !== Durability.FSYNC && replication > 1 && !MUT('settings-unchecked')) return" },
   { faults: { 'alter-half': 'ALTER_LOG is not checked' }, file: SETTINGS,
-    find: 'return settingsFromWish(altered, settings.segmentBytes);', replace: "return MUT('alter-half') ? altered : settingsFromWish(altered, settings.segmentBytes);" },
+    find: '= settingsFromWish(altered, settings.segmentBytes);', replace: "= MUT('alter-half') ? altered : settingsFromWish(altered, settings.segmentBytes);" },
   { faults: { 'uid-by-name': 'a log of the same name has the same uid' }, file: 'src/node/directory.ts',
     find: "const uid = this.#context.randomBytes(16).toString('hex');",
     replace: "const uid = MUT('uid-by-name') ? require('node:crypto').createHash('sha256').update(name).digest('hex').slice(0, 32) : this.#context.randomBytes(16).toString('hex');" },

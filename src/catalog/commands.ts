@@ -177,5 +177,10 @@ function readChange(f: Fields): SettingsChange {
   return {
     retainBytes: f.countOrNone('retainBytes'), retainMs: f.countOrNone('retainMs'), replication: f.count('replication'),
     compressions: f.count('compressions'),
+    ...(f.has('partitions') && { partitions: f.one('partitions', readGrowth) }),
   };
+}
+
+function readGrowth(f: Fields): SettingsChange['partitions'] {
+  return { from: f.count('from'), to: f.count('to') };
 }

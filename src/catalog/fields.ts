@@ -1,6 +1,7 @@
 // Reads the catalog's JSON: fields of commands and of the image in a snapshot. What is read is built anew, field by field
 // and in one order, so unknown fields stay out and equal states have equal bytes.
 import type { LogFigures, LogSettings } from '../replica/settings.ts';
+import type { TopicFields } from '../wire/partitions.ts';
 import type { CatalogLog, CatalogNode, Deletion, FormerMember, Id, Member, NodeFacts } from './types.ts';
 
 /** A field is missing or has another type than it should. */
@@ -100,8 +101,15 @@ export function readSettings(f: Fields): LogSettings {
   return {
     durability: f.count('durability') as LogSettings['durability'], intervalMs: f.count('intervalMs'), replication: f.count('replication'),
     retainBytes: f.count('retainBytes'), retainMs: f.count('retainMs'), segmentBytes: f.count('segmentBytes'),
-    compressions: f.count('compressions'),
+    compressions: f.count('compressions'), ...readTopicFields(f),
   };
+}
+
+function readTopicFields(f: Fields): TopicFields {
+  if (!f.has('series')) return {};
+  const series = f.text('series');
+  if (f.has('partitionCount')) return { series, partitionCount: f.count('partitionCount') };
+  return { series, partition: f.count('partition') };
 }
 
 export function readFigures(f: Fields): LogFigures {

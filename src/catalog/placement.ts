@@ -74,7 +74,9 @@ export function pickServers(catalog: Catalog, health: Health, loads: ReadonlyMap
 }
 
 /** The same with full ones, which come last. */
-function bestServers(catalog: Catalog, health: Health, loads: ReadonlyMap<Id, number>, count: number, taken: readonly Id[]): Id[] {
+function bestServers(
+  catalog: Catalog, health: Health, loads: ReadonlyMap<Id, number>, count: number, taken: readonly Id[], order = loads,
+): Id[] {
   const zones = new Set(taken.map((nodeId) => catalog.nodes.get(nodeId)?.zone ?? ''));
   const candidates = serversOf(catalog).filter(({ nodeId }) => health.get(nodeId)?.isAlive === true && !taken.includes(nodeId));
   const picked: Id[] = [];
@@ -90,7 +92,7 @@ function bestServers(catalog: Catalog, health: Health, loads: ReadonlyMap<Id, nu
   function rank(node: CatalogNode): readonly number[] {
     const { nodeId, zone } = node;
     const { freeBytes, isDiskStuck } = health.get(nodeId)!;
-    return [isFull(node, loads) ? 1 : 0, isDiskStuck ? 1 : 0, freeBytes < FREE_BYTES_MIN ? 1 : 0, zone !== '' && zones.has(zone) ? 1 : 0, loads.get(nodeId) ?? 0, -freeBytes];
+    return [isFull(node, loads) ? 1 : 0, isDiskStuck ? 1 : 0, freeBytes < FREE_BYTES_MIN ? 1 : 0, zone !== '' && zones.has(zone) ? 1 : 0, order.get(nodeId) ?? 0, -freeBytes];
   }
 }
 
@@ -99,11 +101,22 @@ function compare(a: readonly number[], b: readonly number[]): number {
   return 0;
 }
 
+/**
+ * Orders the servers for a topic's partition, so that consecutive partitions begin with consecutive servers. The loads
+ * cannot do that, because all partitions are placed before the first one is counted.
+ */
+function turnsOf(catalog: Catalog, health: Health, { series, partition }: LogSettings): Map<Id, number> | undefined {
+  if (series === undefined || partition === undefined) return undefined;
+  const ids = serversOf(catalog).flatMap(({ nodeId }) => (health.get(nodeId)?.isAlive ? nodeId : [])).sort();
+  const first = (Number.parseInt(series.slice(0, 4), 16) + partition) % ids.length;
+  return new Map(ids.map((nodeId, i) => [nodeId, (i - first + ids.length) % ids.length]));
+}
+
 /** The members of a new log; empty when no server is alive. Voters found it together, a learner is caught up afterwards. */
 export function placeLog(catalog: Catalog, health: Health, settings: LogSettings): MemberWish[] {
   const copies = copiesAsked(settings);
   // With a full server the log is refused. Without it, it would have fewer copies than its maker expects.
-  const picked = bestServers(catalog, health, countReplicas(catalog), copies, []);
+  const picked = bestServers(catalog, health, countReplicas(catalog), copies, [], turnsOf(catalog, health, settings));
   // Two living voters and a dead one keep each record twice. With the living alone, one would vote.
   if (picked.length === 2 && copies > 2) picked.push(...serversOf(catalog).map(({ nodeId }) => nodeId).filter((id) => !picked.includes(id)).slice(0, 1));
   const voters = votersOfCopies(picked.length);

@@ -1,5 +1,6 @@
 // Places each schedule log on the same nodes as its target log, with the same number of replicas, so that the
 // two fail together and are backed up together. When the target moves, the schedule log follows.
+import { NO_CHANGE } from '../replica/settings.ts';
 import { isScheduleLog, targetOf } from '../wire/schedules/schedule-log.ts';
 import type { Catalog } from './catalog.ts';
 import type { Command, MemberWish } from './commands.ts';
@@ -9,8 +10,6 @@ import type { Health } from './placement.ts';
 import type { CatalogLog } from './types.ts';
 import { takesReplicas } from './types.ts';
 import { hasMajority, isAlive } from './wishes.ts';
-
-const NO_CHANGE = { retainBytes: -1, retainMs: -1, compressions: 0 };
 
 function liveTargetOf(catalog: Catalog, name: string): CatalogLog | null {
   const target = isScheduleLog(name) ? catalog.named(targetOf(name)) : null;

@@ -50,9 +50,20 @@ const ALTERABLE_OPTIONS: OptionSpecs = {
 export const ALTER_OPTIONS: OptionSpecs = {
   ...ALTERABLE_OPTIONS,
   'no-key-index': { type: 'boolean', help: 'delete the key index' },
+  partitions: { type: 'string', hint: 'N', help: 'raise the number of partitions of a partitioned topic' },
+  'recreate-partition': {
+    type: 'string',
+    hint: 'N',
+    help: 'replace this offline partition with an empty one',
+  },
 };
 
 export const CREATE_OPTIONS: OptionSpecs = {
+  partitions: {
+    type: 'string',
+    hint: 'N',
+    help: 'create a topic whose records are in N logs, LOG.p0 and up (at most 64)',
+  },
   durability: {
     type: 'string',
     hint: 'MODE',

@@ -74,13 +74,15 @@ export async function withStreamFacts(
     const { contentType, ttlSeconds, expiresAtMs, closed, budgetBytes, dropRead } = whole;
     const facts = { contentType, ttlSeconds, expiresAtMs, closed, budgetBytes, dropRead };
     // Older servers have no idempotency window.
-    const { idempotencyWindowMs, keyIndex, compact } = whole;
+    const { idempotencyWindowMs, keyIndex, compact, partitions, offlinePartitions, topic, partition } = whole;
     return {
       ...description,
       ...facts,
       ...(idempotencyWindowMs > 0 && { idempotencyWindowMs }),
       ...(keyIndex && { keyIndex }),
       ...(compact !== undefined && { compact }),
+      ...(partitions !== undefined && { partitions, offlinePartitions }),
+      ...(topic !== undefined && { topic, partition }),
     };
   } catch (error) {
     // Older servers lack this endpoint, and a node without a leader cannot confirm these properties.

@@ -17,6 +17,10 @@ import { counted, JSON_OPTION, printResult, wantsJson } from './output.ts';
 import { fetchPage } from './page.ts';
 import { printJson, writeStdout } from './stdout.ts';
 import { formatTable } from './terminal.ts';
+import {
+  foldTopics, partitionsCell, partitionTable, recordLogsOf, type TopicSummary, withPartitions,
+} from './topics/listing.ts';
+import { changeTopic, createTopic, partitionChanges } from './topics/requests.ts';
 
 const YES_OPTION = { type: 'boolean', help: 'delete without confirmation' } as const;
 
@@ -34,7 +38,16 @@ const COMMANDS: readonly LogCommand[] = [
       const [log] = operands as [string];
       const settings = createSettings(values);
       const stream = streamSettings(values);
+      const { partitions = 1 } = partitionChanges(values);
+      if (partitions > 1 && stream !== null) {
+        throw new CliError('--partitions cannot be combined with --content-type: a stream is one log', Exit.usage);
+      }
       return async (client) => {
+        if (partitions > 1) {
+          const logUid = await createTopic(values, log, { ...settings, partitions });
+          printResult(values, { log, logUid, partitions }, `Created topic "${log}" with ${partitions} partitions.`);
+          return tellMissingNodes(client, log, settings);
+        }
         const { logUid } = await client.logs.create(log, settings);
         if (stream !== null) await makeStream(values, log, stream);
         printResult(values, { log, logUid }, `Created log "${log}".`);
@@ -51,7 +64,7 @@ const COMMANDS: readonly LogCommand[] = [
     prepare: ({ values, operands }) => async (client) => {
       const trash = values['deleted'] === true;
       const listed = await client.logs.list({ prefix: operands[0] ?? '', trash });
-      const logs = trash ? listed : await markCompacted(client, listed);
+      const logs = trash ? listed : await markCompacted(client, await foldTopics(values, operands[0] ?? '', listed));
       if (wantsJson(values)) logs.forEach(printJson);
       else if (logs.length > 0) void writeStdout(tableOf(logs, trash ? 'DELETED' : 'CREATED'));
       else {
@@ -65,10 +78,13 @@ const COMMANDS: readonly LogCommand[] = [
     summary: 'show a log and its settings',
     options: {},
     prepare: ({ values, operands }) => async (client) => {
-      const description = await withIndexProgress(client, await withStreamFacts(values, await client.logs.describe(operands[0]!)));
-      const compaction = 'compact' in description && description.compact === true ? await compactionStatus(client, description.log) : null;
-      if (wantsJson(values)) printJson({ ...description, ...(compaction && { compaction }) });
-      else void writeStdout(fieldTable(description, compaction));
+      const own = await withIndexProgress(client, await withStreamFacts(values, await client.logs.describe(operands[0]!)));
+      const { partitionLogs, ...description } = await withPartitions(client, own);
+      const hasStatus = 'compact' in description && description.compact === true && partitionLogs === undefined;
+      const compaction = hasStatus ? await compactionStatus(client, description.log) : null;
+      if (wantsJson(values)) return printJson({ ...description, partitionLogs, ...(compaction && { compaction }) });
+      void writeStdout(fieldTable(description, compaction));
+      if (partitionLogs?.length) void writeStdout(`\n${partitionTable(partitionLogs)}`);
     },
   },
   {
@@ -76,28 +92,7 @@ const COMMANDS: readonly LogCommand[] = [
     summary: 'change the retention, replication or other settings of a log',
     options: { ...ALTER_OPTIONS, yes: YES_OPTION },
     details: 'Asks for confirmation before it deletes records or replicas; scripts pass --yes.',
-    prepare({ values, operands }) {
-      const [log] = operands as [string];
-      const changes = alteration(values);
-      if (Object.values(changes).every((change) => change === undefined)) {
-        throw new CliError(`nothing to change: give ${Object.keys(ALTER_OPTIONS).map((name) => `--${name}`).join(', ')}`, Exit.usage);
-      }
-      return async (client) => {
-        for (const effectOf of values['yes'] === true ? [] : [effectOfRetention, effectOfReplication]) {
-          const effect = await effectOf(client, log, changes);
-          if (effect !== null) await confirm(values, effect);
-        }
-        const dropped = values['yes'] === true ? null : await effectOfDropRead(client, log, changes);
-        if (dropped !== null && !(await client.logs.settings(log)).dropRead) await confirm(values, dropped);
-        printLibraryWarnings();
-        await client.logs.alter(log, changes);
-        const now = await client.logs.describe(log);
-        const changed = Object.entries(changes).filter(([, value]) => value !== undefined);
-        const settings = changed.map(([name, value]) => `  ${LABELS[name] ?? name}: ${shown(name, value)}`);
-        printResult(values, now, `Changed log "${log}":`, ...settings);
-        await tellMissingNodes(client, log, changes);
-      };
-    },
+    prepare: prepareAlter,
   },
   {
     name: 'log buffer', operands: 'LOG', arity: [1, 1],
@@ -116,7 +111,7 @@ const COMMANDS: readonly LogCommand[] = [
       // A list is answered also when no node of the log is left.
       const listed = (await client.logs.list({ prefix: log })).find((one) => one.log === log);
       const { logUid } = listed ?? (await client.logs.describe(log));
-      const backlog = await backlogOf(values, log);
+      const backlog = await backlogOf(values, await recordLogsOf(client, values, log));
       const isAtTerminal = process.stdin.isTTY && process.stdout.isTTY && process.stderr.isTTY;
       if (backlog !== '' && isAtTerminal) await confirm(values, `log "${log}" still has ${backlog}`);
       await client.logs.delete(log, { logUid });
@@ -139,7 +134,8 @@ const COMMANDS: readonly LogCommand[] = [
         const { logUid } = await client.logs.restore(log, uid).catch((error: unknown) => {
           if (!(error instanceof SidelogError) || error.code !== ErrorCode.LOG_EXISTS) throw error;
           const remedy = 'bring the deleted one back under another name with --as LOG';
-          throw new CliError(`a log "${log}" exists already (LOG_EXISTS); ${remedy}`);
+          const taken = error.detail.field === 'partitions' ? error.ownMessage : `a log "${log}" exists already`;
+          throw new CliError(`${taken} (LOG_EXISTS); ${remedy}`);
         });
         printResult(values, { log, logUid }, `Brought back log "${log}", under the new log_uid ${logUid}.`);
       };
@@ -177,6 +173,48 @@ export const logCommands: readonly Command[] = COMMANDS.map(({ prepare, ...comma
   },
 }));
 
+function prepareAlter({ values, operands }: CommandInput): (client: Client) => Promise<void> {
+  const [log] = operands as [string];
+  const changes = alteration(values);
+  const { partitions, recreatePartition } = partitionChanges(values);
+  const given = Object.entries({ ...changes, partitions, recreatePartition });
+  const changed = given.filter(([, value]) => value !== undefined);
+  if (changed.length === 0) {
+    throw new CliError(`nothing to change: give ${Object.keys(ALTER_OPTIONS).map((name) => `--${name}`).join(', ')}`, Exit.usage);
+  }
+  return async (client) => {
+    if (values['yes'] !== true) await confirmAlteration(client, values, log, changes);
+    printLibraryWarnings();
+    if (recreatePartition !== undefined) await changeTopic(values, log, 'PATCH', { recreatePartition });
+    if (Object.values(changes).some((change) => change !== undefined)) await client.logs.alter(log, changes);
+    if (partitions !== undefined) await changeTopic(values, log, 'PATCH', { partitions });
+    const now = await client.logs.describe(log);
+    const settings = changed.map(([name, value]) => `  ${LABELS[name] ?? name}: ${shown(name, value)}`);
+    printResult(values, now, `Changed log "${log}":`, ...settings);
+    await tellMissingNodes(client, log, changes);
+  };
+}
+
+async function confirmAlteration(client: Client, values: OptionValues, log: string, changes: LogAlteration): Promise<void> {
+  const deletes = changes.retainMs || changes.retainBytes || changes.dropRead;
+  const logs = deletes ? await recordLogsOf(client, values, log) : [];
+  const retention = await effectOnRecords(logs, (one) => effectOfRetention(client, one, changes));
+  if (retention !== null) await confirm(values, retention);
+  const replication = await effectOfReplication(client, log, changes);
+  if (replication !== null) await confirm(values, replication);
+  const dropped = await effectOnRecords(logs, (one) => effectOfDropRead(client, one, changes));
+  if (dropped !== null && !(await client.logs.settings(log)).dropRead) await confirm(values, dropped);
+}
+
+/** For a partitioned topic, returns the effect on the first partition that has one, and counts the others. */
+async function effectOnRecords(
+  logs: readonly string[], effectOf: (log: string) => Promise<string | null>,
+): Promise<string | null> {
+  const effects = (await Promise.all(logs.map(effectOf))).filter((one) => one !== null);
+  if (effects.length <= 1) return effects[0] ?? null;
+  return `${effects[0]}; it also affects ${counted(effects.length - 1, 'other partition')}`;
+}
+
 function prepareBuffer({ values, operands }: CommandInput): (client: Client) => Promise<void> {
   const [log] = operands as [string];
   const { budgetBytes, dropRead } = bufferChanges(values);
@@ -186,7 +224,9 @@ function prepareBuffer({ values, operands }: CommandInput): (client: Client) => 
   const ask = (query: unknown, method: string): Promise<BufferPage> =>
     fetchPage(connectOptions(values), `/v1/stream/${encodeURIComponent(log)}?${query}`, (page: BufferPage) => page.dropRead !== undefined, method);
   return async (client) => {
-    const effect = values['yes'] === true ? null : await effectOfDropRead(client, log, { dropRead });
+    const effectOf = (one: string): Promise<string | null> => effectOfDropRead(client, one, { dropRead });
+    const mustAsk = values['yes'] !== true && dropRead === true;
+    const effect = mustAsk ? await effectOnRecords(await recordLogsOf(client, values, log), effectOf) : null;
     // A missing log is reported with its error code, which the HTTP request below would omit.
     await client.logs.describe(log);
     const now = await ask('buffer', 'GET');
@@ -317,21 +357,34 @@ const LABELS: Readonly<Record<string, string>> = {
   compact: 'compacted',
   keyIndexEnd: 'indexed up to offset',
   keyIndexBytes: 'key index size',
+  offlinePartitions: 'offline partitions',
+  recreatePartition: 'recreated partition',
 };
 
+/** These describe the empty head of a topic, and not its records. */
+const HEAD_FIELDS = ['logStart', 'committedEnd', 'fence', 'term', 'leader', 'replicas', 'keyIndexEnd', 'keyIndexBytes'];
+
 function fieldTable(description: LogDescription, compaction: CompactionStatus | null): string {
-  const rows = Object.entries(description).map(([name, value]) => [LABELS[name] ?? name, shown(name, value)]);
+  const hidden = 'partitions' in description ? HEAD_FIELDS : [];
+  const fields = Object.entries(description).filter(([name]) => !hidden.includes(name));
+  const rows = fields.map(([name, value]) => [LABELS[name] ?? name, shown(name, value)]);
   return formatTable([['FIELD', 'VALUE'], ...rows, ...(compaction === null ? [] : compactionRows(compaction))]);
 }
 
-function tableOf(logs: readonly ListedLog[], timeColumn: string): string {
+function tableOf(logs: readonly (ListedLog & TopicSummary)[], timeColumn: string): string {
   const marks = logs.some(({ compact }) => compact);
-  const rows = logs.map(({ log, logStart, committedEnd, bytes, durability, created, logUid, compact }) => [
-    // Even an empty log has bytes: none means that no node with a copy has answered.
-    log, ...(bytes === 0 ? ['?', '?', '?'] : [String(committedEnd - logStart), String(logStart), formatSize(bytes)]), durability, shown('created', created), logUid,
-    ...(marks ? [compact ? 'yes' : 'no'] : []),
-  ]);
-  return formatTable([['LOG', 'RECORDS', 'FROM', 'SIZE', 'DURABILITY', timeColumn, 'LOG_UID', ...(marks ? ['COMPACTED'] : [])], ...rows]);
+  const hasTopics = logs.some(({ partitions }) => partitions !== undefined);
+  const rows = logs.map((one) => {
+    const { log, logStart, committedEnd, bytes, durability, created, logUid, compact, records } = one;
+    const range = records === undefined ? [String(committedEnd - logStart), String(logStart)] : [String(records), '-'];
+    return [
+      // Even an empty log has bytes: none means that no node with a copy has answered.
+      log, ...(bytes === 0 ? ['?', '?', '?'] : [...range, formatSize(bytes)]), durability, shown('created', created), logUid,
+      ...(marks ? [compact ? 'yes' : 'no'] : []), ...(hasTopics ? [partitionsCell(one)] : []),
+    ];
+  });
+  const optional = [...(marks ? ['COMPACTED'] : []), ...(hasTopics ? ['PARTITIONS'] : [])];
+  return formatTable([['LOG', 'RECORDS', 'FROM', 'SIZE', 'DURABILITY', timeColumn, 'LOG_UID', ...optional], ...rows]);
 }
 
 /** A field of a description for a person: sizes, durations and times with their units. */
@@ -344,5 +397,5 @@ function shown(name: string, value: unknown): string {
   if (typeof value === 'number' && /bytes$/i.test(name)) return formatSize(value);
   if (typeof value === 'number' && /Ms$/.test(name)) return exactDuration(value);
   if (name === 'replicas') return (value as LogDescription['replicas']).map(({ node, role }) => `${node} (${role})`).join(', ');
-  return Array.isArray(value) ? value.join(', ') : String(value);
+  return Array.isArray(value) ? value.join(', ') || 'none' : String(value);
 }

@@ -12,7 +12,7 @@ import { noneReachable, unreachable, UnreachableError } from './unreachable.ts';
 const TIMEOUT_MS = 5000;
 const ANSWER_SIZE_MAX = 64 * 1024 * 1024;
 
-type Asked = RequestOptions & { readonly body: string };
+type Asked = RequestOptions & { readonly body: string; readonly timeoutMs?: number | undefined };
 
 interface Answer {
   readonly status: number;
@@ -38,14 +38,15 @@ export function hasStatus(error: unknown, ...statuses: number[]): boolean {
 
 /** Of the first server that can be reached. `list` is a field of every answer that is a list, or a test of the answer. Rejects with CliError. */
 export async function fetchPage<Page extends object>(
-  { address, tls, token }: ServerOptions, path: string, list: Sign<Page>, method = 'GET', body = '',
+  { address, tls, token, timeoutMs }: ServerOptions & { readonly timeoutMs?: number },
+  path: string, list: Sign<Page>, method = 'GET', body = '',
 ): Promise<Page> {
   // Encoded, because Node throws for what no header can hold. No real token changes by it.
   const headers = { host: 'localhost', ...(typeof token === 'string' && { authorization: `Bearer ${encodeURI(token)}` }) };
   const failures: UnreachableError[] = [];
   for (const one of address) {
     try {
-      return await pageOf(one, tls, { path, method, headers, body }, list);
+      return await pageOf(one, tls, { path, method, headers, body, timeoutMs }, list);
     } catch (error) {
       if (!(error instanceof UnreachableError)) throw error;
       failures.push(error);
@@ -68,11 +69,12 @@ export async function fetchServerTime({ address, tls }: ServerOptions): Promise<
 async function pageOf<Page extends object>(address: string, tls: ServerOptions['tls'], what: Asked, list: Sign<Page>): Promise<Page> {
   const { status, body } = await get(address, tls, what);
   // A sidelog server refuses with one line. Any longer answer comes from another program.
-  const refusal = status === 200 ? '' : lineOf(body);
+  const isSuccess = status === 200 || status === 201;
+  const refusal = isSuccess ? '' : lineOf(body);
   // One that is not ready says at length what it waits for.
-  const line = status === 503 ? /^.{1,4100}\n$/ : /^.{1,200}\n$/;
+  const line = status === 503 ? /^.{1,4100}\n$/ : /^.{1,500}\n$/;
   if (line.test(refusal)) throw new PageError(address, status, refusal.trim() + credentialsAdvice(status, tls, what));
-  const answer = status === 200 ? parsed(body, list) : null;
+  const answer = isSuccess ? parsed(body, list) : null;
   if (answer === null) throw new UnreachableError(`${address}: it is no sidelog server`);
   return answer;
 }
@@ -113,9 +115,10 @@ function requestOptions(address: string, tls: ServerOptions['tls']): RequestOpti
 }
 
 function get(address: string, tls: ServerOptions['tls'], what: Asked): Promise<Answer> {
-  const options = { ...requestOptions(address, tls), ...what };
+  const { timeoutMs = TIMEOUT_MS, ...asked } = what;
+  const options = { ...requestOptions(address, tls), ...asked };
   return new Promise((resolve, reject) => {
-    const timer = setTimeout(() => request.destroy(new Error(`no answer within ${TIMEOUT_MS / 1000} s`)), TIMEOUT_MS);
+    const timer = setTimeout(() => request.destroy(new Error(`no answer within ${timeoutMs / 1000} s`)), timeoutMs);
     const fail = (error: Error): void => reject(unreachable(address, tls !== undefined, error));
     const take = (response: IncomingMessage): void => {
       let body = '';

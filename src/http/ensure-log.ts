@@ -1,5 +1,6 @@
 // The first step of a PUT: finds the log, or creates it. Many clients may do so at once, on any nodes.
 import { ErrorCode, hasCode, ProtocolError } from '../wire/errors.ts';
+import { CREATE_TOPIC } from '../wire/operations/topics.ts';
 import type { Logs, LogState, NewSettings } from '../wire/session/logs.ts';
 import { notNow } from './http-error.ts';
 import type { HttpError } from './http-error.ts';
@@ -13,22 +14,29 @@ interface Ensured {
   readonly found: LogState | null;
 }
 
-/** `check` receives the log's state, or null if the log does not exist, and may throw to abort the call. */
+/**
+ * `check` receives the log's state, or null if the log does not exist, and may throw to abort the call. With several
+ * `partitions`, this creates only the head of a topic, and an unfinished topic counts as missing.
+ */
 export async function ensureLog(
   logs: Logs,
   log: string,
   settings: NewSettings,
   check: (state: LogState | null) => void,
+  partitions = 1,
 ): Promise<Ensured> {
   for (let tries = 0; tries < TRIES_MAX; tries++) {
-    const found = await logs.confirmedState({ log }).catch(keepIfMissing);
+    let found = await logs.confirmedState({ log }).catch(keepIfMissing);
+    if (partitions > 1 && isUnfinishedTopic(logs, log)) found = new ProtocolError(ErrorCode.LOG_NOT_FOUND);
     if (!(found instanceof ProtocolError)) {
       check(found);
       return { logUid: found.logUid, found };
     }
     try {
       check(null);
-      return { logUid: await logs.create(log, settings), found: null };
+      if (partitions === 1) return { logUid: await logs.create(log, settings), found: null };
+      const { logUid } = await logs.invoke(CREATE_TOPIC, { ...settings, log, partitions });
+      return { logUid, found: null };
     } catch (error) {
       if (hasCode(error, ErrorCode.LOG_EXISTS)) continue;
       // A failed precondition or a denied create applies only if the log is missing. If the lookup could not
@@ -39,6 +47,11 @@ export async function ensureLog(
     }
   }
   throw keepsChanging();
+}
+
+function isUnfinishedTopic(logs: Logs, log: string): boolean {
+  const role = logs.topicRoleOf(log);
+  return role !== null && 'partitions' in role && role.partitions === 0;
 }
 
 /**

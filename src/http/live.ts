@@ -6,9 +6,11 @@
 import { createHash } from 'node:crypto';
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import { brotliDecompressSync } from 'node:zlib';
+import { countingHeadOf, topicRoleOf } from '../node/topics.ts';
 import type { LogSnapshot, PageEvent, RecordsEvent, Snapshot, Timing } from '../page/sight.ts';
 import { LATENCY_BOUNDS_MS } from '../replica/counters.ts';
 import type { Counters } from '../replica/counters.ts';
+import type { TopicRole } from '../wire/partitions.ts';
 import { isScheduleLog, targetOf } from '../wire/schedules/schedule-log.ts';
 import type { ApiPorts } from './call.ts';
 import { RecordWindow } from './live-records.ts';
@@ -144,7 +146,7 @@ async function sightOf(facts: SidecarFacts, remote: RemoteWork): Promise<NodeSna
   const cluster = await node.cluster?.status();
   const alone = { leader: status.node, copies: 1, copiesWished: 1 };
   const all = cluster?.logs ?? slots.map(({ name }) => ({ name, ...alone }));
-  const logs: LogSnapshot[] = all.map((log) => ({ ...log, purpose: purposeOf(log.name) }));
+  const logs: LogSnapshot[] = all.map((log) => ({ ...log, purpose: purposeOf(log.name), ...roleOf(node, log.name) }));
   logs.sort((a, b) => Number(!a.problem) - Number(!b.problem));
   const ofUsers = logs.filter(({ purpose }) => purpose === undefined);
   const { address, freeBytes } = status;
@@ -162,6 +164,13 @@ async function sightOf(facts: SidecarFacts, remote: RemoteWork): Promise<NodeSna
     fsync: timingOf(node.counters.syncLatency),
     loop: timingOf(node.counters.loopDelay),
   };
+}
+
+/** A partition that no head counts is shown as a plain log. */
+function roleOf({ directory }: SidecarFacts['node'], name: string): TopicRole | null {
+  const log = directory.find(name)?.log;
+  if (log === undefined || (log.settings.partition !== undefined && countingHeadOf(directory, log) === null)) return null;
+  return topicRoleOf(directory, log);
 }
 
 function purposeOf(log: string): string | undefined {

@@ -31,6 +31,12 @@ export interface LogSnapshot {
   readonly problem?: string;
   readonly remedy?: string;
   readonly note?: string;
+  /** Only the head of a partitioned topic has these two. */
+  readonly partitions?: number;
+  readonly offlinePartitions?: readonly number[];
+  /** Only a partition that its topic counts has these two. */
+  readonly topic?: string;
+  readonly partition?: number;
   /** Missing while neither this node nor a leader knows them. */
   readonly figures?:
     | { readonly logStart: number; readonly committedEnd: number; readonly bytes: number }

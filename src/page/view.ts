@@ -30,6 +30,7 @@ import { showSenders } from './senders.ts';
 import { currentRoute, logLink, SQS_GROUP, subjectOf } from './route.ts';
 import { refreshSettings } from './settings.ts';
 import type { LogSnapshot, Snapshot } from './sight.ts';
+import { headOf, recordLogsOf, showPartitions, topicCells } from './topics.ts';
 
 type Figures = NonNullable<LogSnapshot['figures']>;
 
@@ -60,9 +61,10 @@ export function showSnapshot(): void {
   show('title', ...(log ? [logLink('', 'sidelog'), small(' / '), ...place] : ['sidelog']));
   show('node', `${node} · ${version}`);
   byId('overview').hidden = log !== '';
-  byId('browser').hidden = log === '';
+  byId('browser').hidden = log === '' || headOf(sight, log) !== undefined;
   byId('tiles').className = log && !subject ? 'three' : '';
   showProblems(sight);
+  showPartitions(sight, subject ? '' : log, (partition) => cellsOf(sight, partition));
   if (showJobScreen(route)) return;
   if (log === '') showOverview(sight);
   else showLog(sight, log);
@@ -96,10 +98,11 @@ function timingTile(title: string, key: 'fsync' | 'loop'): Tile {
 
 function showLog(sight: Snapshot, log: string): void {
   const figures = statisticsOf(sight, log);
-  const series = levels((one) => totalOf(one, [log], recordsOf));
+  const names = recordLogsOf(sight, log);
+  const series = levels((one) => totalOf(one, names, recordsOf));
   const note = small(figures && recordsOf(figures) > 0 ? `offsets ${offsetsOf(figures)}` : '');
   const records = { title: 'Records', series, format: number, note };
-  show('tiles', ...[records, rateTile([log], 'appended'), sizeTile([log])].map(tile));
+  show('tiles', ...[records, rateTile(names, 'appended'), sizeTile(names)].map(tile));
   show('nodes');
 }
 
@@ -123,13 +126,15 @@ function showLogs(sight: Snapshot, all: readonly LogSnapshot[]): void {
   const filter = inputOf('filter').value.trim().toLowerCase();
   // Helper logs are listed under their queues, but a search finds them too.
   const helpers = filter === '' ? helperLogNames(sight) : new Set<string>();
-  const logs = all.filter(({ name }) => name.toLowerCase().includes(filter) && !helpers.has(name));
-  const count = sight.logCount - helpers.size;
+  const isFolded = ({ topic }: LogSnapshot): boolean => filter === '' && topic !== undefined;
+  const found = all.filter(({ name }) => name.toLowerCase().includes(filter) && !helpers.has(name));
+  const logs = found.filter((log) => !isFolded(log));
+  const count = sight.logCount - helpers.size - all.filter(isFolded).length;
   byId('find').hidden = sight.logCount <= FEW_LOGS && filter === '';
   const part = logs.length < count ? `${number(logs.length)} of ` : '';
   const folded = helpers.size > 0 ? ` (and ${counted(helpers.size, 'helper log')} under Queues)` : '';
   show('logs-title', 'Logs ', small(part + number(count) + folded));
-  const series = logs.map(({ name }) => rates([name]));
+  const series = logs.map(({ name }) => rates(recordLogsOf(sight, name)));
   const top = topOf(series);
   const columns: Column[] = [
     ...['Log', 'Leader', 'Replicas'].map(textColumn),
@@ -139,14 +144,16 @@ function showLogs(sight: Snapshot, all: readonly LogSnapshot[]): void {
   const rows = logs.map((log, i) =>
     row(columns, [...cellsOf(sight, log), log.figures ? trend(series[i]!, top) : UNKNOWN]),
   );
-  if (logs.length > 1) rows.push(row(columns, totalsOf(sight, logs), { class: 'total' }));
+  if (logs.length > 1) rows.push(row(columns, totalsOf(sight, found), { class: 'total' }));
   const advice = filter ? 'No listed log matches. Press Enter to open a log by its exact name.' : NO_LOGS;
   show('logs', rows.length > 0 ? table(columns, rows) : element('p', { class: 'empty' }, advice));
 }
 
 const NO_LOGS = 'There are no logs yet. Create one: sidelog log create NAME';
 
-function cellsOf(sight: Snapshot, { name, leader, copies, copiesWished }: LogSnapshot): Cell[] {
+function cellsOf(sight: Snapshot, log: LogSnapshot): Cell[] {
+  if (log.partitions !== undefined) return topicCells(sight, log);
+  const { name, leader, copies, copiesWished } = log;
   const figures = statisticsOf(sight, name);
   const known = figures && [offsetsOf(figures), number(recordsOf(figures)), size(figures.bytes)];
   return [
@@ -158,7 +165,7 @@ function cellsOf(sight: Snapshot, { name, leader, copies, copiesWished }: LogSna
 }
 
 function totalsOf(sight: Snapshot, logs: readonly LogSnapshot[]): Cell[] {
-  const names = logs.filter(({ figures }) => figures).map(({ name }) => name);
+  const names = logs.filter(({ figures, partitions }) => figures && partitions === undefined).map(({ name }) => name);
   const rate = rates(names).at(-1)?.[1];
   const totals = [number(totalOf(sight, names, recordsOf)), size(totalOf(sight, names, bytesOf))];
   return ['Total', '', '', '', ...totals, rate === undefined ? UNKNOWN : number(rate)];

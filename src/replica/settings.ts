@@ -124,7 +124,12 @@ export function replicationOf({ replication }: LogSettings): number {
 }
 
 /** What ALTER_LOG wishes for: -1 (NONE), and 0 for the last two, leave a value as it is, a default too. */
-export type SettingsChange = Pick<LogSettings, 'retainBytes' | 'retainMs' | 'replication' | 'compressions'>;
+export interface SettingsChange extends Pick<LogSettings, 'retainBytes' | 'retainMs' | 'replication' | 'compressions'> {
+  /** Raises a head's count. The change is refused if the count is neither `from` nor `to`. */
+  readonly partitions?: { readonly from: number; readonly to: number } | undefined;
+}
+
+export const NO_CHANGE: SettingsChange = { retainBytes: -1, retainMs: -1, replication: 0, compressions: 0 };
 
 export function alteredSettings(settings: LogSettings, wish: SettingsChange): LogSettings | SettingsFault {
   const altered = {
@@ -134,7 +139,24 @@ export function alteredSettings(settings: LogSettings, wish: SettingsChange): Lo
     replication: wish.replication === 0 ? settings.replication : wish.replication,
     compressions: wish.compressions === 0 ? settings.compressions : wish.compressions,
   };
-  return settingsFromWish(altered, settings.segmentBytes);
+  const checked = settingsFromWish(altered, settings.segmentBytes);
+  if (isFault(checked)) return checked;
+  const topic = topicFieldsOf(settings);
+  if (wish.partitions === undefined) return { ...checked, ...topic };
+  const { from, to } = wish.partitions;
+  if (topic.partitionCount === from || topic.partitionCount === to) return { ...checked, ...topic, partitionCount: to };
+  return { field: 'partitions', message: `another request has given the topic ${topic.partitionCount} partitions` };
+}
+
+/** Returns only the fields that are set, so that the stored settings of a plain log have none of them. */
+export function topicFieldsOf({ series, partitionCount, partition }: TopicFields): TopicFields {
+  if (series === undefined) return {};
+  return partitionCount === undefined ? { series, partition } : { series, partitionCount };
+}
+
+/** Returns the settings without those that tie a log to a topic. */
+export function plainSettings({ series, partitionCount, partition, ...plain }: LogSettings): LogSettings {
+  return plain;
 }
 
 export function isFault(value: LogSettings | SettingsFault): value is SettingsFault {
@@ -200,6 +222,9 @@ function descriptorOf(value: unknown): LogDescriptor | string {
   const checked = settingsFromWish(settings as SettingsWish, SEGMENT_BYTES_DEFAULT);
   if (isFault(checked)) return checked.message;
   if (checked.replication === 1 && checked.durability === Durability.FSYNC && wish['oneCopy'] !== true) checked.replication = 0;
+  const topic = topicFieldsOf(settings);
+  const isTopicValid = typeof topic.series === 'string' && isCount(topic.partitionCount ?? topic.partition);
+  if (topic.series !== undefined && !isTopicValid) return 'the settings of its topic are not valid';
   if (deletedMs !== undefined && !isCount(deletedMs)) return 'deletedMs is not a time';
   if (trashKeepMs !== undefined && !isCount(trashKeepMs)) return 'trashKeepMs is not a duration';
   if (formerUid !== undefined && !isUid(formerUid)) return 'formerUid is not 32 hex digits';
@@ -210,7 +235,8 @@ function descriptorOf(value: unknown): LogDescriptor | string {
   const crons = json['hasCrons'] === true ? ({ hasCrons: true } as const) : {};
   const compacted = json['isCompacted'] === true ? ({ isCompacted: true } as const) : {};
   const feeds = json['feedsCompacted'] === true ? ({ feedsCompacted: true } as const) : {};
-  return { uid, name, createdMs, replicaId, ...founders, settings: checked, ...history, ...crons, ...compacted, ...feeds };
+  const marks = { ...crons, ...compacted, ...feeds };
+  return { uid, name, createdMs, replicaId, ...founders, settings: { ...checked, ...topic }, ...history, ...marks };
 }
 
 function isUid(value: unknown): value is string {

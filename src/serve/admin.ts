@@ -25,7 +25,8 @@ import { whyUndeletable } from './explain.ts';
 import { Listing, NO_GREASE } from './listing.ts';
 import type { Handlers, NodeService } from './service.ts';
 import { ServiceTask } from './tasks.ts';
-import { allowUndelete } from './undelete.ts';
+import { refusalOfPartition, requireUnreservedName } from './topics/refusals.ts';
+import { allowUndelete, permissionNameOfLog, undelete } from './undelete.ts';
 import { lacksVersion } from './version.ts';
 
 export const ADMIN: Handlers = {
@@ -55,7 +56,9 @@ const CATALOG_TERM = 1;
 const NEW_LOG_SIZE = 256 * 1024;
 
 /** Runs work on the directory for a request. It resolves with what writes the answer, if that has fields; an error is the answer, too. */
-function work(service: NodeService, client: Client, op: Op, id: number, begin: () => Promise<((w: Writer) => void) | void>): void {
+export function work(
+  service: NodeService, client: Client, op: Op, id: number, begin: () => Promise<((w: Writer) => void) | void>,
+): void {
   const task = new ServiceTask(client, op, id, service.deadline(), null);
   client.deadlines.add(task);
   begin().then((write) => task.succeed(() => client.session.reply(id, op, write ?? null)), (error: unknown) => {
@@ -80,14 +83,20 @@ function createLog(service: NodeService, client: Client, id: number, payload: Re
   if (isFault(settings)) return client.fail(id, Op.CREATE_LOG, ErrorCode.INVALID_ARGUMENT, settings);
   work(service, client, Op.CREATE_LOG, id, async () => {
     if (restoreUid !== undefined) await allowUndelete(service, identity, request.log, restoreUid);
-    if (!context.space.admits(RoomFor.SMALL_STATE, NEW_LOG_SIZE) && directory.cluster?.hasRoomElsewhere !== true) {
-      throw new ProtocolError(ErrorCode.STORAGE_FULL, { message: context.space.reason || 'the disk is nearly full', retryAfterMs: 1000 });
-    }
-    const { log } = restoreUid !== undefined ? await directory.undelete(request.log, restoreUid) : await directory.create(request.log, settings);
+    else requireUnreservedName(directory, request.log);
+    requireRoomForLog(service);
+    const { log } = restoreUid !== undefined ? await undelete(service, request.log, restoreUid) : await directory.create(request.log, settings);
     context.logEvent('info', restoreUid === undefined ? 'log created' : 'log restored', { log: log.name, uid: log.uid });
     const logUid = Buffer.from(log.uid, 'hex');
     return (w) => createLogResponse.write(w, { logUid, uid: logUid });
   });
+}
+
+/** @throws ProtocolError */
+export function requireRoomForLog({ parts: { context, directory } }: NodeService): void {
+  if (!context.space.admits(RoomFor.SMALL_STATE, NEW_LOG_SIZE) && directory.cluster?.hasRoomElsewhere !== true) {
+    throw new ProtocolError(ErrorCode.STORAGE_FULL, { message: context.space.reason || 'the disk is nearly full', retryAfterMs: 1000 });
+  }
 }
 
 function alterLog(service: NodeService, client: Client, id: number, payload: Reader): void {
@@ -128,7 +137,11 @@ function deleteLog(service: NodeService, client: Client, id: number, payload: Re
   if (place === null) return;
   const message = whyUndeletable(service.parts.directory.cluster, place);
   if (message !== '') return client.fail(id, Op.DELETE_LOG, ErrorCode.LOG_STOPPED, { message });
-  work(service, client, Op.DELETE_LOG, id, () => service.parts.directory.delete(place));
+  const refusal = refusalOfPartition(service.parts.directory, place.log, 'be deleted alone: delete the topic');
+  if (refusal !== null) return client.refuse(id, Op.DELETE_LOG, refusal);
+  const deleteTopic = async (): Promise<void> => (await import('./topics/removal.ts')).deleteTopic(service, place.log);
+  const isHead = place.log.settings.partitionCount !== undefined;
+  work(service, client, Op.DELETE_LOG, id, isHead ? deleteTopic : () => service.parts.directory.delete(place));
 }
 
 function describeLog(service: NodeService, client: Client, id: number, payload: Reader): void {
@@ -152,7 +165,8 @@ function listLogs(service: NodeService, client: Client, id: number, payload: Rea
   const { identity } = client.session;
   const answer = { codec: logInfo, write: (w: Writer, infos: LogInfo[]) => listLogsResponse.write(w, { logs: infos }, NO_GREASE) };
   if (trash === true) {
-    const begin = (): DeletedLog[] => directory.listDeleted(prefix).filter(({ name }) => policy.allows(identity, 'manage', name));
+    const isVisible = (log: DeletedLog): boolean => policy.allows(identity, 'manage', permissionNameOfLog(log));
+    const begin = (): DeletedLog[] => directory.listDeleted(prefix).filter(isVisible);
     return new Listing(client, Op.LIST_LOGS, id, service.deadline(), { begin, element: trashInfo, ...answer }).advance();
   }
   const told = new Map<string, LogInfo>();

@@ -6,6 +6,7 @@
 //
 // Invariant: the direct path is used only when the handlers would do nothing but call the replica.
 import { hasVersion } from '../node/active-version.ts';
+import { topicRoleOf } from '../node/topics.ts';
 import { keyWindowOf } from '../replica/idempotency.ts';
 import { COMPACTION, notWhileCompacted } from '../replica/modules/compaction.ts';
 import { hasKeyIndex } from '../replica/modules/key-index.ts';
@@ -25,6 +26,7 @@ import { APPEND_EACH_ONCE, SET_KEY_WINDOW } from '../wire/operations/idempotency
 import { DESCRIBE_KEY_INDEX, SET_KEY_INDEX } from '../wire/operations/keys.ts';
 import { APPEND_ORIGIN, SENDERS } from '../wire/operations/origins.ts';
 import { FETCH_LINEARIZABLE, From, Op } from '../wire/ops.ts';
+import type { TopicRole } from '../wire/partitions.ts';
 import type { AppendOriginResponse } from '../wire/forwards/origin.ts';
 import { pageOf, SenderAction, type SenderPage } from '../wire/forwards/senders.ts';
 import { Exchange } from '../wire/session/exchange.ts';
@@ -135,9 +137,16 @@ export class Caller extends Exchange implements Logs {
     for (const { log } of directory.list(prefix)) {
       if (page.length === limit) break;
       if (log.name <= after || !policy.allows(this.identity, 'describe', log.name)) continue;
-      page.push({ log: log.name, logUid: Buffer.from(log.uid, 'hex'), created: log.createdMs });
+      const role = topicRoleOf(directory, log);
+      page.push({ log: log.name, logUid: Buffer.from(log.uid, 'hex'), created: log.createdMs, ...role });
     }
     return page;
+  }
+
+  topicRoleOf(log: string): TopicRole | null {
+    const { directory } = this.#service.parts;
+    const place = directory.find(log);
+    return place === null ? null : topicRoleOf(directory, place.log);
   }
 
   async closedLogHasGroup(log: string, group: string): Promise<boolean | null> {
@@ -384,6 +393,7 @@ export class Caller extends Exchange implements Logs {
     const { directory, policy, quotas } = this.#service.parts;
     const replica = directory.find(log)?.here?.replica;
     if (replica == null || replica.condition.writes !== 0 || quotas !== null || this.dead) return null;
+    if (action !== 'describe' && replica.descriptor.settings.partitionCount !== undefined) return null;
     if (logUid !== undefined && logUid !== replica.uid && !logUid.equals(replica.uid)) return null;
     return this.#service.refusalOf(op) === '' && policy.allows(this.identity, action, log) ? replica : null;
   }

@@ -1,5 +1,6 @@
 // Who may do what with which log. The service asks this before anything else. Without rules everything is allowed except
 // changes of the cluster, which need an identity that may make them.
+import { type LogFinder, permissionNameOf } from '../node/topics.ts';
 import { isScheduleLog } from '../wire/schedules/schedule-log.ts';
 import type { Identity } from '../wire/session/ports.ts';
 import type { Rule, Rules } from './rules.ts';
@@ -22,14 +23,18 @@ export const OPEN_POLICY: Policy = {
 /** Under this identity the server reads what it forwards, and writes dead letters. */
 export const SERVER_IDENTITY: Identity = { name: '$server', mechanism: 'local', admin: true, isServer: true };
 
-/** The same policy, except that the server itself may do everything, and only it sees schedule logs. */
-export function withServer(policy: Policy): Policy {
+/**
+ * The same policy, except that the server itself may do everything, only it sees schedule logs, and a partition has the
+ * permissions of its topic.
+ */
+export function withServer(policy: Policy, directory: LogFinder): Policy {
   return {
     get version(): number {
       return policy.version;
     },
     allows: (identity, action, log) =>
-      identity.isServer === true || (!isScheduleLog(log) && policy.allows(identity, action, log)),
+      identity.isServer === true ||
+      (!isScheduleLog(log) && policy.allows(identity, action, permissionNameOf(directory, log))),
   };
 }
 

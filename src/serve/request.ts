@@ -151,7 +151,7 @@ export class LogRequest<Fields extends declared.LogFields, Response> implements 
   }
 
   /** Checks the permission and finds the log. Returns null if the request was refused. */
-  protected findLog(): Place | null {
+  findLog(): Place | null {
     const { service, client, op, id, fields } = this;
     return service.findLog(client, op, id, fields.log, fields.logUid, this.permission, this.#audit);
   }

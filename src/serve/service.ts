@@ -40,6 +40,8 @@ import { sourcesOf } from './sources.ts';
 import { STREAMS } from './streams.ts';
 import { DeadlineQueue, ProduceTask, ServiceTask } from './tasks.ts';
 import type { WithLog } from './tasks.ts';
+import { changesTopic, TOPIC_HANDLERS } from './topics/handlers.ts';
+import { refusalOfHead } from './topics/refusals.ts';
 import { WRITES } from './writes.ts';
 
 /** What a policy must grant for an action, where that differs from the action's name. */
@@ -48,7 +50,9 @@ const GRANTS_NEEDED: Partial<Record<Action, string>> = { describe: 'produce, con
 /** The function for each op. It throws ProtocolError for a wrong payload. */
 export type Handlers = Partial<Record<Op, (service: NodeService, client: Client, id: number, payload: Reader) => void>>;
 
-const HANDLERS: Handlers = { ...READS, ...WRITES, ...ADMIN, ...STREAMS, ...ORIGIN_HANDLERS, ...KEY_HANDLERS, ...BUDGET_HANDLERS };
+const HANDLERS: Handlers = {
+  ...READS, ...WRITES, ...ADMIN, ...STREAMS, ...ORIGIN_HANDLERS, ...KEY_HANDLERS, ...BUDGET_HANDLERS, ...TOPIC_HANDLERS,
+};
 
 export interface ServiceOptions {
   readonly cluster: ClusterView;
@@ -99,7 +103,7 @@ export class NodeService implements Service, LogService {
     const { context, directory, replicas: { opener } } = node;
     const deadlines = new DeadlineQueue(node.startedMs);
     this.parts = {
-      context, directory, opener, deadlines, policy: withServer(policy), judged, quotas, cluster, waitsMax,
+      context, directory, opener, deadlines, policy: withServer(policy, directory), judged, quotas, cluster, waitsMax,
     };
     this.#standing = node.cluster?.standing ?? null;
     context.raft.watch.onPeerReset = (nodeId) => this.guests.peerReset(nodeId);
@@ -185,7 +189,9 @@ export class NodeService implements Service, LogService {
   /** Hands a PRODUCE, as the view has parsed it, to this node's replica or to the leader. */
   #route(client: Client, place: Place, mayProduce: boolean, { id, code, field, detail }: Entry, buffer: Buffer, start: number, end: number): void {
     const view = this.#view;
-    const use = this.#useOf(client, place, mayProduce);
+    const refusal = code === 0 ? refusalOfHead(place.log, Op.PRODUCE, 'produce') : null;
+    if (refusal !== null) return client.refuse(id, Op.PRODUCE, refusal);
+    const use = this.#useOf(client, place, mayProduce && place.log.settings.partitionCount === undefined);
     client.lastUse = use;
     const isBusy = use.lane?.isEmpty === false;
     const mustPass = isBusy || this.forwarder.mustPass(Op.PRODUCE, place);
@@ -206,6 +212,9 @@ export class NodeService implements Service, LogService {
       goOn: (place) => {
         memory.remove(payload.length);
         if (place === null) return client.fail(id, Op.PRODUCE, ...held.refusal!);
+        // The log may have turned out to be a partition, which has the permissions of its topic.
+        const isPartition = code === 0 && place.log.settings.partition !== undefined;
+        if (isPartition && !this.allow(client, Op.PRODUCE, id, name, 'produce')) return;
         const isLate = client.session.dead || this.clockMs >= deadlineMs;
         this.#view.parse(payload, 0, payload.length);
         // The policy may have changed meanwhile, so the next PRODUCE is judged anew.
@@ -293,7 +302,7 @@ export class NodeService implements Service, LogService {
     this.#payloadStart = payload.position;
     const handle = this.#handlers[op];
     if (handle === undefined) client.fail(id, op, ErrorCode.UNKNOWN_OP);
-    else handle(this, client, id, payload);
+    else if (!changesTopic({ service: this, client, id, payload }, op)) handle(this, client, id, payload);
   }
 
   /**
@@ -347,7 +356,11 @@ export class NodeService implements Service, LogService {
     if (!this.allow(client, op, id, name, action, audited)) return null;
     const meant = uid?.toString('hex') ?? null;
     const place = this.find(name, meant);
-    if (place !== null) return place;
+    if (place !== null) {
+      const refusal = refusalOfHead(place.log, op, action);
+      if (refusal !== null) client.refuse(id, op, refusal);
+      return refusal === null ? place : null;
+    }
     const { directory, context: { memory } } = this.parts;
     const payload = this.#copyOfPayload();
     memory.add(payload.length);

@@ -1,6 +1,7 @@
 // The private requests of this node's HTTP side (wire/streams/stream.ts): append records and what HTTP sets, describe a log as a
 // stream, and read one that may be closed. Unlike a connection, the HTTP side leaves the payload as it is, so batches
 // are not copied while a log is being opened.
+import { partitionOfLog } from '../node/topics.ts';
 import { keyWindowOf } from '../replica/idempotency.ts';
 import { COMPACTION, isCompacted, notWhileCompacted } from '../replica/modules/compaction.ts';
 import { hasKeyIndex } from '../replica/modules/key-index.ts';
@@ -17,6 +18,7 @@ import type { Client } from './client.ts';
 import { CONFIRM_MS, Fetch } from './fetch.ts';
 import { LinearizableRead } from './reads.ts';
 import type { Handlers, NodeService } from './service.ts';
+import { invalidTopic } from './topics/refusals.ts';
 
 export const STREAMS: Handlers = { [Op.APPEND_STREAM]: append, [Op.DESCRIBE_STREAM]: describe, [Op.FETCH_STREAM]: fetch, [Op.ALTER_BUFFER]: alterBuffer };
 
@@ -28,6 +30,10 @@ function append(service: NodeService, client: Client, id: number, payload: Reade
   service.withLog(client, Op.APPEND_STREAM, id, request.log, request.logUid, action, (log, { deadlineMs }) => {
     if ((request.note.made !== null || request.note.closes) && isCompacted(log)) {
       return client.refuse(id, Op.APPEND_STREAM, notWhileCompacted(log.name, 'be a stream or be closed'));
+    }
+    if ((request.note.made !== null || request.note.closes) && partitionOfLog(log.descriptor) !== null) {
+      const message = `${log.name} is a partition of a topic, so it cannot be a stream or be closed`;
+      return client.refuse(id, Op.APPEND_STREAM, invalidTopic(message));
     }
     if (request.note.closes && !log.state.stream.closed) {
       service.parts.judged(client.session.identity, Op.APPEND_STREAM, request.log, true, 'close');

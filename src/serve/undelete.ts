@@ -1,13 +1,15 @@
-// Authorizes the undeletion of a log. The request involves two logs, the deleted one and the new one, and
+// Authorizes and starts the undeletion of a log. The request involves two logs, the deleted one and the new one, and
 // identifies the deleted log only by its log_uid. Its name is therefore looked up, and the policy is checked
 // for both logs.
-import type { Directory } from '../node/directory.ts';
+import type { Directory, LogFacts, Place } from '../node/directory.ts';
+import { findHead, partitionOfLog } from '../node/topics.ts';
 import { ErrorCode, ProtocolError } from '../wire/errors.ts';
 import { Op } from '../wire/ops.ts';
 import { SCHEDULE_LOG_PREFIX } from '../wire/schedules/schedule-log.ts';
 import type { Identity } from '../wire/session/ports.ts';
 import type { Action } from './policy.ts';
 import type { NodeService } from './service.ts';
+import { requireUnreservedName } from './topics/refusals.ts';
 
 /** A name that matches only the rules that apply to all logs. */
 const EVERY_LOG = '*';
@@ -62,5 +64,27 @@ async function nameOf(directory: Directory, uid: string, newName: string): Promi
 /** Live logs are searched too, because this node may not have learned of the deletion yet. */
 function findName(directory: Directory, uid: string): string | undefined {
   const deleted = directory.listDeleted('').find((log) => log.uid === uid);
-  return deleted?.name ?? directory.list('').find(({ log }) => log.uid === uid)?.log.name;
+  const found = deleted ?? directory.list('').find(({ log }) => log.uid === uid)?.log;
+  return found && permissionNameOfLog(found);
+}
+
+/** A partition keeps the permissions of its topic in the trash. */
+export function permissionNameOfLog(log: LogFacts): string {
+  return partitionOfLog(log)?.topic ?? log.name;
+}
+
+/**
+ * A head brings its partitions back. A partition returns to its topic under its own name, and becomes a plain log
+ * under a name that no partition could have. Rejects with ProtocolError or DiskError.
+ */
+export async function undelete(service: NodeService, name: string, uid: string): Promise<Place> {
+  const { directory } = service.parts;
+  const findDeleted = (): LogFacts | undefined => directory.listDeleted('').find((log) => log.uid === uid);
+  const known = findDeleted();
+  if (known === undefined || known.settings.series !== undefined) await directory.refresh();
+  const deleted = findDeleted();
+  if (deleted === undefined) return directory.undelete(name, uid);
+  if (findHead(directory, { ...deleted, name }) === null) requireUnreservedName(directory, name);
+  if (deleted.settings.partitionCount === undefined) return directory.undelete(name, uid);
+  return (await import('./topics/removal.ts')).undeleteTopic(service, deleted, name);
 }

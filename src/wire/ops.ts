@@ -66,6 +66,9 @@ const OPS = {
   LIST_CRONS: { code: 0x1c, kind: REQUEST, feature: FEATURE.cron, route: 'leader-state', effect: 'none' },
   ENABLE_COMPACTION: { code: 0x1d, kind: REQUEST, feature: FEATURE.compaction, route: 'leader', effect: 'change' },
   DESCRIBE_COMPACTION: { code: 0x1e, kind: REQUEST, feature: FEATURE.compaction, route: 'leader-state', effect: 'none' },
+  /** Private: the typed service creates and grows partitioned topics (operations/topics.ts). */
+  CREATE_TOPIC: { code: 0x1f, kind: UNKNOWN, feature: 0, route: 'here', effect: 'change' },
+  ADD_PARTITIONS: { code: 0x0f, kind: UNKNOWN, feature: 0, route: 'here', effect: 'change' },
   PRODUCE: { code: 0x20, kind: REQUEST, feature: 0, route: 'leader', effect: 'append' },
   INIT_PRODUCER: { code: 0x21, kind: REQUEST, feature: 0, route: 'leader', effect: 'lease' },
   FENCE: { code: 0x22, kind: REQUEST, feature: 0, route: 'leader', effect: 'change' },

@@ -2,6 +2,7 @@
 // in the logs `orders.p0` to `orders.pN`.
 //
 // A name alone proves nothing, because a plain log may have such a name too. The settings decide (node/topics.ts).
+import { NAME_SIZE_MAX } from './limits.ts';
 
 export const PARTITIONS_MAX = 64;
 
@@ -29,4 +30,35 @@ export function parsePartitionName(log: string): TopicPartition | null {
   const match = /\.p(0|[1-9]\d?)$/.exec(log);
   if (match === null || Number(match[1]) >= PARTITIONS_MAX) return null;
   return { topic: log.slice(0, match.index), index: Number(match[1]) };
+}
+
+/** What the directory knows about a log of a topic. */
+export type TopicRole =
+  | { readonly partitions: number; readonly offlinePartitions: readonly number[] }
+  | { readonly topic: string; readonly partition: number };
+
+/** Returns why a partitioned topic cannot have this name and count, or null. */
+export function faultOfTopic(topic: string, count: number): string | null {
+  if (count < 2 || count > PARTITIONS_MAX)
+    return `a partitioned topic must have 2 to ${PARTITIONS_MAX} partitions, not ${count}`;
+  const lengthMax = NAME_SIZE_MAX - partitionName('', PARTITIONS_MAX - 1).length;
+  if (topic.length <= lengthMax) return null;
+  return `the name of a partitioned topic must have at most ${lengthMax} characters, not ${topic.length}`;
+}
+
+/** The message for a request that needs the records of one log, but names a head. */
+export function describeHead(topic: string, count: number): string {
+  if (count === 0) return `the topic ${topic} has no partitions yet: if its creation has failed, repeat it`;
+  const partitions = `${partitionName('', 0)} to ${partitionName('', count - 1)}`;
+  return `${topic} is a topic with ${count} partitions: name one of them, by adding ${partitions} to its name`;
+}
+
+export function describePlainLog(log: string): string {
+  const steps = 'create a topic with partitions, copy the records to it, and move the clients';
+  return `${log} is a plain log, which always has 1 partition: ${steps}`;
+}
+
+export function describeOffline(topic: string, index: number): string {
+  const recreate = `replace it with an empty one: sidelog log alter ${topic} --recreate-partition ${index}`;
+  return `the partition ${partitionName(topic, index)} is offline: undelete or restore it, or ${recreate}`;
 }

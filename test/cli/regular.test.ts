@@ -80,8 +80,14 @@ test('log create and log alter accept every setting that HTTP accepts', async ()
   };
   const second = { durability: 'interval', intervalMs: 50, expiresAtMs: Date.UTC(2200, 0) };
   const third = { compact: true };
-  assert.equal(Object.keys({ ...changed, ...third }).sort(), Object.keys(CHANGE_FIELDS).sort());
-  assert.equal(Object.keys({ ...first, ...second, ...third }).sort(), Object.keys(CREATE_FIELDS).sort());
+  // test/serve/topics/commands.test.ts checks these options.
+  const topic = { partitions: 2 };
+  const alterable = { ...changed, ...third, ...topic, recreatePartition: 0 };
+  assert.equal(Object.keys(alterable).sort(), Object.keys(CHANGE_FIELDS).sort());
+  assert.equal(
+    Object.keys({ ...first, ...second, ...third, ...topic }).sort(),
+    Object.keys(CREATE_FIELDS).sort(),
+  );
   await json(
     `log create first ${changes} --content-type text/plain --ttl 2h --replication 1 --segment-bytes 2MiB`,
   );

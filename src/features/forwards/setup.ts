@@ -13,6 +13,7 @@ import { NONE } from '../../wire/limits.ts';
 import { Durability } from '../../wire/ops.ts';
 import { DEFAULT_SETTINGS, type Logs } from '../../wire/session/logs.ts';
 import { Alarm } from './alarm.ts';
+import { describeHead } from '../../wire/partitions.ts';
 import { changeAtLeader } from './leaders.ts';
 import { letterWriter } from './dead-letters.ts';
 import { Change } from './messages.ts';
@@ -31,6 +32,8 @@ export function conflictWithLogs(
 ): string {
   for (const { name, log, deadLetterLog } of forwards) {
     for (const used of [log, deadLetterLog]) {
+      const count = find(used)?.settings.partitionCount;
+      if (count !== undefined) return `forward ${name}: ${describeHead(used, count)}`;
       const durability = find(used)?.settings.durability ?? Durability.FSYNC;
       if (durability !== Durability.FSYNC) return `forward ${name}: ${mustSync(used)}`;
     }

@@ -9,6 +9,7 @@ import type { Node } from '../../node/node.ts';
 import type { LogSlot } from '../../node/opener.ts';
 import { SCHEDULE } from '../../replica/modules/schedule.ts';
 import type { LogReplica } from '../../replica/replica.ts';
+import { plainSettings } from '../../replica/settings.ts';
 import { ErrorCode, ProtocolError } from '../../wire/errors.ts';
 import { SCHEDULE_LOG_PREFIX, seriesPrefix, targetOf } from '../../wire/schedules/schedule-log.ts';
 
@@ -119,7 +120,7 @@ export class ScheduleLogs {
       await directory.undelete(name, deleted.uid);
     } else if (mayCreate) {
       const settings = { retainBytes: 0, retainMs: 0, segmentBytes: SEGMENT_BYTES };
-      await directory.create(name, { ...target.descriptor.settings, ...settings });
+      await directory.create(name, { ...plainSettings(target.descriptor.settings), ...settings });
     }
     return deleted !== undefined || mayCreate;
   }

@@ -1,5 +1,6 @@
 // /v1/logs and /v1/logs/NAME: list, create, describe, alter and delete logs, in JSON.
 import { NAME_SIZE_MAX, NONE } from '../../wire/limits.ts';
+import { ADD_PARTITIONS, PartitionAction } from '../../wire/operations/topics.ts';
 import { requireKeyIndexes } from '../../wire/session/keyed-logs.ts';
 import type { LogRef, LogState } from '../../wire/session/logs.ts';
 import { NO_NOTE } from '../../wire/streams/stream.ts';
@@ -42,10 +43,15 @@ export const LOG: Methods = {
   HEAD: get,
   PUT: create,
   async PATCH(call) {
-    const change = await bodyOf(call, CHANGE_FIELDS);
+    const { partitions, recreatePartition, ...change } = await bodyOf(call, CHANGE_FIELDS);
     const target = await targetOf(call);
+    if (recreatePartition !== undefined)
+      await addPartitions(call, target, PartitionAction.RECREATE, recreatePartition);
     const warning = change.compact === true ? await positionsWarning(call.logs, target) : undefined;
     await call.logs.alter(target, change);
+    // Growth cannot be undone, so it comes after the changes that may be refused.
+    if (partitions !== undefined && partitions !== ((await describe(call, target)).partitions ?? 1))
+      await addPartitions(call, target, PartitionAction.GROW, partitions);
     answerJson(call.response, 200, { ...(await describe(call, target)), warning });
   },
   async DELETE(call) {
@@ -73,7 +79,7 @@ async function get(call: Call): Promise<void> {
 
 async function describe({ logs }: Call, ref: LogRef): Promise<FullDescription> {
   const state = await logs.confirmedState(ref);
-  return descriptionOf(await logs.describe(state), state);
+  return descriptionOf(await logs.describe(state), state, logs.topicRoleOf(ref.log));
 }
 
 /** A description has no entity tag, so only `*` matches it. */
@@ -95,17 +101,27 @@ async function create(call: Call): Promise<void> {
   newPropertiesOf(wanted);
   if (wanted.keyIndex === true) await requireKeyIndexes(logs, log);
   if (wanted.compact === true) await requireCompaction(logs, log);
-  const { logUid, found } = await ensureLog(logs, log, settings, (state) => {
-    checkConditions(request.headers, state && NO_TAG);
-  });
+  const { partitions = 1 } = wanted;
+  const check = (state: LogState | null): void => checkConditions(request.headers, state && NO_TAG);
+  const { logUid, found } = await ensureLog(logs, log, settings, check, partitions);
   const ref = { log, logUid };
   if (found === null || (await isUnfinished(call, found, wanted))) await finish(call, ref, wanted);
+  if (found === null && partitions > 1) await addPartitions(call, ref, PartitionAction.FINISH, partitions);
   const description = await describe(call, ref);
   if (found === null) return answerJson(response, 201, description, { Location: `/v1/logs/${log}` });
   const other = differences(wanted, description);
   if (other.length === 0) return answerJson(response, 200, description);
   const message = `the log exists, and differs in ${other.join(', ')}: GET shows its settings, PATCH changes some`;
   throw new HttpError(409, message, {}, { code: 'LOG_EXISTS', details: { logUid: description.logUid } });
+}
+
+async function addPartitions(
+  { logs }: Call,
+  ref: LogRef,
+  action: PartitionAction,
+  value: number,
+): Promise<void> {
+  await logs.invoke(ADD_PARTITIONS, { log: ref.log, logUid: ref.logUid, action, value });
 }
 
 /** The settings that are stored as log entries, and so are applied after the log is created. */
@@ -116,8 +132,9 @@ const LATER: readonly string[] = ['contentType', 'ttlSeconds', 'expiresAtMs', 'b
  * and lacks only the settings that are applied after creation.
  */
 async function isUnfinished({ logs }: Call, found: LogState, wanted: Wanted): Promise<boolean> {
-  if (!isBlank(found)) return false;
-  const described = descriptionOf(await logs.describe(found), found);
+  // A head is always empty, although its topic may have records.
+  if (!isBlank(found) || logs.topicRoleOf(found.log) !== null) return false;
+  const described = descriptionOf(await logs.describe(found), found, null);
   const other = differences(wanted, described);
   const awaitsCompaction =
     wanted.compact === true && described.retainMs === 0 && described.compressions.join() === 'none';

@@ -6,6 +6,7 @@ import { UNCOMPRESSED_ONLY } from '../../wire/keys.ts';
 import { NONE } from '../../wire/limits.ts';
 import type { LogInfo } from '../../wire/messages.ts';
 import { Durability, Role } from '../../wire/ops.ts';
+import { PARTITIONS_MAX, type TopicRole } from '../../wire/partitions.ts';
 import type { LogState, NewSettings } from '../../wire/session/logs.ts';
 import { BUDGET_BYTES_MIN } from '../../wire/streams/stream.ts';
 import type { BufferRules, StreamProperties } from '../../wire/streams/stream.ts';
@@ -46,7 +47,7 @@ const compressions: Field<number> = {
   },
 };
 
-export const CHANGE_FIELDS = {
+const SETTING_FIELDS = {
   retainBytes: whole('Bytes of records to keep; 0 keeps all.'),
   retainMs: whole('Milliseconds to keep records; 0 keeps them forever.'),
   compressions,
@@ -68,12 +69,23 @@ export const CHANGE_FIELDS = {
   ),
 };
 
+export const CHANGE_FIELDS = {
+  ...SETTING_FIELDS,
+  partitions: whole('Raises the number of partitions of a partitioned topic.', 1, PARTITIONS_MAX),
+  recreatePartition: whole('Replaces this offline partition with an empty one.', 0, PARTITIONS_MAX - 1),
+};
+
 export const CREATE_FIELDS = {
+  partitions: whole(
+    'Above 1, creates a topic whose records are in the logs NAME.p0 to NAME.pN.',
+    1,
+    PARTITIONS_MAX,
+  ),
   durability: oneOf('When an append is acknowledged.', ['fsync', 'interval', 'memory']),
   intervalMs: whole('Time between syncs, with durability interval.', 1, 60_000),
   replication: oneOf('Replicas; by default one on each node, up to 3.', [1, 3, 5]),
   segmentBytes: whole('Size of a segment file.', MIB, 1024 * MIB),
-  ...CHANGE_FIELDS,
+  ...SETTING_FIELDS,
   contentType: text('Makes the log a stream of this type.', TYPE, 'a type like application/json', String),
   ttlSeconds: whole('The stream is deleted after this long without a read or an append.', 0, SECONDS_MAX),
   expiresAtMs: whole('The stream is deleted at this time, in Unix milliseconds.', TIME_MS_MIN, TIME_MS_MAX),
@@ -92,7 +104,15 @@ export interface StreamDescription extends BufferRules {
   readonly compact: boolean;
 }
 
-export type FullDescription = LogDescription & StreamDescription;
+/** A head has the first two fields, a partition the last two, and a plain log none. */
+export interface TopicDescription {
+  readonly partitions?: number;
+  readonly offlinePartitions?: readonly number[];
+  readonly topic?: string;
+  readonly partition?: number;
+}
+
+export type FullDescription = LogDescription & StreamDescription & TopicDescription;
 
 /**
  * Checks that durability and intervalMs agree (throws HttpError 400). The service validates the other
@@ -102,7 +122,9 @@ export function newSettingsOf(wanted: Wanted): NewSettings {
   if ((wanted.intervalMs !== undefined) !== (wanted.durability === 'interval')) {
     throw new HttpError(400, 'durability interval and intervalMs go together: give both or neither');
   }
-  const { compact = false } = wanted;
+  const { compact = false, partitions = 1 } = wanted;
+  if (partitions > 1 && wanted.contentType !== undefined)
+    throw new HttpError(400, 'a partitioned topic cannot be a stream: omit contentType');
   if (compact) checkCompacted(wanted);
   const {
     keyIndex = compact,
@@ -151,7 +173,7 @@ export function newPropertiesOf({
   return null;
 }
 
-export function descriptionOf(info: LogInfo, state: LogState): FullDescription {
+export function descriptionOf(info: LogInfo, state: LogState, role: TopicRole | null): FullDescription {
   const names = Object.keys(DURABILITIES) as (keyof typeof DURABILITIES)[];
   return {
     log: info.log,
@@ -182,13 +204,14 @@ export function descriptionOf(info: LogInfo, state: LogState): FullDescription {
     idempotencyWindowMs: state.idempotencyWindowMs,
     keyIndex: state.keyIndex,
     compact: state.compact,
+    ...role,
   };
 }
 
 /** The names of the settings in `wanted` that differ from the log's. */
 export function differences(wanted: Wanted, described: FullDescription): string[] {
   const comparable = (settings: Wanted | FullDescription, name: keyof Wanted): unknown => {
-    const value = settings[name];
+    const value = name === 'partitions' ? (settings.partitions ?? 1) : settings[name];
     if (Array.isArray(value)) return compressionMask(value);
     return name === 'contentType' ? mediaTypeOf(String(value)) : value;
   };

@@ -134,6 +134,18 @@ const NEW_LOG_RULES: readonly Schema[] = [
   { dependentRequired: { ttlSeconds: ['contentType'], expiresAtMs: ['contentType'] } },
 ];
 
+const { partitions: _, ...LOG_SETTINGS } = schemasOf(CREATE_FIELDS);
+
+const TOPIC_ROLE: Properties = {
+  partitions: count('Only for a partitioned topic. It is 0 until the creation is finished.'),
+  offlinePartitions: {
+    ...listOf(COUNT),
+    description: "The indexes of a topic's partitions whose logs are missing.",
+  },
+  topic: { ...NAME, description: 'Only for a partition: its topic.' },
+  partition: count('Only for a partition: its index.'),
+};
+
 const LOG_SCHEMAS: Properties = {
   NewLog: { ...requestOf(schemasOf(CREATE_FIELDS)), allOf: NEW_LOG_RULES },
   LogChange: requestOf(schemasOf(CHANGE_FIELDS)),
@@ -141,7 +153,7 @@ const LOG_SCHEMAS: Properties = {
     {
       log: NAME,
       ...RANGE,
-      ...schemasOf(CREATE_FIELDS),
+      ...LOG_SETTINGS,
       intervalMs: COUNT,
       segmentBytes: COUNT,
       replication: COUNT,
@@ -157,6 +169,7 @@ const LOG_SCHEMAS: Properties = {
       replicas: listOf(answerOf({ node: STRING, role: { enum: ['voter', 'learner'] } })),
     },
     {
+      ...TOPIC_ROLE,
       warning: {
         ...STRING,
         description: 'After a PATCH that enables compaction: which readers will get copies.',
@@ -164,7 +177,7 @@ const LOG_SCHEMAS: Properties = {
     },
   ),
   Logs: answerOf({
-    logs: listOf(answerOf({ log: NAME, logUid: LOG_UID, created: COUNT })),
+    logs: listOf(answerOf({ log: NAME, logUid: LOG_UID, created: COUNT }, TOPIC_ROLE)),
     next: { ...orNull(STRING), description: '`after` of the next page; null on the last one.' },
   }),
 };

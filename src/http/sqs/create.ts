@@ -80,6 +80,8 @@ async function create(call: Call, wanted: Wanted, labels: Record<string, string>
   await checkRedrive(call, wanted, isFifo);
   const { logUid, found } = await ensureLog(logs, log, DEFAULT_SETTINGS, () => {});
   if (found?.compact) throw invalid(`${log} is a compacted log, which cannot be a queue. Use another name.`);
+  if (logs.topicRoleOf(log) !== null)
+    throw invalid(`${log} is a partitioned topic, which cannot be a queue. Use another name.`);
   const ref = { log, logUid };
   try {
     await prepareLog(call, ref, wanted, found === null || found.nextOffset === 0);

@@ -48,7 +48,7 @@ export class KafkaCaller {
   readonly responseMemory: MemoryShare;
   readonly lanes = new AppendLanes(this);
   readonly watches = new LogWatches(this);
-  readonly places = new ReadPlaces();
+  readonly places: ReadPlaces;
   identity: Identity;
   needsToken: boolean;
   saslStep: SaslStep = 'handshake';
@@ -65,6 +65,7 @@ export class KafkaCaller {
   constructor(front: KafkaFront, entry: KafkaEntry, { alarms, appendMemory, responseMemory }: CallerParts) {
     this.front = front;
     this.entry = entry;
+    this.places = new ReadPlaces(front.service.parts.directory);
     this.alarms = alarms;
     this.appendMemory = appendMemory;
     this.responseMemory = responseMemory;

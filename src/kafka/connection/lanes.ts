@@ -5,8 +5,11 @@
 //
 // Invariants: a batch is sent only when no earlier batch can be stored after it. After a transient failure, the
 // batches that are still queued fail too, so that they do not overtake the client's retry.
+//
+// A lane belongs to a partition and not to a log, because this node may learn between two batches which log that is.
 import { lacksVersion } from '../../serve/version.ts';
 import { NONE } from '../../wire/limits.ts';
+import type { TopicPartition } from '../../wire/partitions.ts';
 import {
   type AppendResponse,
   type ConvertedBatch,
@@ -14,6 +17,7 @@ import {
   KAFKA_VERSION,
 } from '../leader/operations.ts';
 import { KafkaCode, KafkaError, KafkaRefusal, toProduceError } from '../protocol/errors.ts';
+import { findLogOfPartition, logOfPartition } from '../topics/partitions.ts';
 import type { KafkaCaller } from './caller.ts';
 import { FailedBatches, type SequencePlace } from './failures.ts';
 
@@ -47,8 +51,8 @@ interface Queued {
   resolve(outcome: AppendOutcome): void;
 }
 
-interface AppendLane {
-  readonly log: string;
+interface AppendLane extends TopicPartition {
+  readonly key: string;
   readonly queue: Queued[];
   inFlight: number;
   /** The bundle in flight, if it went through the handlers, where a later one could overtake it. */
@@ -87,9 +91,11 @@ export class AppendLanes {
     );
   }
 
-  append(log: string, batch: ConvertedBatch, deadlineMs: number): Promise<AppendOutcome> {
-    const lane = this.#lanes.get(log) ?? { log, queue: [], inFlight: 0, exclusive: null };
-    this.#lanes.set(log, lane);
+  append(partition: TopicPartition, batch: ConvertedBatch, deadlineMs: number): Promise<AppendOutcome> {
+    const key = keyOf(partition);
+    const { topic, index } = partition;
+    const lane = this.#lanes.get(key) ?? { key, topic, index, queue: [], inFlight: 0, exclusive: null };
+    this.#lanes.set(key, lane);
     return new Promise((resolve) => {
       // Sending waits for the other requests of the same chunk of input.
       if (lane.queue.push({ batch, deadlineMs, resolve }) === 1) queueMicrotask(() => this.#advance(lane));
@@ -97,43 +103,53 @@ export class AppendLanes {
   }
 
   /** Called for a batch that was refused before it reached a lane. */
-  noteRefusal(log: string, batch: SequencePlace): void {
-    this.#failures.add(log, batch);
+  noteRefusal(partition: TopicPartition, batch: SequencePlace, code: KafkaCode): void {
+    this.#failures.add(keyOf(partition), batch);
+    if (TRANSIENT_CODES.has(code)) this.#transientFailures.add(keyOf(partition), batch);
   }
 
   #advance(lane: AppendLane): void {
-    const { logs, front } = this.#caller;
+    const { front } = this.#caller;
     while (lane.queue.length > 0 && lane.exclusive === null) {
-      const isDirect = !lacksVersion(front.service, KAFKA_VERSION.version) && logs.stateAtHand(lane) !== null;
+      const isDirect = this.#isLedHere(lane);
       if (!isDirect && lane.inFlight > 0) return;
       if (front.nowMs >= lane.queue[0]!.deadlineMs) {
         this.#failQueue(lane);
         break;
       }
       const bundle = takeBundle(lane.queue);
-      const isOldest = lane.inFlight === 0 && this.#followsNoFailure(lane.log, bundle[0]!.batch);
+      const isOldest = lane.inFlight === 0 && this.#followsNoFailure(lane.key, bundle[0]!.batch);
       lane.exclusive = isDirect ? null : bundle;
       lane.inFlight++;
       void this.#run(lane, bundle, isOldest);
     }
-    if (lane.inFlight === 0 && this.#lanes.get(lane.log) === lane) this.#lanes.delete(lane.log);
+    if (lane.inFlight === 0 && this.#lanes.get(lane.key) === lane) this.#lanes.delete(lane.key);
+  }
+
+  #isLedHere({ topic, index }: AppendLane): boolean {
+    const { logs, front } = this.#caller;
+    if (lacksVersion(front.service, KAFKA_VERSION.version)) return false;
+    const log = findLogOfPartition(front.service.parts.directory, topic, index);
+    return log !== null && logs.stateAtHand({ log }) !== null;
   }
 
   /** `isOldest` tells whether the bundle begins with its producer's oldest unacknowledged batch. */
   async #run(lane: AppendLane, bundle: readonly Queued[], isOldest: boolean): Promise<void> {
-    const { log } = lane;
     const batches = bundle.map(({ batch }) => batch);
     const { newProducers, nowMs } = this.#caller.front;
     const mayBeForgotten = isOldest && !newProducers.has(batches[0]!.producerId, nowMs);
     let outcomes: AppendOutcome[];
     try {
+      const log = logOfPartition(this.#caller, lane.topic, lane.index);
       const request = { log, batches, beginsWithOldest: mayBeForgotten || undefined };
       outcomes = outcomesOf(await this.#caller.logs.invoke(KAFKA_APPEND, request));
     } catch (error) {
       const outcome = failedOutcome(toProduceError(error));
       outcomes = bundle.map(() => outcome);
     }
-    outcomes = outcomes.map((outcome, i) => this.#reviewed(log, batches[i]!, outcome, isOldest && i === 0));
+    outcomes = outcomes.map((outcome, i) =>
+      this.#reviewed(lane.key, batches[i]!, outcome, isOldest && i === 0),
+    );
     for (const [i, { resolve }] of bundle.entries()) resolve(outcomes[i]!);
     if (outcomes.some(({ error }) => error !== null && TRANSIENT_CODES.has(error.code)))
       this.#failQueue(lane);
@@ -142,40 +158,44 @@ export class AppendLanes {
     this.#advance(lane);
   }
 
-  #failQueue({ log, queue }: AppendLane): void {
+  #failQueue({ key, queue }: AppendLane): void {
     for (const { batch, resolve } of queue.splice(0))
-      resolve(this.#reviewed(log, batch, failedOutcome(behindFailure()), false));
+      resolve(this.#reviewed(key, batch, failedOutcome(behindFailure()), false));
   }
 
-  #followsNoFailure(log: string, batch: SequencePlace): boolean {
-    return !this.#failures.hasForgotten && !this.#failures.precedes(log, batch);
+  #followsNoFailure(key: string, batch: SequencePlace): boolean {
+    return !this.#failures.hasForgotten && !this.#failures.precedes(key, batch);
   }
 
   /**
    * Reports a gap in the sequence as transient if a retry can close it. After error 45 or 59 a client may stop, or
    * start a new epoch, in which the retry of an earlier batch would be stored again.
    */
-  #reviewed(log: string, batch: SequencePlace, given: AppendOutcome, wasOldest: boolean): AppendOutcome {
+  #reviewed(key: string, batch: SequencePlace, given: AppendOutcome, wasOldest: boolean): AppendOutcome {
     if (batch.producerId === NONE) return given;
     // A batch that has timed out may be stored.
     if (given.error === null || given.error.code === KafkaCode.REQUEST_TIMED_OUT)
       this.#caller.front.newProducers.delete(batch.producerId);
     if (given.error === null) {
-      this.#transientFailures.clearThrough(log, batch);
-      this.#failures.clearThrough(log, batch);
+      this.#transientFailures.clearThrough(key, batch);
+      this.#failures.clearThrough(key, batch);
       return given;
     }
     const { code } = given.error;
-    const isBehindRetry = this.#transientFailures.precedes(log, batch);
+    const isBehindRetry = this.#transientFailures.precedes(key, batch);
     // The retry of this batch will be sent as the oldest, and a log that has forgotten the producer accepts that.
     const hasBecomeOldest =
-      code === KafkaCode.UNKNOWN_PRODUCER_ID && !wasOldest && this.#followsNoFailure(log, batch);
+      code === KafkaCode.UNKNOWN_PRODUCER_ID && !wasOldest && this.#followsNoFailure(key, batch);
     const isExplained = (isBehindRetry && GAP_CODES.has(code)) || hasBecomeOldest;
-    this.#failures.add(log, batch);
-    if (isExplained || TRANSIENT_CODES.has(code)) this.#transientFailures.add(log, batch);
-    else if (!isBehindRetry) this.#transientFailures.clearThrough(log, batch);
+    this.#failures.add(key, batch);
+    if (isExplained || TRANSIENT_CODES.has(code)) this.#transientFailures.add(key, batch);
+    else if (!isBehindRetry) this.#transientFailures.clearThrough(key, batch);
     return isExplained ? failedOutcome(behindFailure()) : given;
   }
+}
+
+function keyOf({ topic, index }: TopicPartition): string {
+  return index === 0 ? topic : `${topic}/${index}`;
 }
 
 function takeBundle(queue: Queued[]): Queued[] {

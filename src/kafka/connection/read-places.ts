@@ -3,6 +3,7 @@
 // A consumer that continues at its old offset would silently skip the first records of the new log, so it gets
 // OFFSET_OUT_OF_RANGE. After that error most clients jump to the end, so an offset that the consumer may have chosen
 // for the new log never gets it.
+import { type LogFinder, partitionOfLog } from '../../node/topics.ts';
 
 /** The consumer's next offset is from `offset` to `nextOffset`, depending on how many records it has used. */
 export interface ReadPlace {
@@ -13,25 +14,37 @@ export interface ReadPlace {
 
 export class ReadPlaces {
   readonly #byLog = new Map<string, ReadPlace>();
+  readonly #directory: LogFinder;
+
+  constructor(directory: LogFinder) {
+    this.#directory = directory;
+  }
 
   /** Returns the uid of the log from which the consumer has got `offset`, or null if it has chosen that offset. */
   uidAt(log: string, offset: number): Buffer | null {
-    const place = this.#byLog.get(log);
+    const place = this.#byLog.get(this.#keyOf(log));
     const continues = place !== undefined && offset >= place.offset && offset <= place.nextOffset;
     return continues && offset > 0 ? place.logUid : null;
   }
 
   set(log: string, place: ReadPlace): void {
-    this.#byLog.set(log, place);
+    this.#byLog.set(this.#keyOf(log), place);
   }
 
   /** Called when the consumer asks where to start, or has been told that its offset is invalid. */
   forget(log: string): void {
-    this.#byLog.delete(log);
+    this.#byLog.delete(this.#keyOf(log));
   }
 
   /** Forgets the logs that have left the consumer's Fetch. */
-  keepOnly(logs: ReadonlySet<string>): void {
-    for (const log of this.#byLog.keys()) if (!logs.has(log)) this.#byLog.delete(log);
+  keepOnly(logs: readonly string[]): void {
+    const keys = new Set(logs.map((log) => this.#keyOf(log)));
+    for (const key of this.#byLog.keys()) if (!keys.has(key)) this.#byLog.delete(key);
+  }
+
+  /** Partition 0 has its topic's name, because a plain log and a partitioned topic can replace each other. */
+  #keyOf(log: string): string {
+    const facts = log.endsWith('.p0') ? this.#directory.find(log)?.log : undefined;
+    return (facts && partitionOfLog(facts)?.topic) ?? log;
   }
 }

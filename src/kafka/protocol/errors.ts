@@ -101,6 +101,8 @@ const REFUSAL_CODES: ReadonlyMap<number, KafkaCode> = new Map([
 export function toKafkaError(error: unknown, transient: KafkaCode): KafkaError {
   if (error instanceof KafkaError) return error;
   if (!(error instanceof ProtocolError)) throw error;
+  // This node had not heard of the topic's partitions when it chose the log.
+  if (error.detail.reason === 'partitioned') return new KafkaError(transient, error.message);
   const refusal = REFUSAL_CODES.get(error.status);
   if (refusal !== undefined) return new KafkaRefusal(refusal, error.message);
   // Only a quota has a retry delay. Clients show nothing but the transient code, so the server logs the reason.

@@ -29,7 +29,8 @@ import {
   invalidConfig,
   type TopicSettings,
 } from '../topics/configs.ts';
-import { kafkaApi, mapLimited, requireAdmin, requirePartition } from './api.ts';
+import { requireTopic } from '../topics/partitions.ts';
+import { kafkaApi, mapLimited, requireAdmin } from './api.ts';
 
 const ResourceType = { TOPIC: 2, BROKER: 4 } as const;
 const Operation = { SET: 0, DELETE: 1, APPEND: 2, SUBTRACT: 3 } as const;
@@ -145,7 +146,7 @@ async function configsOf(caller: KafkaCaller, type: number, log: string): Promis
   }
   if (type !== ResourceType.TOPIC)
     throw new KafkaError(KafkaCode.INVALID_REQUEST, 'only topics and brokers have configs');
-  requirePartition(log, 0);
+  requireTopic(caller, log);
   const [info, { compact }] = await Promise.all([caller.logs.describe({ log }), caller.logs.state({ log })]);
   return describeTopic(caller, { ...info, isCompacted: compact });
 }
@@ -178,7 +179,7 @@ async function alterTopic(
   changesOf: (current: TopicSettings) => ConfigChanges,
 ): Promise<void> {
   const { logs, front } = caller;
-  requirePartition(log, 0);
+  requireTopic(caller, log);
   requireAdmin(caller, Op.ALTER_LOG, log);
   const { logUid, compact } = await logs.confirmedState({ log });
   const ref: LogRef = { log, logUid };

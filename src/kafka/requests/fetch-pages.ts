@@ -8,11 +8,11 @@ import type { KafkaCaller } from '../connection/caller.ts';
 import { KafkaCode, KafkaError } from '../protocol/errors.ts';
 import type { StoredBatch } from '../records/encode.ts';
 import { isCompactedTopic } from '../topics/compacted.ts';
-import { requirePartition } from './api.ts';
 
 export interface Wanted {
   readonly log: string;
-  readonly hasUnknownId: boolean;
+  /** Why the partition has no log, or null. */
+  readonly refusal: unknown;
   readonly index: number;
   readonly offset: number;
   readonly maxBytes: number;
@@ -55,10 +55,9 @@ export class PageReader {
     }
   }
 
-  async #readPage({ log, hasUnknownId, index, offset, maxBytes }: Wanted): Promise<Page> {
+  async #readPage({ log, refusal, offset, maxBytes }: Wanted): Promise<Page> {
     const { logs, places } = this.#caller;
-    if (hasUnknownId) throw new KafkaError(KafkaCode.UNKNOWN_TOPIC_ID);
-    requirePartition(log, index);
+    if (refusal !== null) throw refusal;
     if (!Number.isSafeInteger(offset) || offset < 0) {
       // This read fails for a missing log or permission, so only a log's consumers can cause a report about it.
       await logs.read({ log }, { from: From.NEXT, value: 0 }, { maxBytes: 1, waitMs: 0 });

@@ -4,6 +4,7 @@
 import { FETCH_BYTES_MAX } from '../../serve/fetch.ts';
 import { ErrorCode, hasCode } from '../../wire/errors.ts';
 import { NONE, TIMEOUT_MS_DEFAULT } from '../../wire/limits.ts';
+import { partitionName } from '../../wire/partitions.ts';
 import type { KafkaCaller } from '../connection/caller.ts';
 import type { LogEnd } from '../connection/watches.ts';
 import { KafkaCode, KafkaError } from '../protocol/errors.ts';
@@ -29,6 +30,7 @@ import {
   type ValueOf,
 } from '../protocol/schema.ts';
 import { encodeBatches } from '../records/encode.ts';
+import { logOfPartition } from '../topics/partitions.ts';
 import { arrangeLike, type KafkaCall, kafkaApi, mapLimited } from './api.ts';
 import { PageReader, type Reading, type Wanted } from './fetch-pages.ts';
 
@@ -102,10 +104,10 @@ async function fetch(
   const { front, responseMemory, places } = caller;
   const deadlineMs = front.nowMs + (given.minBytes > 0 ? Math.min(given.maxWaitMs, TIMEOUT_MS_DEFAULT) : 0);
   const wanted = given.topics.flatMap(({ name, partitions }) => {
-    const log = version < TOPIC_ID_VERSION ? name : front.topicIds.nameOf(name);
-    return partitions.map((one) => ({ log: log ?? '', hasUnknownId: log === null, ...one }));
+    const topic = version < TOPIC_ID_VERSION ? name : front.topicIds.nameOf(name);
+    return partitions.map((one) => ({ ...findLog(caller, topic, one.index), ...one }));
   });
-  places.keepOnly(new Set(wanted.map(({ log }) => log)));
+  places.keepOnly(wanted.map(({ log }) => log));
 
   /** Returns the response, or the wait after which the logs have to be read again. */
   const attempt = async (): Promise<ValueOf<typeof response> | { readonly wait: Promise<unknown> }> => {
@@ -130,6 +132,19 @@ async function fetch(
     const result = await attempt();
     if (!('wait' in result)) return result;
     await result.wait;
+  }
+}
+
+/**
+ * `topic` is null for an unknown id. A missing partition keeps the name of its log, so that the connection remembers
+ * its place and notices when the partition is recreated.
+ */
+function findLog(caller: KafkaCaller, topic: string | null, index: number): Pick<Wanted, 'log' | 'refusal'> {
+  if (topic === null) return { log: '', refusal: new KafkaError(KafkaCode.UNKNOWN_TOPIC_ID) };
+  try {
+    return { log: logOfPartition(caller, topic, index), refusal: null };
+  } catch (refusal) {
+    return { log: index === 0 ? topic : partitionName(topic, index), refusal };
   }
 }
 

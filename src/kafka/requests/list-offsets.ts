@@ -16,7 +16,8 @@ import {
   throttleTime,
   topicsOf,
 } from '../protocol/schema.ts';
-import { kafkaApi, mapPartitions, requirePartition } from './api.ts';
+import { logOfPartition } from '../topics/partitions.ts';
+import { kafkaApi, mapPartitions } from './api.ts';
 
 const LATEST = -1;
 /** kafkajs also commits this value, to rewind a group. */
@@ -49,15 +50,15 @@ export const LIST_OFFSETS = kafkaApi({
     ),
   }),
   async serve({ caller }, request) {
-    const topics = await mapPartitions(caller, request.topics, async (log, { index, timestamp }) => {
+    const topics = await mapPartitions(caller, request.topics, async (topic, { index, timestamp }) => {
       try {
-        requirePartition(log, index);
+        const log = logOfPartition(caller, topic, index);
         caller.places.forget(log);
         return { index, error: KafkaCode.NONE, ...(await findOffset(caller.logs, log, timestamp)) };
       } catch (error) {
         return {
           index,
-          error: caller.report(error, KafkaCode.NOT_LEADER_OR_FOLLOWER, log).code,
+          error: caller.report(error, KafkaCode.NOT_LEADER_OR_FOLLOWER, topic).code,
           ...NOT_FOUND,
         };
       }

@@ -30,6 +30,7 @@ import {
   type ValueOf,
 } from '../protocol/schema.ts';
 import { topicIdOf } from '../topics/ids.ts';
+import { listTopics, logsOfTopic, partitionOf, requireTopic } from '../topics/partitions.ts';
 import { BROKER_ID, type KafkaCall, kafkaApi, mapLimited } from './api.ts';
 
 const request = struct({
@@ -49,6 +50,13 @@ const partition = struct({
   inSyncReplicas: preset(array(int32), [BROKER_ID]),
   offlineReplicas: since(5, preset(array(int32), [])),
 });
+
+const OFFLINE = {
+  error: KafkaCode.LEADER_NOT_AVAILABLE,
+  leader: -1,
+  inSyncReplicas: [],
+  offlineReplicas: [BROKER_ID],
+};
 
 const emptyForNull: Schema<string | null> = {
   read: string.read,
@@ -120,14 +128,14 @@ async function metadata(
   { topics, allowsCreation }: ValueOf<typeof request>,
 ): Promise<ValueOf<typeof response>> {
   const isForAll = topics === null || (version === 0 && topics.length === 0);
-  const refs = isForAll ? visibleLogs(caller, 'describe') : [...new Set(topics)];
+  const refs = isForAll ? visibleTopics(caller) : [...new Set(topics)];
   return {
     ...clusterOf(caller),
     topics: await mapLimited(caller, refs, async (ref) => {
       try {
         const name = topicNameOf(caller, ref);
-        await requireTopic(caller, name, allowsCreation && !isForAll && ref === name);
-        return { error: KafkaCode.NONE, name, id: topicIdOf(name), partitions: [{}] };
+        await ensureTopic(caller, name, allowsCreation && !isForAll && ref === name);
+        return { error: KafkaCode.NONE, name, id: topicIdOf(name), partitions: partitionsOf(caller, name) };
       } catch (error) {
         return {
           error: caller.report(error, KafkaCode.LEADER_NOT_AVAILABLE).code,
@@ -137,6 +145,13 @@ async function metadata(
       }
     }),
   };
+}
+
+/** @throws KafkaError while the topic is being created, so that no client sees only some of its partitions */
+function partitionsOf({ front }: KafkaCaller, name: string): ValueOf<typeof partition>[] {
+  const logs = logsOfTopic(front.service.parts.directory, name);
+  if (logs.length === 0) throw new KafkaError(KafkaCode.LEADER_NOT_AVAILABLE);
+  return logs.map((log, index) => (log === null ? { index, ...OFFLINE } : { index }));
 }
 
 /** @throws KafkaError for an id that no topic has, or whose topic the client may not see */
@@ -155,10 +170,17 @@ export function requireKnownLogs({ front }: KafkaCaller): void {
     throw new FatalRequestError('this node has not joined its cluster yet');
 }
 
+export function visibleTopics(caller: KafkaCaller): string[] {
+  requireKnownLogs(caller);
+  return listTopics(caller.front.service.parts.directory).filter((name) => caller.may('describe', name));
+}
+
+/** Returns the logs that are a topic's partition. That includes plain logs, and excludes heads. */
 export function visibleLogs(caller: KafkaCaller, action: 'describe' | 'consume'): string[] {
   const { directory } = caller.front.service.parts;
   requireKnownLogs(caller);
-  return directory.list('').flatMap(({ log: { name } }) => (caller.may(action, name) ? name : []));
+  const names = directory.list('').map(({ log }) => log.name);
+  return names.filter((name) => partitionOf(directory, name) !== null && caller.may(action, name));
 }
 
 /** @throws KafkaError unless a log can have this name */
@@ -169,8 +191,9 @@ export function requireTopicName(name: string): void {
   throw new KafkaRefusal(KafkaCode.INVALID_TOPIC_EXCEPTION, message);
 }
 
-async function requireTopic(caller: KafkaCaller, log: string, mayCreate: boolean): Promise<void> {
+async function ensureTopic(caller: KafkaCaller, log: string, mayCreate: boolean): Promise<void> {
   requireTopicName(log);
+  requireTopic(caller, log);
   if (caller.may('describe', log) && caller.front.service.find(log, null) !== null) return;
   try {
     // The service audits a denied request, and asks the catalog before it reports a missing log.

@@ -31,7 +31,8 @@ import {
 } from '../protocol/schema.ts';
 import { randomId } from '../random-id.ts';
 import { convertBatch, isCompressed, NO_TRANSACTIONS, sequenceOf } from '../records/decode.ts';
-import { arrangeLike, type KafkaCall, kafkaApi, requirePartition, UNPACED_ITEMS } from './api.ts';
+import { logOfPartition } from '../topics/partitions.ts';
+import { arrangeLike, type KafkaCall, kafkaApi, UNPACED_ITEMS } from './api.ts';
 
 /** A request with more partitions runs alone and stays charged, because each partition needs memory until the end. */
 const OVERLAP_PARTITIONS_MAX = 64;
@@ -176,11 +177,12 @@ function waitToConvert(caller: KafkaCaller): Promise<unknown> {
 function submit(
   caller: KafkaCaller,
   run: ProduceRun,
-  log: string,
+  topic: string,
   { index, records }: ProduceRequest['topics'][number]['partitions'][number],
 ): Promise<AppendOutcome> {
   const { appendMemory, logs, lanes, front } = caller;
   const { acks, transactionalId } = run.given;
+  const partition = { topic, index };
   let size = 0;
   try {
     if (caller.isClosed || (caller.hasPeerEnded && sequenceOf(records).producerId !== NONE))
@@ -189,11 +191,12 @@ function submit(
       throw new KafkaRefusal(KafkaCode.INVALID_REQUIRED_ACKS, 'acks must be all, 0 or 1');
     if (transactionalId !== '')
       throw new KafkaRefusal(KafkaCode.TRANSACTIONAL_ID_AUTHORIZATION_FAILED, NO_TRANSACTIONS);
-    requirePartition(log, index);
-    if (!logs.mayAppend(log)) {
-      lanes.noteRefusal(log, sequenceOf(records));
-      return refuseForbidden(caller, log);
+    if (!isNameText(topic)) throw new KafkaError(KafkaCode.UNKNOWN_TOPIC_OR_PARTITION);
+    if (!logs.mayAppend(topic)) {
+      lanes.noteRefusal(partition, sequenceOf(records), KafkaCode.TOPIC_AUTHORIZATION_FAILED);
+      return refuseForbidden(caller, topic);
     }
+    logOfPartition(caller, topic, index);
     // A batch that fails to convert may have expanded to the limit first.
     const worstSize = isCompressed(records) ? front.batchLimits.rawSizeMax : records.length;
     front.pace.add(caller, worstSize);
@@ -203,10 +206,11 @@ function submit(
     const growth = Math.max(0, size - records.length);
     run.growth += growth;
     front.service.parts.quotas?.charge(caller.identity.name, growth);
-    return lanes.append(log, batch, run.deadlineMs).finally(() => appendMemory.release(size));
+    return lanes.append(partition, batch, run.deadlineMs).finally(() => appendMemory.release(size));
   } catch (error) {
-    if (isNameText(log)) lanes.noteRefusal(log, sequenceOf(records));
-    return Promise.resolve(failedOutcome(toProduceError(error)));
+    const refusal = toProduceError(error);
+    if (isNameText(topic)) lanes.noteRefusal(partition, sequenceOf(records), refusal.code);
+    return Promise.resolve(failedOutcome(refusal));
   } finally {
     appendMemory.commit(size);
   }

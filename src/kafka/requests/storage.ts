@@ -1,6 +1,5 @@
 // DeleteRecords and DescribeLogDirs.
 import { ErrorCode, hasCode } from '../../wire/errors.ts';
-import { isNameText } from '../../wire/layout.ts';
 import { NONE } from '../../wire/limits.ts';
 import { trimRequest, trimResponse } from '../../wire/messages.ts';
 import { logOperation } from '../../wire/operation.ts';
@@ -21,8 +20,9 @@ import {
   throttleTime,
   topicsOf,
 } from '../protocol/schema.ts';
-import { kafkaApi, mapLimited, mapPartitions, requireAdmin, requirePartition } from './api.ts';
-import { visibleLogs } from './metadata.ts';
+import { confirmedLogOfPartition, logsOfTopic } from '../topics/partitions.ts';
+import { kafkaApi, mapPartitions, requireAdmin } from './api.ts';
+import { visibleTopics } from './metadata.ts';
 
 const HIGH_WATERMARK = -1;
 /** The logs of a cluster are in the directories of several nodes, so this is not a real path. */
@@ -49,12 +49,16 @@ export const DELETE_RECORDS = kafkaApi({
     topics: topicsOf(struct({ index: int32, logStart: int64, error: int16 })),
   }),
   async serve({ caller }, request) {
-    const topics = await mapPartitions(caller, request.topics, async (log, { index, offset }) => {
+    const topics = await mapPartitions(caller, request.topics, async (topic, { index, offset }) => {
       try {
-        requirePartition(log, index);
+        const log = await confirmedLogOfPartition(caller, topic, index);
         return { index, logStart: await trim(caller, log, offset), error: KafkaCode.NONE };
       } catch (error) {
-        return { index, logStart: NONE, error: caller.report(error, KafkaCode.REQUEST_TIMED_OUT, log).code };
+        return {
+          index,
+          logStart: NONE,
+          error: caller.report(error, KafkaCode.REQUEST_TIMED_OUT, topic).code,
+        };
       }
     });
     return { topics };
@@ -95,15 +99,18 @@ export const DESCRIBE_LOG_DIRS = kafkaApi({
   response: struct({ throttleTime, error: since(3, preset(int16, KafkaCode.NONE)), dirs: array(logDir) }),
   isListing: true,
   async serve({ caller }, { topics }) {
-    const named = topics?.flatMap(({ name, partitions }) =>
-      partitions.includes(0) && isNameText(name) ? name : [],
+    const { policy, context, directory } = caller.front.service.parts;
+    const asked = new Map<string, ReadonlySet<number> | null>(
+      topics?.map(({ name, partitions }) => [name, new Set(partitions)]) ??
+        visibleTopics(caller).map((name) => [name, null]),
     );
-    const names = [...new Set(named ?? visibleLogs(caller, 'describe'))];
-    const sizes = await mapLimited(caller, names, async (name) => {
+    const known = [...asked].map(([name, indexes]) => {
+      const all = logsOfTopic(directory, name).flatMap((log, index) => (log === null ? [] : { log, index }));
+      return { name, partitions: all.filter(({ index }) => indexes?.has(index) ?? true) };
+    });
+    const sizes = await mapPartitions(caller, known, async (name, { log, index }) => {
       try {
-        return [
-          { name, partitions: [{ index: 0, size: (await caller.logs.describe({ log: name })).bytes }] },
-        ];
+        return [{ index, size: (await caller.logs.describe({ log })).bytes }];
       } catch (error) {
         // A topic has no error of its own here, and Kafka leaves out the partitions that are offline.
         if (!hasCode(error, ErrorCode.LOG_NOT_FOUND))
@@ -111,9 +118,9 @@ export const DESCRIBE_LOG_DIRS = kafkaApi({
         return [];
       }
     });
-    const { policy, context } = caller.front.service.parts;
+    const described = sizes.map(({ name, partitions }) => ({ name, partitions: partitions.flat() }));
     const { totalBytes, freeBytes } = context.space;
     const disk = policy.allows(caller.identity, 'admin', '') ? { totalBytes, freeBytes } : {};
-    return { dirs: [{ topics: sizes.flat(), ...disk }] };
+    return { dirs: [{ topics: described.filter(({ partitions }) => partitions.length > 0), ...disk }] };
   },
 });

@@ -1,7 +1,7 @@
 // CreateTopics, CreatePartitions and DeleteTopics.
 import { UNCOMPRESSED_ONLY } from '../../wire/keys.ts';
 import { Op } from '../../wire/ops.ts';
-import { DEFAULT_SETTINGS, type NewSettings } from '../../wire/session/logs.ts';
+import type { NewSettings } from '../../wire/session/logs.ts';
 import type { KafkaCaller } from '../connection/caller.ts';
 import { KafkaCode, KafkaError, KafkaRefusal, toKafkaError } from '../protocol/errors.ts';
 import {
@@ -27,12 +27,12 @@ import {
 } from '../protocol/schema.ts';
 import { compactTopic, requireCompactedTopics } from '../topics/compacted.ts';
 import { applyConfigs, type ConfigChanges, describeTopic } from '../topics/configs.ts';
+import { BY_DEFAULT, createLogs, growTopic, partitionsFor } from '../topics/creation.ts';
 import { topicIdOf } from '../topics/ids.ts';
-import { kafkaApi, mapLimited, requireAdmin, requirePartition } from './api.ts';
+import { partitionCountOf, requireTopic } from '../topics/partitions.ts';
+import { kafkaApi, mapLimited, requireAdmin } from './api.ts';
 import { requireTopicName, topicNameOf } from './metadata.ts';
 
-/** Asks for the broker's default number of partitions or replicas. */
-const BY_DEFAULT = -1;
 const REPLICATIONS = [3, 5] as const;
 
 const newTopic = struct({
@@ -72,7 +72,6 @@ export const CREATE_TOPICS = kafkaApi({
     resultsOf(caller, topics, (topic) => createTopic(caller, topic, validateOnly)),
 });
 
-/** Frameworks send this at startup if a topic has fewer partitions than they declare. It never changes a log. */
 export const CREATE_PARTITIONS = kafkaApi({
   key: 37,
   name: 'CreatePartitions',
@@ -93,11 +92,9 @@ export const CREATE_PARTITIONS = kafkaApi({
     throttleTime,
     topics: array(struct({ name: string, error: int16, message: nullableString })),
   }),
-  serve: ({ caller }, { topics }) =>
+  serve: ({ caller }, { topics, validateOnly }) =>
     resultsOf(caller, topics, async ({ name, count }) => {
-      requirePartition(name, 0);
-      await caller.logs.state({ log: name });
-      checkPartitions(caller, count);
+      await growTopic(caller, name, count, validateOnly);
       return {};
     }),
 });
@@ -121,7 +118,7 @@ export const DELETE_TOPICS = kafkaApi({
     const topics = await mapLimited(caller, names, async (ref) => {
       try {
         const name = topicNameOf(caller, ref);
-        requirePartition(name, 0);
+        requireTopic(caller, name);
         await caller.logs.delete({ log: name });
         return { ...asGiven(ref), name, error: KafkaCode.NONE, message: null };
       } catch (error) {
@@ -144,7 +141,7 @@ async function resultsOf<Topic extends { name: string }>(
     try {
       return { ...(await work(topic)), name: topic.name, error: KafkaCode.NONE, message: null };
     } catch (error) {
-      const { code, message } = caller.report(error, KafkaCode.REQUEST_TIMED_OUT);
+      const { code, message } = caller.report(error, KafkaCode.REQUEST_TIMED_OUT, topic.name);
       return { name: topic.name, error: code, message };
     }
   });
@@ -162,8 +159,12 @@ async function createTopic(
     topic.configs.flatMap(({ name, value }) => (value === null ? [] : [[name, value] as const])),
   );
   requireTopicName(log);
+  requireTopic(caller, log);
+  const asked = assignments.length || topic.partitionCount;
+  const count = partitionCountOf(front.service.parts.directory, log);
+  const resumes = count === 0 && asked > 1 && !front.options.ignoresPartitions;
   // Applications create their topics at every startup, and accept this error. It therefore precedes all refusals.
-  if (caller.may('describe', log) && front.service.find(log, null) !== null) {
+  if (caller.may('describe', log) && count !== null && !resumes) {
     if (!isTrial) {
       await finishCompactedTopic(caller, log, configs).catch((error: unknown) => {
         if (!(toKafkaError(error, KafkaCode.REQUEST_TIMED_OUT) instanceof KafkaRefusal)) throw error;
@@ -172,17 +173,13 @@ async function createTopic(
     throw new KafkaError(KafkaCode.TOPIC_ALREADY_EXISTS, `the topic ${log} already exists`);
   }
   requireAdmin(caller, Op.CREATE_LOG, log);
-  checkPartitions(caller, assignments.length || topic.partitionCount);
+  const partitions = await partitionsFor(caller, log, asked);
   const { settings, ignored } = applyConfigs(caller, null, configs);
   const replication = replicationOf(caller, topic.replicationFactor);
   if (settings.isCompacted) await requireCompactedTopics(logs, log);
-  const shape = { partitionCount: 1, replicationFactor: 1 };
+  const shape = { partitionCount: partitions, replicationFactor: 1 };
   if (isTrial) return shape;
-  const { retainMs, retainBytes, segmentBytes } = settings;
-  // The retention would delete current values if it took effect before compaction.
-  const limits = settings.isCompacted ? { compressions: UNCOMPRESSED_ONLY } : { retainMs, retainBytes };
-  const logUid = await logs.create(log, { ...DEFAULT_SETTINGS, ...limits, segmentBytes, replication });
-  if (settings.isCompacted) await compactTopic(logs, { log, logUid }, retainMs);
+  await createLogs(caller, { name: log, partitions, replication, settings });
   for (const [name, reason] of ignored) front.notices.ignoredConfig(name, reason, caller, log);
   return { ...shape, id: topicIdOf(log), configs: describeTopic(caller, settings) };
 }
@@ -190,8 +187,9 @@ async function createTopic(
 /** An earlier CreateTopics may have failed after it had created the log. That log is empty and has no retention. */
 async function finishCompactedTopic(caller: KafkaCaller, log: string, configs: ConfigChanges): Promise<void> {
   const { logs, front } = caller;
-  const { compressions, retainMs } = front.service.find(log, null)!.log.settings;
-  const mayBeUnfinished = compressions === UNCOMPRESSED_ONLY && retainMs === 0;
+  const { compressions, retainMs, series } = front.service.find(log, null)!.log.settings;
+  // A partitioned topic is compacted before it has partitions, and its head is always empty.
+  const mayBeUnfinished = compressions === UNCOMPRESSED_ONLY && retainMs === 0 && series === undefined;
   if (!mayBeUnfinished || configs.get('cleanup.policy')?.trim() !== 'compact' || !caller.may('manage', log))
     return;
   const state = await logs.confirmedState({ log });
@@ -201,12 +199,6 @@ async function finishCompactedTopic(caller: KafkaCaller, log: string, configs: C
     { log, logUid: state.logUid },
     applyConfigs(caller, null, configs).settings.retainMs,
   );
-}
-
-function checkPartitions({ front }: KafkaCaller, count: number): void {
-  if (count === 1 || count === BY_DEFAULT || (count > 1 && front.options.ignoresPartitions)) return;
-  const message = `a topic must have 1 partition, not ${count}: ask for 1, or start sidelog with --kafka-ignore-partitions`;
-  throw new KafkaRefusal(KafkaCode.INVALID_PARTITIONS, message);
 }
 
 /**

@@ -21,10 +21,13 @@ export async function compactTopic(logs: Logs, ref: LogRef, retainMs: number): P
   await logs.alter(ref, { compact: true, retainMs, retainBytes: 0, compressions: UNCOMPRESSED_ONLY });
 }
 
+/** The mark of a partitioned topic is on its head. */
 export async function isCompactedTopic(logs: Logs, ref: LogRef): Promise<boolean> {
   if (!(await logs.state(ref)).compact) return false;
+  const role = logs.topicRoleOf(ref.log);
+  const marked = role !== null && 'topic' in role ? { log: role.topic } : ref;
   try {
-    return (await logs.invoke(KAFKA_TOPIC, { ...ref, setsMark: 0 })).isMarked === 1;
+    return (await logs.invoke(KAFKA_TOPIC, { ...marked, setsMark: 0 })).isMarked === 1;
   } catch (error) {
     if (hasCode(error, ErrorCode.UNSUPPORTED_FEATURE)) return false;
     throw error;

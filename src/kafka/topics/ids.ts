@@ -2,6 +2,7 @@
 // undeleted or recreated. franz-go permanently stops producing and committing when it sees a new id.
 import { createHash } from 'node:crypto';
 import type { Directory } from '../../node/directory.ts';
+import { listTopics } from './partitions.ts';
 
 const ID_LENGTH = 32;
 /** The number of deleted topics whose ids are remembered. */
@@ -28,15 +29,15 @@ export class TopicIds {
   }
 
   #refresh(): void {
-    const places = this.#directory.list('');
+    const topics = listTopics(this.#directory);
     this.#version = this.#directory.version;
-    for (const { log } of places) {
-      const id = topicIdOf(log.name);
+    for (const topic of topics) {
+      const id = topicIdOf(topic);
       this.#names.delete(id);
-      this.#names.set(id, log.name);
+      this.#names.set(id, topic);
     }
     for (const id of this.#names.keys()) {
-      if (this.#names.size <= places.length + DELETED_MAX) break;
+      if (this.#names.size <= topics.length + DELETED_MAX) break;
       this.#names.delete(id);
     }
   }

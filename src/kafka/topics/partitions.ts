@@ -4,12 +4,12 @@
 // Permissions follow the topic. The service's policy applies `permissionNameOf` itself, so `caller.may` accepts the
 // name of a topic or of a partition's log.
 import type { Directory } from '../../node/directory.ts';
-import { findHead, findPartition, type LogFinder, partitionOfLog } from '../../node/topics.ts';
+import { countingHeadOf, findPartition, type LogFinder, partitionOfLog } from '../../node/topics.ts';
 import { ErrorCode, ProtocolError } from '../../wire/errors.ts';
 import { isNameText } from '../../wire/layout.ts';
-import { PARTITIONS_MAX, partitionName, type TopicPartition } from '../../wire/partitions.ts';
+import { describeHead, describeOffline, PARTITIONS_MAX, type TopicPartition } from '../../wire/partitions.ts';
 import type { KafkaCaller } from '../connection/caller.ts';
-import { KafkaCode, KafkaError } from '../protocol/errors.ts';
+import { KafkaCode, KafkaError, KafkaRefusal } from '../protocol/errors.ts';
 
 /** Returns null if this node knows no such topic, and 0 while the topic is being created. */
 export function partitionCountOf(directory: LogFinder, topic: string): number | null {
@@ -20,13 +20,17 @@ export function partitionCountOf(directory: LogFinder, topic: string): number | 
 
 /** Returns the name of each partition's log, by index. The name of an offline partition is null. */
 export function logsOfTopic(directory: LogFinder, topic: string): (string | null)[] {
+  const length = partitionCountOf(directory, topic) ?? 0;
+  return Array.from({ length }, (_, index) => findLogOfPartition(directory, topic, index));
+}
+
+/** Returns null if this node knows no such partition, or if it is offline. */
+export function findLogOfPartition(directory: LogFinder, topic: string, index: number): string | null {
   const log = directory.find(topic)?.log;
-  if (log === undefined || partitionOfLog(log) !== null) return [];
-  if (log.settings.partitionCount === undefined) return [topic];
-  return Array.from(
-    { length: log.settings.partitionCount },
-    (_, index) => findPartition(directory, log, index)?.log.name ?? null,
-  );
+  if (log === undefined || partitionOfLog(log) !== null) return null;
+  const count = log.settings.partitionCount;
+  if (count === undefined) return index === 0 ? topic : null;
+  return index < count ? (findPartition(directory, log, index)?.log.name ?? null) : null;
 }
 
 /** Returns null for a log that is no topic's partition: a head, or a partition that its head does not count. */
@@ -35,12 +39,22 @@ export function partitionOf(directory: LogFinder, name: string): TopicPartition 
   if (log === undefined || log.settings.partitionCount !== undefined) return null;
   const partition = partitionOfLog(log);
   if (partition === null) return { topic: name, index: 0 };
-  return partition.index < (findHead(directory, log)?.log.settings.partitionCount ?? 0) ? partition : null;
+  return countingHeadOf(directory, log) === null ? null : partition;
 }
 
 /** Returns the names of all topics, in order. */
 export function listTopics(directory: Pick<Directory, 'list'>): string[] {
   return directory.list('').flatMap(({ log }) => (partitionOfLog(log) === null ? log.name : []));
+}
+
+/** @throws KafkaError if no topic can have this name, or if a partition's log has it */
+export function requireTopic(caller: KafkaCaller, topic: string): void {
+  if (!isNameText(topic)) throw new KafkaError(KafkaCode.UNKNOWN_TOPIC_OR_PARTITION);
+  const log = caller.front.service.find(topic, null)?.log;
+  const owner = log === undefined ? undefined : partitionOfLog(log)?.topic;
+  if (owner === undefined || !caller.may('describe', topic)) return;
+  const message = `${topic} is not a topic, but the log of a partition: use the topic ${owner}`;
+  throw new KafkaRefusal(KafkaCode.INVALID_TOPIC_EXCEPTION, message);
 }
 
 /**
@@ -50,21 +64,18 @@ export function listTopics(directory: Pick<Directory, 'list'>): string[] {
  */
 export function logOfPartition(caller: KafkaCaller, topic: string, index: number): string {
   const { directory } = caller.front.service.parts;
+  const log = findLogOfPartition(directory, topic, index);
+  if (log === topic) return log;
   if (!isNameText(topic)) throw new KafkaError(KafkaCode.UNKNOWN_TOPIC_OR_PARTITION);
-  const log = directory.find(topic)?.log;
-  if (index === 0 && log?.settings.series === undefined) return topic;
-  if (!caller.may('describe', topic)) {
-    if (index === 0) return topic;
-    throw new KafkaError(KafkaCode.TOPIC_AUTHORIZATION_FAILED);
-  }
-  const count = log?.settings.partitionCount;
-  if (count === 0)
-    throw new ProtocolError(ErrorCode.NO_LEADER, { message: `the topic ${topic} is being created` });
-  if (log === undefined || index < 0 || index >= (count ?? 0))
+  const mayDescribe = caller.may('describe', topic);
+  if (index === 0 && (!mayDescribe || directory.find(topic) === null)) return topic;
+  if (!mayDescribe) throw new KafkaError(KafkaCode.TOPIC_AUTHORIZATION_FAILED);
+  if (log !== null) return log;
+  const count = partitionCountOf(directory, topic);
+  if (count === null || index < 0 || (count > 0 && index >= count))
     throw new KafkaError(KafkaCode.UNKNOWN_TOPIC_OR_PARTITION);
-  const name = partitionName(topic, index);
-  if (findPartition(directory, log, index) !== null) return name;
-  throw new ProtocolError(ErrorCode.NO_LEADER, { message: `the partition ${name} is offline` });
+  const message = count === 0 ? describeHead(topic, 0) : describeOffline(topic, index);
+  throw new ProtocolError(ErrorCode.NO_LEADER, { message });
 }
 
 /**

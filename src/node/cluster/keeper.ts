@@ -356,6 +356,8 @@ function isUnderWay(log: CatalogLog): boolean {
 function opensFirstElection({ uid, phase, configured }: CatalogLog, { group, descriptor }: LogReplica): boolean {
   if (phase !== 'founding' || group.core.term > FOUNDING_TERM || group.core.isSoleVoter) return false;
   const { voters } = configured;
+  // The first members of a topic's partitions are spread evenly already (catalog/placement.ts).
+  if (descriptor.settings.partition !== undefined) return voters[0] === descriptor.replicaId;
   return voters[Number.parseInt(uid.slice(0, 4), 16) % voters.length] === descriptor.replicaId;
 }
 

@@ -5,6 +5,7 @@ const MORE_LOGS = 'delete logs, raise --max-logs, or keep streams under keys of 
 
 export const STORAGE_EVENTS: EventTable = {
   'log created': { message: 'A log was created.' },
+  'partitions added': { message: 'A topic got its first partitions, or more of them.' },
   'log altered': { message: "A log's settings changed." },
   'log trimmed': { message: "A log's oldest records were deleted." },
   'log deleted': { message: 'A log was deleted.' },

@@ -9,6 +9,7 @@ import type { AppendEachOnceResponse, KeyedBatch } from '../idempotency.ts';
 import type { CreateLogRequest, LogInfo, PositionInfo } from '../messages.ts';
 import type { Operation } from '../operation.ts';
 import { Durability, type From } from '../ops.ts';
+import type { TopicRole } from '../partitions.ts';
 import type { AppendOriginRequest, AppendOriginResponse } from '../forwards/origin.ts';
 import type { SenderPage } from '../forwards/senders.ts';
 import type { AppendStreamResponse, BufferRules, StreamNote, StreamProperties } from '../streams/stream.ts';
@@ -70,6 +71,7 @@ export interface SettingsChange {
   readonly compact?: boolean | undefined;
 }
 
+/** A log of a partitioned topic also has the fields of its TopicRole. */
 export interface ListedLog {
   readonly log: string;
   readonly logUid: Buffer;
@@ -150,6 +152,8 @@ export interface Logs {
   describe(ref: LogRef): Promise<LogInfo>;
   /** Lists up to `limit` logs that the identity may see and whose names sort after `after`. */
   list(prefix: string, after: string, limit: number): ListedLog[];
+  /** Returns null unless this node knows the log as a head or a partition. It checks no permission. */
+  topicRoleOf(log: string): TopicRole | null;
   /**
    * Returns whether a closed log has this group, without opening the log. Returns null if the log's leader has
    * to be asked. The caller must have found the log with `list`, which checks the permission.

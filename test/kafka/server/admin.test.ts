@@ -93,7 +93,7 @@ test('CreatePartitions is refused with the reason, and reports a missing topic',
 
 test('CreateTopics refuses what a log cannot be, and says what to do', async () => {
   const cases: [object, number, RegExp][] = [
-    [{ partitionCount: 3 }, KafkaCode.INVALID_PARTITIONS, /--kafka-ignore-partitions/],
+    [{ partitionCount: 65 }, KafkaCode.INVALID_PARTITIONS, /2 to 64 partitions, not 65/],
     [{ partitionCount: 0 }, KafkaCode.INVALID_PARTITIONS, /not 0/],
     [{ replicationFactor: 3 }, KafkaCode.INVALID_REPLICATION_FACTOR, /ask for 1/],
     [

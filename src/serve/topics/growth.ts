@@ -1,0 +1,163 @@
+// Creates a topic's head, and adds partitions. Every step can be repeated after a crash.
+//
+// Invariants: the head's count rises only when all new partitions exist and have the head's settings. A partition
+// below the count is created only on an explicit request, because its records may be in a backup or in the trash.
+import { isDeepStrictEqual } from 'node:util';
+import type { LogFacts } from '../../node/directory.ts';
+import { findPartition } from '../../node/topics.ts';
+import {
+  isFault,
+  type LogSettings,
+  NO_CHANGE,
+  plainSettings,
+  settingsFromWish,
+} from '../../replica/settings.ts';
+import { ErrorCode, hasCode, ProtocolError } from '../../wire/errors.ts';
+import { UNCOMPRESSED_ONLY } from '../../wire/keys.ts';
+import { tooManyLogs } from '../../wire/log-rules.ts';
+import type { FieldsOf } from '../../wire/operation.ts';
+import { type ADD_PARTITIONS, type CREATE_TOPIC, PartitionAction } from '../../wire/operations/topics.ts';
+import { describePlainLog, faultOfTopic, partitionName } from '../../wire/partitions.ts';
+import { SERIES_SIZE } from '../../wire/schedules/schedule-log.ts';
+import type { NodeService } from '../service.ts';
+import { confirmedHead, indexesBelow, runAll } from './logs.ts';
+import { invalidTopic, requireUnreservedName } from './refusals.ts';
+import { deletePartitions } from './removal.ts';
+import { applyTemplate, templateOf } from './settings.ts';
+
+/** Resolves with the head, whose count is 0. Rejects with ProtocolError or DiskError. */
+export async function createHead(
+  service: NodeService,
+  request: FieldsOf<typeof CREATE_TOPIC>,
+): Promise<LogFacts> {
+  const { directory, cluster, context } = service.parts;
+  const { log: name, partitions } = request;
+  const wished = settingsFromWish(request, cluster.segmentBytes);
+  if (isFault(wished)) throw new ProtocolError(ErrorCode.INVALID_ARGUMENT, wished);
+  requireValidCount(name, partitions);
+  await directory.refresh();
+  if (directory.find(name) === null) {
+    requireUnreservedName(directory, name);
+    const series = context.randomBytes(SERIES_SIZE).toString('hex');
+    const settings = { ...wished, series, partitionCount: 0 };
+    requireSpace(service, { name, settings }, indexesBelow(partitions), 1);
+    await createUnlessTaken(service, name, settings);
+  }
+  const head = directory.find(name)?.log;
+  if (head === undefined)
+    throw new ProtocolError(ErrorCode.NO_LEADER, { message: `${name} was just deleted` });
+  if (head.settings.partitionCount !== 0) throw alreadyExists(head);
+  if (isSameWish(plainSettings(head.settings), wished)) return head;
+  throw invalidTopic(`an unfinished topic ${name} exists with other settings: delete it first`);
+}
+
+/** A compacted topic gets its retention time after its head was created. */
+function isSameWish(current: LogSettings, wished: LogSettings): boolean {
+  const mayBeCompacted = wished.retainMs === 0 && wished.compressions === UNCOMPRESSED_ONLY;
+  return isDeepStrictEqual(mayBeCompacted ? { ...current, retainMs: 0 } : current, wished);
+}
+
+/** Rejects with ProtocolError or DiskError. */
+export async function addPartitions(
+  service: NodeService,
+  known: LogFacts,
+  { action, value }: FieldsOf<typeof ADD_PARTITIONS>,
+): Promise<void> {
+  const { directory, context } = service.parts;
+  const head = (await confirmedHead(directory, known)).log;
+  const { name } = head;
+  const from = head.settings.partitionCount;
+  if (from === undefined) throw invalidTopic(describePlainLog(name));
+  if (action === PartitionAction.RECREATE) {
+    if (value >= from) throw invalidTopic(`the topic ${name} has no partition ${value}`);
+    return createPartitions(service, head, [value]);
+  }
+  if (value === from && from > 0) return;
+  if (action === PartitionAction.FINISH && from > 0) throw alreadyExists(head);
+  if (value < from) throw invalidTopic(`the topic ${name} has ${from} partitions, and cannot have fewer`);
+  requireValidCount(name, value);
+  try {
+    await createPartitions(service, head, indexesBelow(value).slice(from));
+    const place = await confirmedHead(directory, head);
+    await directory.alter(place, { ...NO_CHANGE, partitions: { from, to: value } });
+  } catch (error) {
+    const now = directory.find(name)?.log;
+    // A concurrent deletion may have missed the new partitions.
+    if (isDeleted(error) && now?.settings.series !== head.settings.series)
+      await deletePartitions(directory, head);
+    throw action === PartitionAction.FINISH && now?.settings.partitionCount ? alreadyExists(now) : error;
+  }
+  context.logEvent('info', 'partitions added', { log: name, partitions: value });
+}
+
+function isDeleted(error: unknown): boolean {
+  return hasCode(error, ErrorCode.LOG_NOT_FOUND) || hasCode(error, ErrorCode.LOG_CHANGED);
+}
+
+/** Repeats until the head's settings have stayed the same, because a concurrent change may miss a new partition. */
+async function createPartitions(
+  service: NodeService,
+  head: LogFacts,
+  indexes: readonly number[],
+): Promise<void> {
+  const { directory } = service.parts;
+  requireSpace(service, head, indexes, 0);
+  for (let template = await templateOf(service, head); ; ) {
+    await runAll(indexes, async (index) => {
+      const name = partitionName(head.name, index);
+      const settings = { ...template.initial, series: head.settings.series, partition: index };
+      if (directory.find(name) === null) await createUnlessTaken(service, name, settings);
+      const place = findPartition(directory, head, index);
+      if (place === null)
+        throw directory.find(name) ? nameTaken(name) : new ProtocolError(ErrorCode.LOG_NOT_FOUND);
+      await applyTemplate(service, template, place);
+    });
+    const applied = template;
+    template = await templateOf(service, head);
+    if (isDeepStrictEqual(template, applied)) return;
+  }
+}
+
+async function createUnlessTaken({ parts }: NodeService, name: string, settings: LogSettings): Promise<void> {
+  try {
+    const { log } = await parts.directory.create(name, settings);
+    parts.context.logEvent('info', 'log created', { log: name, uid: log.uid });
+  } catch (error) {
+    if (!hasCode(error, ErrorCode.LOG_EXISTS)) throw error;
+  }
+}
+
+/** Refuses a change that would fail halfway, because a name is taken or --max-logs is too low. */
+function requireSpace(
+  { parts: { directory, context } }: NodeService,
+  head: Pick<LogFacts, 'name' | 'settings'>,
+  indexes: readonly number[],
+  otherLogCount: number,
+): void {
+  const missing = indexes.filter((index) => findPartition(directory, head, index) === null);
+  const names = missing.map((index) => partitionName(head.name, index));
+  const taken = names.find((name) => directory.find(name) !== null);
+  if (taken !== undefined) throw nameTaken(taken);
+  const needed = names.length + otherLogCount;
+  if (needed === 0 || directory.size + needed <= context.logsMax) return;
+  const { message, ...detail } = tooManyLogs(context.logsMax);
+  const need = `the topic ${head.name} needs ${needed} more logs`;
+  throw new ProtocolError(ErrorCode.INVALID_ARGUMENT, { ...detail, message: `${need}, but ${message}` });
+}
+
+function requireValidCount(name: string, count: number): void {
+  const message = faultOfTopic(name, count);
+  if (message !== null) throw new ProtocolError(ErrorCode.INVALID_ARGUMENT, { field: 'partitions', message });
+}
+
+/** This is not LOG_EXISTS, which tells an application that its topic is ready. */
+function nameTaken(name: string): ProtocolError {
+  return invalidTopic(
+    `an unrelated log has the name of the partition ${name}: delete it, or use another topic name`,
+  );
+}
+
+function alreadyExists({ name, uid }: LogFacts): ProtocolError {
+  const message = `the topic ${name} already exists`;
+  return new ProtocolError(ErrorCode.LOG_EXISTS, { message, logUid: Buffer.from(uid, 'hex') });
+}

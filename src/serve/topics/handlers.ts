@@ -1,0 +1,62 @@
+// The entry points of the requests about a whole topic. The code that executes them is loaded on first use.
+import { partitionOfLog } from '../../node/topics.ts';
+import { Reader } from '../../wire/bytes.ts';
+import { emptyResponse } from '../../wire/messages.ts';
+import { ADD_PARTITIONS, CREATE_TOPIC } from '../../wire/operations/topics.ts';
+import { Op } from '../../wire/ops.ts';
+import { requireRoomForLog, work } from '../admin.ts';
+import { Errand } from '../client.ts';
+import { type Incoming, LogRequest } from '../request.ts';
+import type { Handlers } from '../service.ts';
+import { refusalOfPartition, SETTING_OPS, type SettingOp } from './refusals.ts';
+
+export const TOPIC_HANDLERS: Handlers = {
+  [Op.CREATE_TOPIC](service, client, id, payload) {
+    const request = new LogRequest({ service, client, id, payload }, CREATE_TOPIC);
+    if (!request.checkVersion() || !request.allow(request.fields.log)) return;
+    work(service, client, request.op, id, async () => {
+      requireRoomForLog(service);
+      const { uid } = await (await import('./growth.ts')).createHead(service, request.fields);
+      return (w) => CREATE_TOPIC.response.write(w, { logUid: Buffer.from(uid, 'hex') });
+    });
+  },
+  [Op.ADD_PARTITIONS](service, client, id, payload) {
+    const request = new LogRequest({ service, client, id, payload }, ADD_PARTITIONS);
+    const head = request.checkVersion() ? request.findLog() : null;
+    if (head === null) return;
+    work(service, client, request.op, id, async () => {
+      requireRoomForLog(service);
+      await (await import('./growth.ts')).addPartitions(service, head.log, request.fields);
+      return (w) => emptyResponse.write(w, {});
+    });
+  },
+};
+
+/**
+ * Handles a client's change of a setting if it names a log of a topic, and otherwise returns false. The requests that
+ * a node makes itself change only the log that they name.
+ */
+export function changesTopic({ service, client, id, payload }: Incoming, op: Op): boolean {
+  const { session } = client;
+  if (!isSettingOp(op) || session.isForwarded || session instanceof Errand || session.identity.isServer)
+    return false;
+  const { directory } = service.parts;
+  const log = directory.find(new Reader(payload.buffer, payload.position, payload.end).str('log'))?.log;
+  if (log === undefined) return false;
+  const topic = partitionOfLog(log)?.topic;
+  const refusal = refusalOfPartition(directory, log, `have its own settings: alter ${topic} instead`);
+  if (refusal === null && log.settings.partitionCount === undefined) return false;
+  const bytes = Buffer.from(payload.rest());
+  if (!service.allow(client, op, id, log.name, 'manage')) return true;
+  work(service, client, op, id, async () => {
+    if (refusal !== null) throw refusal;
+    const { changeSetting } = await import('./settings.ts');
+    const response = await changeSetting(service, session.identity, op, bytes);
+    return (w) => w.raw(response);
+  });
+  return true;
+}
+
+function isSettingOp(op: Op): op is SettingOp {
+  return (SETTING_OPS as readonly Op[]).includes(op);
+}

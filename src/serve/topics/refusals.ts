@@ -1,0 +1,61 @@
+// What the head and the partitions of a topic refuse.
+//
+// Invariant: a head stores no records, positions, groups or forwards, so nothing can take it for the whole topic.
+import type { LogFacts } from '../../node/directory.ts';
+import { countingHeadOf, type LogFinder } from '../../node/topics.ts';
+import { ErrorCode, ProtocolError } from '../../wire/errors.ts';
+import { Op, traitsOf } from '../../wire/ops.ts';
+import { describeHead, parsePartitionName } from '../../wire/partitions.ts';
+import type { Action } from '../policy.ts';
+
+/** The ops that change a setting. On a head, they change all logs of the topic. */
+export const SETTING_OPS = [
+  Op.ALTER_LOG,
+  Op.ALTER_BUFFER,
+  Op.SET_BUDGET,
+  Op.SET_KEY_WINDOW,
+  Op.SET_KEY_INDEX,
+  Op.ENABLE_COMPACTION,
+] as const;
+export type SettingOp = (typeof SETTING_OPS)[number];
+
+const HEAD_OPS: ReadonlySet<Op> = new Set([
+  ...SETTING_OPS,
+  Op.ADD_PARTITIONS,
+  Op.DELETE_LOG,
+  Op.ABANDON_LOG,
+  Op.TRANSFER_LEADER,
+  Op.KAFKA_TOPIC,
+]);
+
+export function invalidTopic(message: string): ProtocolError {
+  return new ProtocolError(ErrorCode.INVALID_ARGUMENT, { field: 'log', message });
+}
+
+/** Returns null unless the log is a head that does not accept the op. */
+export function refusalOfHead({ name, settings }: LogFacts, op: Op, action: Action): ProtocolError | null {
+  const count = settings.partitionCount;
+  if (count === undefined || HEAD_OPS.has(op)) return null;
+  if (action === 'describe' && traitsOf(op).effect === 'none') return null;
+  const message = describeHead(name, count);
+  return new ProtocolError(ErrorCode.INVALID_ARGUMENT, { field: 'log', reason: 'partitioned', message });
+}
+
+/** Returns null unless the log is a partition of an existing topic. `change` continues "it cannot". */
+export function refusalOfPartition(
+  directory: LogFinder,
+  log: LogFacts,
+  change: string,
+): ProtocolError | null {
+  const head = countingHeadOf(directory, log);
+  if (head === null) return null;
+  return invalidTopic(`${log.name} is a partition of the topic ${head.name}, so it cannot ${change}`);
+}
+
+/** @throws ProtocolError if a new log would take a name that a topic reserves for its partitions */
+export function requireUnreservedName(directory: LogFinder, name: string): void {
+  const topic = parsePartitionName(name)?.topic;
+  if (topic === undefined || directory.find(name) !== null) return;
+  if (directory.find(topic)?.log.settings.partitionCount === undefined) return;
+  throw invalidTopic(`the name ${name} is reserved for a partition of the topic ${topic}: use another name`);
+}

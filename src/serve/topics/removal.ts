@@ -1,0 +1,75 @@
+// Deletes and undeletes a topic. The head comes last in both, so that a retry can finish an interrupted deletion, and
+// no client sees a topic that is partly restored.
+import type { Directory, LogFacts, Place } from '../../node/directory.ts';
+import { findPartition, partitionOfLog } from '../../node/topics.ts';
+import { ErrorCode, hasCode, ProtocolError } from '../../wire/errors.ts';
+import { tooManyLogs } from '../../wire/log-rules.ts';
+import { faultOfTopic, partitionName } from '../../wire/partitions.ts';
+import { whyUndeletable } from '../explain.ts';
+import type { NodeService } from '../service.ts';
+import { confirmedHead, existingPartitions, indexesBelow, requireAbsent, runAll } from './logs.ts';
+import { invalidTopic } from './refusals.ts';
+
+/** Rejects with ProtocolError or DiskError. */
+export async function deleteTopic({ parts: { directory } }: NodeService, head: LogFacts): Promise<void> {
+  const place = await confirmedHead(directory, head);
+  for (const partition of existingPartitions(directory, head)) {
+    const message = whyUndeletable(directory.cluster, partition);
+    if (message !== '') throw new ProtocolError(ErrorCode.LOG_STOPPED, { message });
+  }
+  await deletePartitions(directory, head);
+  await directory.delete(place);
+  // A concurrent request may have added partitions meanwhile.
+  await deletePartitions(directory, head);
+}
+
+export function deletePartitions(directory: Directory, head: LogFacts): Promise<void> {
+  return runAll(existingPartitions(directory, head), (place) =>
+    directory.delete(place).catch((error: unknown) => {
+      if (!hasCode(error, ErrorCode.LOG_NOT_FOUND)) throw error;
+    }),
+  );
+}
+
+/** Restores a deleted topic as `name`. A partition that the trash no longer has stays offline. */
+export async function undeleteTopic(service: NodeService, deleted: LogFacts, name: string): Promise<Place> {
+  const { directory, context } = service.parts;
+  const head = { name, settings: deleted.settings };
+  const count = deleted.settings.partitionCount!;
+  const fault = count === 0 ? null : faultOfTopic(name, count);
+  if (fault !== null) throw invalidTopic(fault);
+  const isPartition = (log: LogFacts): boolean =>
+    log.settings.series === head.settings.series && partitionOfLog(log) !== null;
+  const restored = directory
+    .list('')
+    .flatMap(({ log }) => (isPartition(log) ? partitionOfLog(log)!.topic : []));
+  const other = restored.find((topic) => topic !== name);
+  if (other !== undefined)
+    throw invalidTopic(`partitions of this topic exist under the name ${other}: undelete it as ${other}`);
+  // The latest deletion of each partition replaces the earlier ones.
+  const inTrash = directory
+    .listDeleted('')
+    .filter(isPartition)
+    .sort((a, b) => a.deletedMs! - b.deletedMs!);
+  const uids = new Map(inTrash.map(({ settings, uid }) => [settings.partition!, uid]));
+  const missing = [...new Set([...indexesBelow(count), ...uids.keys()])].filter(
+    (index) => findPartition(directory, head, index) === null,
+  );
+  requireFree(directory, name, 'log');
+  for (const index of missing) requireFree(directory, partitionName(name, index), 'partitions');
+  if (directory.size + missing.filter((index) => uids.has(index)).length >= context.logsMax)
+    throw new ProtocolError(ErrorCode.INVALID_ARGUMENT, tooManyLogs(context.logsMax));
+  await runAll(missing, (index) => {
+    const uid = uids.get(index);
+    const partition = partitionName(name, index);
+    return uid === undefined ? requireAbsent(directory, partition) : directory.undelete(partition, uid);
+  });
+  return directory.undelete(name, deleted.uid);
+}
+
+function requireFree(directory: Directory, name: string, field: string): void {
+  const uid = directory.find(name)?.log.uid;
+  if (uid === undefined) return;
+  const message = `the log ${name} already exists`;
+  throw new ProtocolError(ErrorCode.LOG_EXISTS, { field, message, logUid: Buffer.from(uid, 'hex') });
+}

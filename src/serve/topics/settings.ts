@@ -1,0 +1,131 @@
+// Keeps the settings of a topic's logs equal. The head has the topic's settings: a change reaches it after the
+// partitions, and a new partition copies them.
+import type { LogFacts, Place } from '../../node/directory.ts';
+import { findPartition } from '../../node/topics.ts';
+import { type LogSettings, NO_CHANGE, plainSettings } from '../../replica/settings.ts';
+import { Reader } from '../../wire/bytes.ts';
+import type { Layout } from '../../wire/layout.ts';
+import { alterLogRequest } from '../../wire/messages.ts';
+import { SET_BUDGET } from '../../wire/operations/budget.ts';
+import { ENABLE_COMPACTION } from '../../wire/operations/compaction.ts';
+import { SET_KEY_WINDOW } from '../../wire/operations/idempotency.ts';
+import { SET_KEY_INDEX } from '../../wire/operations/keys.ts';
+import { Op } from '../../wire/ops.ts';
+import { describeOffline } from '../../wire/partitions.ts';
+import type { LogRef, Logs, LogState } from '../../wire/session/logs.ts';
+import type { Identity } from '../../wire/session/ports.ts';
+import { alterBufferRequest } from '../../wire/streams/stream.ts';
+import { Errand } from '../client.ts';
+import { SERVER_IDENTITY } from '../policy.ts';
+import type { NodeService } from '../service.ts';
+import { absenceOf, confirmedHead, existingPartitions, indexesBelow, runAll } from './logs.ts';
+import { invalidTopic, type SettingOp } from './refusals.ts';
+
+const REQUESTS: Readonly<Record<SettingOp, Layout<LogRef>>> = {
+  [Op.ALTER_LOG]: alterLogRequest,
+  [Op.ALTER_BUFFER]: alterBufferRequest,
+  [Op.SET_BUDGET]: SET_BUDGET.request,
+  [Op.SET_KEY_WINDOW]: SET_KEY_WINDOW.request,
+  [Op.SET_KEY_INDEX]: SET_KEY_INDEX.request,
+  [Op.ENABLE_COMPACTION]: ENABLE_COMPACTION.request,
+};
+
+/** The settings that a log stores as entries, and not in the directory. */
+interface StoredSettings {
+  readonly budgetBytes: number;
+  readonly dropRead: boolean;
+  readonly idempotencyWindowMs: number;
+  readonly keyIndex: boolean;
+  readonly compact: boolean;
+}
+
+export interface Template {
+  /** The settings with which a partition is created. They have no retention time if compaction has to come first. */
+  readonly initial: LogSettings;
+  readonly retainMs: number;
+  readonly stored: StoredSettings;
+}
+
+/** Sends a request for a head to each log of its topic, and resolves with the head's response. */
+export async function changeSetting(
+  service: NodeService,
+  identity: Identity,
+  op: SettingOp,
+  payload: Buffer,
+): Promise<Buffer> {
+  const { directory } = service.parts;
+  const fields = REQUESTS[op].read(new Reader(payload));
+  const uid = fields.logUid?.toString('hex') ?? null;
+  await directory.refresh();
+  const head = service.find(fields.log, uid)?.log;
+  if (head === undefined) throw await absenceOf(directory, fields.log, uid);
+  // An offline partition would return with its former settings.
+  const offline = indexesBelow(head.settings.partitionCount ?? 0).find(
+    (i) => !findPartition(directory, head, i),
+  );
+  if (offline !== undefined) throw invalidTopic(describeOffline(head.name, offline));
+  const errand = new Errand(service, identity);
+  const changed = new Set<string>();
+  const change = async (log: LogFacts): Promise<Buffer> => {
+    changed.add(log.uid);
+    return (await errand.ask(op, (w) => REQUESTS[op].write(w, { ...fields, ...refOf(log) }))).payload.rest();
+  };
+  const changePartitions = (): Promise<void> =>
+    runAll(existingPartitions(directory, head), async ({ log }) => changed.has(log.uid) || change(log));
+  try {
+    await changePartitions();
+    const response = Buffer.from(await change(head));
+    // A partition that was created meanwhile may have copied the head's former settings.
+    await directory.refresh();
+    await changePartitions();
+    return response;
+  } finally {
+    errand.end();
+  }
+}
+
+/** Rejects with ProtocolError. */
+export async function templateOf(service: NodeService, head: LogFacts): Promise<Template> {
+  // The retention time is read first. If it was meant for a compacted topic, the state then shows that.
+  const settings = plainSettings((await confirmedHead(service.parts.directory, head)).log.settings);
+  const stored = storedOf(await asServer(service, (logs) => logs.confirmedState(refOf(head))));
+  const { retainMs } = settings;
+  return { initial: stored.compact ? { ...settings, retainMs: 0 } : settings, retainMs, stored };
+}
+
+/** Changes the settings in which a partition differs from the template. Rejects with ProtocolError or DiskError. */
+export async function applyTemplate(service: NodeService, template: Template, place: Place): Promise<void> {
+  const { initial, retainMs, stored } = template;
+  const { settings } = place.log;
+  const ref = refOf(place.log);
+  await asServer(service, async (logs) => {
+    const change = {
+      ...differences(stored, storedOf(await logs.confirmedState(ref))),
+      ...differences(
+        { retainMs, retainBytes: initial.retainBytes, compressions: initial.compressions },
+        settings,
+      ),
+    };
+    await logs.alter(ref, change);
+  });
+  if (settings.replication !== initial.replication)
+    await service.parts.directory.alter(place, { ...NO_CHANGE, replication: initial.replication });
+}
+
+function storedOf({ rules, idempotencyWindowMs, keyIndex, compact }: LogState): StoredSettings {
+  return { budgetBytes: rules.budgetBytes, dropRead: rules.dropRead, idempotencyWindowMs, keyIndex, compact };
+}
+
+function differences<Values extends object>(wanted: Values, current: NoInfer<Values>): Partial<Values> {
+  const entries = Object.entries(wanted).filter(([name, value]) => current[name as keyof Values] !== value);
+  return Object.fromEntries(entries) as Partial<Values>;
+}
+
+function refOf({ name, uid }: LogFacts): LogRef {
+  return { log: name, logUid: Buffer.from(uid, 'hex') };
+}
+
+function asServer<Result>(service: NodeService, use: (logs: Logs) => Promise<Result>): Promise<Result> {
+  const logs = service.open(SERVER_IDENTITY);
+  return use(logs).finally(() => logs.end());
+}
