@@ -10,6 +10,7 @@ import { countingHeadOf, topicRoleOf } from '../node/topics.ts';
 import type { LogSnapshot, PageEvent, RecordsEvent, Snapshot, Timing } from '../page/sight.ts';
 import { LATENCY_BOUNDS_MS } from '../replica/counters.ts';
 import type { Counters } from '../replica/counters.ts';
+import { KAFKA_GROUPS_LOG } from '../wire/hidden-logs.ts';
 import type { TopicRole } from '../wire/partitions.ts';
 import { isScheduleLog, targetOf } from '../wire/schedules/schedule-log.ts';
 import type { ApiPorts } from './call.ts';
@@ -175,6 +176,7 @@ function roleOf({ directory }: SidecarFacts['node'], name: string): TopicRole | 
 
 function purposeOf(log: string): string | undefined {
   if (log === CATALOG) return 'the catalog';
+  if (log === KAFKA_GROUPS_LOG) return "Kafka's consumer groups";
   return isScheduleLog(log) ? `the scheduled records of ${targetOf(log)}` : undefined;
 }
 

@@ -6,8 +6,10 @@ import type { NodeService } from '../serve/service.ts';
 import type { WaitingReads } from '../wire/session/open-requests.ts';
 import { NewProducers } from './connection/new-producers.ts';
 import { WorkPace } from './connection/pace.ts';
+import type { CoordinatorService } from './coordinator/service.ts';
 import { Members } from './groups/members.ts';
 import { PositionIndex } from './groups/position-index.ts';
+import { StampedCommits } from './groups/stamped-commits.ts';
 import { addKafkaHandlers } from './leader/handlers.ts';
 import { Notices } from './notices.ts';
 import type { BatchLimits } from './records/decode.ts';
@@ -48,7 +50,10 @@ export class KafkaFront {
    */
   readonly gates: Readonly<Record<'requests' | 'appends' | 'responses', MemoryGate>>;
   readonly pace: WorkPace;
+  /** The members that use leases, as all do below active version 7. */
   readonly members: Members;
+  readonly coordinator: CoordinatorService;
+  readonly commits = new StampedCommits();
   readonly newProducers = new NewProducers();
   readonly positionIndex = new PositionIndex();
   readonly notices: Notices;
@@ -79,7 +84,11 @@ export class KafkaFront {
     this.members = new Members(service, { total: waitingReads.max, perClient: subscriptionsPerClientMax });
     this.notices = new Notices(context);
     this.topicIds = new TopicIds(service.parts.directory);
-    addKafkaHandlers(service);
+    this.coordinator = addKafkaHandlers(service);
+  }
+
+  get memberCount(): number {
+    return this.members.size + this.coordinator.memberCount;
   }
 
   get nowMs(): number {

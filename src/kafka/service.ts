@@ -5,11 +5,18 @@ import { Reader } from '../wire/bytes.ts';
 import { ProtocolError } from '../wire/errors.ts';
 import { Op } from '../wire/ops.ts';
 
-const KAFKA_OPS = [Op.KAFKA_TOPIC, Op.KAFKA_APPEND, Op.KAFKA_LEASE, Op.KAFKA_COMMIT, Op.KAFKA_GROUPS];
+const KAFKA_OPS = [
+  Op.KAFKA_TOPIC,
+  Op.KAFKA_APPEND,
+  Op.KAFKA_LEASE,
+  Op.KAFKA_COMMIT,
+  Op.KAFKA_GROUPS,
+  Op.KAFKA_COORDINATE,
+];
 
 export function addKafkaOnDemand(service: NodeService): void {
   const handlers: Handlers = {};
-  let loading: Promise<void> | null = null;
+  let loading: Promise<unknown> | null = null;
   for (const op of KAFKA_OPS) {
     handlers[op] = (_service, client, id, payload) => {
       const copy = new Reader(Buffer.from(payload.rest()));

@@ -3,6 +3,7 @@
 import type { CronStats } from '../features/cron/stats.ts';
 import type { ReportRows } from '../page/sight.ts';
 import { ErrorCode, ProtocolError } from '../wire/errors.ts';
+import { isHiddenLog } from '../wire/hidden-logs.ts';
 import { isScheduleLog, targetOf } from '../wire/schedules/schedule-log.ts';
 import type { LogService, Logs } from '../wire/session/logs.ts';
 import type { Report } from './report.ts';
@@ -167,7 +168,7 @@ export class RemoteWork {
 
   /** Starts the queries that are due, and waits briefly for them. This node does not lead `logs`. */
   async refresh(facts: SidecarFacts, logs: readonly string[]): Promise<void> {
-    const userLogs = logs.filter((log) => !isScheduleLog(log));
+    const userLogs = logs.filter((log) => !isHiddenLog(log));
     const scheduledLogs = logs.filter(isScheduleLog).map(targetOf);
     const remote = { facts, service: this.#service, userLogs, scheduledLogs, replicated: this.#replicated };
     const responses = this.#views.flatMap((view) => view.refresh(remote));

@@ -8,7 +8,7 @@ import type { LogDescriptor, LogSettings, SettingsChange } from '../replica/sett
 import { ErrorCode, ProtocolError } from '../wire/errors.ts';
 import type { ErrorOptions, LeaderHint } from '../wire/errors.ts';
 import { tooManyLogs } from '../wire/log-rules.ts';
-import { logsMaxFor } from '../wire/schedules/schedule-log.ts';
+import { logsMaxFor } from '../wire/hidden-logs.ts';
 import { LocalVersion } from './active-version.ts';
 import type { ActiveVersion } from './active-version.ts';
 import type { ClusterFacts } from './cluster/facts.ts';

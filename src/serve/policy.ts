@@ -1,7 +1,7 @@
 // Who may do what with which log. The service asks this before anything else. Without rules everything is allowed except
 // changes of the cluster, which need an identity that may make them.
 import { type LogFinder, permissionNameOf } from '../node/topics.ts';
-import { isScheduleLog } from '../wire/schedules/schedule-log.ts';
+import { isHiddenLog } from '../wire/hidden-logs.ts';
 import type { Identity } from '../wire/session/ports.ts';
 import type { Rule, Rules } from './rules.ts';
 
@@ -24,7 +24,7 @@ export const OPEN_POLICY: Policy = {
 export const SERVER_IDENTITY: Identity = { name: '$server', mechanism: 'local', admin: true, isServer: true };
 
 /**
- * The same policy, except that the server itself may do everything, only it sees schedule logs, and a partition has the
+ * The same policy, except that the server itself may do everything, only it sees hidden logs, and a partition has the
  * permissions of its topic.
  */
 export function withServer(policy: Policy, directory: LogFinder): Policy {
@@ -34,7 +34,7 @@ export function withServer(policy: Policy, directory: LogFinder): Policy {
     },
     allows: (identity, action, log) =>
       identity.isServer === true ||
-      (!isScheduleLog(log) && policy.allows(identity, action, permissionNameOf(directory, log))),
+      (!isHiddenLog(log) && policy.allows(identity, action, permissionNameOf(directory, log))),
   };
 }
 

@@ -76,6 +76,7 @@ interface ServiceParts {
   readonly context: NodeContext;
   readonly directory: Directory;
   readonly opener: LogOpener;
+  readonly leaderWork: Node['leaderWork'];
   readonly deadlines: DeadlineQueue;
   readonly policy: Policy;
   readonly judged: Judged;
@@ -100,10 +101,11 @@ export class NodeService implements Service, LogService {
   #payloadStart = 0;
 
   constructor(node: Node, { cluster, policy = OPEN_POLICY, judged = () => undefined, quotas = null, waitsMax = WAITS_DEFAULT }: ServiceOptions) {
-    const { context, directory, replicas: { opener } } = node;
+    const { context, directory, leaderWork, replicas: { opener } } = node;
     const deadlines = new DeadlineQueue(node.startedMs);
     this.parts = {
-      context, directory, opener, deadlines, policy: withServer(policy, directory), judged, quotas, cluster, waitsMax,
+      context, directory, opener, leaderWork, deadlines, judged, quotas, cluster, waitsMax,
+      policy: withServer(policy, directory),
     };
     this.#standing = node.cluster?.standing ?? null;
     context.raft.watch.onPeerReset = (nodeId) => this.guests.peerReset(nodeId);

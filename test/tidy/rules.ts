@@ -46,7 +46,7 @@ export const IMPORT_TABLE: Readonly<Record<string, readonly string[]>> = {
   'features/push/': ['features/push/', 'features/forwards/targets/', 'outbound/', 'client/', 'wire/', 'text/'],
   'serve/': ['serve/', 'node/', 'catalog/', 'replica/', 'segment/', 'index/', 'wire/', 'text/'],
   'tls/': ['tls/', 'wire/', 'text/printable.ts', 'text/units.ts'],
-  'kafka/': ['kafka/', 'memory-gate/', 'serve/', 'node/', 'replica/', 'segment/', 'text/', 'wire/'],
+  'kafka/': ['kafka/', 'features/compaction/policy.ts', 'index/disk.ts', 'memory-gate/', 'serve/', 'node/', 'replica/', 'segment/', 'text/', 'wire/'],
   'memory-gate/': ['memory-gate/', 'tls/stall-timer.ts', 'node/memory-budget.ts'],
   'http/': ['http/', 'memory-gate/', 'monitor/', 'features/key-streams/', 'features/forwards/', 'features/schedules/', 'features/cron/', 'features/groups/', 'client/batches.ts', 'client/types.ts', 'page/sight.ts', 'membership/', 'node/', 'peers/', 'replica/', 'tls/', 'wire/', 'start/config.ts', 'text/', 'start/start-checks.ts'],
   'monitor/': [

@@ -1,4 +1,7 @@
 // The subscriptions and assignments that consumers embed in the requests of the group protocol.
+import { isNameText } from '../../wire/layout.ts';
+import type { TopicPartition } from '../../wire/partitions.ts';
+import { MalformedError } from '../protocol/errors.ts';
 import {
   array,
   bytes,
@@ -10,10 +13,15 @@ import {
   preset,
   string,
   struct,
+  type Topics,
   topicsOf,
 } from '../protocol/schema.ts';
 
 export const PROTOCOL_TYPE = 'consumer';
+/** A member is told that this one leads its group if no client is to compute the assignment. */
+export const ABSENT_LEADER = 'sidelog';
+/** Kafka Streams and Faust are consumers too, but fail on an assignment that their own assignor has not computed. */
+const OWN_ASSIGNORS = ['stream', 'faust'];
 
 const userData = preset(bytes, NO_BYTES);
 export const subscriptionSchema = struct({ version: int16, topics: array(string), userData });
@@ -23,8 +31,12 @@ export const ownedPartitions = topicsOf(int32);
 
 export interface ConsumerSubscription {
   readonly topics: ReadonlySet<string>;
-  /** The topics that the consumer still reads while it joins. */
-  readonly owned: ReadonlySet<string>;
+  /** The partitions that the consumer still reads while it joins. */
+  readonly owned: readonly TopicPartition[];
+}
+
+export function needsOwnAssignor(protocolType: string, protocol: string): boolean {
+  return protocolType !== PROTOCOL_TYPE || OWN_ASSIGNORS.includes(protocol);
 }
 
 /** @throws MalformedError */
@@ -32,16 +44,39 @@ export function decodeSubscription(metadata: Buffer): ConsumerSubscription {
   const r = new MessageReader(metadata);
   const { version, topics } = subscriptionSchema.read(r);
   const owned = version >= 1 && r.remaining > 0 ? ownedPartitions.read(r) : [];
-  return {
-    topics: new Set(topics),
-    owned: new Set(owned.flatMap(({ name, partitions }) => (partitions.length > 0 ? name : []))),
-  };
+  return { topics: new Set(topics), owned: partitionsIn(owned) };
 }
 
 export function encodeSubscription(topics: readonly string[]): Buffer {
   return encodeMessage(subscriptionSchema, { version: 0, topics });
 }
 
-export function encodeAssignment(topics: readonly string[]): Buffer {
-  return encodeMessage(assignmentSchema, { topics: topics.map((name) => ({ name, partitions: [0] })) });
+/** Returns no partitions for bytes that are not an assignment, because only the members have to understand them. */
+export function decodeAssignment(assignment: Buffer): TopicPartition[] {
+  try {
+    return partitionsIn(assignmentSchema.read(new MessageReader(assignment)).topics);
+  } catch (error) {
+    if (error instanceof MalformedError) return [];
+    throw error;
+  }
+}
+
+export function encodeAssignment(partitions: readonly TopicPartition[]): Buffer {
+  return encodeMessage(assignmentSchema, { topics: byTopic(partitions) });
+}
+
+/** Leaves out the names that no topic can have, which bounds the size of the result. */
+export function partitionsIn(topics: Topics<number>): TopicPartition[] {
+  return topics.flatMap(({ name, partitions }) =>
+    isNameText(name) ? partitions.map((index) => ({ topic: name, index })) : [],
+  );
+}
+
+export function byTopic(partitions: readonly TopicPartition[]): Topics<number> {
+  const indexes = new Map<string, number[]>();
+  for (const { topic, index } of partitions) {
+    if (!indexes.has(topic)) indexes.set(topic, []);
+    indexes.get(topic)!.push(index);
+  }
+  return [...indexes].map(([name, partitions]) => ({ name, partitions }));
 }

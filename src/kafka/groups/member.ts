@@ -1,5 +1,5 @@
-// A member of a consumer group, on the node that it is connected to. There is no coordinator: a member is assigned
-// the logs whose leases it holds, so members never wait for each other and may use different nodes.
+// A member of a consumer group below active version 7, on the node that it is connected to. There is no coordinator: a
+// member is assigned the logs whose leases it holds, so members never wait for each other and may use different nodes.
 //
 // Invariant: a client keeps its own offset in a log only while it holds one lease without interruption. Under a new
 // lease, it must first give up the log, and then reads the committed offset.
@@ -20,6 +20,8 @@ export class GroupMember {
   /** It starts at random, so that a generation from another node or an earlier process is not taken for this one. */
   generation: number;
   protocol = '';
+  /** Set once groups have a coordinator. The member is assigned nothing, but may commit under the leases that it has. */
+  isRetiring = false;
   readonly #service: NodeService;
   #rebalanceTimeoutMs = 0;
   #seenMs: number;
@@ -37,6 +39,7 @@ export class GroupMember {
   }
 
   get assignment(): string[] {
+    if (this.isRetiring) return [];
     return [...this.subscriptions.values()].flatMap(({ log, assigned }) => (assigned === null ? [] : log));
   }
 
@@ -98,8 +101,8 @@ export class GroupMember {
   /**
    * Whether the assignment is out of date. This stays true until the member rejoins, because a response can be lost.
    */
-  mustRejoin(): boolean {
-    if ([...this.subscriptions.values()].some(({ lease, assigned }) => lease !== assigned))
+  mustRejoin(hasCoordinator: boolean): boolean {
+    if (hasCoordinator || [...this.subscriptions.values()].some(({ lease, assigned }) => lease !== assigned))
       this.#rejoinSinceMs ??= this.#service.clockMs;
     return this.#rejoinSinceMs !== null;
   }

@@ -1,13 +1,16 @@
-// Knows in which logs each group has a position, so that an OffsetFetch for all topics visits only those logs. A lag
-// monitor sends one such request for each group, and they all share one visit of every log.
+// Knows in which logs each group has a position, so that a request about a group visits only those logs. A lag monitor
+// sends such requests for each group, and they all share one visit of every log.
 //
 // Invariant: the index has every position that existed when it was built, and every one that this node's Kafka
 // clients have committed since. It holds no offsets, so those are always current.
 import { SERVER_IDENTITY } from '../../serve/policy.ts';
 import { ErrorCode, hasCode, ProtocolError } from '../../wire/errors.ts';
+import { isHiddenLog } from '../../wire/hidden-logs.ts';
 import type { KafkaCaller } from '../connection/caller.ts';
 import { mapLimited } from '../requests/api.ts';
-import { FINDINGS_MAX } from './survey.ts';
+import { requireKnownLogs } from '../requests/metadata.ts';
+import { partitionOf } from '../topics/partitions.ts';
+import { FINDINGS_MAX, unlessGone } from './survey.ts';
 
 /** A position that was created in another way can be missing for this long after a build has ended. */
 const KEEP_MS = 5_000;
@@ -35,7 +38,10 @@ class Snapshot {
   async #build(caller: KafkaCaller): Promise<void> {
     const { service } = caller.front;
     const logs = service.open(SERVER_IDENTITY);
-    await mapLimited(caller, service.parts.directory.list(''), async ({ log: { name: log } }) => {
+    const { directory } = service.parts;
+    const names = directory.list('').map(({ log }) => log.name);
+    await mapLimited(caller, names, async (log) => {
+      if (isHiddenLog(log) || partitionOf(directory, log) === null) return;
       try {
         for (const { name } of await logs.positions({ log })) this.add(name, log);
       } catch (error) {
@@ -53,12 +59,26 @@ export class PositionIndex {
 
   /** Resolves with the logs that the client may consume and in which the group may have a position, by name. */
   async logsOf(caller: KafkaCaller, group: string): Promise<string[]> {
-    this.tick(caller.front.nowMs);
-    this.#snapshot ??= new Snapshot(caller);
-    const { built, logsByGroup, unknownLogs } = this.#snapshot;
-    await built;
+    const { logsByGroup, unknownLogs } = await this.#current(caller);
     const logs = new Set([...(logsByGroup.get(group) ?? []), ...unknownLogs]);
     return [...logs].filter((log) => caller.may('consume', log)).sort();
+  }
+
+  /** Resolves with the groups that have a position in a log that the client may consume. */
+  async groupsOf(caller: KafkaCaller): Promise<string[]> {
+    const { logsByGroup, unknownLogs } = await this.#current(caller);
+    const { directory } = caller.front.service.parts;
+    const isVisible = (log: string): boolean => caller.may('consume', log) && directory.find(log) !== null;
+    const groups = [...logsByGroup].flatMap(([group, logs]) => ([...logs].some(isVisible) ? group : []));
+    const others = await mapLimited(caller, [...unknownLogs].filter(isVisible), (log) =>
+      unlessGone(caller.logs.positions({ log }), []),
+    );
+    return [...new Set([...groups, ...others.flat().map(({ name }) => name)])];
+  }
+
+  /** Makes the next request see every position that exists now. */
+  expire(): void {
+    this.#snapshot = null;
   }
 
   /** Must be called before the client learns that its commit has succeeded. */
@@ -66,7 +86,20 @@ export class PositionIndex {
     this.#snapshot?.add(group, log);
   }
 
+  noteDeletion(group: string, log: string): void {
+    this.#snapshot?.logsByGroup.get(group)?.delete(log);
+  }
+
   tick(nowMs: number): void {
     if (nowMs >= (this.#snapshot?.expiresMs ?? Infinity)) this.#snapshot = null;
+  }
+
+  async #current(caller: KafkaCaller): Promise<Snapshot> {
+    requireKnownLogs(caller);
+    this.tick(caller.front.nowMs);
+    this.#snapshot ??= new Snapshot(caller);
+    const snapshot = this.#snapshot;
+    await snapshot.built;
+    return snapshot;
   }
 }

@@ -22,7 +22,9 @@ interface HeldLease {
 }
 
 /** The fields of a request that is made without a lease. */
-export const NO_LEASE = { token: 0, serial: 0, seenOffset: NONE, sentOffset: NONE };
+const NO_LEASE = { token: 0, serial: 0, seenOffset: NONE, sentOffset: NONE };
+/** The fields of a request that is not made for a holder of leases. */
+export const NO_CLAIM = { ...NO_LEASE, memberId: '', clientId: '', clientHost: '', leaseMs: 0 };
 
 export class LogSubscription {
   readonly log: string;

@@ -1,5 +1,5 @@
-// Finds consumer groups for the administrative requests. A group is not stored anywhere: it consists of the positions
-// with its name and of its members, so a survey asks the leader of every log that the client may consume.
+// Finds consumer groups below active version 7. A group is then not stored anywhere: it consists of the positions with
+// its name and of its members, so a survey asks the leader of every log that the client may consume.
 import { ErrorCode, hasCode } from '../../wire/errors.ts';
 import type { KafkaCaller } from '../connection/caller.ts';
 import { KAFKA_GROUPS, type LeaseHolder } from '../leader/operations.ts';
@@ -11,9 +11,24 @@ import { findPositionName } from './names.ts';
 /** The positions and members that one survey collects. */
 export const FINDINGS_MAX = 100_000;
 /** A log that fails with one of these codes is left out, because retrying would not help. */
-const SKIPPED_CODES = [ErrorCode.LOG_NOT_FOUND, ErrorCode.FORBIDDEN, ErrorCode.LOG_STOPPED];
+const SKIPPED_CODES = [
+  ErrorCode.POSITION_NOT_FOUND,
+  ErrorCode.LOG_NOT_FOUND,
+  ErrorCode.FORBIDDEN,
+  ErrorCode.LOG_STOPPED,
+];
 
-export interface SurveyedMember extends LeaseHolder {
+/** Resolves with `fallback` if the request fails with one of SKIPPED_CODES. */
+export async function unlessGone<T>(request: Promise<T>, fallback: T): Promise<T> {
+  try {
+    return await request;
+  } catch (error) {
+    if (SKIPPED_CODES.some((code) => hasCode(error, code))) return fallback;
+    throw error;
+  }
+}
+
+interface SurveyedMember extends LeaseHolder {
   /** The logs whose leases the member holds. */
   readonly logs: string[];
 }
@@ -49,13 +64,10 @@ export async function surveyGroups(
     return groups.get(name)!;
   };
   await mapLimited(caller, visibleLogs(caller, 'consume'), async (log) => {
-    try {
-      const { positions, holders } = await caller.logs.invoke(KAFKA_GROUPS, { log });
-      for (const { group } of positions) note(group)?.logs.push(log);
-      for (const holder of holders) addMember(note(holder.group), holder)?.logs.push(log);
-    } catch (error) {
-      if (!SKIPPED_CODES.some((code) => hasCode(error, code))) throw error;
-    }
+    const listing = caller.logs.invoke(KAFKA_GROUPS, { log });
+    const { positions, holders } = await unlessGone(listing, { positions: [], holders: [] });
+    for (const { group } of positions) note(group)?.logs.push(log);
+    for (const holder of holders) addMember(note(holder.group), holder)?.logs.push(log);
   });
   for (const { claimant, subscriptions, protocol } of caller.front.members.all()) {
     if (![...subscriptions.keys()].some((log) => caller.may('consume', log))) continue;

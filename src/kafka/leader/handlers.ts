@@ -8,10 +8,13 @@ import { lacksVersion } from '../../serve/version.ts';
 import { ErrorCode, ProtocolError } from '../../wire/errors.ts';
 import { NONE } from '../../wire/limits.ts';
 import type { ResponseOf } from '../../wire/operation.ts';
+import { CoordinatorService } from '../coordinator/service.ts';
+import { randomId } from '../random-id.ts';
 import { appendBatches } from './append.ts';
 import { LeaseTable } from './leases.ts';
 import {
   type AppendRequest,
+  COORDINATOR_VERSION,
   KAFKA_APPEND,
   KAFKA_COMMIT,
   KAFKA_GROUPS,
@@ -20,10 +23,20 @@ import {
   KAFKA_VERSION,
   LeaseAction,
 } from './operations.ts';
+import { StampTable } from './stamps.ts';
 
-const LEASE_TABLES = new WeakMap<LogReplica, LeaseTable>();
+interface TermTables {
+  readonly leases: LeaseTable;
+  readonly stamps: StampTable;
+}
 
-export function addKafkaHandlers(service: NodeService): void {
+const TABLES = new WeakMap<LogReplica, TermTables>();
+const COORDINATORS = new WeakMap<NodeService, CoordinatorService>();
+
+/** Can be repeated. */
+export function addKafkaHandlers(service: NodeService): CoordinatorService {
+  if (COORDINATORS.has(service)) return COORDINATORS.get(service)!;
+  COORDINATORS.set(service, new CoordinatorService(service));
   service.addHandlers({
     ...handler(KAFKA_APPEND, ({ fields }, replica, deadlineMs) => appendBatches(replica, fields, deadlineMs)),
     ...handler(KAFKA_LEASE, changeLease),
@@ -36,24 +49,32 @@ export function addKafkaHandlers(service: NodeService): void {
     accepts: () => !lacksVersion(service, KAFKA_VERSION.version),
     run: (replica, fields, deadlineMs) => appendBatches(replica, fields as AppendRequest, deadlineMs),
   });
+  return COORDINATORS.get(service)!;
 }
 
-/** Returns the leases of the current term. @throws ProtocolError unless the replica accepts writes */
-function leasesOf(replica: LogReplica, nowMs: number): LeaseTable {
+/** Returns the tables of the current term. @throws ProtocolError unless the replica accepts writes */
+function tablesOf(service: NodeService, replica: LogReplica): TermTables {
   requireWritable(replica);
   // A node with many logs closes the unused ones, and a closed log forgets its leases.
   replica.activity++;
   const { term } = replica.group;
-  if (LEASE_TABLES.get(replica)?.term !== term) LEASE_TABLES.set(replica, new LeaseTable(term, nowMs));
-  return LEASE_TABLES.get(replica)!;
+  if (TABLES.get(replica)?.leases.term !== term)
+    TABLES.set(replica, {
+      leases: new LeaseTable(term, service.clockMs),
+      stamps: new StampTable(randomId(service)),
+    });
+  const tables = TABLES.get(replica)!;
+  tables.leases.isClosed = !lacksVersion(service, COORDINATOR_VERSION.version);
+  return tables;
 }
 
 async function changeLease(
-  { service: { clockMs: nowMs }, fields }: RequestFor<typeof KAFKA_LEASE>,
+  { service, fields }: RequestFor<typeof KAFKA_LEASE>,
   replica: LogReplica,
   deadlineMs: number,
 ): Promise<ResponseOf<typeof KAFKA_LEASE>> {
-  const leases = leasesOf(replica, nowMs);
+  const nowMs = service.clockMs;
+  const { leases, stamps } = tablesOf(service, replica);
   const position = replica.overlay.positions.get(fields.group);
   const response = (isGranted: boolean): ResponseOf<typeof KAFKA_LEASE> => {
     const isHeld = Number(leases.isHeld(fields.group, nowMs));
@@ -64,25 +85,31 @@ async function changeLease(
     leases.release(fields, nowMs, fields.leaseMs);
     return response(false);
   }
-  if (!leases.acquire(fields, fields.action === LeaseAction.ACQUIRE_AFTER_HOLDER, nowMs))
+  const isRead = fields.action === LeaseAction.READ;
+  if (!isRead && !leases.acquire(fields, fields.action === LeaseAction.ACQUIRE_AFTER_HOLDER, nowMs))
     return response(false);
-  // The new holder reads the position next, and must find the last commit of the previous holder.
+  const result = isRead ? { ...response(false), tableId: stamps.id } : response(true);
+  // The log's next reader must find the last commit of the previous one.
   replica.writes.flushPositions();
   await replica.modules.confirmed(deadlineMs);
-  return response(true);
+  return result;
 }
 
-/** The lease is checked in the turn that stages the position, so no other member can acquire it in between. */
+/** The lease and the stamp are checked in the turn that stages the position, so no other commit comes in between. */
 async function commit(
-  { service: { clockMs: nowMs }, client, id, fields }: RequestFor<typeof KAFKA_COMMIT>,
+  { service, client, id, fields }: RequestFor<typeof KAFKA_COMMIT>,
   replica: LogReplica,
   deadlineMs: number,
 ): Promise<undefined> {
   const position = replica.overlay.positions.get(fields.group);
-  if (!leasesOf(replica, nowMs).mayCommit(fields, position, nowMs))
-    throw new ProtocolError(ErrorCode.FENCED, {
-      message: 'the client does not hold the lease on this position',
-    });
+  const nowMs = service.clockMs;
+  const { leases, stamps } = tablesOf(service, replica);
+  const { group, token, stamp } = fields;
+  if (
+    !leases.mayCommit(fields, position, nowMs) ||
+    (stamp !== undefined && !stamps.accept(group, token, stamp, nowMs))
+  )
+    throw new ProtocolError(ErrorCode.FENCED, { message: 'another member of the group reads this log' });
   // With a position beyond the end, later records would count as read, and drop-read would delete them.
   if (replica.overlay.stream.rules.dropRead && fields.offset > replica.committedEnd) {
     const message = `${replica.name} deletes the records that were read, so a commit must not be beyond its end`;
@@ -92,11 +119,11 @@ async function commit(
 }
 
 async function listGroups(
-  { service: { clockMs: nowMs } }: RequestFor<typeof KAFKA_GROUPS>,
+  { service }: RequestFor<typeof KAFKA_GROUPS>,
   replica: LogReplica,
   deadlineMs: number,
 ): Promise<ResponseOf<typeof KAFKA_GROUPS>> {
-  const holders = leasesOf(replica, nowMs).holders(nowMs);
+  const holders = tablesOf(service, replica).leases.holders(service.clockMs);
   await replica.modules.confirmed(deadlineMs);
   return {
     positions: replica.state.positions.list().map(({ name, offset }) => ({ group: name, offset })),

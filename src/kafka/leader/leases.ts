@@ -20,6 +20,8 @@ interface Lease extends LeaseHolder {
 
 export class LeaseTable {
   readonly term: number;
+  /** Set once groups have a coordinator. The existing leases can still be renewed, but there are no new ones. */
+  isClosed = false;
   readonly #sinceMs: number;
   readonly #leases = new Map<string, Lease>();
   #sweptMs: number;
@@ -32,6 +34,7 @@ export class LeaseTable {
 
   /** A member may replace its own lease, so that it can continue on another node without waiting. */
   acquire(claim: LeaseClaim, hasSeenHolder: boolean, nowMs: number): boolean {
+    if (this.isClosed) return false;
     const lease = this.#leases.get(claim.group);
     // A new leader knows no leases, so waiting members leave the holder one session timeout to renew.
     const isTaken =
@@ -46,6 +49,7 @@ export class LeaseTable {
   renew(claim: LeaseClaim, position: number, nowMs: number): boolean {
     const lease = this.#leases.get(claim.group);
     if (lease === undefined) {
+      if (this.isClosed) return false;
       const isUnmoved = position === claim.seenOffset || position === claim.sentOffset;
       if (isUnmoved) this.#store(claim, nowMs + claim.leaseMs, nowMs);
       return isUnmoved;

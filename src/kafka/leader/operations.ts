@@ -15,6 +15,7 @@ import {
   oneOf,
   str,
   struct,
+  tlv,
   u8,
   u16,
   u32,
@@ -27,6 +28,7 @@ import { Op } from '../../wire/ops.ts';
 
 export const KAFKA_VERSION = needs(PARTIAL_FAILURES_VERSION, "writing through Kafka's protocol");
 const GROUPS_VERSION = needs(PARTIAL_FAILURES_VERSION, 'a Kafka consumer group');
+export const COORDINATOR_VERSION = needs(7, "the coordinator of Kafka's consumer groups");
 
 const convertedBatch = struct({
   /** NONE if the producer is not idempotent. The next three fields are then unused. */
@@ -95,6 +97,8 @@ export const LeaseAction = {
   RENEW: 2,
   /** `leaseMs` is the time for which the other members must still wait. */
   RELEASE: 3,
+  /** Changes no lease. A group that has a coordinator reads its position with this. */
+  READ: 4,
 } as const;
 export type LeaseAction = (typeof LeaseAction)[keyof typeof LeaseAction];
 
@@ -102,20 +106,28 @@ export const KAFKA_LEASE = logOperation({
   op: Op.KAFKA_LEASE,
   request: layout({ ...claimFields, action: oneOf(...Object.values(LeaseAction)) }, { logUid: logUidTlv }),
   /** `isHeld` is 0 if the leader knows no current holder, as after an election. */
-  response: answer({ isGranted: u8, isHeld: u8, logUid: id16, position: u64OrNone }),
+  response: answer(
+    { isGranted: u8, isHeld: u8, logUid: id16, position: u64OrNone },
+    /** After READ: the id of the log's StampTable. */
+    { tableId: tlv(1, false, u64) },
+  ),
   permission: 'consume',
-  version: GROUPS_VERSION,
+  // A leader that has served READ knows the version, and so grants no more leases.
+  version: ({ action }) => (action === LeaseAction.READ ? COORDINATOR_VERSION : GROUPS_VERSION),
   retry: 'always',
   audit: null,
 });
 
-/** Stores a position, or deletes it if `offset` is NONE. Fails with FENCED unless the lease allows that. */
+/**
+ * Stores a position, or deletes it if `offset` is NONE. Fails with FENCED unless the lease allows that. A commit with
+ * the coordinator's `stamp` has no member, and its `token` is the id of the log's StampTable.
+ */
 export const KAFKA_COMMIT = logOperation({
   op: Op.KAFKA_COMMIT,
-  request: layout({ ...claimFields, offset: u64OrNone }, { logUid: logUidTlv }),
+  request: layout({ ...claimFields, offset: u64OrNone }, { logUid: logUidTlv, stamp: tlv(3, true, u64) }),
   response: putPositionResponse,
   permission: 'consume',
-  version: GROUPS_VERSION,
+  version: ({ stamp }) => (stamp === undefined ? GROUPS_VERSION : COORDINATOR_VERSION),
   retry: 'certain',
   audit: null,
 });
@@ -141,6 +153,26 @@ export const KAFKA_TOPIC = logOperation({
   response: answer({ isMarked: u8 }),
   permission: ({ setsMark }) => (setsMark === 1 ? 'manage' : 'describe'),
   version: needs(KAFKA_TOPIC_MARK.activeVersion, 'a topic with cleanup.policy=compact'),
+  retry: 'always',
+  audit: null,
+});
+
+export const CallOutcome = {
+  DONE: 0,
+  /** The call waits for other members, and must be repeated. */
+  WAITING: 1,
+  /** With these two, `code` is one of Kafka's error codes. The calling node logs the message of a refusal. */
+  FAILED: 2,
+  REFUSED: 3,
+} as const;
+
+/** Carries one of the calls of coordinator/messages.ts. The server sends it, and names the client's identity. */
+export const KAFKA_COORDINATE = logOperation({
+  op: Op.KAFKA_COORDINATE,
+  request: layout({ log: str, group: str, identity: str, call: str, body: bytes }),
+  response: answer({ outcome: oneOf(...Object.values(CallOutcome)), code: u16, message: str, body: bytes }),
+  permission: 'consume',
+  version: COORDINATOR_VERSION,
   retry: 'always',
   audit: null,
 });

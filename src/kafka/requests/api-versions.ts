@@ -3,6 +3,7 @@ import { KafkaCode } from '../protocol/errors.ts';
 import { array, int16, preset, since, string, struct, throttleTime } from '../protocol/schema.ts';
 import { type KafkaApi, kafkaApi } from './api.ts';
 import { ALTER_CONFIGS, DESCRIBE_CONFIGS, INCREMENTAL_ALTER_CONFIGS } from './configs.ts';
+import { CONSUMER_GROUP_DESCRIBE } from './consumer-group-describe.ts';
 import { CONSUMER_GROUP_HEARTBEAT } from './consumer-group-heartbeat.ts';
 import { FETCH } from './fetch.ts';
 import { DELETE_GROUPS, DESCRIBE_GROUPS, LIST_GROUPS, OFFSET_DELETE } from './group-admin.ts';
@@ -67,6 +68,7 @@ const SERVED: readonly KafkaApi<unknown, unknown>[] = [
   OFFSET_DELETE,
   DESCRIBE_CLUSTER,
   CONSUMER_GROUP_HEARTBEAT,
+  CONSUMER_GROUP_DESCRIBE,
 ];
 
 export const APIS: ReadonlyMap<number, KafkaApi<unknown, unknown>> = new Map(

@@ -1,37 +1,151 @@
-// ConsumerGroupHeartbeat, the group protocol of KIP-848. It is listed and always refused, because librdkafka waits
-// silently for a broker that does not list it.
-import { KafkaCode } from '../protocol/errors.ts';
+// ConsumerGroupHeartbeat, the only request with which a member takes part in a group under KIP-848. It is also listed
+// below active version 7, because librdkafka waits silently for a broker that does not list it.
+import { isNameText } from '../../wire/layout.ts';
+import type { KafkaCaller } from '../connection/caller.ts';
+import { CONSUMER_SESSION_MS, Epoch } from '../coordinator/consumer-group.ts';
+import { byTopic, partitionsIn } from '../groups/consumer-protocol.ts';
 import {
+  callCoordinator,
+  confirmCoordinator,
+  newMemberId,
+  requireConsume,
+  subscriptionsMaxOf,
+} from '../groups/coordinator-calls.ts';
+import { positionNameOf } from '../groups/names.ts';
+import { KafkaCode, KafkaRefusal } from '../protocol/errors.ts';
+import {
+  array,
   int8,
   int16,
   int32,
+  nullableArray,
   nullableString,
   preset,
   type Schema,
+  since,
+  string,
   struct,
   throttleTime,
+  uuid,
+  type ValueOf,
 } from '../protocol/schema.ts';
+import { topicIdOf } from '../topics/ids.ts';
 import { kafkaApi } from './api.ts';
+import { checkIds, GROUP_BUSY, instanceId } from './membership.ts';
 
-const MESSAGE = 'sidelog does not support group.protocol=consumer: set group.protocol=classic';
+/** Kafka's default is `uniform`. Both get ranges here. */
+const ASSIGNORS = ['range', 'uniform'];
 
-/** Passes over the fields, which the refusal does not need. */
-const unread: Schema<object> = { read: () => ({}), write: () => {} };
+const unchanged = preset(nullableString, null);
+const topicPartitions = struct({ id: uuid, partitions: array(int32) });
+
+function nullableStruct<T>(fields: Schema<T>): Schema<T | null> {
+  return {
+    read: (r) => (int8.read(r) < 0 ? null : fields.read(r)),
+    write(w, value) {
+      int8.write(w, value === null ? -1 : 1);
+      if (value !== null) fields.write(w, value);
+    },
+  };
+}
+
+/** Null and −1 mean that a field has not changed since the member's previous heartbeat. */
+const request = struct({
+  group: string,
+  memberId: string,
+  memberEpoch: int32,
+  instanceId,
+  rack: unchanged,
+  rebalanceTimeoutMs: int32,
+  topics: nullableArray(string),
+  topicPattern: since(1, unchanged),
+  assignor: unchanged,
+  owned: nullableArray(topicPartitions),
+});
+
+const response = struct({
+  throttleTime,
+  error: int16,
+  message: nullableString,
+  memberId: nullableString,
+  memberEpoch: int32,
+  heartbeatIntervalMs: int32,
+  assignment: nullableStruct(struct({ topics: array(topicPartitions) })),
+});
 
 export const CONSUMER_GROUP_HEARTBEAT = kafkaApi({
   key: 68,
   name: 'ConsumerGroupHeartbeat',
   versions: [0, 1],
   flexibleSince: 0,
-  request: unread,
-  response: struct({
-    throttleTime,
-    error: int16,
-    message: nullableString,
-    memberId: preset(nullableString, null),
-    memberEpoch: preset(int32, 0),
-    heartbeatIntervalMs: preset(int32, 0),
-    nullAssignment: preset(int8, -1),
-  }),
-  serve: ({ caller }) => ({ error: caller.refuse(KafkaCode.UNSUPPORTED_VERSION, MESSAGE), message: MESSAGE }),
+  request,
+  response,
+  async serve({ caller }, fields) {
+    try {
+      return await heartbeat(caller, fields);
+    } catch (cause) {
+      const { code: error, message } = caller.report(cause, GROUP_BUSY);
+      return { error, message, memberId: null, memberEpoch: 0, heartbeatIntervalMs: 0, assignment: null };
+    }
+  },
 });
+
+async function heartbeat(
+  caller: KafkaCaller,
+  fields: ValueOf<typeof request>,
+): Promise<ValueOf<typeof response>> {
+  const { front, clientId, address: clientHost } = caller;
+  const { memberEpoch: generation, instanceId = null, rebalanceTimeoutMs: rebalanceMs } = fields;
+  if (!(await confirmCoordinator(caller))) {
+    const message =
+      'group.protocol=consumer needs active version 7: run "sidelog cluster upgrade", or use classic';
+    throw new KafkaRefusal(KafkaCode.UNSUPPORTED_VERSION, message);
+  }
+  const group = positionNameOf(fields.group);
+  checkHeartbeat(fields);
+  const memberId = fields.memberId || newMemberId(caller);
+  const topics = fields.topics && [...new Set(fields.topics)].filter(isNameText);
+  await requireConsume(caller, topics ?? []);
+  const named = fields.owned?.map(({ id, partitions }) => ({
+    name: front.topicIds.nameOf(id) ?? '',
+    partitions,
+  }));
+  front.commits.noteMember(caller, CONSUMER_SESSION_MS);
+  const result = await callCoordinator(caller, group, 'reconcile', {
+    ...{ memberId, instanceId, clientId, clientHost, generation, rebalanceMs, topics },
+    owned: named === undefined ? null : partitionsIn(named),
+    subscriptionsMax: subscriptionsMaxOf(caller),
+  });
+  const assigned = result.assigned && byTopic(result.assigned);
+  return {
+    error: KafkaCode.NONE,
+    message: null,
+    memberId,
+    memberEpoch: result.generation,
+    heartbeatIntervalMs: result.heartbeatMs,
+    assignment: assigned && {
+      topics: assigned.map(({ name, partitions }) => ({ id: topicIdOf(name), partitions })),
+    },
+  };
+}
+
+function checkHeartbeat(fields: ValueOf<typeof request>): void {
+  const { memberEpoch, topicPattern, assignor = null } = fields;
+  checkIds(fields.memberId, fields.instanceId);
+  // A client's pattern could take exponential time in this runtime's engine.
+  if (topicPattern) {
+    const message = 'sidelog does not match topic patterns: list the topics, or set group.protocol=classic';
+    throw new KafkaRefusal(KafkaCode.INVALID_REGULAR_EXPRESSION, message);
+  }
+  if (assignor !== null && !ASSIGNORS.includes(assignor))
+    throw new KafkaRefusal(
+      KafkaCode.UNSUPPORTED_ASSIGNOR,
+      `group.remote.assignor must be ${ASSIGNORS.join(' or ')}`,
+    );
+  if (memberEpoch < Epoch.RESTART)
+    throw new KafkaRefusal(KafkaCode.INVALID_REQUEST, `a member's epoch must be at least ${Epoch.RESTART}`);
+  if (memberEpoch === Epoch.JOIN && (fields.topics === null || fields.rebalanceTimeoutMs < 0)) {
+    const message = "a member's first heartbeat must have its topics and its rebalance timeout";
+    throw new KafkaRefusal(KafkaCode.INVALID_REQUEST, message);
+  }
+}

@@ -1,10 +1,13 @@
 // ListGroups, DescribeGroups, DeleteGroups and OffsetDelete. Every position counts as a group, whichever protocol has
 // stored it.
 import { NONE } from '../../wire/limits.ts';
+import type { TopicPartition } from '../../wire/partitions.ts';
 import type { KafkaCaller } from '../connection/caller.ts';
+import type { DescribedGroup } from '../coordinator/messages.ts';
 import { encodeAssignment, encodeSubscription, PROTOCOL_TYPE } from '../groups/consumer-protocol.ts';
-import { findPositionName, groupNameOf, positionNameOf } from '../groups/names.ts';
-import { type SurveyedGroup, surveyGroups } from '../groups/survey.ts';
+import { GroupLookup } from '../groups/lookup.ts';
+import { groupNameOf, positionNameOf } from '../groups/names.ts';
+import { NON_MEMBER } from '../groups/stamped-commits.ts';
 import { KafkaCode, KafkaError } from '../protocol/errors.ts';
 import {
   array,
@@ -21,13 +24,9 @@ import {
   topicsOf,
   type ValueOf,
 } from '../protocol/schema.ts';
-import { kafkaApi, mapLimited, mapPartitions, requirePartition } from './api.ts';
+import { arrangeLike, kafkaApi, mapLimited } from './api.ts';
 import { GROUP_BUSY, instanceId } from './membership.ts';
-import { commitWithoutMember } from './offset-commit.ts';
-
-/** The strategy that is shown for a group whose members are all on other nodes. It has no effect on one partition. */
-const USUAL_PROTOCOL = 'range';
-const GROUP_TYPE = 'classic';
+import { commitOffsets } from './offset-commit.ts';
 
 export const LIST_GROUPS = kafkaApi({
   key: 16,
@@ -44,9 +43,9 @@ export const LIST_GROUPS = kafkaApi({
     groups: array(
       struct({
         name: string,
-        protocolType: preset(string, PROTOCOL_TYPE),
+        protocolType: string,
         state: since(4, string),
-        type: since(5, preset(string, GROUP_TYPE)),
+        type: since(5, string),
       }),
     ),
   }),
@@ -54,9 +53,9 @@ export const LIST_GROUPS = kafkaApi({
   async serve({ caller }, { states, types }) {
     try {
       const [hasState, hasType] = [filterOf(states), filterOf(types)];
-      const groups = [...(await surveyGroups(caller, null))]
-        .map(([position, group]) => ({ name: groupNameOf(position), state: stateOf(group) }))
-        .filter(({ state }) => hasState(state) && hasType(GROUP_TYPE))
+      const groups = (await new GroupLookup(caller, null).list())
+        .map((group) => ({ ...group, name: groupNameOf(group.name) }))
+        .filter(({ state, type }) => hasState(state) && hasType(type))
         .sort((a, b) => (a.name < b.name ? -1 : 1));
       return { error: KafkaCode.NONE, groups };
     } catch (error) {
@@ -94,13 +93,15 @@ export const DESCRIBE_GROUPS = kafkaApi({
   isListing: true,
   async serve({ caller }, request) {
     const names = [...new Set(request.names)];
-    try {
-      const groups = await surveyGroups(caller, names);
-      return { groups: names.map((name) => describe(name, groups.get(findPositionName(name) ?? ''))) };
-    } catch (error) {
-      const { code } = caller.report(error, GROUP_BUSY);
-      return { groups: names.map((name) => ({ ...describe(name, undefined), error: code })) };
-    }
+    const lookup = new GroupLookup(caller, names);
+    const groups = await mapLimited(caller, names, async (name) => {
+      try {
+        return describe(name, await lookup.describe(name));
+      } catch (error) {
+        return { ...describe(name, null), error: caller.report(error, GROUP_BUSY).code };
+      }
+    });
+    return { groups };
   },
 });
 
@@ -112,13 +113,12 @@ export const DELETE_GROUPS = kafkaApi({
   request: struct({ names: array(string) }),
   response: struct({ throttleTime, results: array(struct({ name: string, error: int16 })) }),
   async serve({ caller }, { names }) {
-    let survey: ReturnType<typeof surveyGroups> | undefined;
+    const lookup = new GroupLookup(caller, names);
+    // An outdated index would let a position survive the deletion.
+    lookup.refresh();
     const results = await mapLimited(caller, names, async (name) => {
       try {
-        survey ??= surveyGroups(caller, names);
-        const position = findPositionName(name) ?? '';
-        await deleteGroup(caller, position, (await survey).get(position));
-        return { name, error: KafkaCode.NONE };
+        return { name, error: await deleteGroup(caller, lookup, name) };
       } catch (error) {
         return { name, error: caller.report(error, GROUP_BUSY).code };
       }
@@ -133,36 +133,37 @@ export const OFFSET_DELETE = kafkaApi({
   versions: [0, 0],
   request: struct({ group: string, topics: topicsOf(int32) }),
   response: struct({ error: int16, throttleTime, topics: topicsOf(struct({ index: int32, error: int16 })) }),
-  async serve({ caller }, request) {
+  async serve({ caller }, { group, topics }) {
     try {
-      const position = positionNameOf(request.group);
-      if (!(await surveyGroups(caller, [request.group])).has(position))
+      positionNameOf(group);
+      if ((await new GroupLookup(caller, [group]).describe(group)) === null)
         throw new KafkaError(KafkaCode.GROUP_ID_NOT_FOUND);
-      const topics = await mapPartitions(caller, request.topics, async (log, index) => {
-        return { index, error: await deleteOffset(caller, position, log, index) };
-      });
+      const asked = topics.flatMap(({ name, partitions }) =>
+        partitions.map((index) => ({ topic: name, index })),
+      );
+      const codes = await deleteOffsets(caller, group, asked, KafkaCode.GROUP_SUBSCRIBED_TO_TOPIC);
+      const results = asked.map(({ index }, i) => ({ index, error: codes[i]! }));
       // Clients retry this code only if the whole request has it.
-      const isBusy = topics.some(({ partitions }) => partitions.some(({ error }) => error === GROUP_BUSY));
-      return { error: isBusy ? GROUP_BUSY : KafkaCode.NONE, topics };
+      return {
+        error: codes.includes(GROUP_BUSY) ? GROUP_BUSY : KafkaCode.NONE,
+        topics: arrangeLike(topics, results),
+      };
     } catch (error) {
       return { error: caller.report(error, GROUP_BUSY).code, topics: [] };
     }
   },
 });
 
-async function deleteOffset(
+/** Returns `readCode` for a partition whose topic a member reads. */
+async function deleteOffsets(
   caller: KafkaCaller,
-  position: string,
-  log: string,
-  index: number,
-): Promise<KafkaCode> {
-  try {
-    requirePartition(log, index);
-    await commitWithoutMember(caller, position, log, NONE, KafkaCode.GROUP_SUBSCRIBED_TO_TOPIC);
-    return KafkaCode.NONE;
-  } catch (error) {
-    return caller.report(error, GROUP_BUSY, log).code;
-  }
+  group: string,
+  partitions: readonly TopicPartition[],
+  readCode: KafkaCode,
+): Promise<KafkaCode[]> {
+  const deletions = partitions.map((partition) => ({ ...partition, offset: NONE }));
+  const codes = await commitOffsets(caller, { ...NON_MEMBER, group }, deletions);
+  return codes.map((code) => (code === KafkaCode.UNKNOWN_MEMBER_ID ? readCode : code));
 }
 
 /** An empty list admits every value. */
@@ -171,35 +172,27 @@ function filterOf(values: readonly string[] = []): (value: string) => boolean {
   return (value) => admitted.size === 0 || admitted.has(value.toLowerCase());
 }
 
-/** Members never wait for each other, so a group is never rebalancing. */
-function stateOf(group: SurveyedGroup | undefined): string {
-  if (group === undefined) return 'Dead';
-  return group.members.size === 0 ? 'Empty' : 'Stable';
-}
-
-function describe(name: string, group: SurveyedGroup | undefined): ValueOf<typeof describedGroup> {
-  const empty = { error: KafkaCode.NONE, name, state: stateOf(group), protocol: '', members: [] };
-  if (group === undefined) return { ...empty, protocolType: '' };
-  if (group.members.size === 0) return { ...empty, protocolType: PROTOCOL_TYPE };
-  const members = [...group.members.values()].map(({ logs, ...member }) => {
-    return { ...member, metadata: encodeSubscription(logs), assignment: encodeAssignment(logs) };
-  });
-  return {
-    ...empty,
-    protocolType: PROTOCOL_TYPE,
-    protocol: group.protocol ?? USUAL_PROTOCOL,
-    members,
-  };
-}
-
-async function deleteGroup(
-  caller: KafkaCaller,
-  name: string,
-  group: SurveyedGroup | undefined,
-): Promise<void> {
-  if (group === undefined) throw new KafkaError(KafkaCode.GROUP_ID_NOT_FOUND);
-  if (group.members.size > 0) throw new KafkaError(KafkaCode.NON_EMPTY_GROUP);
-  await mapLimited(caller, group.logs, (log) =>
-    commitWithoutMember(caller, name, log, NONE, KafkaCode.NON_EMPTY_GROUP),
+function describe(name: string, group: DescribedGroup | null): ValueOf<typeof describedGroup> {
+  if (group === null)
+    return { error: KafkaCode.NONE, name, state: 'Dead', protocolType: '', protocol: '', members: [] };
+  const isRebuilt = ({ metadata }: { metadata: Buffer }): boolean =>
+    metadata.length === 0 && group.protocolType === PROTOCOL_TYPE;
+  const members = group.members.map((member) =>
+    isRebuilt(member)
+      ? {
+          ...member,
+          metadata: encodeSubscription(member.topics),
+          assignment: encodeAssignment(member.assigned),
+        }
+      : member,
   );
+  return { ...group, error: KafkaCode.NONE, name, members };
+}
+
+async function deleteGroup(caller: KafkaCaller, lookup: GroupLookup, name: string): Promise<KafkaCode> {
+  const group = await lookup.describe(name);
+  if (group === null) throw new KafkaError(KafkaCode.GROUP_ID_NOT_FOUND);
+  if (group.members.length > 0) throw new KafkaError(KafkaCode.NON_EMPTY_GROUP);
+  const codes = await deleteOffsets(caller, name, await lookup.partitionsOf(name), KafkaCode.NON_EMPTY_GROUP);
+  return codes.find((code) => code !== KafkaCode.NONE) ?? KafkaCode.NONE;
 }

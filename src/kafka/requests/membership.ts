@@ -1,10 +1,29 @@
-// FindCoordinator, JoinGroup, SyncGroup, Heartbeat and LeaveGroup. Every member is told that another one leads the
-// group, so no client computes an assignment (groups/member.ts).
-import { ErrorCode, hasCode } from '../../wire/errors.ts';
+// FindCoordinator, and the classic group protocol: JoinGroup, SyncGroup, Heartbeat and LeaveGroup. This node passes
+// them to the coordinator. Below active version 7, it serves them itself, with leases (groups/leased-join.ts).
 import { isNameText } from '../../wire/layout.ts';
 import type { KafkaCaller } from '../connection/caller.ts';
-import { decodeSubscription, encodeAssignment, PROTOCOL_TYPE } from '../groups/consumer-protocol.ts';
-import type { GroupMember } from '../groups/member.ts';
+import type { CallResponse } from '../coordinator/messages.ts';
+import {
+  ABSENT_LEADER,
+  decodeSubscription,
+  encodeAssignment,
+  PROTOCOL_TYPE,
+} from '../groups/consumer-protocol.ts';
+import {
+  callCoordinator,
+  hasCoordinator,
+  newMemberId,
+  requireConsume,
+  subscriptionsMaxOf,
+} from '../groups/coordinator-calls.ts';
+import {
+  findLeasedMember,
+  joinWithLeases,
+  requireLeasedMember,
+  requirePlainConsumer,
+  usesLeases,
+  waitForLeases,
+} from '../groups/leased-join.ts';
 import { positionNameOf } from '../groups/names.ts';
 import { KafkaCode, KafkaError, KafkaRefusal } from '../protocol/errors.ts';
 import {
@@ -25,31 +44,24 @@ import {
   until,
   type ValueOf,
 } from '../protocol/schema.ts';
+import { randomId } from '../random-id.ts';
 import { NO_TRANSACTIONS } from '../records/decode.ts';
 import { BROKER_ID, type KafkaCall, kafkaApi, mapLimited } from './api.ts';
 
 /** Clients retry a group request after this code, without looking for another coordinator. */
 export const GROUP_BUSY = KafkaCode.COORDINATOR_LOAD_IN_PROGRESS;
+/** Java's consumer fails on GROUP_BUSY in a Heartbeat, and other clients do in a SyncGroup. */
+const MEMBER_BUSY = KafkaCode.COORDINATOR_NOT_AVAILABLE;
 
 const GROUP_KEY = 0;
 const NO_BROKER = { id: -1, host: '', port: -1 };
-const ABSENT_LEADER = 'sidelog';
 const SESSION_MS_MIN = 1_000;
 const SESSION_MS_MAX = 1_800_000;
-const MEMBER_ID_LENGTH_MAX = 255;
-/**
- * From this version of JoinGroup on, a client can be given its id first. A lost response then leaves no lease
- * behind.
- */
+const ID_LENGTH_MAX = 255;
+const PROTOCOLS_MAX = 32;
+/** From this version of JoinGroup on, a client is given its id first. A lost response then leaves no member behind. */
 const ID_FIRST_VERSION = 4;
-/**
- * A request waits this long for the leaders of the member's logs, so that one unavailable log does not delay the
- * others.
- */
-const LEASE_WAIT_MS = 500;
-const REFUSAL_DELAY_MS = 500;
 
-/** Static members are treated like all others. */
 export const instanceId = preset(nullableString, null);
 export const memberFields = { group: string, generation: int32, memberId: string };
 const reason = preset(nullableString, null);
@@ -146,12 +158,21 @@ export const SYNC_GROUP = kafkaApi({
     assignment: bytes,
   }),
   isListing: true,
-  serve({ caller }, request) {
+  async serve({ caller }, request) {
+    const { group, instanceId = null, assignments = [] } = request;
     try {
-      const { protocol, assignment } = requireMember(caller, request);
-      return { error: KafkaCode.NONE, protocol, assignment: encodeAssignment(assignment) };
+      if (await usesLeases(caller, request)) {
+        const { protocol, assignment } = requireLeasedMember(caller, request);
+        const partitions = assignment.map((topic) => ({ topic, index: 0 }));
+        return { error: KafkaCode.NONE, protocol, assignment: encodeAssignment(partitions) };
+      }
+      const sync = { ...request, instanceId, assignments };
+      return {
+        error: KafkaCode.NONE,
+        ...(await callCoordinator(caller, positionNameOf(group), 'sync', sync)),
+      };
     } catch (error) {
-      return { error: caller.report(error, GROUP_BUSY).code, protocol: null, assignment: NO_BYTES };
+      return { error: caller.report(error, MEMBER_BUSY).code, protocol: null, assignment: NO_BYTES };
     }
   },
 });
@@ -164,12 +185,19 @@ export const HEARTBEAT = kafkaApi({
   request: struct({ ...memberFields, instanceId: since(3, instanceId) }),
   response: struct({ throttleTime: since(1, throttleTime), error: int16 }),
   async serve({ caller }, request) {
+    const { group, instanceId = null } = request;
     try {
-      const member = requireMember(caller, request);
-      await waitBriefly(caller, member.refresh(caller.logs));
-      return { error: member.mustRejoin() ? KafkaCode.REBALANCE_IN_PROGRESS : KafkaCode.NONE };
+      if (await usesLeases(caller, request)) {
+        const member = requireLeasedMember(caller, request);
+        await waitForLeases(caller, member.refresh(caller.logs));
+        return {
+          error: member.mustRejoin(hasCoordinator(caller)) ? KafkaCode.REBALANCE_IN_PROGRESS : KafkaCode.NONE,
+        };
+      }
+      await callCoordinator(caller, positionNameOf(group), 'heartbeat', { ...request, instanceId });
+      return { error: KafkaCode.NONE };
     } catch (error) {
-      return { error: caller.report(error, GROUP_BUSY).code };
+      return { error: caller.report(error, MEMBER_BUSY).code };
     }
   },
 });
@@ -190,59 +218,73 @@ export const LEAVE_GROUP = kafkaApi({
     members: since(3, array(struct({ memberId: string, instanceId, error: int16 }))),
   }),
   async serve({ caller }, { group, memberId = '', members }) {
-    if (members === undefined) return { error: await leave(caller, group, memberId), members: [] };
+    if (members === undefined) return { error: await leave(caller, group, memberId, null), members: [] };
     const results = await mapLimited(caller, members, async (member) => {
-      return { ...member, error: await leave(caller, group, member.memberId) };
+      return { ...member, error: await leave(caller, group, member.memberId, member.instanceId ?? null) };
     });
-    // Clients expect only this code for a single member, and the others for the whole request.
-    const failed = results.find(
-      ({ error }) => error !== KafkaCode.NONE && error !== KafkaCode.UNKNOWN_MEMBER_ID,
-    );
+    // Clients expect only these codes for a single member, and the others for the whole request.
+    const memberCodes: KafkaCode[] = [
+      KafkaCode.NONE,
+      KafkaCode.UNKNOWN_MEMBER_ID,
+      KafkaCode.FENCED_INSTANCE_ID,
+    ];
+    const failed = results.find(({ error }) => !memberCodes.includes(error));
     return { error: failed?.error ?? KafkaCode.NONE, members: results };
   },
 });
 
-async function leave(caller: KafkaCaller, group: string, memberId: string): Promise<KafkaCode> {
+async function leave(
+  caller: KafkaCaller,
+  group: string,
+  memberId: string,
+  instanceId: string | null,
+): Promise<KafkaCode> {
   try {
-    const member = caller.front.members.find(caller.identity.name, positionNameOf(group), memberId);
-    if (member === null) throw new KafkaError(KafkaCode.UNKNOWN_MEMBER_ID);
-    await waitBriefly(caller, caller.front.members.remove(member));
+    if (await usesLeases(caller, { group, memberId })) {
+      const member = findLeasedMember(caller, { group, memberId });
+      if (member === null) throw new KafkaError(KafkaCode.UNKNOWN_MEMBER_ID);
+      await waitForLeases(caller, caller.front.members.remove(member));
+    } else {
+      await callCoordinator(caller, positionNameOf(group), 'leave', { memberId, instanceId });
+    }
     return KafkaCode.NONE;
   } catch (error) {
     return caller.report(error, GROUP_BUSY).code;
   }
 }
 
-/**
- * An unknown member also gets ILLEGAL_GENERATION, where Kafka sends UNKNOWN_MEMBER_ID. The client then rejoins under
- * the same id, and so does not wait for the lease that it held on another node.
- */
-export function requireMember(
-  { front, identity }: KafkaCaller,
-  { group, generation, memberId }: { group: string; generation: number; memberId: string },
-): GroupMember {
-  const member = front.members.find(identity.name, positionNameOf(group), memberId);
-  if (member?.generation !== generation) throw new KafkaError(KafkaCode.ILLEGAL_GENERATION);
-  member.keepAlive();
-  return member;
+/** @throws KafkaError unless the ids of a member have an acceptable length */
+export function checkIds(memberId: string, instanceId: string | null = null): void {
+  if (memberId.length > ID_LENGTH_MAX || memberId === ABSENT_LEADER)
+    throw new KafkaError(KafkaCode.UNKNOWN_MEMBER_ID);
+  if (instanceId === '' || (instanceId?.length ?? 0) > ID_LENGTH_MAX)
+    throw new KafkaRefusal(
+      KafkaCode.INVALID_REQUEST,
+      `group.instance.id must have 1 to ${ID_LENGTH_MAX} characters`,
+    );
 }
 
-function waitBriefly({ alarms, front }: KafkaCaller, work: Promise<unknown>): Promise<void> {
-  return alarms.waitUntil(front.nowMs + LEASE_WAIT_MS, work);
-}
+type JoinRequest = ValueOf<typeof joinRequest>;
 
 async function joinGroup(
   { caller, version }: KafkaCall,
-  request: ValueOf<typeof joinRequest>,
+  request: JoinRequest,
 ): Promise<ValueOf<typeof joinResponse>> {
+  const { protocolType, instanceId = null } = request;
   const refused = { generation: -1, protocol: '', leader: '', memberId: request.memberId };
   try {
     checkJoin(request);
-    const memberId = request.memberId || caller.front.service.parts.context.randomBytes(16).toString('hex');
-    if (request.memberId === '' && version >= ID_FIRST_VERSION)
-      return { ...refused, error: KafkaCode.MEMBER_ID_REQUIRED, memberId };
-    const { generation, protocol } = await join(caller, { ...request, memberId });
-    return { error: KafkaCode.NONE, generation, protocol, leader: ABSENT_LEADER, memberId };
+    const memberId = request.memberId || newMemberId(caller);
+    const needsId = request.memberId === '' && version >= ID_FIRST_VERSION;
+    const invitation = { ...refused, error: KafkaCode.MEMBER_ID_REQUIRED, memberId };
+    if (await usesLeases(caller, request)) {
+      requirePlainConsumer(request);
+      if (needsId) return invitation;
+      const { generation, protocol } = await joinWithLeases(caller, { ...request, memberId });
+      return { error: KafkaCode.NONE, generation, protocol, leader: ABSENT_LEADER, memberId };
+    }
+    const joined = await join(caller, request, memberId, needsId && instanceId === null);
+    return joined === null ? invitation : { ...joined, error: KafkaCode.NONE, protocolType, memberId };
   } catch (error) {
     return { ...refused, error: caller.report(error, GROUP_BUSY).code };
   }
@@ -252,53 +294,55 @@ function checkJoin({
   group,
   sessionTimeoutMs,
   memberId,
+  instanceId,
   protocolType,
   protocols,
-}: ValueOf<typeof joinRequest>): void {
+}: JoinRequest): void {
   positionNameOf(group);
   if (sessionTimeoutMs < SESSION_MS_MIN || sessionTimeoutMs > SESSION_MS_MAX) {
     const message = `session.timeout.ms must be ${SESSION_MS_MIN} to ${SESSION_MS_MAX}`;
     throw new KafkaRefusal(KafkaCode.INVALID_SESSION_TIMEOUT, message);
   }
-  if (memberId.length > MEMBER_ID_LENGTH_MAX || memberId === ABSENT_LEADER)
-    throw new KafkaError(KafkaCode.UNKNOWN_MEMBER_ID);
-  const name = protocols[0]?.name ?? '';
-  // Kafka Streams is a consumer too, but only its own leader can compute its assignments.
-  if (
-    protocolType !== PROTOCOL_TYPE ||
-    name === '' ||
-    name === 'stream' ||
-    name.length > MEMBER_ID_LENGTH_MAX
-  ) {
-    const message =
-      'sidelog has groups only for plain consumers, and not for Kafka Streams or distributed Connect';
+  checkIds(memberId, instanceId);
+  const names = [protocolType, ...protocols.map(({ name }) => name)];
+  const hasBadName = names.some((name) => name === '' || name.length > ID_LENGTH_MAX);
+  if (hasBadName || protocols.length === 0 || protocols.length > PROTOCOLS_MAX) {
+    const message = `a member must offer 1 to ${PROTOCOLS_MAX} assignors, with names of 1 to ${ID_LENGTH_MAX} characters`;
     throw new KafkaRefusal(KafkaCode.INCONSISTENT_GROUP_PROTOCOL, message);
   }
 }
 
-async function join(caller: KafkaCaller, request: ValueOf<typeof joinRequest>): Promise<GroupMember> {
-  const { front, logs, clientId } = caller;
-  const { memberId, sessionTimeoutMs: leaseMs } = request;
+/** Resolves once all members have joined. With `needsId`, it only reserves the id, and resolves with null. */
+async function join(
+  caller: KafkaCaller,
+  request: JoinRequest,
+  memberId: string,
+  needsId: boolean,
+): Promise<CallResponse<'join'> | null> {
+  const { front, clientId, address: clientHost } = caller;
+  const { sessionTimeoutMs: sessionMs, instanceId = null, protocolType, protocols } = request;
   const group = positionNameOf(request.group);
-  const { name, metadata } = request.protocols[0]!;
-  const { topics, owned } = decodeSubscription(metadata);
+  const subscription =
+    protocolType === PROTOCOL_TYPE
+      ? decodeSubscription(protocols[0]!.metadata)
+      : { topics: [group], owned: [] };
   // A log cannot have any other name. The client learns that from Metadata.
-  const wanted = new Set([...topics].filter(isNameText));
-  const claimant = { group, memberId, clientId, clientHost: caller.address, leaseMs };
-  const member = front.members.join(caller.identity.name, claimant, wanted.size);
-  member.beginJoin(name, Math.max(request.rebalanceTimeoutMs, leaseMs));
-  await waitBriefly(caller, Promise.all([member.subscribe(logs, wanted), member.refresh(logs)]));
-  const refusal = member.refusals.find(
-    (error) => hasCode(error, ErrorCode.FORBIDDEN) || hasCode(error, ErrorCode.UNSUPPORTED_FEATURE),
+  const topics = [...subscription.topics].filter(isNameText);
+  await requireConsume(caller, topics);
+  front.commits.noteMember(caller, sessionMs);
+  if (needsId) return callCoordinator(caller, group, 'issue', { memberId, sessionMs }).then(() => null);
+  const call = {
+    ...{ memberId, instanceId, clientId, clientHost, sessionMs, protocolType, protocols, topics },
+    owned: subscription.owned,
+    rebalanceMs: request.rebalanceTimeoutMs > 0 ? request.rebalanceTimeoutMs : sessionMs,
+    ticket: randomId(front.service),
+    subscriptionsMax: subscriptionsMaxOf(caller),
+  };
+  return callCoordinator(
+    caller,
+    group,
+    'join',
+    { ...call, isNew: request.memberId === '' },
+    { ...call, isNew: false },
   );
-  if (refusal !== undefined) {
-    void front.members.remove(member);
-    // Some frameworks join again at once after an error.
-    await caller.alarms.waitUntil(front.nowMs + REFUSAL_DELAY_MS);
-    throw refusal.status === ErrorCode.FORBIDDEN
-      ? new KafkaRefusal(KafkaCode.GROUP_AUTHORIZATION_FAILED, refusal.message)
-      : refusal;
-  }
-  member.assign(owned);
-  return member;
 }

@@ -2,8 +2,11 @@
 import { ErrorCode, hasCode } from '../../wire/errors.ts';
 import { NONE } from '../../wire/limits.ts';
 import type { KafkaCaller } from '../connection/caller.ts';
+import { hasCoordinator } from '../groups/coordinator-calls.ts';
+import { requireLeasedMember, usesLeases } from '../groups/leased-join.ts';
 import { positionNameOf } from '../groups/names.ts';
-import { NO_LEASE } from '../groups/subscription.ts';
+import { NON_MEMBER, type OffsetCommit } from '../groups/stamped-commits.ts';
+import { NO_CLAIM } from '../groups/subscription.ts';
 import { KAFKA_COMMIT } from '../leader/operations.ts';
 import { KafkaCode, KafkaError } from '../protocol/errors.ts';
 import {
@@ -20,9 +23,10 @@ import {
   topicsOf,
   type ValueOf,
 } from '../protocol/schema.ts';
-import { kafkaApi, mapPartitions, requirePartition } from './api.ts';
+import { confirmedLogOfPartition } from '../topics/partitions.ts';
+import { arrangeLike, kafkaApi, mapLimited } from './api.ts';
 import { EARLIEST } from './list-offsets.ts';
-import { GROUP_BUSY, instanceId, memberFields, requireMember } from './membership.ts';
+import { GROUP_BUSY, instanceId, memberFields } from './membership.ts';
 
 /** A position has no metadata. Some clients always send some, so it is dropped instead of refused. */
 export const metadata = preset(nullableString, '');
@@ -37,7 +41,7 @@ const commitRequest = struct({
 export const OFFSET_COMMIT = kafkaApi({
   key: 8,
   name: 'OffsetCommit',
-  versions: [2, 8],
+  versions: [2, 9],
   flexibleSince: 8,
   request: commitRequest,
   response: struct({
@@ -45,55 +49,86 @@ export const OFFSET_COMMIT = kafkaApi({
     topics: topicsOf(struct({ index: int32, error: int16 })),
   }),
   async serve({ caller }, request) {
-    const topics = await mapPartitions(caller, request.topics, async (log, { index, offset }) => {
-      try {
-        requirePartition(log, index);
-        const position = positionNameOf(request.group);
-        await commit(caller, request, position, log, offset);
-        caller.front.positionIndex.noteCommit(position, log);
-        return { index, error: KafkaCode.NONE };
-      } catch (error) {
-        return { index, error: caller.report(error, GROUP_BUSY, log).code };
-      }
-    });
-    return { topics };
+    const asked = request.topics.flatMap(({ name, partitions }) =>
+      partitions.map(({ index, offset }) => ({ topic: name, index, offset })),
+    );
+    const codes = await commitOffsets(caller, request, asked);
+    return {
+      topics: arrangeLike(
+        request.topics,
+        asked.map(({ index }, i) => ({ index, error: codes[i]! })),
+      ),
+    };
   },
 });
 
-async function commit(
-  caller: KafkaCaller,
-  request: ValueOf<typeof commitRequest>,
-  position: string,
-  log: string,
-  given: number,
-): Promise<void> {
-  if (given > Number.MAX_SAFE_INTEGER) throw new KafkaError(KafkaCode.OFFSET_OUT_OF_RANGE);
-  // Any other negative offset means that the group has none.
-  const offset =
-    given === EARLIEST ? (await caller.logs.confirmedState({ log })).logStart : Math.max(NONE, given);
-  if (request.generation < 0)
-    return commitWithoutMember(caller, position, log, offset, KafkaCode.UNKNOWN_MEMBER_ID);
-  const subscription = requireMember(caller, request).subscriptions.get(log);
-  if (subscription === undefined)
-    return commitWithoutMember(caller, position, log, offset, KafkaCode.ILLEGAL_GENERATION);
-  await subscription.commit(caller.logs, offset);
-}
+type Committer = Pick<ValueOf<typeof commitRequest>, 'group' | 'generation' | 'memberId' | 'instanceId'>;
 
 /**
- * Commits for a tool, for a consumer that assigns its own partitions, or for a member that does not subscribe to
- * the log. Fails with `heldCode` while a member holds the log.
+ * Returns Kafka's code for each commit. A client that is not a member has a generation below 0, and gets
+ * UNKNOWN_MEMBER_ID for a topic that a member reads.
  */
-export async function commitWithoutMember(
+export async function commitOffsets(
   caller: KafkaCaller,
-  group: string,
-  log: string,
-  offset: number,
-  heldCode: KafkaCode,
-): Promise<void> {
-  const nobody = { memberId: '', clientId: '', clientHost: '', leaseMs: 0 };
+  committer: Committer,
+  asked: readonly Omit<OffsetCommit, 'log'>[],
+): Promise<KafkaCode[]> {
+  const { generation, memberId, instanceId = null } = committer;
+  const codeOf = (error: unknown, log = ''): KafkaCode =>
+    error === null ? KafkaCode.NONE : caller.report(error, GROUP_BUSY, log).code;
   try {
-    await caller.logs.invoke(KAFKA_COMMIT, { ...nobody, ...NO_LEASE, log, group, offset });
+    const group = positionNameOf(committer.group);
+    const isLeased = generation < 0 ? !hasCoordinator(caller) : await usesLeases(caller, committer);
+    const results = await mapLimited(caller, asked, async (one): Promise<OffsetCommit | KafkaCode> => {
+      try {
+        const commit = await resolve(caller, one);
+        if (!isLeased) return commit;
+        await commitWithLease(caller, committer, group, commit);
+        caller.front.positionIndex.noteCommit(group, commit.log);
+        return KafkaCode.NONE;
+      } catch (error) {
+        return codeOf(error, one.topic);
+      }
+    });
+    const commits = results.filter((result) => typeof result !== 'number');
+    const sender = generation < 0 ? NON_MEMBER : { generation, memberId, instanceId };
+    const outcomes =
+      commits.length === 0 ? [] : await caller.front.commits.commit(caller, group, sender, commits);
+    let next = 0;
+    return results.map((result) =>
+      typeof result === 'number' ? result : codeOf(outcomes[next++], result.log),
+    );
   } catch (error) {
-    throw hasCode(error, ErrorCode.FENCED) ? new KafkaError(heldCode) : error;
+    return new Array<KafkaCode>(asked.length).fill(codeOf(error));
+  }
+}
+
+async function resolve(
+  caller: KafkaCaller,
+  { topic, index, offset }: Omit<OffsetCommit, 'log'>,
+): Promise<OffsetCommit> {
+  const log = await confirmedLogOfPartition(caller, topic, index);
+  if (offset > Number.MAX_SAFE_INTEGER) throw new KafkaError(KafkaCode.OFFSET_OUT_OF_RANGE);
+  if (offset === EARLIEST)
+    return { topic, index, log, offset: (await caller.logs.confirmedState({ log })).logStart };
+  // Any other negative offset means that the group has none.
+  return { topic, index, log, offset: Math.max(NONE, offset) };
+}
+
+/** A client that has no lease on the log may commit while nobody else has one. */
+async function commitWithLease(
+  caller: KafkaCaller,
+  committer: Committer,
+  group: string,
+  { log, offset }: OffsetCommit,
+): Promise<void> {
+  const isMember = committer.generation >= 0;
+  const subscription = isMember ? requireLeasedMember(caller, committer).subscriptions.get(log) : undefined;
+  if (subscription !== undefined) return subscription.commit(caller.logs, offset);
+  try {
+    await caller.logs.invoke(KAFKA_COMMIT, { ...NO_CLAIM, log, group, offset });
+  } catch (error) {
+    if (!hasCode(error, ErrorCode.FENCED)) throw error;
+    throw new KafkaError(isMember ? KafkaCode.ILLEGAL_GENERATION : KafkaCode.UNKNOWN_MEMBER_ID);
   }
 }

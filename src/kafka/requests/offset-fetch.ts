@@ -1,11 +1,12 @@
 // OffsetFetch: the committed offsets of groups, in the given topics or in all of them.
 import { ErrorCode, hasCode } from '../../wire/errors.ts';
-import { isNameText } from '../../wire/layout.ts';
 import { NONE } from '../../wire/limits.ts';
 import type { KafkaCaller } from '../connection/caller.ts';
+import { byTopic } from '../groups/consumer-protocol.ts';
+import { hasCoordinator, within } from '../groups/coordinator-calls.ts';
 import { positionNameOf } from '../groups/names.ts';
 import { FINDINGS_MAX } from '../groups/survey.ts';
-import { KafkaCode, KafkaRefusal } from '../protocol/errors.ts';
+import { KafkaCode, KafkaError, KafkaRefusal } from '../protocol/errors.ts';
 import {
   array,
   boolean,
@@ -15,6 +16,7 @@ import {
   inVersions,
   leaderEpoch,
   nullableArray,
+  nullableString,
   preset,
   since,
   string,
@@ -25,6 +27,7 @@ import {
   until,
   type ValueOf,
 } from '../protocol/schema.ts';
+import { confirmedLogOfPartition, partitionOf } from '../topics/partitions.ts';
 import { type KafkaCall, kafkaApi, mapLimited, mapPartitions } from './api.ts';
 import { GROUP_BUSY } from './membership.ts';
 import { requireKnownLogs } from './metadata.ts';
@@ -40,10 +43,18 @@ const foundTopics = topicsOf(
   struct({ index: int32, offset: int64, leaderEpoch: since(5, leaderEpoch), metadata, error: int16 }),
 );
 
+/** A member's epoch is not checked, because a stale member cannot commit what it reads. */
+const askedGroup = struct({
+  group: string,
+  memberId: since(9, preset(nullableString, null)),
+  memberEpoch: since(9, preset(int32, -1)),
+  topics: askedTopics,
+});
+
 const request = struct({
   group: until(BATCH_VERSION - 1, preset(string, '')),
   topics: until(BATCH_VERSION - 1, preset(askedTopics, null)),
-  groups: since(BATCH_VERSION, preset(array(struct({ group: string, topics: askedTopics })), [])),
+  groups: since(BATCH_VERSION, preset(array(askedGroup), [])),
   requiresStable: since(7, preset(boolean, false)),
 });
 
@@ -57,7 +68,7 @@ const response = struct({
 export const OFFSET_FETCH = kafkaApi({
   key: 9,
   name: 'OffsetFetch',
-  versions: [1, 8],
+  versions: [1, 9],
   flexibleSince: 6,
   request,
   response,
@@ -81,12 +92,14 @@ interface GroupOffsets {
 class OffsetFetchRun {
   readonly #caller: KafkaCaller;
   readonly #version: number;
+  readonly #dueMs: number;
   /** The number of topics that the request has not named itself. */
   #foundCount = 0;
 
   constructor({ caller, version }: KafkaCall) {
     this.#caller = caller;
     this.#version = version;
+    this.#dueMs = caller.front.commits.dueMsOf(caller);
   }
 
   async fetch(group: string, named: Topics<number> | null): Promise<GroupOffsets> {
@@ -96,13 +109,12 @@ class OffsetFetchRun {
     } catch (error) {
       return { topics: [], error: this.#caller.report(error, GROUP_BUSY).code };
     }
-    const topics = await mapPartitions(this.#caller, asked, async (log, index) => {
+    const topics = await mapPartitions(this.#caller, asked, async (topic, index) => {
       try {
-        this.#caller.places.forget(log);
-        const offset = await positionOf(this.#caller, positionNameOf(group), log, index);
+        const offset = await this.#positionOf(positionNameOf(group), topic, index, named !== null);
         return { index, offset, error: KafkaCode.NONE };
       } catch (error) {
-        return { index, offset: NONE, error: this.#caller.report(error, GROUP_BUSY, log).code };
+        return { index, offset: NONE, error: this.#caller.report(error, GROUP_BUSY, topic).code };
       }
     });
     // Clients expect these codes only for the whole group. Some would take the offset −1 for "never committed".
@@ -111,7 +123,13 @@ class OffsetFetchRun {
       .find(({ error }) => error === GROUP_BUSY || error === KafkaCode.INVALID_GROUP_ID);
     if (groupError !== undefined && this.#version >= GROUP_ERROR_VERSION)
       return { topics: [], error: groupError.error };
-    const found = named === null ? topics.filter(({ partitions }) => partitions[0]!.offset !== NONE) : topics;
+    if (named !== null) return { topics, error: KafkaCode.NONE };
+    const found = topics
+      .map(({ name, partitions }) => ({
+        name,
+        partitions: partitions.filter(({ offset }) => offset !== NONE),
+      }))
+      .filter(({ partitions }) => partitions.length > 0);
     return { topics: found, error: KafkaCode.NONE };
   }
 
@@ -124,17 +142,27 @@ class OffsetFetchRun {
       );
     const logs = await this.#caller.front.positionIndex.logsOf(this.#caller, positionNameOf(group));
     this.#foundCount += logs.length;
-    return logs.map((name) => ({ name, partitions: [0] }));
+    const { directory } = this.#caller.front.service.parts;
+    return byTopic(logs.flatMap((log) => partitionOf(directory, log) ?? []));
   }
-}
 
-/** As in Kafka, a partition that does not exist has no offset and causes no error. */
-async function positionOf({ logs }: KafkaCaller, group: string, log: string, index: number): Promise<number> {
-  if (index !== 0 || !isNameText(log)) return NONE;
-  try {
-    return await logs.position({ log }, group);
-  } catch (error) {
-    if (hasCode(error, ErrorCode.POSITION_NOT_FOUND) || hasCode(error, ErrorCode.LOG_NOT_FOUND)) return NONE;
-    throw error;
+  /**
+   * As in Kafka, a partition that does not exist has no offset and causes no error. A consumer names its partitions,
+   * and must not begin to read one while a member from before the upgrade still has its lease.
+   */
+  async #positionOf(group: string, topic: string, index: number, isNamed: boolean): Promise<number> {
+    const caller = this.#caller;
+    try {
+      const log = await confirmedLogOfPartition(caller, topic, index);
+      caller.places.forget(log);
+      if (!isNamed || !hasCoordinator(caller)) return await caller.logs.position({ log }, group);
+      if (caller.front.nowMs >= this.#dueMs) throw new KafkaError(GROUP_BUSY);
+      return await within(caller, this.#dueMs, caller.front.commits.read(caller, group, log));
+    } catch (error) {
+      if (error instanceof KafkaError && error.code === KafkaCode.UNKNOWN_TOPIC_OR_PARTITION) return NONE;
+      if (hasCode(error, ErrorCode.POSITION_NOT_FOUND) || hasCode(error, ErrorCode.LOG_NOT_FOUND))
+        return NONE;
+      throw error;
+    }
   }
 }

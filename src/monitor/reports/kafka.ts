@@ -5,7 +5,7 @@ import type { SidecarFacts } from '../status.ts';
 
 export interface KafkaStatistics {
   readonly connectionCount: number;
-  readonly members: { readonly size: number };
+  readonly memberCount: number;
   /** By the name of the request. */
   readonly requestCounts: ReadonlyMap<string, number>;
   /** By Kafka's name for the error code. */
@@ -21,8 +21,8 @@ const METRICS = metricsOf((facts: SidecarFacts) => facts)
   )
   .gauge(
     'sidelog_kafka_members',
-    'Members of Kafka consumer groups on this node.',
-    (kafka) => kafka.members.size,
+    'Members of Kafka consumer groups that this node coordinates.',
+    (kafka) => kafka.memberCount,
   )
   .per(['api'], ({ kafka }) => [...(kafka?.requestCounts ?? [])].map(([api, count]) => ({ api, count })))
   .counter('sidelog_kafka_requests_total', 'Kafka requests, by name.', ({ count }) => count)

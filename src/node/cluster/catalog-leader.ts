@@ -9,7 +9,7 @@ import type { Health } from '../../catalog/placement.ts';
 import { Planner } from '../../catalog/plan.ts';
 import type { PlanSettings } from '../../catalog/plan.ts';
 import { placeBesideTarget } from '../../catalog/schedule-logs.ts';
-import { logsMaxFor } from '../../wire/schedules/schedule-log.ts';
+import { logsMaxFor } from '../../wire/hidden-logs.ts';
 import { takesReplicas } from '../../catalog/types.ts';
 import type { CatalogLog, Id } from '../../catalog/types.ts';
 import { ErrorCode, ProtocolError } from '../../wire/errors.ts';

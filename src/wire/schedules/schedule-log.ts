@@ -15,14 +15,6 @@ export function isScheduleLog(name: string): boolean {
   return name.startsWith(SCHEDULE_LOG_PREFIX);
 }
 
-/**
- * The limit on the number of logs that applies when `name` is created. A log has at most one schedule log, so
- * with twice the limit an existing log can always get one.
- */
-export function logsMaxFor(name: string, logsMax: number): number {
-  return isScheduleLog(name) ? 2 * logsMax : logsMax;
-}
-
 /** Returns the prefix of a schedule log's name, which does not depend on the target's name. */
 export function seriesPrefix(series: string): string {
   return `${SCHEDULE_LOG_PREFIX}${series}.`;

@@ -1,0 +1,242 @@
+// A group under the protocol of KIP-848. The coordinator computes a target for each member, and moves each member
+// towards it in its heartbeats, so members never wait for a common rebalance.
+//
+// Invariant: a partition is assigned to a member only after its previous reader has confirmed that it gave it up, or
+// has left the group.
+import type { TopicPartition } from '../../wire/partitions.ts';
+import { PROTOCOL_TYPE } from '../groups/consumer-protocol.ts';
+import { KafkaCode, KafkaError } from '../protocol/errors.ts';
+import { encodeMessage, NO_BYTES } from '../protocol/schema.ts';
+import {
+  assignedOf,
+  fromRecord,
+  Group,
+  type GroupContext,
+  keyOf,
+  type Member,
+  profileSizeOf,
+  toRecord,
+} from './group.ts';
+import type { CallRequest, CallResponse, DescribedGroup } from './messages.ts';
+import { assignRanges } from './ranges.ts';
+import { type ConsumerRecord, consumerRecord, GroupKind, HoldingState, recordHead } from './records.ts';
+
+/** The epochs with which a member joins, leaves, and leaves for a restart under the same `group.instance.id`. */
+export const Epoch = { JOIN: 0, LEAVE: -1, RESTART: -2 } as const;
+/** Kafka's default. Under this protocol a client cannot choose it. */
+export const CONSUMER_SESSION_MS = 45_000;
+const HEARTBEAT_MS = 2_000;
+/** The interval for a member that waits for a partition. */
+const WAITING_HEARTBEAT_MS = 200;
+
+type Heartbeat = CallRequest<'reconcile'>;
+
+interface ConsumerMember extends Member {
+  epoch: number;
+  /** A member whose response was lost still has this epoch. */
+  previousEpoch: number;
+  /** Whether the member has reported exactly the partitions that it is assigned. */
+  hasAcknowledged: boolean;
+  /** The member is expelled unless it has given up its revoked partitions by then. */
+  revokeByMs: number;
+}
+
+export class ConsumerGroup extends Group<ConsumerMember> {
+  #targets = new Map<string, TopicPartition[]>();
+
+  static restore(record: ConsumerRecord, nowMs: number): ConsumerGroup {
+    const group = new ConsumerGroup();
+    group.generation = record.generation;
+    for (const member of record.members) {
+      const isRevoking = member.holdings.some(({ state }) => state === HoldingState.REVOKING);
+      const revokeByMs = isRevoking ? nowMs + member.rebalanceMs : Infinity;
+      group.members.set(member.memberId, {
+        ...fromRecord(member, nowMs),
+        hasAcknowledged: false,
+        revokeByMs,
+      });
+    }
+    return group;
+  }
+
+  heartbeat(identity: string, request: Heartbeat, context: GroupContext): CallResponse<'reconcile'> {
+    const { generation: epoch, owned } = request;
+    if (epoch < 0) {
+      this.#depart(this.touch(identity, request, context.nowMs), epoch, context);
+      return { generation: epoch, heartbeatMs: 0, assigned: null };
+    }
+    const member = this.#update(identity, request, context);
+    const isComplete = this.#reconcile(member, owned, context);
+    const assigned = assignedOf(member);
+    if (owned !== null)
+      member.hasAcknowledged = owned.length === assigned.length && isAssigned(member, owned);
+    // After an error or a lost response, a client sends all fields, and expects all fields.
+    const isFull = request.topics !== null && owned !== null;
+    return {
+      generation: member.epoch,
+      heartbeatMs: isComplete ? HEARTBEAT_MS : WAITING_HEARTBEAT_MS,
+      assigned: member.hasAcknowledged && !isFull ? null : assigned,
+    };
+  }
+
+  describe(): DescribedGroup {
+    const members = [...this.members.values()].map((member) => {
+      const [assigned, target] = [assignedOf(member), this.#targets.get(member.memberId) ?? []];
+      return {
+        ...member,
+        generation: member.epoch,
+        assigned,
+        target,
+        metadata: NO_BYTES,
+        assignment: NO_BYTES,
+      };
+    });
+    const isStable = members.every(
+      ({ epoch, assigned, target }) => epoch === this.generation && assigned.length === target.length,
+    );
+    const state = isStable ? 'Stable' : 'Reconciling';
+    const { generation } = this;
+    return { type: 'consumer', state, protocolType: PROTOCOL_TYPE, protocol: 'range', generation, members };
+  }
+
+  encode(logUid: string): Buffer {
+    const record = { generation: this.generation, members: [...this.members.values()].map(toRecord) };
+    const head = encodeMessage(recordHead, { kind: GroupKind.CONSUMER, logUid });
+    return Buffer.concat([head, encodeMessage(consumerRecord, record)]);
+  }
+
+  protected generationOf({ epoch }: ConsumerMember): number {
+    return epoch;
+  }
+
+  protected staleCommitCode(): KafkaCode {
+    return KafkaCode.STALE_MEMBER_EPOCH;
+  }
+
+  protected sizeOf(member: ConsumerMember): number {
+    return profileSizeOf(member);
+  }
+
+  protected isOverdue({ revokeByMs }: ConsumerMember, nowMs: number): boolean {
+    return nowMs >= revokeByMs;
+  }
+
+  protected membersChanged(context: GroupContext): void {
+    this.#targets = assignRanges(this.members.values(), context.partitionCountOf);
+    this.generation++;
+    this.revision++;
+  }
+
+  protected topicsChanged(context: GroupContext): void {
+    const targets = assignRanges(this.members.values(), context.partitionCountOf);
+    if (JSON.stringify([...targets]) !== JSON.stringify([...this.#targets])) this.membersChanged(context);
+  }
+
+  /** A static member that restarts keeps its partitions until its session ends. */
+  #depart(member: ConsumerMember, epoch: number, context: GroupContext): void {
+    if (epoch !== Epoch.RESTART || member.instanceId === null) {
+      this.remove([member], context);
+      return;
+    }
+    member.epoch = Epoch.RESTART;
+    this.#endRevocation(member);
+    this.revision++;
+  }
+
+  /** Returns the sender's member, with the changes that its heartbeat has. */
+  #update(identity: string, request: Heartbeat, context: GroupContext): ConsumerMember {
+    const isJoin = request.generation === Epoch.JOIN;
+    const isNew = isJoin && !this.members.has(request.memberId);
+    const former = isNew
+      ? this.findPredecessor(identity, request.instanceId, context)
+      : this.touch(identity, request, context.nowMs);
+    if (isNew && former !== undefined && former.epoch !== Epoch.RESTART) {
+      const message = 'another member with this group.instance.id has not left the group';
+      throw new KafkaError(KafkaCode.UNRELEASED_INSTANCE_ID, message);
+    }
+    if (!isJoin) requireEpoch(former!, request);
+    const topics = request.topics?.toSorted() ?? former!.topics;
+    const isSubscribed = topics === former?.topics || topics.join() === former?.topics.join();
+    const rebalanceMs = request.rebalanceMs < 0 ? former!.rebalanceMs : request.rebalanceMs;
+    if (!isJoin && isSubscribed) return Object.assign(former!, { rebalanceMs });
+    const { memberId, instanceId, clientId, clientHost } = request;
+    const member: ConsumerMember = {
+      ...{
+        instanceId,
+        holdings: new Map(),
+        epoch: Epoch.JOIN,
+        previousEpoch: Epoch.JOIN,
+        revokeByMs: Infinity,
+      },
+      ...former,
+      ...{ memberId, clientId, clientHost, identity, topics, rebalanceMs, sessionMs: CONSUMER_SESSION_MS },
+      seenMs: context.nowMs,
+      hasAcknowledged: false,
+    };
+    this.admit(member, former, context);
+    this.membersChanged(context);
+    return member;
+  }
+
+  /** Takes the member's next step towards its target. Returns whether it has reached the target. */
+  #reconcile(member: ConsumerMember, owned: Heartbeat['owned'], context: GroupContext): boolean {
+    const stateOf = (partition: TopicPartition): number | undefined =>
+      member.holdings.get(keyOf(partition))?.state;
+    if (member.revokeByMs < Infinity) {
+      if (owned === null || owned.some((partition) => stateOf(partition) === HoldingState.REVOKING))
+        return false;
+      this.#endRevocation(member);
+    }
+    const target = this.#targets.get(member.memberId)!;
+    const wanted = new Set(target.map(keyOf));
+    const unwanted = assignedOf(member).filter((partition) => !wanted.has(keyOf(partition)));
+    // A member that joins reads nothing, so it need not confirm a revocation.
+    const isReading = owned?.length !== 0 || member.epoch > 0;
+    for (const partition of unwanted)
+      member.holdings.get(keyOf(partition))!.state = isReading ? HoldingState.REVOKING : HoldingState.FORMER;
+    if (unwanted.length > 0 && isReading) {
+      Object.assign(member, { revokeByMs: context.nowMs + member.rebalanceMs, hasAcknowledged: false });
+      this.revision++;
+      return false;
+    }
+    if (member.epoch !== this.generation) {
+      Object.assign(member, { previousEpoch: member.epoch, epoch: this.generation });
+      this.revision++;
+    }
+    const missing = target.filter((partition) => stateOf(partition) !== HoldingState.ASSIGNED);
+    const free = missing.filter((partition) => this.#isFree(keyOf(partition)));
+    for (const partition of free) this.grant(member, partition, member.epoch, context);
+    if (free.length > 0) {
+      member.hasAcknowledged = false;
+      this.endFormerHoldings();
+      this.revision++;
+    }
+    return free.length === missing.length;
+  }
+
+  #endRevocation(member: ConsumerMember): void {
+    for (const holding of member.holdings.values())
+      if (holding.state === HoldingState.REVOKING) holding.state = HoldingState.FORMER;
+    member.revokeByMs = Infinity;
+    this.revision++;
+  }
+
+  #isFree(key: string): boolean {
+    for (const { holdings } of this.members.values())
+      if ((holdings.get(key)?.state ?? HoldingState.FORMER) !== HoldingState.FORMER) return false;
+    return true;
+  }
+}
+
+function isAssigned({ holdings }: Member, partitions: readonly TopicPartition[]): boolean {
+  return partitions.every((partition) => holdings.get(keyOf(partition))?.state === HoldingState.ASSIGNED);
+}
+
+/** The previous epoch is accepted from a member that has missed a response, and reads only what it still holds. */
+function requireEpoch(member: ConsumerMember, { generation: epoch, owned }: Heartbeat): void {
+  if (epoch === member.epoch) return;
+  const isHeld = (partition: TopicPartition): boolean =>
+    (member.holdings.get(keyOf(partition))?.state ?? HoldingState.FORMER) !== HoldingState.FORMER;
+  if (member.epoch > 0 && epoch === member.previousEpoch && (owned ?? []).every(isHeld)) return;
+  throw new KafkaError(KafkaCode.FENCED_MEMBER_EPOCH, `the member's epoch is ${member.epoch}, not ${epoch}`);
+}

@@ -1,0 +1,38 @@
+// What the coordinator needs to know about its node: the time, the topics and the permissions.
+import type { LogReplica } from '../../replica/replica.ts';
+import type { NodeService } from '../../serve/service.ts';
+import { partitionName } from '../../wire/partitions.ts';
+import { partitionCountOf } from '../topics/partitions.ts';
+import type { CoordinatorContext } from './coordinator.ts';
+
+const MIB = 1024 * 1024;
+/** The objects of a group take about this many times the size of its record. */
+export const MEMORY_PER_RECORD_BYTE = 4;
+const GROUP_SIZE_MAX = MIB;
+/** All groups together may use a quarter of the node's buffers, within these bounds. */
+const MEMORY_BYTES_MIN = 8 * MIB;
+const MEMORY_BYTES_MAX = 128 * MIB;
+
+export function contextOf({ parts, clockMs }: NodeService, replica: LogReplica): CoordinatorContext {
+  const { directory, policy, context } = parts;
+  const memoryBytes = Math.min(
+    MEMORY_BYTES_MAX,
+    Math.max(MEMORY_BYTES_MIN, context.memoryBudget.plan.bufferBytes / 4),
+  );
+  return {
+    nowMs: clockMs,
+    version: directory.version + policy.version,
+    stamp: replica.overlay.nextOffset,
+    groupSizeMax: Math.min(GROUP_SIZE_MAX, context.maxBatchBytes),
+    totalSizeMax: memoryBytes / MEMORY_PER_RECORD_BYTE,
+    partitionCountOf: (topic) => partitionCountOf(directory, topic) ?? 0,
+    logUidOf({ topic, index }) {
+      const log = directory.find(topic)?.log;
+      const isPlain = log?.settings.partitionCount === undefined;
+      if (isPlain) return index === 0 ? (log?.uid ?? '') : '';
+      return directory.find(partitionName(topic, index))?.log.uid ?? '';
+    },
+    // Only an identity's name decides whether it may consume.
+    mayConsume: (name, topic) => policy.allows({ name, mechanism: 'local', admin: false }, 'consume', topic),
+  };
+}

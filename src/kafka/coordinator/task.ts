@@ -1,0 +1,171 @@
+// Runs the coordinator on the leader of `$kafka-groups`, for one term.
+//
+// Invariant: a response leaves only after the state behind it is committed and the leadership is confirmed, so the
+// next leader continues every group, and a deposed one decides nothing. The only exception is a heartbeat's "go on".
+import type { LeaderTask } from '../../node/leader-work.ts';
+import { requireWritable, writeError } from '../../replica/admission.ts';
+import type { LogReplica } from '../../replica/replica.ts';
+import type { NodeService } from '../../serve/service.ts';
+import { ErrorCode, ProtocolError } from '../../wire/errors.ts';
+import { KafkaError } from '../protocol/errors.ts';
+import { contextOf } from './context.ts';
+import { Coordinator, type CoordinatorContext, type Origin } from './coordinator.ts';
+import type { Call, CallName, CallResponse } from './messages.ts';
+import { appendGroup, readGroups } from './store.ts';
+
+/**
+ * A rebalance can take minutes, so a waiting call returns after this time and is repeated. That also extends the
+ * member's session, which is at least three times as long.
+ */
+const WAIT_MS_MAX = 300;
+const TICK_EVERY_MS = 250;
+/** These calls work even if their group cannot be stored. */
+const UNSTORED_CALLS: readonly CallName[] = ['issue', 'stamp', 'describe', 'list'];
+
+interface Waiter {
+  readonly group: string;
+  readonly revision: number;
+  readonly untilMs: number;
+  wake(): void;
+}
+
+export class CoordinatorTask implements LeaderTask {
+  readonly coordinator = new Coordinator();
+  readonly #service: NodeService;
+  readonly #replica: LogReplica;
+  readonly #term: number;
+  readonly #onStop: () => void;
+  readonly #waiters = new Set<Waiter>();
+  #loading: Promise<void> | null = null;
+  #isLoaded = false;
+  #isStopped = false;
+  #tickedMs = 0;
+  /** The write in progress, and the one that has not begun yet. All calls that arrive in between share the latter. */
+  #currentWrite: Promise<unknown> = Promise.resolve();
+  #nextWrite: Promise<ReadonlySet<string>> | null = null;
+
+  constructor(service: NodeService, replica: LogReplica, onStop: () => void) {
+    this.#service = service;
+    this.#replica = replica;
+    this.#term = replica.group.term;
+    this.#onStop = onStop;
+  }
+
+  get isIdle(): boolean {
+    return this.#waiters.size === 0;
+  }
+
+  get #context(): CoordinatorContext {
+    return contextOf(this.#service, this.#replica);
+  }
+
+  /** Resolves with null if the caller must call again. Rejects with KafkaError or ProtocolError. */
+  async call(origin: Origin, call: Call): Promise<CallResponse<CallName> | null> {
+    this.#replica.activity++;
+    if (!this.#isLoaded) await this.#load();
+    this.#requireLeading();
+    const { coordinator } = this;
+    const revision = coordinator.revisionOf(origin.group);
+    let outcome: CallResponse<CallName> | KafkaError | null;
+    try {
+      outcome = coordinator.call(origin, call, this.#context);
+    } catch (error) {
+      if (!(error instanceof KafkaError)) throw error;
+      outcome = error;
+    }
+    if (coordinator.revisionOf(origin.group) !== revision) this.#wakeWaiters();
+    if (outcome === null) return this.#wait(origin.group);
+    if (call.name === 'heartbeat' && !(outcome instanceof KafkaError)) return outcome;
+    const unstored = await this.#write();
+    if (unstored.has(origin.group) && !UNSTORED_CALLS.includes(call.name))
+      throw writeError(this.#replica, ErrorCode.STORAGE_FULL);
+    if (outcome instanceof KafkaError) throw outcome;
+    return outcome;
+  }
+
+  tick(nowMs: number): void {
+    const { coordinator } = this;
+    const isDue = nowMs - this.#tickedMs >= TICK_EVERY_MS && this.#replica.condition.writes === 0;
+    if (isDue && this.#isLoaded && !coordinator.isEmpty) {
+      this.#tickedMs = nowMs;
+      // A node with many logs closes the unused ones, which would end this task.
+      this.#replica.activity++;
+      coordinator.tick(this.#context);
+      if (coordinator.unstored.size > 0) this.#write().catch(ignoreRefusal);
+    }
+    this.#wakeWaiters();
+  }
+
+  stop(): void {
+    this.#isStopped = true;
+    this.#onStop();
+    this.#wakeWaiters();
+  }
+
+  #requireLeading(): void {
+    if (this.#isStopped) throw new ProtocolError(ErrorCode.NOT_LEADER);
+    requireWritable(this.#replica);
+    if (this.#replica.group.term !== this.#term) throw new ProtocolError(ErrorCode.NOT_LEADER);
+  }
+
+  #load(): Promise<void> {
+    const replica = this.#replica;
+    const load = async (): Promise<void> => {
+      await replica.modules.confirmed(this.#service.deadline());
+      const records = new Map<string, Buffer>();
+      await readGroups(replica, (group, record) =>
+        record === null ? records.delete(group) : records.set(group, record),
+      );
+      const context = this.#context;
+      for (const [group, record] of records)
+        this.coordinator.load(group, record, replica.descriptor.uid, context);
+      this.#isLoaded = true;
+    };
+    this.#loading ??= load().finally(() => {
+      this.#loading = null;
+    });
+    return this.#loading;
+  }
+
+  /** Stores all changes so far, and confirms the leadership. Resolves with the groups for which the disk has no room. */
+  #write(): Promise<ReadonlySet<string>> {
+    const write = async (): Promise<ReadonlySet<string>> => {
+      const { coordinator } = this;
+      const replica = this.#replica;
+      this.#nextWrite = null;
+      this.#requireLeading();
+      for (const group of coordinator.unstored)
+        if (appendGroup(replica, group, coordinator.encode(group, replica.descriptor.uid)))
+          coordinator.unstored.delete(group);
+      const unstored = new Set(coordinator.unstored);
+      await replica.modules.confirmed(this.#service.deadline());
+      return unstored;
+    };
+    if (this.#nextWrite === null) {
+      this.#nextWrite = this.#currentWrite.then(write);
+      this.#currentWrite = this.#nextWrite.catch(ignoreRefusal);
+    }
+    return this.#nextWrite;
+  }
+
+  #wait(group: string): Promise<null> {
+    return new Promise((resolve) => {
+      const [revision, untilMs] = [this.coordinator.revisionOf(group), this.#service.clockMs + WAIT_MS_MAX];
+      this.#waiters.add({ group, revision, untilMs, wake: () => resolve(null) });
+    });
+  }
+
+  #wakeWaiters(): void {
+    const nowMs = this.#service.clockMs;
+    for (const waiter of this.#waiters) {
+      const isChanged = this.coordinator.revisionOf(waiter.group) !== waiter.revision;
+      if (!isChanged && !this.#isStopped && nowMs < waiter.untilMs) continue;
+      this.#waiters.delete(waiter);
+      waiter.wake();
+    }
+  }
+}
+
+function ignoreRefusal(error: unknown): void {
+  if (!(error instanceof ProtocolError)) throw error;
+}
