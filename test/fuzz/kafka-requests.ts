@@ -1,10 +1,14 @@
 // The requests of Kafka's clients, decoded and served by a node inside this process.
+import { createGroupsLog } from '../../src/kafka/coordinator/log.ts';
+import { CALLS } from '../../src/kafka/coordinator/messages.ts';
+import { KAFKA_COORDINATE } from '../../src/kafka/leader/operations.ts';
+import { encodeMessage } from '../../src/kafka/protocol/schema.ts';
 import type { KafkaApi } from '../../src/kafka/requests/api.ts';
 import { API_VERSIONS, APIS } from '../../src/kafka/requests/api-versions.ts';
-import { JOIN_GROUP } from '../../src/kafka/requests/membership.ts';
 import { topicIdOf } from '../../src/kafka/topics/ids.ts';
-import { FilePolicy } from '../../src/serve/policy.ts';
+import { FilePolicy, SERVER_IDENTITY } from '../../src/serve/policy.ts';
 import { parseRules } from '../../src/serve/rules.ts';
+import { KAFKA_GROUPS_LOG } from '../../src/wire/hidden-logs.ts';
 import { encodeBatch } from '../kafka/support/batches.ts';
 import {
   encodeRequest,
@@ -15,7 +19,7 @@ import {
   withSize,
 } from '../kafka/support/client.ts';
 import { joinRequest } from '../kafka/support/groups.ts';
-import { SimulatedNode } from '../kafka/support/node.ts';
+import { SimulatedNode, track } from '../kafka/support/node.ts';
 import { createTopic } from '../kafka/support/server.ts';
 import type { Target } from './fuzzer.ts';
 import type { Mutator } from './mutator.ts';
@@ -89,11 +93,16 @@ const SAMPLES: Readonly<Record<string, object>> = {
   OffsetCommit: { ...MEMBER, ...partitionOf({ index: 0, offset: 0 }) },
   OffsetFetch: { group: 'g', ...partitionOf(0) },
   FindCoordinator: { key: 'g', keyType: 0 },
-  JoinGroup: joinRequest('g', [LOG, 'fuzz-2']),
+  JoinGroup: joinRequest('g', [LOG, 'fuzz-2'], MEMBER.memberId),
   Heartbeat: MEMBER,
   LeaveGroup: MEMBER,
   SyncGroup: MEMBER,
   DescribeGroups: { names: ['g'] },
+  ConsumerGroupHeartbeat: {
+    ...{ group: 'k', memberId: 'm', memberEpoch: 0, rebalanceTimeoutMs: 1_000, topics: [LOG] },
+    owned: [{ id: LOG_ID, partitions: [0] }],
+  },
+  ConsumerGroupDescribe: { names: ['k'] },
   DeleteGroups: { names: ['g'] },
   SaslHandshake: { mechanism: 'PLAIN' },
   SaslAuthenticate: { credentials: plainCredentials('token') },
@@ -201,14 +210,33 @@ class Subject {
     this.#honest = node.connect('honest').client;
   }
 
+  /** An input must work on any node, so the member has a fixed id, which a client could not choose. */
+  async #addMember(): Promise<void> {
+    const node = this.#node;
+    const { service } = node.world;
+    const logs = service.open(SERVER_IDENTITY);
+    const send = (call: string, body: Buffer): Promise<unknown> =>
+      logs.invoke(KAFKA_COORDINATE, { log: KAFKA_GROUPS_LOG, group: 'g', identity: 'fuzz', call, body });
+    const member = { memberId: MEMBER.memberId, instanceId: null, clientId: '', clientHost: '' };
+    const timeouts = { sessionMs: 300_000, rebalanceMs: 300_000 };
+    const join = { ...joinRequest('g', [LOG]), ...member, ...timeouts, topics: [LOG], owned: [] };
+    await node.run(createGroupsLog(service));
+    await node.run(send('leave', encodeMessage(CALLS.leave.request, member)));
+    // The join waits if an earlier input has left a member behind.
+    track(
+      send(
+        'join',
+        encodeMessage(CALLS.join.request, { ...join, isNew: true, ticket: 0, subscriptionsMax: -1 }),
+      ),
+    );
+    await node.settle();
+    logs.end();
+  }
+
   async take(input: Buffer): Promise<void> {
     const node = this.#node;
-    const joining = node.connect('fuzz');
     await node.run(this.#honest.createTopics('honest', LOG));
-    await node.run(joining.client.call(JOIN_GROUP, joinRequest('g', [LOG])));
-    joining.destroy();
-    // A generation is random, and an input must work on any node.
-    for (const member of node.front.members.all()) member.generation = MEMBER.generation;
+    await this.#addMember();
     const connection = node.connect('fuzz');
     connection.client.socket.write(input);
     await node.advance(250);
@@ -221,7 +249,8 @@ class Subject {
     connection.destroy();
     const { error, offset } = await node.run(this.#honest.produce('honest', ['a']));
     if (offset !== this.#inputs++) throw new Error(`another client got error ${error} and offset ${offset}`);
-    if (node.chargedBytes !== 0 || node.waitingReads.count !== 0)
+    // Members outlive their connections.
+    if (node.chargedBytes !== node.front.coordinator.bytes || node.waitingReads.count !== 0)
       throw new Error(`${node.chargedBytes} bytes and ${node.waitingReads.count} waits are left`);
   }
 }

@@ -5,6 +5,8 @@ const APPEND = 'src/kafka/leader/append.ts';
 const SEQUENCES = 'src/kafka/leader/sequences.ts';
 const LANES = 'src/kafka/connection/lanes.ts';
 const LEASES = 'src/kafka/leader/leases.ts';
+const STAMPS = 'src/kafka/leader/stamps.ts';
+const GROUP = 'src/kafka/coordinator/group.ts';
 
 export const kafkaBugs: readonly Patch[] = [
   {
@@ -76,5 +78,46 @@ export const kafkaBugs: readonly Patch[] = [
     file: 'src/kafka/groups/member.ts',
     find: 'owned.has(log) &&',
     replace: "owned.has(log) && !MUT('kafka-stale-offset-kept') &&",
+  },
+  {
+    file: STAMPS,
+    find: `stamp < (latest?.stamp ?? 0)`,
+    replace: `(stamp < (latest?.stamp ?? 0) && !MUT('kafka-stamp-ignored'))`,
+  },
+  {
+    file: STAMPS,
+    find: `tableId !== this.id`,
+    replace: `(tableId !== this.id && !MUT('kafka-stamp-outlives-leader'))`,
+  },
+  {
+    file: GROUP,
+    find: `if (isAllowed) return`,
+    replace: `if (MUT('kafka-former-reader-refused') ? isAllowed && holding?.state === HoldingState.ASSIGNED
+      : isAllowed || MUT('kafka-commit-ignores-holder')) return`,
+  },
+  {
+    file: 'src/kafka/coordinator/coordinator.ts',
+    find: `if (head.logUid !== logUid)`,
+    replace: `if (head.logUid !== logUid || MUT('kafka-groups-not-loaded'))`,
+  },
+  {
+    file: 'src/kafka/coordinator/consumer-group.ts',
+    find: `this.#isFree(keyOf(partition))`,
+    replace: `MUT('kafka-revocation-not-awaited') || this.#isFree(keyOf(partition))`,
+  },
+  {
+    file: 'src/kafka/coordinator/classic-group.ts',
+    find: `!withheld.has(keyOf(partition))`,
+    replace: `MUT('kafka-ranges-not-withheld') || !withheld.has(keyOf(partition))`,
+  },
+  {
+    file: 'src/kafka/groups/stamped-commits.ts',
+    find: `if (isHeld === 1)`,
+    replace: `if (isHeld === 1 && !MUT('kafka-position-read-under-lease'))`,
+  },
+  {
+    file: 'src/kafka/groups/leased-join.ts',
+    find: `if ([...owned].some(`,
+    replace: `if (!MUT('kafka-lease-ends-before-commit') && [...owned].some(`,
   },
 ];

@@ -38,6 +38,8 @@ interface ClassicMember
     Pick<ClassicRecord['members'][number], 'protocols' | 'assignment' | 'ticket'> {
   /** The JoinGroup request that waits for the other members, or null. */
   waiting: Pick<JoinRequest, 'ticket' | 'owned'> | null;
+  /** Whether the client may have received an assignment under this id. */
+  hasSynced: boolean;
 }
 
 interface Share {
@@ -65,7 +67,7 @@ export class ClassicGroup extends Group<ClassicMember> {
     group.#protocol = record.protocol;
     group.#leader = record.leader;
     for (const member of record.members)
-      group.members.set(member.memberId, { ...fromRecord(member, nowMs), waiting: null });
+      group.members.set(member.memberId, { ...fromRecord(member, nowMs), waiting: null, hasSynced: true });
     group.#startDeadline(nowMs);
     return group;
   }
@@ -87,6 +89,7 @@ export class ClassicGroup extends Group<ClassicMember> {
     const isUsable = !this.#isPreparing || (this.#isAssigned && request.memberId !== this.#leader);
     const isRepeated = request.ticket === (known?.waiting?.ticket ?? (isUsable ? known?.ticket : null));
     if (!isRepeated) {
+      if (known?.hasSynced) this.#requireHeld(known, request.owned, context);
       const former = known ?? this.findPredecessor(identity, request.instanceId, context);
       this.#enter(identity, request, former, context);
     }
@@ -110,6 +113,7 @@ export class ClassicGroup extends Group<ClassicMember> {
       if (member.memberId !== this.#leader) return null;
       this.#adoptFromLeader(request.assignments, context);
     }
+    member.hasSynced = true;
     return {
       protocolType: this.#protocolType,
       protocol: this.#protocolOf(member),
@@ -165,7 +169,7 @@ export class ClassicGroup extends Group<ClassicMember> {
 
   protected sizeOf(member: ClassicMember): number {
     return member.protocols.reduce(
-      (size, { name, metadata }) => size + PROTOCOL_SIZE + Buffer.byteLength(name) + metadata.length,
+      (size, { name, metadata }) => size + PROTOCOL_SIZE + 3 * name.length + metadata.length,
       profileSizeOf(member) + member.assignment.length,
     );
   }
@@ -220,6 +224,7 @@ export class ClassicGroup extends Group<ClassicMember> {
       assignment: former?.assignment ?? NO_BYTES,
       seenMs: context.nowMs,
       ticket: NO_TICKET,
+      hasSynced: former?.memberId === memberId && former.hasSynced,
       waiting: { ticket, owned },
     };
     this.#requireFit(member, former, request.protocolType, context);
@@ -230,6 +235,16 @@ export class ClassicGroup extends Group<ClassicMember> {
     if (former?.memberId === this.#leader) this.#leader = memberId;
     if (isSettled) Object.assign(member, { ticket, waiting: null });
     else this.membersChanged(context);
+  }
+
+  /**
+   * A delayed JoinGroup can take a member through a generation without its knowledge. If that has moved a partition
+   * which the member still reads, it is expelled, so that it drops its offset.
+   */
+  #requireHeld(member: ClassicMember, owned: readonly TopicPartition[], context: GroupContext): void {
+    if (owned.every((partition) => member.holdings.has(keyOf(partition)))) return;
+    this.remove([member], context);
+    throw new KafkaError(KafkaCode.UNKNOWN_MEMBER_ID);
   }
 
   /** Whether a member that joins again can continue in the current generation. */
@@ -288,7 +303,7 @@ export class ClassicGroup extends Group<ClassicMember> {
       );
       return { ...member, assignment, holdings };
     });
-    context.requireRoom(this.sizeWith(members, context), this.sizeWith(planned, context));
+    context.requireRoom(members.length, this.sizeWith(planned, context));
     this.#adopt(shares, context);
   }
 

@@ -8,6 +8,7 @@ import type { CoordinatorContext } from './coordinator.ts';
 const MIB = 1024 * 1024;
 /** The objects of a group take about this many times the size of its record. */
 export const MEMORY_PER_RECORD_BYTE = 4;
+const MEMBERS_PER_GROUP_MAX = 1_000;
 const GROUP_SIZE_MAX = MIB;
 /** All groups together may use a quarter of the node's buffers, within these bounds. */
 const MEMORY_BYTES_MIN = 8 * MIB;
@@ -23,6 +24,7 @@ export function contextOf({ parts, clockMs }: NodeService, replica: LogReplica):
     nowMs: clockMs,
     version: directory.version + policy.version,
     stamp: replica.overlay.nextOffset,
+    membersPerGroupMax: MEMBERS_PER_GROUP_MAX,
     groupSizeMax: Math.min(GROUP_SIZE_MAX, context.maxBatchBytes),
     totalSizeMax: memoryBytes / MEMORY_PER_RECORD_BYTE,
     partitionCountOf: (topic) => partitionCountOf(directory, topic) ?? 0,

@@ -32,6 +32,7 @@ const NO_GROUP: DescribedGroup = {
 export interface CoordinatorContext extends Omit<GroupContext, 'requireRoom'> {
   /** The stamp for a commit. It increases whenever a group is stored. */
   readonly stamp: number;
+  readonly membersPerGroupMax: number;
   /** The limits on the size of one group's record, and on the sum of all. */
   readonly groupSizeMax: number;
   readonly totalSizeMax: number;
@@ -65,6 +66,11 @@ export class Coordinator {
     return this.#groups.get(name)?.group.revision ?? -1;
   }
 
+  /** Returns 0 for an unknown member. */
+  sessionMsOf(name: string, memberId: string): number {
+    return this.#groups.get(name)?.group.members.get(memberId)?.sessionMs ?? 0;
+  }
+
   /**
    * Restores a group from its latest record. A record that was written under another uid belongs to the time before a
    * restore. Its members have moved on, so they are dropped.
@@ -86,24 +92,22 @@ export class Coordinator {
 
   tick(context: CoordinatorContext): void {
     for (const [key, untilMs] of this.#issued) if (context.nowMs >= untilMs) this.#issued.delete(key);
-    const groupContext = this.#groupContextOf(context);
     for (const [name, { group }] of this.#groups)
-      this.#change(name, group, context, () => group.advance(groupContext));
+      this.#change(name, group, context, () => group.advance(this.#groupContextOf(name, context)));
   }
 
   /** Returns null if the caller must wait for a new revision, and then call again. @throws KafkaError */
   call(origin: Origin, call: Call, context: CoordinatorContext): CallResponse<CallName> | null {
     if (call.name === 'list') return this.#list(origin.identity, context);
-    const groupContext = this.#groupContextOf(context);
+    const groupContext = this.#groupContextOf(origin.group, context);
     const known = this.#groups.get(origin.group)?.group;
     if (known !== undefined) this.#change(origin.group, known, context, () => known.advance(groupContext));
     const group =
       this.#groups.get(origin.group)?.group ??
       (call.name === 'reconcile' ? new ConsumerGroup() : new ClassicGroup());
-    // A join can change the size of a group without a new revision.
     const run = (): CallResponse<CallName> | null =>
       this.#run(origin, group, call, groupContext, context.stamp);
-    return this.#change(origin.group, group, context, run, call.name === 'join');
+    return this.#change(origin.group, group, context, run);
   }
 
   #run(
@@ -154,13 +158,14 @@ export class Coordinator {
     });
   }
 
-  #change<T>(name: string, group: Group, context: CoordinatorContext, work: () => T, mayGrow = false): T {
-    const { revision } = group;
+  #change<T>(name: string, group: Group, context: CoordinatorContext, work: () => T): T {
+    const { revision, admissionCount } = group;
     try {
       return work();
     } finally {
       if (group.revision !== revision) this.unstored.add(name);
-      if (group.revision !== revision || mayGrow) this.#put(name, group, context);
+      if (group.revision !== revision || group.admissionCount !== admissionCount)
+        this.#put(name, group, context);
     }
   }
 
@@ -170,25 +175,21 @@ export class Coordinator {
       this.#groups.delete(name);
       return;
     }
-    const size = GROUP_SIZE + group.sizeWith(group.members.values(), this.#groupContextOf(context));
+    const size = GROUP_SIZE + group.sizeWith(group.members.values(), context);
     this.#groups.set(name, { group, size });
     this.totalSize += size;
   }
 
-  #groupContextOf(context: CoordinatorContext): GroupContext {
-    const requireRoom = (size: number, newSize: number): void => {
-      if (newSize <= size) return;
-      if (GROUP_SIZE + newSize > context.groupSizeMax) {
-        const rule = `must have at most ${context.groupSizeMax} bytes of members, subscriptions and assignments`;
-        throw new KafkaRefusal(
-          KafkaCode.GROUP_MAX_SIZE_REACHED,
-          `a group ${rule}: split it into several groups`,
-        );
-      }
-      if (this.totalSize + GROUP_SIZE + newSize - size <= context.totalSizeMax) return;
-      const message =
-        'the members of all groups have used up their memory: stop some of them, or raise --memory-budget';
-      throw new KafkaRefusal(KafkaCode.GROUP_MAX_SIZE_REACHED, message);
+  #groupContextOf(name: string, context: CoordinatorContext): GroupContext {
+    const requireRoom = (memberCount: number, size: number): void => {
+      const fault = faultOfGrowth(
+        context,
+        memberCount,
+        GROUP_SIZE + size,
+        this.#groups.get(name)?.size ?? 0,
+        this.totalSize,
+      );
+      if (fault !== null) throw new KafkaRefusal(KafkaCode.GROUP_MAX_SIZE_REACHED, fault);
     };
     return { ...context, requireRoom };
   }
@@ -216,6 +217,22 @@ export class Coordinator {
     const message = 'group members subscribe to more topics than --client-subscriptions allows';
     throw new KafkaRefusal(KafkaCode.GROUP_MAX_SIZE_REACHED, message);
   }
+}
+
+/** Returns why a group must not change to this number of members and this size, or null. */
+function faultOfGrowth(
+  { membersPerGroupMax, groupSizeMax, totalSizeMax }: CoordinatorContext,
+  memberCount: number,
+  size: number,
+  formerSize: number,
+  totalSize: number,
+): string | null {
+  if (memberCount > membersPerGroupMax) return `a group must have at most ${membersPerGroupMax} members`;
+  if (size <= formerSize) return null;
+  if (size > groupSizeMax)
+    return `the members, topics and assignments of a group must fit ${groupSizeMax} bytes: split the group`;
+  if (totalSize + size - formerSize <= totalSizeMax) return null;
+  return 'the members of all groups have used up their memory: stop some of them, or raise --memory-budget';
 }
 
 /** Group names and the names of identities have no line feeds. */

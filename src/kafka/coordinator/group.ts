@@ -7,9 +7,8 @@ import { KafkaCode, KafkaError, KafkaRefusal } from '../protocol/errors.ts';
 import type { CallResponse, DescribedGroup, Sender } from './messages.ts';
 import { type Holding, HoldingState, type MemberRecord } from './records.ts';
 
-export const MEMBERS_MAX = 1_000;
 /** The sizes of a member, a string and a partition in a group's record, without their texts. */
-const MEMBER_SIZE = 64;
+const MEMBER_SIZE = 80;
 const STRING_SIZE = 2;
 const HOLDING_SIZE = 48;
 
@@ -23,8 +22,8 @@ export interface GroupContext {
   /** Returns '' if the partition has no log. */
   logUidOf(partition: TopicPartition): string;
   mayConsume(identity: string, topic: string): boolean;
-  /** Throws KafkaError unless there is room for a group whose record grows from `size` to `newSize` bytes. */
-  requireRoom(size: number, newSize: number): void;
+  /** Throws KafkaError unless the group may grow to this many members, and this size of its record. */
+  requireRoom(memberCount: number, size: number): void;
 }
 
 export interface Member extends Omit<MemberRecord, 'holdings'> {
@@ -33,7 +32,6 @@ export interface Member extends Omit<MemberRecord, 'holdings'> {
   seenMs: number;
 }
 
-export type DescribedMember = DescribedGroup['members'][number];
 type Verdict = CallResponse<'stamp'>['verdicts'][number];
 
 export const keyOf = ({ topic, index }: TopicPartition): string => `${index} ${topic}`;
@@ -54,16 +52,12 @@ export function fromRecord<R extends MemberRecord>(record: R, nowMs: number): Om
   return { ...record, holdings, seenMs: nowMs };
 }
 
-export function profileSizeOf({
-  memberId,
-  instanceId,
-  clientId,
-  clientHost,
-  identity,
-  topics,
-}: Member): number {
-  const texts = [memberId, instanceId ?? '', clientId, clientHost, identity, ...topics];
-  return texts.reduce((size, text) => size + STRING_SIZE + Buffer.byteLength(text), MEMBER_SIZE);
+/** A character takes up to three bytes, except in a topic's name. */
+export function profileSizeOf(member: Member): number {
+  const { memberId, instanceId, clientId, clientHost, identity } = member;
+  let size = MEMBER_SIZE + 3 * (memberId.length + clientId.length + clientHost.length + identity.length);
+  for (const topic of member.topics) size += STRING_SIZE + topic.length;
+  return size + 3 * (instanceId?.length ?? 0);
 }
 
 export abstract class Group<M extends Member = Member> {
@@ -71,6 +65,8 @@ export abstract class Group<M extends Member = Member> {
   readonly members = new Map<string, M>();
   generation = 0;
   revision = 0;
+  /** Counts the joins, which can change the group's size without a new revision. */
+  admissionCount = 0;
   #checkedVersion: number | null = null;
 
   /** Removes the members that are late, or whose topics have changed under them. */
@@ -124,7 +120,7 @@ export abstract class Group<M extends Member = Member> {
   }
 
   /** An estimate of the size of the group's record, once every partition of its topics is assigned. */
-  sizeWith(members: Iterable<M>, context: GroupContext): number {
+  sizeWith(members: Iterable<M>, context: Pick<GroupContext, 'partitionCountOf'>): number {
     const topics = new Set<string>();
     let size = 0;
     let heldSize = 0;
@@ -172,14 +168,12 @@ export abstract class Group<M extends Member = Member> {
   protected admit(member: M, former: M | undefined, context: GroupContext): void {
     const before = [...this.members.values()];
     const after = former === undefined ? [...before, member] : before.map((m) => (m === former ? member : m));
-    if (after.length > MEMBERS_MAX)
-      throw new KafkaRefusal(
-        KafkaCode.GROUP_MAX_SIZE_REACHED,
-        `a group must have at most ${MEMBERS_MAX} members`,
-      );
-    context.requireRoom(this.sizeWith(before, context), this.sizeWith(after, context));
-    this.members.clear();
-    for (const one of after) this.members.set(one.memberId, one);
+    context.requireRoom(after.length, this.sizeWith(after, context));
+    this.admissionCount++;
+    // The successor of a static member also takes its place in the order.
+    const isRenamed = former !== undefined && former.memberId !== member.memberId;
+    if (isRenamed) this.members.clear();
+    for (const one of isRenamed ? after : [member]) this.members.set(one.memberId, one);
   }
 
   protected remove(members: readonly M[], context: GroupContext): void {

@@ -1,7 +1,7 @@
 // Runs the coordinator on the leader of `$kafka-groups`, for one term.
 //
 // Invariant: a response leaves only after the state behind it is committed and the leadership is confirmed, so the
-// next leader continues every group, and a deposed one decides nothing. The only exception is a heartbeat's "go on".
+// next leader continues every group, and a deposed one decides nothing. The only exception is a successful Heartbeat.
 import type { LeaderTask } from '../../node/leader-work.ts';
 import { requireWritable, writeError } from '../../replica/admission.ts';
 import type { LogReplica } from '../../replica/replica.ts';
@@ -14,10 +14,10 @@ import type { Call, CallName, CallResponse } from './messages.ts';
 import { appendGroup, readGroups } from './store.ts';
 
 /**
- * A rebalance can take minutes, so a waiting call returns after this time and is repeated. That also extends the
- * member's session, which is at least three times as long.
+ * A rebalance can take minutes, so a waiting call returns after this time, or a third of the session timeout. The
+ * caller then repeats it, which also extends the member's session.
  */
-const WAIT_MS_MAX = 300;
+const WAIT_MS_MAX = 1_000;
 const TICK_EVERY_MS = 250;
 /** These calls work even if their group cannot be stored. */
 const UNSTORED_CALLS: readonly CallName[] = ['issue', 'stamp', 'describe', 'list'];
@@ -74,7 +74,8 @@ export class CoordinatorTask implements LeaderTask {
       outcome = error;
     }
     if (coordinator.revisionOf(origin.group) !== revision) this.#wakeWaiters();
-    if (outcome === null) return this.#wait(origin.group);
+    if (outcome === null)
+      return this.#wait(origin.group, 'memberId' in call.request ? String(call.request.memberId) : '');
     if (call.name === 'heartbeat' && !(outcome instanceof KafkaError)) return outcome;
     const unstored = await this.#write();
     if (unstored.has(origin.group) && !UNSTORED_CALLS.includes(call.name))
@@ -127,7 +128,7 @@ export class CoordinatorTask implements LeaderTask {
     return this.#loading;
   }
 
-  /** Stores all changes so far, and confirms the leadership. Resolves with the groups for which the disk has no room. */
+  /** Stores all changes so far, and confirms the leadership. Resolves with the groups that the disk refused. */
   #write(): Promise<ReadonlySet<string>> {
     const write = async (): Promise<ReadonlySet<string>> => {
       const { coordinator } = this;
@@ -148,9 +149,10 @@ export class CoordinatorTask implements LeaderTask {
     return this.#nextWrite;
   }
 
-  #wait(group: string): Promise<null> {
+  #wait(group: string, memberId: string): Promise<null> {
+    const waitMs = Math.min(WAIT_MS_MAX, this.coordinator.sessionMsOf(group, memberId) / 3);
     return new Promise((resolve) => {
-      const [revision, untilMs] = [this.coordinator.revisionOf(group), this.#service.clockMs + WAIT_MS_MAX];
+      const [revision, untilMs] = [this.coordinator.revisionOf(group), this.#service.clockMs + waitMs];
       this.#waiters.add({ group, revision, untilMs, wake: () => resolve(null) });
     });
   }

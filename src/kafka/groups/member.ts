@@ -20,7 +20,7 @@ export class GroupMember {
   /** It starts at random, so that a generation from another node or an earlier process is not taken for this one. */
   generation: number;
   protocol = '';
-  /** Set once groups have a coordinator. The member is assigned nothing, but may commit under the leases that it has. */
+  /** Set once groups have a coordinator. The member is assigned nothing, but may commit under its leases. */
   isRetiring = false;
   readonly #service: NodeService;
   #rebalanceTimeoutMs = 0;

@@ -307,7 +307,7 @@ function checkJoin({
   const names = [protocolType, ...protocols.map(({ name }) => name)];
   const hasBadName = names.some((name) => name === '' || name.length > ID_LENGTH_MAX);
   if (hasBadName || protocols.length === 0 || protocols.length > PROTOCOLS_MAX) {
-    const message = `a member must offer 1 to ${PROTOCOLS_MAX} assignors, with names of 1 to ${ID_LENGTH_MAX} characters`;
+    const message = `a member must offer 1 to ${PROTOCOLS_MAX} assignors, with names of 1 to 255 characters`;
     throw new KafkaRefusal(KafkaCode.INCONSISTENT_GROUP_PROTOCOL, message);
   }
 }

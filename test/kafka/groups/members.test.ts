@@ -1,4 +1,4 @@
-// Members of a consumer group on simulated nodes: failover, elections, shutdowns and stale requests.
+// Members with leases on simulated nodes: failover, elections, shutdowns and stale requests.
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { KafkaCode } from '../../../src/kafka/protocol/errors.ts';
@@ -22,7 +22,10 @@ const SESSION_SECONDS = 10;
 /** A log with one replica is closed when it has not been used for a second. */
 const story = new KafkaStory({ openLogsMax: 1, unusedMs: 1_000 });
 
-test.before(async () => void (await story.start()));
+test.before(async () => {
+  await story.start();
+  story.holdVersion();
+});
 
 class Member {
   node: SimNode;

@@ -11,12 +11,14 @@ import {
 } from '../../../src/kafka/requests/group-admin.ts';
 import { LEAVE_GROUP } from '../../../src/kafka/requests/membership.ts';
 import { OFFSET_FETCH } from '../../../src/kafka/requests/offset-fetch.ts';
+import { RoomFor } from '../../../src/replica/context.ts';
 import { ErrorCode, ProtocolError } from '../../../src/wire/errors.ts';
 import { NONE } from '../../../src/wire/limits.ts';
 import { Op } from '../../../src/wire/ops.ts';
 import type { KafkaClient } from '../support/client.ts';
 import { commit, committed, joinGroup, nonMember } from '../support/groups.ts';
 import { SimulatedNode } from '../support/node.ts';
+import { HeldVersion } from '../support/version.ts';
 
 const test = suite('kafka/requests/group-admin');
 
@@ -42,47 +44,56 @@ test('a name is escaped only if a position cannot have it, and different names s
     assert.throws(() => positionNameOf(name), /1 to 200 bytes/);
 });
 
-test('a group with an escaped name commits, is listed by its state, and is deleted under its own name', async () => {
-  const [node, client] = await start();
-  const group = 'shop::consumer';
-  const member = await node.run(joinGroup(client, group, ['default']));
-  assert.is(await node.run(commit(client, member, 'default', 3)), 0);
-  await node.run(commit(client, nonMember('idle'), 'default', 0));
-  const list = async (...states: string[]): Promise<string[]> =>
-    (await node.run(client.call(LIST_GROUPS, { states }))).groups.map(
-      ({ name, state }) => `${name} ${state}`,
+const MODES: Record<string, (node: SimulatedNode) => void> = {
+  'with a coordinator': () => {},
+  'with leases': (node) => new HeldVersion().hold(node.world.node.directory.activeVersion),
+};
+
+for (const [mode, prepare] of Object.entries(MODES)) {
+  test(`${mode}, a group with an escaped name commits, is listed, and is deleted under its own name`, async () => {
+    const [node, client] = await start();
+    prepare(node);
+    const group = 'shop::consumer';
+    const member = await node.run(joinGroup(client, group, ['default']));
+    assert.is(await node.run(commit(client, member, 'default', 3)), 0);
+    await node.run(commit(client, nonMember('idle'), 'default', 0));
+    const list = async (...states: string[]): Promise<string[]> =>
+      (await node.run(client.call(LIST_GROUPS, { states }))).groups.map(
+        ({ name, state }) => `${name} ${state}`,
+      );
+    assert.equal(
+      [await list(), await list('STABLE')],
+      [['idle Empty', `${group} Stable`], [`${group} Stable`]],
     );
-  assert.equal(
-    [await list(), await list('STABLE')],
-    [['idle Empty', `${group} Stable`], [`${group} Stable`]],
-  );
-  const [described] = (await node.run(client.call(DESCRIBE_GROUPS, { names: [group] }))).groups;
-  assert.equal([described!.name, described!.members.length], [group, 1]);
-  assert.is(await allOffsets(node, client, group), 'default:3');
-  assert.is((await node.run(client.call(LEAVE_GROUP, member))).error, 0);
-  assert.is((await node.run(client.call(DELETE_GROUPS, { names: [group] }))).results[0]!.error, 0);
-  assert.equal(await list(), ['idle Empty']);
-});
+    const [described] = (await node.run(client.call(DESCRIBE_GROUPS, { names: [group] }))).groups;
+    assert.equal([described!.name, described!.members.length], [group, 1]);
+    assert.is(await allOffsets(node, client, group), 'default:3');
+    assert.is((await node.run(client.call(LEAVE_GROUP, member))).error, 0);
+    assert.is((await node.run(client.call(DELETE_GROUPS, { names: [group] }))).results[0]!.error, 0);
+    assert.equal(await list(), ['idle Empty']);
+  });
 
-test('OffsetDelete deletes the offsets of topics that no member reads', async () => {
-  const [node, client] = await start('old');
-  const member = await node.run(joinGroup(client, 'billing', ['default']));
-  for (const topic of ['default', 'old']) await node.run(commit(client, member, topic, 1));
-  const topics = ['default', 'old', 'missing'].map((name) => ({ name, partitions: [0] }));
-  const response = await node.run(client.call(OFFSET_DELETE, { group: 'billing', topics }));
-  assert.equal(
-    response.topics.map(({ partitions }) => partitions[0]!.error),
-    [KafkaCode.GROUP_SUBSCRIBED_TO_TOPIC, 0, KafkaCode.UNKNOWN_TOPIC_OR_PARTITION],
-  );
-  assert.is((await node.run(committed(client, 'billing', 'old'))).offset, NONE);
-  assert.is(await allOffsets(node, client, 'billing'), 'default:1');
-  assert.is(
-    (await node.run(client.call(OFFSET_DELETE, { group: 'typo', topics }))).error,
-    KafkaCode.GROUP_ID_NOT_FOUND,
-  );
-});
+  test(`${mode}, OffsetDelete deletes the offsets of topics that no member reads`, async () => {
+    const [node, client] = await start('old');
+    prepare(node);
+    const member = await node.run(joinGroup(client, 'billing', ['default']));
+    for (const topic of ['default', 'old']) await node.run(commit(client, member, topic, 1));
+    const topics = ['default', 'old', 'missing'].map((name) => ({ name, partitions: [0] }));
+    const response = await node.run(client.call(OFFSET_DELETE, { group: 'billing', topics }));
+    assert.equal(
+      response.topics.map(({ partitions }) => partitions[0]!.error),
+      [KafkaCode.GROUP_SUBSCRIBED_TO_TOPIC, 0, KafkaCode.UNKNOWN_TOPIC_OR_PARTITION],
+    );
+    assert.is((await node.run(committed(client, 'billing', 'old'))).offset, NONE);
+    assert.is(await allOffsets(node, client, 'billing'), 'default:1');
+    assert.is(
+      (await node.run(client.call(OFFSET_DELETE, { group: 'typo', topics }))).error,
+      KafkaCode.GROUP_ID_NOT_FOUND,
+    );
+  });
+}
 
-test('the offsets of all groups cost one visit of each log, and one of each position', async () => {
+test('the requests about all groups share one visit of each log', async () => {
   const names = Array.from({ length: 20 }, (_, i) => `name-${i}`);
   const [node, client] = await start(...names);
   for (const [i, name] of names.entries()) await node.run(commit(client, nonMember(name), name, i));
@@ -94,7 +105,12 @@ test('the offsets of all groups cost one visit of each log, and one of each posi
     request(session, op, ...rest);
   };
   for (const [i, name] of names.entries()) assert.is(await allOffsets(node, client, name), `${name}:${i}`);
-  assert.is(visitCount, service.parts.directory.size + names.length);
+  const logCount = names.length + 1;
+  assert.is(visitCount, logCount + names.length);
+  assert.is((await node.run(client.call(LIST_GROUPS, {}))).groups.length, names.length);
+  const described = await node.run(client.call(DESCRIBE_GROUPS, { names }));
+  assert.ok(described.groups.every(({ state }) => state === 'Empty'));
+  assert.is(visitCount, logCount + 2 * names.length);
   const groups = [...names, ''].map((group) => ({ group, topics: null }));
   const batched = await node.run(client.call(OFFSET_FETCH, { groups }, 8));
   assert.equal(
@@ -114,6 +130,28 @@ test('offsets are always current, and a position from another interface is liste
   await put('b', 3);
   await node.advance(5_000, 1_000);
   assert.is(await allOffsets(node, client, 'billing'), 'a:2,b:3');
+});
+
+test('a position that is newer than the index is described, and is deleted with its group', async () => {
+  const [node, client] = await start('a', 'b');
+  const names = ['billing'];
+  const put = (log: string): Promise<void> => node.run(node.logs.putPosition({ log }, 'billing', 0, NONE));
+  assert.is(await allOffsets(node, client, 'billing'), '');
+  await put('a');
+  assert.is((await node.run(client.call(DESCRIBE_GROUPS, { names }))).groups[0]!.state, 'Empty');
+  await put('b');
+  assert.is((await node.run(client.call(DELETE_GROUPS, { names }))).results[0]!.error, 0);
+  assert.equal(await node.run(node.logs.positions({ log: 'b' })), []);
+});
+
+test('a member joins and commits although the disk has only its reserve, and --max-logs is reached', async () => {
+  const node = await SimulatedNode.start({ logsMax: 1 });
+  const { client } = node.connect();
+  const { space } = node.world.node.context;
+  const admits = space.admits.bind(space);
+  space.admits = (purpose, bytes) => purpose !== RoomFor.RECORDS && admits(purpose, bytes);
+  const member = await node.run(joinGroup(client, 'billing', ['default']));
+  assert.is(await node.run(commit(client, member, 'default', 0)), 0);
 });
 
 test('a log whose positions could not be listed is still asked for every group', async () => {

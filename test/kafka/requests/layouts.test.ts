@@ -17,6 +17,7 @@ const SIZES: Readonly<Record<string, number>> = { int8: 1, int16: 2, int32: 4, i
 interface Field {
   readonly type: string;
   readonly versions: string;
+  readonly nullableVersions?: string;
   readonly tag?: number;
   readonly fields?: readonly Field[];
 }
@@ -24,6 +25,7 @@ interface Field {
 interface Definition {
   readonly validVersions: string;
   readonly flexibleVersions: string;
+  readonly commonStructs?: readonly { name: string; fields: readonly Field[] }[];
   readonly fields: readonly Field[];
 }
 
@@ -37,7 +39,7 @@ function includes(range: string, version: number): boolean {
 }
 
 /** Encodes a message in which every field has a value, and every array has two elements. */
-function sampleOf({ fields, flexibleVersions }: Definition, version: number): Buffer {
+function sampleOf({ fields, flexibleVersions, commonStructs }: Definition, version: number): Buffer {
   const isCompact = includes(flexibleVersions, version);
   const length = (value: number, size: number): number[] =>
     isCompact ? [value + 1] : [...Array(size - 1).fill(0), value];
@@ -46,7 +48,17 @@ function sampleOf({ fields, flexibleVersions }: Definition, version: number): Bu
       return [...length(2, 4), ...[0, 1].flatMap(() => encode(type.slice(2), members))];
     if (members !== undefined) {
       const present = members.filter((field) => field.tag === undefined && includes(field.versions, version));
-      return [...present.flatMap((field) => encode(field.type, field.fields)), ...(isCompact ? [0] : [])];
+      // A struct that may be null begins with a byte that says that it is not.
+      const prefixOf = ({ type, fields, nullableVersions }: Field): number[] =>
+        fields !== undefined && !type.startsWith('[]') && nullableVersions !== undefined ? [1] : [];
+      const encoded = present.flatMap((field) => [
+        ...prefixOf(field),
+        ...encode(
+          field.type,
+          field.fields ?? commonStructs?.find(({ name }) => field.type.endsWith(name))?.fields,
+        ),
+      ]);
+      return [...encoded, ...(isCompact ? [0] : [])];
     }
     if (type === 'string') return [...length(3, 2), 97, 98, 99];
     if (type === 'bytes' || type === 'records') return [...length(3, 4), 200, 201, 202];
@@ -82,8 +94,6 @@ test("every served version has Kafka's layout", () => {
   execFileSync('jar', ['xf', join(JARS, jar), 'common/message'], { cwd: folder });
   let count = 0;
   for (const api of APIS.values()) {
-    // This request is only refused, so its fields are not read.
-    if (api.name === 'ConsumerGroupHeartbeat') continue;
     for (const [kind, schema] of [
       ['Request', api.request],
       ['Response', api.response],

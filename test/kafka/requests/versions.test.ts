@@ -124,7 +124,7 @@ test('a LeaveGroup for several members reports each', async () => {
   const request = { group: 'billing', members: [{ memberId }, { memberId: 'stranger' }] };
   const { error, members } = await node.run(client.call(LEAVE_GROUP, request, 5));
   assert.equal([error, ...members.map((member) => member.error)], [0, 0, KafkaCode.UNKNOWN_MEMBER_ID]);
-  assert.is(node.front.members.size, 0);
+  assert.is(node.front.memberCount, 0);
 });
 
 test.run();

@@ -187,7 +187,7 @@ test('each request needs its permission', async () => {
   assert.is(await allowedFor('writer'), 'metadata produce latest configs validate:36 create:36');
   assert.is(
     await allowedFor('reader'),
-    'metadata fetch latest byTime configs commit committed join validate:36 create:36',
+    'metadata fetch latest byTime configs commit committed join:79 validate:36 create:36',
   );
   assert.is(await allowedFor('outsider'), '');
   const writer = await connectAs('writer');
@@ -227,7 +227,8 @@ test("a forbidden client can neither see nor disturb another identity's member",
     (await outsider.call(JOIN_GROUP, joinRequest('billing', ['orders'], member.memberId))).error,
   ];
   assert.not.ok(errors.includes(0), String(errors));
-  await outsider.call(LEAVE_GROUP, await joinGroup(outsider, 'billing', ['own'], member.memberId));
+  const impostor = await outsider.call(JOIN_GROUP, joinRequest('billing', ['own'], member.memberId));
+  assert.is(impostor.error, KafkaCode.UNKNOWN_MEMBER_ID);
   assert.is((await reader.call(HEARTBEAT, member)).error, 0);
   assert.equal(await committed(reader, 'billing', 'orders'), { error: 0, offset: 1 });
   assert.is(await commit(reader, member, 'orders', 2), 0);

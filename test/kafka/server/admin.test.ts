@@ -148,7 +148,10 @@ test('a group is listed and described, and can be deleted once its member has le
   };
   const remove = async (): Promise<number> => (await kafka.call(DELETE_GROUPS, { names })).results[0]!.error;
   assert.ok((await kafka.call(LIST_GROUPS, {})).groups.some(({ name }) => name === 'workers'));
-  assert.equal([await describe(), await remove()], ['Stable,m of test', KafkaCode.NON_EMPTY_GROUP]);
+  assert.equal(
+    [await describe(), await remove()],
+    [`Stable,${member.memberId} of test`, KafkaCode.NON_EMPTY_GROUP],
+  );
   assert.is(await metric(server, 'sidelog_kafka_members'), 1);
   await kafka.call(LEAVE_GROUP, member);
   assert.equal([await describe(), await remove()], ['Empty', 0]);
@@ -162,8 +165,8 @@ test('each refusal is counted every time, and logged once with a client id that 
   for (let i = 0; i < 3; i++)
     await client.call(INIT_PRODUCER_ID, { transactionalId: 't', transactionTimeoutMs: 0 });
   // A later line shows that the earlier ones have arrived.
-  await client.call(JOIN_GROUP, { ...joinRequest('g', []), protocolType: 'connect' });
-  await untilLogged(server, 'kafka request refused', /distributed Connect/);
+  await client.call(JOIN_GROUP, { ...joinRequest('g', []), sessionTimeoutMs: 1 });
+  await untilLogged(server, 'kafka request refused', /session.timeout.ms/);
   const lines = await untilLogged(server, 'kafka request refused', /no transactions/);
   assert.is(lines.length, 1);
   assert.match(String(lines[0]!['clientId']), /^bad\P{Cc}{1,250}$/u);

@@ -67,8 +67,9 @@ test('--kafka-ignore-partitions creates one partition when a client asks for mor
 
 test("--client-subscriptions limits the topics of a client's members", async () => {
   await joinGroup(kafka, 'first', ['a', 'b']);
+  const { memberId } = await kafka.call(JOIN_GROUP, joinRequest('second', ['a']));
   assert.is(
-    (await kafka.call(JOIN_GROUP, joinRequest('second', ['a']))).error,
+    (await kafka.call(JOIN_GROUP, joinRequest('second', ['a'], memberId))).error,
     KafkaCode.GROUP_MAX_SIZE_REACHED,
   );
   await untilLogged(server, 'kafka request refused', /--client-subscriptions/);

@@ -1,6 +1,6 @@
 // The group requests of a raw client.
-import { assignmentSchema, encodeSubscription } from '../../../src/kafka/groups/consumer-protocol.ts';
-import { MessageReader } from '../../../src/kafka/protocol/schema.ts';
+import { encodeAssignment, encodeSubscription } from '../../../src/kafka/groups/consumer-protocol.ts';
+import { KafkaCode } from '../../../src/kafka/protocol/errors.ts';
 import { JOIN_GROUP, SYNC_GROUP } from '../../../src/kafka/requests/membership.ts';
 import { OFFSET_COMMIT } from '../../../src/kafka/requests/offset-commit.ts';
 import { OFFSET_FETCH } from '../../../src/kafka/requests/offset-fetch.ts';
@@ -15,26 +15,26 @@ export interface Member {
 /** A consumer that commits without joining its group. */
 export const nonMember = (group: string): Member => ({ group, generation: -1, memberId: '' });
 
-export function joinRequest(group: string, topics: string[], memberId = 'm'): RequestOf<typeof JOIN_GROUP> {
+export function joinRequest(group: string, topics: string[], memberId = ''): RequestOf<typeof JOIN_GROUP> {
   const protocols = [{ name: 'range', metadata: encodeSubscription(topics) }];
   const timeouts = { sessionTimeoutMs: 300_000, rebalanceTimeoutMs: 300_000 };
   return { group, ...timeouts, memberId, protocolType: 'consumer', protocols };
 }
 
-/** Joins until the member is assigned all of `topics`, because a JoinGroup waits only briefly for the leases. */
-export async function joinGroup(
-  client: KafkaClient,
-  ...args: Parameters<typeof joinRequest>
-): Promise<Member> {
-  const [group, topics] = args;
-  for (let attempt = 0; attempt < 20; attempt++) {
-    const { error, generation, memberId } = await client.call(JOIN_GROUP, joinRequest(...args));
-    if (error !== 0) throw new Error(`JoinGroup failed with error ${error}`);
-    const member = { group, generation, memberId };
-    const { assignment } = await client.call(SYNC_GROUP, member);
-    if (assignmentSchema.read(new MessageReader(assignment)).topics.length === topics.length) return member;
-  }
-  throw new Error(`the member was not assigned ${topics}`);
+/** Joins as the group's only member, and takes the first partition of each topic. */
+export async function joinGroup(client: KafkaClient, group: string, topics: string[]): Promise<Member> {
+  const invited = await client.call(JOIN_GROUP, joinRequest(group, topics));
+  if (invited.error !== KafkaCode.MEMBER_ID_REQUIRED) throw new Error(`JoinGroup got error ${invited.error}`);
+  const { error, generation, memberId } = await client.call(
+    JOIN_GROUP,
+    joinRequest(group, topics, invited.memberId),
+  );
+  if (error !== 0) throw new Error(`JoinGroup failed with error ${error}`);
+  const member = { group, generation, memberId };
+  const assignment = encodeAssignment(topics.map((topic) => ({ topic, index: 0 })));
+  const synced = await client.call(SYNC_GROUP, { ...member, assignments: [{ memberId, assignment }] });
+  if (!synced.assignment.equals(assignment)) throw new Error(`the member was not assigned ${topics}`);
+  return member;
 }
 
 /** Returns Kafka's error code. */

@@ -47,10 +47,11 @@ export class Broker {
 
   /** Describes what the front still holds. The result is empty if it holds nothing. */
   heldResources(): string[] {
-    const { gates, members, connectionCount, options } = this.front;
+    const { gates, memberCount, coordinator, connectionCount, options } = this.front;
     const counts: [string, number][] = [
       ['connections', connectionCount],
-      ['members', members.size],
+      ['members', memberCount],
+      ['bytes for groups', coordinator.bytes],
       ['waiting reads', options.waitingReads.count],
     ];
     for (const [name, { budget, watched }] of Object.entries(gates))

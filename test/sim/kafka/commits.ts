@@ -6,7 +6,10 @@ export interface Commit {
   readonly client: string;
   readonly log: string;
   readonly offset: number;
+  readonly memberId: string;
   readonly generation: number;
+  /** Whether the member has joined through the coordinator. */
+  readonly isStamped: boolean;
   /** The client has owned the log without interruption since this time. */
   readonly ownedSinceMs: number;
   readonly sentMs: number;
@@ -25,7 +28,8 @@ export class CommitHistory {
 
   add(commit: Commit): void {
     for (const earlier of this.#commits) {
-      if (!earlier.hasResponse && earlier.generation === commit.generation) this.#overtaken.add(earlier);
+      if (!earlier.isStamped && !earlier.hasResponse && earlier.generation === commit.generation)
+        this.#overtaken.add(earlier);
     }
     this.#commits.push(commit);
   }
@@ -38,24 +42,29 @@ export class CommitHistory {
   /** Checks a change of the stored position. */
   checkMove(log: string, from: number, to: number): void {
     demand(
-      to >= from || this.#overtakenOffsets(log).includes(to),
+      to >= from ||
+        this.#overtakenOffsets(log).includes(to) ||
+        this.#commits.some(
+          (stored) => stored.log === log && stored.offset === from && this.#offsetsAfter(stored).includes(to),
+        ),
       'position moved back',
       () => `the position in ${log} has moved from ${from} to ${to}`,
     );
   }
 
   /** Checks a position that was read after `commit` was acknowledged. */
-  checkRead({ log, offset }: Commit, position: number): void {
+  checkRead(commit: Commit, position: number): void {
+    const { log, offset } = commit;
     demand(
-      position >= Math.min(offset, ...this.#overtakenOffsets(log)),
+      position >= Math.min(offset, ...this.#overtakenOffsets(log), ...this.#offsetsAfter(commit)),
       'position moved back',
       () => `the position in ${log} is ${position}, after a commit of ${offset}`,
     );
   }
 
   /**
-   * Checks that no member commits after another one has taken its log. A new leader knows no leases, and may grant the
-   * log to either of them.
+   * Checks that no member commits after another one has taken its log. Without a coordinator, a new leader knows no
+   * leases, and may grant the log to either of them.
    */
   checkLeases(log: string, electionsMs: readonly number[]): void {
     const commits = this.acknowledged(log);
@@ -64,13 +73,28 @@ export class CommitHistory {
         ({ client, sentMs, ackedMs }) =>
           client !== commit.client && sentMs > commit.ownedSinceMs && ackedMs < commit.sentMs,
       );
+      if (rival === undefined) continue;
+      const hasLeases = !commit.isStamped || !rival.isStamped;
       demand(
-        rival === undefined || electionsMs.some((ms) => ms >= rival.sentMs && ms <= commit.ackedMs),
+        hasLeases && electionsMs.some((ms) => ms >= rival.sentMs && ms <= commit.ackedMs),
         'commit without lease',
         () =>
-          `${commit.client} has committed ${commit.offset} in ${log} after ${rival!.client} had taken over`,
+          `${commit.client} has committed ${commit.offset} in ${log} after ${rival.client} had taken over`,
       );
     }
+  }
+
+  /**
+   * Returns the offsets that may replace a stored commit under a coordinator. One kind is an unacknowledged commit of
+   * the same member. The other comes from a successor that began to read while the stored commit was under way.
+   */
+  #offsetsAfter(stored: Commit): number[] {
+    const mayFollow = ({ memberId, ackedMs, ownedSinceMs }: Commit): boolean =>
+      (memberId === stored.memberId && ackedMs === Infinity) ||
+      (ownedSinceMs > stored.ownedSinceMs && ownedSinceMs < stored.ackedMs);
+    return this.#commits.flatMap((commit) =>
+      commit.log === stored.log && commit.isStamped && mayFollow(commit) ? commit.offset : [],
+    );
   }
 
   #overtakenOffsets(log: string): number[] {

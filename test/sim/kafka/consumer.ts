@@ -2,7 +2,6 @@
 import { KafkaCode } from '../../../src/kafka/protocol/errors.ts';
 import { FETCH } from '../../../src/kafka/requests/fetch.ts';
 import { LIST_OFFSETS } from '../../../src/kafka/requests/list-offsets.ts';
-import { HEARTBEAT, JOIN_GROUP, LEAVE_GROUP, SYNC_GROUP } from '../../../src/kafka/requests/membership.ts';
 import { OFFSET_COMMIT } from '../../../src/kafka/requests/offset-commit.ts';
 import { OFFSET_FETCH } from '../../../src/kafka/requests/offset-fetch.ts';
 import { batchHeader } from '../../../src/kafka/records/format.ts';
@@ -10,12 +9,13 @@ import { MessageReader } from '../../../src/kafka/protocol/schema.ts';
 import { fetchRequest } from '../../kafka/support/client.ts';
 import { demand } from '../core/failure.ts';
 import type { CommitHistory } from './commits.ts';
-import { assignedTopics, commitRequest, GROUP, joinRequest, type Membership } from './group-requests.ts';
+import { ClassicMember } from './classic-member.ts';
+import { commitRequest, partitionOf } from './group-requests.ts';
+import { HeartbeatMember } from './heartbeat-member.ts';
 import { type ClientWorld, KafkaLink } from './link.ts';
+import { BUSY_CODES, type Member, type MemberOptions, type Reader } from './member.ts';
 
 const EARLIEST = -2;
-const BUSY_CODES = [KafkaCode.COORDINATOR_LOAD_IN_PROGRESS, KafkaCode.COORDINATOR_NOT_AVAILABLE];
-const MEMBER_CODES = [...BUSY_CODES, KafkaCode.ILLEGAL_GENERATION];
 const READ_CODES = [KafkaCode.UNKNOWN_TOPIC_OR_PARTITION, KafkaCode.NOT_LEADER_OR_FOLLOWER];
 
 interface OwnedLog {
@@ -25,58 +25,89 @@ interface OwnedLog {
   offset: number | null;
 }
 
-export interface ConsumerOptions {
+export interface ConsumerOptions extends MemberOptions {
   readonly name: string;
-  readonly logs: readonly string[];
-  /** A cooperative member keeps its offsets while it rejoins. An eager one drops them. */
-  readonly isCooperative: boolean;
-  readonly sessionMs: number;
   readonly commits: CommitHistory;
   /** If it is set, the member sometimes freezes until this has given its logs to another member. */
   readonly takeOver?: (logs: readonly string[]) => Promise<void>;
+  /** Called with the offsets of the records that the member has processed. */
+  readonly onRecords?: (log: string, from: number, to: number) => void;
 }
 
-export class Consumer {
+export class Consumer implements Reader {
   readonly #world: ClientWorld;
   readonly #options: ConsumerOptions;
   readonly #link: KafkaLink;
   readonly #owned = new Map<string, OwnedLog>();
-  #member: Membership = { group: GROUP, memberId: '', generation: -1 };
-  #mustJoin = true;
+  #member: Member;
 
   constructor(world: ClientWorld, options: ConsumerOptions) {
     this.#world = world;
     this.#options = options;
     this.#link = new KafkaLink(world, options.name);
+    this.#member = this.#newMember();
   }
 
-  /** One turn of the poll loop. As in Kafka's clients, a member commits once more before it rejoins. */
+  get owned(): string[] {
+    return [...this.#owned.keys()];
+  }
+
+  /** One turn of the poll loop. */
   async step(): Promise<void> {
     const { prng } = this.#link;
-    if (this.#mustJoin) return this.#join();
-    for (const owned of this.#owned.values()) {
-      if (owned.offset === null || prng.chance(0.6)) await this.#read(owned);
-    }
+    if (this.#member.mustJoin) return this.#member.poll();
+    await this.read();
     if (this.#world.isFaulty) await this.#misbehave();
-    if (this.#mustJoin) return;
-    if (this.#owned.size === 0 || prng.chance(0.5)) {
-      const heartbeat = await this.#link.call(HEARTBEAT, this.#member);
-      this.#handle('Heartbeat', heartbeat?.error ?? null, [KafkaCode.REBALANCE_IN_PROGRESS]);
-    }
+    if (this.#member.mustJoin) return;
+    if (this.#owned.size === 0 || prng.chance(0.5)) await this.#member.poll();
+    // Without faults, rare commits make each handover depend on the commit before it.
+    if (!this.#world.isFaulty && prng.chance(0.8)) return;
     for (const owned of this.#owned.values()) await this.#commit(owned);
   }
 
   async leave(): Promise<void> {
-    const response = await this.#link.call(LEAVE_GROUP, this.#member);
-    this.#link.expect('LeaveGroup', response?.error ?? null, [...BUSY_CODES, KafkaCode.UNKNOWN_MEMBER_ID]);
+    await this.revoke(this.owned);
+    await this.#member.leave();
     this.#restart();
+  }
+
+  async read(): Promise<void> {
+    for (const owned of this.#owned.values()) {
+      if (owned.offset === null || this.#link.prng.chance(0.6)) await this.#read(owned);
+    }
+  }
+
+  assign(logs: readonly string[]): void {
+    for (const log of logs.filter((name) => !this.#owned.has(name))) {
+      this.#link.note('assignment', log);
+      this.#owned.set(log, { log, sinceMs: this.#world.stage.nowMs, offset: null });
+    }
+  }
+
+  /** Under faults, a member makes one attempt to commit. */
+  async revoke(logs: readonly string[]): Promise<void> {
+    const isTransient = (code: number | null): boolean => code === null || BUSY_CODES.includes(code);
+    for (const log of logs) {
+      const owned = this.#owned.get(log);
+      while (owned !== undefined && isTransient(await this.#commit(owned)) && !this.#world.isFaulty)
+        await this.#world.stage.sleep(100);
+      this.#owned.delete(log);
+    }
+  }
+
+  loseAll(): void {
+    this.#owned.clear();
+  }
+
+  #newMember(): Member {
+    const Kind = this.#options.protocol === 'heartbeat' ? HeartbeatMember : ClassicMember;
+    return new Kind(this.#world, this.#link, this, this.#options);
   }
 
   #restart(): void {
     this.#link.disconnect();
-    this.#owned.clear();
-    this.#member = { group: GROUP, memberId: '', generation: -1 };
-    this.#mustJoin = true;
+    this.loseAll();
+    this.#member = this.#newMember();
   }
 
   async #misbehave(): Promise<void> {
@@ -85,37 +116,13 @@ export class Consumer {
     if (takeOver !== undefined && this.#owned.size > 0 && link.prng.chance(0.2))
       return takeOver([...this.#owned.keys()]);
     if (!link.prng.chance(this.#owned.size > 0 ? 0.1 : 0.03)) return;
-    const fault = link.prng.pick(['freeze', 'freeze', 'move', 'leave', 'crash']);
+    const fault = link.prng.pick(['freeze', 'freeze', 'move', 'leave', 'crash', 'resubscription']);
     link.note(`member ${fault}`);
     if (fault === 'freeze') await this.#world.stage.sleep(link.prng.next(3 * this.#options.sessionMs));
     else if (fault === 'move') link.disconnect();
     else if (fault === 'leave') await this.leave();
-    else this.#restart();
-  }
-
-  async #join(): Promise<void> {
-    const link = this.#link;
-    const { logs: topics, isCooperative, sessionMs } = this.#options;
-    if (!isCooperative) this.#owned.clear();
-    const { memberId } = this.#member;
-    const request = joinRequest({ memberId, sessionMs, topics, owned: [...this.#owned.keys()] });
-    const joined = await link.call(JOIN_GROUP, request);
-    link.expect('JoinGroup', joined?.error ?? null, [...BUSY_CODES, KafkaCode.MEMBER_ID_REQUIRED]);
-    if (joined === null) return;
-    this.#member = { group: GROUP, memberId: joined.memberId, generation: joined.generation };
-    if (joined.error === KafkaCode.MEMBER_ID_REQUIRED) return this.#join();
-    if (joined.error !== KafkaCode.NONE) return;
-
-    const synced = await link.call(SYNC_GROUP, this.#member);
-    link.expect('SyncGroup', synced?.error ?? null, MEMBER_CODES);
-    if (synced?.error !== KafkaCode.NONE) return;
-    const assigned = assignedTopics(synced.assignment);
-    this.#mustJoin = false;
-    for (const log of this.#owned.keys()) if (!assigned.includes(log)) this.#owned.delete(log);
-    for (const log of assigned.filter((name) => !this.#owned.has(name))) {
-      link.note('assignment', log);
-      this.#owned.set(log, { log, sinceMs: this.#world.stage.nowMs, offset: null });
-    }
+    else if (fault === 'crash') this.#restart();
+    else this.#member.changeSubscription();
   }
 
   async #read(owned: OwnedLog): Promise<void> {
@@ -124,7 +131,10 @@ export class Consumer {
     owned.offset ??= await this.#committedOffset(log);
     const { offset } = owned;
     if (offset === null) return;
-    const response = await link.call(FETCH, fetchRequest({ [log]: offset }, { maxWaitMs: 100 }));
+    const { topic, index } = partitionOf(log);
+    const request = fetchRequest({ [topic]: offset }, { maxWaitMs: 100 });
+    Object.assign(request.topics[0]!.partitions[0]!, { index });
+    const response = await link.call(FETCH, request);
     const result = response?.topics[0]?.partitions[0];
     link.expect(
       'Fetch',
@@ -138,6 +148,7 @@ export class Consumer {
     const { baseOffset, count } = batchHeader.read(new MessageReader(result.records));
     demand(baseOffset === offset, 'fetch', () => `a Fetch of ${log} at ${offset} begins at ${baseOffset}`);
     owned.offset = offset + count;
+    this.#options.onRecords?.(log, offset, offset + count);
     this.#world.stage.counters.recordsRead += count;
   }
 
@@ -145,9 +156,10 @@ export class Consumer {
   async #committedOffset(log: string): Promise<number | null> {
     const { commits } = this.#options;
     const latest = commits.acknowledged(log).at(-1);
+    const { topic: name, index } = partitionOf(log);
     const response = await this.#link.call(OFFSET_FETCH, {
-      group: GROUP,
-      topics: [{ name: log, partitions: [0] }],
+      group: this.#member.membership.group,
+      topics: [{ name, partitions: [index] }],
     });
     const result = response?.topics[0]?.partitions[0];
     this.#link.expect(
@@ -170,30 +182,28 @@ export class Consumer {
     return result?.offset ?? -1;
   }
 
-  async #commit({ log, offset, sinceMs }: OwnedLog): Promise<void> {
-    if (offset === null) return;
+  /** Resolves with the error code, or with null if there is no response. */
+  async #commit({ log, offset, sinceMs }: OwnedLog): Promise<number | null> {
+    if (offset === null) return KafkaCode.NONE;
+    const member = this.#member;
     const { stage } = this.#world;
     const commit = {
       client: this.#link.name,
       log,
       offset,
-      generation: this.#member.generation,
+      ...member.membership,
+      isStamped: member.hasCoordinator,
       ownedSinceMs: sinceMs,
       sentMs: stage.nowMs,
       ackedMs: Infinity,
       hasResponse: false,
     };
     this.#options.commits.add(commit);
-    const response = await this.#link.call(OFFSET_COMMIT, commitRequest(this.#member, log, offset));
+    const response = await this.#link.call(OFFSET_COMMIT, commitRequest(member.membership, log, offset));
     const code = response?.topics[0]?.partitions[0]?.error ?? null;
     commit.hasResponse = code !== null;
     if (code === KafkaCode.NONE) commit.ackedMs = stage.nowMs;
-    this.#handle('OffsetCommit', code, [KafkaCode.UNKNOWN_TOPIC_OR_PARTITION], `${log} ${offset}`);
-  }
-
-  #handle(what: string, code: number | null, expected: readonly number[], details = ''): void {
-    this.#link.expect(what, code, [...MEMBER_CODES, ...expected], details);
-    if (code === KafkaCode.ILLEGAL_GENERATION || code === KafkaCode.REBALANCE_IN_PROGRESS)
-      this.#mustJoin = true;
+    member.handle('OffsetCommit', code, [KafkaCode.UNKNOWN_TOPIC_OR_PARTITION], `${log} ${offset}`);
+    return code;
   }
 }

@@ -1,10 +1,13 @@
 // Faults that are aimed at a log's leader. The random faults of ../nemesis.ts seldom fall between the parts of a batch.
 import type { LogReplica } from '../../../src/replica/replica.ts';
+import { Reader } from '../../../src/wire/bytes.ts';
+import { Op } from '../../../src/wire/ops.ts';
 import type { Stage } from '../delivery/stage.ts';
 import type { SimNode } from '../node/sim-node.ts';
 import { replicaOn } from '../story.ts';
 
 const TRANSFER_MS = 200;
+const COMMIT_DELAY_US_MAX = 8_000_000;
 
 export function leaderOf(nodes: readonly SimNode[], log: string): LogReplica | null {
   return nodes.map((node) => replicaOn(node, log)).find((replica) => replica?.condition.writes === 0) ?? null;
@@ -57,4 +60,16 @@ export async function transferLeaders(
     if (others.length > 0) group.transferLeadership(stage.prng.pick(others).replicaId);
   }
   await stage.sleep(TRANSFER_MS);
+}
+
+/** Holds back some commits on their way to a log's leader, for long enough that the log can get another reader. */
+export function delayCommits({ prng, counters }: Stage, node: SimNode, isActive: () => boolean): void {
+  const [service, process] = [node.service!, node.process!];
+  const request = service.request.bind(service);
+  service.request = (session, op, id, payload) => {
+    if (op !== Op.KAFKA_COMMIT || !isActive() || !prng.chance(0.1)) return request(session, op, id, payload);
+    const copy = new Reader(Buffer.from(payload.rest()));
+    counters.ended('commit delayed', 0);
+    process.later(prng.next(COMMIT_DELAY_US_MAX), () => request(session, op, id, copy));
+  };
 }

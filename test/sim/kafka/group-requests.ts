@@ -1,16 +1,26 @@
 // Builds the requests of a consumer group's members.
 import {
   assignmentSchema,
+  byTopic,
   ownedPartitions,
   PROTOCOL_TYPE,
   subscriptionSchema,
 } from '../../../src/kafka/groups/consumer-protocol.ts';
 import { encodeMessage, MessageReader } from '../../../src/kafka/protocol/schema.ts';
 import type { JOIN_GROUP } from '../../../src/kafka/requests/membership.ts';
-import type { OFFSET_COMMIT } from '../../../src/kafka/requests/offsets.ts';
+import type { OFFSET_COMMIT } from '../../../src/kafka/requests/offset-commit.ts';
+import { parsePartitionName, partitionName, type TopicPartition } from '../../../src/wire/partitions.ts';
 import type { RequestOf } from '../../kafka/support/client.ts';
 
 export const GROUP = 'readers';
+
+/** Every other topic is a plain log. */
+export const PARTITIONED_TOPIC = 'shared';
+
+export const partitionOf = (log: string): TopicPartition =>
+  parsePartitionName(log) ?? { topic: log, index: 0 };
+export const logOf = ({ topic, index }: TopicPartition): string =>
+  topic === PARTITIONED_TOPIC ? partitionName(topic, index) : topic;
 
 export interface Membership {
   readonly group: string;
@@ -22,8 +32,9 @@ export interface JoinOptions {
   readonly memberId: string;
   readonly sessionMs: number;
   readonly topics: readonly string[];
-  /** The topics that a cooperative member keeps reading. */
+  /** The logs that a cooperative member keeps reading. */
   readonly owned: readonly string[];
+  readonly assignor?: string;
 }
 
 export function joinRequest({
@@ -31,8 +42,9 @@ export function joinRequest({
   sessionMs,
   topics,
   owned,
+  assignor = 'range',
 }: JoinOptions): RequestOf<typeof JOIN_GROUP> {
-  const partitions = owned.map((name) => ({ name, partitions: [0] }));
+  const partitions = byTopic(owned.map(partitionOf));
   const metadata = Buffer.concat([
     encodeMessage(subscriptionSchema, { version: 1, topics }),
     encodeMessage(ownedPartitions, partitions),
@@ -43,7 +55,7 @@ export function joinRequest({
     sessionTimeoutMs: sessionMs,
     rebalanceTimeoutMs: 3 * sessionMs,
     protocolType: PROTOCOL_TYPE,
-    protocols: [{ name: 'range', metadata }],
+    protocols: [{ name: assignor, metadata }],
   };
 }
 
@@ -53,8 +65,9 @@ export function assignedTopics(assignment: Buffer): string[] {
 
 export function commitRequest(
   member: Membership,
-  name: string,
+  log: string,
   offset: number,
 ): RequestOf<typeof OFFSET_COMMIT> {
-  return { ...member, topics: [{ name, partitions: [{ index: 0, offset }] }] };
+  const { topic: name, index } = partitionOf(log);
+  return { ...member, topics: [{ name, partitions: [{ index, offset }] }] };
 }

@@ -14,4 +14,22 @@ export const KAFKA_MUTANTS: readonly (readonly [name: string, what: string])[] =
   ['kafka-commit-ignores-lease', 'a leader stores a commit without checking the lease'],
   ['kafka-renewal-ignores-position', 'a new leader renews a lease although the position has moved'],
   ['kafka-stale-offset-kept', 'a cooperative member keeps its offset under a new lease'],
+  ['kafka-stamp-ignored', "a commit that was delayed across a handover replaces the successor's"],
+  ['kafka-stamp-outlives-leader', 'a new leader accepts a commit that was stamped before its term'],
+  ['kafka-commit-ignores-holder', 'a member may commit in a partition that has gone to another'],
+  ['kafka-former-reader-refused', 'a member may not commit in a partition that it is giving up'],
+  ['kafka-groups-not-loaded', 'a new coordinator forgets the members'],
+  ['kafka-revocation-not-awaited', 'under KIP-848, a partition moves before its reader has given it up'],
+  [
+    'kafka-ranges-not-withheld',
+    "the coordinator's ranges move a partition that a cooperative member still reads",
+  ],
+  [
+    'kafka-position-read-under-lease',
+    'after the upgrade, a member begins to read a log that is still leased',
+  ],
+  [
+    'kafka-lease-ends-before-commit',
+    'after the upgrade, a cooperative member loses its lease before it commits',
+  ],
 ];

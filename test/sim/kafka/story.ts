@@ -1,7 +1,9 @@
 // Three simulated nodes with `--kafka`, to which only the events of a test happen.
 import type { LogReplica } from '../../../src/replica/replica.ts';
 import type { KafkaApi } from '../../../src/kafka/requests/api.ts';
+import { KAFKA_GROUPS_LOG } from '../../../src/wire/hidden-logs.ts';
 import { DEFAULT_SETTINGS, type Logs, type NewSettings } from '../../../src/wire/session/logs.ts';
+import { HeldVersion } from '../../kafka/support/version.ts';
 import { ADMIN } from '../delivery/stage.ts';
 import type { SimNode, SimNodeOptions } from '../node/sim-node.ts';
 import { replicaOn, Story } from '../story.ts';
@@ -13,10 +15,28 @@ export const PART_BYTES = 1_000;
 
 export class KafkaStory extends Story {
   readonly #brokers = new Map<SimNode, Broker>();
+  readonly #version = new HeldVersion();
   #logCount = 0;
 
   constructor(config: Partial<SimNodeOptions['config']> = {}) {
     super(3, config);
+  }
+
+  /** Keeps the running nodes at the version in which groups use leases. */
+  holdVersion(): void {
+    for (const { node } of this.nodes) this.#version.hold(node!.directory.activeVersion);
+  }
+
+  raiseVersion(): void {
+    this.#version.raise();
+    for (const { node } of this.nodes) this.#version.inform(node!.directory.activeVersion);
+  }
+
+  /** No client can name the coordinator's log, so this asks its replica. */
+  async moveCoordinator(to: SimNode): Promise<void> {
+    const { replicaId } = replicaOn(to, KAFKA_GROUPS_LOG)!.descriptor;
+    this.leadingReplica(KAFKA_GROUPS_LOG).group.transferLeadership(replicaId);
+    await this.until(() => this.leaderOf(KAFKA_GROUPS_LOG) === to);
   }
 
   /** Creates a log with a new name, and resolves with the name once the log has a leader. */

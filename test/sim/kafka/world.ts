@@ -1,6 +1,9 @@
 // A simulation run with Kafka's clients. Producers and a consumer group use two logs through any node, under faults.
-// Their responses are compared with what the logs have committed (observer.ts).
+// Their responses are compared with what the logs have committed (observer.ts). After the faults, another
+// group hands its partitions over again and again (handovers.ts).
 import { RAFT_DEFAULTS } from '../../../src/raft/settings.ts';
+import { KAFKA_GROUPS_LOG } from '../../../src/wire/hidden-logs.ts';
+import { HeldVersion } from '../../kafka/support/version.ts';
 import { demand } from '../core/failure.ts';
 import { Installation, Stage } from '../delivery/stage.ts';
 import type { SimNode } from '../node/sim-node.ts';
@@ -10,7 +13,8 @@ import { checkCopies, checkOrder, indexRecords, locate } from './batches.ts';
 import { type Broker, startBroker } from './broker.ts';
 import { CommitHistory } from './commits.ts';
 import { Consumer } from './consumer.ts';
-import { failOver, leaderOf, transferLeaders } from './failovers.ts';
+import { delayCommits, failOver, leaderOf, transferLeaders } from './failovers.ts';
+import { HANDOVER_LOGS, Handovers } from './handovers.ts';
 import type { ClientWorld } from './link.ts';
 import { idOf, Observer } from './observer.ts';
 import { Operator } from './operator.ts';
@@ -19,8 +23,9 @@ import { PRODUCER_KINDS, type Producer } from './producers.ts';
 
 const FAULTY_SECONDS = 25;
 const CHECK_EVERY_SECONDS = 5;
-/** A request that a node has passed on can outlive its connection by this long. */
-const RELEASE_SECONDS = 40;
+/** A request that a node has passed on, or a member that has crashed, can outlive its connection by this long. */
+const RELEASE_SECONDS = 100;
+const UPGRADE_LAG_US_MAX = 3_000_000;
 /** Each server process splits batches at one of these sizes, so a retry may be split at other records. */
 const PART_SIZES = [700, 1_000, 1_600];
 const BATCH_SHAPE = { counts: [1, 1, 1, 3, 3, 24], padding: 250 };
@@ -40,6 +45,7 @@ export class KafkaWorld implements ClientWorld {
   readonly #producers: readonly Producer[];
   readonly #consumers: readonly Consumer[];
   readonly #loops: Promise<void>[] = [];
+  readonly #version = new HeldVersion();
   #newcomerCount = 0;
 
   constructor(seed: number, lines: ((line: string) => void) | null, wishes: Partial<Plan> = {}) {
@@ -54,20 +60,27 @@ export class KafkaWorld implements ClientWorld {
     this.#site = new Installation(stage, 'n', plan.nodeCount, without, { raft: RAFT });
     // The fifth node runs without `--kafka`, but may lead a log.
     this.#site.onUp = (node) => {
+      if (plan.upgrade !== 'at the start') this.#version.hold(node.node!.directory.activeVersion);
+      delayCommits(stage, node, () => this.isFaulty && this.hasCoordinator);
       if (node.name !== 'n5') this.#brokers.set(node, startBroker(node, stage.prng.pick(PART_SIZES)));
     };
-    this.#observer = new Observer(stage, logs, this.#commits);
+    this.#observer = new Observer(stage, [...logs, ...HANDOVER_LOGS], this.#commits);
     this.#operators = plan.topics.map((topic) => new Operator(stage, this.#site.nodes, topic));
     this.#producers = logs.flatMap((log) =>
       Object.entries(PRODUCER_KINDS).map(
         ([kind, Kind]) => new Kind(this, { name: `${kind}-${log}`, log, ...BATCH_SHAPE }),
       ),
     );
-    const options = { logs, sessionMs: plan.sessionMs, commits: this.#commits, takeOver: this.#takeOver };
+    const { sessionMs, protocol } = plan;
+    const options = { logs, sessionMs, protocol, commits: this.#commits, takeOver: this.#takeOver };
     this.#consumers = ['eager-1', 'cooperative-1', 'eager-2', 'cooperative-2'].map(
       (name) => new Consumer(this, { ...options, name, isCooperative: name.startsWith('cooperative') }),
     );
     stage.say(`kafka: ${JSON.stringify(plan)}`);
+  }
+
+  get hasCoordinator(): boolean {
+    return this.#plan.upgrade === 'at the start' || this.#version.isRaised;
   }
 
   brokers(): Broker[] {
@@ -81,6 +94,7 @@ export class KafkaWorld implements ClientWorld {
   }
 
   mayLosePosition(log: string, ms: number): boolean {
+    if (HANDOVER_LOGS.includes(log)) return false;
     return this.#operatorOf(log).topic.isInterval || this.hasRollbackSince(log, ms);
   }
 
@@ -123,6 +137,7 @@ export class KafkaWorld implements ClientWorld {
       this.#consumers.map((consumer) => this.#drain(consumer)),
       'the group did not reach the end',
     );
+    await this.#handOver();
     await this.#checkRelease();
     site.cutPower();
     await finish(
@@ -135,7 +150,9 @@ export class KafkaWorld implements ClientWorld {
   #beginFaults(): void {
     const { stage } = this;
     const { nodes } = this.#site;
-    const { cutChance, failoverMsMax, topics } = this.#plan;
+    const { cutChance, failoverMsMax, topics, upgrade } = this.#plan;
+    if (upgrade === 'under faults')
+      stage.scheduler.after(stage.prng.next(FAULTY_SECONDS * 1e6), this.#upgrade);
     this.#site.beginFaults();
     this.#observer.onPartialCommit = (leader) => {
       if (this.isFaulty && stage.prng.chance(cutChance))
@@ -144,11 +161,31 @@ export class KafkaWorld implements ClientWorld {
     const failOverLater = (): void =>
       stage.scheduler.after(stage.prng.next(failoverMsMax * 1000), () => {
         if (!this.isFaulty) return;
-        const leader = leaderOf(nodes, stage.prng.pick(topics).log);
+        const leader = leaderOf(nodes, stage.prng.pick([...topics.map(({ log }) => log), KAFKA_GROUPS_LOG]));
         if (leader !== null) failOver(stage, nodes, leader, true);
         failOverLater();
       });
     failOverLater();
+  }
+
+  readonly #upgrade = (): void => {
+    const { scheduler, prng, counters } = this.stage;
+    this.#version.raise();
+    counters.ended('version raised', 0);
+    for (const node of this.#site.nodes) {
+      const inform = (): void => void (node.node && this.#version.inform(node.node.directory.activeVersion));
+      scheduler.after(prng.next(UPGRADE_LAG_US_MAX), inform);
+    }
+  };
+
+  #handOver(): Promise<void> {
+    const handovers = new Handovers(this, this.#site.nodes, {
+      protocol: this.#plan.protocol,
+      commits: this.#commits,
+      upgrade: this.#upgrade,
+      electionsMs: (log) => this.#observer.electionsMs(log),
+    });
+    return this.stage.finish(handovers.run(), () => 'the handovers did not end');
   }
 
   /**
@@ -159,10 +196,11 @@ export class KafkaWorld implements ClientWorld {
     const { stage } = this;
     const { nodes } = this.#site;
     const name = `newcomer-${++this.#newcomerCount}`;
-    const options = { name, logs, isCooperative: false, sessionMs: 1_000, commits: this.#commits };
+    const { protocol } = this.#plan;
+    const options = { name, logs, protocol, isCooperative: false, sessionMs: 1_000, commits: this.#commits };
     const newcomer = new Consumer(this, options);
     await transferLeaders(stage, nodes, logs);
-    for (let i = 0; i < 2; i++) await newcomer.step();
+    for (let i = 0; i < (this.hasCoordinator ? 3 : 2); i++) await newcomer.step();
     await newcomer.leave();
     if (stage.prng.chance(0.5)) await transferLeaders(stage, nodes, logs);
   };

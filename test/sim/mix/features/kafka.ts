@@ -19,6 +19,7 @@ const SESSION_MS = 4_000;
 
 export class KafkaClients implements Feature, ClientWorld {
   readonly stage: Stage;
+  readonly hasCoordinator = true;
   readonly #mix: Mix;
   readonly #log: JobLog;
   readonly #brokers = new Set<Broker>();
@@ -34,7 +35,8 @@ export class KafkaClients implements Feature, ClientWorld {
       new JavaProducer(this, { name: 'java', ...shape }),
       new KafkajsProducer(this, { name: 'kafkajs', ...shape }),
     ];
-    const group = { logs: [JOBS], sessionMs: SESSION_MS, commits: new CommitHistory() };
+    const commits = new CommitHistory();
+    const group = { logs: [JOBS], protocol: 'classic', sessionMs: SESSION_MS, commits } as const;
     this.#consumers = [
       new Consumer(this, { name: 'eager', isCooperative: false, ...group }),
       new Consumer(this, { name: 'cooperative', isCooperative: true, ...group }),
@@ -75,11 +77,12 @@ export class KafkaClients implements Feature, ClientWorld {
     await this.#log.readToEnd();
     this.#checkBatches();
     const { nextOffset } = (await this.#mix.retry((logs) => logs.confirmedState({ log: JOBS }))).value;
-    while ((await this.#position()) < nextOffset) {
-      for (const consumer of this.#consumers) await consumer.step();
-      await this.#mix.sleepUpTo(500);
-    }
-    for (const consumer of this.#consumers) await consumer.leave();
+    // The members run concurrently, because each waits for the other in a rebalance.
+    const drain = async (consumer: Consumer): Promise<void> => {
+      for (; (await this.#position()) < nextOffset; await this.#mix.sleepUpTo(500)) await consumer.step();
+      await consumer.leave();
+    };
+    await Promise.all(this.#consumers.map(drain));
   }
 
   /** The job log reports a missing record, because only it knows what was trimmed. */

@@ -1,0 +1,186 @@
+// The coordinator on simulated nodes: its log, elections, delayed commits, and the switch from leases.
+import { suite } from 'uvu';
+import * as assert from 'uvu/assert';
+import { encodeAssignment } from '../../../src/kafka/groups/consumer-protocol.ts';
+import { NO_CLAIM } from '../../../src/kafka/groups/subscription.ts';
+import { KAFKA_COMMIT, KAFKA_LEASE, LeaseAction } from '../../../src/kafka/leader/operations.ts';
+import { KafkaCode } from '../../../src/kafka/protocol/errors.ts';
+import { HEARTBEAT, JOIN_GROUP, LEAVE_GROUP, SYNC_GROUP } from '../../../src/kafka/requests/membership.ts';
+import { OFFSET_COMMIT } from '../../../src/kafka/requests/offset-commit.ts';
+import { OFFSET_FETCH } from '../../../src/kafka/requests/offset-fetch.ts';
+import { COMPACTION } from '../../../src/replica/modules/compaction.ts';
+import { ErrorCode, hasCode } from '../../../src/wire/errors.ts';
+import { KAFKA_GROUPS_LOG } from '../../../src/wire/hidden-logs.ts';
+import {
+  assignedTopics,
+  commitRequest,
+  joinRequest,
+  type Membership,
+} from '../../sim/kafka/group-requests.ts';
+import { KafkaStory } from '../../sim/kafka/story.ts';
+import type { SimNode } from '../../sim/node/sim-node.ts';
+
+const test = suite('kafka/coordinator/cluster');
+const { REBALANCE_IN_PROGRESS, UNKNOWN_MEMBER_ID, COORDINATOR_LOAD_IN_PROGRESS: BUSY } = KafkaCode;
+const SESSION_MS = 6_000;
+const story = new KafkaStory();
+
+test.before(async () => {
+  await story.start();
+  story.holdVersion();
+});
+
+/** A member of the group that has the log's name. If it leads the group, it takes the log for itself. */
+class Member {
+  node: SimNode;
+  membership: Membership;
+
+  constructor(node: SimNode, log: string) {
+    this.node = node;
+    this.membership = { group: log, memberId: '', generation: -1 };
+  }
+
+  /** Resolves with the assigned topics, or with an error code. */
+  async join(owned: readonly string[] = []): Promise<string[] | number> {
+    const { group, memberId: formerId } = this.membership;
+    const request = joinRequest({ memberId: formerId, sessionMs: SESSION_MS, topics: [group], owned });
+    const { error, memberId, generation } = await story.ask(this.node, JOIN_GROUP, { ...request, group });
+    this.membership = { group, memberId: error === UNKNOWN_MEMBER_ID ? '' : memberId, generation };
+    if (error === KafkaCode.MEMBER_ID_REQUIRED) return this.join(owned);
+    if (error !== 0) return error;
+    const assignments = [{ memberId, assignment: encodeAssignment([{ topic: group, index: 0 }]) }];
+    return assignedTopics(
+      (await story.ask(this.node, SYNC_GROUP, { ...this.membership, assignments })).assignment,
+    );
+  }
+
+  async heartbeat(): Promise<number> {
+    return (await story.ask(this.node, HEARTBEAT, this.membership)).error;
+  }
+
+  async commit(offset: number): Promise<number> {
+    const request = commitRequest(this.membership, this.membership.group, offset);
+    return (await story.ask(this.node, OFFSET_COMMIT, request)).topics[0]!.partitions[0]!.error;
+  }
+
+  /** Resolves with the committed offset, or with `error N`. */
+  async position(): Promise<number | string> {
+    const { group } = this.membership;
+    const { error, topics } = await story.ask(this.node, OFFSET_FETCH, {
+      group,
+      topics: [{ name: group, partitions: [0] }],
+    });
+    return error === 0 ? topics[0]!.partitions[0]!.offset : `error ${error}`;
+  }
+}
+
+async function startMember(): Promise<[Member, string]> {
+  const log = await story.newLog();
+  const member = new Member(story.followersOf(log)[0], log);
+  assert.equal(await member.join(), [log]);
+  return [member, log];
+}
+
+test('after the upgrade, a cooperative member commits under its lease before its successor may read', async () => {
+  const [holder, log] = await startMember();
+  assert.is(story.cluster.catalog!.named(KAFKA_GROUPS_LOG), null);
+  story.raiseVersion();
+  const successor = new Member(story.leaderOf(log)!, log);
+  assert.equal(
+    [await successor.join(), await successor.position(), await successor.commit(1)],
+    [[log], `error ${BUSY}`, BUSY],
+  );
+  assert.equal(
+    [await holder.heartbeat(), await holder.join([log]), await holder.commit(7)],
+    [REBALANCE_IN_PROGRESS, [], 0],
+  );
+  assert.equal([await successor.position(), await holder.join()], [`error ${BUSY}`, UNKNOWN_MEMBER_ID]);
+  assert.equal([await successor.position(), await successor.commit(8)], [7, 0]);
+  const claim = {
+    ...NO_CLAIM,
+    log,
+    group: log,
+    memberId: 'late',
+    leaseMs: SESSION_MS,
+    action: LeaseAction.ACQUIRE,
+  };
+  assert.is((await story.use(holder.node, (logs) => logs.invoke(KAFKA_LEASE, claim))).isGranted, 0);
+});
+
+test('the log is compacted and hidden, and its members count against the memory budget of its leader', async () => {
+  await startMember();
+  assert.ok(story.leadingReplica(KAFKA_GROUPS_LOG).state.modules.has(COMPACTION));
+  const listed = await story.use(story.nodes[0]!, async (logs) => logs.list('', '', 1_000));
+  assert.not(listed.some(({ log }) => log === KAFKA_GROUPS_LOG));
+  const usage = (): number => story.leaderOf(KAFKA_GROUPS_LOG)!.node!.context.memoryBudget.usage().kafka;
+  assert.ok(usage() > 1_000);
+  await story.until(() => usage() === 0);
+});
+
+test('a member notices neither a crash of the coordinator nor an election in its partition', async () => {
+  const [member, log] = await startMember();
+  assert.is(await member.commit(1), 0);
+  const coordinator = story.leaderOf(KAFKA_GROUPS_LOG)!;
+  [member.node] = story.followersOf(KAFKA_GROUPS_LOG);
+  coordinator.crash({ mode: 'power' });
+  assert.equal([await member.heartbeat(), await member.commit(2)], [0, 0]);
+  coordinator.start();
+  await story.until(() => story.cluster.unfinished() === '');
+  await member.heartbeat();
+  await story.transfer(log, story.followersOf(log)[0]);
+  assert.equal([await member.commit(3), await member.heartbeat(), await member.position()], [0, 0, 3]);
+});
+
+test("a commit that was stamped before a handover cannot replace the successor's, even after an election", async () => {
+  const [member, log] = await startMember();
+  const claim = { ...NO_CLAIM, log, group: log };
+  const read = { ...claim, action: LeaseAction.READ };
+  const { tableId } = await story.use(member.node, (logs) => logs.invoke(KAFKA_LEASE, read));
+  const delayed = {
+    ...claim,
+    offset: 5,
+    token: tableId!,
+    stamp: story.leadingReplica(KAFKA_GROUPS_LOG).committedEnd,
+  };
+  const isRefused = (): Promise<boolean> =>
+    story
+      .use(member.node, (logs) => logs.invoke(KAFKA_COMMIT, delayed))
+      .then(
+        () => false,
+        (error) => hasCode(error, ErrorCode.FENCED),
+      );
+  assert.not(await isRefused());
+  await story.ask(member.node, LEAVE_GROUP, member.membership);
+  const successor = new Member(member.node, log);
+  assert.equal([await successor.join(), await successor.commit(9), await isRefused()], [[log], 0, true]);
+  await story.transfer(log, story.followersOf(log)[0]);
+  assert.equal([await isRefused(), await successor.position()], [true, 9]);
+});
+
+test('a commit to a partition without a leader ends in time for the next heartbeat', async () => {
+  const log = await story.newLog({ replication: 1 });
+  const holder = story.leaderOf(log)!;
+  const member = new Member(story.followersOf(log)[0], log);
+  if (story.leaderOf(KAFKA_GROUPS_LOG) === holder) await story.moveCoordinator(member.node);
+  assert.equal([await member.join(), await member.commit(1)], [[log], 0]);
+  story.cutOff(holder);
+  const startUs = story.scheduler.nowUs;
+  assert.is(await member.commit(2), BUSY);
+  assert.ok(story.scheduler.nowUs - startUs < (SESSION_MS / 2) * 1000);
+  assert.is(await member.heartbeat(), 0);
+  story.network.heal();
+  await story.until(() => story.cluster.unfinished() === '');
+});
+
+test('a member cannot commit its old offset in a recreated log, and its successor need not wait', async () => {
+  const [member, log] = await startMember();
+  await story.use(member.node, (logs) => logs.delete({ log }));
+  await story.create(member.node, log);
+  assert.is.not(await member.commit(10), 0);
+  await story.pass(0.5);
+  assert.is(await member.heartbeat(), UNKNOWN_MEMBER_ID);
+  const successor = new Member(member.node, log);
+  assert.equal([await successor.join(), await successor.position()], [[log], -1]);
+});
+
+test.run();

@@ -1,0 +1,144 @@
+// Groups under the protocol of KIP-848, on the pure coordinator.
+import { suite } from 'uvu';
+import * as assert from 'uvu/assert';
+import { CONSUMER_SESSION_MS, Epoch } from '../../../src/kafka/coordinator/consumer-group.ts';
+import type { CallRequest } from '../../../src/kafka/coordinator/messages.ts';
+import { KafkaCode } from '../../../src/kafka/protocol/errors.ts';
+import { ClassicClient, codeOf, Harness, parse, REBALANCE_MS, show } from './support.ts';
+
+const test = suite('kafka/coordinator/consumer');
+const { STALE_MEMBER_EPOCH, FENCED_MEMBER_EPOCH, UNKNOWN_MEMBER_ID } = KafkaCode;
+const ALL = 'orders:0 orders:1 orders:2 orders:3';
+const [LOW, HIGH] = ['orders:0 orders:1', 'orders:2 orders:3'];
+
+class Client {
+  readonly id: string;
+  epoch: number = Epoch.JOIN;
+  readonly #harness: Harness;
+  readonly #instanceId: string | null;
+
+  constructor(harness: Harness, id: string, instanceId: string | null = null) {
+    this.#harness = harness;
+    this.id = id;
+    this.#instanceId = instanceId;
+  }
+
+  /** Reports the partitions that the client reads, unless that is null. Returns the assignment, if one is sent. */
+  beat(owned: string | null = null, changes: Partial<CallRequest<'reconcile'>> = {}): string | null {
+    const first =
+      this.epoch === Epoch.JOIN ? { topics: ['orders'], rebalanceMs: REBALANCE_MS, owned: [] } : {};
+    const { generation, assigned } = this.#harness.call('reconcile', {
+      ...{
+        memberId: this.id,
+        instanceId: this.#instanceId,
+        clientId: '',
+        clientHost: '',
+        subscriptionsMax: -1,
+      },
+      ...{
+        generation: this.epoch,
+        rebalanceMs: -1,
+        topics: null,
+        owned: owned === null ? null : parse(owned),
+      },
+      ...first,
+      ...changes,
+    })!;
+    this.epoch = generation;
+    return assigned && show(assigned);
+  }
+
+  commit(partition: string, epoch = this.epoch): number {
+    return this.#harness.commit(this.id, epoch, partition);
+  }
+}
+
+/** `a` reads everything, and was told to give up the share of `b`. */
+function revoking(instanceId: string | null = null): [Harness, Client, Client] {
+  const h = new Harness();
+  const [a, b] = [new Client(h, 'a', instanceId), new Client(h, 'b')];
+  assert.equal([a.beat(), a.beat(ALL), a.beat(), b.beat(), a.beat()], [ALL, null, null, '', LOW]);
+  return [h, a, b];
+}
+
+test('a partition moves only after its reader has given it up, and the reader may commit until then', () => {
+  const [h, a, b] = revoking();
+  assert.equal([b.beat(''), a.beat(ALL), b.beat(), a.commit('orders:3')], [null, LOW, null, 0]);
+  assert.is(h.call('describe', {})!.state, 'Reconciling');
+  assert.equal(
+    [a.beat(LOW), a.commit('orders:3', 1), b.beat(), a.commit('orders:3', 1)],
+    [null, 0, HIGH, STALE_MEMBER_EPOCH],
+  );
+  assert.equal(
+    [a.commit('orders:0', 1), b.commit('orders:3'), h.call('describe', {})!.state],
+    [0, 0, 'Stable'],
+  );
+  b.beat(null, { generation: Epoch.LEAVE });
+  assert.equal([a.beat(), a.commit('orders:3', 2), a.commit('orders:3')], [ALL, STALE_MEMBER_EPOCH, 0]);
+});
+
+test('a member that has missed a response may use its previous epoch, and any other epoch is fenced', () => {
+  const [, a] = revoking();
+  a.beat(LOW);
+  const withEpoch = (generation: number, owned: string): number =>
+    codeOf(() => a.beat(owned, { generation }));
+  assert.equal(
+    [withEpoch(1, LOW), withEpoch(1, ALL), withEpoch(3, LOW)],
+    [0, FENCED_MEMBER_EPOCH, FENCED_MEMBER_EPOCH],
+  );
+  assert.is(a.beat(LOW, { topics: ['orders'] }), LOW);
+});
+
+test('a member that does not give up its partitions in time is expelled, also by the next coordinator', () => {
+  const [h, a, b] = revoking();
+  h.failOver();
+  h.pass(REBALANCE_MS - 1);
+  assert.equal([a.beat(), b.beat()], [LOW, '']);
+  h.pass(1);
+  assert.equal([codeOf(() => a.beat()), b.beat()], [UNKNOWN_MEMBER_ID, ALL]);
+});
+
+test('new partitions, new topics and a new subscription are assigned', () => {
+  const h = new Harness();
+  const a = new Client(h, 'a');
+  a.beat();
+  h.setTopic('orders', 5);
+  assert.is(a.beat(ALL), `${ALL} orders:4`);
+  assert.equal([a.beat(null, { topics: ['later'] }), a.beat('')], ['', null]);
+  h.setTopic('later', 1);
+  assert.is(a.beat(), 'later:0');
+});
+
+test('a static member keeps its partitions while it restarts, but only for its session', () => {
+  const [h, a, b] = revoking('pod-0');
+  const c = new Client(h, 'c', 'pod-0');
+  assert.is(
+    codeOf(() => c.beat()),
+    KafkaCode.UNRELEASED_INSTANCE_ID,
+  );
+  a.beat(null, { generation: Epoch.RESTART });
+  assert.equal([b.beat(), c.beat(), a.commit('orders:0', 1)], [HIGH, LOW, UNKNOWN_MEMBER_ID]);
+  c.beat(null, { generation: Epoch.RESTART });
+  h.pass(CONSUMER_SESSION_MS - 1);
+  assert.is(b.beat(HIGH), null);
+  h.pass(1);
+  assert.is(b.beat(), `${HIGH} ${LOW}`);
+});
+
+test('the members of a group use one protocol, which can change once they have all left', () => {
+  const h = new Harness();
+  const [modern, classic] = [new Client(h, 'a'), new ClassicClient(h, 'b', { isNew: true })];
+  modern.beat();
+  assert.is(
+    codeOf(() => classic.join()),
+    KafkaCode.INCONSISTENT_GROUP_PROTOCOL,
+  );
+  modern.beat(null, { generation: Epoch.LEAVE });
+  assert.ok(classic.join());
+  assert.is(
+    codeOf(() => new Client(h, 'c').beat()),
+    KafkaCode.GROUP_ID_NOT_FOUND,
+  );
+});
+
+test.run();
