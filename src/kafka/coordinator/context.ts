@@ -1,8 +1,7 @@
 // What the coordinator needs to know about its node: the time, the topics and the permissions.
 import type { LogReplica } from '../../replica/replica.ts';
 import type { NodeService } from '../../serve/service.ts';
-import { partitionName } from '../../wire/partitions.ts';
-import { partitionCountOf } from '../topics/partitions.ts';
+import { findLogOfPartition, partitionCountOf } from '../topics/partitions.ts';
 import type { CoordinatorContext } from './coordinator.ts';
 
 const MIB = 1024 * 1024;
@@ -28,12 +27,8 @@ export function contextOf({ parts, clockMs }: NodeService, replica: LogReplica):
     groupSizeMax: Math.min(GROUP_SIZE_MAX, context.maxBatchBytes),
     totalSizeMax: memoryBytes / MEMORY_PER_RECORD_BYTE,
     partitionCountOf: (topic) => partitionCountOf(directory, topic) ?? 0,
-    logUidOf({ topic, index }) {
-      const log = directory.find(topic)?.log;
-      const isPlain = log?.settings.partitionCount === undefined;
-      if (isPlain) return index === 0 ? (log?.uid ?? '') : '';
-      return directory.find(partitionName(topic, index))?.log.uid ?? '';
-    },
+    logUidOf: ({ topic, index }) =>
+      directory.find(findLogOfPartition(directory, topic, index) ?? '')?.log.uid ?? '',
     // Only an identity's name decides whether it may consume.
     mayConsume: (name, topic) => policy.allows({ name, mechanism: 'local', admin: false }, 'consume', topic),
   };

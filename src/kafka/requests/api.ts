@@ -1,6 +1,5 @@
 // The declaration of one kind of Kafka request, and the steps that several handlers share.
 import { ErrorCode } from '../../wire/errors.ts';
-import { isNameText } from '../../wire/layout.ts';
 import type { Op } from '../../wire/ops.ts';
 import { ITEM_COST_BYTES } from '../connection/pace.ts';
 import type { KafkaCaller } from '../connection/caller.ts';
@@ -45,11 +44,6 @@ export function isFlexible(
   version: number,
 ): boolean {
   return version >= flexibleSince;
-}
-
-/** @throws KafkaError unless a log can have this partition */
-export function requirePartition(topic: string, index: number): void {
-  if (index !== 0 || !isNameText(topic)) throw new KafkaError(KafkaCode.UNKNOWN_TOPIC_OR_PARTITION);
 }
 
 /** Checks the permission for a request that may end without calling the service. A refusal is audited as `op`. */

@@ -99,7 +99,7 @@ export async function commitOffsets(
       typeof result === 'number' ? result : codeOf(outcomes[next++], result.log),
     );
   } catch (error) {
-    return new Array<KafkaCode>(asked.length).fill(codeOf(error));
+    return new Array<KafkaCode>(asked.length).fill(codeOf(error, asked[0]?.topic));
   }
 }
 

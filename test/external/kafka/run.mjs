@@ -65,7 +65,6 @@ function assertExpected(name, clientName, actual) {
   const given =
     options.server === 'sidelog' && name in DIFFERENCES ? DIFFERENCES[name] : SCENARIOS[name].expected;
   const expected = typeof given === 'function' ? given(clientName) : given;
-  const allowed = expected?.oneOf ?? [expected];
   if (expected instanceof RegExp) assert.match(`${actual}`, expected);
   else assert.deepEqual(actual, allowed.find((one) => isDeepStrictEqual(actual, one)) ?? allowed[0]);
 }

@@ -70,7 +70,7 @@ export class Handovers {
       const topics = [{ name, partitionCount, replicationFactor: -1, configs: [] }];
       for (; ; await this.#world.stage.sleep(100)) {
         const response = await link.call(CREATE_TOPICS, { topics, timeoutMs: 10_000, validateOnly: false });
-        const code = response?.topics[0]!.error;
+        const code = response?.topics[0]?.error;
         if (code === KafkaCode.NONE || code === KafkaCode.TOPIC_ALREADY_EXISTS) break;
       }
     }

@@ -257,6 +257,7 @@ export class KafkaWorld implements ClientWorld {
       const batches = this.#producers
         .flatMap((producer) => producer.batches)
         .filter((batch) => batch.log === log);
+      const offsetOf = (id: string): unknown => kept.at(-1)!.get(id) ?? '-';
       for (const batch of batches) {
         for (const version of [...kept, ...lost]) checkCopies(batch, version);
         const { ack, ids, isIdempotent } = batch;
@@ -264,8 +265,7 @@ export class KafkaWorld implements ClientWorld {
         demand(
           ack === null || versions.some((version) => locate(batch, version) !== null),
           'I7',
-          () =>
-            `${ids[0]} was acknowledged at ${ack!.offset}, but its batch is at ${ids.map((id) => kept.at(-1)!.get(id) ?? '-')}`,
+          () => `${ids[0]} was acknowledged at ${ack!.offset}, but its batch is at ${ids.map(offsetOf)}`,
         );
       }
       for (const version of kept) checkOrder(batches, version);
