@@ -78,6 +78,19 @@ export const AREAS = {
     simulations: ['kafka', 'mix'],
     steps: ['kafka-clients', 'kafka-broker', 'fuzz'],
   },
+  topics: {
+    sources: [
+      'src/serve/topics/',
+      'src/cli/topics/',
+      'src/kafka/topics',
+      'src/node/topics.ts',
+      'src/wire/partitions.ts',
+    ],
+    tests: ['test/serve/topics/', 'test/sim/topics/'],
+    slow: ['test/serve/topics/restores'],
+    long: ['test/sim/topics/bugs', 'test/sim/topics/scenarios'],
+    steps: ['kafka-clients'],
+  },
   'kafka-faults': {
     sources: ['src/kafka/', 'src/wiring/kafka.ts', 'src/replica/modules/kafka-producers.ts'],
     tests: ['test/external/kafka/faults/', 'test/external/kafka/pipelines/'],

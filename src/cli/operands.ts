@@ -1,6 +1,7 @@
 // Operands that several commands take, checked before anything is connected.
 import type { Client, LogDescription, ReadFrom } from '../client/client.ts';
 import { parseTime } from '../text/units.ts';
+import { ErrorCode, hasCode } from '../wire/errors.ts';
 import { isNameRange } from '../wire/layout.ts';
 import { CliError, Exit } from './command.ts';
 
@@ -64,7 +65,15 @@ export async function describeNow(client: Client, log: string): Promise<LogDescr
 export async function offsetWithin(client: Client, log: string, place: Place): Promise<number> {
   const { committedEnd, isCurrent, leader } = await describeNow(client, log);
   if (place !== 'end' && place <= committedEnd) return place;
+  if (committedEnd === 0) await refuseIfTopic(client, log);
   if (!isCurrent) throw new CliError(`this node cannot say where log "${log}" ends; ask its leader${leader && `, ${leader}`}`);
   if (place === 'end') return committedEnd;
   throw new CliError(`offset ${place} is beyond the end of log "${log}", which is ${committedEnd}; to mean all records, say end`);
+}
+
+/** The head of a partitioned topic looks empty, but refuses a read with a message that names the partitions. */
+async function refuseIfTopic(client: Client, log: string): Promise<void> {
+  await client.fetch(log, { from: 'next' }).catch((error: unknown) => {
+    if (hasCode(error, ErrorCode.INVALID_ARGUMENT) && error.detail.reason === 'partitioned') throw error;
+  });
 }

@@ -7,6 +7,7 @@ import { ACTIVE_VERSION_MAX } from '../node/active-version.ts';
 import type { Node } from '../node/node.ts';
 import { damageIn } from '../node/known-damage.ts';
 import { logLimitNote } from '../node/log-limit.ts';
+import { topicNotes } from '../node/topics.ts';
 import type { Gossip } from '../membership/gossip.ts';
 import type { OvertakenPosition } from '../page/sight.ts';
 import type { PeerView, Peers } from '../peers/peers.ts';
@@ -146,6 +147,6 @@ function notesOf(facts: SidecarFacts): string[] {
   const ofReports = REPORTS.flatMap(({ warnings = [] }) =>
     warnings.flatMap((one) => one.notes?.(facts) ?? []),
   );
-  const notes = [addressWarning(settings), ...ofNode, ...damaged, ...ofReports];
+  const notes = [addressWarning(settings), ...ofNode, ...damaged, ...topicNotes(node.directory), ...ofReports];
   return notes.filter((note) => note !== '');
 }

@@ -48,6 +48,17 @@ export const WARNINGS: readonly Warning[] = [
     explanation: 'The number of logs is near its limit. Delete logs, or raise `--max-logs`.',
   },
   {
+    phrases: ['has no partitions yet'],
+    explanation:
+      'A topic is being created, or its creation was interrupted. Repeat the creation, or delete the topic.',
+  },
+  {
+    phrases: ['is offline: undelete'],
+    explanation:
+      "A restore or the trash lacked a partition's log, or the topic's deletion was interrupted. " +
+      'Undelete or recreate the partition, or delete the topic.',
+  },
+  {
     phrases: ['some features need'],
     explanation: 'The data uses an older format. Upgrade all nodes, and then run `sidelog cluster upgrade`.',
   },

@@ -2,6 +2,8 @@
 //
 // Invariant: a log is a topic's partition only if its name, its index and its series all match the head.
 import {
+  describeHead,
+  describeOffline,
   parsePartitionName,
   partitionName,
   type TopicPartition,
@@ -61,4 +63,14 @@ export function topicRoleOf(directory: LogFinder, log: LogFacts): TopicRole | nu
   }
   const indexes = Array.from({ length: partitions }, (_, index) => index);
   return { partitions, offlinePartitions: indexes.filter((i) => findPartition(directory, log, i) === null) };
+}
+
+/** Returns a note for status pages about each topic that is unfinished or lacks a partition. */
+export function topicNotes(directory: Pick<Directory, 'find' | 'list'>): string[] {
+  return directory.list('').flatMap(({ log }) => {
+    const role = log.settings.partitionCount === undefined ? null : topicRoleOf(directory, log);
+    if (role === null || !('partitions' in role)) return [];
+    if (role.partitions === 0) return describeHead(log.name, 0);
+    return role.offlinePartitions.slice(0, 1).map((index) => describeOffline(log.name, index));
+  });
 }

@@ -49,8 +49,8 @@ export function faultOfTopic(topic: string, count: number): string | null {
 /** The message for a request that needs the records of one log, but names a head. */
 export function describeHead(topic: string, count: number): string {
   if (count === 0) return `the topic ${topic} has no partitions yet: if its creation has failed, repeat it`;
-  const partitions = `${partitionName('', 0)} to ${partitionName('', count - 1)}`;
-  return `${topic} is a topic with ${count} partitions: name one of them, by adding ${partitions} to its name`;
+  const range = `${partitionName(topic, 0)} to ${partitionName(topic, count - 1)}`;
+  return `${topic} is a topic with ${count} partitions: name one of ${range}`;
 }
 
 export function describePlainLog(log: string): string {

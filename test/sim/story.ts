@@ -43,12 +43,12 @@ export class Story {
   readonly cluster = new Cluster(this, this.#prng.fork());
 
   /** Nodes that are not started yet. The first three found the cluster. */
-  constructor(count: number, config: Partial<SimNodeOptions['config']> = {}, { hasGossip = false } = {}) {
+  constructor(count: number, config: Partial<SimNodeOptions['config']> = {}, { hasGossip = false, isSingle = false } = {}) {
     const { network, nodes, scheduler, trace } = this;
     const nothing = (): void => {};
     const events = { up: nothing, down: nothing, logged: nothing, operation: nothing, crashed: (_node: SimNode, error: unknown) => this.failed(error) };
     const peers = { network, nodes, messages: null, hasGossip, sent: nothing, expectOf: (node: SimNode) => (nodes.indexOf(node) < 3 ? 3 : 0) };
-    for (let i = 1; i <= count; i++) nodes.push(new SimNode(`n${i}`, scheduler, trace, this.#prng.fork(), { ...NODE, config: { ...NODE.config, ...config } }, events, peers));
+    for (let i = 1; i <= count; i++) nodes.push(new SimNode(`n${i}`, scheduler, trace, this.#prng.fork(), { ...NODE, config: { ...NODE.config, ...config } }, events, isSingle ? null : peers));
   }
 
   failed(error: unknown): void {

@@ -6,6 +6,7 @@ import { SERVER_PATCHES } from '../../conformance/selftest/build-server.ts';
 import { NO_REPLAY_PATCHES } from '../crash/no-replay-build.ts';
 import { coincidences, undeclaredNames } from '../planted/audit.ts';
 import { lagBugs } from '../planted/lag-bugs.ts';
+import { topicBugs } from '../planted/topic-bugs.ts';
 import { misfits } from '../planted/plant.ts';
 import { poolBugs } from '../planted/pool-bugs.ts';
 import { pushBugs } from '../planted/push-bugs.ts';
@@ -15,7 +16,10 @@ import { SIMULATOR_PATCHES } from '../sim/patches.ts';
 const test = suite('planted bugs');
 
 /** The patches of each test build. */
-const BUILDS = [NO_REPLAY_PATCHES, SERVER_PATCHES, SIMULATOR_PATCHES, lagBugs, poolBugs, pushBugs, taskBugs, typescriptFaults];
+const BUILDS = [
+  NO_REPLAY_PATCHES, SERVER_PATCHES, SIMULATOR_PATCHES, lagBugs, poolBugs, pushBugs, taskBugs, topicBugs,
+  typescriptFaults,
+];
 const ADVICE = 'the source has changed: adapt the patch, so that the bug is still the same';
 
 test('each has its place in the sources, exactly once', () => {

@@ -129,11 +129,18 @@ async function metadata(
 ): Promise<ValueOf<typeof response>> {
   const isForAll = topics === null || (version === 0 && topics.length === 0);
   const refs = isForAll ? visibleTopics(caller) : [...new Set(topics)];
+  const { directory } = caller.front.service.parts;
+  let refreshed: Promise<void> | null = null;
   return {
     ...clusterOf(caller),
     topics: await mapLimited(caller, refs, async (ref) => {
       try {
         const name = topicNameOf(caller, ref);
+        // A node whose catalog is behind, as after a restart, would show fewer partitions than the client has seen.
+        if (directory.find(name)?.log.settings.partitionCount !== undefined && caller.may('describe', name)) {
+          refreshed ??= directory.refresh();
+          await refreshed;
+        }
         await ensureTopic(caller, name, allowsCreation && !isForAll && ref === name);
         return { error: KafkaCode.NONE, name, id: topicIdOf(name), partitions: partitionsOf(caller, name) };
       } catch (error) {

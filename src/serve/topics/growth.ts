@@ -85,7 +85,8 @@ export async function addPartitions(
     // A concurrent deletion may have missed the new partitions.
     if (isDeleted(error) && now?.settings.series !== head.settings.series)
       await deletePartitions(directory, head);
-    throw action === PartitionAction.FINISH && now?.settings.partitionCount ? alreadyExists(now) : error;
+    const isOvertaken = hasCode(error, ErrorCode.INVALID_ARGUMENT) && error.detail.field === 'partitions';
+    throw action === PartitionAction.FINISH && isOvertaken ? alreadyExists(head) : error;
   }
   context.logEvent('info', 'partitions added', { log: name, partitions: value });
 }

@@ -18,8 +18,8 @@ export class KafkaStory extends Story {
   readonly #version = new HeldVersion();
   #logCount = 0;
 
-  constructor(config: Partial<SimNodeOptions['config']> = {}) {
-    super(3, config);
+  constructor(config: Partial<SimNodeOptions['config']> = {}, nodeCount: 1 | 3 = 3) {
+    super(nodeCount, config, { isSingle: nodeCount === 1 });
   }
 
   /** Keeps the running nodes at the version in which groups use leases. */
