@@ -87,7 +87,7 @@ export const AREAS = {
       'src/wire/partitions.ts',
     ],
     tests: ['test/serve/topics/', 'test/sim/topics/'],
-    slow: ['test/serve/topics/restores'],
+    slow: ['test/page/topics', 'test/serve/topics/restores'],
     long: ['test/sim/topics/bugs', 'test/sim/topics/scenarios'],
     steps: ['kafka-clients'],
   },

@@ -143,6 +143,28 @@ export const TOOL_SCENARIOS = {
   },
   'kafka-delete-records inside a batch': { needs: 'tools', expected: 3, run: (t) => deleteRecords(t, 3) },
 
+  'kafka-topics creates and grows a partitioned topic': {
+    needs: 'tools',
+    async run(t) {
+      const sh = shellOf(t);
+      const untilCount = (count) =>
+        t.until(`the topic has ${count} partitions`, async () => {
+          const ends = await sh('get-offsets --topic TOPIC').catch(() => '');
+          return ends.match(/^TOPIC:\d+:\d+$/gm)?.length === count;
+        });
+      await sh('topics --create --topic TOPIC --partitions 3');
+      await untilCount(3);
+      await sh('topics --alter --topic TOPIC --partitions 5');
+      await untilCount(5);
+      const input = ['a', 'b', 'c', 'd', 'e', 'f'].map((key) => `${key}\t${key}\n`).join('');
+      await sh('console-producer --topic TOPIC --sync --reader-property parse.key=true', input);
+      const output = await sh('console-consumer --topic TOPIC --from-beginning --max-messages 6');
+      assert.deepEqual(output.match(/^[a-f]$/gm).sort(), ['a', 'b', 'c', 'd', 'e', 'f']);
+      const fewer = await sh('topics --alter --topic TOPIC --partitions 4').catch((error) => error.message);
+      assert.match(fewer, /has 5 partition/);
+    },
+  },
+
   'kafka-topics adds a partition': {
     needs: 'tools',
     expected: '',
