@@ -76,7 +76,7 @@ export const AREAS = {
     long: ['test/kafka/requests/layouts', 'test/memory/kafka', 'test/sim/kafka-cuts'],
     needs: ['go', 'javac', 'mvn', 'kcat', 'kafka_long'],
     simulations: ['kafka', 'mix'],
-    steps: ['kafka-clients', 'kafka-broker', 'fuzz'],
+    steps: ['kafka-clients', 'kafka-broker', 'kafka-suite', 'fuzz'],
   },
   topics: {
     sources: [
@@ -98,6 +98,7 @@ export const AREAS = {
       'test/external/kafka/faults/commits',
       'test/external/kafka/faults/failover',
       'test/external/kafka/faults/frozen',
+      'test/external/kafka/faults/group-upgrade',
       'test/external/kafka/faults/groups',
       'test/external/kafka/faults/producers',
       'test/external/kafka/faults/recovery',
@@ -107,6 +108,12 @@ export const AREAS = {
       'test/external/kafka/pipelines/edge',
     ],
     needs: ['go', 'javac', 'mvn', 'kcat', 'kafka_long', 'debezium', 'releases'],
+  },
+  'kafka-apps': {
+    sources: ['src/kafka/', 'src/features/compaction/trim-delay.ts'],
+    tests: ['test/external/kafka/apps/'],
+    long: ['test/external/kafka/apps/'],
+    needs: ['javac', 'mvn', 'kafka_long', 'kafka_apps'],
   },
   idempotency: {
     sources: [

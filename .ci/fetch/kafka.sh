@@ -30,3 +30,12 @@ fetch_kafka_jars() {
   rm -rf "$jars"
   timeout 600 mvn -B -q -f "$pom" dependency:copy-dependencies -DoutputDirectory="$jars" && cp "$pom" "$jars/fetched"
 }
+
+# Kafka Streams and Connect's file connectors, for test/external/kafka/apps/.
+fetch_kafka_apps() {
+  local jars=$cache/kafka/apps pom=test/external/kafka/apps/apps.pom.xml
+  cmp -s "$pom" "$jars/fetched" && return
+  rm -rf "$jars"
+  timeout 600 mvn -B -q -f "$pom" dependency:copy-dependencies -DoutputDirectory="$jars" \
+    -DincludeArtifactIds=kafka-streams,rocksdbjni,connect-file && cp "$pom" "$jars/fetched"
+}

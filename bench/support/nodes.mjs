@@ -22,17 +22,19 @@ export class Cluster {
   #processes;
   #program;
   #network;
+  #flags;
   #folder;
   #nodes = [];
   #secret;
   addresses = [];
 
   /** With a `network` (test/chaos/hosts.mjs), each node runs in its own namespace. */
-  static async start(processes, { build = product, preload, network } = {}) {
+  static async start(processes, { build = product, preload, network, flags = [] } = {}) {
     const cluster = new Cluster();
     cluster.#processes = processes;
     cluster.#program = preload === undefined ? [build] : ['--require', preload, build];
     cluster.#network = network;
+    cluster.#flags = flags;
     cluster.#folder = processes.newFolder();
     cluster.#secret = join(cluster.#folder, 'secret');
     writeFileSync(cluster.#secret, randomBytes(32).toString('hex'));
@@ -47,7 +49,7 @@ export class Cluster {
     const args = [
       ...[...this.#program, 'serve', '--node-name', `n${i}`, '--data-dir', this.dataDirectory(i)],
       ...['--listen', this.addresses[i], '--log-level', 'error', '--cluster-secret-file', this.#secret],
-      ...['--join', this.addresses.join(), '--bootstrap-expect', '3'],
+      ...['--join', this.addresses.join(), '--bootstrap-expect', '3', ...this.#flags],
       ...(this.#network === undefined ? [] : ['--allow-plaintext', '--allow-anonymous', '--http-open']),
     ];
     this.#nodes[i] = await this.#processes.serve(args, this.#network?.on(i + 1, []));

@@ -17,6 +17,7 @@ import { counted, JSON_OPTION, printResult, wantsJson } from './output.ts';
 import { fetchPage } from './page.ts';
 import { printJson, writeStdout } from './stdout.ts';
 import { formatTable } from './terminal.ts';
+import { consumerTable, findConsumerGroups } from './topics/consumers.ts';
 import {
   foldTopics, partitionsCell, partitionTable, recordLogsOf, type TopicSummary, withPartitions,
 } from './topics/listing.ts';
@@ -82,9 +83,12 @@ const COMMANDS: readonly LogCommand[] = [
       const { partitionLogs, ...description } = await withPartitions(client, own);
       const hasStatus = 'compact' in description && description.compact === true && partitionLogs === undefined;
       const compaction = hasStatus ? await compactionStatus(client, description.log) : null;
-      if (wantsJson(values)) return printJson({ ...description, partitionLogs, ...(compaction && { compaction }) });
+      const groups = await findConsumerGroups(values, description.log, partitionLogs !== undefined);
+      const extras = { partitionLogs, ...(compaction && { compaction }), ...(groups.length > 0 && { consumerGroups: groups }) };
+      if (wantsJson(values)) return printJson({ ...description, ...extras });
       void writeStdout(fieldTable(description, compaction));
       if (partitionLogs?.length) void writeStdout(`\n${partitionTable(partitionLogs)}`);
+      if (groups.length > 0) void writeStdout(`\n${consumerTable(groups)}`);
     },
   },
   {

@@ -5,6 +5,7 @@ import { CRON_ROUTES } from './cron/table.ts';
 import { FORWARD_ROUTES } from './forwards/table.ts';
 import { JOB_ID_ROUTES } from './groups/job-id-table.ts';
 import { GROUP_ROUTES } from './groups/table.ts';
+import { CONSUMER_ROUTES } from './logs/consumer-table.ts';
 import type { RouteTable } from './route-table.ts';
 import { SENDER_ROUTES } from './senders/table.ts';
 import { SCHEDULE_ROUTES } from './schedules/table.ts';
@@ -17,4 +18,5 @@ export const ROUTE_TABLES: readonly RouteTable[] = [
   SENDER_ROUTES,
   JOB_ID_ROUTES,
   COMPACTION_ROUTES,
+  CONSUMER_ROUTES,
 ];

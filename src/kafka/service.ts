@@ -1,8 +1,11 @@
 // The only part of the Kafka interface that every node loads. A node without `--kafka` can lead a log to which
 // another node's Kafka clients write, so it loads the leader's handlers when the first such request arrives.
+import { LogRequest } from '../serve/request.ts';
 import type { Handlers, NodeService } from '../serve/service.ts';
 import { Reader } from '../wire/bytes.ts';
 import { ProtocolError } from '../wire/errors.ts';
+import { KAFKA_GROUPS_LOG } from '../wire/hidden-logs.ts';
+import { type ActiveGroup, LIST_CONSUMERS } from '../wire/operations/consumers.ts';
 import { Op } from '../wire/ops.ts';
 
 const KAFKA_OPS = [
@@ -29,5 +32,20 @@ export function addKafkaOnDemand(service: NodeService): void {
         });
     };
   }
+  handlers[Op.LIST_CONSUMERS] = (_service, client, id, payload) => {
+    const request = new LogRequest({ service, client, id, payload }, LIST_CONSUMERS);
+    const { log } = request.fields;
+    if (request.allow(log)) request.respond(listConsumers(service, client.session.identity.name, log));
+  };
   service.addHandlers(handlers);
+}
+
+async function listConsumers(
+  service: NodeService,
+  identity: string,
+  topic: string,
+): Promise<{ groups: ActiveGroup[] }> {
+  if (service.find(KAFKA_GROUPS_LOG, null) === null) return { groups: [] };
+  const { findReaders } = await import('./coordinator/readers.ts');
+  return { groups: await findReaders(service, identity, topic) };
 }

@@ -2,6 +2,7 @@
 import { showBucket } from './bucket.ts';
 import { scaleOf, type Tile, tile, topOf, trend } from './chart.ts';
 import { showCompaction } from './compaction.ts';
+import { refreshConsumers } from './consumers.ts';
 import {
   badge,
   byId,
@@ -65,6 +66,7 @@ export function showSnapshot(): void {
   byId('tiles').className = log && !subject ? 'three' : '';
   showProblems(sight);
   showPartitions(sight, subject ? '' : log, (partition) => cellsOf(sight, partition));
+  void refreshConsumers(subject ? '' : log, headOf(sight, log) !== undefined);
   if (showJobScreen(route)) return;
   if (log === '') showOverview(sight);
   else showLog(sight, log);

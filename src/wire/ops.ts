@@ -113,6 +113,7 @@ const OPS = {
   JOB_STATUS: { code: 0x47, kind: REQUEST, feature: FEATURE.outcomes, route: 'leader-state', effect: 'none' },
   COMPLETE: { code: 0x48, kind: REQUEST, feature: FEATURE.outcomes, route: 'leader-state', effect: 'change' },
   /** Private: a node that serves Kafka's clients asks a log's leader (kafka/leader/operations.ts). */
+  LIST_CONSUMERS: { code: 0x5f, kind: UNKNOWN, feature: 0, route: 'here', effect: 'none' },
   KAFKA_COORDINATE: { code: 0x49, kind: UNKNOWN, feature: 0, route: 'leader-state', effect: 'lease' },
   KAFKA_TOPIC: { code: 0x4a, kind: UNKNOWN, feature: 0, route: 'leader-state', effect: 'change' },
   KAFKA_APPEND: { code: 0x4b, kind: UNKNOWN, feature: 0, route: 'leader', effect: 'append' },

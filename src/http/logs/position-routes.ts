@@ -77,7 +77,7 @@ function answerPosition({ response, position }: Call, offset: number, state: Log
 }
 
 /** The number of retained records that have not been read yet. */
-function lagOf(offset: number, { logStart, nextOffset }: LogState): number {
+export function lagOf(offset: number, { logStart, nextOffset }: LogState): number {
   return Math.max(0, nextOffset - Math.max(offset, logStart));
 }
 

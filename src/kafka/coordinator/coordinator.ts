@@ -99,6 +99,7 @@ export class Coordinator {
   /** Returns null if the caller must wait for a new revision, and then call again. @throws KafkaError */
   call(origin: Origin, call: Call, context: CoordinatorContext): CallResponse<CallName> | null {
     if (call.name === 'list') return this.#list(origin.identity, context);
+    if (call.name === 'readers') return this.#readers(origin.identity, call.request.topic, context);
     const groupContext = this.#groupContextOf(origin.group, context);
     const known = this.#groups.get(origin.group)?.group;
     if (known !== undefined) this.#change(origin.group, known, context, () => known.advance(groupContext));
@@ -113,7 +114,7 @@ export class Coordinator {
   #run(
     origin: Origin,
     group: Group,
-    { name, request }: Exclude<Call, { name: 'list' }>,
+    { name, request }: Exclude<Call, { name: 'list' | 'readers' }>,
     context: GroupContext,
     stamp: number,
   ): CallResponse<CallName> | null {
@@ -155,6 +156,24 @@ export class Coordinator {
     return [...this.#groups].flatMap(([name, { group }]) => {
       const { members, type, state, protocolType } = describeFor(identity, group, context);
       return members.length === 0 ? [] : { name, type, state, protocolType };
+    });
+  }
+
+  #readers(identity: string, topic: string, context: CoordinatorContext): CallResponse<'readers'> {
+    const count = context.partitionCountOf(topic);
+    return [...this.#groups].flatMap(([name, { group }]) => {
+      if (![...group.members.values()].some(({ topics }) => topics.includes(topic))) return [];
+      const { state, members: all } = describeFor(identity, group, context);
+      const members = all
+        .filter(({ topics }) => topics.includes(topic))
+        .map((member) => {
+          const indexes = member.assigned.flatMap((one) => (one.topic === topic ? one.index : []));
+          return {
+            ...member,
+            partitions: indexes.filter((index) => index >= 0 && index < count).sort((a, b) => a - b),
+          };
+        });
+      return members.length === 0 ? [] : { group: name, state, members };
     });
   }
 

@@ -111,6 +111,14 @@ const describedGroup = struct({
 });
 export type DescribedGroup = ValueOf<typeof describedGroup>;
 
+const readersResponse = array(
+  struct({
+    group: string,
+    state: string,
+    members: array(struct({ ...profileFields, partitions: array(int32) })),
+  }),
+);
+
 export const CALLS = {
   /** Reserves a member id, with which the client then joins. */
   issue: { request: struct({ memberId: string, sessionMs: int32 }), response: nothing },
@@ -125,9 +133,10 @@ export const CALLS = {
   reconcile: { request: reconcileRequest, response: reconcileResponse },
   /** Decides whether the sender may commit in these partitions. A generation below 0 stands for a non-member. */
   stamp: { request: struct({ ...senderFields, partitions }), response: stampResponse },
-  /** The next two leave out the members that have no topic which the caller may consume. */
+  /** The next three leave out the members that have no topic which the caller may consume. */
   describe: { request: nothing, response: describedGroup },
   list: { request: nothing, response: array(struct({ name: string, ...summaryFields })) },
+  readers: { request: struct({ topic: string }), response: readersResponse },
 } as const;
 
 export type CallName = keyof typeof CALLS;

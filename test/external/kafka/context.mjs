@@ -6,7 +6,7 @@ import { RawDriver } from './drivers/raw.mjs';
 
 const POLL_EVERY_MS = 200;
 /** A member that waits for this session timeout exceeds the time limit of its scenario. */
-const LONG_SESSION_MS = 200_000;
+export const LONG_SESSION_MS = 200_000;
 
 const DEFAULTS = {
   produce: { codec: 'none', idempotent: false, batchSize: 1_000_000, transactionalId: '', resumeOn: '' },

@@ -11,6 +11,8 @@ export const PYTHON = join(KAFKA_CACHE, 'python/bin/python');
 export const QUIX_PYTHON = join(KAFKA_CACHE, 'quix/bin/python');
 /** The folder with Apache Kafka's broker, Java client, console tools and Connect runtime. */
 export const JARS = join(KAFKA_CACHE, 'jars');
+/** The folder with Kafka Streams and Connect's file connectors. */
+export const APP_JARS = join(KAFKA_CACHE, 'apps');
 export const CLASS_PATH = join(JARS, '*');
 
 /** JVM options for short runs, where the startup time matters more than the peak speed. */

@@ -1,6 +1,6 @@
 // Runs the scenarios through real Kafka clients, against sidelog and optionally against Apache Kafka. See README.md.
 import assert from 'node:assert/strict';
-import { inspect, isDeepStrictEqual } from 'node:util';
+import { inspect } from 'node:util';
 import { readOptions } from '../../support/run-options.mjs';
 import { CLIENTS } from './clients.mjs';
 import { Context } from './context.mjs';
@@ -66,7 +66,7 @@ function assertExpected(name, clientName, actual) {
     options.server === 'sidelog' && name in DIFFERENCES ? DIFFERENCES[name] : SCENARIOS[name].expected;
   const expected = typeof given === 'function' ? given(clientName) : given;
   if (expected instanceof RegExp) assert.match(`${actual}`, expected);
-  else assert.deepEqual(actual, allowed.find((one) => isDeepStrictEqual(actual, one)) ?? allowed[0]);
+  else assert.deepEqual(actual, expected);
 }
 
 /** Returns whether the scenario has passed. */

@@ -20,21 +20,29 @@ export class Group {
   readonly positions: number[] = [];
   highest = -1;
   readCount = 0;
+  #reader: Driver | null = null;
 
   /** `bootstrapLists` has one list for each member. */
   constructor(library: Library, bootstrapLists: readonly (readonly string[])[]) {
     this.name = library.name;
     this.members = bootstrapLists.map((brokers) => {
       const args = ['consume', brokers.join(','), TOPIC, this.name, `${SESSION_TIMEOUT_MS}`];
-      return new Driver(library, args, (event, words) => this.#onEvent(event, words));
+      const driver: Driver = new Driver(library, args, (event, words) => this.#onEvent(driver, event, words));
+      return driver;
     });
   }
 
-  #onEvent(event: string, words: string[]): void {
+  /** Kills the member that has read the latest record. */
+  killReader(): Promise<void> {
+    return this.members.splice(this.members.indexOf(this.#reader!), 1)[0]!.end();
+  }
+
+  #onEvent(driver: Driver, event: string, words: string[]): void {
     if (event !== 'read') {
       this.errors.push(words.join(' '));
       return;
     }
+    this.#reader = driver;
     this.readCount++;
     this.offsets.add(Number(words[0]));
     this.highest = Math.max(this.highest, Number(words[0]));

@@ -5,7 +5,7 @@ import { suite } from 'uvu';
 import { Prng, testSeed } from '../../../support/prng.ts';
 import { endAll } from '../../../support/sidecar.ts';
 import { ConsumerLoad } from './consumers.ts';
-import { availableLibraries } from './drivers.ts';
+import { availableLibraries, type Library } from './drivers.ts';
 import { KafkaNodes } from './nodes.ts';
 
 const test = suite('kafka/faults: consumer groups');
@@ -18,8 +18,16 @@ test.after.each(async () => {
   await endAll();
 });
 
-test('groups skip no record while each node is killed, and during a rolling restart', async () => {
-  const libraries = availableLibraries();
+/** Adds Java's consumer with `group.protocol=consumer`. */
+function withKip848(libraries: Library[]): Library[] {
+  const modern = libraries.flatMap(({ name, command: [java, ...args] }) =>
+    name === 'java' ? { name: 'java-848', command: [java!, '-Dkip848=true', ...args] } : [],
+  );
+  return [...libraries, ...modern];
+}
+
+test('groups skip no record while each node is killed, in a rolling restart, and when a member is killed', async () => {
+  const libraries = withKip848(availableLibraries());
   if (libraries.length === 0) return;
   cluster = await KafkaNodes.start({ hasProxies: true });
   load = new ConsumerLoad(libraries, cluster);
@@ -37,6 +45,8 @@ test('groups skip no record while each node is killed, and during a rolling rest
     });
     await reading;
   }
+  await Promise.all(load.groups.map((group) => group.killReader()));
+  await load.progress('kill -9 of the reading members');
   await load.finish();
 });
 

@@ -2,9 +2,10 @@
 import type { Socket } from 'node:net';
 import { setTimeout as delay } from 'node:timers/promises';
 import { type Client, connect } from '../../../../src/client/client.ts';
+import { metric } from '../../../kafka/support/server.ts';
 import { type ClusterNode, TestCluster, transferLeader } from '../../../support/cluster.ts';
 import { proxyTo, type TcpProxy } from '../../../support/proxy.ts';
-import { until } from '../../../support/sidecar.ts';
+import { run, until } from '../../../support/sidecar.ts';
 
 export const TOPIC = 'orders';
 /** The limit for every wait. It detects a client that is stuck, and is far above the expected times. */
@@ -18,6 +19,8 @@ export interface NodeOptions {
   /** Whether the first node runs without `--kafka`. */
   readonly hasPlainNode?: boolean;
   readonly topic?: string;
+  /** The command of an earlier release. */
+  readonly program?: string[];
 }
 
 /**
@@ -52,7 +55,7 @@ export class KafkaNodes {
 
   /** Resolves when the topic has three replicas. */
   static async start(options: NodeOptions = {}): Promise<KafkaNodes> {
-    const cluster = await TestCluster.prepare(3, { args: () => SMALL_BATCHES });
+    const cluster = await TestCluster.prepare(3, { args: () => SMALL_BATCHES, program: options.program });
     const self = new KafkaNodes(cluster, options);
     if (options.hasProxies)
       for (const node of self.nodes) self.#proxies.set(node, await proxyTo(node.address));
@@ -76,6 +79,25 @@ export class KafkaNodes {
 
   leader(): Promise<ClusterNode> {
     return this.#cluster.leaderOf(this.#topic);
+  }
+
+  /** Returns the number of group members that each node knows. */
+  memberCounts(): Promise<number[]> {
+    return Promise.all(this.nodes.map(({ server }) => metric(server!, 'sidelog_kafka_members')));
+  }
+
+  /** Resolves with the node that coordinates the groups, once one of them has a member. */
+  coordinator(): Promise<ClusterNode> {
+    return until(
+      async () => this.nodes[(await this.memberCounts()).findIndex((count) => count > 0)],
+      WAIT_MS,
+    );
+  }
+
+  async createTopic(name: string, partitions: number): Promise<void> {
+    const args = ['log', 'create', name, '--partitions', `${partitions}`, '--to', this.nodes[0]!.address];
+    const { code, stderr } = await run(args);
+    if (code !== 0) throw new Error(stderr);
   }
 
   makeLeader({ name }: ClusterNode): Promise<void> {

@@ -93,15 +93,15 @@ export function observeEpochs(
 export type IsOwnRewind = (group: string, from: number, to: number) => boolean;
 
 /**
- * Returns a function that tells whether one member, within one generation, has committed `to` after `from`.
+ * Returns a function that tells whether one member has committed `to` after `from`.
  *
  * librdkafka retries an earlier commit after a later one has succeeded. A broker must accept that from the member
  * that holds the topic, because a deliberate rewind looks the same.
  */
 export function observeCommits(proxies: readonly TcpProxy[]): IsOwnRewind {
   const commits = new Map<string, { group: string; offsets: number[] }>();
-  observe(proxies, OFFSET_COMMIT, ({ group, generation, memberId, topics }) => {
-    const member = `${group} ${generation} ${memberId}`;
+  observe(proxies, OFFSET_COMMIT, ({ group, memberId, topics }) => {
+    const member = `${group} ${memberId}`;
     const offset = topics.find(({ name }) => name === TOPIC)?.partitions[0]?.offset;
     if (offset === undefined) return;
     if (!commits.has(member)) commits.set(member, { group, offsets: [] });

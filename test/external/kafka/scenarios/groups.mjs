@@ -1,6 +1,6 @@
 // Consumer groups.
 import assert from 'node:assert/strict';
-import { outcomeOf } from '../context.mjs';
+import { LONG_SESSION_MS, outcomeOf } from '../context.mjs';
 import { startNode } from '../servers.mjs';
 
 /** The shortest session timeout that Kafka allows by default. */
@@ -13,8 +13,9 @@ async function failOver(t, options, firstClient, endFirst) {
   const first = firstClient.join({ clientId: 'first', ...options });
   await first.receives('b');
   await t.untilPosition(2);
-  const second = t.client.join({ clientId: 'second', cooperative: options.cooperative });
-  await t.untilMembers(2);
+  const second = t.client.join({ clientId: 'second', ...options, sessionMs: LONG_SESSION_MS });
+  // Kafka's DescribeGroups does not know the groups of KIP-848.
+  if (options.protocol !== 'consumer') await t.untilMembers(2);
   await endFirst(first);
   await t.setup.produce(['c']);
   await second.receives('c');
@@ -53,10 +54,10 @@ async function freeze(t, cooperative) {
 }
 
 /** The new log is longer than the member's offset, so a member that kept its offset would skip records. */
-async function recreate(t, cooperative) {
+async function recreate(t, options) {
   await t.setup.createTopic();
   await t.setup.produce(['a', 'b']);
-  const member = t.client.join({ cooperative });
+  const member = t.client.join(options);
   await member.receives('b');
   await t.untilPosition(2);
   await t.http('DELETE');
@@ -71,22 +72,19 @@ async function recreate(t, cooperative) {
   return [...new Set(member.values)].join('');
 }
 
-/** The server forgets its members. A cooperative member still claims its topic when it rejoins. */
-async function restartServer(t, cooperative) {
+/** The server has stored the group, so the member keeps its id and its partition. */
+async function restartServer(t, options) {
   const server = t.useServer(await startNode());
   await t.setup.createTopic();
   await t.setup.produce(['a']);
-  const member = t.client.join({ cooperative });
+  const member = t.client.join(options);
   await t.untilPosition(1);
   const idBefore = await t.memberId();
   await server.restart();
-  const idAfter = await t.memberId();
-  // aiokafka discards its id after ILLEGAL_GENERATION, and kafkajs does after several failed connections.
-  if (!['aiokafka', 'kafkajs'].includes(t.clientName)) assert.equal(idAfter, idBefore);
   await t.setup.produce(['b']);
   await member.receives('b');
   await t.untilPosition(2);
-  // The member may receive `b` before its rejoin is complete, and then again.
+  assert.equal(await t.memberId(), idBefore);
   return member.values.join('');
 }
 
@@ -118,14 +116,14 @@ function scenariosOfAssignor(assignor) {
       needs,
       isForSidelog: true,
       expected: 'abcdef',
-      run: (t) => recreate(t, cooperative),
+      run: (t) => recreate(t, { cooperative }),
     },
     [`a member continues after the server is killed, ${assignor}`]: {
       needs,
       isForSidelog: true,
       isLong: true,
-      expected: /^ab+$/,
-      run: (t) => restartServer(t, cooperative),
+      expected: 'ab',
+      run: (t) => restartServer(t, { cooperative }),
     },
   };
 }
@@ -187,6 +185,27 @@ export const GROUP_SCENARIOS = {
     needs: 'kip-848',
     expected: 'ok',
     run: (t) => outcomeOfMember(t, { protocol: 'consumer' }),
+  },
+
+  'failover after a close, KIP-848': {
+    needs: 'kip-848',
+    expected: [['a', 'b'], ['c']],
+    run: (t) => failOver(t, { protocol: 'consumer' }, t.client, (first) => first.stop()),
+  },
+
+  'a member reads a recreated log from its start, KIP-848': {
+    needs: 'kip-848',
+    isForSidelog: true,
+    expected: 'abcdef',
+    run: (t) => recreate(t, { protocol: 'consumer' }),
+  },
+
+  'a member continues after the server is killed, KIP-848': {
+    needs: 'kip-848',
+    isForSidelog: true,
+    isLong: true,
+    expected: 'ab',
+    run: (t) => restartServer(t, { protocol: 'consumer' }),
   },
 
   'a group that was rewound reads from the start, although its members would begin at the end': {

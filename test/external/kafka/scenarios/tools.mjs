@@ -88,6 +88,23 @@ export const TOOL_SCENARIOS = {
     },
   },
 
+  'kafka-consumer-groups describes a group under KIP-848': {
+    needs: 'tools',
+    async run(t) {
+      const sh = shellOf(t);
+      await t.setup.createTopic();
+      await t.setup.produce(['a']);
+      t.client.join({ clientId: 'reader', protocol: 'consumer' });
+      await t.untilPosition(1);
+      assert.match(await sh('consumer-groups --list --type consumer'), /^GROUP Consumer/im);
+      assert.match(
+        await sh('consumer-groups --describe --group GROUP'),
+        /^GROUP TOPIC 0 1 1 0 \S+ \S+ reader/m,
+      );
+      assert.match(await sh('consumer-groups --describe --group GROUP --state'), / Stable 1/);
+    },
+  },
+
   'kafka-configs changes the retention and the cleanup policy': {
     needs: 'tools',
     async run(t) {

@@ -146,17 +146,23 @@ public class Driver {
     }
     try (var consumer = new KafkaConsumer<>(config, new StringDeserializer(), new StringDeserializer())) {
       consumer.subscribe(texts("topics"));
+      var offsets = new HashMap<TopicPartition, OffsetAndMetadata>();
       while (signal("stopOn").getCount() > 0) {
         for (var record : consumer.poll(POLL)) {
           send("event", Map.of("record", convert(record)));
-          if (!text("commitOn").isEmpty()) signal("commitOn").await();
-          try {
-            consumer.commitSync(Map.of(new TopicPartition(record.topic(), 0), new OffsetAndMetadata(record.offset() + 1)));
-            send("event", Map.of("committed", true));
-          } catch (CommitFailedException | RebalanceInProgressException error) {
-            send("event", Map.of("committed", false));
-          }
+          offsets.put(new TopicPartition(record.topic(), 0), new OffsetAndMetadata(record.offset() + 1));
         }
+        if (offsets.isEmpty()) continue;
+        if (!text("commitOn").isEmpty()) signal("commitOn").await();
+        try {
+          consumer.commitSync(offsets);
+          send("event", Map.of("committed", true));
+        } catch (CommitFailedException | RebalanceInProgressException error) {
+          // The client rejoins by itself after it has lost all connections, and refuses to commit until the next poll.
+          if (error instanceof RebalanceInProgressException && text("commitOn").isEmpty()) continue;
+          send("event", Map.of("committed", false));
+        }
+        offsets.clear();
       }
     }
   }

@@ -3,6 +3,7 @@ import java.io.BufferedReader;
 import java.io.InputStreamReader;
 import java.time.Duration;
 import java.util.List;
+import java.util.Map;
 import java.util.Properties;
 import org.apache.kafka.clients.consumer.KafkaConsumer;
 import org.apache.kafka.clients.producer.KafkaProducer;
@@ -47,8 +48,9 @@ public class Driver {
   static void consume(Properties settings, String topic, String group, String sessionTimeoutMs) {
     settings.put("group.id", group);
     settings.put("auto.offset.reset", "earliest");
-    settings.put("session.timeout.ms", sessionTimeoutMs);
-    settings.put("heartbeat.interval.ms", "1000");
+    // Under KIP-848, the server sets the timeouts.
+    if (Boolean.getBoolean("kip848")) settings.put("group.protocol", "consumer");
+    else settings.putAll(Map.of("session.timeout.ms", sessionTimeoutMs, "heartbeat.interval.ms", "1000"));
     settings.put("auto.commit.interval.ms", "200");
     var consumer = new KafkaConsumer<>(settings, new StringDeserializer(), new StringDeserializer());
     consumer.subscribe(List.of(topic));

@@ -1,0 +1,69 @@
+// A topic's consumer groups in the HTTP API, `sidelog log describe` and the dashboard.
+import { suite } from 'uvu';
+import * as assert from 'uvu/assert';
+import { connect } from '../../src/client/client.ts';
+import { commit, joinGroup } from '../kafka/support/groups.ts';
+import { connectTo, serveKafka } from '../kafka/support/server.ts';
+import { run } from '../support/in-process.ts';
+import { endAll, skipUnless } from '../support/sidecar.ts';
+import { Browser, hasBrowser } from './browser.ts';
+
+const test = suite('page/consumers');
+const inBrowser = skipUnless(hasBrowser, 'consumer groups in a browser: there is no chromium')
+  ? test
+  : test.skip;
+test.after(endAll);
+
+let address = '';
+
+test("a group's lag covers all partitions, and a plain log shows only the groups that have members", async () => {
+  const server = await serveKafka();
+  ({ address } = server);
+  const describe = async (log: string): Promise<string> =>
+    (await run(['log', 'describe', log, '--to', address])).stdout;
+  assert.is((await run(['log', 'create', 'orders', '--partitions', '2', '--to', address])).code, 0);
+  assert.not.match(await describe('orders'), 'CONSUMER GROUP');
+  const client = await connect(address);
+  for (const log of ['orders.p0', 'orders.p1', 'default']) {
+    await client.produce(log, [{ value: 'a' }, { value: 'b' }, { value: 'c' }]);
+    await client.positions.put(log, 'audit', 1);
+  }
+  await client.close();
+  const kafka = await connectTo(server);
+  kafka.clientId = '<b>app</b>';
+  assert.is(await commit(kafka, await joinGroup(kafka, 'billing', ['orders', 'default']), 'orders', 2), 0);
+
+  const { groups } = await (await fetch(`http://${address}/v1/logs/orders/consumers`)).json();
+  assert.equal(
+    groups.map(({ group, state, lag, members }) => [
+      group,
+      state,
+      lag,
+      members.map(({ partitions }) => partitions),
+    ]),
+    [
+      ['audit', 'Empty', 4, []],
+      ['billing', 'Stable', 1, [[0]]],
+    ],
+  );
+  assert.match(
+    await describe('orders'),
+    /\naudit +Empty +4 +- +- +-\nbilling +Stable +1 +<b>app<\/b> +\S+ +0\n$/,
+  );
+  assert.match(await describe('default'), /PARTITIONS\nbilling +Stable +0 /);
+  assert.is((await fetch(`http://${address}/v1/logs/missing/consumers`)).status, 404);
+});
+
+inBrowser("a topic's screen lists the groups", async () => {
+  const browser = await Browser.start();
+  try {
+    await browser.open(`http://${address}/`);
+    await browser.click('orders');
+    await browser.sees('#consumers', /audit Empty 4 billing Stable <b>app<\/b> ?partitions 0 1$/);
+    assert.equal(browser.faults, []);
+  } finally {
+    await browser.close();
+  }
+});
+
+test.run();
