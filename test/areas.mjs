@@ -579,7 +579,7 @@ export const AREAS = {
   dashboard: {
     sources: ['src/page/'],
     tests: ['test/page/'],
-    slow: ['test/page/compaction', 'test/page/jobs', 'test/page/page', 'test/page/work'],
+    slow: ['test/page/compaction', 'test/page/consumers', 'test/page/jobs', 'test/page/page', 'test/page/work'],
     long: ['test/page/job-ids', 'test/page/on-call'],
     needs: ['chromium'],
   },
