@@ -1,6 +1,7 @@
 // A topic's consumer groups in the HTTP API, `sidelog log describe` and the dashboard.
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
+import { consumerTable } from '../../src/cli/topics/consumers.ts';
 import { connect } from '../../src/client/client.ts';
 import { commit, joinGroup } from '../kafka/support/groups.ts';
 import { connectTo, serveKafka } from '../kafka/support/server.ts';
@@ -20,9 +21,9 @@ test("a group's lag covers all partitions, and a plain log shows only the groups
   const server = await serveKafka();
   ({ address } = server);
   const describe = async (log: string): Promise<string> =>
-    (await run(['log', 'describe', log, '--to', address])).stdout;
+    consumerTable(JSON.parse((await run(['log', 'describe', log, '--to', address])).stdout).consumerGroups ?? []);
   assert.is((await run(['log', 'create', 'orders', '--partitions', '2', '--to', address])).code, 0);
-  assert.not.match(await describe('orders'), 'CONSUMER GROUP');
+  assert.match(await describe('orders'), /PARTITIONS\n$/);
   const client = await connect(address);
   for (const log of ['orders.p0', 'orders.p1', 'default']) {
     await client.produce(log, [{ value: 'a' }, { value: 'b' }, { value: 'c' }]);
@@ -52,6 +53,7 @@ test("a group's lag covers all partitions, and a plain log shows only the groups
   );
   assert.match(await describe('default'), /PARTITIONS\nbilling +Stable +0 /);
   assert.is((await fetch(`http://${address}/v1/logs/missing/consumers`)).status, 404);
+  assert.equal((await (await fetch(`http://${address}/status`)).json()).compactedLogs, []);
 });
 
 inBrowser("a topic's screen lists the groups", async () => {

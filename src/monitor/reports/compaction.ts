@@ -4,6 +4,7 @@ import { size } from '../../page/format.ts';
 import type { CompactionView } from '../../page/sight.ts';
 import { DESCRIBE_COMPACTION } from '../../wire/operations/compaction.ts';
 import type { Logs } from '../../wire/session/logs.ts';
+import { isHiddenLog } from '../../wire/hidden-logs.ts';
 import { metricsOf } from '../metrics/table.ts';
 import { type ClusterView, LOGS_SHOWN, PerLogQuery, queryLog } from '../remote.ts';
 import type { Report, Warning } from '../report.ts';
@@ -39,8 +40,11 @@ function viewOf(stats: CompactionStats): CompactionView {
 }
 
 const byName = (a: CompactionView, b: CompactionView): number => a.log.localeCompare(b.log);
+/** A hidden log is shown only while it needs an operator. */
+const isShown = ({ log, failure, overdueNodes }: CompactionView): boolean =>
+  !isHiddenLog(log) || failure !== '' || overdueNodes.length > 0;
 const localViews = ({ work }: SidecarFacts): CompactionView[] =>
-  work.compaction.stats().map(viewOf).sort(byName);
+  work.compaction.stats().map(viewOf).filter(isShown).sort(byName);
 
 const METRICS = metricsOf((facts: SidecarFacts) => ({
   logs: localViews(facts),
