@@ -8,7 +8,7 @@ import { endAll, freeAddress, temporaryFolder, until } from '../../../support/si
 import { Driver, secondsSince } from '../faults/drivers.ts';
 import { KafkaNodes, TOPIC } from '../faults/nodes.ts';
 import { APP_JARS, CLASS_PATH, QUICK_JVM } from '../programs.mjs';
-import { APP_WAIT_MS, compact, hasApps, usedLogsOf } from './support.ts';
+import { APP_WAIT_MS, compact, hasApps, untilJoined, usedLogsOf } from './support.ts';
 
 const [CONFIGS, OFFSETS, STATUS] = ['connect-configs', 'connect-offsets', 'connect-status'];
 const REASSIGNMENT_MS = 300_000;
@@ -95,7 +95,7 @@ test('the tasks of a killed worker continue at their offsets on workers that hav
     });
 
   writeFileSync(input, '');
-  await until(async () => (await cluster.memberCounts()).includes(2), APP_WAIT_MS);
+  await untilJoined(cluster, workers);
   await configure(100);
   await workers[1]!.request('/connectors/sink/config', {
     'connector.class': 'FileStreamSink',

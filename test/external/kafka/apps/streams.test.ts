@@ -8,7 +8,7 @@ import { endAll, temporaryFolder, until } from '../../../support/sidecar.ts';
 import { Driver, secondsSince } from '../faults/drivers.ts';
 import { KafkaNodes } from '../faults/nodes.ts';
 import { APP_JARS, CLASS_PATH, QUICK_JVM } from '../programs.mjs';
-import { APP_WAIT_MS, compact, hasApps, usedLogsOf } from './support.ts';
+import { APP_WAIT_MS, compact, hasApps, untilJoined, usedLogsOf } from './support.ts';
 
 const INPUT = 'readings';
 const CHANGELOG = 'highest-table-changelog';
@@ -87,7 +87,7 @@ test('the instances share the table, and the survivor restores all of it from a 
 
   // An instance that joins a table with state would get its share only after ten minutes.
   const [first, second] = [new Instance(classPath), new Instance(classPath)];
-  await until(async () => (await cluster.memberCounts()).includes(2), APP_WAIT_MS);
+  await untilJoined(cluster, [first, second]);
   await update('cold');
   await expectTable('startup', [first, second]);
 

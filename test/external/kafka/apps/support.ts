@@ -1,6 +1,7 @@
 // What the tests of Kafka Streams and Connect share.
 import { existsSync } from 'node:fs';
 import { hasProgram, skipUnless, until } from '../../../support/sidecar.ts';
+import type { Driver } from '../faults/drivers.ts';
 import type { KafkaNodes } from '../faults/nodes.ts';
 import { APP_JARS } from '../programs.mjs';
 
@@ -14,6 +15,13 @@ export function hasApps(): boolean {
     existsSync(APP_JARS) && hasProgram('javac'),
     "Kafka's jars are missing; .ci/long fetches them",
   );
+}
+
+/** Resolves when all programs are members of their group. Rejects as soon as one of them ends. */
+export async function untilJoined(cluster: KafkaNodes, programs: readonly { driver: Driver }[]): Promise<void> {
+  const hasFailure = (): boolean => programs.some(({ driver }) => driver.fatalError !== null);
+  await until(async () => hasFailure() || (await cluster.memberCounts()).includes(programs.length), APP_WAIT_MS);
+  for (const { driver } of programs) driver.assertAlive();
 }
 
 /** Returns the names of a topic's logs that have had a record. */
