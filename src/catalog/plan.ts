@@ -3,6 +3,7 @@
 //
 // A failure alone changes nothing: a reboot is no reason to move data. Patience is measured on this leader's monotonic
 // clock, and begins anew with each leader, so that no wrong clock and no sleeping machine can cut it short.
+import { KAFKA_GROUPS_LOG } from '../wire/hidden-logs.ts';
 import type { Catalog } from './catalog.ts';
 import type { Command } from './commands.ts';
 import { holdersOf, isNeededBy, memberOn, votingNodes } from './members.ts';
@@ -167,6 +168,10 @@ export class Planner {
     if (log.phase === 'founding') return this.#founding(sight, facts, log);
     if (log.phase === 'deleting') return canEnd(sight.catalog, log) ? null : { kind: 'deleteLog', uid: log.uid, force: true, keepMs: KEEP_MS_UNKNOWN };
     if (log.phase === 'deleted') return isExpired(sight.catalog, facts, log, this.#deletedSince.get(log.uid)!) ? { kind: 'purge', uid: log.uid } : null;
+    // No operator can name this log to recover it. The next client creates a new one, and the members join again.
+    if (log.name === KAFKA_GROUPS_LOG && log.phase === 'live' && !canEnd(sight.catalog, log)) {
+      return { kind: 'deleteLog', uid: log.uid, force: true, keepMs: KEEP_MS_UNKNOWN };
+    }
     const members = nextMembers(sight, log);
     if (members === null) return log.phase === 'live' ? followTarget(sight.catalog, facts.health, log) : null;
     noteMove(sight.loads, log.members, members);
