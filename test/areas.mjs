@@ -112,7 +112,7 @@ export const AREAS = {
   'kafka-apps': {
     sources: ['src/kafka/', 'src/features/compaction/trim-delay.ts'],
     tests: ['test/external/kafka/apps/'],
-    long: ['test/external/kafka/apps/'],
+    long: ['test/external/kafka/apps/connect', 'test/external/kafka/apps/streams'],
     needs: ['javac', 'mvn', 'kafka_long', 'kafka_apps'],
   },
   idempotency: {

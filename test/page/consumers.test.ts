@@ -21,7 +21,9 @@ test("a group's lag covers all partitions, and a plain log shows only the groups
   const server = await serveKafka();
   ({ address } = server);
   const describe = async (log: string): Promise<string> =>
-    consumerTable(JSON.parse((await run(['log', 'describe', log, '--to', address])).stdout).consumerGroups ?? []);
+    consumerTable(
+      JSON.parse((await run(['log', 'describe', log, '--to', address])).stdout).consumerGroups ?? [],
+    );
   assert.is((await run(['log', 'create', 'orders', '--partitions', '2', '--to', address])).code, 0);
   assert.match(await describe('orders'), /PARTITIONS\n$/);
   const client = await connect(address);

@@ -1,4 +1,5 @@
 // CreateTopics, CreatePartitions and DeleteTopics.
+import { ErrorCode, hasCode } from '../../wire/errors.ts';
 import { UNCOMPRESSED_ONLY } from '../../wire/keys.ts';
 import { Op } from '../../wire/ops.ts';
 import type { NewSettings } from '../../wire/session/logs.ts';
@@ -163,13 +164,13 @@ async function createTopic(
   const asked = assignments.length || topic.partitionCount;
   const count = partitionCountOf(front.service.parts.directory, log);
   const resumes = count === 0 && asked > 1 && !front.options.ignoresPartitions;
+  const finish = (): Promise<void> =>
+    finishCompactedTopic(caller, log, configs).catch((error: unknown) => {
+      if (!(toKafkaError(error, KafkaCode.REQUEST_TIMED_OUT) instanceof KafkaRefusal)) throw error;
+    });
   // Applications create their topics at every startup, and accept this error. It therefore precedes all refusals.
   if (caller.may('describe', log) && count !== null && !resumes) {
-    if (!isTrial) {
-      await finishCompactedTopic(caller, log, configs).catch((error: unknown) => {
-        if (!(toKafkaError(error, KafkaCode.REQUEST_TIMED_OUT) instanceof KafkaRefusal)) throw error;
-      });
-    }
+    if (!isTrial) await finish();
     throw new KafkaError(KafkaCode.TOPIC_ALREADY_EXISTS, `the topic ${log} already exists`);
   }
   requireAdmin(caller, Op.CREATE_LOG, log);
@@ -179,7 +180,11 @@ async function createTopic(
   if (settings.isCompacted) await requireCompactedTopics(logs, log);
   const shape = { partitionCount: partitions, replicationFactor: 1 };
   if (isTrial) return shape;
-  await createLogs(caller, { name: log, partitions, replication, settings });
+  await createLogs(caller, { name: log, partitions, replication, settings }).catch(async (error: unknown) => {
+    // Connect's workers start together, and the one that loses this race stops if the topic is not compacted yet.
+    if (hasCode(error, ErrorCode.LOG_EXISTS)) await finish();
+    throw error;
+  });
   for (const [name, reason] of ignored) front.notices.ignoredConfig(name, reason, caller, log);
   return { ...shape, id: topicIdOf(log), configs: describeTopic(caller, settings) };
 }
@@ -187,7 +192,8 @@ async function createTopic(
 /** An earlier CreateTopics may have failed after it had created the log. That log is empty and has no retention. */
 async function finishCompactedTopic(caller: KafkaCaller, log: string, configs: ConfigChanges): Promise<void> {
   const { logs, front } = caller;
-  const { compressions, retainMs, series } = front.service.find(log, null)!.log.settings;
+  if (front.service.find(log, null) === null) await front.service.parts.directory.refresh();
+  const { compressions, retainMs, series } = front.service.find(log, null)?.log.settings ?? {};
   // A partitioned topic is compacted before it has partitions, and its head is always empty.
   const mayBeUnfinished = compressions === UNCOMPRESSED_ONLY && retainMs === 0 && series === undefined;
   if (!mayBeUnfinished || configs.get('cleanup.policy')?.trim() !== 'compact' || !caller.may('manage', log))

@@ -148,6 +148,18 @@ test('a repeated CreateTopics finishes a compacted topic, and leaves a plain one
   assert.equal([await limits(), await limits('default')], ['compact 86400000 -1 -1', PLAIN]);
 });
 
+test('a CreateTopics that loses a race returns only when the topic is compacted', async () => {
+  const { directory } = node.world.service.parts;
+  const createLog = directory.create.bind(directory);
+  // The winner has created the log, and has not continued yet.
+  directory.create = async (...args) => {
+    await createLog(...args);
+    return createLog(...args);
+  };
+  assert.is(await create(COMPACT), KafkaCode.TOPIC_ALREADY_EXISTS);
+  assert.is(await limits(), 'compact 86400000 -1 -1');
+});
+
 test('a consumer that is behind a compacted topic continues at its start, and gets every current value', async () => {
   await create({ ...COMPACT, 'delete.retention.ms': '10000' });
   const records = [

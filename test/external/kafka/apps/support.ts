@@ -18,9 +18,15 @@ export function hasApps(): boolean {
 }
 
 /** Resolves when all programs are members of their group. Rejects as soon as one of them ends. */
-export async function untilJoined(cluster: KafkaNodes, programs: readonly { driver: Driver }[]): Promise<void> {
+export async function untilJoined(
+  cluster: KafkaNodes,
+  programs: readonly { driver: Driver }[],
+): Promise<void> {
   const hasFailure = (): boolean => programs.some(({ driver }) => driver.fatalError !== null);
-  await until(async () => hasFailure() || (await cluster.memberCounts()).includes(programs.length), APP_WAIT_MS);
+  await until(
+    async () => hasFailure() || (await cluster.memberCounts()).includes(programs.length),
+    APP_WAIT_MS,
+  );
   for (const { driver } of programs) driver.assertAlive();
 }
 
