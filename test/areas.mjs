@@ -104,16 +104,12 @@ export const AREAS = {
       'test/external/kafka/faults/recovery',
       'test/external/kafka/faults/timeouts',
       'test/external/kafka/faults/upgrade',
+      'test/external/kafka/pipelines/connect',
       'test/external/kafka/pipelines/debezium',
       'test/external/kafka/pipelines/edge',
+      'test/external/kafka/pipelines/streams',
     ],
-    needs: ['go', 'javac', 'mvn', 'kcat', 'kafka_long', 'debezium', 'releases'],
-  },
-  'kafka-apps': {
-    sources: ['src/kafka/', 'src/features/compaction/trim-delay.ts'],
-    tests: ['test/external/kafka/apps/'],
-    long: ['test/external/kafka/apps/connect', 'test/external/kafka/apps/streams'],
-    needs: ['javac', 'mvn', 'kafka_long', 'kafka_apps'],
+    needs: ['go', 'javac', 'mvn', 'kcat', 'kafka_long', 'kafka_apps', 'debezium', 'releases'],
   },
   idempotency: {
     sources: [

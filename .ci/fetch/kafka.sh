@@ -31,9 +31,9 @@ fetch_kafka_jars() {
   timeout 600 mvn -B -q -f "$pom" dependency:copy-dependencies -DoutputDirectory="$jars" && cp "$pom" "$jars/fetched"
 }
 
-# Kafka Streams and Connect's file connectors, for test/external/kafka/apps/.
+# Kafka Streams and Connect's file connectors, for test/external/kafka/pipelines/.
 fetch_kafka_apps() {
-  local jars=$cache/kafka/apps pom=test/external/kafka/apps/apps.pom.xml
+  local jars=$cache/kafka/apps pom=test/external/kafka/pipelines/apps.pom.xml
   cmp -s "$pom" "$jars/fetched" && return
   rm -rf "$jars"
   timeout 600 mvn -B -q -f "$pom" dependency:copy-dependencies -DoutputDirectory="$jars" \

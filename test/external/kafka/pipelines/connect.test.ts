@@ -8,13 +8,13 @@ import { endAll, freeAddress, temporaryFolder, until } from '../../../support/si
 import { Driver, secondsSince } from '../faults/drivers.ts';
 import { KafkaNodes, TOPIC } from '../faults/nodes.ts';
 import { APP_JARS, CLASS_PATH, QUICK_JVM } from '../programs.mjs';
-import { APP_WAIT_MS, compact, hasApps, untilJoined, usedLogsOf } from './support.ts';
+import { APP_WAIT_MS, compact, hasApps, untilJoined, usedLogsOf } from './apps.ts';
 
 const [CONFIGS, OFFSETS, STATUS] = ['connect-configs', 'connect-offsets', 'connect-status'];
 const REASSIGNMENT_MS = 300_000;
 const CONVERTER = 'org.apache.kafka.connect.storage.StringConverter';
 
-const test = suite('kafka/apps: distributed Connect');
+const test = suite('kafka/pipelines: distributed Connect');
 let cluster: KafkaNodes;
 
 test.after.each(async () => {

@@ -8,14 +8,14 @@ import { endAll, temporaryFolder, until } from '../../../support/sidecar.ts';
 import { Driver, secondsSince } from '../faults/drivers.ts';
 import { KafkaNodes } from '../faults/nodes.ts';
 import { APP_JARS, CLASS_PATH, QUICK_JVM } from '../programs.mjs';
-import { APP_WAIT_MS, compact, hasApps, untilJoined, usedLogsOf } from './support.ts';
+import { APP_WAIT_MS, compact, hasApps, untilJoined, usedLogsOf } from './apps.ts';
 
 const INPUT = 'readings';
 const CHANGELOG = 'highest-table-changelog';
 const PARTITIONS = 4;
 const KEYS = 20;
 
-const test = suite('kafka/apps: Kafka Streams');
+const test = suite('kafka/pipelines: Kafka Streams');
 let cluster: KafkaNodes;
 
 test.after.each(async () => {
@@ -57,7 +57,7 @@ test('the instances share the table, and the survivor restores all of it from a 
     classPath,
     '-d',
     classes,
-    resolve('test/external/kafka/apps/Highest.java'),
+    resolve('test/external/kafka/pipelines/Highest.java'),
   ]);
   cluster = await KafkaNodes.start();
   await cluster.createTopic(INPUT, PARTITIONS);
