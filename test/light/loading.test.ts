@@ -104,6 +104,7 @@ test('logs over HTTP and metrics load neither the routes of features nor the Ope
   const loaded = await loadedByServer('/v1/logs/default/records', '/metrics', '/status');
   assert.ok(loaded.includes('http/routes.ts'));
   checkAbsent(loaded, ['http/streams/keyed/', 'features/key-streams/stream']);
+  checkAbsent(loaded, ['serve/topics/growth', 'serve/topics/removal', 'serve/topics/settings']);
   checkAbsent(loaded, [...CLUSTER, ...FORWARDS, ...BUCKET, ...FEATURE_ROUTES, ...TLS, 'http/live']);
 });
 

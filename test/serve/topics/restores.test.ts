@@ -45,6 +45,8 @@ test('a forward neither reads a head nor loses records to one', async () => {
   const first = await serve();
   await new TopicUser(first).fill('orders', 2);
   await first.end();
+  const serving = ['serve', '--data-dir', first.dataDir, '--listen', '127.0.0.1:0'];
+  assert.match((await run([...serving, '--forward', 'orders=local://copy'])).stderr, 'is a topic with 2');
   const forwards = ['--forward', 'default=local://orders', '--forward', 'orders.p1=local://copy'];
   const user = new TopicUser(await serve({ dataDir: first.dataDir, args: forwards }));
   await user.lines('log create copy');
