@@ -25,6 +25,8 @@ import { invalidTopic, requireUnreservedName } from './refusals.ts';
 import { deletePartitions } from './removal.ts';
 import { applyTemplate, templateOf } from './settings.ts';
 
+const ATTEMPTS_MAX = 3;
+
 /** Resolves with the head, whose count is 0. Rejects with ProtocolError or DiskError. */
 export async function createHead(
   service: NodeService,
@@ -77,9 +79,11 @@ export async function addPartitions(
   if (value < from) throw invalidTopic(`the topic ${name} has ${from} partitions, and cannot have fewer`);
   requireValidCount(name, value);
   try {
-    await createPartitions(service, head, indexesBelow(value).slice(from));
-    const place = await confirmedHead(directory, head);
-    await directory.alter(place, { ...NO_CHANGE, partitions: { from, to: value } });
+    await withRetries(async () => {
+      await createPartitions(service, head, indexesBelow(value).slice(from));
+      const place = await confirmedHead(directory, head);
+      await directory.alter(place, { ...NO_CHANGE, partitions: { from, to: value } });
+    });
   } catch (error) {
     const now = directory.find(name)?.log;
     // A concurrent deletion may have missed the new partitions.
@@ -89,6 +93,17 @@ export async function addPartitions(
     throw action === PartitionAction.FINISH && isOvertaken ? alreadyExists(head) : error;
   }
   context.logEvent('info', 'partitions added', { log: name, partitions: value });
+}
+
+/** An election in any one of the new logs would otherwise leave the topic unfinished, and not every client retries. */
+async function withRetries(work: () => Promise<void>): Promise<void> {
+  for (let attempt = 1; ; attempt++) {
+    try {
+      return await work();
+    } catch (error) {
+      if (!(error instanceof ProtocolError && error.retriable) || attempt === ATTEMPTS_MAX) throw error;
+    }
+  }
 }
 
 function isDeleted(error: unknown): boolean {
@@ -106,7 +121,10 @@ async function createPartitions(
   for (let template = await templateOf(service, head); ; ) {
     await runAll(indexes, async (index) => {
       const name = partitionName(head.name, index);
-      const settings = { ...template.initial, series: head.settings.series, partition: index };
+      // A recreated partition gets records at once, and retention must not delete them before it is compacted.
+      const delaysRetention = template.stored.compact && index < head.settings.partitionCount!;
+      const own = { series: head.settings.series, partition: index, ...(delaysRetention && { retainMs: 0 }) };
+      const settings = { ...template.settings, ...own };
       if (directory.find(name) === null) await createUnlessTaken(service, name, settings);
       const place = findPartition(directory, head, index);
       if (place === null)

@@ -40,9 +40,7 @@ interface StoredSettings {
 }
 
 export interface Template {
-  /** The settings with which a partition is created. They have no retention time if compaction has to come first. */
-  readonly initial: LogSettings;
-  readonly retainMs: number;
+  readonly settings: LogSettings;
   readonly stored: StoredSettings;
 }
 
@@ -89,27 +87,21 @@ export async function templateOf(service: NodeService, head: LogFacts): Promise<
   // The retention time is read first. If it was meant for a compacted topic, the state then shows that.
   const settings = plainSettings((await confirmedHead(service.parts.directory, head)).log.settings);
   const stored = storedOf(await asServer(service, (logs) => logs.confirmedState(refOf(head))));
-  const { retainMs } = settings;
-  return { initial: stored.compact ? { ...settings, retainMs: 0 } : settings, retainMs, stored };
+  return { settings, stored };
 }
 
 /** Changes the settings in which a partition differs from the template. Rejects with ProtocolError or DiskError. */
 export async function applyTemplate(service: NodeService, template: Template, place: Place): Promise<void> {
-  const { initial, retainMs, stored } = template;
+  const { retainMs, retainBytes, compressions, replication } = template.settings;
   const { settings } = place.log;
   const ref = refOf(place.log);
   await asServer(service, async (logs) => {
-    const change = {
-      ...differences(stored, storedOf(await logs.confirmedState(ref))),
-      ...differences(
-        { retainMs, retainBytes: initial.retainBytes, compressions: initial.compressions },
-        settings,
-      ),
-    };
-    await logs.alter(ref, change);
+    await logs.alter(ref, {
+      ...differences(template.stored, storedOf(await logs.confirmedState(ref))),
+      ...differences({ retainMs, retainBytes, compressions }, settings),
+    });
   });
-  if (settings.replication !== initial.replication)
-    await service.parts.directory.alter(place, { ...NO_CHANGE, replication: initial.replication });
+  if (settings.replication !== replication) await service.parts.directory.alter(place, { ...NO_CHANGE, replication });
 }
 
 function storedOf({ rules, idempotencyWindowMs, keyIndex, compact }: LogState): StoredSettings {

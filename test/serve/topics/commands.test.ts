@@ -149,6 +149,7 @@ test('a topic is deleted and undeleted as a whole, also under another name', asy
 
 test('a partition that the trash lacks is offline until it is recreated', async () => {
   await user.fill('gap', 2);
+  await user.lines('log alter gap --compact --retain-time 1h --compressions none');
   const { logUid } = await user.http('GET', 'logs/gap.p1');
   const [deleted] = await user.json('log delete gap');
   await user.lines(`log undelete ${logUid} --as rescued`);
@@ -161,6 +162,8 @@ test('a partition that the trash lacks is offline until it is recreated', async 
   assert.match(notes.join(), 'gap.p1 is offline');
   await user.lines('log alter gap --recreate-partition 1');
   assert.equal(await user.contents('gap'), ['0', '']);
+  const { compact, retainMs } = await user.http('GET', 'logs/gap.p1');
+  assert.equal([compact, retainMs], [true, 3_600_000]);
 });
 
 test.run();
