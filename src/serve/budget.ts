@@ -25,7 +25,8 @@ function translated<Fields extends LogFields, Response>(
   const handle: Handlers[Op] = (service, client, id, payload) => {
     const request = new LogRequest({ service, client, id, payload }, operation);
     // A node that learns only now that the log belongs to a topic must handle a change from the start.
-    const mayRun = operation.op === Op.SET_BUDGET ? request.findLog() !== null : request.allow(request.fields.log);
+    const mayRun =
+      operation.op === Op.SET_BUDGET ? request.findLog() !== null : request.allow(request.fields.log);
     if (!mayRun) return;
     const errand = new Errand(service, client.session.identity);
     request.respond(work(errand, request.fields, client).finally(() => errand.end()));

@@ -146,13 +146,18 @@ export const KAFKA_GROUPS = logOperation({
   audit: null,
 });
 
+export const COMPACTED_TOPICS_VERSION = needs(
+  KAFKA_TOPIC_MARK.activeVersion,
+  'a topic with cleanup.policy=compact',
+);
+
 /** Returns whether a log has the mark of a compacted topic (topics/compacted.ts), and can set the mark first. */
 export const KAFKA_TOPIC = logOperation({
   op: Op.KAFKA_TOPIC,
   request: layout({ log: name, setsMark: oneOf(0, 1) }, { logUid: logUidTlv }),
   response: answer({ isMarked: u8 }),
   permission: ({ setsMark }) => (setsMark === 1 ? 'manage' : 'describe'),
-  version: needs(KAFKA_TOPIC_MARK.activeVersion, 'a topic with cleanup.policy=compact'),
+  version: COMPACTED_TOPICS_VERSION,
   retry: 'always',
   audit: null,
 });

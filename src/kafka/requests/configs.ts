@@ -187,7 +187,7 @@ async function alterTopic(
   const changes = changesOf(current);
   const { settings, ignored } = applyConfigs(caller, current, changes);
   const setsCompaction = settings.isCompacted && changes.has('cleanup.policy');
-  if (setsCompaction) await requireCompactedTopics(logs, log);
+  if (setsCompaction) await requireCompactedTopics(caller);
   if (isTrial) return;
   const { retainMs, retainBytes, compressions } = current;
   if (setsCompaction) {

@@ -155,7 +155,7 @@ async function createTopic(
   isTrial: boolean,
 ): Promise<Partial<TopicResult>> {
   const { name: log, assignments = [] } = topic;
-  const { logs, front } = caller;
+  const { front } = caller;
   const configs = new Map(
     topic.configs.flatMap(({ name, value }) => (value === null ? [] : [[name, value] as const])),
   );
@@ -177,7 +177,7 @@ async function createTopic(
   const partitions = await partitionsFor(caller, log, asked);
   const { settings, ignored } = applyConfigs(caller, null, configs);
   const replication = replicationOf(caller, topic.replicationFactor);
-  if (settings.isCompacted) await requireCompactedTopics(logs, log);
+  if (settings.isCompacted) await requireCompactedTopics(caller);
   const shape = { partitionCount: partitions, replicationFactor: 1 };
   if (isTrial) return shape;
   await createLogs(caller, { name: log, partitions, replication, settings }).catch(async (error: unknown) => {

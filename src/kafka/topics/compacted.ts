@@ -4,15 +4,12 @@
 import { ErrorCode, hasCode } from '../../wire/errors.ts';
 import { UNCOMPRESSED_ONLY } from '../../wire/keys.ts';
 import type { LogRef, Logs } from '../../wire/session/logs.ts';
-import { KAFKA_TOPIC } from '../leader/operations.ts';
+import type { KafkaCaller } from '../connection/caller.ts';
+import { COMPACTED_TOPICS_VERSION, KAFKA_TOPIC } from '../leader/operations.ts';
 
-/** Rejects below the active version that compacted topics need. The log need not exist. */
-export async function requireCompactedTopics(logs: Logs, log: string): Promise<void> {
-  try {
-    await logs.invoke(KAFKA_TOPIC, { log, setsMark: 0 });
-  } catch (error) {
-    if (!hasCode(error, ErrorCode.LOG_NOT_FOUND)) throw error;
-  }
+/** Rejects below the active version that compacted topics need. */
+export function requireCompactedTopics({ front }: KafkaCaller): Promise<void> {
+  return front.service.parts.directory.activeVersion.require(COMPACTED_TOPICS_VERSION);
 }
 
 /** Can be repeated. The mark comes first, because it has no effect on a plain log. */

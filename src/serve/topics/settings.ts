@@ -101,7 +101,8 @@ export async function applyTemplate(service: NodeService, template: Template, pl
       ...differences({ retainMs, retainBytes, compressions }, settings),
     });
   });
-  if (settings.replication !== replication) await service.parts.directory.alter(place, { ...NO_CHANGE, replication });
+  if (settings.replication !== replication)
+    await service.parts.directory.alter(place, { ...NO_CHANGE, replication });
 }
 
 function storedOf({ rules, idempotencyWindowMs, keyIndex, compact }: LogState): StoredSettings {

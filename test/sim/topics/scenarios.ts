@@ -137,8 +137,9 @@ async function twoCreations(story: TopicStory): Promise<Race> {
   const check = async (codes: readonly (number | null)[]): Promise<void> => {
     const { TOPIC_ALREADY_EXISTS: EXISTS } = KafkaCode;
     assert.equal(codes, (await story.shape(name)) === '++' ? [0, EXISTS] : [EXISTS, 0]);
+    await story.checkSettings(name);
   };
-  const changes = [story.creation(name, 2, []), story.creation(name, 3, [])] as const;
+  const changes = [story.creation(name, 2), story.creation(name, 3)] as const;
   return { name, changes, allowed: /^(absent|unfinished|\+{2,3})$/, check };
 }
 
