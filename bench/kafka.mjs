@@ -2,7 +2,8 @@
 // settings, which does not sync. The client is franz-go. Linux only; it needs Go, Java, and the jars that
 // `.ci/long kafka-broker` fetches.
 //
-//   node bench/kafka.mjs [--records 500000] [--rate 2000] [--case one,many,small,snappy,plain,read,latency,topics]
+//   node bench/kafka.mjs [--records 500000] [--rate 2000]
+//     [--case one,many,spread,small,snappy,plain,read,latency,topics,create]
 import { execFileSync, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { join } from 'node:path';
@@ -10,7 +11,7 @@ import { createInterface } from 'node:readline';
 import { startBroker } from '../test/external/kafka/broker.mjs';
 import { cpuMicroseconds, here, residentMiB } from './processes.mjs';
 import { journalCounts } from './support/journal-metrics.mjs';
-import { startNode } from './support/nodes.mjs';
+import { Cluster, startNode } from './support/nodes.mjs';
 import { begin, inTurns, report, rounded } from './support/rounds.mjs';
 
 /** The options of Kafka's own start script. */
@@ -30,6 +31,10 @@ const TOPICS_SECONDS = { sidelog: 11, other: 3 };
 const CASES = {
   one: { title: 'One record at a time', flags: ['-mode', 'await'] },
   many: { title: '64 awaited sends', flags: ['-mode', 'await', '-senders', 64] },
+  spread: {
+    title: '128 awaited sends over 24 partitions',
+    flags: ['-mode', 'await', '-senders', 128, '-partitions', 24],
+  },
   small: { title: 'Bulk in 16 KiB batches', flags: ['-mode', 'write', '-batch-bytes', 16_384] },
   snappy: { title: 'Bulk with snappy', flags: ['-mode', 'write', '-snappy'] },
   plain: { title: 'Bulk, uncompressed', flags: ['-mode', 'write'] },
@@ -45,7 +50,7 @@ const CASES = {
 };
 
 const sizes = { records: 500_000, rate: 2000 };
-const { values, wanted, processes, rounds } = begin('kafka', Object.keys(CASES), [], sizes);
+const { values, wanted, processes, rounds } = begin('kafka', [...Object.keys(CASES), 'create'], [], sizes);
 const program = join(processes.folder('programs'), 'load');
 execFileSync('go', ['build', '-o', program], { cwd: join(here, 'support/kafka'), stdio: 'inherit' });
 
@@ -57,6 +62,7 @@ const sides = [
 let topicCount = 0;
 for (const name of Object.keys(CASES))
   if (wanted.includes(name)) await (name === 'topics' ? runTopics() : runCase(name));
+if (wanted.includes('create')) await runCreation();
 console.log('Peak resident memory');
 for (const side of sides)
   console.log(`  ${side.label.padEnd(36)}${rounded(residentMiB(side, 'VmHWM')).padStart(10)} MiB`);
@@ -114,6 +120,15 @@ async function runTopics() {
   );
 }
 
+async function runCreation() {
+  const cluster = await Cluster.start(processes, { flags: ['--kafka'] });
+  const three = { label: 'sidelog, three nodes', address: cluster.addresses[0], child: null };
+  const measure = (side) => runLoad(side, `topic-${topicCount++}`, ['-mode', 'create']);
+  const results = await inTurns([three, ...sides], { rounds, warmRounds: 0 }, measure);
+  report("Creating Connect's 31 partitions", results, 'seconds', 's');
+  await cluster.end();
+}
+
 async function runLoad(side, topic, flags) {
   const common = [
     '-address',
@@ -127,11 +142,12 @@ async function runLoad(side, topic, flags) {
   ];
   const child = spawn(program, [...common, ...flags].map(String), { stdio: ['ignore', 'pipe', 'inherit'] });
   const closed = once(child, 'close');
+  const cpuNow = () => (side.child === null ? 0 : cpuMicroseconds(side));
   let startCpu = 0;
   let sample = null;
   for await (const line of createInterface(child.stdout)) {
-    if (line === '') startCpu = cpuMicroseconds(side);
-    else sample = { ...JSON.parse(line), cpu: cpuMicroseconds(side) - startCpu };
+    if (line === '') startCpu = cpuNow();
+    else sample = { ...JSON.parse(line), cpu: cpuNow() - startCpu };
   }
   await closed;
   if (sample === null) throw new Error(`the load on ${side.label} failed`);

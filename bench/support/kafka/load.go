@@ -16,7 +16,9 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
 const valueSize = 100
@@ -24,7 +26,8 @@ const valueSize = 100
 var (
 	address    = flag.String("address", "", "the broker")
 	topic      = flag.String("topic", "", "the topic, which is created if it is missing")
-	mode       = flag.String("mode", "", "await, paced, write or read")
+	mode       = flag.String("mode", "", "await, paced, write, read or create")
+	partitions = flag.Int("partitions", 1, "await: the records go to this many partitions in turn")
 	senders    = flag.Int("senders", 1, "await: concurrent senders")
 	topics     = flag.Int("topics", 1, "await: spread the senders over this many topics")
 	rate       = flag.Int("rate", 1000, "paced: records per second")
@@ -76,8 +79,14 @@ func topicOf(sender int) string {
 	return fmt.Sprintf("%s-%d", *topic, sender%*topics)
 }
 
-// connect returns a consumer, or a producer that has stored a first record in each topic.
+// connect returns a client for the mode. A producer has stored a first record in each partition of each topic.
 func connect(ctx context.Context) *kgo.Client {
+	if *mode == "create" {
+		client, err := kgo.NewClient(kgo.SeedBrokers(*address), kgo.MetadataMinAge(20*time.Millisecond))
+		check(err)
+		check(client.Ping(ctx))
+		return client
+	}
 	if *mode == "read" {
 		client, err := kgo.NewClient(kgo.SeedBrokers(*address), kgo.ConsumeTopics(*topic))
 		check(err)
@@ -100,15 +109,44 @@ func connect(ctx context.Context) *kgo.Client {
 	if *mode != "write" {
 		options = append(options, kgo.ProducerLinger(0))
 	}
+	if *partitions > 1 {
+		options = append(options, kgo.RecordPartitioner(kgo.RoundRobinPartitioner()))
+	}
 	client, err := kgo.NewClient(options...)
 	check(err)
-	first := make([]*kgo.Record, *topics)
-	for i := range first {
-		first[i] = recordAt(0)
-		first[i].Topic = topicOf(i)
+	if *partitions > 1 {
+		createTopic(ctx, client, *topic, *partitions, "delete")
 	}
-	check(client.ProduceSync(ctx, first...).FirstErr())
+	for range *partitions {
+		first := make([]*kgo.Record, *topics)
+		for i := range first {
+			first[i] = recordAt(0)
+			first[i].Topic = topicOf(i)
+		}
+		check(client.ProduceSync(ctx, first...).FirstErr())
+	}
 	return client
+}
+
+func createTopic(ctx context.Context, client *kgo.Client, name string, count int, policy string) {
+	request := kmsg.NewPtrCreateTopicsRequest()
+	request.Topics = []kmsg.CreateTopicsRequestTopic{{
+		Topic:             name,
+		NumPartitions:     int32(count),
+		ReplicationFactor: -1,
+		Configs:           []kmsg.CreateTopicsRequestTopicConfig{{Name: "cleanup.policy", Value: &policy}},
+	}}
+	response, err := request.RequestWith(ctx, client)
+	check(err)
+	check(kerr.ErrorForCode(response.Topics[0].ErrorCode))
+}
+
+// create creates the three compacted topics of distributed Connect one after another, as Connect does.
+func create(ctx context.Context, client *kgo.Client) result {
+	for _, count := range []int{25, 5, 1} {
+		createTopic(ctx, client, fmt.Sprint(*topic, "-", count), count, "compact")
+	}
+	return result{}
 }
 
 // await lets each sender wait for its acknowledgment before it sends the next record.
@@ -176,7 +214,7 @@ func read(ctx context.Context, client *kgo.Client) result {
 func main() {
 	flag.Parse()
 	loads := map[string]func(context.Context, *kgo.Client) result{
-		"await": await, "paced": paced, "write": write, "read": read,
+		"await": await, "paced": paced, "write": write, "read": read, "create": create,
 	}
 	load, known := loads[*mode]
 	if !known {
