@@ -107,9 +107,22 @@ export const AREAS = {
       'test/external/kafka/pipelines/connect',
       'test/external/kafka/pipelines/debezium',
       'test/external/kafka/pipelines/edge',
+      'test/external/kafka/pipelines/mirror',
+      'test/external/kafka/pipelines/nest',
       'test/external/kafka/pipelines/streams',
     ],
-    needs: ['go', 'javac', 'mvn', 'kcat', 'kafka_long', 'kafka_apps', 'debezium', 'releases'],
+    needs: [
+      'go',
+      'javac',
+      'mvn',
+      'kcat',
+      'kafka_long',
+      'kafka_apps',
+      'kafka_mirror',
+      'nestjs',
+      'debezium',
+      'releases',
+    ],
   },
   idempotency: {
     sources: [
@@ -575,7 +588,13 @@ export const AREAS = {
   dashboard: {
     sources: ['src/page/'],
     tests: ['test/page/'],
-    slow: ['test/page/compaction', 'test/page/consumers', 'test/page/jobs', 'test/page/page', 'test/page/work'],
+    slow: [
+      'test/page/compaction',
+      'test/page/consumers',
+      'test/page/jobs',
+      'test/page/page',
+      'test/page/work',
+    ],
     long: ['test/page/job-ids', 'test/page/on-call'],
     needs: ['chromium'],
   },

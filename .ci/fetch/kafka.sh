@@ -39,3 +39,19 @@ fetch_kafka_apps() {
   timeout 600 mvn -B -q -f "$pom" dependency:copy-dependencies -DoutputDirectory="$jars" \
     -DincludeArtifactIds=kafka-streams,rocksdbjni,connect-file && cp "$pom" "$jars/fetched"
 }
+
+# MirrorMaker 2 and NestJS, for test/external/kafka/pipelines/. Those tests have the same paths.
+fetch_kafka_mirror() {
+  local jars=$cache/kafka/mirror pom=test/external/kafka/pipelines/mirror.pom.xml
+  cmp -s "$pom" "$jars/fetched" && return
+  rm -rf "$jars"
+  timeout 600 mvn -B -q -f "$pom" dependency:copy-dependencies -DoutputDirectory="$jars" \
+    -DincludeArtifactIds=connect-mirror,connect-mirror-client && cp "$pom" "$jars/fetched"
+}
+
+fetch_nestjs() {
+  local folder=$cache/kafka/nestjs
+  local packages=(@nestjs/{common,core,microservices}@12.6.3 kafkajs@2.2.4 reflect-metadata@0.2.2 rxjs@7.8.2)
+  [[ $(cat "$folder/fetched" 2> /dev/null) == "${packages[*]}" ]] && return
+  npm_into "$folder" --ignore-scripts "${packages[@]}" && echo "${packages[*]}" > "$folder/fetched"
+}
