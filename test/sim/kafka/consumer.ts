@@ -39,6 +39,8 @@ export class Consumer implements Reader {
   readonly #options: ConsumerOptions;
   readonly #link: KafkaLink;
   readonly #owned = new Map<string, OwnedLog>();
+  /** The last commit in each log that the member has given up. */
+  readonly #lastCommits = new Map<string, ReturnType<typeof commitRequest>>();
   #member: Member;
 
   constructor(world: ClientWorld, options: ConsumerOptions) {
@@ -60,6 +62,9 @@ export class Consumer implements Reader {
     if (this.#world.isFaulty) await this.#misbehave();
     if (this.#member.mustJoin) return;
     if (this.#owned.size === 0 || prng.chance(0.5)) await this.#member.poll();
+    // A repeated request stands for an attempt that was delayed on an abandoned connection.
+    for (const [log, request] of this.#world.isFaulty ? [] : this.#lastCommits)
+      if (!this.#owned.has(log) && prng.chance(0.3)) await this.#link.call(OFFSET_COMMIT, request);
     // Without faults, rare commits make each handover depend on the commit before it.
     if (!this.#world.isFaulty && prng.chance(0.8)) return;
     for (const owned of this.#owned.values()) await this.#commit(owned);
@@ -80,6 +85,7 @@ export class Consumer implements Reader {
   assign(logs: readonly string[]): void {
     for (const log of logs.filter((name) => !this.#owned.has(name))) {
       this.#link.note('assignment', log);
+      this.#lastCommits.delete(log);
       this.#owned.set(log, { log, sinceMs: this.#world.stage.nowMs, offset: null });
     }
   }
@@ -91,6 +97,9 @@ export class Consumer implements Reader {
       const owned = this.#owned.get(log);
       while (owned !== undefined && isTransient(await this.#commit(owned)) && !this.#world.isFaulty)
         await this.#world.stage.sleep(100);
+      const { membership, hasCoordinator } = this.#member;
+      if (hasCoordinator && !this.#world.isFaulty && typeof owned?.offset === 'number')
+        this.#lastCommits.set(log, commitRequest(membership, log, owned.offset));
       this.#owned.delete(log);
     }
   }

@@ -1,5 +1,5 @@
-// Handovers without a failure. Members join and leave, and leaders move or the active version rises. The group must
-// process every record exactly once.
+// Handovers without a failure. Members join and leave, old commits arrive late, and leaders move or the active version
+// rises. The group must process every record exactly once.
 import { CREATE_TOPICS } from '../../../src/kafka/requests/topics.ts';
 import { KafkaCode } from '../../../src/kafka/protocol/errors.ts';
 import { buildBatch } from '../../../src/wire/batch.ts';
@@ -15,6 +15,7 @@ import type { CommitHistory } from './commits.ts';
 import { Consumer } from './consumer.ts';
 import { transferLeaders } from './failovers.ts';
 import { PARTITIONED_TOPIC } from './group-requests.ts';
+import { repeatCommitsLate } from './late-commits.ts';
 import { type ClientWorld, KafkaLink } from './link.ts';
 import { type GroupProtocol, topicsOf } from './member.ts';
 
@@ -58,6 +59,7 @@ export class Handovers {
 
   async run(): Promise<void> {
     await this.#createTopics();
+    repeatCommitsLate(this.#world.stage, this.#nodes);
     this.#endMs = this.#world.stage.nowMs + SECONDS * 1000;
     const members = [true, false, true].map((isCooperative, i) => this.#consume(`mover-${i}`, isCooperative));
     await Promise.all([this.#append(), this.#disturb(), ...members]);
