@@ -45,6 +45,11 @@ type member struct {
 	done   chan struct{}
 }
 
+// groupErrors explains repeated records: after such an error, a member gives up its partitions without a commit.
+type groupErrors struct{}
+
+func (groupErrors) OnGroupManageError(err error) { log.Print("a member has lost its partitions: ", err) }
+
 func check(err error) {
 	if err != nil {
 		log.Fatal(err)
@@ -78,6 +83,7 @@ func join(ctx context.Context) *member {
 			lose(ctx, client, revoked)
 		}),
 		kgo.OnPartitionsLost(lose),
+		kgo.WithHooks(groupErrors{}),
 	)
 	go func() {
 		defer close(m.done)
