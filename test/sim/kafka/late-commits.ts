@@ -41,6 +41,8 @@ export function repeatCommitsLate({ prng, counters }: Stage, nodes: readonly Sim
       const { term } = leader.group;
       const earlier = seen.filter((commit) => commit.log === log);
       repeat(earlier.filter((commit) => commit.leader !== leader || commit.term !== term));
+      // Commits of one turn share an entry, in which the next one would hide that one.
+      leader.writes.flushPositions();
       request(session, op, id, new Reader(payload));
       repeat(earlier.filter((commit) => commit.stamp < stamp));
       seen.push({ payload, log, stamp, leader, term });
