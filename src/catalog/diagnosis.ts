@@ -4,6 +4,7 @@
 //
 // A "problem" either stops writes, or can be resolved by waiting or by the cluster. Scripts wait for problems
 // to clear. Everything else must be a "note", or a rolling upgrade would wait forever.
+import { KAFKA_GROUPS_LOG } from '../wire/hidden-logs.ts';
 import type { Catalog } from './catalog.ts';
 import { memberOn } from './members.ts';
 import { pickServers, serversOf } from './placement.ts';
@@ -80,7 +81,9 @@ function outageOf(catalog: Catalog, sight: StatusSight, judged: JudgedLog): Find
 
 function wayBack(catalog: Catalog, sight: StatusSight, log: CatalogLog, down: JudgedReplica[]): string {
   const isCatalogUp = log !== catalog.own && hasMajority(sight.health, catalog.own);
-  const command = isCatalogUp ? `sidelog cluster recover ${log.name}` : 'sidelog recover';
+  // No command can name the coordinator's log. It is replaced once its nodes are removed (plan.ts).
+  const recovery = log.name === KAFKA_GROUPS_LOG ? 'remove --force NODE' : `recover ${log.name}`;
+  const command = isCatalogUp ? `sidelog cluster ${recovery}` : 'sidelog recover';
   if (down.every(({ isRemoved }) => isRemoved)) {
     return `a removed or replaced node cannot come back: ${command}`;
   }
