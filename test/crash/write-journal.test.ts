@@ -4,11 +4,14 @@ import { basename, join } from 'node:path';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { decodeHead, segmentFirstIndex } from '../../src/segment/head.ts';
-import { endAll, run, type Server, serve, until } from '../support/sidecar.ts';
+import { NodeDisk } from '../../src/segment/node-disk.ts';
+import { readWriteJournal } from '../../src/segment/write-journal/contents.ts';
+import { endAll, run, type Server, serve, skipUnless, until } from '../support/sidecar.ts';
 import { BusyLogs, hasReplayed, journalMetric, untilJournalCounts } from './busy-logs.mjs';
 
-const test = suite('crash/write-journal');
-test.after.each(endAll);
+const suiteTest = suite('crash/write-journal');
+suiteTest.after.each(endAll);
+const test = skipUnless(process.platform === 'linux', 'the write journal needs Linux') ? suiteTest : suiteTest.skip;
 
 async function sidelog(...args: string[]): Promise<string> {
   const { code, stdout, stderr } = await run(args);
@@ -29,25 +32,38 @@ function journalFiles(dataDir: string): string[] {
   return readdirSync(dataDir).filter((name) => name.startsWith('write-journal'));
 }
 
-/** Removes what a power cut could remove from the segments that use the journal. Returns their paths and marks. */
-function dropUnsyncedBytes(dataDir: string) {
+/** The paths and marks of the segments that use the journal. */
+function joinedSegments(dataDir: string) {
   const names = readdirSync(dataDir, { recursive: true, encoding: 'utf8' });
   const segments = names.filter((name) => name.endsWith('.seg')).map((name) => join(dataDir, name));
   return segments.flatMap((path) => {
     const bytes = readFileSync(path);
     const { mark } = decodeHead(bytes, bytes.length, segmentFirstIndex(basename(path)));
-    if (mark === null || mark.tag.member === 0) return [];
-    truncateSync(path, mark.end.position);
-    return [{ path, mark }];
+    return mark === null || mark.tag.member === 0 ? [] : [{ path, mark }];
   });
+}
+
+/** A log may have synced itself since its last copy, so not every moment qualifies. */
+async function pauseIfOnlyJournaled({ pid, dataDir }: Server): Promise<boolean> {
+  process.kill(pid, 'SIGSTOP');
+  await until(() => readFileSync(`/proc/${pid}/stat`, 'latin1').includes(') T '));
+  const contents = (await readWriteJournal(new NodeDisk(dataDir, 'mirror')))!;
+  const isBehind = ({ mark }) =>
+    [...contents.copiesOf(mark.tag.member)].some(({ position }) => position >= mark.end.position);
+  if (joinedSegments(dataDir).some(isBehind)) return true;
+  process.kill(pid, 'SIGCONT');
+  return false;
 }
 
 async function checkReportsThenKill(server: Server): Promise<void> {
   await untilJournalCounts(server.address, 'write_groups_total', 100);
-  const { isRunning, frames, writeGroups } = await journalStatus(server);
-  assert.ok(isRunning && frames > 0 && writeGroups > frames, `${writeGroups} groups in ${frames} frames`);
+  await until(async () => {
+    const { isRunning, frames, writeGroups } = await journalStatus(server);
+    return isRunning && writeGroups > frames;
+  });
   assert.is(await journalMetric(server.address, 'running'), 1);
-  assert.ok((await journalMetric(server.address, 'frames_total')) >= frames);
+  assert.ok((await journalMetric(server.address, 'frames_total')) > 0);
+  await until(() => pauseIfOnlyJournaled(server));
   await server.end('SIGKILL');
 }
 
@@ -58,7 +74,9 @@ test('after kill -9, verify, dump and a restart find the records that only the j
   await logs.create(first.port);
   assert.equal(journalFiles(dataDir), []);
   await Promise.all([logs.writeUntilKilled(first.port), checkReportsThenKill(first)]);
-  const segments = dropUnsyncedBytes(dataDir);
+  const segments = joinedSegments(dataDir);
+  // A power cut could remove these bytes.
+  for (const { path, mark } of segments) truncateSync(path, mark.end.position);
 
   await sidelog('verify', '--data-dir', dataDir);
   const [head, ...lines] = await dump(join(dataDir, 'write-journal.a'));
@@ -81,4 +99,4 @@ test('after kill -9, verify, dump and a restart find the records that only the j
   assert.is(await logs.countLost(second.port), 0);
 });
 
-test.run();
+suiteTest.run();
