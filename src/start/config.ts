@@ -164,7 +164,7 @@ export const SETTINGS: readonly Setting[] = [
   { key: 'httpOrigin', kind: 'list', fallback: [], hint: 'ORIGIN', help: 'CORS origin that may use the HTTP API, such as https://app.example or * (repeatable)' },
   { key: 'linkListen', kind: 'address', fallback: null, hint: 'HOST:PORT', help: 'a plaintext port that serves only signed links, for browsers' },
   { key: 'linkSecretFile', kind: 'path', fallback: null, hint: 'FILE', help: 'secrets that sign links, one per line, each followed by the logs it covers' },
-  { key: 'kafka', kind: 'flag', fallback: false, help: "also serve Kafka's clients on --listen; each log is a topic with one partition" },
+  { key: 'kafka', kind: 'flag', fallback: false, help: "also serve Kafka's clients on --listen; each log is a topic" },
   {
     key: 'kafkaAdvertise', kind: 'address', fallback: null, hint: 'HOST:PORT',
     help: "where Kafka's clients reach this node (default: the TLS server name or the address of their connection)",

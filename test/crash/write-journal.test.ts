@@ -11,7 +11,9 @@ import { BusyLogs, hasReplayed, journalMetric, untilJournalCounts } from './busy
 
 const suiteTest = suite('crash/write-journal');
 suiteTest.after.each(endAll);
-const test = skipUnless(process.platform === 'linux', 'the write journal needs Linux') ? suiteTest : suiteTest.skip;
+const test = skipUnless(process.platform === 'linux', 'the write journal needs Linux')
+  ? suiteTest
+  : suiteTest.skip;
 
 async function sidelog(...args: string[]): Promise<string> {
   const { code, stdout, stderr } = await run(args);

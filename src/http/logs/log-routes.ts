@@ -1,6 +1,8 @@
 // /v1/logs and /v1/logs/NAME: list, create, describe, alter and delete logs, in JSON.
+import { ErrorCode, ProtocolError } from '../../wire/errors.ts';
 import { NAME_SIZE_MAX, NONE } from '../../wire/limits.ts';
 import { ADD_PARTITIONS, PartitionAction } from '../../wire/operations/topics.ts';
+import { partitionName } from '../../wire/partitions.ts';
 import { requireKeyIndexes } from '../../wire/session/keyed-logs.ts';
 import type { LogRef, LogState } from '../../wire/session/logs.ts';
 import { NO_NOTE } from '../../wire/streams/stream.ts';
@@ -45,8 +47,7 @@ export const LOG: Methods = {
   async PATCH(call) {
     const { partitions, recreatePartition, ...change } = await bodyOf(call, CHANGE_FIELDS);
     const target = await targetOf(call);
-    if (recreatePartition !== undefined)
-      await addPartitions(call, target, PartitionAction.RECREATE, recreatePartition);
+    if (recreatePartition !== undefined) await recreateOffline(call, target, recreatePartition);
     const warning = change.compact === true ? await positionsWarning(call.logs, target) : undefined;
     await call.logs.alter(target, change);
     // Growth cannot be undone, so it comes after the changes that may be refused.
@@ -122,6 +123,15 @@ async function addPartitions(
   value: number,
 ): Promise<void> {
   await logs.invoke(ADD_PARTITIONS, { log: ref.log, logUid: ref.logUid, action, value });
+}
+
+/** The op also runs for a partition that exists, because it then finishes an interrupted attempt. */
+async function recreateOffline(call: Call, ref: LogRef, index: number): Promise<void> {
+  const { offlinePartitions = [] } = await describe(call, ref);
+  await addPartitions(call, ref, PartitionAction.RECREATE, index);
+  if (offlinePartitions.includes(index)) return;
+  const message = `the partition ${partitionName(ref.log, index)} is not offline, so it keeps its records`;
+  throw new ProtocolError(ErrorCode.INVALID_ARGUMENT, { field: 'recreatePartition', message });
 }
 
 /** The settings that are stored as log entries, and so are applied after the log is created. */

@@ -216,6 +216,12 @@ async function createTopic(caller: KafkaCaller, log: string): Promise<void> {
     const message = `the topic ${log} does not exist, and "${caller.identity.name}" needs admin to create it`;
     throw new KafkaRefusal(KafkaCode.UNKNOWN_TOPIC_OR_PARTITION, message);
   }
+  // A plain log could never get partitions, and would keep the topic from being undeleted.
+  const deleted = caller.front.service.parts.directory.listDeleted(log).find(({ name }) => name === log);
+  if (deleted?.settings.partitionCount !== undefined) {
+    const message = `the partitioned topic ${log} is in the trash: undelete it, or create it explicitly`;
+    throw new KafkaRefusal(KafkaCode.UNKNOWN_TOPIC_OR_PARTITION, message);
+  }
   try {
     await caller.logs.create(log, DEFAULT_SETTINGS);
   } catch (error) {

@@ -73,6 +73,13 @@ async function listed(): Promise<string[]> {
 const remove = (): Promise<unknown> =>
   node.finish(client.call(DELETE_TOPICS, { names: [name], timeoutMs: 0 }));
 
+test('a client does not automatically replace a deleted partitioned topic with a plain log', async () => {
+  await create(2);
+  await remove();
+  assert.is((await node.finish(client.metadata([name], true))).topics[0]!.error, UNKNOWN);
+  assert.is(await create(3), 0);
+});
+
 test('each partition has its own records, offsets and size', async () => {
   assert.is(await create(2), 0);
   for (const [index, value] of [

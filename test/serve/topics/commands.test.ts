@@ -160,6 +160,7 @@ test('a partition that the trash lacks is offline until it is recreated', async 
   assert.match(await user.refusal('log alter gap --retain-time 1d'), '--recreate-partition 1');
   const { notes } = (await (await fetch(`http://${server.address}/status`)).json()) as { notes: string[] };
   assert.match(notes.join(), 'gap.p1 is offline');
+  assert.match(await user.refusal('log alter gap --recreate-partition 0'), 'gap.p0 is not offline');
   await user.lines('log alter gap --recreate-partition 1');
   assert.equal(await user.contents('gap'), ['0', '']);
   const { compact, retainMs } = await user.http('GET', 'logs/gap.p1');
