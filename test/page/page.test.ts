@@ -41,8 +41,8 @@ inBrowser('shows logs, readers and records live, by keyboard, and asks nobody el
   await browser.sees('#records', /k binary00 ff .* k <img src=x onerror=alert\(1\)> .* k first/);
   await browser.sees('#settings', /Durability fsync.* Retention /);
   const asked = new Set(browser.requests.filter((url) => url !== 'data:,'));
-  const paths = ['', 'events?log=', 'events?log=default', 'v1/logs/default'];
-  assert.equal([...asked], paths.map((path) => `http://${server.address}/${path}`));
+  const paths = ['', 'events?log=', 'events?log=default', 'v1/logs/default', 'v1/logs/default/consumers'];
+  assert.equal([...asked].sort(), paths.map((path) => `http://${server.address}/${path}`));
   assert.equal(browser.faults, []);
   assert.is(await server.end(), 0);
   await browser.sees('#state', /No connection/);
