@@ -79,12 +79,15 @@ const COMMANDS: readonly LogCommand[] = [
     summary: 'show a log and its settings',
     options: {},
     prepare: ({ values, operands }) => async (client) => {
-      const own = await withIndexProgress(client, await withStreamFacts(values, await client.logs.describe(operands[0]!)));
+      const described = await withStreamFacts(values, await client.logs.describe(operands[0]!));
+      const own = await withIndexProgress(client, described);
       const { partitionLogs, ...description } = await withPartitions(client, own);
       const hasStatus = 'compact' in description && description.compact === true && partitionLogs === undefined;
       const compaction = hasStatus ? await compactionStatus(client, description.log) : null;
       const groups = await findConsumerGroups(values, description.log, partitionLogs !== undefined);
-      const extras = { partitionLogs, ...(compaction && { compaction }), ...(groups.length > 0 && { consumerGroups: groups }) };
+      const extras = {
+        partitionLogs, ...(compaction && { compaction }), ...(groups.length > 0 && { consumerGroups: groups }),
+      };
       if (wantsJson(values)) return printJson({ ...description, ...extras });
       void writeStdout(fieldTable(description, compaction));
       if (partitionLogs?.length) void writeStdout(`\n${partitionTable(partitionLogs)}`);
@@ -199,7 +202,9 @@ function prepareAlter({ values, operands }: CommandInput): (client: Client) => P
   };
 }
 
-async function confirmAlteration(client: Client, values: OptionValues, log: string, changes: LogAlteration): Promise<void> {
+async function confirmAlteration(
+  client: Client, values: OptionValues, log: string, changes: LogAlteration,
+): Promise<void> {
   const deletes = changes.retainMs || changes.retainBytes || changes.dropRead;
   const logs = deletes ? await recordLogsOf(client, values, log) : [];
   const retention = await effectOnRecords(logs, (one) => effectOfRetention(client, one, changes));
@@ -383,7 +388,8 @@ function tableOf(logs: readonly (ListedLog & TopicSummary)[], timeColumn: string
     const range = records === undefined ? [String(committedEnd - logStart), String(logStart)] : [String(records), '-'];
     return [
       // Even an empty log has bytes: none means that no node with a copy has answered.
-      log, ...(bytes === 0 ? ['?', '?', '?'] : [...range, formatSize(bytes)]), durability, shown('created', created), logUid,
+      log, ...(bytes === 0 ? ['?', '?', '?'] : [...range, formatSize(bytes)]),
+      durability, shown('created', created), logUid,
       ...(marks ? [compact ? 'yes' : 'no'] : []), ...(hasTopics ? [partitionsCell(one)] : []),
     ];
   });

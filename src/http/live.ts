@@ -170,7 +170,8 @@ async function sightOf(facts: SidecarFacts, remote: RemoteWork): Promise<NodeSna
 /** A partition that no head counts is shown as a plain log. */
 function roleOf({ directory }: SidecarFacts['node'], name: string): TopicRole | null {
   const log = directory.find(name)?.log;
-  if (log === undefined || (log.settings.partition !== undefined && countingHeadOf(directory, log) === null)) return null;
+  if (log === undefined) return null;
+  if (log.settings.partition !== undefined && countingHeadOf(directory, log) === null) return null;
   return topicRoleOf(directory, log);
 }
 

@@ -92,7 +92,10 @@ export class SharedSync {
   }
 }
 
-/** Waits for all before it throws, so that no work is in progress after a failure. A shortage, which passes, hides no other error. */
+/**
+ * Waits for all before it throws, so that no work is in progress after a failure. A shortage, which passes, hides no
+ * other error.
+ */
 export async function allOrThrow(work: readonly Promise<void>[]): Promise<void> {
   const results = await Promise.allSettled(work);
   const errors = results.flatMap((result) => (result.status === 'rejected' ? [result.reason as unknown] : []));

@@ -13,7 +13,9 @@ import { DamageError } from './damage.ts';
 import type { DamageRange } from './damage.ts';
 import { removeIfThere } from './handles.ts';
 import type { HandleCache } from './handles.ts';
-import { endBefore, indexFirstIndex, indexName, MARK_SLOT_SIZE, needsJournal, showsEnd, TEMPORARY_SUFFIX } from './head.ts';
+import {
+  endBefore, indexFirstIndex, indexName, MARK_SLOT_SIZE, needsJournal, showsEnd, TEMPORARY_SUFFIX,
+} from './head.ts';
 import type { LogEnd } from './head.ts';
 import { listSegments, noSegment, readHeads, unknownEnd } from './heads-read.ts';
 import type { ReadSegment } from './heads-read.ts';

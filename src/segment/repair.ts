@@ -146,7 +146,8 @@ export async function acceptLoss(
   const file = await disk.open(segment.path, 'write');
   try {
     const scan = new Scan(segment.end.copy(), {
-      file, limit: Math.max(await file.size(), segment.end.position), bodiesFrom: 0, controlBodies: true, visit: null, betweenReads: yieldTurn,
+      file, limit: Math.max(await file.size(), segment.end.position), bodiesFrom: 0, controlBodies: true, visit: null,
+      betweenReads: yieldTurn,
     });
     await scan.run();
     await file.truncate(scan.end.position);

@@ -79,7 +79,9 @@ export class SegmentWriter {
       growing.catch(() => {});
       return null;
     }
-    for (const { slab, from, to } of group.parts) file!.writeNow(slab.buffer, from, to - from, slab.filePosition + from);
+    for (const { slab, from, to } of group.parts) {
+      file!.writeNow(slab.buffer, from, to - from, slab.filePosition + from);
+    }
     this.#entries += group.batchCount;
     group.writeIndex(index);
     index.ensureRoom(2 * group.batchCount + ENTRIES_AHEAD)?.catch(() => {});

@@ -85,7 +85,9 @@ function createLog(service: NodeService, client: Client, id: number, payload: Re
     if (restoreUid !== undefined) await allowUndelete(service, identity, request.log, restoreUid);
     else requireUnreservedName(directory, request.log);
     requireRoomForLog(service);
-    const { log } = restoreUid !== undefined ? await undelete(service, request.log, restoreUid) : await directory.create(request.log, settings);
+    const { log } = restoreUid !== undefined
+      ? await undelete(service, request.log, restoreUid)
+      : await directory.create(request.log, settings);
     context.logEvent('info', restoreUid === undefined ? 'log created' : 'log restored', { log: log.name, uid: log.uid });
     const logUid = Buffer.from(log.uid, 'hex');
     return (w) => createLogResponse.write(w, { logUid, uid: logUid });
