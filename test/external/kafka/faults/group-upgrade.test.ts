@@ -2,7 +2,6 @@
 // and then through `sidelog cluster upgrade`, which gives them a coordinator.
 import { setTimeout as delay } from 'node:timers/promises';
 import { suite } from 'uvu';
-import * as assert from 'uvu/assert';
 import { COORDINATOR_VERSION } from '../../../../src/kafka/leader/operations.ts';
 import { current, testEachRelease } from '../../../releases/release.ts';
 import { endAll, until } from '../../../support/sidecar.ts';
@@ -47,7 +46,8 @@ testEachRelease(
       `# read again because of cluster upgrade: ${repeats().map((count, i) => count - before[i]!)}`,
     );
     await load.finish();
-    assert.ok(await isCoordinated());
+    // A new leader of the coordinator's log counts the members only after their next heartbeat.
+    await until(isCoordinated, WAIT_MS);
   },
   ({ activeVersion }) => activeVersion === COORDINATOR_VERSION.version - 1,
 );
