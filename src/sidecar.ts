@@ -224,7 +224,10 @@ async function bringUp(
 
 function checkThreadPool(logger: Logger): number {
   const threadPool = threadPoolSize(process.env['UV_THREADPOOL_SIZE']);
-  if (threadPool <= POOL_RESERVED) logger.log('warn', 'small thread pool', { threadPool, effect: 'syncs and reads wait for each other; unset UV_THREADPOOL_SIZE' });
+  if (threadPool <= POOL_RESERVED) {
+    const effect = 'syncs and reads wait for each other; unset UV_THREADPOOL_SIZE';
+    logger.log('warn', 'small thread pool', { threadPool, effect });
+  }
   return threadPool;
 }
 

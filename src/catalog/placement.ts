@@ -92,7 +92,14 @@ function bestServers(
   function rank(node: CatalogNode): readonly number[] {
     const { nodeId, zone } = node;
     const { freeBytes, isDiskStuck } = health.get(nodeId)!;
-    return [isFull(node, loads) ? 1 : 0, isDiskStuck ? 1 : 0, freeBytes < FREE_BYTES_MIN ? 1 : 0, zone !== '' && zones.has(zone) ? 1 : 0, order.get(nodeId) ?? 0, -freeBytes];
+    return [
+      isFull(node, loads) ? 1 : 0,
+      isDiskStuck ? 1 : 0,
+      freeBytes < FREE_BYTES_MIN ? 1 : 0,
+      zone !== '' && zones.has(zone) ? 1 : 0,
+      order.get(nodeId) ?? 0,
+      -freeBytes,
+    ];
   }
 }
 

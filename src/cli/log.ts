@@ -187,7 +187,8 @@ function prepareAlter({ values, operands }: CommandInput): (client: Client) => P
   const given = Object.entries({ ...changes, partitions, recreatePartition });
   const changed = given.filter(([, value]) => value !== undefined);
   if (changed.length === 0) {
-    throw new CliError(`nothing to change: give ${Object.keys(ALTER_OPTIONS).map((name) => `--${name}`).join(', ')}`, Exit.usage);
+    const flags = Object.keys(ALTER_OPTIONS).map((name) => `--${name}`);
+    throw new CliError(`nothing to change: give ${flags.join(', ')}`, Exit.usage);
   }
   return async (client) => {
     if (values['yes'] !== true) await confirmAlteration(client, values, log, changes);

@@ -4,8 +4,8 @@
 // write journal. It has no timer: batches that queue up during one sync are the next group.
 //
 // Invariants: durable(index) is reported only after the write, the sync, the naming of the file and the mark, or
-// after the sync of its copy in the write journal; a failed sync or write is never repeated; durableIndex ≤ lastIndex;
-// a report carries the generation in which its group was taken.
+// after the sync of its copy in the write journal; a failed sync or write is never repeated;
+// durableIndex ≤ lastIndex; a report carries the generation in which its group was taken.
 import { DiskError, isShortage } from '../index/disk.ts';
 import type { OffsetIndex } from '../index/offset-index.ts';
 import { appendTime, baseOffset, batchCount, batchTerm } from '../wire/batch.ts';

@@ -156,8 +156,11 @@ class LogCheck {
       this.#end = segment.end.copy();
       const size = await file.size();
       if (newest) {
-        if (!showsEnd(decoded.mark)) this.#damage.push(unknownEnd(segment, await this.#validEnd(file, segment.end, size)));
-        else this.#unsyncedBytes = Math.max(0, size - (await this.#validEnd(file, segment.end, size)).position);
+        if (!showsEnd(decoded.mark)) {
+          this.#damage.push(unknownEnd(segment, await this.#validEnd(file, segment.end, size)));
+        } else {
+          this.#unsyncedBytes = Math.max(0, size - (await this.#validEnd(file, segment.end, size)).position);
+        }
       } else {
         if (size > segment.end.position) this.#damage.push(behindEnd(segment.path, segment.end));
         await this.#checkIndex(segment, file, expected);

@@ -97,7 +97,8 @@ function createLog(service: NodeService, client: Client, id: number, payload: Re
 /** @throws ProtocolError */
 export function requireRoomForLog({ parts: { context, directory } }: NodeService): void {
   if (!context.space.admits(RoomFor.SMALL_STATE, NEW_LOG_SIZE) && directory.cluster?.hasRoomElsewhere !== true) {
-    throw new ProtocolError(ErrorCode.STORAGE_FULL, { message: context.space.reason || 'the disk is nearly full', retryAfterMs: 1000 });
+    const message = context.space.reason || 'the disk is nearly full';
+    throw new ProtocolError(ErrorCode.STORAGE_FULL, { message, retryAfterMs: 1000 });
   }
 }
 

@@ -91,7 +91,10 @@ export interface SimOptions {
   readonly joinsLate: number;
 }
 
-export const WORLD_KINDS = ['operator', 'groups', 'fair', 'queues', 'schedules', 'cron', 'forwards', 'keys', 'key-index', 'key-streams', 'compaction', 'kafka', 'bucket', 'rollouts', 'partial', 'mix', 'journal'] as const;
+export const WORLD_KINDS = [
+  'operator', 'groups', 'fair', 'queues', 'schedules', 'cron', 'forwards', 'keys', 'key-index', 'key-streams',
+  'compaction', 'kafka', 'bucket', 'rollouts', 'partial', 'mix', 'journal',
+] as const;
 export type WorldKind = (typeof WORLD_KINDS)[number];
 
 export interface OptionWishes {

@@ -50,7 +50,10 @@ class Replica {
   }
 }
 
-/** Requests may fail until the groups have settled. After that, each must succeed, and each replica must handle some. */
+/**
+ * Requests may fail until the groups have settled.
+ * After that, each must succeed, and each replica must handle some.
+ */
 async function expectService(label: string, replicas: readonly Replica[]): Promise<void> {
   const startMs = performance.now();
   const worksEverywhere = async (): Promise<boolean> => {
