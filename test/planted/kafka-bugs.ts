@@ -86,8 +86,13 @@ export const kafkaBugs: readonly Patch[] = [
   },
   {
     file: STAMPS,
-    find: `tableId !== this.id`,
-    replace: `(tableId !== this.id && !MUT('kafka-stamp-outlives-leader'))`,
+    find: `tableId === this.id`,
+    replace: `(tableId === this.id || MUT('kafka-stamp-outlives-leader'))`,
+  },
+  {
+    file: 'src/kafka/leader/handlers.ts',
+    find: `if (fields.stamp !== undefined)`,
+    replace: `if (fields.stamp !== undefined && !MUT('kafka-read-does-not-fence'))`,
   },
   {
     file: GROUP,

@@ -147,6 +147,8 @@ export class Coordinator {
         return group.heartbeat(identity, request, context);
       case 'stamp':
         return { stamp, ...judgeCommits(group, identity, request, context) };
+      case 'fence':
+        return { stamp, topics: [...topicsOf(group)] };
       case 'describe':
         return describeFor(identity, group, context);
     }
@@ -272,6 +274,10 @@ function mixedProtocols(joinCode: KafkaCode | null): KafkaError {
   return new KafkaRefusal(joinCode, message);
 }
 
+function topicsOf(group: Group): ReadonlySet<string> {
+  return new Set([...group.members.values()].flatMap((member) => member.topics));
+}
+
 /** A client that is not a member may commit in the topics that no member reads. */
 function judgeCommits(
   group: Group,
@@ -285,7 +291,7 @@ function judgeCommits(
     const verdicts = partitions.map((partition) => group.judgeCommit(member, generation, partition));
     return { sessionMs: member.sessionMs, verdicts };
   }
-  const topics = new Set([...group.members.values()].flatMap((member) => member.topics));
+  const topics = topicsOf(group);
   const codeOf = (topic: string): KafkaCode =>
     topics.has(topic) ? KafkaCode.UNKNOWN_MEMBER_ID : KafkaCode.NONE;
   return { sessionMs: 0, verdicts: partitions.map(({ topic }) => ({ code: codeOf(topic), logUid: '' })) };

@@ -133,6 +133,8 @@ export const CALLS = {
   reconcile: { request: reconcileRequest, response: reconcileResponse },
   /** Decides whether the sender may commit in these partitions. A generation below 0 stands for a non-member. */
   stamp: { request: struct({ ...senderFields, partitions }), response: stampResponse },
+  /** The current stamp, and the topics in which a member may have a predecessor. No client sees the response. */
+  fence: { request: nothing, response: struct({ stamp: int64, topics: array(string) }) },
   /** The next three leave out the members that have no topic which the caller may consume. */
   describe: { request: nothing, response: describedGroup },
   list: { request: nothing, response: array(struct({ name: string, ...summaryFields })) },

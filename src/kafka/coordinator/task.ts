@@ -20,7 +20,7 @@ import { appendGroup, readGroups } from './store.ts';
 const WAIT_MS_MAX = 1_000;
 const TICK_EVERY_MS = 250;
 /** These calls work even if their group cannot be stored. */
-const UNSTORED_CALLS: readonly CallName[] = ['issue', 'stamp', 'describe', 'list', 'readers'];
+const UNSTORED_CALLS: readonly CallName[] = ['issue', 'stamp', 'fence', 'describe', 'list', 'readers'];
 
 interface Waiter {
   readonly group: string;

@@ -80,7 +80,7 @@ export async function callCoordinator<Name extends CallName>(
 }
 
 /** Makes a call that only reads. Resolves with null if no client has ever needed the coordinator. */
-export async function askCoordinator<Name extends 'describe' | 'list'>(
+export async function askCoordinator<Name extends 'describe' | 'list' | 'fence'>(
   caller: KafkaCaller,
   group: string,
   name: Name,

@@ -44,9 +44,12 @@ export class StampedCommits {
     return caller.front.nowMs + Math.min(STAMP_USE_MS, Math.max(WAIT_MS_MIN, sessionMs / 3));
   }
 
-  /** Resolves with the group's position, or NONE. Rejects with a transient error while a lease from version 6 lasts. */
-  async read({ logs }: KafkaCaller, group: string, log: string): Promise<number> {
-    const request = { ...NO_CLAIM, log, group, action: LeaseAction.READ };
+  /**
+   * Resolves with the group's position, or NONE. No commit with a stamp below `stamp` changes it afterwards. Rejects
+   * with a transient error while a lease from version 6 lasts.
+   */
+  async read({ logs }: KafkaCaller, group: string, log: string, stamp?: number): Promise<number> {
+    const request = { ...NO_CLAIM, log, group, stamp, action: LeaseAction.READ };
     const { isHeld, position, tableId = 0 } = await logs.invoke(KAFKA_LEASE, request);
     if (isHeld === 1) throw new ProtocolError(ErrorCode.FENCED);
     if (this.#tableIds.size >= TABLE_IDS_MAX) this.#tableIds.clear();

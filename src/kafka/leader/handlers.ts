@@ -88,6 +88,7 @@ async function changeLease(
   const isRead = fields.action === LeaseAction.READ;
   if (!isRead && !leases.acquire(fields, fields.action === LeaseAction.ACQUIRE_AFTER_HOLDER, nowMs))
     return response(false);
+  if (fields.stamp !== undefined) stamps.advance(fields.group, fields.stamp, nowMs);
   const result = isRead ? { ...response(false), tableId: stamps.id } : response(true);
   // The log's next reader must find the last commit of the previous one.
   replica.writes.flushPositions();

@@ -97,14 +97,19 @@ export const LeaseAction = {
   RENEW: 2,
   /** `leaseMs` is the time for which the other members must still wait. */
   RELEASE: 3,
-  /** Changes no lease. A group that has a coordinator reads its position with this. */
+  /** Changes no lease. Reads the position of a group that has a coordinator, and fences the commits below `stamp`. */
   READ: 4,
 } as const;
 export type LeaseAction = (typeof LeaseAction)[keyof typeof LeaseAction];
 
+const stampTlv = tlv(3, true, u64);
+
 export const KAFKA_LEASE = logOperation({
   op: Op.KAFKA_LEASE,
-  request: layout({ ...claimFields, action: oneOf(...Object.values(LeaseAction)) }, { logUid: logUidTlv }),
+  request: layout(
+    { ...claimFields, action: oneOf(...Object.values(LeaseAction)) },
+    { logUid: logUidTlv, stamp: stampTlv },
+  ),
   /** `isHeld` is 0 if the leader knows no current holder, as after an election. */
   response: answer(
     { isGranted: u8, isHeld: u8, logUid: id16, position: u64OrNone },
@@ -124,7 +129,7 @@ export const KAFKA_LEASE = logOperation({
  */
 export const KAFKA_COMMIT = logOperation({
   op: Op.KAFKA_COMMIT,
-  request: layout({ ...claimFields, offset: u64OrNone }, { logUid: logUidTlv, stamp: tlv(3, true, u64) }),
+  request: layout({ ...claimFields, offset: u64OrNone }, { logUid: logUidTlv, stamp: stampTlv }),
   response: putPositionResponse,
   permission: 'consume',
   version: ({ stamp }) => (stamp === undefined ? GROUPS_VERSION : COORDINATOR_VERSION),

@@ -2,8 +2,9 @@
 import { ErrorCode, hasCode } from '../../wire/errors.ts';
 import { NONE } from '../../wire/limits.ts';
 import type { KafkaCaller } from '../connection/caller.ts';
+import type { CallResponse } from '../coordinator/messages.ts';
 import { byTopic } from '../groups/consumer-protocol.ts';
-import { hasCoordinator, within } from '../groups/coordinator-calls.ts';
+import { askCoordinator, hasCoordinator, within } from '../groups/coordinator-calls.ts';
 import { positionNameOf } from '../groups/names.ts';
 import { FINDINGS_MAX } from '../groups/survey.ts';
 import { KafkaCode, KafkaError, KafkaRefusal } from '../protocol/errors.ts';
@@ -95,6 +96,8 @@ class OffsetFetchRun {
   readonly #dueMs: number;
   /** The number of topics that the request has not named itself. */
   #foundCount = 0;
+  /** By group. The partitions of a group share one call to the coordinator. */
+  readonly #fences = new Map<string, Promise<CallResponse<'fence'> | null>>();
 
   constructor({ caller, version }: KafkaCall) {
     this.#caller = caller;
@@ -157,12 +160,25 @@ class OffsetFetchRun {
       caller.places.forget(log);
       if (!isNamed || !hasCoordinator(caller)) return await caller.logs.position({ log }, group);
       if (caller.front.nowMs >= this.#dueMs) throw new KafkaError(GROUP_BUSY);
-      return await within(caller, this.#dueMs, caller.front.commits.read(caller, group, log));
+      return await within(caller, this.#dueMs, this.#readFenced(group, topic, log));
     } catch (error) {
       if (error instanceof KafkaError && error.code === KafkaCode.UNKNOWN_TOPIC_OR_PARTITION) return NONE;
       if (hasCode(error, ErrorCode.POSITION_NOT_FOUND) || hasCode(error, ErrorCode.LOG_NOT_FOUND))
         return NONE;
       throw error;
     }
+  }
+
+  /** The asker may be the partition's next reader, which a delayed commit of the previous one must not overtake. */
+  async #readFenced(group: string, topic: string, log: string): Promise<number> {
+    const caller = this.#caller;
+    if (!this.#fences.has(group)) this.#fences.set(group, askCoordinator(caller, group, 'fence'));
+    const fence = await this.#fences.get(group);
+    return caller.front.commits.read(
+      caller,
+      group,
+      log,
+      fence?.topics.includes(topic) ? fence.stamp : undefined,
+    );
   }
 }

@@ -131,8 +131,8 @@ test('a member notices neither a crash of the coordinator nor an election in its
   assert.equal([await member.commit(3), await member.heartbeat(), await member.position()], [0, 0, 3]);
 });
 
-test("a commit that was stamped before a handover cannot replace the successor's, even after an election", async () => {
-  const [member, log] = await startMember();
+/** Stamps a commit of the offset 5 now. The returned function delivers it, and resolves with whether it was refused. */
+async function delayCommit(member: Member, log: string): Promise<() => Promise<boolean>> {
   const claim = { ...NO_CLAIM, log, group: log };
   const read = { ...claim, action: LeaseAction.READ };
   const { tableId } = await story.use(member.node, (logs) => logs.invoke(KAFKA_LEASE, read));
@@ -142,19 +142,43 @@ test("a commit that was stamped before a handover cannot replace the successor's
     token: tableId!,
     stamp: story.leadingReplica(KAFKA_GROUPS_LOG).committedEnd,
   };
-  const isRefused = (): Promise<boolean> =>
+  return () =>
     story
       .use(member.node, (logs) => logs.invoke(KAFKA_COMMIT, delayed))
       .then(
         () => false,
         (error) => hasCode(error, ErrorCode.FENCED),
       );
+}
+
+test("a commit that was stamped before a handover cannot replace the successor's, even after an election", async () => {
+  const [member, log] = await startMember();
+  const isRefused = await delayCommit(member, log);
   assert.not(await isRefused());
   await story.ask(member.node, LEAVE_GROUP, member.membership);
   const successor = new Member(member.node, log);
   assert.equal([await successor.join(), await successor.commit(9), await isRefused()], [[log], 0, true]);
   await story.transfer(log, story.followersOf(log)[0]);
   assert.equal([await isRefused(), await successor.position()], [true, 9]);
+});
+
+test('a commit that was stamped before a handover is refused once the successor has read the position', async () => {
+  const [member, log] = await startMember();
+  assert.is(await member.commit(2), 0);
+  const isRefused = await delayCommit(member, log);
+  await story.ask(member.node, LEAVE_GROUP, member.membership);
+  const successor = new Member(story.followersOf(log)[1], log);
+  assert.equal([await successor.join(), await successor.position()], [[log], 2]);
+  assert.equal([await isRefused(), await successor.position()], [true, 2]);
+});
+
+test("a monitor's OffsetFetch does not disturb the commits of the member that holds the partition", async () => {
+  const [member, log] = await startMember();
+  const isRefused = await delayCommit(member, log);
+  const monitor = new Member(story.followersOf(log)[1], log);
+  assert.equal([await monitor.position(), await isRefused()], [-1, false]);
+  await startMember();
+  assert.equal([await monitor.position(), await member.commit(6), await monitor.position()], [5, 0, 6]);
 });
 
 test('a commit to a partition without a leader ends in time for the next heartbeat', async () => {
@@ -169,6 +193,8 @@ test('a commit to a partition without a leader ends in time for the next heartbe
   assert.ok(story.scheduler.nowUs - startUs < (SESSION_MS / 2) * 1000);
   assert.is(await member.heartbeat(), 0);
   story.network.heal();
+  // The node may turn Kafka's clients away until it has reconnected to the others.
+  await story.pass(10);
   await story.until(() => story.cluster.unfinished() === '');
 });
 

@@ -84,14 +84,10 @@ export class CommitHistory {
     }
   }
 
-  /**
-   * Returns the offsets that may replace a stored commit under a coordinator. One kind is an unacknowledged commit of
-   * the same member. The other comes from a successor that began to read while the stored commit was under way.
-   */
+  /** Under a coordinator, only an unacknowledged commit of the same member may replace a later one. */
   #offsetsAfter(stored: Commit): number[] {
-    const mayFollow = ({ memberId, ackedMs, ownedSinceMs }: Commit): boolean =>
-      (memberId === stored.memberId && ackedMs === Infinity) ||
-      (ownedSinceMs > stored.ownedSinceMs && ownedSinceMs < stored.ackedMs);
+    const mayFollow = ({ memberId, ackedMs }: Commit): boolean =>
+      memberId === stored.memberId && ackedMs === Infinity;
     return this.#commits.flatMap((commit) =>
       commit.log === stored.log && commit.isStamped && mayFollow(commit) ? commit.offset : [],
     );

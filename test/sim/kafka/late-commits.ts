@@ -1,10 +1,9 @@
 // Delivers commits to a partition's leader a second time, as if a first attempt had been delayed. It does so only
 // when the leader must refuse the commit, so the position never moves back.
-import { KAFKA_COMMIT } from '../../../src/kafka/leader/operations.ts';
+import { KAFKA_COMMIT, KAFKA_LEASE } from '../../../src/kafka/leader/operations.ts';
 import type { LogReplica } from '../../../src/replica/replica.ts';
 import { SERVER_IDENTITY } from '../../../src/serve/policy.ts';
 import { Reader } from '../../../src/wire/bytes.ts';
-import { Op } from '../../../src/wire/ops.ts';
 import type { Stage } from '../delivery/stage.ts';
 import type { SimNode } from '../node/sim-node.ts';
 import { replicaOn } from '../story.ts';
@@ -32,9 +31,10 @@ export function repeatCommitsLate({ prng, counters }: Stage, nodes: readonly Sim
       logs.invoke(KAFKA_COMMIT, fields).then(end, end);
     };
     service.request = (session, op, id, reader) => {
-      if (op !== Op.KAFKA_COMMIT || session.identity.isServer) return request(session, op, id, reader);
+      const operation = [KAFKA_COMMIT, KAFKA_LEASE].find((candidate) => candidate.op === op);
+      if (operation === undefined || session.identity.isServer) return request(session, op, id, reader);
       const payload = Buffer.from(reader.rest());
-      const { log, stamp } = KAFKA_COMMIT.request.read(new Reader(payload));
+      const { log, stamp } = operation.request.read(new Reader(payload));
       const leader = replicaOn(node, log);
       if (stamp === undefined || leader?.condition.writes !== 0)
         return request(session, op, id, new Reader(payload));
@@ -45,7 +45,7 @@ export function repeatCommitsLate({ prng, counters }: Stage, nodes: readonly Sim
       leader.writes.flushPositions();
       request(session, op, id, new Reader(payload));
       repeat(earlier.filter((commit) => commit.stamp < stamp));
-      seen.push({ payload, log, stamp, leader, term });
+      if (operation === KAFKA_COMMIT) seen.push({ payload, log, stamp, leader, term });
     };
   }
 }

@@ -16,6 +16,7 @@ export const KAFKA_MUTANTS: readonly (readonly [name: string, what: string])[] =
   ['kafka-stale-offset-kept', 'a cooperative member keeps its offset under a new lease'],
   ['kafka-stamp-ignored', "a commit that was delayed across a handover replaces the successor's"],
   ['kafka-stamp-outlives-leader', 'a new leader accepts a commit that was stamped before its term'],
+  ['kafka-read-does-not-fence', 'a delayed commit is stored after the next reader has read the position'],
   ['kafka-commit-ignores-holder', 'a member may commit in a partition that has gone to another'],
   ['kafka-former-reader-refused', 'a member may not commit in a partition that it is giving up'],
   ['kafka-groups-not-loaded', 'a new coordinator forgets the members'],
