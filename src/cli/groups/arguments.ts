@@ -47,9 +47,15 @@ async function demandGroup(client: Client, log: string, group: string): Promise<
   const names = others.map((other) => other.group);
   const meant = nearest(group, names);
   const existing = meant === null && names.length > 0 ? ` (it has ${names.join(', ')})` : '';
-  const advice =
-    meant === null ? `create it with: sidelog group create ${log} ${group}` : `did you mean ${meant}?`;
+  const advice = meant === null ? await adviceFor(client, log, group) : `did you mean ${meant}?`;
   throw new CliError(`GROUP_NOT_FOUND: log "${log}" has no group "${group}"${existing}; ${advice}`);
+}
+
+/** Kafka's consumer groups store positions, and are not job groups. */
+async function adviceFor(client: Client, log: string, group: string): Promise<string> {
+  const position = await client.positions.get(log, group).catch(() => null);
+  if (position === null) return `create it with: sidelog group create ${log} ${group}`;
+  return `that name belongs to a position or a Kafka consumer group; see: sidelog log describe ${log}`;
 }
 
 /**

@@ -178,7 +178,10 @@ test('a command whose lease is lost is ended', async ({ client, server, jobs }) 
 test('group commands refuse slips in one line', async ({ client, server, jobs }) => {
   const log = await jobs(['a']);
   await client.groups.create(log, 'mail');
+  await client.positions.put(log, 'billing', 0);
   const cases = [
+    [['group', 'describe', log, 'billing'], 1, /Kafka consumer group; see: sidelog log describe/],
+    [['group', 'describe', log, 'shipping'], 1, /create it with: sidelog group create/],
     [['group', 'create', log, 'h', '--lease', '30'], 2, /--lease: "30" is not accepted/],
     [['group', 'create', log, 'h', '--lease', '1ms'], 2, /100ms to 12h/],
     [['group', 'create', log, 'a/b'], 2, /GROUP: "a\/b" is not a name/],
