@@ -37,18 +37,26 @@ async function churn() {
 }
 
 async function rollingRestart() {
-  const cluster = await Cluster.start(processes, { flags: ['--kafka'] });
-  const restartAll = async () => {
-    for (const i of [0, 1, 2]) {
-      await cluster.stop(i);
-      await cluster.begin(i);
-      await cluster.settled();
-    }
+  const sides = [
+    { label: 'sidelog, three nodes', flags: ['--kafka'] },
+    { label: 'the same with --drain 10s', flags: ['--kafka', '--drain', '10s'] },
+  ];
+  const measure = async ({ flags }) => {
+    const cluster = await Cluster.start(processes, { flags });
+    const result = await runGroup(cluster.addresses, 0, () => restartAll(cluster));
+    await cluster.end();
+    return result;
   };
-  const measure = () => runGroup(cluster.addresses, 0, restartAll);
-  const results = await inTurns([{ label: 'sidelog, three nodes' }], { rounds, warmRounds: 0 }, measure);
+  const results = await inTurns(sides, { rounds, warmRounds: 0 }, measure);
   reportRepeats('Repeated records in a rolling restart', results);
-  await cluster.end();
+}
+
+async function restartAll(cluster) {
+  for (const i of [0, 1, 2]) {
+    await cluster.stop(i);
+    await cluster.begin(i);
+    await cluster.settled();
+  }
 }
 
 function reportRepeats(title, results) {

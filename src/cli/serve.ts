@@ -23,7 +23,7 @@ import { parseAddress } from '../text/units.ts';
 import type { OnStandby } from '../wiring/standby/sidecar.ts';
 import { CliError, Exit } from './command.ts';
 import type { Command, CommandInput, ExitCode, OptionSpec, OptionSpecs, OptionValues } from './command.ts';
-import { drain } from './forwards/drain.ts';
+import { drainServer } from './forwards/drain.ts';
 import { endAtOnce, leaveSignals } from './interrupt.ts';
 import { stopWell, watchForEnd } from './life.ts';
 import { didYouMean } from '../text/nearest.ts';
@@ -165,7 +165,7 @@ function run(sidecar: Sidecar, settings: Settings, logger: Logger): Promise<Exit
       stoppingSinceMs = performance.now();
       logger.log('info', 'stopping', why);
       const drainMs = settings.drain ?? (sidecar.isPooled ? settings.shutdownGrace : null);
-      const drained = drainMs === null ? Promise.resolve() : drain(sidecar, drainMs);
+      const drained = drainMs === null ? Promise.resolve() : drainServer(sidecar, drainMs);
       drained.then(() => stopWell(sidecar, logger)).then(() => resolve(sidecar.bucket?.isComplete === false ? Exit.failed : Exit.ok), reject);
     };
     const onSignal = (signal: 'SIGHUP' | 'SIGINT' | 'SIGTERM'): void => {

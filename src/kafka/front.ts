@@ -7,6 +7,7 @@ import type { WaitingReads } from '../wire/session/open-requests.ts';
 import { NewProducers } from './connection/new-producers.ts';
 import { WorkPace } from './connection/pace.ts';
 import type { CoordinatorService } from './coordinator/service.ts';
+import { Deliveries } from './groups/deliveries.ts';
 import { Members } from './groups/members.ts';
 import { PositionIndex } from './groups/position-index.ts';
 import { StampedCommits } from './groups/stamped-commits.ts';
@@ -35,6 +36,8 @@ export interface KafkaOptions {
   readonly waitingReads: WaitingReads;
   /** The number of logs to which the group members of one identity may subscribe together. */
   readonly subscriptionsPerClientMax: number;
+  /** Whether the node will wait for the consumers' commits before it shuts down. */
+  readonly awaitsCommits?: boolean;
   /** Called for each request. */
   onRequest(): void;
 }
@@ -54,6 +57,8 @@ export class KafkaFront {
   readonly members: Members;
   readonly coordinator: CoordinatorService;
   readonly commits = new StampedCommits();
+  /** Null unless `awaitsCommits` is set. */
+  readonly deliveries: Deliveries | null;
   readonly newProducers = new NewProducers();
   readonly positionIndex = new PositionIndex();
   readonly notices: Notices;
@@ -82,6 +87,7 @@ export class KafkaFront {
     };
     this.pace = new WorkPace(() => context.yieldTurn());
     this.members = new Members(service, { total: waitingReads.max, perClient: subscriptionsPerClientMax });
+    this.deliveries = options.awaitsCommits ? new Deliveries() : null;
     this.notices = new Notices(context);
     this.topicIds = new TopicIds(service.parts.directory);
     this.coordinator = addKafkaHandlers(service);
@@ -95,10 +101,18 @@ export class KafkaFront {
     return this.service.clockMs;
   }
 
+  /** Called for each stored commit. A negative offset has deleted the position. */
+  noteCommit(group: string, log: string, offset: number): void {
+    if (offset < 0) this.positionIndex.noteDeletion(group, log);
+    else this.positionIndex.noteCommit(group, log);
+    this.deliveries?.noteCommit(group, log, offset);
+  }
+
   tick(nowMs: number): void {
     for (const gate of Object.values(this.gates)) gate.tick(nowMs);
     this.members.tick(nowMs);
     this.positionIndex.tick(nowMs);
+    this.deliveries?.tick(nowMs);
     for (const retry of [...this.throttled]) retry();
     const { directory, context } = this.service.parts;
     const isCutOff = directory.cluster?.isCutOff === true;

@@ -34,6 +34,7 @@ export class KafkaPort {
       ignoresPartitions: settings.kafkaIgnorePartitions,
       waitingReads,
       subscriptionsPerClientMax: settings.clientSubscriptions ?? Infinity,
+      awaitsCommits: (settings.drain ?? 0) > 0,
       onRequest,
     });
   }

@@ -5,6 +5,7 @@ import type { Forwards } from '../features/forwards/forwards.ts';
 import type { PoolStatus } from '../features/pool/status.ts';
 import type { ProbePort } from '../http/probe-port.ts';
 import type { NodeIdentity } from '../node/identity.ts';
+import type { Deliveries } from '../kafka/groups/deliveries.ts';
 import type { Node } from '../node/node.ts';
 import type { Peers } from '../peers/peers.ts';
 import type { lockDirectory } from '../segment/lock.ts';
@@ -64,6 +65,8 @@ export interface Sidecar {
   readonly clientCount: number;
   /** Whether a response to a signed link is open. */
   readonly hasLinkReaders?: boolean;
+  /** Null unless the server has both `--kafka` and `--drain`. */
+  readonly kafkaDeliveries?: Deliveries | null;
   /**
    * Drains and closes everything within the shutdown grace period, which starts after the node has left the
    * cluster, if it leaves. Resolves when the process may exit. Resolves with false if the disk has

@@ -159,6 +159,10 @@ export class RunningSidecar implements Sidecar {
     return this.#parts.links?.hasReaders === true;
   }
 
+  get kafkaDeliveries(): Sidecar['kafkaDeliveries'] {
+    return this.#port.kafka?.front.deliveries ?? null;
+  }
+
   /** Handles a request from another node. */
   answer(
     from: Pick<PeerNode, 'nodeId' | 'name'>,

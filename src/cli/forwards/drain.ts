@@ -1,4 +1,4 @@
-// Gives a sidecar time to forward its unsent records before it shuts down.
+// Gives a sidecar's forwards time to send their records, and Kafka's consumers time to commit, before it shuts down.
 import { setTimeout as delay } from 'node:timers/promises';
 import type { Sidecar } from '../../sidecar.ts';
 
@@ -21,4 +21,14 @@ export async function drain(sidecar: Sidecar, timeMs: number, isLeft = hasUnsent
   if (!sidecar.isStandby) sidecar.forwards.hurry();
   const untilMs = performance.now() + timeMs;
   while (!sidecar.isStandby && isLeft(sidecar) && performance.now() < untilMs) await delay(LOOK_MS);
+}
+
+/** Kafka's consumers are paused only after the forwards have caught up, which can take much longer than a commit. */
+export async function drainServer(sidecar: Sidecar, timeMs: number): Promise<void> {
+  const untilMs = performance.now() + timeMs;
+  await drain(sidecar, timeMs);
+  const deliveries = sidecar.kafkaDeliveries;
+  if (!deliveries) return;
+  deliveries.isPaused = true;
+  await drain(sidecar, untilMs - performance.now(), () => deliveries.isCommitAwaited || hasUnsent(sidecar));
 }

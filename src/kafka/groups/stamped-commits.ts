@@ -106,8 +106,7 @@ export class StampedCommits {
       const uid = logUid === '' ? undefined : Buffer.from(logUid, 'hex');
       const failure = await failureOf(caller.logs.invoke(KAFKA_COMMIT, { ...request, logUid: uid }));
       if (hasCode(failure, ErrorCode.FENCED)) this.#tableIds.delete(log);
-      if (failure === null && offset >= 0) caller.front.positionIndex.noteCommit(group, log);
-      if (failure === null && offset < 0) caller.front.positionIndex.noteDeletion(group, log);
+      if (failure === null) caller.front.noteCommit(group, log, offset);
       outcomes.set(commit, failure);
     });
   }

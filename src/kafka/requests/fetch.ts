@@ -115,8 +115,9 @@ async function fetch(
     const reader = new PageReader(caller, Math.min(given.maxBytes, FETCH_BYTES_MAX, Math.floor(roomBytes)));
     const readings = await mapLimited(caller, wanted, (one) => reader.read(one));
     if (caller.isClosed) return { topics: [] };
-    const mayWait = reader.size < given.minBytes && front.nowMs < deadlineMs && !caller.isHurried;
-    const ends = mayWait ? endsOf(readings) : null;
+    const mayWait = front.nowMs < deadlineMs && !caller.isHurried;
+    if (mayWait && front.deliveries?.isPaused) return { wait: caller.alarms.waitUntil(deadlineMs) };
+    const ends = mayWait && reader.size < given.minBytes ? endsOf(readings) : null;
     if (!responseMemory.reserve(ends === null ? reader.size : 0))
       return { wait: responseMemory.waitForRoom() };
     if (ends !== null) return { wait: waitForMore(caller, ends, reader.size > 0, deadlineMs) };
@@ -172,8 +173,10 @@ function toResponse(caller: KafkaCaller, reading: Reading): ValueOf<typeof parti
   const { log, index, offset } = reading.wanted;
   try {
     if (reading.page === null) throw reading.error;
-    const { batches, size, end, logStart } = reading.page;
-    const records = encodeBatches(batches, reading.page.offset, size);
+    const { batches, size, end, logStart, nextOffset } = reading.page;
+    const { deliveries, nowMs } = caller.front;
+    const records = deliveries?.isPaused ? NO_BYTES : encodeBatches(batches, reading.page.offset, size);
+    if (records.length > 0) deliveries?.noteDelivery(caller, log, nextOffset, nowMs);
     return { index, error: KafkaCode.NONE, highWatermark: end, lastStableOffset: end, logStart, records };
   } catch (error) {
     const { code, message } = caller.report(

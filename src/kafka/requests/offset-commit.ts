@@ -84,7 +84,7 @@ export async function commitOffsets(
         const commit = await resolve(caller, one);
         if (!isLeased) return commit;
         await commitWithLease(caller, committer, group, commit);
-        caller.front.positionIndex.noteCommit(group, commit.log);
+        caller.front.noteCommit(group, commit.log, commit.offset);
         return KafkaCode.NONE;
       } catch (error) {
         return codeOf(error, one.topic);

@@ -87,6 +87,10 @@ class StandbySidecar implements Sidecar {
     return this.#state.links?.hasReaders === true;
   }
 
+  get kafkaDeliveries(): Sidecar['kafkaDeliveries'] {
+    return this.isStandby ? null : this.#current!.kafkaDeliveries;
+  }
+
   /** Reloads certificates, tokens and policy. A standby skips this, because it detects changes by itself. */
   async reload(): Promise<void> {
     if (!this.isStandby) await this.#current!.reload();

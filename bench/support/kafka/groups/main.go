@@ -26,7 +26,8 @@ import (
 const (
 	partitions = 12
 	// A member learns of a rebalance from its heartbeat. The default interval of 3 s would hide the server's share.
-	heartbeat = 100 * time.Millisecond
+	heartbeat        = 100 * time.Millisecond
+	defaultHeartbeat = 3 * time.Second
 )
 
 var (
@@ -48,7 +49,9 @@ type member struct {
 // groupErrors explains repeated records: after such an error, a member gives up its partitions without a commit.
 type groupErrors struct{}
 
-func (groupErrors) OnGroupManageError(err error) { log.Print("a member has lost its partitions: ", err) }
+func (groupErrors) OnGroupManageError(err error) {
+	log.Print("a member has lost its partitions: ", err)
+}
 
 func check(err error) {
 	if err != nil {
@@ -67,11 +70,17 @@ func connect(options ...kgo.Opt) *kgo.Client {
 func join(ctx context.Context) *member {
 	polling, stop := context.WithCancel(ctx)
 	m := &member{stop: stop, done: make(chan struct{})}
-	lose := func(_ context.Context, _ *kgo.Client, lost map[string][]int32) { m.owned.Add(-int32(len(lost[*topic]))) }
+	lose := func(_ context.Context, _ *kgo.Client, lost map[string][]int32) {
+		m.owned.Add(-int32(len(lost[*topic])))
+	}
+	interval := heartbeat
+	if *changes == 0 {
+		interval = defaultHeartbeat
+	}
 	m.client = connect(
 		kgo.ConsumerGroup(*topic),
 		kgo.ConsumeTopics(*topic),
-		kgo.HeartbeatInterval(heartbeat),
+		kgo.HeartbeatInterval(interval),
 		kgo.BlockRebalanceOnPoll(),
 		kgo.OnPartitionsAssigned(func(_ context.Context, _ *kgo.Client, assigned map[string][]int32) {
 			m.owned.Add(int32(len(assigned[*topic])))
