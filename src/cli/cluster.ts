@@ -5,7 +5,6 @@ import { KEYRING_PATH } from '../http/handler.ts';
 import type { RingReport } from '../membership/gossip.ts';
 import { clusterRemoveCommand } from './cluster/remove.ts';
 import { clusterStatusCommand } from './cluster/status.ts';
-import { clusterUpgradeCommand } from './cluster/upgrade.ts';
 import { fetchCluster } from './cluster/page.ts';
 import { CliError, Exit } from './command.ts';
 import type { Command, ExitCode } from './command.ts';
@@ -114,7 +113,6 @@ an in-sync replica is deleted. If the cluster itself has no majority, see sidelo
 
 export const clusterCommands: readonly Command[] = [
   clusterStatusCommand,
-  clusterUpgradeCommand,
   recoverCommand,
   abandonCommand,
   transferCommand,

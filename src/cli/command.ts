@@ -43,6 +43,8 @@ export type OptionSpecs = Readonly<Record<string, OptionSpec>>;
 
 export interface Command {
   readonly name: string;
+  /** A released name that still works, but that the help and shell completion do not list. */
+  readonly formerName?: string;
   /** What follows the name in the usage line. */
   readonly operands?: string;
   readonly summary: string;

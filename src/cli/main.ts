@@ -2,7 +2,7 @@
 // exit code. The commands are in the files beside this one.
 import { CliError, commandHelp, Exit, parseCommand } from './command.ts';
 import type { Command, ExitCode } from './command.ts';
-import { allCommands, commandsOf, COMMON_COMMANDS, helpSections, intendedCommand, spellingsOf } from './commands.ts';
+import { allCommands, commandsOf, COMMON_COMMANDS, helpSections, intendedCommand, isNamed } from './commands.ts';
 import { endProcess, interrupted } from './interrupt.ts';
 import { checkNames } from './operands.ts';
 import { checkStdout, outputTaken, watchOutput, writeStderr, writeStdout } from './stdout.ts';
@@ -68,7 +68,7 @@ async function dispatch(args: readonly string[]): Promise<ExitCode> {
   }
   const words = first === 'help' ? args.slice(1) : args;
   const commands = await commandsOf(words[0]!);
-  const group = groupOf(commands);
+  const group = groupOf(commands, words[0]!);
   if (group.length > 0 && (words[1] === '--help' || words[1] === '-h' || (first === 'help' && words[1] === undefined))) {
     void writeStdout(groupHelp(words[0]!, group));
     return Exit.ok;
@@ -101,10 +101,10 @@ async function find(
 ): Promise<{ command: Command; rest: readonly string[] }> {
   for (const count of [2, 1]) {
     const name = words.slice(0, count).join(' ');
-    const command = commands.find((candidate) => spellingsOf(candidate).includes(name));
+    const command = commands.find((candidate) => isNamed(candidate, name));
     if (command !== undefined && words.length >= count) return { command, rest: words.slice(count) };
   }
-  const group = groupOf(commands);
+  const group = groupOf(commands, words[0]!);
   const meant = intendedCommand(await allCommands(), words);
   const advice = meant === null ? '' : `; did you mean sidelog ${meant}?`;
   if (group.length > 0) {
@@ -114,8 +114,8 @@ async function find(
 }
 
 /** Those of two words: `log create`, `log list`, … */
-function groupOf(commands: readonly Command[]): readonly Command[] {
-  return commands.filter(({ name }) => name.includes(' '));
+function groupOf(commands: readonly Command[], word: string): readonly Command[] {
+  return commands.filter(({ name }) => name.startsWith(`${word} `));
 }
 
 function groupHelp(word: string, group: readonly Command[]): string {

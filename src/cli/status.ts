@@ -78,7 +78,7 @@ function describeClock({ timeMs }: Status): string {
 }
 
 function upgradeAdvice({ activeVersion, newestVersion }: Status): string {
-  return `${activeVersion}; some features need ${newestVersion}: run sidelog cluster upgrade`;
+  return `${activeVersion}; some features need ${newestVersion}: run sidelog upgrade finalize`;
 }
 
 function describePeer({ node, address, alive, leads, freeBytes, unreachable }: PeerView): string {

@@ -23,7 +23,7 @@ export function featureOfMask(mask: number): Feature | undefined {
 }
 
 export function lacksFeature({ node, server }: ServerInfo, feature: Feature): ProtocolError {
-  const advice = 'install the current release on all nodes, then run "sidelog cluster upgrade"';
+  const advice = 'install the current release on all nodes, then run "sidelog upgrade finalize"';
   const message = `node ${node} (${server}) runs a build without ${FEATURE_TABLE[feature].noun}: ${advice}`;
   return new ProtocolError(ErrorCode.UNSUPPORTED_FEATURE, { message });
 }

@@ -9,7 +9,7 @@ import { invoke } from './invoke.ts';
 import { checkName } from './options.ts';
 import { checkOrigin } from './origins.ts';
 
-const TOO_OLD = 'this server keeps no list of senders: upgrade it, then run "sidelog cluster upgrade"';
+const TOO_OLD = 'this server keeps no list of senders: upgrade it, then run "sidelog upgrade finalize"';
 
 /** Reports the senders that forward records to a log. Available as `client.senders`. */
 export class Senders {

@@ -60,7 +60,7 @@ export const WARNINGS: readonly Warning[] = [
   },
   {
     phrases: ['some features need'],
-    explanation: 'The data uses an older format. Upgrade all nodes, and then run `sidelog cluster upgrade`.',
+    explanation: 'The data uses an older format. Upgrade all nodes, and then run `sidelog upgrade finalize`.',
   },
   {
     phrases: ['leads each host to itself', 'no other host reaches this node'],

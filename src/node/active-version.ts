@@ -19,17 +19,17 @@ export const MODULES_VERSION = 2;
 export const JOBS_VERSION = 3;
 /**
  * From this version on, logs can have crons and a key index, and groups record outcomes and results. Only
- * `cluster upgrade` raises existing data to it, so that a deploy can always be rolled back.
+ * `upgrade finalize` raises existing data to it, so that a deploy can always be rolled back.
  */
 export const OUTCOMES_VERSION = 4;
 /**
  * From this version on, groups track the results that they must void, and mark the jobs of broken pushes. Only
- * `cluster upgrade` raises existing data to it.
+ * `upgrade finalize` raises existing data to it.
  */
 export const TASKS_VERSION = 5;
 /**
  * From this version on, nodes move their leads away from a broken network path, and redrives and results record
- * the end of their target log. Only `cluster upgrade` raises existing data to it.
+ * the end of their target log. Only `upgrade finalize` raises existing data to it.
  */
 export const PARTIAL_FAILURES_VERSION = 6;
 
@@ -58,7 +58,7 @@ export interface ActiveVersion {
    * if an upgrade is needed, or another code if the version cannot be determined or stored at the moment.
    */
   require(need: VersionNeed): Promise<void>;
-  /** Implements `sidelog cluster upgrade`. Rejects with ProtocolError. */
+  /** Implements `sidelog upgrade finalize`. Rejects with ProtocolError. */
   raise(version: number): Promise<void>;
 }
 
@@ -113,7 +113,7 @@ export class LocalVersion implements ActiveVersion {
     if (need.mayRaise && need.version <= JOBS_VERSION) return this.#raiseInTurn(need.version, need.what);
     await this.#storing;
     if (this.#current >= need.version) return;
-    throw notUpgraded(need, this.#current, 'an administrator has to run "sidelog cluster upgrade" once');
+    throw notUpgraded(need, this.#current, 'an administrator has to run "sidelog upgrade finalize" once');
   }
 
   async raise(version: number): Promise<void> {

@@ -29,6 +29,8 @@ type Kind =
 
 interface Setting {
   readonly key: keyof Settings;
+  /** A released name that still works as a flag, variable and key, but that the help does not list. */
+  readonly formerKey?: string;
   readonly kind: Kind;
   /** The default, written as a user would set it. */
   readonly fallback: unknown;
@@ -103,7 +105,7 @@ export interface Settings {
   clientSubscriptions: number | null;
   maxLogs: number;
   memoryBudget: number | null;
-  memoryLimit: number;
+  writeBuffer: number;
   catchUpRate: number;
   idle: number;
   trashAfter: number;
@@ -209,7 +211,10 @@ export const SETTINGS: readonly Setting[] = [
   { key: 'clientSubscriptions', kind: 'count', fallback: null, min: 1, max: 1_000_000, hint: 'N', help: 'maximum subscriptions per client' },
   { key: 'maxLogs', kind: 'count', fallback: 1000, min: 1, max: 100_000, help: 'maximum number of logs' },
   { key: 'memoryBudget', kind: 'size', fallback: null, min: 128 * MIB, hint: 'SIZE', help: 'memory that the whole process should stay within (default: the memory limit of the container)' },
-  { key: 'memoryLimit', kind: 'size', fallback: '64MiB', min: 8 * MIB, help: 'bytes waiting for the disk before clients are slowed down' },
+  {
+    key: 'writeBuffer', formerKey: 'memoryLimit', kind: 'size', fallback: '64MiB', min: 8 * MIB,
+    help: 'bytes waiting for the disk before clients are slowed down',
+  },
   { key: 'catchUpRate', kind: 'size', fallback: '128MiB', min: MIB, help: 'bytes per second that this node sends to replicas that are catching up' },
   { key: 'idle', kind: 'duration', fallback: '30s', min: 5000, max: 600_000, help: 'close a connection after it has been idle for this long' },
   { key: 'trashAfter', kind: 'duration', fallback: '1h', min: 0, help: 'how long a deleted log can be undeleted' },
@@ -245,12 +250,27 @@ export function environmentName(key: string): string {
   return `SIDELOG_${flagName(key).replaceAll('-', '_').toUpperCase()}`;
 }
 
+/** Returns the setting's key, and its former key if it has one. */
+function keysOf({ key, formerKey }: Setting): string[] {
+  return formerKey === undefined ? [key] : [key, formerKey];
+}
+
 /** A setting's raw value and its source, which error messages name. */
 interface Given {
   readonly raw: unknown;
   readonly source: string;
 }
 type GivenSettings = Map<keyof Settings, Given>;
+
+/** Adds a value to one source. Throws SettingError if the setting's other name has a different value there. */
+function addGiven(given: GivenSettings, setting: Setting, entry: Given): void {
+  const other = given.get(setting.key);
+  if (other !== undefined && check(setting, other, IGNORE) !== check(setting, entry, IGNORE)) {
+    const conflict = `${other.source} and ${entry.source} are the same setting, but have different values`;
+    throw new SettingError(`${conflict}; remove one of them`);
+  }
+  given.set(setting.key, entry);
+}
 
 /**
  * Merges and checks all sources. `flags` is what parseArgs returned, keyed by flag name.
@@ -267,11 +287,13 @@ export function loadSettings(
   const isDataDirFromFile = flags['data-dir'] === undefined && !environment[environmentName('dataDir')];
   const inEnvironment: GivenSettings = new Map();
   const inFlags: GivenSettings = new Map();
-  for (const { key } of SETTINGS) {
-    const flag = flags[flagName(key)];
-    const variable = environment[environmentName(key)];
-    if (variable) inEnvironment.set(key, { raw: variable, source: environmentName(key) });
-    if (flag !== undefined) inFlags.set(key, { raw: flag, source: `--${flagName(key)}` });
+  for (const setting of SETTINGS) {
+    for (const key of keysOf(setting)) {
+      const flag = flags[flagName(key)];
+      const variable = environment[environmentName(key)];
+      if (variable) addGiven(inEnvironment, setting, { raw: variable, source: environmentName(key) });
+      if (flag !== undefined) addGiven(inFlags, setting, { raw: flag, source: `--${flagName(key)}` });
+    }
   }
   const settings = withDefaults([given, inEnvironment, inFlags], warn);
   if (isDataDirFromFile) settings.dataDir = dataDirInUse(settings.dataDir, text, `--config ${path}`, warn);
@@ -282,10 +304,10 @@ export function loadSettings(
 export function settingsOf(options: Record<string, unknown>, warn: Warn = IGNORE): Settings {
   const given: GivenSettings = new Map();
   for (const [name, raw] of Object.entries(options)) {
-    const { key } = settingNamed(name, 'serve');
+    const { setting, key } = settingNamed(name, 'serve');
     // A settings file may spell a key in several ways, but a program must use the exact camelCase name.
-    if (key !== name) throw new SettingError(`serve: unknown setting "${name}"; did you mean ${key}?`);
-    given.set(key, { raw, source: `serve: ${name}` });
+    if (key !== name) throw new SettingError(`serve: unknown setting "${name}"; did you mean ${setting.key}?`);
+    addGiven(given, setting, { raw, source: `serve: ${name}` });
   }
   return withDefaults([given], warn);
 }
@@ -336,7 +358,7 @@ const OTHER_VARIABLES =
 
 /** Returns the environment variables that look like settings but match none, and so are probably mistyped. */
 export function unknownVariables(environment: NodeJS.ProcessEnv): string[] {
-  const known = new Set(SETTINGS.map(({ key }) => environmentName(key)));
+  const known = new Set(SETTINGS.flatMap(keysOf).map(environmentName));
   return Object.keys(environment).filter((name) => name.startsWith('SIDELOG_') && !known.has(name) && !OTHER_VARIABLES.test(name)).sort();
 }
 
@@ -356,25 +378,25 @@ export function parseSettings(text: string, source: string): Record<string, unkn
 
 function givenInFile(text: string, source: string, warn: Warn): GivenSettings {
   const given: GivenSettings = new Map();
-  const seen = new Set<Setting>();
+  const seen = new Set<string>();
   const isYaml = !isJson(text);
   try {
     for (const { line, key, value } of fileEntries(text)) {
       const at = `${source}: line ${line}`;
-      const setting = settingNamed(key, at);
+      const { setting, key: name } = settingNamed(key, at);
       // A duplicate key is an error only in YAML. In JSON the last one wins, and generated files rely on
       // that.
-      if (seen.has(setting) && isYaml) throw new SettingError(`${at}: ${key} is there twice`);
-      if (seen.has(setting)) warn(`${at}: ${key} is there twice; the last one counts`);
-      seen.add(setting);
-      given.delete(setting.key);
+      if (seen.has(name) && isYaml) throw new SettingError(`${at}: ${key} is there twice`);
+      if (seen.has(name)) warn(`${at}: ${key} is there twice; the last one counts`);
+      if (seen.has(name)) given.delete(setting.key);
+      seen.add(name);
       if (value === null) continue;
       const where = nests(key) ? at : `${at}: ${key}`;
       const raw = setting.kind === 'path' ? expandedPath(value, where, warn) : value;
       const entry = { raw, source: where };
       // Validate the value now, so that an invalid line is reported even if a flag overrides it.
       if (isYaml && !hasOwnSyntax(setting.key)) check(setting, entry, IGNORE);
-      given.set(setting.key, entry);
+      addGiven(given, setting, entry);
     }
   } catch (error) {
     throw error instanceof RangeError ? new SettingError(`${source}: ${error.message}`) : error;
@@ -403,11 +425,16 @@ function dataDirInUse(meant: string, text: string, source: string, warn: Warn): 
   return literal;
 }
 
-/** `dataDir` may also be written as `data-dir`, `data_dir` or `SIDELOG_DATA_DIR`. Throws SettingError. */
-function settingNamed(name: string, source: string): Setting {
+/**
+ * Finds a setting, and which of its keys `name` spells. `dataDir` may also be written as `data-dir`, `data_dir` or
+ * `SIDELOG_DATA_DIR`. Throws SettingError.
+ */
+function settingNamed(name: string, source: string): { setting: Setting; key: string } {
   const bare = nests(name) ? (/push/i.test(name) ? 'push' : 'forward') : name.replace(/^SIDELOG_|[-_]/g, '').toLowerCase();
-  const setting = SETTINGS.find(({ key }) => key.toLowerCase() === bare);
-  if (setting !== undefined) return setting;
+  for (const setting of SETTINGS) {
+    const key = keysOf(setting).find((candidate) => candidate.toLowerCase() === bare);
+    if (key !== undefined) return { setting, key };
+  }
   const shown = excerpt(name);
   const keys = SETTINGS.map(({ key }) => key as string);
   const advice = didYouMean(shown, keys) || '; see: sidelog serve --help';

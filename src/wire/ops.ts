@@ -144,7 +144,7 @@ const OPS = {
   DESCRIBE_STREAM: { code: 0x71, kind: UNKNOWN, feature: 0, route: 'in-sync', effect: 'none' },
   FETCH_STREAM: { code: 0x72, kind: UNKNOWN, feature: 0, route: 'replica', effect: 'none' },
   ALTER_BUFFER: { code: 0x73, kind: UNKNOWN, feature: 0, route: 'leader', effect: 'change' },
-  /** Private: `sidelog cluster upgrade`. */
+  /** Private: `sidelog upgrade finalize`. */
   UPGRADE_CLUSTER: { code: 0x74, kind: REQUEST, feature: 0, route: 'here', effect: 'change' },
   ABANDON_LOG: { code: 0x75, kind: REQUEST, feature: 0, route: 'here', effect: 'change' },
   /** Private: a node asks a log's leader about its forwards (features/forwards/messages.ts). */

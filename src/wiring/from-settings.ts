@@ -58,7 +58,7 @@ export function nodeConfig(settings: Settings, identity: NodeIdentity, threadPoo
     segmentBytes: settings.segmentBytes,
     logsMax: settings.maxLogs,
     openLogsLimit,
-    memoryLimitBytes: settings.memoryLimit,
+    memoryLimitBytes: settings.writeBuffer,
     memoryPlan: planMemory(processMemoryLimit(settings)),
     catchUpRate: settings.catchUpRate,
     trashKeepMs: settings.trashAfter,

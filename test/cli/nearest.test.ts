@@ -19,7 +19,7 @@ test('a word that is a slip away, or begun, is found; another one is not', () =>
 test('of commands the order and a missing first word are made good too; none is guessed that deletes for one that does not', () => {
   const cases: [string, string | null][] = [
     ['consme orders', 'consume'], ['lgo lst', 'log list'], ['logs list', 'log list'], ['create log', 'log create'], ['list', 'log list'], ['pos get', 'position get'],
-    ['log level', 'logs level'], ['log crate', 'log create'], ['log rm orders', null], ['log', null], ['log something', null], ['bogus', null], ['', null],
+    ['log level', 'log-level'], ['log crate', 'log create'], ['log rm orders', null], ['log', null], ['log something', null], ['bogus', null], ['', null],
   ];
   for (const [words, meant] of cases) assert.is(intendedCommand(COMMANDS, words.split(' ')), meant, words);
 });

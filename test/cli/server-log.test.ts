@@ -55,7 +55,7 @@ test('an administrator or a signal changes the level; then clients that were the
   const [root, app] = [await tokenOf('root'), await tokenOf('app')];
   writeFileSync(join(cwd, 'policy.csv'), 'p, root, *, admin\np, app, *, produce\n');
   const server = await serve({ cwd, args: ['--tokens', 'tokens.csv', '--policy', 'policy.csv', '--no-local-identity', '--log-level', 'error'] });
-  const level = (token: string, ...word: string[]) => run(['logs', 'level', ...word, '--to', server.address, '--token', token]);
+  const level = (token: string, ...word: string[]) => run(['log-level', ...word, '--to', server.address, '--token', token]);
   const client = await connect({ address: server.address, token: app });
   server.child.once('exit', () => void client.close());
   const produce = (traceparent: string) => client.produce('default', { value: 'secret', headers: [['traceparent', traceparent]] });

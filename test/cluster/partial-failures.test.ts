@@ -166,7 +166,7 @@ for (const activeVersion of [5, 6]) {
     assert.is(story.leaderOf('default').name, (activeVersion === 6 ? third : first).name);
     const [note] = partOf(first).notes;
     assert.match(note, 'the network path between this node and n2 is broken');
-    assert.is(note.includes('cluster upgrade'), activeVersion === 5);
+    assert.is(note.includes('upgrade finalize'), activeVersion === 5);
   });
 }
 

@@ -23,7 +23,7 @@ const statusAt = async ({ address }: ClusterNode): Promise<ClusterStatus> => (aw
 test('an older build follows a newer leader until the upgrade, and is refused by name after it', async () => {
   const [program, cluster] = await Promise.all([nextBuild(), TestCluster.start(3)]);
   const [first, second, third] = cluster.nodes as [ClusterNode, ClusterNode, ClusterNode];
-  const upgrade = (...more: string[]) => run(['cluster', 'upgrade', '--to', first.address, ...more]);
+  const upgrade = (...more: string[]) => run(['upgrade', 'finalize', '--to', first.address, ...more]);
   const whole = () => until(async () => (await statusAt(first)).logs.filter(({ copies, problem }) => copies === 3 && problem === '').length === 2, WAIT_MS);
   const renew = async (node: ClusterNode): Promise<void> => {
     await whole();

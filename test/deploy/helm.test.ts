@@ -158,7 +158,7 @@ running('a pod starts with secrets of your own, an external name, a forward and 
   const [pod] = pods.all as [Pod];
   await pods.start();
   assert.match(await output(pod.exec(['forward', 'list'])), 'otel');
-  assert.match(await output(pod.exec(['logs', 'level'])), 'debug');
+  assert.match(await output(pod.exec(['log-level'])), 'debug');
   assert.match(await output(pod.exec(['cluster', 'status'])), '"zone":"west"');
   await output(pod.exec(['backup', '/data/backup']));
 });

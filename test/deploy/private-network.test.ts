@@ -71,7 +71,7 @@ test('another host can use the server, but not with a foreign Host or Origin hea
   assert.is(await status('http://unlisted:8400/metrics'), '421');
   assert.is(await status('-d', 'x', STREAM.replace('sidelog', 'unlisted')), '421');
   assert.is(await status('-d', 'x', '-H', 'Origin: https://other.example', STREAM), '403');
-  const adminCommand = ['logs', 'level', 'debug', '--to'];
+  const adminCommand = ['log-level', 'debug', '--to'];
   assert.match((await run([...adminCommand, 'sidelog'], other.runOptions)).stderr, /admin/);
   const local = await run([...adminCommand, '127.0.0.1'], host.runOptions);
   assert.is(local.code, 0, local.stderr);

@@ -47,7 +47,7 @@ test('each style of YAML gives the value that it means', () => {
     ['httpOpen: TRUE', 'httpOpen', true],
     ['httpOpen: Off', 'httpOpen', false],
     ['logLevel: DEBUG', 'logLevel', 'debug'],
-    ['memoryLimit: 128Mi', 'memoryLimit', 128 * 1024 ** 2],
+    ['writeBuffer: 128Mi', 'writeBuffer', 128 * 1024 ** 2],
     ['policy: ~', 'policy', null],
     ['idle: null', 'idle', 30_000],
     ['{"policy": null}', 'policy', null],

@@ -18,7 +18,7 @@ const MIB = 1024 * 1024;
 const CONNECTIONS = 32;
 
 test('400 MB in large and tiny records are all acked, and the server stays below 256 MiB', async () => {
-  const server = await serve({ args: ['--memory-limit', '8MiB'], env: { NODE_OPTIONS: '--max-old-space-size=64' } });
+  const server = await serve({ args: ['--write-buffer', '8MiB'], env: { NODE_OPTIONS: '--max-old-space-size=64' } });
   const stalled = await Promise.all(Array.from({ length: 8 }, () => openSession(server)));
   for (const socket of stalled) socket.pause().write(frame(Op.SUBSCRIBE, 2, encode(subscribeRequest, { log: 'default', from: From.EARLIEST, value: 0, positionName: '', creditBytes: 1024 * MIB })));
   for (const [size, count] of [[100_000, 120], [1, 8000]] as const) {

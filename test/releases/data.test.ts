@@ -22,7 +22,7 @@ for (const signal of ['SIGTERM', 'SIGKILL']) {
     await current.command(['verify', '--data-dir', dataDir]);
     if (modules === null) return;
 
-    // Until "cluster upgrade", the release reads all that this build's groups and forwards have written.
+    // Until "upgrade finalize", the release reads all that this build's groups and forwards have written.
     if (signal === 'SIGTERM') await release.command(['verify', '--data-dir', dataDir]);
     await start(release, dataDir);
     await modules.checkFinished(release);

@@ -36,8 +36,8 @@ async function checkOlderClient(release) {
 async function assertRefusedAt({ address }) {
   await withClient(current, address, async ({ groups }) => {
     for (const settings of [{ fair: true }, { maxHeldPerKey: 2 }]) {
-      assert.match((await failureOf(groups.create('jobs', 'new', settings))).message, 'cluster upgrade');
-      assert.match((await failureOf(groups.alter('jobs', 'g', settings))).message, 'cluster upgrade');
+      assert.match((await failureOf(groups.create('jobs', 'new', settings))).message, 'upgrade finalize');
+      assert.match((await failureOf(groups.alter('jobs', 'g', settings))).message, 'upgrade finalize');
       const { status } = await send(`http://${address}/v1/logs/jobs/groups/g`, 'PATCH', settings);
       assert.ok(status >= 400, `status ${status}`);
     }
@@ -66,7 +66,7 @@ async function checkRollingUpgrade(release) {
       for (const node of [upgraded, older[0]]) await assertRefusedAt(node);
     }
     for (const node of older) await upgrade(node);
-    const command = ['cluster', 'upgrade', '--yes', '--to', upgraded.address];
+    const command = ['upgrade', 'finalize', '--yes', '--to', upgraded.address];
     await until(async () => (await run(command)).code === 0, 60_000);
     await client.groups.alter('jobs', 'g', { fair: true });
   });

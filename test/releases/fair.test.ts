@@ -45,13 +45,13 @@ async function checkRefused({ client, server, statusWhen }) {
     ]) {
       const error = await request().then(assert.unreachable, (refusal) => refusal);
       assert.is(error.name, 'UNSUPPORTED_FEATURE', error.message);
-      assert.match(error.message, 'sidelog cluster upgrade');
+      assert.match(error.message, 'sidelog upgrade finalize');
     }
   }
   const queue = { QueueName: 'q', Attributes: { SidelogFair: 'true' } };
   const refusal = await new Sqs(server.address).refused('CreateQueue', queue, 'UnsupportedOperation');
-  assert.match(refusal, 'sidelog cluster upgrade');
-  assert.match((await statusWhen(({ state }) => state === 'blocked')).lastError, 'sidelog cluster upgrade');
+  assert.match(refusal, 'sidelog upgrade finalize');
+  assert.match((await statusWhen(({ state }) => state === 'blocked')).lastError, 'sidelog upgrade finalize');
   await client.groups.alter(...NAMES, { fair: false, maxHeldPerKey: 0 });
 }
 

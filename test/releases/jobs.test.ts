@@ -65,7 +65,7 @@ async function checkRefused(...attempts) {
   for (const attempt of attempts) {
     const error = await attempt().then(assert.unreachable, (refusal) => refusal);
     assert.is(error.name, 'UNSUPPORTED_FEATURE', error.message);
-    assert.match(error.message, 'sidelog cluster upgrade');
+    assert.match(error.message, 'sidelog upgrade finalize');
   }
 }
 
@@ -149,7 +149,7 @@ async function inCluster(release) {
     { QueueName: 'q' },
     'UnsupportedOperation',
   );
-  assert.match(refusal, 'sidelog cluster upgrade');
+  assert.match(refusal, 'sidelog upgrade finalize');
   for (const node of [second, third]) await renew(node);
   await until(
     async () => (await upgrade(first.address, '--yes')).stdout.includes('"upgraded":true'),

@@ -7,6 +7,9 @@ const ERROR_TEXTS = [
   ['test/libraries/scenarios.ts', 'the root$/)', 'the root$/m)'],
   ['test/workers/client.test.ts', 'assert.is(letters.broken,', "assert.is(letters.broken.split('\\n')[0],"],
   ['docs/guides/python.md', '["dead-error"].decode())', '["dead-error"].decode().splitlines()[0])'],
+  // Since 0.8, the advice names this command by its new name.
+  ['test/workers/client.test.ts', '.*cluster upgrade/', '.*upgrade finalize/'],
+  ['test/client/groups/client.test.ts', '.*cluster upgrade/', '.*upgrade finalize/'],
 ];
 
 // The releases contradict each other here, so the older tests check what the later ones do.

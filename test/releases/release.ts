@@ -59,7 +59,7 @@ export const hasVersion4 = ({ activeVersion }) => activeVersion >= OUTCOMES_VERS
 /** The release has tasks, fair groups, job search, and ops for budgets and for following a key. */
 export const hasVersion5 = ({ activeVersion }) => activeVersion >= TASKS_VERSION;
 
-/** True if `cluster upgrade` has a version to raise for data of this release. */
+/** True if `upgrade finalize` has a version to raise for data of this release. */
 export const needsUpgrade = ({ activeVersion }) => activeVersion < ACTIVE_VERSION_MAX;
 
 export const isLatest = (release) => release === RELEASES.at(-1);

@@ -1,4 +1,4 @@
-// Queues that a release created follow the rules of active version 4 after `cluster upgrade`.
+// Queues that a release created follow the rules of active version 4 after `upgrade finalize`.
 import { suite } from 'uvu';
 import { checkRules } from '../http/sqs/rules.ts';
 import { endAll, freeAddress, type Server, serve, temporaryFolder } from '../support/sidecar.ts';
@@ -26,7 +26,7 @@ testEachRelease(
       },
       async upgrade() {
         await replaceServer('SIGTERM');
-        await current.command(['cluster', 'upgrade', '--yes', '--to', options.listen]);
+        await current.command(['upgrade', 'finalize', '--yes', '--to', options.listen]);
       },
       killAndRestart: () => replaceServer('SIGKILL'),
     });

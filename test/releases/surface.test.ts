@@ -4,7 +4,7 @@ import { dirname, join } from 'node:path';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { parseCommand } from '../../src/cli/command.ts';
-import { allCommands } from '../../src/cli/commands.ts';
+import { allCommands, isNamed } from '../../src/cli/commands.ts';
 import { endAll, skipUnless } from '../support/sidecar.ts';
 import { current } from './release.ts';
 import { clusterLines, exportLines, memberLines, singleNodeLines, storedLines } from './surface.ts';
@@ -30,7 +30,7 @@ function assertNoneMissing(kinds, isOffered) {
 /** Asks the parser and not the help, which leaves out older names. */
 function isAccepted(line) {
   const [, name, flag] = /^\w+ (.*?)(?: (-.*))?$/.exec(line);
-  const command = COMMANDS.find((candidate) => candidate.name === name);
+  const command = COMMANDS.find((candidate) => isNamed(candidate, name));
   if (command === undefined || flag === undefined) return command !== undefined;
   const operands = Array(command.arity?.[0] ?? 0).fill('x');
   return [[flag], [flag, 'host:1']].some((args) => {

@@ -19,7 +19,7 @@ export async function commandLines({ program }) {
   // Releases up to 0.5 ignore --all, and always list every command.
   const overview = (await run(['--help', '--all'], { program })).stdout;
   const lines = [];
-  for (const command of matches(overview, /^ {2}([a-z]+(?: [a-z-]+)?) {2}/gm)) {
+  for (const command of matches(overview, /^ {2}([a-z][a-z-]*(?: [a-z-]+)?) {2}/gm)) {
     const flags = matches(await help(...command.split(' ')), /^ {2}((?:-\w, )?--[\w-]+)/gm);
     lines.push(`command ${command}`);
     lines.push(...flags.flatMap((names) => names.split(', ')).map((flag) => `flag ${command} ${flag}`));

@@ -28,7 +28,7 @@ async function checkUpgrade(release, apps) {
   await old.end();
   const server = await serve({ dataDir: old.dataDir, listen: old.address });
   await checkRefused(server, app);
-  await current.command(['cluster', 'upgrade', '--yes', '--to', server.address]);
+  await current.command(['upgrade', 'finalize', '--yes', '--to', server.address]);
   const id = await app.enqueue(1);
   await app.drain();
   await apps.checkDone(app, { id, order: 1 });

@@ -42,7 +42,7 @@ function secretFlags() {
   return ['--cluster-secret-file', file];
 }
 
-testWithLowerVersion('its directory can go back until "cluster upgrade", and not after', async (release) => {
+testWithLowerVersion('its directory can go back until "upgrade finalize", and not after', async (release) => {
   const dataDir = await directoryOf(release);
   const before = await serve({ dataDir });
   await checkNotUpgraded(release, before.address, 'default');
@@ -94,7 +94,7 @@ testWithoutModules('so does a forward, at the very start', async (release) => {
     const args = [...flags, '--forward', `out=sidelog://${upstream.address}/default`];
     const server = await serve({ dataDir: await directoryOf(release), args });
     await until(async () => (await activeVersionAt(server.address)) === 2);
-    assert.not.match(server.output.stderr, 'cluster upgrade');
+    assert.not.match(server.output.stderr, 'upgrade finalize');
   }
 });
 
@@ -109,7 +109,7 @@ testWithClusters('a backup carries its version', async (release) => {
   const server = await restoredFrom(older);
   await checkNotUpgraded(release, server.address, 'default');
 
-  await current.command(['cluster', 'upgrade', '--yes', '--to', server.address]);
+  await current.command(['upgrade', 'finalize', '--yes', '--to', server.address]);
   await writeNewState(server.address);
   await current.command(['backup', newer, '--data-dir', server.dataDir]);
   const refused = await run(['restore', newer, '--data-dir', newFolder()], { program: release.program });

@@ -11,7 +11,7 @@ export async function activeVersionAt(address) {
 }
 
 export function upgrade(address, ...more) {
-  return run(['cluster', 'upgrade', '--to', address, ...more]);
+  return run(['upgrade', 'finalize', '--to', address, ...more]);
 }
 
 /** The node is still at the version of the release. `options` are those of `checkRefused`. */
@@ -24,7 +24,7 @@ export async function checkNotUpgraded(release, address, log, options) {
     hasVersion3(release) ? client.cron.list(log) : client.senders.list(log);
   const error = await withClient(current, address, (client) => useNextVersion(client).catch((why) => why));
   assert.is(error.name, 'UNSUPPORTED_FEATURE', error.message);
-  assert.match(error.message, 'sidelog cluster upgrade');
+  assert.match(error.message, 'sidelog upgrade finalize');
 }
 
 /** At version 1 a producer is refused in words that name the command; with `groupsToo` so is all use of groups. */
@@ -37,7 +37,7 @@ export function checkRefused(address, log, { groupsToo = false, says = /./ } = {
     for (const attempt of attempts) {
       const error = await attempt().then(assert.unreachable, (refusal) => refusal);
       assert.is(error.name, 'UNSUPPORTED_FEATURE', error.message);
-      assert.match(error.message, 'sidelog cluster upgrade');
+      assert.match(error.message, 'sidelog upgrade finalize');
       assert.match(error.message, says);
     }
   });

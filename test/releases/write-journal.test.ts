@@ -28,7 +28,7 @@ async function checkJournalIsHeldBack(server: Server, logs: BusyLogs): Promise<v
   await until(() => logs.knownCount >= target, 30_000);
   const { isRunning, reason } = await status();
   assert.is(isRunning, false);
-  assert.match(reason, /needs active version 7.*sidelog cluster upgrade/);
+  assert.match(reason, /needs active version 7.*sidelog upgrade finalize/);
   if (skipUnless(hasTerminal, 'the summary of `sidelog status` needs a terminal, which `script` provides')) {
     const { screen } = await onTerminal(['status', '--to', server.address]);
     assert.match(screen, 'each log syncs its own file, because the write journal needs active version 7');
@@ -39,7 +39,7 @@ async function checkJournalIsHeldBack(server: Server, logs: BusyLogs): Promise<v
 
 testEachRelease(
   test,
-  'a rollback after kill -9 works until `cluster upgrade` lets the write journal start',
+  'a rollback after kill -9 works until `upgrade finalize` lets the write journal start',
   async ({ program }) => {
     const logs = new BusyLogs(64);
     const original = await serve({ program });
@@ -57,7 +57,7 @@ testEachRelease(
     const upgraded = await serve({ dataDir });
     await killAfter(upgraded, logs, async () => {
       await checkJournalIsHeldBack(upgraded, logs);
-      await current.command(['cluster', 'upgrade', '--yes', '--to', upgraded.address]);
+      await current.command(['upgrade', 'finalize', '--yes', '--to', upgraded.address]);
       await untilJournalCounts(upgraded.address, 'write_groups_total', 500);
     });
     const refusal = await run(['serve', '--data-dir', dataDir, '--listen', '127.0.0.1:0'], { program });

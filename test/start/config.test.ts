@@ -53,7 +53,7 @@ const WITHIN: Partial<Record<keyof Settings, [string, unknown][]>> = {
   catchUpRate: [['9MiB', 9 * 1024 ** 2]],
   maxWaitingReads: [['512', 512]],
   memoryBudget: [['256MiB', 256 * 1024 ** 2]],
-  memoryLimit: [['9MiB', 9 * 1024 ** 2]],
+  writeBuffer: [['9MiB', 9 * 1024 ** 2]],
 };
 
 function goodFor(setting: (typeof SETTINGS)[number]): [string, unknown][] {

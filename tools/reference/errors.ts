@@ -28,7 +28,7 @@ export const PROTOCOL_ERRORS: Readonly<Record<keyof typeof ErrorCode, ErrorExpla
   DUPLICATE_ID: { meaning: 'Two pending requests share an id.', remedy: 'Fix the client.' },
   UNSUPPORTED_FEATURE: {
     meaning: 'The feature is missing or not enabled.',
-    remedy: 'Upgrade the server, then run `sidelog cluster upgrade`.',
+    remedy: 'Upgrade the server, then run `sidelog upgrade finalize`.',
   },
   TLS_REQUIRED: { meaning: 'The server refuses plaintext from other hosts.', remedy: 'Connect with TLS.' },
   TOO_MANY_INFLIGHT: {

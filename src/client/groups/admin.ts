@@ -20,7 +20,7 @@ const OF_OLDER_SERVERS: readonly number[] = [ErrorCode.UNSUPPORTED_FEATURE, Erro
 
 /**
  * Manages consumer groups, in which workers share the records of a log. If the server is too old for an
- * operation, or the cluster still needs `sidelog cluster upgrade`, the call rejects with UNSUPPORTED_FEATURE
+ * operation, or the cluster still needs `sidelog upgrade finalize`, the call rejects with UNSUPPORTED_FEATURE
  * and changes nothing.
  */
 export class GroupAdmin {

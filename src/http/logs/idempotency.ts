@@ -35,7 +35,7 @@ export const KEY_PARAMETER = {
 };
 
 const NOT_UPGRADED =
-  'Idempotency-Key was ignored: an administrator has to run "sidelog cluster upgrade" once';
+  'Idempotency-Key was ignored: an administrator has to run "sidelog upgrade finalize" once';
 const WITH_NOTE = 'Idempotency-Key was ignored: it does not go with Producer-Id, Stream-Seq or Stream-Closed';
 
 /**

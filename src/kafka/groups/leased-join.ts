@@ -57,7 +57,7 @@ export function waitForLeases({ alarms, front }: KafkaCaller, work: Promise<unkn
 export function requirePlainConsumer({ protocolType, protocols }: LeasedJoin): void {
   if (!needsOwnAssignor(protocolType, protocols[0]!.name)) return;
   const message =
-    'Kafka Streams, Faust and distributed Connect need active version 7: run "sidelog cluster upgrade"';
+    'Kafka Streams, Faust and distributed Connect need active version 7: run "sidelog upgrade finalize"';
   throw new KafkaRefusal(KafkaCode.INCONSISTENT_GROUP_PROTOCOL, message);
 }
 

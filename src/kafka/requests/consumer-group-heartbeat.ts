@@ -98,7 +98,7 @@ async function heartbeat(
   const { memberEpoch: generation, instanceId = null, rebalanceTimeoutMs: rebalanceMs } = fields;
   if (!(await confirmCoordinator(caller))) {
     const message =
-      'group.protocol=consumer needs active version 7: run "sidelog cluster upgrade", or use classic';
+      'group.protocol=consumer needs active version 7: run "sidelog upgrade finalize", or use classic';
     throw new KafkaRefusal(KafkaCode.UNSUPPORTED_VERSION, message);
   }
   const group = positionNameOf(fields.group);

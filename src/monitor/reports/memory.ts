@@ -14,7 +14,7 @@ interface MemoryStatus {
   readonly heapBytes: number;
   /** The limit for caches while no data is in flight. */
   readonly cacheLimitBytes: number;
-  /** The effective `--memory-limit`. */
+  /** The effective `--write-buffer`. */
   readonly unwrittenLimitBytes: number;
   readonly usedBytes: Readonly<Record<MemoryUse, number>>;
 }

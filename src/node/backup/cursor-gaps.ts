@@ -12,7 +12,7 @@ import { isScheduleLog, seriesOf, targetOf } from '../../wire/schedules/schedule
 import { type Copies, type Gap, lagging } from './copies.ts';
 import type { CopyFacts, ForwardFacts, GroupFacts } from './copy-facts.ts';
 
-const UPGRADE = `before active version ${HANDOFFS.activeVersion}; run "sidelog cluster upgrade"`;
+const UPGRADE = `before active version ${HANDOFFS.activeVersion}; run "sidelog upgrade finalize"`;
 
 interface Cursor {
   readonly holder: CopyFacts;

@@ -63,7 +63,7 @@ export class Paths {
   get notes(): string[] {
     const { peers, own } = this.#parts;
     const isUpgraded = own.catalog.activeVersion >= PARTIAL_FAILURES_VERSION;
-    const advice = isUpgraded ? '' : ', and leaders avoid it only after "sidelog cluster upgrade"';
+    const advice = isUpgraded ? '' : ', and leaders avoid it only after "sidelog upgrade finalize"';
     const broken = peers.list().filter(({ nodeId }) => this.isBroken(nodeId));
     return broken.map(({ node }) => `the network path between this node and ${node} is broken${advice}`);
   }

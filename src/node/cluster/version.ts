@@ -71,8 +71,8 @@ export class ClusterVersion implements ActiveVersion {
   #steps(version: number): string {
     const nodes = [...this.#own.catalog.nodes.values()].filter(({ standing }) => standing !== 'removed');
     const old = nodes.filter(({ activeVersionMax }) => activeVersionMax < version).map(({ name }) => name);
-    if (old.length === 0) return 'an administrator has to run "sidelog cluster upgrade" once';
-    return `install this release on ${old.join(', ')}, then run "sidelog cluster upgrade"`;
+    if (old.length === 0) return 'an administrator has to run "sidelog upgrade finalize" once';
+    return `install this release on ${old.join(', ')}, then run "sidelog upgrade finalize"`;
   }
 
   async raise(activeVersion: number): Promise<void> {

@@ -35,7 +35,7 @@ export function createWriteJournal(parts: JournalParts, config: JournalConfig | 
     // The dirty pages of a paused server could later overwrite the records of the server that has replaced it.
     if (config.isShared) return 'the data directory may be on a shared file system';
     if (parts.activeVersion() < WRITE_JOURNAL_VERSION)
-      return `the write journal needs active version ${WRITE_JOURNAL_VERSION}: run "sidelog cluster upgrade"`;
+      return `the write journal needs active version ${WRITE_JOURNAL_VERSION}: run "sidelog upgrade finalize"`;
     const hasRoom = space.freeBytes - space.reserveBytes >= FREE_FILE_SIZES_MIN * limits.fileBytes;
     return hasRoom ? '' : 'the disk is nearly full';
   };

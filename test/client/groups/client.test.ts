@@ -35,7 +35,7 @@ test('a server without the feature bits is refused in words, and is sent nothing
     ];
     for (const error of await Promise.all(calls.map(failureOf))) {
       assert.is(error.code, 'UNSUPPORTED_FEATURE');
-      assert.match(error.message, /node n1 \(fake\/1\) runs a build without .*cluster upgrade/);
+      assert.match(error.message, /node n1 \(fake\/1\) runs a build without .*upgrade finalize/);
     }
     assert.equal(server.received, [Op.HELLO]);
   }));

@@ -36,7 +36,7 @@ test('a pool instance stays at version 3, and refuses an upgrade', async () => {
   const pool = await Pool.on(mock);
   try {
     const instance = await serve({ args: ['--bucket-pool', pool.url, ...pool.forward], env: pool.env });
-    const upgrade = await run(['cluster', 'upgrade', '--yes', '--to', instance.address]);
+    const upgrade = await run(['upgrade', 'finalize', '--yes', '--to', instance.address]);
     assert.match(upgrade.stderr, 'pool instances stay at active version 3');
     assert.is(await versionOf(instance), JOBS_VERSION);
   } finally {

@@ -125,7 +125,7 @@ test('a restored backup runs its crons before any request, and active version 3 
   const oldClient = await connect((await serve({ dataDir: old.dataDir })).address);
   const error = await errorOf(oldClient.cron.set('default', 'c', { value: 'v' }, YEARLY));
   await oldClient.close();
-  assert.match(error.message, /a cron needs active version 4.*cluster upgrade/);
+  assert.match(error.message, /a cron needs active version 4.*upgrade finalize/);
 });
 
 test('a node that starts empty on a bucket runs its crons, and so does an undeleted log', async () => {

@@ -150,7 +150,7 @@ test('data of release 0.3 stays readable by it until retry-dead, which sends its
   receiver.refuseWith(200, '{"errors":true}');
   await produce(server.address, recordsOf('a', 'b', 'c'));
   assert.is((await drained(server, 'orders')).dead, 4);
-  assert.match((await ask(server, 'GET', '/v1/forwards/orders/dead-letters')).text, 'cluster upgrade');
+  assert.match((await ask(server, 'GET', '/v1/forwards/orders/dead-letters')).text, 'upgrade finalize');
   await server.end();
   server = await serve({ program, dataDir, args });
   assert.is((await drained(server, 'orders')).dead, 4);

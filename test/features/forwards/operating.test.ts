@@ -120,12 +120,12 @@ test('an upstream without the cursor gets nothing, and everything once it is upg
   const old = await startHub({ program: released(), listen });
   const edge = await serve({ args: forwardFlags(listen) });
   await produce(edge.address, series('a', 0, 3));
-  await statusWhen(edge.address, ({ lastError }) => /exactly once.*cluster upgrade/.test(lastError));
+  await statusWhen(edge.address, ({ lastError }) => /exactly once.*upgrade finalize/.test(lastError));
   assert.equal(await readAll(listen), []);
   assert.is((await fetch(`http://${edge.address}/readyz`)).status, 200);
   await old.end();
   await serve({ dataDir: old.dataDir, listen });
-  assert.is((await run(['cluster', 'upgrade', '--yes', '--to', listen])).code, 0);
+  assert.is((await run(['upgrade', 'finalize', '--yes', '--to', listen])).code, 0);
   await drained(edge.address);
   assert.is(checksum(await readAll(listen)), checksum(series('a', 0, 3)));
 });
@@ -143,7 +143,7 @@ test('a cluster holds its forward until it is upgraded, and names a leader that 
   await install(n1, forwardFlags(hub.address));
   await statusWhen(
     n1.address,
-    ({ state, lastError }) => state === 'held' && /cluster upgrade/.test(lastError),
+    ({ state, lastError }) => state === 'held' && /upgrade finalize/.test(lastError),
   );
   await produce(n1.address, series('a', 0, 3));
   await install(n2, []);
@@ -151,7 +151,7 @@ test('a cluster holds its forward until it is upgraded, and names a leader that 
   const lead = (node) => n1.ask((client) => transferLeader(client, LOG, node.name));
   await lead(n2);
   await until(
-    async () => (await run(['cluster', 'upgrade', '--yes', '--to', n1.address])).code === 0,
+    async () => (await run(['upgrade', 'finalize', '--yes', '--to', n1.address])).code === 0,
     30_000,
   );
   const lacking = await statusWhen(n3.address, ({ state }) => state === 'unconfigured');

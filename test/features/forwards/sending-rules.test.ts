@@ -155,7 +155,7 @@ test('settings that an older leader would ignore send nothing until the cluster 
   let current = 2;
   const asInCluster = ({ world }) => {
     world.node.directory.activeVersion.require = async (need) => {
-      if (current < need.version) throw notUpgraded(need, current, 'run "sidelog cluster upgrade"');
+      if (current < need.version) throw notUpgraded(need, current, 'run "sidelog upgrade finalize"');
     };
   };
   const edge = await Edge.start(

@@ -126,8 +126,8 @@ test('a data directory below active version 5 refuses streams under a key until 
   const server = await serve({ dataDir });
   const { status, text } = await http(server, 'PUT');
   assert.is(status, 409);
-  assert.match(text, /needs active version 5.*cluster upgrade/);
-  await sidelog('cluster', 'upgrade', '--yes', '--to', server.address);
+  assert.match(text, /needs active version 5.*upgrade finalize/);
+  await sidelog('upgrade', 'finalize', '--yes', '--to', server.address);
   assert.is((await http(server, 'PUT')).status, 201);
 });
 

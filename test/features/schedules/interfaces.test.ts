@@ -310,9 +310,9 @@ test('before active version 3 it is refused in words, and nothing is written', a
   const { address } = await serve({ dataDir });
   const post = () => send(`http://${address}/v1/logs/default/records?after=1s`, 'POST', { value: 'a' });
   const { status, json } = await post();
-  assert.equal([status, /sidelog cluster upgrade/.test(json.message)], [409, true]);
+  assert.equal([status, /sidelog upgrade finalize/.test(json.message)], [409, true]);
   assert.equal([(await readIdentity(disk)).activeVersion, (await disk.list('logs')).length], [2, 1]);
-  assert.is((await run(['cluster', 'upgrade', '--yes', '--to', address])).code, 0);
+  assert.is((await run(['upgrade', 'finalize', '--yes', '--to', address])).code, 0);
   assert.is((await post()).status, 202);
 });
 

@@ -282,8 +282,8 @@ scenario('below version 6, a backup warns that it cannot check results and redri
   await site.runJob('mail', Settle.DONE);
   const { faults, warnings, seconds } = await site.backUp();
   assert.equal([faults, warnings.length, seconds < 1], [[], 2, true]);
-  assert.match(warnings.join('\n'), /moved out of queue "dead".*cluster upgrade/);
-  assert.match(warnings.join('\n'), /results in log "jobs.mail.results".*cluster upgrade/);
+  assert.match(warnings.join('\n'), /moved out of queue "dead".*upgrade finalize/);
+  assert.match(warnings.join('\n'), /results in log "jobs.mail.results".*upgrade finalize/);
   for (const log of ['jobs', 'dead']) assert.not(replicaOn(site.n1, log)!.state.modules.has(HANDOFFS));
 });
 

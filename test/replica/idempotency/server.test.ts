@@ -130,11 +130,11 @@ test('before active version 3 HTTP ignores a key and says so, and the client is 
   const append = () => post('logs/default/records', 'k', { value: 'a' }, {}, old);
   const [first, again] = [await append(), await append()];
   assert.equal([first.said, again.said, again.json.baseOffset], ['200 ignored', '200 ignored', 1]);
-  assert.match(again.json.warning, 'sidelog cluster upgrade');
+  assert.match(again.json.warning, 'sidelog upgrade finalize');
   const refused = await run(['produce', 'default', 'a', '--idempotency-key', 'k', '--to', old.address]);
-  assert.match(refused.stderr, /UNSUPPORTED_FEATURE.*sidelog cluster upgrade/);
+  assert.match(refused.stderr, /UNSUPPORTED_FEATURE.*sidelog upgrade finalize/);
   assert.is((await readIdentity(disk)).activeVersion, 2);
-  assert.is((await run(['cluster', 'upgrade', '--yes', '--to', old.address])).code, 0);
+  assert.is((await run(['upgrade', 'finalize', '--yes', '--to', old.address])).code, 0);
   assert.equal([(await append()).said, (await append()).said], ['200 stored', '200 duplicate']);
 });
 

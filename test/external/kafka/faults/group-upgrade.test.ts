@@ -1,5 +1,5 @@
 // Consumer groups of real clients read through a rolling upgrade from the last release in which groups use leases,
-// and then through `sidelog cluster upgrade`, which gives them a coordinator.
+// and then through `sidelog upgrade finalize`, which gives them a coordinator.
 import { setTimeout as delay } from 'node:timers/promises';
 import { suite } from 'uvu';
 import { COORDINATOR_VERSION } from '../../../../src/kafka/leader/operations.ts';
@@ -37,13 +37,13 @@ testEachRelease(
     await delay(SESSION_TIMEOUT_MS);
     const repeats = (): number[] => load.groups.map(({ readCount, offsets }) => readCount - offsets.size);
     const before = repeats();
-    await current.command(['cluster', 'upgrade', '--yes', '--to', cluster.nodes[0]!.address]);
+    await current.command(['upgrade', 'finalize', '--yes', '--to', cluster.nodes[0]!.address]);
     const isCoordinated = async (): Promise<boolean> =>
       `${(await cluster.memberCounts()).sort((a, b) => a - b)}` === `0,0,${2 * libraries.length}`;
     await until(isCoordinated, WAIT_MS);
-    await load.progress('cluster upgrade');
+    await load.progress('upgrade finalize');
     console.log(
-      `# read again because of cluster upgrade: ${repeats().map((count, i) => count - before[i]!)}`,
+      `# read again because of upgrade finalize: ${repeats().map((count, i) => count - before[i]!)}`,
     );
     await load.finish();
     // A new leader of the coordinator's log counts the members only after their next heartbeat.

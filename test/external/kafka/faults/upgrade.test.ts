@@ -1,4 +1,4 @@
-// `--kafka` before and after `sidelog cluster upgrade`, in a cluster that the last release without it has created.
+// `--kafka` before and after `sidelog upgrade finalize`, in a cluster that the last release without it has created.
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { PARTIAL_FAILURES_VERSION } from '../../../../src/node/active-version.ts';
@@ -13,7 +13,7 @@ import { hasKcat, readTopic } from './kcat.ts';
 import { TOPIC, WAIT_MS } from './nodes.ts';
 import { Producer } from './producers.ts';
 
-const REMEDY = 'sidelog cluster upgrade';
+const REMEDY = 'sidelog upgrade finalize';
 const ONE_RECORD = { count: 1, size: 40 };
 
 const test = suite('kafka/faults: upgrade');
@@ -85,7 +85,7 @@ testEachRelease(
     const survivors = libraries.map((library) => new Producer(library, [first.address], {}));
     for (const producer of survivors) producer.send(ONE_RECORD);
     await waitForAll(survivors, 'be refused', ({ failures }) => failures.length > 0);
-    await current.command(['cluster', 'upgrade', '--yes', '--to', first.address]);
+    await current.command(['upgrade', 'finalize', '--yes', '--to', first.address]);
     for (const producer of survivors) producer.send(ONE_RECORD);
     await waitForAll(survivors, 'continue without a restart', ({ lastStored }) => lastStored === 1);
     await assertServed(libraries, first);

@@ -1,20 +1,21 @@
-// `sidelog cluster upgrade`: raises the active version of a cluster or of a single node.
-import { fetchCluster } from './page.ts';
-import { Exit } from '../command.ts';
-import type { Command } from '../command.ts';
-import { CONNECTION_OPTIONS, connectOptions, withClient } from '../connection.ts';
-import type { ServerOptions } from '../connection.ts';
-import { confirm } from '../log.ts';
-import { JSON_OPTION, printResult } from '../output.ts';
-import { fetchPage } from '../page.ts';
+// `sidelog upgrade finalize`: raises the active version of a cluster or of a single node.
+import { fetchCluster } from './cluster/page.ts';
+import { Exit } from './command.ts';
+import type { Command } from './command.ts';
+import { CONNECTION_OPTIONS, connectOptions, withClient } from './connection.ts';
+import type { ServerOptions } from './connection.ts';
+import { confirm } from './log.ts';
+import { JSON_OPTION, printResult } from './output.ts';
+import { fetchPage } from './page.ts';
 
 interface Versions {
   readonly activeVersion: number;
   readonly newestVersion: number;
 }
 
-export const clusterUpgradeCommand: Command = {
-  name: 'cluster upgrade',
+export const finalizeUpgradeCommand: Command = {
+  name: 'upgrade finalize',
+  formerName: 'cluster upgrade',
   summary: "enable this release's new features; you cannot downgrade afterwards",
   options: {
     yes: { type: 'boolean', help: 'do not ask for confirmation' },
