@@ -57,6 +57,7 @@ import type { DiskProgress } from './wiring/disk-progress.ts';
 import { createHttp } from './wiring/main-port.ts';
 import { monotonicMs } from './wiring/monotonic.ts';
 import { RunningSidecar } from './wiring/running.ts';
+import { warnOfDisabledSettings } from './wiring/version-warnings.ts';
 import type { Lock, PoolSeat, Sidecar } from './wiring/parts.ts';
 
 export type { PoolSeat, ReadyInfo, Sidecar } from './wiring/parts.ts';
@@ -115,7 +116,10 @@ async function startNode(given: Settings, logger: Logger, seat?: PoolSeat, tenur
   try {
     await openProbes(probes, settings);
     links = await openLinks(settings, logger, tenure);
-    return await bringUp(settings, logger, trust, access, probes, lock, watch, { forwards, pushes, links, diskProgress: (seat ?? tenure)?.diskProgress }, bucket, seat);
+    const optional = { forwards, pushes, links, diskProgress: (seat ?? tenure)?.diskProgress };
+    const running = await bringUp(settings, logger, trust, access, probes, lock, watch, optional, bucket, seat);
+    void warnOfDisabledSettings(settings, running.node.directory.activeVersion, logger, running);
+    return running;
   } catch (error) {
     await bucket.opened?.abandon();
     probes.close();

@@ -106,6 +106,10 @@ export class RunningSidecar implements Sidecar {
     this.#parts.links?.serve(this.#port.apiPorts, this.#parts.room.linkConnections);
   }
 
+  get isStopping(): boolean {
+    return this.#stopping;
+  }
+
   get socketCount(): number {
     return this.listener.connectionCount + (this.#parts.links?.connectionCount ?? 0);
   }
