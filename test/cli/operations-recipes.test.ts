@@ -10,6 +10,20 @@ import { BUILT, cleanEnvironment, exitOf, temporaryFolder } from '../support/sid
 const test = suite('cli/operations recipes');
 const TIMEOUT_MS = 220_000;
 
+/**
+ * Turns a block of the manual into a script for one machine. The block runs once for each host in its "# On" comment,
+ * and a host's data directory has the host's name.
+ */
+function onHosts(block: string): string {
+  const hosts = /^# On (.*)/.exec(block)?.[1].match(/\b[a-d]\b/g) ?? ['a'];
+  const scripts = hosts.map((host) => {
+    const commands = block.replaceAll('/var/lib/sidelog', host).replaceAll('$HOSTNAME:8400', `$${host}`);
+    // A chain of && that fails does not end the shell by itself.
+    return `host=${host}\n${commands}test $? = 0\n`;
+  });
+  return scripts.join('');
+}
+
 test('upgrade, replace, move, make room, back up, restore and recover lose nothing', async () => {
   const sections = [
     ['operating/upgrading'],
@@ -20,15 +34,13 @@ test('upgrade, replace, move, make room, back up, restore and recover lose nothi
     ['operating/backup'],
     ['reference/recovery', 'Recover from a lost majority'],
   ];
-  const blocks = sections.flatMap(([page, heading]) => blocksOf(`docs/${page}.md`, 'sh', heading));
-  // A chain of && that fails does not end the shell by itself.
-  const checked = blocks.map((block) => `${block}test $? = 0\n`);
-  const [restart, upgrade, replace, rename, move, room, backup, restore, look, recover, ...more] = checked;
-  assert.equal(more, []);
+  const [upgrade, replace, rename, move, room, restore, recover] = sections.map(([page, heading]) =>
+    blocksOf(`docs/${page}.md`, 'sh', heading).map(onHosts).join(''),
+  );
   const { nodes, secret } = await TestCluster.prepare(4);
-  const lose = 'kill -9 $(cat n2.pid n3.pid); wait $(cat n2.pid n3.pid) || true; rm -r n2 n3\n';
-  const recovery = `${lose}${look}${recover}`;
-  const steps = ['', `${restart}${upgrade}`, replace, move, room, `${backup}${restore}`, recovery, rename];
+  const lose = 'kill -9 $(cat b.pid c.pid); wait $(cat b.pid c.pid) || true; rm -r b c\n';
+  const healthy = 'sidelog cluster status --wait\n';
+  const steps = ['', upgrade, replace, move, room, restore + healthy, lose + recover + healthy, rename];
   const script = `
     sidelog() { "$NODE" "$BUILT" "$@"; }
     launch() {
@@ -39,14 +51,24 @@ test('upgrade, replace, move, make room, back up, restore and recover lose nothi
     ready() { until [ -s $1.out ]; do kill -0 $(cat $1.pid); sleep 0.05; done; }
     start() { launch $1; ready $1; sidelog status --wait 2m --to $(printenv $1) > /dev/null; }
     stop() { kill $(cat $1.pid); wait $(cat $1.pid) || true; }
+    systemctl() {
+      case $1 in
+        start) launch $host ;;
+        stop | disable) stop $host ;;
+        restart) stop $host; launch $host ;;
+        *) false ;;
+      esac
+    }
+    runuser() { shift 3; "$@"; }
+    chown() { test -d $3; }
     holds() {
       seq $1 | sidelog produce default --resume test --timeout 2m | grep '"records":1,'
-      until [ "$(sidelog consume default --to $n1)" = "$(seq $1)" ]; do sleep 0.2; done
+      until [ "$(sidelog consume default --to $a)" = "$(seq $1)" ]; do sleep 0.2; done
     }
-    launch n1; launch n2; start n3; sidelog cluster status --wait
+    launch a; launch b; start c; sidelog cluster status --wait
     ${steps.map((step, i) => `${step}holds ${i + 1}`).join('\n')}
-    test -L n2.before`;
-  const addresses = Object.fromEntries(nodes.map(({ name, address }) => [name, address]));
+    test -L b.before`;
+  const addresses = Object.fromEntries(nodes.map(({ address }, i) => ['abcd'[i], address]));
   const SIDELOG_TO = Object.values(addresses).slice(0, 3).join();
   const env = cleanEnvironment({ ...addresses, BUILT, NODE: process.execPath, SIDELOG_TO });
   const shell = spawn('sh', ['-ec', script], { cwd: temporaryFolder(), env, detached: true, stdio: ['ignore', 'pipe', 'pipe'] });

@@ -1,4 +1,4 @@
-// The README's commands, one after the other in one folder, with the replacement of a node that it suggests.
+// The README's commands, one after the other in one folder.
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { suite } from 'uvu';
@@ -9,12 +9,10 @@ import { endAll, freePort, hasProgram, serve, skipUnless } from '../support/side
 const test = suite('manual/readme');
 test.after(endAll);
 
-const REPLACING = 'docs/operating/cluster.md';
-
 /** Moves the ports 8400 to 8410 to free ones, also where the shell computes the last digit. */
 function withPorts(script, served, first) {
   return script
-    .replace(/840(\$n|\$\{1#n\})/g, (_, digit) => `$((${first} + ${digit}))`)
+    .replace(/840(\$n)/g, (_, digit) => `$((${first} + ${digit}))`)
     .replace(/\b84[01]\d\b/g, (port) => (port === '8400' ? served : first + Number(port) - 8400));
 }
 
@@ -36,15 +34,12 @@ test('its commands work in their order, and its last one stops what they have st
     'until grep -q rice worked; do kill -0 $!; sleep 0.1; done\n',
     ...rest,
     'sidelog consume default\n',
-    ...blocksOf(REPLACING, 'bash', 'Replace a node'),
-    ...blocksOf(REPLACING, 'sh', 'Replace a node'),
-    'test $? = 0\n',
     stop,
   ];
   const script = withPorts(steps.join(''), server.address.split(':')[1], await freePort(11));
   const result = await runScript(script, folder, { SIDELOG_TO: server.address });
   assert.is(result.code, 0, result.stderr);
-  assert.match(result.stdout, /^hello\n/);
+  assert.match(result.stdout, /"records":\[\{"offset":0,.*"value":"hello"/);
   assert.match(result.stdout, promisedBy(program));
   assert.match(result.stdout, /^Hi$/m);
   assert.match(result.stdout, '\ntea\nrice\n');
