@@ -189,7 +189,7 @@ async function bringUp(
   const turn = new Turn();
   const { identity, listen } = await belong(settings, logger, trust, disk, opened, turn, room.openLogs);
   const threadPool = checkThreadPool(logger);
-  const config = nodeConfig({ ...settings, listen }, identity, threadPool, room.openLogs);
+  const config = { ...nodeConfig({ ...settings, listen }, identity, threadPool, room.openLogs), writeJournal };
   const gossip = await beginGossip({ ...settings, listen }, logger, identity, trust, disk, () => running);
   const peers = gossip && await createPeers(settings, logger, isCounted ? identity : withoutLastStart(identity), trust, turn, gossip, () => running);
   const node = await Node.start(
@@ -205,7 +205,7 @@ async function bringUp(
       offsite: bucket?.owner.offsite,
       onDiskHealth: (health) => diskProgress?.watch(settings.dataDir, health),
     },
-    { ...config, writeJournal },
+    config,
   );
   bucket?.owner.attach(node);
   const service = new NodeService(node, { cluster: config, policy: access.policy, judged: access.audit.judged, quotas: quotasOf(settings) });

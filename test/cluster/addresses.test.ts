@@ -2,7 +2,8 @@
 import { createSocket } from 'node:dgram';
 import { Resolver } from 'node:dns/promises';
 import { once } from 'node:events';
-import { readFileSync } from 'node:fs';
+import { readFileSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
 import { setImmediate } from 'node:timers/promises';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
@@ -12,8 +13,11 @@ import { faultOfAddress } from '../../src/peers/address.ts';
 import { CallError } from '../../src/peers/calls.ts';
 import { Datagrams } from '../../src/tls/datagrams.ts';
 import { addressWarning } from '../../src/tls/own-address.ts';
+import { endAll, serve, temporaryFolder, until } from '../support/sidecar.ts';
 
 const test = suite('cluster/addresses');
+
+test.after(endAll);
 
 const UNUSABLE = [
   '127.0.0.1:0',
@@ -31,6 +35,19 @@ test('an address that no node can use is told from one that may be tried', () =>
     [],
   );
   assert.equal(['n1.example:8400', '[::1]:1', '10.0.0.1:65535'].map(faultOfAddress), ['', '', '']);
+});
+
+test('a node that listens on port 0 announces the port that it got, also after a restart', async () => {
+  const secret = join(temporaryFolder(), 'secret');
+  writeFileSync(secret, '5e'.repeat(32), { mode: 0o600 });
+  const options = { dataDir: join(temporaryFolder(), 'data'), args: ['--cluster-secret-file', secret] };
+  for (let start = 0; start < 2; start++) {
+    const server = await serve(options);
+    const announced = async () =>
+      (await (await fetch(`http://${server.address}/cluster`)).json()).nodes?.[0].address;
+    await until(async () => (await announced()) === server.address);
+    await server.end();
+  }
 });
 
 test('a datagram that cannot be sent is lost, and the next one arrives', async () => {
