@@ -134,6 +134,11 @@ offline() {
   env -u NODE_EXTRA_CA_CERTS "$@"
 }
 
+# Runs a command whose processes cannot use Kafka's WebAssembly kernels.
+without_kernels() {
+  NODE_OPTIONS="${NODE_OPTIONS:-} --require \"$PWD/test/kafka/support/without-kernels.cjs\"" "$@"
+}
+
 # finish [NOTE]
 finish() {
   wait

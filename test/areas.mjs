@@ -76,7 +76,7 @@ export const AREAS = {
     long: ['test/kafka/requests/layouts', 'test/memory/kafka', 'test/sim/kafka-cuts'],
     needs: ['go', 'javac', 'mvn', 'kcat', 'kafka_long'],
     simulations: ['kafka', 'mix'],
-    steps: ['kafka-clients', 'kafka-broker', 'kafka-suite', 'fuzz'],
+    steps: ['kafka-clients', 'kafka-no-kernels', 'kafka-broker', 'kafka-suite', 'fuzz'],
   },
   topics: {
     sources: [

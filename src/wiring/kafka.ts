@@ -2,6 +2,7 @@
 import type { Access } from '../access/access.ts';
 import { KafkaSession } from '../kafka/connection/session.ts';
 import { KafkaFront } from '../kafka/front.ts';
+import { KERNEL_MEMORY } from '../kafka/records/kernels/kernel.ts';
 import type { NodeService } from '../serve/service.ts';
 import type { Settings } from '../start/config.ts';
 import type { Connection } from '../tls/connection.ts';
@@ -37,6 +38,7 @@ export class KafkaPort {
       awaitsCommits: (settings.drain ?? 0) > 0,
       onRequest,
     });
+    service.parts.context.memoryBudget.addHolder('kafka', KERNEL_MEMORY);
   }
 
   /** `refuse` is the code with which the node refuses new connections now, or 0. */

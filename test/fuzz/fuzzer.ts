@@ -4,6 +4,7 @@ import { existsSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { Prng } from '../support/prng.ts';
 import { certificates, configuration, policy } from './files.ts';
+import { crcKernel, recordsKernel, snappyKernel } from './kafka-kernels.ts';
 import { kafkaBatches, lz4, snappy } from './kafka-records.ts';
 import { kafkaRequests } from './kafka-requests.ts';
 import { modules, stories } from './modules.ts';
@@ -23,7 +24,7 @@ export interface Target {
 
 export const TARGETS: readonly Target[] = [
   frames, batches, peers, stories, modules, policy, configuration, certificates, kafkaRequests, kafkaBatches, snappy, lz4,
-  writeJournal,
+  writeJournal, crcKernel, snappyKernel, recordsKernel,
 ];
 
 const KEPT = 'test/fuzz/kept';

@@ -16,7 +16,7 @@ import {
   produceRequest,
 } from '../kafka/support/client.ts';
 import { CODECS, type CodecName } from '../kafka/support/codecs.ts';
-import { connectTo, metric, serveKafka } from '../kafka/support/server.ts';
+import { connectTo, isKernelMemory, metric, serveKafka } from '../kafka/support/server.ts';
 import { endAll, type Server, skipUnless, until } from '../support/sidecar.ts';
 
 const test = suite('memory/kafka');
@@ -54,7 +54,7 @@ function testLoad(
     await Promise.all(clients.map((client) => client.metadata([])));
     const longestMs = await useMeanwhile(other, load(clients, server));
     for (const client of clients) client.close();
-    await until(async () => (await chargedBytes(server)) === 0, 60_000);
+    await until(async () => isKernelMemory(await chargedBytes(server)), 60_000);
     const peakMib =
       Number(/VmHWM:\s*(\d+)/.exec(readFileSync(`/proc/${server.pid}/status`, 'utf8'))![1]) / 1024;
     console.log(

@@ -1,6 +1,7 @@
 // CRC-32C (Castagnoli), the checksum of Kafka's record batches. Node has only the IEEE polynomial, so this file
-// computes it with tables, 16 bytes per step.
+// computes it with tables, 16 bytes per step. A kernel shortens a long input first.
 import { viewOf } from '../../wire/bytes.ts';
+import { foldForCrc } from './kernels/crc32c.ts';
 
 const POLYNOMIAL = 0x82f6_3b78;
 
@@ -24,8 +25,14 @@ function advance(word: number, rows: number): number {
 
 /** Returns the checksum of buffer[start, end) as a u32. */
 export function crc32c(buffer: Buffer, start: number, end: number): number {
+  const remainder = foldForCrc(buffer, start, end);
+  const crc = remainder === null ? update(-1, buffer, start, end) : update(0, remainder, 0, remainder.length);
+  return ~crc >>> 0;
+}
+
+function update(initial: number, buffer: Buffer, start: number, end: number): number {
   const view = viewOf(buffer);
-  let crc = -1;
+  let crc = initial;
   let at = start;
   for (; at + 16 <= end; at += 16) {
     crc =
@@ -35,5 +42,5 @@ export function crc32c(buffer: Buffer, start: number, end: number): number {
       advance(view.getInt32(at, true) ^ crc, 3072);
   }
   for (; at < end; at++) crc = TABLE[(crc ^ view.getUint8(at)) & 255]! ^ (crc >>> 8);
-  return ~crc >>> 0;
+  return crc;
 }

@@ -1,7 +1,7 @@
 // Converts stored batches into the single uncompressed record batch of a Fetch response.
 //
 // Invariant: the result has consecutive offsets, and ends before the first record that cannot be read.
-import { UnreadableError, unpack } from '../../replica/records/unpack.ts';
+import { recordEnd, UnreadableError, unpack } from '../../replica/records/unpack.ts';
 import { appendTime, baseOffset, isCopy } from '../../wire/batch.ts';
 import { readU16 } from '../../wire/bytes.ts';
 import { ProtocolError } from '../../wire/errors.ts';
@@ -11,6 +11,7 @@ import { encodeMessage, NO_BYTES } from '../protocol/schema.ts';
 import { Bytes } from './copy.ts';
 import { crc32c } from './crc32c.ts';
 import { AT_ATTRIBUTES, AT_CRC, AT_LEADER_EPOCH, batchHeader, HEADER_SIZE } from './format.ts';
+import { encodeRun } from './kernels/records.ts';
 import { decodeNullList } from './null-headers.ts';
 
 export interface StoredBatch {
@@ -74,9 +75,18 @@ class RecordEncoder {
     // Earlier records are passed over by their lengths, so that a consumer can be moved past a malformed one.
     for (; offset < this.#startOffset && start < records.length; offset++)
       start += 4 + source.view.getUint32(start);
+    const countBefore = this.count;
     const reader = this.#reader.reset(records, start, records.length);
-    for (; reader.next(); offset++) this.#writeRecord(source, reader.clientTime || appendedMs, isMarked);
-    if (reader.corrupt) throw new UnreadableError(offset + 1, 'the record is malformed');
+    // The response's first record sets the time to which the kernel refers.
+    if (this.count === 0 && reader.next()) {
+      this.#writeRecord(source, reader.clientTime || appendedMs, isMarked);
+      start = recordEnd(records, start);
+    }
+    if (!isMarked && !reader.corrupt)
+      reader.reset(records, this.#writeRuns(records, start, appendedMs), records.length);
+    while (reader.next()) this.#writeRecord(source, reader.clientTime || appendedMs, isMarked);
+    if (reader.corrupt)
+      throw new UnreadableError(offset + this.count - countBefore + 1, 'the record is malformed');
   }
 
   finish(): Buffer {
@@ -98,6 +108,21 @@ class RecordEncoder {
     batch.set(header);
     batch.writeUInt32BE(crc32c(batch, AT_ATTRIBUTES, batch.length), AT_CRC);
     return batch;
+  }
+
+  /** Lets the kernel encode the records from `start` on, and returns the position of the first that it leaves. */
+  #writeRuns(records: Buffer, start: number, appendedMs: number): number {
+    const baseMs = this.#baseTimestamp;
+    for (let at = start; ; ) {
+      const run = encodeRun(records, at, this.count, baseMs, appendedMs);
+      if (run === null) return at;
+      if (this.#length + run.bytes.length > this.#output.capacity) this.#grow(run.bytes.length);
+      this.#output.buffer.set(run.bytes, this.#length);
+      this.#length += run.bytes.length;
+      this.#maxTimestamp = Math.max(this.#maxTimestamp, baseMs + run.timeDeltaMax);
+      this.count = run.nextIndex;
+      at += run.storedSize;
+    }
   }
 
   #writeRecord(source: Bytes, timestamp: number, isMarked: boolean): void {

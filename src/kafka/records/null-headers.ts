@@ -2,7 +2,7 @@
 // last header that lists their indexes, such as `0,2`. A Fetch removes that header and restores the nulls.
 import { readU16 } from '../../wire/bytes.ts';
 
-const NULL_LIST_NAME: Buffer = Buffer.from('sidelog-null-headers');
+export const NULL_LIST_NAME: Buffer = Buffer.from('sidelog-null-headers');
 /** A list of this many indexes always fits a header's value. */
 export const NULL_HEADERS_MAX = 10_000;
 const LIST_PATTERN = /^(\d{1,5}(,\d{1,5})*)?$/;

@@ -3,13 +3,11 @@
 import { MalformedError } from '../protocol/errors.ts';
 import { int32, MessageReader } from '../protocol/schema.ts';
 import { Bytes } from './copy.ts';
+import { inflateSnappy, LONG_LITERAL, Tag } from './kernels/snappy.ts';
 import type { OutputWindow } from './window.ts';
 
 const FRAMING_MAGIC = Buffer.from('\x82SNAPPY\0', 'latin1');
 const FRAMING_HEADER_SIZE = 16;
-const Tag = { LITERAL: 0, SHORT_MATCH: 1, MATCH: 2, FAR_MATCH: 3 } as const;
-/** From this value on, the upper bits of a literal's tag give the number of length bytes instead of the length. */
-const LONG_LITERAL = 60;
 
 export function decodeSnappy(packed: Buffer, out: OutputWindow): void {
   const input = new Bytes(packed);
@@ -32,6 +30,11 @@ function decodeBlock(input: Bytes, start: number, end: number, out: OutputWindow
     rawSize += (byte & 127) * unit;
   }
   out.makeRoom(rawSize);
+  const raw = inflateSnappy(input.buffer, at, end, rawSize);
+  if (raw !== null) {
+    out.literal(new Bytes(raw), 0, rawSize, rawSize);
+    return;
+  }
   const rawEnd = out.length + rawSize;
   while (at < end) {
     const tag = view.getUint8(at++);

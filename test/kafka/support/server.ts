@@ -5,6 +5,14 @@ import { KafkaClient, type RequestOf } from './client.ts';
 
 type NewTopic = RequestOf<typeof CREATE_TOPICS>['topics'][number];
 
+/** The memory of the WebAssembly kernels for CRC-32C, records and snappy. Each is taken at its first use. */
+export const KERNEL_SIZES = [64, 192, 2048].map((kibibytes) => kibibytes * 1024);
+
+/** Whether this is the memory of none, some or all of the kernels. */
+export function isKernelMemory(bytes: number): boolean {
+  return KERNEL_SIZES.reduceRight((left, size) => (left >= size ? left - size : left), bytes) === 0;
+}
+
 export function serveKafka(args: readonly string[] = [], options: ServeOptions = {}): Promise<Server> {
   return serve({ ...options, args: ['--kafka', ...args] });
 }
