@@ -6,6 +6,7 @@ import type { NodeService } from '../serve/service.ts';
 import type { WaitingReads } from '../wire/session/open-requests.ts';
 import { NewProducers } from './connection/new-producers.ts';
 import { WorkPace } from './connection/pace.ts';
+import { PageCache } from './connection/page-cache.ts';
 import type { CoordinatorService } from './coordinator/service.ts';
 import { Deliveries } from './groups/deliveries.ts';
 import { Members } from './groups/members.ts';
@@ -53,6 +54,7 @@ export class KafkaFront {
    */
   readonly gates: Readonly<Record<'requests' | 'appends' | 'responses', MemoryGate>>;
   readonly pace: WorkPace;
+  readonly pageCache: PageCache;
   /** The members that use leases, as all do below active version 7. */
   readonly members: Members;
   readonly coordinator: CoordinatorService;
@@ -86,6 +88,7 @@ export class KafkaFront {
       responses: gate(RESPONSE_BYTES_MAX),
     };
     this.pace = new WorkPace(() => context.yieldTurn());
+    this.pageCache = new PageCache(context.memoryBudget);
     this.members = new Members(service, { total: waitingReads.max, perClient: subscriptionsPerClientMax });
     this.deliveries = options.awaitsCommits ? new Deliveries() : null;
     this.notices = new Notices(context);
@@ -110,6 +113,7 @@ export class KafkaFront {
 
   tick(nowMs: number): void {
     for (const gate of Object.values(this.gates)) gate.tick(nowMs);
+    this.pageCache.tick(nowMs);
     this.members.tick(nowMs);
     this.positionIndex.tick(nowMs);
     this.deliveries?.tick(nowMs);

@@ -8,6 +8,7 @@ import { KafkaCode, type KafkaError, KafkaRefusal, toKafkaError } from '../proto
 import type { Alarms } from './alarms.ts';
 import { AppendLanes } from './lanes.ts';
 import type { MemoryShare } from './memory.ts';
+import { ReadAhead } from './read-ahead.ts';
 import { ReadPlaces } from './read-places.ts';
 import { LogWatches } from './watches.ts';
 
@@ -48,6 +49,7 @@ export class KafkaCaller {
   readonly responseMemory: MemoryShare;
   readonly lanes = new AppendLanes(this);
   readonly watches = new LogWatches(this);
+  readonly readAhead = new ReadAhead(this);
   readonly places: ReadPlaces;
   identity: Identity;
   needsToken: boolean;
@@ -126,6 +128,7 @@ export class KafkaCaller {
     this.end();
     this.appendMemory.close();
     this.responseMemory.close();
+    this.readAhead.close();
     this.logs.end();
   }
 }

@@ -1,12 +1,14 @@
 // Reads the logs of one Fetch until their pages together reach a limit.
-import { unpackedSize } from '../../replica/records/unpack.ts';
-import { baseOffset, batchCount, batchSize } from '../../wire/batch.ts';
+//
+// Invariant: a page that was read ahead takes its room in the order of the request. Otherwise it could always be
+// faster than the other logs, and starve them.
 import { ErrorCode, hasCode } from '../../wire/errors.ts';
 import { From } from '../../wire/ops.ts';
 import type { LogRef, ReadResult } from '../../wire/session/logs.ts';
 import type { KafkaCaller } from '../connection/caller.ts';
+import type { ConvertedPage } from '../connection/read-ahead.ts';
 import { KafkaCode, KafkaError } from '../protocol/errors.ts';
-import type { StoredBatch } from '../records/encode.ts';
+import { BatchSelector, offsetAfter, type Selection } from '../records/selection.ts';
 import { isCompactedTopic } from '../topics/compacted.ts';
 
 export interface Wanted {
@@ -18,16 +20,15 @@ export interface Wanted {
   readonly maxBytes: number;
 }
 
-export interface Page {
+export interface Page extends Selection {
   readonly logUid: Buffer;
   readonly logStart: number;
   readonly end: number;
   /** The offset of the first record to send, and the offset after the last one. */
   readonly offset: number;
   readonly nextOffset: number;
-  readonly batches: readonly StoredBatch[];
-  /** The size of the batches once they are decompressed. */
-  readonly size: number;
+  /** Set instead of `batches` if the page was read ahead. */
+  readonly converted: ConvertedPage | null;
 }
 
 export type Reading = { readonly wanted: Wanted } & (
@@ -35,28 +36,41 @@ export type Reading = { readonly wanted: Wanted } & (
   | { readonly page: null; readonly error: unknown }
 );
 
+type Turn = Promise<unknown> | null;
+
 export class PageReader {
-  size = 0;
   readonly #caller: KafkaCaller;
-  readonly #sizeMax: number;
-  /** Set when a batch did not fit the response. The remaining logs are not read, because theirs rarely would. */
-  #isFull = false;
+  readonly #selector: BatchSelector;
+  /** The reads that have begun since the latest one of a page that was read ahead, including that one. */
+  readonly #recent: Promise<unknown>[] = [];
+  #latestPrepared: Turn = null;
 
   constructor(caller: KafkaCaller, sizeMax: number) {
     this.#caller = caller;
-    this.#sizeMax = Math.max(1, sizeMax);
+    this.#selector = new BatchSelector(sizeMax);
   }
 
-  async read(wanted: Wanted): Promise<Reading> {
-    try {
-      return { wanted, page: await this.#readPage(wanted) };
-    } catch (error) {
-      return { wanted, page: null, error };
-    }
+  get size(): number {
+    return this.#selector.size;
   }
 
-  async #readPage({ log, refusal, offset, maxBytes }: Wanted): Promise<Page> {
+  read(wanted: Wanted): Promise<Reading> {
+    const isPrepared = this.#caller.readAhead.has(wanted);
+    const turn = isPrepared ? Promise.all(this.#recent.splice(0)) : this.#latestPrepared;
+    const reading = this.#readPage(wanted, isPrepared, turn).then(
+      (page) => ({ wanted, page }),
+      (error: unknown) => ({ wanted, page: null, error }),
+    );
+    this.#recent.push(reading);
+    if (isPrepared) this.#latestPrepared = reading;
+    return reading;
+  }
+
+  /** The page takes no room before `turn` has resolved. */
+  async #readPage(wanted: Wanted, isPrepared: boolean, turn: Turn): Promise<Page> {
+    const { log, refusal, offset } = wanted;
     const { logs, places } = this.#caller;
+    if (isPrepared) await turn;
     if (refusal !== null) throw refusal;
     if (!Number.isSafeInteger(offset) || offset < 0) {
       // This read fails for a missing log or permission, so only a log's consumers can cause a report about it.
@@ -64,25 +78,31 @@ export class PageReader {
       throw new KafkaError(KafkaCode.OFFSET_OUT_OF_RANGE);
     }
     const logUid = places.uidAt(log, offset) ?? (await logs.state({ log })).logUid;
-    const page = await this.#readAt(log, logUid, offset, maxBytes);
+    const prepared = isPrepared ? await this.#takePrepared(wanted, logUid) : null;
+    const page = prepared ?? (await this.#readAt(wanted, logUid, turn));
     places.set(log, { logUid, offset, nextOffset: page.nextOffset });
     return page;
   }
 
-  async #readAt(log: string, logUid: Buffer, offset: number, maxBytes: number): Promise<Page> {
+  async #takePrepared(wanted: Wanted, logUid: Buffer): Promise<Page | null> {
+    const page = this.#selector.isFull ? null : await this.#caller.readAhead.get(wanted, logUid);
+    return page !== null && this.#selector.addWhole(page.size) ? page : null;
+  }
+
+  async #readAt({ log, offset, maxBytes }: Wanted, logUid: Buffer, turn: Turn): Promise<Page> {
     const { logs } = this.#caller;
-    if (this.#isFull || this.size >= this.#sizeMax) {
+    const selector = this.#selector;
+    if (selector.isFull) {
       const { logStart, nextOffset: end } = await logs.state({ log, logUid });
-      return { logUid, logStart, end, offset, nextOffset: offset, batches: [], size: 0 };
+      return { logUid, logStart, end, offset, nextOffset: offset, batches: [], size: 0, converted: null };
     }
-    const sizeMax = Math.max(1, Math.min(maxBytes, this.#sizeMax - this.size));
+    const sizeMax = Math.max(1, Math.min(maxBytes, selector.sizeMax - selector.size));
     const result = await this.#readFrom({ log, logUid }, offset, sizeMax);
     const { logStart, committedEnd: end, startOffset } = result;
-    const { batches, size } = this.#select(result, sizeMax);
-    const last = batches.at(-1);
-    const nextOffset =
-      last === undefined ? offset : baseOffset(last.buffer, last.at) + batchCount(last.buffer, last.at);
-    return { logUid, logStart, end, offset: startOffset, nextOffset, batches, size };
+    if (turn !== null) await turn;
+    const selection = selector.select(result.batches, sizeMax);
+    const nextOffset = offsetAfter(selection, offset);
+    return { logUid, logStart, end, offset: startOffset, nextOffset, ...selection, converted: null };
   }
 
   /** In a compacted topic, a consumer that is behind the start continues there. */
@@ -100,24 +120,5 @@ export class PageReader {
       if (offset > 0) front.notices.behindCompaction(ref.log, offset, this.#caller);
       return result;
     }
-  }
-
-  /** As in Kafka, the first batch of the response may exceed every limit, so that a consumer always progresses. */
-  #select({ batches: runs }: ReadResult, sizeMax: number): Pick<Page, 'batches' | 'size'> {
-    const batches: StoredBatch[] = [];
-    let size = 0;
-    for (const buffer of runs) {
-      for (let at = 0; at < buffer.length; at += batchSize(buffer, at)) {
-        const next = Math.max(1, unpackedSize(buffer, at));
-        const fitsResponse = this.size + next <= this.#sizeMax;
-        const fits = fitsResponse && (size === 0 || size + next <= sizeMax);
-        if (!fitsResponse) this.#isFull = true;
-        if (!fits && this.size > 0) return { batches, size };
-        batches.push({ buffer, at });
-        size += next;
-        this.size += next;
-      }
-    }
-    return { batches, size };
   }
 }

@@ -112,7 +112,8 @@ async function fetch(
   /** Returns the response, or the wait after which the logs have to be read again. */
   const attempt = async (): Promise<ValueOf<typeof response> | { readonly wait: Promise<unknown> }> => {
     const roomBytes = responseMemory.reservedBytes || BUDGET_SHARE * front.gates.responses.budget.capacity;
-    const reader = new PageReader(caller, Math.min(given.maxBytes, FETCH_BYTES_MAX, Math.floor(roomBytes)));
+    const sizeMax = Math.min(given.maxBytes, FETCH_BYTES_MAX, Math.floor(roomBytes));
+    const reader = new PageReader(caller, sizeMax);
     const readings = await mapLimited(caller, wanted, (one) => reader.read(one));
     if (caller.isClosed) return { topics: [] };
     const mayWait = front.nowMs < deadlineMs && !caller.isHurried;
@@ -121,6 +122,7 @@ async function fetch(
     if (!responseMemory.reserve(ends === null ? reader.size : 0))
       return { wait: responseMemory.waitForRoom() };
     if (ends !== null) return { wait: waitForMore(caller, ends, reader.size > 0, deadlineMs) };
+    if (!front.deliveries?.isPaused) caller.readAhead.served(readings, sizeMax);
     return {
       topics: arrangeLike(
         given.topics,
@@ -173,9 +175,11 @@ function toResponse(caller: KafkaCaller, reading: Reading): ValueOf<typeof parti
   const { log, index, offset } = reading.wanted;
   try {
     if (reading.page === null) throw reading.error;
-    const { batches, size, end, logStart, nextOffset } = reading.page;
+    const { batches, size, end, logStart, nextOffset, converted } = reading.page;
     const { deliveries, nowMs } = caller.front;
-    const records = deliveries?.isPaused ? NO_BYTES : encodeBatches(batches, reading.page.offset, size);
+    const records = deliveries?.isPaused
+      ? NO_BYTES
+      : (converted?.records ?? encodeBatches(batches, reading.page.offset, size));
     if (records.length > 0) deliveries?.noteDelivery(caller, log, nextOffset, nowMs);
     return { index, error: KafkaCode.NONE, highWatermark: end, lastStableOffset: end, logStart, records };
   } catch (error) {

@@ -69,6 +69,11 @@ export class KafkaStory extends Story {
     return new KafkaConnection(this, 'app', this.#brokers.get(node)!);
   }
 
+  /** The node must have been dialed. */
+  frontOf(node: SimNode): Broker['front'] {
+    return this.#brokers.get(node)!.front;
+  }
+
   /** Sends one request on a new connection. */
   async ask<Request, Response>(
     node: SimNode,
