@@ -4,6 +4,7 @@ import type { Patch } from './plant.ts';
 const APPEND = 'src/kafka/leader/append.ts';
 const SEQUENCES = 'src/kafka/leader/sequences.ts';
 const LANES = 'src/kafka/connection/lanes.ts';
+const READ_AHEAD = 'src/kafka/connection/read-ahead.ts';
 const LEASES = 'src/kafka/leader/leases.ts';
 const STAMPS = 'src/kafka/leader/stamps.ts';
 const GROUP = 'src/kafka/coordinator/group.ts';
@@ -31,6 +32,16 @@ export const kafkaBugs: readonly Patch[] = [
     file: SEQUENCES,
     find: 'if (sequence === next) return null;',
     replace: "if (sequence === next || (MUT('kafka-gap-accepted') && sequence > next)) return null;",
+  },
+  {
+    file: READ_AHEAD,
+    find: 'offset >= result.logStart',
+    replace: "(offset >= result.logStart || MUT('kafka-page-ahead-outlives-trim'))",
+  },
+  {
+    file: READ_AHEAD,
+    find: 'next.wanted.offset === offset',
+    replace: "(next.wanted.offset === offset || MUT('kafka-page-ahead-ignores-seek'))",
   },
   {
     file: LANES,

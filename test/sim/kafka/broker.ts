@@ -47,11 +47,12 @@ export class Broker {
 
   /** Describes what the front still holds. The result is empty if it holds nothing. */
   heldResources(): string[] {
-    const { gates, memberCount, coordinator, connectionCount, options } = this.front;
+    const { gates, memberCount, coordinator, connectionCount, options, pageCache } = this.front;
     const counts: [string, number][] = [
       ['connections', connectionCount],
       ['members', memberCount],
       ['bytes for groups', coordinator.bytes],
+      ['bytes read ahead', pageCache.bytes],
       ['waiting reads', options.waitingReads.count],
     ];
     for (const [name, { budget, watched }] of Object.entries(gates))

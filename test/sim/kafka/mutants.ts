@@ -11,6 +11,8 @@ export const KAFKA_MUTANTS: readonly (readonly [name: string, what: string])[] =
   ['kafka-unknown-outcome-denied', 'an append with an unknown outcome gets error 6'],
   ['kafka-cursor-not-synced', 'an `interval` log acknowledges an idempotent batch before its sync'],
   ['kafka-cursors-not-in-snapshot', 'a snapshot forgets the idempotent producers'],
+  ['kafka-page-ahead-outlives-trim', 'a page that was read ahead is served after a trim has removed it'],
+  ['kafka-page-ahead-ignores-seek', 'a consumer that has moved gets the page that was read ahead'],
   ['kafka-commit-ignores-lease', 'a leader stores a commit without checking the lease'],
   ['kafka-renewal-ignores-position', 'a new leader renews a lease although the position has moved'],
   ['kafka-stale-offset-kept', 'a cooperative member keeps its offset under a new lease'],

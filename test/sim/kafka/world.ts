@@ -11,6 +11,7 @@ import type { FaultKind } from '../options.ts';
 import type { WorldResult } from '../world.ts';
 import { checkCopies, checkOrder, indexRecords, locate } from './batches.ts';
 import { type Broker, startBroker } from './broker.ts';
+import { CatchUp } from './catch-up.ts';
 import { CommitHistory } from './commits.ts';
 import { Consumer } from './consumer.ts';
 import { delayCommits, failOver, leaderOf, transferLeaders } from './failovers.ts';
@@ -138,6 +139,7 @@ export class KafkaWorld implements ClientWorld {
       'the group did not reach the end',
     );
     await this.#handOver();
+    await finish([new CatchUp(this, site.nodes).run()], 'a consumer did not catch up');
     await this.#checkRelease();
     site.cutPower();
     await finish(
