@@ -15,9 +15,10 @@ import type { Reader } from '../wire/bytes.ts';
 import { BATCH_RECORDS_MAX, ID_SIZE, NONE, PING_SIZE_MAX, TIMEOUT_MS_DEFAULT, U16_MAX } from '../wire/limits.ts';
 import {
   describeClusterRequest, describeClusterResponse, emptyResponse, fenceRequest, fenceResponse, findOffsetRequest, findOffsetResponse, ping,
-  produceRequest, produceResponse, removeNodeRequest, upgradeClusterRequest,
+  removeNodeRequest, upgradeClusterRequest,
 } from '../wire/messages.ts';
 import { NodeState, Op, REMOVE_NODE_FORCE, Role } from '../wire/ops.ts';
+import { readProduceResponse, writeProduceHead } from '../wire/produce-codec.ts';
 import { bytesOf, checkNumber } from '../wire/record.ts';
 import { recognizeAcrossBuilds } from './across-builds.ts';
 import { addressOf, isLocal } from './address.ts';
@@ -307,10 +308,10 @@ export class Client {
     return call(this.#link, {
       op: Op.PRODUCE,
       log,
-      write: (w, grease) => produceRequest.write(w, request, grease),
+      write: (w, grease) => writeProduceHead(w, request, grease),
       tail: checkBatch(batch),
       read: (r) => {
-        const answer = produceResponse.read(r);
+        const answer = readProduceResponse(r);
         pins.learn(log, answer.logUid);
         const receipt = receiptOf(answer);
         pins.acked(log, request.logUid ?? answer.logUid, receipt);
