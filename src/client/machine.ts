@@ -71,6 +71,7 @@ export class ClientMachine {
   #idleMs = IDLE_NEVER;
   #lastReceivedMs: number;
   #lastTickMs: number;
+  #requestsUntilGrease: number;
   #isPinging = false;
   #isSentAway = false;
   /** Set by retire(): when it was called, and the ids of the requests that still need a response. */
@@ -82,6 +83,7 @@ export class ClientMachine {
     this.#events = events;
     this.#lastReceivedMs = nowMs;
     this.#lastTickMs = nowMs;
+    this.#requestsUntilGrease = this.#drawGreaseGap();
     const preface = { plane: PLANE_CLIENT, maxMajor: MAJOR_VERSION, minMajor: MAJOR_VERSION };
     this.output.append(encodePrefaceRequest(preface));
     this.#sendHello();
@@ -93,8 +95,14 @@ export class ClientMachine {
 
   /** A TLV type to add to the next request: mostly 0 = none. */
   grease(): number {
-    const { random } = this.#config;
-    return random() * GREASE_RATE < 1 ? greaseType(Math.floor(random() * 8)) : 0;
+    if (this.#requestsUntilGrease-- > 0) return 0;
+    this.#requestsUntilGrease = this.#drawGreaseGap();
+    return greaseType(Math.floor(this.#config.random() * 8));
+  }
+
+  /** Drawing the gap saves a random number for each request. */
+  #drawGreaseGap(): number {
+    return Math.floor(this.#config.random() * (2 * GREASE_RATE - 1));
   }
 
   /** Sends a request whose payload is what `write` writes, then `tail` (see finish). Returns its id. */

@@ -107,6 +107,15 @@ test('preface and HELLO go out at once, HELLO greased', () => {
   assert.match(first!.payload.subarray(-6).toString('hex'), /^0004(.a)\1\s*0000$|^0004.a.a0000$/);
 });
 
+test('one request in 16 is greased on average', () => {
+  const config = { name: '', clusterId: Buffer.alloc(16), token: undefined, random: seededRandom('client/grease') };
+  const ignore = (): void => {};
+  const machine = new ClientMachine(config, { outputReady: ignore, ready: ignore, draining: ignore, ended: ignore }, 0);
+  const types = Array.from({ length: 160_000 }, () => machine.grease()).filter((type) => type !== 0);
+  assert.ok(types.length > 9_600 && types.length < 10_400, `${types.length} requests were greased`);
+  assert.is(new Set(types).size, 8);
+});
+
 test('the answers mean the same however they are cut', () => {
   const stream = Buffer.concat([PREFACE, hello(), pong(2), pong(3)]);
   for (let split = 0; split <= stream.length; split++) {
