@@ -11,10 +11,12 @@ import type { FrameReader } from '../wire/frame.ts';
 import type { Layout } from '../wire/layout.ts';
 import { cancelRequest } from '../wire/messages.ts';
 import { Op, opName, traitsOf } from '../wire/ops.ts';
+import type { Deadline, Expiring } from './deadlines.ts';
 import { callBack, forCaller, LocalCode, LocalError, tooLarge, withOutcome } from './errors.ts';
 import { lacksFeature } from './features.ts';
 import type { Feature } from './features.ts';
 import type { Link, LinkListener } from './link.ts';
+import type { ListenerEntry } from './listeners.ts';
 import type { ClientMachine } from './machine.ts';
 import { parseUid, TIMER_MS_MAX } from './options.ts';
 import type { AnswerSink } from './pending.ts';
@@ -220,12 +222,14 @@ export function call<T>(link: Link, spec: CallSpec<T>): Promise<T> {
   return forCaller(new Promise<T>((resolve, reject) => new Call(link, spec, resolve, reject)), spec.log);
 }
 
-class Call<T> implements AnswerSink, LinkListener {
+class Call<T> implements AnswerSink, Expiring, LinkListener {
   readonly #link: Link;
   readonly #spec: CallSpec<T>;
   readonly #resolve: (value: T) => void;
   readonly #reject: (error: ProtocolError) => void;
-  readonly #deadline: NodeJS.Timeout;
+  readonly #deadline: Deadline;
+  readonly #deadlineSlot: number;
+  readonly #entry: ListenerEntry<LinkListener>;
   #retry: Retry | null = null;
   #cancelTimer: NodeJS.Timeout | null = null;
   #retryTimer: NodeJS.Timeout | null = null;
@@ -250,8 +254,9 @@ class Call<T> implements AnswerSink, LinkListener {
     this.#spec = spec;
     this.#resolve = resolve;
     this.#reject = reject;
-    this.#deadline = setTimeout(() => this.#expire(), Math.min(TIMER_MS_MAX, spec.timeoutMs));
-    link.add(this);
+    this.#deadline = link.deadlines.after(Math.min(TIMER_MS_MAX, spec.timeoutMs));
+    this.#deadlineSlot = this.#deadline.add(this);
+    this.#entry = link.addRequest(this);
     spec.signal?.addEventListener('abort', this.#cancel);
     this.#attempt();
   }
@@ -364,7 +369,7 @@ class Call<T> implements AnswerSink, LinkListener {
     this.#cancelTimer = setTimeout(giveUp, CANCEL_MS);
   };
 
-  #expire(): void {
+  expire(): void {
     const machine = this.#machine, lastError = this.#lastError, spec = this.#spec;
     // It may still have no effect, so the server is asked to cancel it. The answer finds isDone set.
     if (machine !== null) machine.about(Op.CANCEL, this.#id, (w) => cancelRequest.write(w, {}));
@@ -388,13 +393,14 @@ class Call<T> implements AnswerSink, LinkListener {
   }
 
   #finish(error: ProtocolError | null): void {
+    if (this.#isDone) return;
     this.#isDone = true;
     this.#onDone?.(error);
-    clearTimeout(this.#deadline);
+    this.#deadline.remove(this.#deadlineSlot);
     if (this.#retryTimer !== null) clearTimeout(this.#retryTimer);
     if (this.#stallTimer !== null) clearTimeout(this.#stallTimer);
     if (this.#cancelTimer !== null) clearTimeout(this.#cancelTimer);
     this.#spec.signal?.removeEventListener('abort', this.#cancel);
-    this.#link.remove(this);
+    this.#link.removeRequest(this.#entry);
   }
 }

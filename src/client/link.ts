@@ -2,13 +2,14 @@
 // growing random pauses when none answers, and tells its listeners. What the bytes mean is decided in machine.ts.
 // Invariant: at most one connection takes new requests; one that drains keeps its open requests to their end.
 import { ErrorCode as Status, ProtocolError } from '../wire/errors.ts';
-import { TransientSet } from '../wire/transient-set.ts';
 import { addressOf, isLocal, parseAddress } from './address.ts';
 import type { Target } from './address.ts';
 import { Connection } from './connection.ts';
 import type { ConnectionEvents } from './connection.ts';
+import { Deadlines } from './deadlines.ts';
 import { callBack, ErrorCode, LocalCode, LocalError } from './errors.ts';
 import { Failover } from './failover.ts';
+import { type ListenerEntry, Listeners } from './listeners.ts';
 import type { ClientMachine, MachineConfig } from './machine.ts';
 import { Backoff } from './retry.ts';
 import type { TlsSource } from './tls-files.ts';
@@ -79,6 +80,7 @@ export class Link {
   /** What the last server said. */
   server: ServerInfo | null = null;
   readonly random: () => number;
+  readonly deadlines = new Deadlines();
   /** close() was called: nothing new may begin, what has begun goes on. */
   isClosing = false;
   isClosed = false;
@@ -86,7 +88,7 @@ export class Link {
   followsNewCluster = false;
 
   readonly #options: LinkOptions;
-  readonly #listeners = new TransientSet<LinkListener>();
+  readonly #listeners = new Listeners<LinkListener>();
   readonly #backoff: Backoff;
   /** Null if the client has no other node to try. */
   readonly #failover: Failover | null;
@@ -141,6 +143,15 @@ export class Link {
 
   remove(listener: LinkListener): void {
     this.#listeners.delete(listener);
+  }
+
+  /** A cheaper `add` for a single request, which must call `removeRequest` exactly once. */
+  addRequest(listener: LinkListener): ListenerEntry<LinkListener> {
+    return this.#listeners.addEntry(listener);
+  }
+
+  removeRequest(entry: ListenerEntry<LinkListener>): void {
+    this.#listeners.deleteEntry(entry);
   }
 
   /** One promise per writer; see LinkListener.settled. */
