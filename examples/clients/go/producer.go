@@ -127,8 +127,11 @@ func (p *Producer) send(ctx context.Context, body message, count int) (uint64, e
 }
 
 func (p *Producer) produce(ctx context.Context, body message, count int) (offset uint64, wasInDoubt bool, err error) {
-	head := message{}.text(p.log).u16(0).u32(uint32(wholeMs(commitTimeout))).u64(none).u64(noFence).sized(p.sameLog)
-	r := &request{op: opProduce, payload: head.raw(encodeBatch(body, count, p.next)), acceptsNewCluster: p.isPooled}
+	const fixedSize = 26 // of the fields before the batch
+	batch := encodeBatch(body, count, p.next)
+	head := make(message, 0, fixedSize+len(p.log)+len(p.sameLog)+len(batch))
+	head = head.text(p.log).u16(0).u32(uint32(wholeMs(commitTimeout))).u64(none).u64(noFence).sized(p.sameLog)
+	r := &request{op: opProduce, payload: head.raw(batch), acceptsNewCluster: p.isPooled}
 	r.parse = func(answer *reader) {
 		receipt, _ := readReceipt(answer)
 		offset = receipt.Offset

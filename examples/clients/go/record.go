@@ -3,6 +3,7 @@ package sidelog
 import (
 	"bytes"
 	"compress/gzip"
+	"encoding/binary"
 	"errors"
 	"hash/crc32"
 	"io"
@@ -51,7 +52,8 @@ func (r Record) encode() (message, error) {
 	if r.Value == nil {
 		flags |= hasNoValue
 	}
-	return message{}.u32(uint32(9 + len(fields) + len(r.Value))).u8(flags).u64(r.Time).raw(fields).raw(r.Value), nil
+	size := 9 + len(fields) + len(r.Value)
+	return make(message, 0, 4+size).u32(uint32(size)).u8(flags).u64(r.Time).raw(fields).raw(r.Value), nil
 }
 
 func decodeRecord(data []byte, offset uint64) (Record, error) {
@@ -81,9 +83,13 @@ type sequence struct {
 }
 
 func encodeBatch(body []byte, count int, s sequence) message {
-	covered := message{}.u32(uint32(len(body))).u32(uint32(count)).u16(0).u16(s.epoch).u64(s.producer).u64(s.seq).raw(body)
-	head := make(message, 32).u32(crc32.ChecksumIEEE(covered)).raw(covered[:28]) // the server fills in the zeros
-	return message("SLB1").u32(crc32.ChecksumIEEE(head)).raw(head).raw(body)
+	const headCRCAt, bodyCRCAt = 4, 40
+	batch := make(message, bodyCRCAt+4, batchHead+len(body)) // the server fills in the zeros
+	copy(batch, "SLB1")
+	batch = batch.u32(uint32(len(body))).u32(uint32(count)).u16(0).u16(s.epoch).u64(s.producer).u64(s.seq).raw(body)
+	binary.BigEndian.PutUint32(batch[bodyCRCAt:], crc32.ChecksumIEEE(batch[bodyCRCAt+4:]))
+	binary.BigEndian.PutUint32(batch[headCRCAt:], crc32.ChecksumIEEE(batch[headCRCAt+4:batchHead]))
+	return batch
 }
 
 // A storedBatch is a batch whose checksums are valid.
