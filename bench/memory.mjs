@@ -3,6 +3,7 @@
 // /proc, so it needs Linux. The case `bucket` also needs the stores that .ci/long installs.
 //
 // --size scales the amount of data; at 1 the cases write about 7 GB. --minutes is the length of each mixed load.
+// --baseline runs each case on another build first, and adds that build's memory and the ratio to each line.
 import { writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -39,13 +40,14 @@ const values = readOptions({
   name: 'memory',
   usage:
     `usage: node bench/memory.mjs [--case ${Object.keys(CASES)}] [--size FACTOR] [--minutes N] ` +
-    '[--node PATH] [--build PATH] [--dir DIR]',
+    '[--node PATH] [--build PATH] [--baseline PATH] [--dir DIR]',
   options: {
     case: { type: 'string', default: Object.keys(CASES).join() },
     size: { type: 'string', default: '1' },
     minutes: { type: 'string', default: '1' },
     node: { type: 'string', default: process.execPath },
     build: { type: 'string', default: product },
+    baseline: { type: 'string' },
     dir: { type: 'string', default: tmpdir() },
   },
   isValid: (given) =>
@@ -53,7 +55,12 @@ const values = readOptions({
 });
 const processes = new Processes(values.node, values.dir);
 let hasMissed = false;
-for (const name of values.case.split(',')) await CASES[name]();
+let isBaselineRun = false;
+/** The baseline's memory for each label. */
+const baselineMiB = new Map();
+for (const name of values.case.split(',')) {
+  for (isBaselineRun of values.baseline === undefined ? [false] : [true, false]) await CASES[name]();
+}
 process.exit(hasMissed ? 1 : 0);
 
 function scaled(amount) {
@@ -64,14 +71,22 @@ function scaled(amount) {
 async function start(budgetMiB, { flags = [], data } = {}) {
   const budget = budgetMiB === null ? [] : ['--memory-budget', `${budgetMiB}MiB`];
   const common = ['--max-logs', '2000', '--shutdown-grace', '5m'];
-  return startNode(processes, { flags: [...budget, ...common, ...flags], data, build: values.build });
+  const build = isBaselineRun ? values.baseline : values.build;
+  return startNode(processes, { flags: [...budget, ...common, ...flags], data, build });
 }
 
 function report(label, mebibytes, targetMiB, note) {
+  if (isBaselineRun) {
+    baselineMiB.set(label, mebibytes);
+    return;
+  }
   const isMet = mebibytes < targetMiB;
   hasMissed ||= !isMet;
   const figure = `${mebibytes.toFixed(0).padStart(4)} MiB`;
-  console.log(`${label.padEnd(62)}${figure}  ${isMet ? 'under' : 'OVER '} ${targetMiB}  (${note})`);
+  const baseline = baselineMiB.get(label);
+  const ratio =
+    baseline === undefined ? '' : `  ${(mebibytes / baseline).toFixed(2)} of ${baseline.toFixed(0)} MiB`;
+  console.log(`${label.padEnd(62)}${figure}  ${isMet ? 'under' : 'OVER '} ${targetMiB}${ratio}  (${note})`);
 }
 
 function reportPeak(label, budgetMiB, node, seconds) {

@@ -109,6 +109,11 @@ export function cpuMicroseconds({ child }) {
   return readdirSync(tasks).reduce((sum, task) => sum + nanoseconds(task), 0) / 1000;
 }
 
+/** The CPU time of the thread that runs the event loop. Linux only. */
+export function mainThreadMicroseconds({ child }) {
+  return Number.parseInt(readFileSync(`/proc/${child.pid}/task/${child.pid}/schedstat`, 'utf8'), 10) / 1000;
+}
+
 /** `VmRSS` is the memory of now, `VmHWM` the most since the start. Linux only. */
 export function residentMiB({ child }, key = 'VmRSS') {
   const status = readFileSync(`/proc/${child.pid}/status`, 'utf8');

@@ -3,7 +3,7 @@
 import { join } from 'node:path';
 import { fill, HTTP, requestOf } from '../../http.mjs';
 import { startNode } from '../nodes.mjs';
-import { cpuMicroseconds, here, PRODUCE } from '../../processes.mjs';
+import { cpuMicroseconds, here, mainThreadMicroseconds, PRODUCE } from '../../processes.mjs';
 import { warmUp } from '../rounds.mjs';
 import { startRedis } from '../systems.mjs';
 
@@ -11,6 +11,7 @@ const JOBS = 100_000;
 const RUN_MS = 700;
 const HOUR_MS = 3_600_000;
 const CPU = "µs of the server's processor time for each";
+const MAIN_THREAD_CPU = 'µs of that on the main thread';
 
 export const REQUEST_CASES = {
   P1: appendCase('one append at a time', PRODUCE.P1, 2000),
@@ -38,12 +39,14 @@ async function servers(builds, { processes, redis }) {
 /** Resolves with what `work` resolves with, and the processor time of a server of ours meanwhile. */
 async function metered(server, work) {
   if (server.child === undefined) return work();
-  const before = cpuMicroseconds(server);
-  return { ...(await work()), cpuUs: cpuMicroseconds(server) - before };
+  const [allUs, mainUs] = [cpuMicroseconds(server), mainThreadMicroseconds(server)];
+  const result = await work();
+  const cpu = { allUs: cpuMicroseconds(server) - allUs, mainUs: mainThreadMicroseconds(server) - mainUs };
+  return { ...result, cpu };
 }
 
-function cpuFigure(cpuUs, count) {
-  return cpuUs === undefined ? {} : { [CPU]: cpuUs / count };
+function cpuFigures(cpu, count) {
+  return cpu === undefined ? {} : { [CPU]: cpu.allUs / count, [MAIN_THREAD_CPU]: cpu.mainUs / count };
 }
 
 function appendCase(title, shape, count) {
@@ -53,9 +56,9 @@ function appendCase(title, shape, count) {
     const [script, length] =
       kind === 'redis' ? ['redis.mjs', { runMs: RUN_MS }] : ['load.mjs', { total, runMs: 0 }];
     const load = { ...shape, ...length, port, ports: [port], log: 'default', hello: true, warmMs: 0 };
-    const { rps, cpuUs } = await metered(server, () => processes.client(script, load));
+    const { rps, cpu } = await metered(server, () => processes.client(script, load));
     const speed = shape.window === 1 ? { 'ms for each': 1000 / rps } : { 'records a second': rps };
-    return { ...speed, ...cpuFigure(cpuUs, total) };
+    return { ...speed, ...cpuFigures(cpu, total) };
   };
   const sides = async (builds, tools) =>
     (await servers(builds, tools)).map((server) => ({
@@ -79,8 +82,8 @@ function jobCase(title, limit, tasks) {
       ...more,
     });
   const measure = async (tools, server, task) => {
-    const { rps, done, p50ms, cpuUs } = await metered(server, () => run(tools, server, task));
-    return task === 'wake' ? { 'ms, median': p50ms } : { 'jobs a second': rps, ...cpuFigure(cpuUs, done) };
+    const { rps, done, p50ms, cpu } = await metered(server, () => run(tools, server, task));
+    return task === 'wake' ? { 'ms, median': p50ms } : { 'jobs a second': rps, ...cpuFigures(cpu, done) };
   };
   const sides = async (builds, tools) => {
     const all = await servers(builds, tools);
@@ -104,8 +107,8 @@ function httpCase(shape, count) {
     const answersMax = count * share;
     const load = { port: server.port, request, connections: 64, runMs: HOUR_MS, answersMax };
     const measure = async () => {
-      const { ms, cpuUs } = await metered(server, () => processes.client('support/http-load.mjs', load));
-      return { 'requests a second': (answersMax * 1000) / ms, ...cpuFigure(cpuUs, answersMax) };
+      const { ms, cpu } = await metered(server, () => processes.client('support/http-load.mjs', load));
+      return { 'requests a second': (answersMax * 1000) / ms, ...cpuFigures(cpu, answersMax) };
     };
     return { ...server, measure };
   };
