@@ -1,6 +1,7 @@
-// Compares the libraries that applications use: ours beside BullMQ, arq, RQ and asynq, and `client.produce` beside
-// a minimal Redis client. Redis runs with `appendfsync always`. Each case runs on this disk, and again with 2 ms
-// added to every sync, which needs Linux and a C compiler. The first run installs the rivals into the CI cache.
+// Compares the libraries that applications use: ours beside BullMQ, arq, RQ, asynq and ioredis. The cases `log` and
+// `logs` also compare a minimal client of each server. Redis runs with `appendfsync always`. Each case runs on this
+// disk, and again with 2 ms added to every sync, which needs Linux and a C compiler. The first run installs the rivals
+// into the CI cache.
 //
 //   node bench/apps.mjs --redis PATH [--case NAME,…] [--rounds N]
 import { spawn } from 'node:child_process';
@@ -8,13 +9,26 @@ import { once } from 'node:events';
 import { createInterface } from 'node:readline';
 import { goClient, nodeClient, pythonClient, slowSyncLibrary } from './support/apps/install.mjs';
 import { startNode } from './support/nodes.mjs';
-import { begin, inTurns, report } from './support/rounds.mjs';
+import { begin, CLIENT_KINDS, inTurns, report } from './support/rounds.mjs';
 import { startRedis } from './support/systems.mjs';
 
 const TYPESCRIPT = { client: nodeClient, libraries: ['sidelog', 'bullmq'] };
+const APPENDS = {
+  client: nodeClient,
+  libraries: ['produce', 'ioredis', 'minimal-sidelog', 'minimal-redis'],
+  comparisons: {
+    [CLIENT_KINDS.library]: ['produce', 'ioredis'],
+    [CLIENT_KINDS.minimal]: ['minimal-sidelog', 'minimal-redis'],
+    'our library against a minimal client': ['produce', 'minimal-redis'],
+  },
+  warmUpJobs: [30_000, 10_000],
+};
+/** The libraries that connect to sidelog. The others connect to Redis. */
+const OURS = new Set(['sidelog', 'tasks', 'produce', 'minimal-sidelog']);
 /**
- * The first library is ours. `jobs` is the size of a round on this disk and with slow syncs, and `warmUpJobs` is
- * the number of jobs that run concurrently before the rounds. A cold case starts new processes for each round.
+ * `jobs` is the size of a round on this disk and with slow syncs, and `warmUpJobs` is the number of jobs that run
+ * concurrently before the rounds. A cold case starts new processes for each round. A case without `comparisons`
+ * compares its first library with each of the others.
  */
 const CASES = {
   cold: { ...TYPESCRIPT, isCold: true, loads: [{ concurrency: 1, jobs: [1500, 200] }] },
@@ -46,12 +60,10 @@ const CASES = {
     warmUpJobs: [10_000, 3000],
     loads: [{ concurrency: 50, jobs: [5000, 1000] }],
   },
+  log: { ...APPENDS, loads: [{ concurrency: 128, logs: 1, jobs: [50_000, 10_000] }] },
   logs: {
-    client: nodeClient,
-    libraries: ['produce', 'xadd'],
-    warmUpJobs: [30_000, 10_000],
+    ...APPENDS,
     loads: [
-      { concurrency: 128, logs: 1, jobs: [80_000, 10_000] },
       { concurrency: 128, logs: 16, jobs: [40_000, 5000] },
       { concurrency: 128, logs: 128, jobs: [8000, 2500] },
     ],
@@ -96,8 +108,8 @@ async function syncsPerJob(side, steps) {
 }
 
 async function runCase(name, command, disk) {
-  const { libraries, loads, isCold, warmUpJobs } = CASES[name];
-  const sides = libraries.map((label, index) => ({ label, isOurs: index === 0, command, disk }));
+  const { libraries, comparisons, loads, isCold, warmUpJobs } = CASES[name];
+  const sides = libraries.map((label) => ({ label, isOurs: OURS.has(label), command, disk }));
   if (!isCold) {
     for (const side of sides) {
       side.system = await startSystem(side);
@@ -116,12 +128,12 @@ async function runCase(name, command, disk) {
     });
     const logs = load.logs === undefined ? '' : ` on ${load.logs} ${load.logs === 1 ? 'log' : 'logs'}`;
     for (const key of Object.keys(results[0].samples[0])) {
-      report(
-        `${name}, ${load.concurrency} at once${logs}, ${DISKS[disk]}: ${key}`,
-        results,
-        key,
-        'per second',
-      );
+      const title = `${name}, ${load.concurrency} at once${logs}, ${DISKS[disk]}: ${key}`;
+      if (comparisons === undefined) report(title, results, key, 'per second');
+      for (const [kind, labels] of Object.entries(comparisons ?? {})) {
+        const compared = results.filter(({ label }) => labels.includes(label));
+        report(`${title}, ${kind}`, compared, key, 'per second');
+      }
     }
   }
   for (const side of sides) await side.system?.end();

@@ -1,6 +1,6 @@
 // Compacted logs on one node: the bootstrap of a reader beside JetStream with one message per subject, and what a
 // pass costs. A log is loaded under a long retention time, which is then shortened, so that all of it expires at
-// once. Linux only.
+// once. The bootstrap runs with each system's Node.js library, and again with minimal clients. Linux only.
 //
 //   node bench/compaction.mjs [--keys 100000] [--updates 10000000] [--case bootstrap,scale,appends] [--nats PATH]
 import { readdirSync, statSync } from 'node:fs';
@@ -9,9 +9,10 @@ import { join } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
 import { cpuMicroseconds, product, residentMiB } from './processes.mjs';
 import { LatestMessages } from './support/compaction/jetstream.mjs';
+import { readTable } from './support/compaction/minimal-sidelog.mjs';
 import { forEachConcurrently, VALUE } from './support/keys/data.mjs';
 import { startNode } from './support/nodes.mjs';
-import { begin, inTurns, report, rounded } from './support/rounds.mjs';
+import { begin, CLIENT_KINDS, inTurns, report, rounded } from './support/rounds.mjs';
 
 const { connect } = createRequire(import.meta.url)(product);
 
@@ -87,6 +88,30 @@ async function timeBootstrap(read) {
   return { ms: performance.now() - beganMs };
 }
 
+/** `jetStream` may be null. */
+async function compareBootstraps(title, client, node, jetStream) {
+  const { logStart, committedEnd } = await client.logs.describe('table');
+  const { tableStart = 0 } = await client.logs.compaction('table');
+  const start = Math.max(logStart, tableStart);
+  const sidelog = {
+    label: 'sidelog',
+    library: () => bootstrap(client, 'table'),
+    minimal: () => readTable(node.port, 'table', start, committedEnd),
+  };
+  const sides = [sidelog];
+  if (jetStream !== null) {
+    sides.push({
+      label: jetStream.label,
+      library: () => jetStream.readWithLibrary(keyCount),
+      minimal: () => jetStream.readWithMinimalClient(keyCount),
+    });
+  }
+  for (const [kind, kindTitle] of Object.entries(CLIENT_KINDS)) {
+    const results = await inTurns(sides, { rounds }, (side) => timeBootstrap(side[kind]));
+    report(`${title}, ${kindTitle}`, results, 'ms', 'ms');
+  }
+}
+
 function logBytesOf({ data }) {
   const folder = join(data, 'logs');
   const files = readdirSync(folder, { recursive: true }).map((path) =>
@@ -110,14 +135,11 @@ async function bootstrapCase() {
     printRow('CPU time of the server', cpuMicroseconds(node) / 1000, 'ms');
     printRow('records read per key (aim: 10)', (end - tableStart) / keyCount, '');
     printRow('copies (aim: 20%)', (100 * (end - count)) / count, '% of the updates');
-    const sides = [{ label: 'sidelog', read: () => bootstrap(client, 'table') }];
     const jetStream = values.nats === undefined ? null : await LatestMessages.start(processes, values.nats);
     await jetStream?.load(updates(keyCount, count));
-    if (jetStream !== null) sides.push({ label: jetStream.label, read: () => jetStream.bootstrap(keyCount) });
-    const measure = () => inTurns(sides, { rounds }, (side) => timeBootstrap(side.read));
-    report("bootstrap (aim: six times JetStream's time)", await measure(), 'ms', 'ms');
+    await compareBootstraps("bootstrap (aim: six times JetStream's time)", client, node, jetStream);
     await compact(client, 'table', end);
-    report('the same after they have expired (aim: as fast as JetStream)', await measure(), 'ms', 'ms');
+    await compareBootstraps('the same after expiry (aim: as fast as JetStream)', client, node, jetStream);
     await jetStream?.end();
     // The node deletes trimmed segments and their index files within a few ticks.
     await delay(3_000);

@@ -1,6 +1,6 @@
 // Reads by key and conditional appends on one node, beside JetStream and PostgreSQL. All three sync before they
-// acknowledge, and hold the same records. sidelog is used through its library, and the others through minimal
-// clients. The files are in the page cache, so a "file read" is a system call and not a seek. Linux only.
+// acknowledge, and hold the same records. Each comparison runs with the systems' Node.js libraries, and again
+// with minimal clients. The files are in the page cache, so a "file read" is a system call and not a seek. Linux only.
 //
 //   node bench/keys.mjs [--keys 1000000] [--case latest,history,...] [--nats PATH] [--postgres PATH]
 import { cpuMicroseconds } from './processes.mjs';
@@ -8,17 +8,17 @@ import { DataSet, HISTORY_LENGTH } from './support/keys/data.mjs';
 import { JetStream } from './support/keys/jetstream.mjs';
 import { Postgres } from './support/keys/postgres.mjs';
 import { Sidelog } from './support/keys/sidelog.mjs';
-import { begin, inTurns, report, rounded } from './support/rounds.mjs';
+import { begin, CLIENT_KINDS, inTurns, report, rounded } from './support/rounds.mjs';
 
 /** The cases that append come after those that depend on the number of keys. */
 const CASES = {
-  latest: () => readCase('the latest record', '2.3', 1, (system) => system.readLatest(data.randomKey())),
+  latest: () => readCase('the latest record', '2.3', 1, (client) => client.readLatest(data.randomKey())),
   history: () =>
     readCase(
       '20 scattered records of a frequently read key',
       '26, and 3 times the rate of JetStream',
       HISTORY_LENGTH,
-      (system) => system.readHistory(data.randomHistoryKey()),
+      (client) => client.readHistory(data.randomHistoryKey()),
     ),
   memory: memoryCase,
   restart: restartCase,
@@ -51,6 +51,14 @@ function printRow(label, value, unit) {
   console.log(`  ${label.padEnd(36)}${rounded(value).padStart(10)} ${unit}`);
 }
 
+/** Calls `compare` for each kind of client, with its title and a `{ label, client }` for each system. */
+async function forEachKindOfClient(compare) {
+  for (const [kind, title] of Object.entries(CLIENT_KINDS)) {
+    const sides = systems.map(({ label, clients }) => ({ label, client: clients[kind] }));
+    await compare(title, sides);
+  }
+}
+
 /** Runs `concurrency` loops for one round. `createStep` returns the function that one loop repeats. */
 async function measure(concurrency, createStep) {
   const beganMs = performance.now();
@@ -72,25 +80,29 @@ async function measure(concurrency, createStep) {
 }
 
 /** A writer creates an entity, appends nine more events on the condition that it is unchanged, and starts over. */
-function entityWriter(system) {
+function entityWriter(client) {
   let [key, position, eventCount] = ['', 0, 0];
   return async () => {
     if (eventCount++ % EVENTS_PER_ENTITY === 0) [key, position] = [`n${entityCount++}`, 0];
-    position = await system.appendIf(key, position);
+    position = await client.appendIf(key, position);
   };
 }
 
 async function readCase(title, aim, expectedCount, read) {
-  const reader = (system) => async () => {
-    const count = await read(system);
-    if (count !== expectedCount) throw new Error(`${system.label} returned ${count} records`);
+  const reader = (side) => async () => {
+    const count = await read(side.client);
+    if (count !== expectedCount) throw new Error(`${side.label} returned ${count} records`);
   };
-  const one = await inTurns(systems, { rounds }, (system) => measure(1, () => reader(system)));
-  report(`${title}, one reader`, one, 'rate', 'reads/s');
-  const many = await inTurns(systems, { rounds }, (system) => measure(16, () => reader(system)));
-  report(`${title}, 16 readers`, many, 'rate', 'reads/s');
+  await forEachKindOfClient(async (kind, sides) => {
+    const one = await inTurns(sides, { rounds }, (side) => measure(1, () => reader(side)));
+    report(`${title}, one reader, ${kind}`, one, 'rate', 'reads/s');
+    const many = await inTurns(sides, { rounds }, (side) => measure(16, () => reader(side)));
+    report(`${title}, 16 readers, ${kind}`, many, 'rate', 'reads/s');
+  });
   const [before, cpuBefore] = [await sidelog.usage(), cpuMicroseconds(sidelog.server)];
-  const { count } = await measure(16, () => reader(sidelog));
+  const { count } = await measure(16, () =>
+    reader({ label: sidelog.label, client: sidelog.clients.library }),
+  );
   printRow('sidelog, CPU time', (cpuMicroseconds(sidelog.server) - cpuBefore) / count, 'µs each');
   printRow(
     'sidelog, file reads',
@@ -126,20 +138,29 @@ async function buildCase() {
   await printMemory(sidelog);
 }
 
-async function writersCase() {
-  const turns = { rounds, warmRounds: 2 };
-  const results = await inTurns(systems, turns, (system) => measure(64, () => entityWriter(system)));
-  report('conditional appends, 64 writers (aim: ahead of the others)', results, 'rate', 'appends/s');
+function writersCase() {
+  return forEachKindOfClient(async (kind, sides) => {
+    const turns = { rounds, warmRounds: 2 };
+    const results = await inTurns(sides, turns, ({ client }) => measure(64, () => entityWriter(client)));
+    report(
+      `conditional appends, 64 writers, ${kind} (aim: ahead of the others)`,
+      results,
+      'rate',
+      'appends/s',
+    );
+  });
 }
 
-async function singleCase() {
-  const sides = [
-    { label: 'sidelog, conditional', createStep: () => entityWriter(sidelog) },
-    { label: 'sidelog, plain', createStep: () => () => sidelog.append(`n${entityCount++}`) },
-    ...systems.slice(1).map((system) => ({ label: system.label, createStep: () => entityWriter(system) })),
-  ];
-  const results = await inTurns(sides, { rounds }, ({ createStep }) => measure(1, createStep));
-  report('one append at a time, median (aim: 1.15 times a plain one)', results, 'p50ms', 'ms');
+function singleCase() {
+  return forEachKindOfClient(async (kind, [ours, ...others]) => {
+    const sides = [
+      { label: 'sidelog, conditional', createStep: () => entityWriter(ours.client) },
+      { label: 'sidelog, plain', createStep: () => () => ours.client.append(`n${entityCount++}`) },
+      ...others.map(({ label, client }) => ({ label, createStep: () => entityWriter(client) })),
+    ];
+    const results = await inTurns(sides, { rounds }, ({ createStep }) => measure(1, createStep));
+    report(`one append at a time, median, ${kind} (aim: 1.15 times a plain one)`, results, 'p50ms', 'ms');
+  });
 }
 
 /** One conditional writer runs beside the bulk appends of both sides, so that its longest wait can be compared. */

@@ -3,6 +3,9 @@ import { cpus, tmpdir } from 'node:os';
 import { readOptions } from '../../test/support/run-options.mjs';
 import { median, Processes } from '../processes.mjs';
 
+/** The kinds of client, with their titles. A comparison gives every system the same kind. */
+export const CLIENT_KINDS = { library: 'library against library', minimal: 'minimal against minimal' };
+
 /**
  * Reads the command line of the benchmark `name`. `programs` are the options that give a program's path, and `sizes`
  * maps the options that give a number to their defaults.

@@ -5,13 +5,22 @@ import { connect } from 'node:net';
 import { join } from 'node:path';
 import { createInterface } from 'node:readline';
 import { product } from '../../processes.mjs';
+import { sidelogClient } from '../busy-logs/clients.mjs';
 
 const require = createRequire(join(process.argv[2], 'package.json'));
 const JOB = { text: 'x'.repeat(90) };
 const VALUE = 'x'.repeat(100);
 /** The reply to XADD is a bulk string, which has exactly one dollar sign. */
 const REPLY_START = '$'.charCodeAt(0);
-const LIBRARIES = { sidelog, tasks, bullmq, produce, xadd };
+const LIBRARIES = {
+  sidelog,
+  tasks,
+  bullmq,
+  produce,
+  ioredis,
+  'minimal-sidelog': minimalSidelog,
+  'minimal-redis': minimalRedis,
+};
 const createdLogs = new Set();
 
 for await (const line of createInterface(process.stdin)) {
@@ -94,20 +103,54 @@ function logNames(count) {
   return Array.from({ length: count }, (_, index) => `log${index}`);
 }
 
-async function produce(request) {
-  const client = await require(product).connect(`127.0.0.1:${request.port}`);
-  const logs = logNames(request.logs);
+async function createMissing(client, logs) {
   const missing = logs.filter((log) => !createdLogs.has(log));
   await Promise.all(missing.map((log) => client.logs.create(log)));
   for (const log of missing) createdLogs.add(log);
+}
+
+async function produce(request) {
+  const client = await require(product).connect(`127.0.0.1:${request.port}`);
+  const logs = logNames(request.logs);
+  await createMissing(client, logs);
   const send = (writer) => client.produce(logs[writer % logs.length], [{ value: VALUE }]);
   const append = await sendRate(request, send);
   await client.close();
   return { append };
 }
 
-/** A minimal Redis client, which writes the commands of one tick together. */
-async function xadd(request) {
+/** Automatic pipelining writes the commands of one tick together, as the other clients do. */
+async function ioredis(request) {
+  const { Redis } = require('ioredis');
+  const client = new Redis({ host: '127.0.0.1', port: request.port, enableAutoPipelining: true });
+  await once(client, 'ready');
+  const logs = logNames(request.logs);
+  const append = await sendRate(request, (writer) =>
+    client.xadd(logs[writer % logs.length], '*', 'v', VALUE),
+  );
+  client.disconnect();
+  return { append };
+}
+
+/** Both minimal clients write the requests of one tick together, and have no timeouts or retries. */
+async function minimalSidelog(request) {
+  const logs = logNames(request.logs);
+  const admin = await require(product).connect(`127.0.0.1:${request.port}`);
+  await createMissing(admin, logs);
+  await admin.close();
+  const client = await sidelogClient(request.port);
+  const send = (writer) =>
+    new Promise((resolve, reject) => {
+      client.append(logs[writer % logs.length], (error) =>
+        error === null ? resolve() : reject(new Error(error)),
+      );
+    });
+  const append = await sendRate(request, send);
+  client.close();
+  return { append };
+}
+
+async function minimalRedis(request) {
   const socket = connect({ host: '127.0.0.1', port: request.port, noDelay: true });
   await once(socket, 'connect');
   const logs = logNames(request.logs);

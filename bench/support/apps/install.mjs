@@ -1,4 +1,4 @@
-// Installs the rival libraries into the CI cache. Each function returns the command line of a client program.
+// Installs the rival libraries into the CI cache. Each `*Client` function returns a client's command line.
 import { execFileSync } from 'node:child_process';
 import { existsSync, mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -15,14 +15,21 @@ function run(program, args, cwd = FOLDER) {
   execFileSync(program, args, { cwd, stdio: ['ignore', 'ignore', 'inherit'] });
 }
 
-export function nodeClient() {
-  const folder = join(FOLDER, 'node');
-  if (!existsSync(join(folder, 'node_modules', 'bullmq'))) {
+/** Returns the folder whose node_modules has the packages, each of which is given as NAME@VERSION. */
+export function installNodePackages(folderName, packages) {
+  const folder = join(FOLDER, folderName);
+  const isInstalled = (spec) =>
+    existsSync(join(folder, 'node_modules', spec.slice(0, spec.lastIndexOf('@'))));
+  if (!packages.every(isInstalled)) {
     mkdirSync(folder, { recursive: true });
     writeFileSync(join(folder, 'package.json'), '{}\n');
-    run('npm', ['install', '--ignore-scripts', '--no-audit', '--save-exact', ...NODE_PACKAGES], folder);
+    run('npm', ['install', '--ignore-scripts', '--no-audit', '--save-exact', ...packages], folder);
   }
-  return [process.execPath, join(SOURCES, 'client.mjs'), folder];
+  return folder;
+}
+
+export function nodeClient() {
+  return [process.execPath, join(SOURCES, 'client.mjs'), installNodePackages('node', NODE_PACKAGES)];
 }
 
 export function pythonClient() {

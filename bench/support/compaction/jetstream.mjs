@@ -3,11 +3,16 @@
 import { freeAddress } from '../../processes.mjs';
 import { forEachConcurrently, openSocket, VALUE, versionOf, whenReady } from '../keys/data.mjs';
 import { NatsConnection } from '../nats.mjs';
+import { connectNats } from '../peer-libraries.mjs';
+
+/** The library's default of 100 would make the reader wait for round trips. */
+const PULL_MESSAGES = 10_000;
 
 export class LatestMessages {
   #processes;
   #server;
   #connection;
+  #library;
   #consumers = 0;
 
   static async start(processes, program) {
@@ -20,6 +25,7 @@ export class LatestMessages {
     system.#connection = new NatsConnection(await whenReady(() => openSocket(port)));
     const stream = { name: 's', subjects: ['e.>'], storage: 'file', max_msgs_per_subject: 1 };
     await whenReady(() => system.#request('$JS.API.STREAM.CREATE.s', JSON.stringify(stream)));
+    system.#library = await connectNats(port);
     return system;
   }
 
@@ -30,8 +36,20 @@ export class LatestMessages {
     });
   }
 
+  /** Reads `count` messages through the library's ordered consumer, and resolves with the number of keys. */
+  async readWithLibrary(count) {
+    const consumer = await this.#library.client.consumers.get('s');
+    const table = new Map();
+    let left = count;
+    for await (const message of await consumer.consume({ max_messages: PULL_MESSAGES })) {
+      table.set(message.subject, message.data);
+      if (--left === 0) break;
+    }
+    return table.size;
+  }
+
   /** Reads `count` messages through a push consumer without acks, and resolves with the number of keys. */
-  async bootstrap(count) {
+  async readWithMinimalClient(count) {
     const connection = this.#connection;
     const table = new Map();
     const delivered = new Promise((resolve) => {
@@ -57,6 +75,7 @@ export class LatestMessages {
 
   async end() {
     this.#connection.close();
+    await this.#library.close();
     await this.#processes.stop(this.#server);
   }
 }

@@ -1,4 +1,5 @@
 // One JetStream server for bench/keys.mjs, with one subject per key. It needs NATS 2.11 or later for batched direct gets.
+// Its own methods are the minimal client.
 import { execFileSync } from 'node:child_process';
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -13,13 +14,16 @@ import {
   versionOf,
   whenReady,
 } from './data.mjs';
+import { jetStreamLibrary } from './peer-libraries.mjs';
 
 export class JetStream {
   #processes;
   #program;
   #folder;
   #connection;
+  #port;
   server;
+  clients = { library: null, minimal: this };
 
   static async start(processes, program) {
     const system = new JetStream();
@@ -35,6 +39,7 @@ export class JetStream {
     const port = (await freeAddress()).split(':')[1];
     writeFileSync(path, `jetstream { store_dir: ${JSON.stringify(this.#folder)}, ${settings} }\n`);
     this.server = this.#processes.start(this.#program, ['-c', path, '-a', '127.0.0.1', '-p', port]);
+    this.#port = port;
     this.#connection = new NatsConnection(await whenReady(() => openSocket(port)));
   }
 
@@ -50,6 +55,7 @@ export class JetStream {
     await this.end();
     execFileSync('sync', ['-f', this.#folder]);
     await this.#beginSynced(data.randomKey());
+    this.clients.library = await jetStreamLibrary(this.#port);
   }
 
   async #beginSynced(key) {
@@ -87,15 +93,22 @@ export class JetStream {
   }
 
   async recover(key) {
-    this.#connection.close();
+    await this.#disconnect();
     await kill(this.server);
     const beganMs = performance.now();
     await this.#beginSynced(key);
-    return performance.now() - beganMs;
+    const elapsedMs = performance.now() - beganMs;
+    this.clients.library = await jetStreamLibrary(this.#port);
+    return elapsedMs;
+  }
+
+  async #disconnect() {
+    this.#connection.close();
+    await this.clients.library?.close();
   }
 
   async end() {
-    this.#connection.close();
+    await this.#disconnect();
     await this.#processes.stop(this.server);
   }
 }

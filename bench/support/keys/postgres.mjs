@@ -1,24 +1,29 @@
 // One PostgreSQL server for bench/keys.mjs, with its default settings, which sync each commit. The table is the
-// usual event store: a unique index on key and version rejects a concurrent append.
+// usual event store: a unique index on key and version rejects a concurrent append. Its own methods are the minimal
+// client.
 import { execFileSync, spawn } from 'node:child_process';
 import { chmodSync, chownSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { freeAddress } from '../../processes.mjs';
 import { openSocket, VALUE, versionOf, whenReady } from './data.mjs';
+import { postgresLibrary } from './peer-libraries.mjs';
 
+/** Each of the two clients has this many. */
 const CONNECTIONS = 64;
 /** PostgreSQL refuses to run as root, so root runs it as the user nobody. */
 const USER = process.getuid() === 0 ? { uid: 65_534, gid: 65_534 } : {};
-const STATEMENTS = `
-  PREPARE append (text, int, text) AS INSERT INTO events (key, version, value) VALUES ($1, $2, $3);
-  PREPARE latest (text) AS SELECT * FROM events WHERE key = $1 ORDER BY version DESC LIMIT 1;
-  PREPARE history (text) AS SELECT * FROM events WHERE key = $1 ORDER BY version`;
+const STATEMENTS = {
+  append: 'INSERT INTO events (key, version, value) VALUES ($1, $2, $3)',
+  latest: 'SELECT * FROM events WHERE key = $1 ORDER BY version DESC LIMIT 1',
+  history: 'SELECT * FROM events WHERE key = $1 ORDER BY version',
+};
 
 export class Postgres {
   #processes;
   #port;
   #server;
   #idle = [];
+  clients = { library: null, minimal: this };
 
   /** `program` is the path of `postgres`. `initdb` must be in the same folder. */
   static async start(processes, program) {
@@ -34,7 +39,7 @@ export class Postgres {
     system.label = `PostgreSQL ${versionOf(program)}`;
     system.#processes = processes;
     system.#port = (await freeAddress()).split(':')[1];
-    const flags = ['-D', folder, '-h', '127.0.0.1', '-p', system.#port, '-k', ''];
+    const flags = ['-D', folder, '-h', '127.0.0.1', '-p', system.#port, '-k', '', '-N', `${3 * CONNECTIONS}`];
     const child = spawn(program, flags, { ...options, stdio: 'ignore' });
     process.on('exit', () => child.kill('SIGQUIT'));
     system.#server = { child };
@@ -57,7 +62,9 @@ export class Postgres {
     await connection.query('CHECKPOINT');
     this.#idle = [connection];
     while (this.#idle.length < CONNECTIONS) this.#idle.push(await Connection.open(this.#port));
-    for (const each of this.#idle) await each.query(STATEMENTS);
+    const preparations = Object.entries(STATEMENTS).map(([name, sql]) => `PREPARE ${name} AS ${sql}`);
+    for (const each of this.#idle) await each.query(preparations.join(';'));
+    this.clients.library = postgresLibrary(this.#port, CONNECTIONS, STATEMENTS);
   }
 
   async #query(sql) {
@@ -82,6 +89,7 @@ export class Postgres {
 
   async end() {
     for (const connection of this.#idle) connection.close();
+    await this.clients.library?.close();
     await this.#processes.stop(this.#server);
   }
 }

@@ -1,4 +1,4 @@
-// One sidelog node for bench/keys.mjs, used through the TypeScript library.
+// One sidelog node for bench/keys.mjs. Its own methods use the TypeScript library.
 import { once } from 'node:events';
 import { readdirSync, rmSync } from 'node:fs';
 import { createRequire } from 'node:module';
@@ -6,6 +6,7 @@ import { basename, join } from 'node:path';
 import { here, product, residentMiB } from '../../processes.mjs';
 import { startNode } from '../nodes.mjs';
 import { forEachConcurrently, kill, VALUE, whenReady } from './data.mjs';
+import { minimalSidelog } from './minimal-sidelog.mjs';
 
 const { connect } = createRequire(import.meta.url)(product);
 const LOG = 'events';
@@ -16,6 +17,7 @@ export class Sidelog {
   #processes;
   #node;
   client;
+  clients = { library: this, minimal: null };
 
   static async start(processes) {
     const system = new Sidelog();
@@ -28,6 +30,7 @@ export class Sidelog {
   async #begin(data) {
     this.#node = await startNode(this.#processes, { data, preload: join(here, 'support/keys/usage.cjs') });
     this.client = await connect(this.#node.address);
+    this.clients.minimal = minimalSidelog(this.#node.port, LOG);
   }
 
   get server() {
@@ -74,7 +77,7 @@ export class Sidelog {
   /** Kills the server, and resolves with the milliseconds from its next start to the first read by key. */
   async recover(key, { deletesIndex = false } = {}) {
     const { data } = this.#node;
-    await this.client.close();
+    await this.#disconnect();
     await kill(this.#node);
     const paths = deletesIndex ? readdirSync(data, { recursive: true }) : [];
     for (const path of paths.filter((one) => basename(one) === 'keys')) {
@@ -86,8 +89,13 @@ export class Sidelog {
     return performance.now() - beganMs;
   }
 
-  async end() {
+  async #disconnect() {
+    this.clients.minimal.close();
     await this.client.close();
+  }
+
+  async end() {
+    await this.#disconnect();
     await this.#node.end();
   }
 }

@@ -1,58 +1,22 @@
 // A group of sidelog as a queue. The requests that are timed are built by hand, as those of the others are.
 import { createRequire } from 'node:module';
-import { buildBatch, FRAME_HEADER_SIZE, frame, opening, produceFrame } from '../../frames.mjs';
+import { buildBatch, frame, produceFrame } from '../../frames.mjs';
 import { product } from '../../processes.mjs';
-import { openLine, VALUE } from './line.mjs';
+import { NO_EXT, names, openRequests, u16 } from '../sidelog-requests.mjs';
+import { VALUE } from './line.mjs';
 
 const CLAIM = 0x43;
 const SETTLE = 0x44;
 const FEATURE_GROUPS = 2;
-const PREFACE_SIZE = 8;
 const TOKEN_SIZE = 40;
 /** Of a claimed record: token, offset, append time, term, attempt and flags; then the record's size. */
 const CLAIMED_HEAD_SIZE = TOKEN_SIZE + 27;
 /** What follows a token in a SETTLE: done, no delay, no error. */
 const DONE = Buffer.from('01ffffffffffffffff0000', 'hex');
-const NO_EXT = Buffer.alloc(2);
 const WAIT_MS = 20_000;
 
-function u16(value) {
-  return Buffer.from([value >> 8, value & 255]);
-}
-
-function names(...list) {
-  return Buffer.concat(list.flatMap((name) => [u16(name.length), Buffer.from(name)]));
-}
-
-/** Returns a function that sends a frame and resolves with the payload of its answer. */
 function open(port) {
-  const waiting = new Map();
-  let lastId = 1;
-  let isGreeted = false;
-  const send = openLine(port, (buffer, at) => {
-    if (!isGreeted) {
-      isGreeted = true;
-      return PREFACE_SIZE;
-    }
-    if (buffer.length - at < FRAME_HEADER_SIZE) return -1;
-    const end = at + 4 + buffer.readUInt32BE(at);
-    if (end > buffer.length) return -1;
-    const payload = buffer.subarray(at + FRAME_HEADER_SIZE, end);
-    if (buffer.readUInt16BE(at + 6) !== 0) throw new Error(`op ${buffer[at + 4]} was refused: ${payload}`);
-    const id = buffer.readUInt32BE(at + 8);
-    waiting.get(id)?.(payload);
-    waiting.delete(id);
-    return end;
-  });
-  const hello = opening();
-  hello.writeUInt16BE(1, PREFACE_SIZE + FRAME_HEADER_SIZE);
-  hello.writeUInt32BE(FEATURE_GROUPS, PREFACE_SIZE + FRAME_HEADER_SIZE + 14);
-  send(hello);
-  return (bytes) => {
-    bytes.writeUInt32BE(++lastId, 8);
-    send(bytes);
-    return new Promise((resolve) => waiting.set(lastId, resolve));
-  };
+  return openRequests(port, FEATURE_GROUPS).request;
 }
 
 export async function openQueue({ ports: [port], log = 'default', group, build = product }) {
