@@ -2229,7 +2229,7 @@ def queue_timeout() -> TimedOut:
 
 
 @contextlib.asynccontextmanager
-async def holding(lock: asyncio.Lock | asyncio.Semaphore, deadline: float) -> AsyncIterator[None]:
+async def holding(lock: asyncio.Lock, deadline: float) -> AsyncIterator[None]:
     limit = deadline - time.monotonic() if lock.locked() and deadline != math.inf else None
     try:
         await asyncio.wait_for(lock.acquire(), limit)
@@ -4990,6 +4990,59 @@ class IgnoredArguments:
             logger.warning(message)
 
 
+# ---- _io/permits.py
+
+def _refuse(is_granted: asyncio.Future[bool]) -> None:
+    if not is_granted.done():
+        is_granted.set_result(False)
+
+
+class Permits:
+    """A semaphore that admits callers in order, and whose waits have a deadline.
+
+    `asyncio.wait_for` on an `asyncio.Semaphore` starts a task for each wait, and each release scans the
+    waiters. Together they cost half as much CPU time as the append that they admit.
+    """
+
+    def __init__(self, count: int):
+        self._free = count
+        self._queue: deque[asyncio.Future[bool]] = deque()
+        self._waiting = 0  # includes the callers that have been granted a permit, but have not resumed yet
+
+    async def acquire(self, deadline: float) -> None:
+        """Raises TimedOut if no permit is free by `deadline`, which is a value of `time.monotonic`."""
+        if self._free > 0 and self._waiting == 0:
+            self._free -= 1
+            return
+        loop = asyncio.get_running_loop()
+        is_granted: asyncio.Future[bool] = loop.create_future()
+        timer = loop.call_later(deadline - time.monotonic(), _refuse, is_granted)
+        self._queue.append(is_granted)
+        self._waiting += 1
+        try:
+            if not await is_granted:
+                raise queue_timeout()
+        except asyncio.CancelledError:
+            if is_granted.done() and not is_granted.cancelled() and is_granted.result():
+                self._free += 1
+            raise
+        finally:
+            timer.cancel()
+            self._waiting -= 1
+            self._grant()
+
+    def release(self) -> None:
+        self._free += 1
+        self._grant()
+
+    def _grant(self) -> None:
+        while self._free > 0 and self._queue:
+            is_granted = self._queue.popleft()
+            if not is_granted.done():
+                is_granted.set_result(True)
+                self._free -= 1
+
+
 # ---- _core/table.py
 
 _CHECKPOINT = re.compile("([0-9a-f]{32}):([0-9]{1,16})")
@@ -5270,7 +5323,7 @@ class _LoopState:
     def __init__(self, dialer: Dialer, known: KnownLogs, on_log_replaced: OnLogReplaced):
         self.session = Session(dialer)
         self.appender = Appender(dialer.router, known, notifier(on_log_replaced))
-        self.permits: dict[str, asyncio.Semaphore] = {}
+        self.permits: dict[str, Permits] = {}
 
 
 class AsyncClient:
@@ -5421,11 +5474,14 @@ class AsyncClient:
         """Stores one record exactly once. See `Client.append`."""
         state, deadline = self._state, deadline_after(timeout)
         if log not in state.permits:
-            state.permits[log] = asyncio.Semaphore(CONCURRENT_APPENDS_MAX)
+            state.permits[log] = Permits(CONCURRENT_APPENDS_MAX)
         permits = state.permits[log]
-        async with holding(permits, min(deadline, time.monotonic() + self._router.patience)):
+        await permits.acquire(min(deadline, time.monotonic() + self._router.patience))
+        try:
             operation = state.appender.append(log, value, key, headers, at, after, idempotency_key, replace)
-            return await self._run_until(operation, deadline)
+            return await state.session.run(operation, deadline)
+        finally:
+            permits.release()
 
     async def cancel_scheduled(self, log: str, scheduled_id: int, *, timeout: Duration | None = None) -> bool:
         """Returns True if the record will never be appended, and False if it is no longer pending."""
@@ -8388,7 +8444,7 @@ class QueueWriter:
 
     def __init__(self) -> None:
         self.setup_lock = asyncio.Lock()
-        self.permits = asyncio.Semaphore(CONCURRENT_APPENDS_MAX)
+        self.permits = Permits(CONCURRENT_APPENDS_MAX)
         self.target: tuple[bytes, ProducerPool] | None = None  # the log's uid, and producers for that log
         self.batch: SharedBatch | None = None
 
@@ -8425,7 +8481,8 @@ class RemoteQueue:
     ) -> list[Enqueued]:
         jobs: list[Enqueued] = []
         may_retry, writer = True, self._writer
-        async with holding(writer.permits, self._queueing_deadline()):
+        await writer.permits.acquire(self._queueing_deadline())
+        try:
             while True:
                 target = writer.target or await self._open()
                 try:
@@ -8440,6 +8497,8 @@ class RemoteQueue:
                     if jobs or error.outcome_unknown or not (is_replaced and may_retry):
                         raise
                     may_retry = False
+        finally:
+            writer.permits.release()
 
     async def wait(self, ref: JobRef, time_left: Callable[[], float]) -> tuple[JobRef, JobStatus]:
         """Returns when the job has ended or no time is left."""

@@ -30,6 +30,7 @@ from ._core.status import JobStatus
 from ._core.wire import NO_EXT, Duration, Text
 from ._ignored import IgnoredArguments
 from ._io.dialer import Dialer
+from ._io.permits import Permits
 from ._io.session import Session, countdown, deadline_after, holding
 from ._replacement import OnLogReplaced, notifier
 from ._tables import AsyncTableReader
@@ -47,7 +48,7 @@ class _LoopState:
     def __init__(self, dialer: Dialer, known: KnownLogs, on_log_replaced: OnLogReplaced):
         self.session = Session(dialer)
         self.appender = Appender(dialer.router, known, notifier(on_log_replaced))
-        self.permits: dict[str, asyncio.Semaphore] = {}
+        self.permits: dict[str, Permits] = {}
 
 
 class AsyncClient:
@@ -198,11 +199,14 @@ class AsyncClient:
         """Stores one record exactly once. See `Client.append`."""
         state, deadline = self._state, deadline_after(timeout)
         if log not in state.permits:
-            state.permits[log] = asyncio.Semaphore(CONCURRENT_APPENDS_MAX)
+            state.permits[log] = Permits(CONCURRENT_APPENDS_MAX)
         permits = state.permits[log]
-        async with holding(permits, min(deadline, time.monotonic() + self._router.patience)):
+        await permits.acquire(min(deadline, time.monotonic() + self._router.patience))
+        try:
             operation = state.appender.append(log, value, key, headers, at, after, idempotency_key, replace)
-            return await self._run_until(operation, deadline)
+            return await state.session.run(operation, deadline)
+        finally:
+            permits.release()
 
     async def cancel_scheduled(self, log: str, scheduled_id: int, *, timeout: Duration | None = None) -> bool:
         """Returns True if the record will never be appended, and False if it is no longer pending."""

@@ -32,7 +32,7 @@ def queue_timeout() -> TimedOut:
 
 
 @contextlib.asynccontextmanager
-async def holding(lock: asyncio.Lock | asyncio.Semaphore, deadline: float) -> AsyncIterator[None]:
+async def holding(lock: asyncio.Lock, deadline: float) -> AsyncIterator[None]:
     limit = deadline - time.monotonic() if lock.locked() and deadline != math.inf else None
     try:
         await asyncio.wait_for(lock.acquire(), limit)

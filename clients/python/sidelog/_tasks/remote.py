@@ -22,6 +22,7 @@ from .._core.records import Record, encode
 from .._core.request import Operation, T
 from .._core.status import JobStatus
 from .._core.wire import NO_EXT
+from .._io.permits import Permits
 from .._io.session import Session, holding, sleep_unless
 from .._work.dispatcher import Warn
 from .format import NONCE_HEADER, TASK_GROUP, journal_log_of, output_key_of
@@ -41,7 +42,7 @@ class QueueWriter:
 
     def __init__(self) -> None:
         self.setup_lock = asyncio.Lock()
-        self.permits = asyncio.Semaphore(CONCURRENT_APPENDS_MAX)
+        self.permits = Permits(CONCURRENT_APPENDS_MAX)
         self.target: tuple[bytes, ProducerPool] | None = None  # the log's uid, and producers for that log
         self.batch: SharedBatch | None = None
 
@@ -78,7 +79,8 @@ class RemoteQueue:
     ) -> list[Enqueued]:
         jobs: list[Enqueued] = []
         may_retry, writer = True, self._writer
-        async with holding(writer.permits, self._queueing_deadline()):
+        await writer.permits.acquire(self._queueing_deadline())
+        try:
             while True:
                 target = writer.target or await self._open()
                 try:
@@ -93,6 +95,8 @@ class RemoteQueue:
                     if jobs or error.outcome_unknown or not (is_replaced and may_retry):
                         raise
                     may_retry = False
+        finally:
+            writer.permits.release()
 
     async def wait(self, ref: JobRef, time_left: Callable[[], float]) -> tuple[JobRef, JobStatus]:
         """Returns when the job has ended or no time is left."""

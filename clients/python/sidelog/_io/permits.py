@@ -1,0 +1,60 @@
+"""Limits the number of concurrent calls on one event loop."""
+
+from __future__ import annotations
+
+import asyncio
+import time
+from collections import deque
+
+from .session import queue_timeout
+
+
+def _refuse(is_granted: asyncio.Future[bool]) -> None:
+    if not is_granted.done():
+        is_granted.set_result(False)
+
+
+class Permits:
+    """A semaphore that admits callers in order, and whose waits have a deadline.
+
+    `asyncio.wait_for` on an `asyncio.Semaphore` starts a task for each wait, and each release scans the
+    waiters. Together they cost half as much CPU time as the append that they admit.
+    """
+
+    def __init__(self, count: int):
+        self._free = count
+        self._queue: deque[asyncio.Future[bool]] = deque()
+        self._waiting = 0  # includes the callers that have been granted a permit, but have not resumed yet
+
+    async def acquire(self, deadline: float) -> None:
+        """Raises TimedOut if no permit is free by `deadline`, which is a value of `time.monotonic`."""
+        if self._free > 0 and self._waiting == 0:
+            self._free -= 1
+            return
+        loop = asyncio.get_running_loop()
+        is_granted: asyncio.Future[bool] = loop.create_future()
+        timer = loop.call_later(deadline - time.monotonic(), _refuse, is_granted)
+        self._queue.append(is_granted)
+        self._waiting += 1
+        try:
+            if not await is_granted:
+                raise queue_timeout()
+        except asyncio.CancelledError:
+            if is_granted.done() and not is_granted.cancelled() and is_granted.result():
+                self._free += 1
+            raise
+        finally:
+            timer.cancel()
+            self._waiting -= 1
+            self._grant()
+
+    def release(self) -> None:
+        self._free += 1
+        self._grant()
+
+    def _grant(self) -> None:
+        while self._free > 0 and self._queue:
+            is_granted = self._queue.popleft()
+            if not is_granted.done():
+                is_granted.set_result(True)
+                self._free -= 1
