@@ -230,6 +230,7 @@ class Call<T> implements AnswerSink, Expiring, LinkListener {
   readonly #deadline: Deadline;
   readonly #deadlineSlot: number;
   readonly #entry: ListenerEntry<LinkListener>;
+  readonly #onAbort: (() => void) | null = null;
   #retry: Retry | null = null;
   #cancelTimer: NodeJS.Timeout | null = null;
   #retryTimer: NodeJS.Timeout | null = null;
@@ -257,7 +258,10 @@ class Call<T> implements AnswerSink, Expiring, LinkListener {
     this.#deadline = link.deadlines.after(Math.min(TIMER_MS_MAX, spec.timeoutMs));
     this.#deadlineSlot = this.#deadline.add(this);
     this.#entry = link.addRequest(this);
-    spec.signal?.addEventListener('abort', this.#cancel);
+    if (spec.signal != null) {
+      this.#onAbort = () => this.#cancel();
+      spec.signal.addEventListener('abort', this.#onAbort);
+    }
     this.#attempt();
   }
 
@@ -362,12 +366,12 @@ class Call<T> implements AnswerSink, Expiring, LinkListener {
     this.#retryTimer = setTimeout(() => this.#attempt(), this.#retry.nextMs(error, this.#link));
   }
 
-  readonly #cancel = (): void => {
+  #cancel(): void {
     const giveUp = (): void => this.#fail(new ProtocolError(ErrorCode.CANCELED));
     if (this.#machine === null) return giveUp();
     this.#machine.about(Op.CANCEL, this.#id, (w) => cancelRequest.write(w, {}));
     this.#cancelTimer = setTimeout(giveUp, CANCEL_MS);
-  };
+  }
 
   expire(): void {
     const machine = this.#machine, lastError = this.#lastError, spec = this.#spec;
@@ -400,7 +404,7 @@ class Call<T> implements AnswerSink, Expiring, LinkListener {
     if (this.#retryTimer !== null) clearTimeout(this.#retryTimer);
     if (this.#stallTimer !== null) clearTimeout(this.#stallTimer);
     if (this.#cancelTimer !== null) clearTimeout(this.#cancelTimer);
-    this.#spec.signal?.removeEventListener('abort', this.#cancel);
+    if (this.#onAbort !== null) this.#spec.signal?.removeEventListener('abort', this.#onAbort);
     this.#link.removeRequest(this.#entry);
   }
 }

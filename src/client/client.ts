@@ -12,17 +12,17 @@ import { BatchBuilder, buildBatch } from '../wire/batch.ts';
 import { ProtocolError } from '../wire/errors.ts';
 import { JobIdError } from '../wire/groups/job-id.ts';
 import type { Reader } from '../wire/bytes.ts';
-import { BATCH_RECORDS_MAX, ID_SIZE, NONE, PING_SIZE_MAX, TIMEOUT_MS_DEFAULT, U16_MAX } from '../wire/limits.ts';
+import { BATCH_RECORDS_MAX, ID_SIZE, PING_SIZE_MAX, U16_MAX } from '../wire/limits.ts';
 import {
   describeClusterRequest, describeClusterResponse, emptyResponse, fenceRequest, fenceResponse, findOffsetRequest, findOffsetResponse, ping,
   removeNodeRequest, upgradeClusterRequest,
 } from '../wire/messages.ts';
 import { NodeState, Op, REMOVE_NODE_FORCE, Role } from '../wire/ops.ts';
-import { readProduceResponse, writeProduceHead } from '../wire/produce-codec.ts';
 import { bytesOf, checkNumber } from '../wire/record.ts';
 import { recognizeAcrossBuilds } from './across-builds.ts';
 import { addressOf, isLocal } from './address.ts';
-import { call, exchange, logFollower, LogPins, uidFor } from './call.ts';
+import { append } from './append.ts';
+import { exchange, LogPins, uidFor } from './call.ts';
 import type { ClientContext } from './call.ts';
 import { closeInOrder } from './closing.ts';
 import type { ReadTableOptions } from './compaction/table-events.ts';
@@ -40,20 +40,18 @@ import type {
 } from './groups/types.ts';
 import { Workers } from './groups/workers.ts';
 import { Forwards } from './forwards/forwards.ts';
-import { withKey } from './idempotency.ts';
 import { type FollowKeyOptions, KeyFollower } from './key-follower.ts';
 import { appendIf, fetchKey } from './keys.ts';
 import type { FetchKeyOptions, FetchKeyResult } from './keys.ts';
 import { Link } from './link.ts';
 import { LogAdmin, Positions } from './logs.ts';
 import {
-  APPEND, callback, checkBatch, checkName, checkOptions, CLOSE, CONNECT, LOG_UID, parseUid, PRODUCER, RAW_PRODUCER,
+  APPEND, callback, checkName, checkOptions, CLOSE, CONNECT, LOG_UID, parseUid, PRODUCER, RAW_PRODUCER,
   REMOVE_NODE, SUBSCRIBE, text, viewOf,
 } from './options.ts';
 import { Origins } from './origins.ts';
 import { Senders } from './senders.ts';
 import { Producer } from './producer.ts';
-import { receiptOf } from './producer-batch.ts';
 import { RawProducer } from './raw-producer.ts';
 import type { RawProducerOptions } from './raw-producer.ts';
 import { Routes } from './routes.ts';
@@ -115,9 +113,6 @@ const REQUEST_TIMEOUT_MS_DEFAULT = 40_000;
 const CLOSE_TIMEOUT_MS_DEFAULT = 30_000;
 const BACKOFF_MIN_MS_DEFAULT = 25;
 const BACKOFF_MAX_MS_DEFAULT = 2_000;
-/** Time for the answer to arrive, or for a new connection, beyond the PRODUCE's own. */
-const PRODUCE_EXTRA_MS = 10_000;
-const NO_BYTES = Buffer.alloc(0);
 
 /**
  * Connects to a sidelog server. Rejects with a TypeError for wrong options, else with a SidelogError: CONNECT_FAILED when
@@ -299,29 +294,7 @@ export class Client {
   #append(log: string, batch: Uint8Array, options: AppendOptions | undefined): Promise<Receipt> {
     const given = checkOptions('options', options, APPEND);
     if (given.unchangedSince !== undefined || given.appendId !== undefined) return appendIf(this.#context, log, batch, given);
-    const { timeoutMs = 0, expectedOffset = NONE, fence = 0, logUid, idempotencyKey } = given;
-    const { pins } = this.#context;
-    this.#link.demandOpen();
-    const namesOnlyLog = logUid === undefined && expectedOffset === NONE && fence === 0;
-    const uid = namesOnlyLog ? pins.forAppend(log) : uidFor(this.#context, log, logUid);
-    const request = { log: checkName('log', log), flags: 0, timeoutMs, expectedOffset, fence, logUid: uid, batch: NO_BYTES };
-    return call(this.#link, {
-      op: Op.PRODUCE,
-      log,
-      write: (w, grease) => writeProduceHead(w, request, grease),
-      tail: checkBatch(batch),
-      read: (r) => {
-        const answer = readProduceResponse(r);
-        pins.learn(log, answer.logUid);
-        const receipt = receiptOf(answer);
-        pins.acked(log, request.logUid ?? answer.logUid, receipt);
-        return receipt;
-      },
-      retry: 'certain',
-      timeoutMs: (timeoutMs || TIMEOUT_MS_DEFAULT) + PRODUCE_EXTRA_MS,
-      followLog: namesOnlyLog ? logFollower(pins, request) : undefined,
-      ...(idempotencyKey !== undefined && withKey(request, viewOf(batch), idempotencyKey, timeoutMs)),
-    });
+    return append(this.#context, log, batch, given);
   }
 
   /** A writer with batching, pipelining and retries; with a `name` it is idempotent. */

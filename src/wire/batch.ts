@@ -73,12 +73,12 @@ export function stampBatch(
 
 /** Writes header_crc for the header as it is. */
 export function stampHeaderCrc(buffer: Buffer, position: number): void {
-  viewOf(buffer).setUint32(position + AT_HEADER_CRC, crc32(buffer, position + AT_INDEX, position + BATCH_HEADER_SIZE));
+  writeU32(buffer, position + AT_HEADER_CRC, crc32(buffer, position + AT_INDEX, position + BATCH_HEADER_SIZE));
 }
 
 /** Writes body_crc (bytes 44..end) and then header_crc. */
 export function stampBodyCrc(buffer: Buffer, position: number): void {
-  const end = position + batchSize(buffer, position);
+  const end = position + BATCH_HEADER_SIZE + readU32(buffer, position + AT_BODY_LEN);
   writeU32(buffer, position + AT_BODY_CRC, crc32(buffer, position + AT_BODY_LEN, end));
   stampHeaderCrc(buffer, position);
 }
@@ -302,8 +302,8 @@ export function buildBatch(records: readonly RecordInput[], options: BatchOption
   if (!Array.isArray(records) || records.length === 0) throw refused('records', records, 'a list of at least one record');
   if (records.length > BATCH_RECORDS_MAX) throw new RangeError(`a batch has at most ${BATCH_RECORDS_MAX} records`);
   // The size is computed first, so that the batch needs one allocation and no copy.
-  const checked: RecordBytes[] = [];
-  for (const record of records) checked.push(recordBytes(record));
+  const checked = new Array<RecordBytes>(records.length);
+  for (let i = 0; i < checked.length; i++) checked[i] = recordBytes(records[i]!);
   let size = BATCH_HEADER_SIZE;
   for (const record of checked) size += recordSize(record);
   const w = new Writer(size);

@@ -17,7 +17,8 @@ const TABLE = /* @__PURE__ */ makeTables();
 export function crc32(buffer: Buffer, start: number, end: number): number {
   const isShort = end - start < NATIVE_SIZE_MIN && end <= buffer.length;
   if (!isShort) return zlibCrc32(buffer.subarray(start, end));
-  if (end - start <= VIEWLESS_SIZE_MAX) return crc32Tiny(buffer, start, end);
+  // A short buffer holds a single batch, so its view would not be used again.
+  if (end - start <= VIEWLESS_SIZE_MAX || buffer.length < NATIVE_SIZE_MIN) return crc32Tiny(buffer, start, end);
   return crc32Short(viewOf(buffer), start, end);
 }
 
