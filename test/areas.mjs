@@ -761,7 +761,7 @@ export const AREAS = {
       'test/releases/surface-complete',
       'test/releases/versions',
     ],
-    needs: ['go', 'gocache', 'releases', 'pythontools'],
+    needs: ['go', 'gocache', 'releases', 'pythontools', 'javac', 'mvn', 'kafka_long'],
     steps: ['release', 'released-libraries'],
   },
   deploy: {

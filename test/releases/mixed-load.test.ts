@@ -7,14 +7,19 @@ import { ClusterNode, TestCluster, transferLeader } from '../support/cluster.ts'
 import { freeAddress, until } from '../support/sidecar.ts';
 import { current, isLatest, testEachRelease, untilHealthy, withClient } from './release.ts';
 import { activeVersionAt, upgrade } from './versions.ts';
+import { goApps } from './mixed-load/go.ts';
 import * as http from './mixed-load/http.ts';
 import { forwardedJobs, forwardFlags, TaskWorkers } from './mixed-load/jobs.ts';
+import { kafkaClients } from './mixed-load/kafka.ts';
 import * as logs from './mixed-load/logs.ts';
 import { Loops, WAIT_MS } from './mixed-load/loops.ts';
+import { Table } from './mixed-load/table.ts';
 
 const test = suite('releases/mixed-load');
 
 const [STOP, KILL] = ['SIGTERM', 'SIGKILL'];
+/** About twenty client processes share the host, so a node may need more than the default grace period. */
+const FLAGS = ['--kafka', '--shutdown-grace', '10s'];
 
 function checkNoErrors(serverLog) {
   const errors = serverLog.split('\n').filter((line) => line.includes('"level":"error"'));
@@ -24,6 +29,9 @@ function checkNoErrors(serverLog) {
 class Scenario {
   loops = new Loops();
   clients = {};
+  /** Ends the readers and programs of the loads. */
+  onClose = [];
+  #table = new Table();
   #trimmed = new logs.TrimmedLog();
   #checks = [];
 
@@ -49,13 +57,16 @@ class Scenario {
       await http.appends(this),
       await http.fifoQueue(this),
       await forwardedJobs(this),
+      await this.#table.start(this),
+      await goApps(this, this.#table),
+      await kafkaClients(this),
     );
     await this.loops.advance();
   }
 
   #startNode(node, { program }) {
     node.options = { program };
-    return node.start(forwardFlags(this.addresses));
+    return node.start([...FLAGS, ...forwardFlags(this.addresses)]);
   }
 
   async #stopNode(node, signal) {
@@ -111,8 +122,9 @@ class Scenario {
   }
 
   async close() {
+    const ending = this.onClose.splice(0).map((end) => end());
     const closing = Object.values(this.clients).map((client) => client.close());
-    await Promise.allSettled([this.loops.stop(), ...closing]);
+    await Promise.allSettled([this.loops.stop(), ...ending, ...closing]);
   }
 }
 
