@@ -56,7 +56,13 @@ public class Driver {
     consumer.subscribe(List.of(topic));
     System.out.println("ready");
     while (true) {
-      for (var record : consumer.poll(Duration.ofSeconds(1))) System.out.println("read " + record.offset());
+      try {
+        for (var record : consumer.poll(Duration.ofSeconds(1))) System.out.println("read " + record.offset());
+      } catch (IllegalStateException error) {
+        // Under KIP-848, the client's background thread can drop an expelled member's partition during a poll.
+        if (!Boolean.getBoolean("kip848") || !error.getMessage().startsWith("No current assignment")) throw error;
+        System.out.println("error " + error + " at " + List.of(error.getStackTrace()).subList(0, 4));
+      }
     }
   }
 }
