@@ -222,7 +222,7 @@ export const SETTINGS: readonly Setting[] = [
   { key: 'shutdownGrace', kind: 'duration', fallback: '2s', min: 0, max: 600_000, help: 'time to finish open requests after SIGTERM' },
   {
     key: 'drain', kind: 'duration', fallback: null, min: 0,
-    help: 'after SIGTERM, keep running for up to this long while forwards have records to send, or Kafka\'s consumers have records to commit',
+    help: 'after SIGTERM, wait for up to this long until forwards have sent and Kafka consumers have committed',
   },
   { key: 'exitWhenIdleAfter', kind: 'duration', fallback: null, min: 100, help: 'exit after this long without clients; probes do not count' },
   { key: 'exitWithParent', kind: 'flag', fallback: false, help: 'exit when the parent process has ended' },
