@@ -47,6 +47,7 @@ export function openRequests(port, features) {
   hello.writeUInt32BE(features, PREFACE_SIZE + FRAME_HEADER_SIZE + 14);
   send(hello);
   const request = (bytes) => {
+    if (socket.destroyed) throw new Error('the connection of the minimal client is closed');
     bytes.writeUInt32BE(++lastId, 8);
     send(bytes);
     return new Promise((resolve) => waiting.set(lastId, resolve));
