@@ -6,7 +6,7 @@ import { constants } from 'node:os';
 import { isatty } from 'node:tty';
 import { CliError, Exit } from './command.ts';
 import type { Command, CommandInput, ExitCode } from './command.ts';
-import { drain } from './forwards/drain.ts';
+import { drain } from './drain.ts';
 import { stopWell, watchForEnd } from './life.ts';
 import { BacklogWatch } from './run/backlog.ts';
 import { appEnvironment, variablesCostingIdentity } from './run/environment.ts';

@@ -23,7 +23,7 @@ import { parseAddress } from '../text/units.ts';
 import type { OnStandby } from '../wiring/standby/sidecar.ts';
 import { CliError, Exit } from './command.ts';
 import type { Command, CommandInput, ExitCode, OptionSpec, OptionSpecs, OptionValues } from './command.ts';
-import { drainServer } from './forwards/drain.ts';
+import { drainServer } from './drain.ts';
 import { endAtOnce, leaveSignals } from './interrupt.ts';
 import { stopWell, watchForEnd } from './life.ts';
 import { didYouMean } from '../text/nearest.ts';

@@ -17,6 +17,10 @@ const CACHE_BYTES_DEFAULT = 64 * MIB;
 const CACHE_BYTES_MIN = 2 * MIB;
 /** A cache entry is evicted after it has been unused for one to two of these intervals. */
 const SWEEP_EVERY_MS = 5_000;
+/** The upper limit of concurrent disk reads leaves room for syncs in the thread pool. */
+const CONCURRENT_READS = { min: 2, max: 6 };
+/** One disk read takes up to 4 MiB before anything counts it, and leaves as much garbage. */
+const BUFFER_BYTES_PER_READ = 24 * MIB;
 
 export interface MemoryPlan {
   /** The memory that the whole process may use, or null if there is no limit. */
@@ -31,6 +35,12 @@ export function planMemory(processBytes: number | null): MemoryPlan {
   if (processBytes === null) return { processBytes, bufferBytes: Infinity, cacheBytes: CACHE_BYTES_DEFAULT };
   const bufferBytes = Math.max(BUFFER_BYTES_MIN, Math.floor((processBytes - RUNTIME_BYTES) * BUFFER_SHARE));
   return { processBytes, bufferBytes, cacheBytes: bufferBytes };
+}
+
+/** How many disk reads may run at once, over all connections. */
+export function concurrentReadsMax({ bufferBytes }: MemoryPlan): number {
+  const affordable = Math.floor(bufferBytes / BUFFER_BYTES_PER_READ);
+  return Math.max(CONCURRENT_READS.min, Math.min(CONCURRENT_READS.max, affordable));
 }
 
 /** The uses of memory that status and metrics report. */

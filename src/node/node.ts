@@ -42,7 +42,7 @@ import { Expiry } from './expiry.ts';
 import { LogLimitWarnings } from './log-limit.ts';
 import { PeerInbox } from './inbox.ts';
 import { LeaderWork } from './leader-work.ts';
-import { planMemory } from './memory-budget.ts';
+import { concurrentReadsMax, planMemory } from './memory-budget.ts';
 import type { MemoryPlan } from './memory-budget.ts';
 import { MeteredDisk } from './metered-disk.ts';
 import { createNodeMemory } from './node-memory.ts';
@@ -133,9 +133,6 @@ const OPEN_LOGS_DEFAULT = 256;
 /** Of the logs that may be open. The rest is for the catalog, for logs of one copy, and for replicas on their way out. */
 const REPLICAS_SHARE = 0.9;
 const CACHE_BYTES_DEFAULT = 4 * 1024 * 1024;
-
-/** Disk reads at once, over all connections: the thread pool has room for syncs beside them. */
-const READS_AT_ONCE = 6;
 
 /** Openings of replicas in one start of a node. That leaves numbers for 2^21 starts. */
 const OPENINGS_MAX = 2 ** 32;
@@ -254,7 +251,7 @@ export class Node {
       handles: new HandleCache({ disk, yieldTurn: ports.yieldTurn, limit: handlesBeside(openLogsLimit), blocks: indexBlocks }),
       syncGate,
       writeJournal: createWriteJournal(journalParts, config.writeJournal),
-      readGate: new SyncGate(READS_AT_ONCE),
+      readGate: new SyncGate(concurrentReadsMax(buffers.memoryBudget.plan)),
       defer: ports.defer,
       yieldTurn: ports.yieldTurn,
       randomBytes: ports.randomBytes,

@@ -35,6 +35,16 @@ test('the setting overrides the limit of the container, and each form of "no lim
   assert.is(planMemory(64 * MIB).bufferBytes, 8 * MIB);
 });
 
+test('a small budget lowers the number of concurrent disk reads', async () => {
+  const limitAt = async (bytes: number | null): Promise<number> =>
+    (await World.start({ memoryPlan: planMemory(bytes) })).node.context.readGate.limit;
+  assert.is(await limitAt(128 * MIB), 2);
+  assert.is(await limitAt(256 * MIB), 2);
+  assert.is(await limitAt(384 * MIB), 4);
+  assert.is(await limitAt(512 * MIB), 6);
+  assert.is(await limitAt(null), 6);
+});
+
 test('the tails of all logs share the budget, and the oldest records are evicted first', async () => {
   const world = await World.start({ memoryPlan: SMALL_PLAN });
   const client = await world.connect();
