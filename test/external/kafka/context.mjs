@@ -78,9 +78,12 @@ class Client {
   /** Starts a group member. Kafka's range assignor prefers the member with the lowest `clientId`. */
   join(fields = {}) {
     const stopOn = `stop-${++nameCount}`;
-    const member = { values: [], commits: [], isRunning: true };
-    const onEvent = ({ record, committed }) =>
-      record ? member.values.push(record.value) : member.commits.push(committed);
+    const member = { values: [], commits: [], restarts: [], isRunning: true };
+    const onEvent = ({ record, restart, committed }) => {
+      if (record) member.values.push(record.value);
+      else if (restart) member.restarts.push(restart);
+      else member.commits.push(committed);
+    };
     member.ended = this.call('consume', { topics: [this.context.topic], stopOn, ...fields }, onEvent);
     member.ended
       .catch((error) => Object.assign(member, { error }))

@@ -117,6 +117,11 @@ const operations = {
   },
 
   consume(request, emit) {
+    const reportRestarts = (consumer) =>
+      consumer.on(
+        consumer.events.CRASH,
+        ({ payload }) => payload.restart && emit({ restart: payload.error.name }),
+      );
     const eachMessage = async ({ topic, message }, consumer) => {
       emit({ record: recordOf(topic, message) });
       if (request.commitOn) await signal(request.commitOn).promise;
@@ -130,7 +135,7 @@ const operations = {
         ),
       });
     };
-    return runMember(request, eachMessage, signal(request.stopOn).promise);
+    return runMember(request, eachMessage, signal(request.stopOn).promise, reportRestarts);
   },
 
   offset: admin(async (client, { topic, time }) => {

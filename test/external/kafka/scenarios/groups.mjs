@@ -72,7 +72,10 @@ async function recreate(t, options) {
   return [...new Set(member.values)].join('');
 }
 
-/** The server has stored the group, so the member keeps its id and its partition. */
+/**
+ * The server has stored the group, so the member keeps its id and its partition. The exception is kafkajs, if the kill
+ * makes it forget its only broker: it then replaces its consumer, and the new one joins without an id.
+ */
 async function restartServer(t, options) {
   const server = t.useServer(await startNode());
   await t.setup.createTopic();
@@ -84,7 +87,12 @@ async function restartServer(t, options) {
   await t.setup.produce(['b']);
   await member.receives('b');
   await t.untilPosition(2);
-  assert.equal(await t.memberId(), idBefore);
+  const hasSameId = (await t.memberId()) === idBefore;
+  assert.equal(
+    hasSameId,
+    !member.restarts.includes('KafkaJSNoBrokerAvailableError'),
+    `restarts: ${member.restarts}`,
+  );
   return member.values.join('');
 }
 
