@@ -248,7 +248,7 @@ function prepareBuffer({ values, operands }: CommandInput): (client: Client) => 
 
 function describeBuffer(log: string, { bytes, budgetBytes, dropRead }: BufferPage): string[] {
   const budget = budgetBytes === 0 ? 'and has no budget' : `of its budget of ${formatSize(budgetBytes)}`;
-  const dropped = 'Records are deleted once all positions have passed them; without a position none is.';
+  const dropped = 'Records are deleted once all positions, groups and forwards have passed them, if there are any.';
   const reading = dropRead ? dropped : 'Records are kept after they are read.';
   return [`Log "${log}" takes ${formatSize(bytes)} ${budget}.`, reading];
 }

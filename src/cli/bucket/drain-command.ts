@@ -30,6 +30,6 @@ export const drainCommand: Command = {
   details: `URL is s3://BUCKET/PREFIX, gs://BUCKET/PREFIX or az://CONTAINER/PREFIX.
 Give the pool's forwards as to sidelog serve: with --config, --forward or SIDELOG_ variables.
 The command adopts each instance that has stopped, was silent for five minutes, or is parked, and prints a line for it.
-Exits 1 if one is left or parked. To read a parked one: sidelog restore URL/instances/INSTANCE`,
+Exits 1 if one of these remains. To read a parked one: sidelog restore URL/instances/INSTANCE`,
   run: async (input) => (await import('./drain.ts')).drain(input),
 };
