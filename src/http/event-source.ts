@@ -43,9 +43,9 @@ export function needsBrokenResponse(request: IncomingMessage): boolean {
  */
 export function endUnfinished(response: ServerResponse, text: string): void {
   if (response.writableEnded || response.destroyed) return;
-  response.write(text);
-  if (needsBrokenResponse(response.req)) response.socket?.destroySoon();
-  else response.end();
+  // Node.js 26 keeps the text in the response until the next tick, so closing the socket now would drop it.
+  if (needsBrokenResponse(response.req)) response.write(text, () => response.socket?.destroySoon());
+  else response.end(text);
 }
 
 export function eventHeaders(): Headers {
