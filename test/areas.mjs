@@ -747,20 +747,24 @@ export const AREAS = {
     slow: [
       'test/releases/data',
       'test/releases/jobs',
-      'test/releases/programs',
       'test/releases/surface',
       'test/releases/write-journal',
     ],
     long: [
       'test/releases/budget',
-      'test/releases/conformance',
-      'test/releases/libraries',
       'test/releases/rolling',
       'test/releases/surface-complete',
       'test/releases/versions',
     ],
     needs: ['go', 'gocache', 'releases', 'pythontools'],
     steps: ['release', 'released-libraries'],
+  },
+  'released-programs': {
+    sources: ['test/releases/release.ts', 'test/releases/builds.mjs'],
+    tests: [],
+    slow: ['test/releases/programs'],
+    long: ['test/releases/conformance', 'test/releases/libraries'],
+    needs: ['go', 'gocache', 'releases', 'pythontools'],
   },
   upgrades: {
     sources: ['test/releases/release.ts', 'test/releases/versions.ts', 'test/releases/builds.mjs'],

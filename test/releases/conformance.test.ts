@@ -74,7 +74,8 @@ test('the conformance suites of the releases pass', async () => {
   // The oldest suite floods the server during cases with time limits, so it does not share the CPU with the others.
   const [oldest, ...later] = RELEASES;
   await passesSuiteOf(oldest);
-  await Promise.all(later.map(passesSuiteOf));
+  // More suites at once would starve each other's servers on two cores.
+  for (let i = 0; i < later.length; i += 2) await Promise.all(later.slice(i, i + 2).map(passesSuiteOf));
 });
 
 test.run();
