@@ -373,8 +373,10 @@ export class Leases {
   }
 
   #loseIfOver(lease: Lease, nowMs: number): void {
-    if (nowMs >= Math.min(lease.endsAtMs, lease.cutAtMs))
-      this.lose(lease, 'the lease could not be extended in time');
+    if (nowMs < Math.min(lease.endsAtMs, lease.cutAtMs)) return;
+    // No lease outlasts the group's timeout, and this check may run before the attempt's own timer.
+    if (nowMs >= (lease.timeoutAtMs ?? Infinity)) lease.timeOut();
+    else this.lose(lease, 'the lease could not be extended in time');
   }
 
   async #extend(due: readonly Lease[], sentMs: number): Promise<void> {

@@ -103,6 +103,19 @@ test("the group's timeout aborts a handler, and is its error", async ({ client, 
   assert.match((await client.groups.describeJob(log, 'g', 0)).error, "group's timeout of 200 ms");
 });
 
+test('a handler that blocks the process beyond the timeout gets the same error', async ({ client, jobs }) => {
+  const log = await jobs(['a'], { maxAttempts: 1, timeoutMs: 1_000 });
+  const codes = [];
+  const handler = async (_, { signal }) => {
+    await null;
+    Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 1_100);
+    await aborted(signal);
+    throw new Error('aborted');
+  };
+  await client.work(log, 'g', handler, { untilEmpty: true, onError: ({ code }) => codes.push(code) });
+  assert.equal(codes, ['TIMED_OUT']);
+});
+
 test('a job that is canceled in work is aborted, and told why', async ({ client, jobs }) => {
   const log = await jobs(['a'], { leaseMs: 3_000 });
   const messages = [];
