@@ -5,7 +5,7 @@ import type { Client } from '../../../../src/client/client.ts';
 import { until } from '../../../support/sidecar.ts';
 import { Driver, type Library, secondsSince, waitForAll } from './drivers.ts';
 import { type KafkaNodes, TOPIC, WAIT_MS } from './nodes.ts';
-import { type IsOwnRewind, observeCommits } from './observers.ts';
+import { CommitHistory } from './observers.ts';
 
 /** The lowest value that Kafka's brokers accept by default. */
 export const SESSION_TIMEOUT_MS = 6_000;
@@ -54,13 +54,13 @@ export class ConsumerLoad {
   readonly #client: Client;
   readonly #producer: ReturnType<Client['producer']>;
   readonly #background: Promise<unknown>;
-  readonly #isOwnRewind: IsOwnRewind;
+  readonly #commits: CommitHistory;
   #count = 0;
   #isRunning = true;
 
   /** The first member of each group knows only the first broker, and the second member knows the others. */
   constructor(libraries: readonly Library[], { brokers, client, proxies }: KafkaNodes) {
-    this.#isOwnRewind = observeCommits(proxies);
+    this.#commits = new CommitHistory(proxies);
     this.groups = libraries.map((library) => new Group(library, [brokers.slice(0, 1), brokers.slice(1)]));
     this.#client = client;
     this.#producer = client.producer(TOPIC, { name: 'writer', deliveryTimeoutMs: Infinity });
@@ -100,8 +100,8 @@ export class ConsumerLoad {
         const to = positions[i + 1]!;
         if (to > from) continue;
         assert.ok(
-          this.#isOwnRewind(name, from, to),
-          `the position of ${name} moved back from ${from} to ${to}`,
+          this.#commits.isOwnRewind(name, from, to),
+          `the position of ${name} moved back from ${from} to ${to}:\n${this.#commits.describe(name, from, to)}`,
         );
         console.log(`#   the reading member has committed ${to} after ${from}`);
       }

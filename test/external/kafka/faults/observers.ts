@@ -30,7 +30,7 @@ function readFrames(onFrame: (frame: Buffer) => void): (chunk: Buffer) => void {
 function observe<Request, Response>(
   proxies: readonly TcpProxy[],
   api: KafkaApi<Request, Response>,
-  onRequest: (request: Request) => ((response: Response) => void) | undefined,
+  onRequest: (request: Request, upstream: Socket) => ((response: Response) => void) | undefined,
 ): void {
   const readers = new WeakMap<Socket, (chunk: Buffer) => void>();
   const startReading = (upstream: Socket): ((chunk: Buffer) => void) => {
@@ -44,7 +44,7 @@ function observe<Request, Response>(
       const { apiKey, version, correlationId } = requestHeader.read(r);
       if (apiKey !== api.key) return;
       Object.assign(r, { version, isFlexible: isFlexible(api, version) }).skipTaggedFields();
-      const onResponse = onRequest(api.request.read(r));
+      const onResponse = onRequest(api.request.read(r), upstream);
       waiting.set(correlationId, (response) =>
         onResponse?.(decodeResponse(api, response, { version, correlationId })),
       );
@@ -90,26 +90,54 @@ export function observeEpochs(
   };
 }
 
-export type IsOwnRewind = (group: string, from: number, to: number) => boolean;
+interface Commit {
+  readonly group: string;
+  readonly memberId: string;
+  readonly offset: number;
+  /** The generation, the connection and the time of the request, and then its response. */
+  details: string;
+}
 
-/**
- * Returns a function that tells whether one member has committed `to` after `from`.
- *
- * librdkafka retries an earlier commit after a later one has succeeded. A broker must accept that from the member
- * that holds the topic, because a deliberate rewind looks the same.
- */
-export function observeCommits(proxies: readonly TcpProxy[]): IsOwnRewind {
-  const commits = new Map<string, { group: string; offsets: number[] }>();
-  observe(proxies, OFFSET_COMMIT, ({ group, memberId, topics }) => {
-    const member = `${group} ${memberId}`;
-    const offset = topics.find(({ name }) => name === TOPIC)?.partitions[0]?.offset;
-    if (offset === undefined) return;
-    if (!commits.has(member)) commits.set(member, { group, offsets: [] });
-    commits.get(member)!.offsets.push(offset);
-  });
-  return (name, from, to) =>
-    [...commits.values()].some(
-      ({ group, offsets }) =>
-        group === name && offsets.includes(from) && offsets.lastIndexOf(to) > offsets.indexOf(from),
+/** The OffsetCommit requests that have passed the proxies, in order. */
+export class CommitHistory {
+  readonly #commits: Commit[] = [];
+
+  constructor(proxies: readonly TcpProxy[]) {
+    const now = (): string => new Date().toISOString();
+    observe(proxies, OFFSET_COMMIT, ({ group, memberId, generation, topics }, { localPort, remotePort }) => {
+      const offset = topics.find(({ name }) => name === TOPIC)?.partitions[0]?.offset;
+      if (offset === undefined) return;
+      const details = `generation ${generation}, ports ${localPort} to ${remotePort}, sent ${now()}`;
+      const commit = { group, memberId, offset, details };
+      this.#commits.push(commit);
+      return (response) => {
+        commit.details += `, code ${response.topics[0]?.partitions[0]?.error} at ${now()}`;
+      };
+    });
+  }
+
+  /**
+   * Whether one member has committed `to` after `from`.
+   *
+   * librdkafka retries an earlier commit after a later one has succeeded. A broker must accept that from the member
+   * that holds the topic, because a deliberate rewind looks the same.
+   */
+  isOwnRewind(group: string, from: number, to: number): boolean {
+    const commits = this.#withOffsets(group, from, to);
+    return commits.some(
+      ({ memberId, offset }, i) =>
+        offset === from &&
+        commits.slice(i).some((later) => later.memberId === memberId && later.offset === to),
     );
+  }
+
+  /** Returns a line for each commit of one of the offsets. */
+  describe(group: string, ...offsets: number[]): string {
+    const commits = this.#withOffsets(group, ...offsets);
+    return commits.map(({ offset, memberId, details }) => `${offset} by ${memberId}: ${details}`).join('\n');
+  }
+
+  #withOffsets(group: string, ...offsets: number[]): Commit[] {
+    return this.#commits.filter((commit) => commit.group === group && offsets.includes(commit.offset));
+  }
 }
