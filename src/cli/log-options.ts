@@ -14,7 +14,10 @@ export const BUFFER_OPTIONS: OptionSpecs = {
     hint: 'SIZE',
     help: 'refuse new records while the log is at least this large; 0 for no limit',
   },
-  'drop-read': { type: 'boolean', help: 'delete records that all positions, groups and forwards have passed' },
+  'drop-read': {
+    type: 'boolean',
+    help: 'delete records that all positions, groups and forwards have passed',
+  },
   'keep-read': { type: 'boolean', help: 'keep them (default)' },
 };
 
