@@ -10,10 +10,13 @@ import { LIBRARIES } from './client-builds.ts';
 
 /** Cases mostly wait, and one with a fault often for the whole patience. */
 const JOBS = { sound: 8, faulty: 24 };
+/** This case counts attempts within a time limit, so it can miss its fault while 23 other programs are starting. */
+const RUNS_ALONE = 'errors/backoff';
 /** Skips that say something true of a library, or of this machine. Any other would hide a hole. */
 const FREE_SKIPS = ['subscribe', 'far', 'pid'];
 
 type Settings = Omit<ClientRun, 'program'>;
+type Trial = Pick<ClientRun, 'program'> & { language: string; name: string; id: string };
 const counts = { passed: 0, failed: 0, skipped: 0 };
 
 function count(label: string, result: CaseResult, isRight: boolean): void {
@@ -44,7 +47,7 @@ async function catchFaults(
   settings: Settings,
   isVerbose: boolean,
 ): Promise<void> {
-  const trials = [];
+  const trials: Trial[] = [];
   for (const language of languages) {
     const { faults, build } = LIBRARIES[language]!;
     const program = await build(faults);
@@ -52,14 +55,17 @@ async function catchFaults(
     trials.push({ language, program, name: '', id: 'append/plain' });
     trials.push(...faults.flatMap(({ name, cases }) => cases.map((id) => ({ language, program, name, id }))));
   }
-  await inParallel(trials, JOBS.faulty, async ({ language, program, name, id }) => {
+  const run = async ({ language, program, name, id }: Trial): Promise<void> => {
     const it = clientCases.find((one) => one.id === `client/${id}`)!;
     const env = { ...program.env, SIDELOG_FAULT: name };
     const result = await runClientCase(it, { ...settings, program: { ...program, env } });
     const label = `${language} with ${name || 'no fault'}`;
     count(label, result, result.status === (name === '' ? 'pass' : 'fail'));
     if (isVerbose) console.log(`${label}, ${id}: ${result.reason} (${result.actual})`);
-  });
+  };
+  const concurrent = trials.filter(({ id }) => id !== RUNS_ALONE);
+  await inParallel(concurrent, JOBS.faulty, run);
+  for (const trial of trials) if (trial.id === RUNS_ALONE) await run(trial);
 }
 
 endInOrder(1);
