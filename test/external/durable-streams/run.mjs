@@ -33,7 +33,8 @@ const files = Object.entries({ logs: url, keys: `${url}/v1/stream/keyed` }).map(
   writeFileSync(file, `import { runConformanceTests } from '${PACKAGE}';\nrunConformanceTests({ baseUrl: '${baseUrl}' });\n`);
   return file;
 });
-const tests = spawn(process.execPath, ['node_modules/vitest/vitest.mjs', 'run', ...files, '--maxWorkers=2', '--testTimeout=30000', '--reporter=json', `--outputFile=${report}`], {
+// One case makes 100,000 assertions, which takes the suite more than 30 s on a busy machine.
+const tests = spawn(process.execPath, ['node_modules/vitest/vitest.mjs', 'run', ...files, '--maxWorkers=2', '--testTimeout=180000', '--reporter=json', `--outputFile=${report}`], {
   cwd: suite,
   stdio: ['ignore', 'ignore', 'inherit'],
 });
