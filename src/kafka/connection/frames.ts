@@ -17,6 +17,10 @@ export class RequestFrames {
     return this.#frame !== null;
   }
 
+  get unreadSize(): number {
+    return this.#unread.length;
+  }
+
   push(chunk: Buffer): void {
     this.#unread = this.#unread.length === 0 ? chunk : Buffer.concat([this.#unread, chunk]);
   }

@@ -2,7 +2,7 @@
 // tls/connection.ts moves the bytes.
 //
 // Invariants: consecutive Produce requests overlap, and every other request runs alone. The connection is not read
-// while its next request cannot start.
+// while its next request cannot start, except up to a limit during an OffsetCommit.
 import { SMALL_SIZE } from '../../memory-gate/budget.ts';
 import { ErrorCode } from '../../wire/errors.ts';
 import { FRAME_SIZE_BEFORE_READY_MAX } from '../../wire/limits.ts';
@@ -11,6 +11,7 @@ import type { Identity } from '../../wire/session/ports.ts';
 import type { KafkaFront } from '../front.ts';
 import { FatalRequestError, MalformedError } from '../protocol/errors.ts';
 import { ELEMENTS_MAX } from '../protocol/schema.ts';
+import { OFFSET_COMMIT } from '../requests/offset-commit.ts';
 import { PRODUCE } from '../requests/produce.ts';
 import { serveRequest } from '../requests/serve.ts';
 import { Alarms } from './alarms.ts';
@@ -30,6 +31,8 @@ const ELEMENT_SIZE = 8;
 const DECODED_ELEMENT_SIZE = 256;
 /** While others wait for memory, a request has stalled unless this many bytes arrive every ten seconds. */
 const PROGRESS_SIZE = 64 * 1024;
+/** A commit must know whether the client has closed the connection, and the FIN may be behind further requests. */
+const READ_DURING_COMMIT_SIZE_MAX = 64 * 1024;
 /** Kafka's default for `connections.max.idle.ms`. Clients close their idle connections earlier. */
 const IDLE_MS = 600_000;
 /** The time that a client has to close its side after the last response. */
@@ -75,6 +78,7 @@ export class KafkaSession implements MemoryUser {
   #responseBytes = 0;
   /** Whether the latest request lets no other one start yet. */
   #isBusy = false;
+  #latestApiKey = -1;
   /** Whether the next request is already charged to the client's quota. */
   #isAdmitted = false;
   #isWaitingForMemory = false;
@@ -124,6 +128,11 @@ export class KafkaSession implements MemoryUser {
     return this.#caller.needsToken ? this.#sinceMs + AUTH_DEADLINE_MS : this.#activeMs + IDLE_MS;
   }
 
+  get #readsDuringCommit(): boolean {
+    const isCommitting = this.#isBusy && this.#latestApiKey === OFFSET_COMMIT.key;
+    return isCommitting && this.#frames.unreadSize < READ_DURING_COMMIT_SIZE_MAX;
+  }
+
   receive(chunk: Buffer, nowMs: number): void {
     if (this.#front.isCutOff) this.#close();
     if (this.#caller.isEnding) return;
@@ -136,6 +145,7 @@ export class KafkaSession implements MemoryUser {
   /**
    * The requests that have arrived are still served, because a producer with `acks=0` does not wait for them. The
    * batches of an idempotent producer are dropped, because their retry may already have been refused as not stored.
+   * Commits are dropped too (groups/stamped-commits.ts).
    */
   peerEnded(): void {
     this.#caller.hasPeerEnded = true;
@@ -202,7 +212,7 @@ export class KafkaSession implements MemoryUser {
     while (state === 'started' && !this.#caller.isEnding) state = this.#startNext();
     this.#isAdvancing = false;
     if (state === 'needs-input' && this.#caller.hasPeerEnded) this.#caller.end();
-    this.#setPaused(state === 'blocked' && !this.#caller.isEnding);
+    this.#setPaused(state === 'blocked' && !this.#caller.isEnding && !this.#readsDuringCommit);
     if (!this.#caller.isEnding || this.#responses.openCount > 0) return;
     this.#isFinished = true;
     this.#activeMs = this.#front.nowMs;
@@ -221,6 +231,7 @@ export class KafkaSession implements MemoryUser {
       if (isProduce && !this.#admit(next.size)) return 'blocked';
       if (!this.#takeMemory(chargeOf(next.size, isProduce))) return 'blocked';
       this.#isAdmitted = false;
+      this.#latestApiKey = next.apiKey;
       frames.open(next.size);
     }
     const frame = frames.take();

@@ -23,6 +23,7 @@ export function contextOf({ parts, clockMs }: NodeService, replica: LogReplica):
     nowMs: clockMs,
     version: directory.version + policy.version,
     stamp: replica.overlay.nextOffset,
+    term: replica.group.term,
     membersPerGroupMax: MEMBERS_PER_GROUP_MAX,
     groupSizeMax: Math.min(GROUP_SIZE_MAX, context.maxBatchBytes),
     totalSizeMax: memoryBytes / MEMORY_PER_RECORD_BYTE,

@@ -32,6 +32,7 @@ const NO_GROUP: DescribedGroup = {
 export interface CoordinatorContext extends Omit<GroupContext, 'requireRoom'> {
   /** The stamp for a commit. It increases whenever a group is stored. */
   readonly stamp: number;
+  readonly term: number;
   readonly membersPerGroupMax: number;
   /** The limits on the size of one group's record, and on the sum of all. */
   readonly groupSizeMax: number;
@@ -106,8 +107,7 @@ export class Coordinator {
     const group =
       this.#groups.get(origin.group)?.group ??
       (call.name === 'reconcile' ? new ConsumerGroup() : new ClassicGroup());
-    const run = (): CallResponse<CallName> | null =>
-      this.#run(origin, group, call, groupContext, context.stamp);
+    const run = (): CallResponse<CallName> | null => this.#run(origin, group, call, groupContext, context);
     return this.#change(origin.group, group, context, run);
   }
 
@@ -116,7 +116,7 @@ export class Coordinator {
     group: Group,
     { name, request }: Exclude<Call, { name: 'list' | 'readers' }>,
     context: GroupContext,
-    stamp: number,
+    { stamp, term }: CoordinatorContext,
   ): CallResponse<CallName> | null {
     const { identity } = origin;
     switch (name) {
@@ -145,8 +145,10 @@ export class Coordinator {
           throw mixedProtocols(request.generation === Epoch.JOIN ? KafkaCode.GROUP_ID_NOT_FOUND : null);
         this.#requireTopics(origin, request, context);
         return group.heartbeat(identity, request, context);
-      case 'stamp':
-        return { stamp, ...judgeCommits(group, identity, request, context) };
+      case 'stamp': {
+        const stampedAt = { term, ms: Math.floor(context.nowMs) };
+        return { stamp, stampedAt, ...judgeCommits(group, identity, request, context) };
+      }
       case 'fence':
         return { stamp, topics: [...topicsOf(group)] };
       case 'describe':
@@ -284,7 +286,7 @@ function judgeCommits(
   identity: string,
   request: CallRequest<'stamp'>,
   context: GroupContext,
-): Omit<CallResponse<'stamp'>, 'stamp'> {
+): Omit<CallResponse<'stamp'>, 'stamp' | 'stampedAt'> {
   const { generation, partitions } = request;
   if (generation >= 0) {
     const member = group.touch(identity, request, context.nowMs);

@@ -84,6 +84,7 @@ const reconcileResponse = struct({
 
 const stampResponse = struct({
   stamp: int64,
+  stampedAt: struct({ term: int64, ms: int64 }),
   /** The member's session timeout, or 0 for a client that is not a member. */
   sessionMs: int32,
   /** For each partition: Kafka's error code, and the uid of the log that the member was assigned, or ''. */

@@ -92,17 +92,21 @@ export class StampedCommits {
     );
     if (ready.length === 0) return;
     const partitions = ready.map(({ commit }) => commit);
-    const { stamp, sessionMs, verdicts } = await callCoordinator(caller, group, 'stamp', {
+    const { stamp, stampedAt, sessionMs, verdicts } = await callCoordinator(caller, group, 'stamp', {
       ...sender,
       partitions,
     });
     if (sessionMs > 0) this.noteMember(caller, sessionMs);
+    // Clients that are not members may commit concurrently, so their commits have no order.
+    const stamped = sessionMs > 0 ? { stamp, stampedAt } : { stamp };
     await mapLimited(caller, [...ready.entries()], async ([i, { commit, tableId }]) => {
       const { code, logUid } = verdicts[i]!;
       if (code !== 0) outcomes.set(commit, new KafkaError(code as KafkaCode));
       if (code !== 0 || caller.front.nowMs >= run.dueMs) return;
+      // A client that has given up on this connection may have committed a later offset on another one.
+      if (caller.hasPeerEnded || caller.isClosed) return;
       const { log, offset } = commit;
-      const request = { ...NO_CLAIM, log, group, offset, stamp, token: tableId };
+      const request = { ...NO_CLAIM, log, group, offset, ...stamped, token: tableId };
       const uid = logUid === '' ? undefined : Buffer.from(logUid, 'hex');
       const failure = await failureOf(caller.logs.invoke(KAFKA_COMMIT, { ...request, logUid: uid }));
       if (hasCode(failure, ErrorCode.FENCED)) this.#tableIds.delete(log);

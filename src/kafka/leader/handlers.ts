@@ -105,10 +105,10 @@ async function commit(
   const position = replica.overlay.positions.get(fields.group);
   const nowMs = service.clockMs;
   const { leases, stamps } = tablesOf(service, replica);
-  const { group, token, stamp } = fields;
+  const { group, token, stamp, stampedAt } = fields;
   if (
     !leases.mayCommit(fields, position, nowMs) ||
-    (stamp !== undefined && !stamps.accept(group, token, stamp, nowMs))
+    (stamp !== undefined && !stamps.accept(group, token, stamp, nowMs, stampedAt))
   )
     throw new ProtocolError(ErrorCode.FENCED, { message: 'another member of the group reads this log' });
   // With a position beyond the end, later records would count as read, and drop-read would delete them.

@@ -129,7 +129,10 @@ export const KAFKA_LEASE = logOperation({
  */
 export const KAFKA_COMMIT = logOperation({
   op: Op.KAFKA_COMMIT,
-  request: layout({ ...claimFields, offset: u64OrNone }, { logUid: logUidTlv, stamp: stampTlv }),
+  request: layout(
+    { ...claimFields, offset: u64OrNone },
+    { logUid: logUidTlv, stamp: stampTlv, stampedAt: tlv(4, true, struct({ term: u64, ms: u64 })) },
+  ),
   response: putPositionResponse,
   permission: 'consume',
   version: ({ stamp }) => (stamp === undefined ? GROUPS_VERSION : COORDINATOR_VERSION),

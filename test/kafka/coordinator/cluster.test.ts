@@ -9,6 +9,7 @@ import { HEARTBEAT, JOIN_GROUP, LEAVE_GROUP, SYNC_GROUP } from '../../../src/kaf
 import { OFFSET_COMMIT } from '../../../src/kafka/requests/offset-commit.ts';
 import { OFFSET_FETCH } from '../../../src/kafka/requests/offset-fetch.ts';
 import { COMPACTION } from '../../../src/replica/modules/compaction.ts';
+import { Reader } from '../../../src/wire/bytes.ts';
 import { ErrorCode, hasCode } from '../../../src/wire/errors.ts';
 import { KAFKA_GROUPS_LOG } from '../../../src/wire/hidden-logs.ts';
 import {
@@ -170,6 +171,29 @@ test('a commit that was stamped before a handover is refused once the successor 
   const successor = new Member(story.followersOf(log)[1], log);
   assert.equal([await successor.join(), await successor.position()], [[log], 2]);
   assert.equal([await isRefused(), await successor.position()], [true, 2]);
+});
+
+test("a delayed commit cannot replace its member's next one, even under a new coordinator", async () => {
+  const [member, log] = await startMember();
+  const service = member.node.service!;
+  const request = service.request.bind(service);
+  const sent = [];
+  service.request = (session, op, id, reader) => {
+    const payload = Buffer.from(reader.rest());
+    if (op === KAFKA_COMMIT.op) sent.push(KAFKA_COMMIT.request.read(new Reader(payload)));
+    request(session, op, id, new Reader(payload));
+  };
+  assert.equal([await member.commit(1), await member.commit(2)], [0, 0]);
+  service.request = request;
+  [member.node] = story.followersOf(log).filter((node) => node !== member.node);
+  const deliver = (fields): Promise<unknown> =>
+    story.use(member.node, (logs) => logs.invoke(KAFKA_COMMIT, fields)).catch((error) => error);
+  assert.ok(hasCode(await deliver(sent[0]), ErrorCode.FENCED));
+  assert.is(await member.position(), 2);
+  await story.moveCoordinator(story.followersOf(KAFKA_GROUPS_LOG)[0]);
+  assert.is(await member.commit(3), 0);
+  assert.ok(hasCode(await deliver(sent.at(-1)), ErrorCode.FENCED));
+  assert.is(await member.position(), 3);
 });
 
 test("a monitor's OffsetFetch does not disturb the commits of the member that holds the partition", async () => {

@@ -42,6 +42,7 @@ export class Harness {
       nowMs: this.nowMs,
       version: this.#version,
       stamp: 0,
+      term: 1,
       membersPerGroupMax: MEMBERS_MAX,
       partitionCountOf: (topic) => this.#counts[topic] ?? 0,
       logUidOf: ({ topic }) => (topic in this.#counts ? (this.#uids[topic] ?? 'first') : ''),
