@@ -38,7 +38,7 @@ function assertHas(actual, expected) {
 }
 
 test('the first help screen has twelve commands, and names the way to all others', async () => {
-  const listedBy = ({ stdout }) => stdout.match(/(?<=^ {2})[a-z]+(?: [a-z-]+)?(?= {2})/gm);
+  const listedBy = ({ stdout }) => stdout.match(/(?<=^ {2})[a-z][a-z-]*(?: [a-z-]+)?(?= {2})/gm);
   const first = await sidelog('--help');
   assert.is(listedBy(first).length, 12);
   assert.match(first.stdout, 'sidelog help --all');
