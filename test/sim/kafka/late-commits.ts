@@ -25,7 +25,9 @@ export function repeatCommitsLate({ prng, counters }: Stage, nodes: readonly Sim
     const repeat = (candidates: readonly SeenCommit[]): void => {
       if (candidates.length === 0) return;
       const logs = service.open(SERVER_IDENTITY);
-      const fields = KAFKA_COMMIT.request.read(new Reader(prng.pick(candidates).payload));
+      const original = KAFKA_COMMIT.request.read(new Reader(prng.pick(candidates).payload));
+      // The leader would refuse the copy for its time alone, which would hide a missing check of the stamp.
+      const fields = { ...original, stampedAt: undefined };
       counters.ended('commit repeated late', 0);
       const end = (): void => logs.end();
       logs.invoke(KAFKA_COMMIT, fields).then(end, end);
