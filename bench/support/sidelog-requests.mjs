@@ -3,6 +3,8 @@ import { FRAME_HEADER_SIZE, opening } from '../frames.mjs';
 import { dial, lineOn } from './queues/line.mjs';
 
 const PREFACE_SIZE = 8;
+/** The client answers no pings, and is idle while the other systems have their turns. */
+const IDLE_NEVER = 0xffffffff;
 
 export const NO_EXT = Buffer.alloc(2);
 
@@ -44,6 +46,7 @@ export function openRequests(port, features) {
   });
   const hello = opening();
   hello.writeUInt16BE(1, PREFACE_SIZE + FRAME_HEADER_SIZE);
+  hello.writeUInt32BE(IDLE_NEVER, PREFACE_SIZE + FRAME_HEADER_SIZE + 6);
   hello.writeUInt32BE(features, PREFACE_SIZE + FRAME_HEADER_SIZE + 14);
   send(hello);
   const request = (bytes) => {

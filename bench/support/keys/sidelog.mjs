@@ -28,9 +28,7 @@ export class Sidelog {
   }
 
   async #begin(data) {
-    const preload = join(here, 'support/keys/usage.cjs');
-    // The minimal client sends no pings while the other clients have their turns.
-    this.#node = await startNode(this.#processes, { data, preload, flags: ['--idle', '10m'] });
+    this.#node = await startNode(this.#processes, { data, preload: join(here, 'support/keys/usage.cjs') });
     this.client = await connect(this.#node.address);
     this.clients.minimal = minimalSidelog(this.#node.port, LOG);
   }
