@@ -131,27 +131,27 @@ async function metadata(
   const refs = isForAll ? visibleTopics(caller) : [...new Set(topics)];
   const { directory } = caller.front.service.parts;
   let refreshed: Promise<void> | null = null;
-  return {
-    ...clusterOf(caller),
-    topics: await mapLimited(caller, refs, async (ref) => {
-      try {
-        const name = topicNameOf(caller, ref);
-        // A node whose catalog is behind, as after a restart, would show fewer partitions than the client has seen.
-        if (directory.find(name)?.log.settings.partitionCount !== undefined && caller.may('describe', name)) {
-          refreshed ??= directory.refresh();
-          await refreshed;
-        }
-        await ensureTopic(caller, name, allowsCreation && !isForAll && ref === name);
-        return { error: KafkaCode.NONE, name, id: topicIdOf(name), partitions: partitionsOf(caller, name) };
-      } catch (error) {
-        return {
-          error: caller.report(error, KafkaCode.LEADER_NOT_AVAILABLE).code,
-          ...asGiven(ref),
-          partitions: [],
-        };
+  const described = await mapLimited(caller, refs, async (ref) => {
+    try {
+      const name = topicNameOf(caller, ref);
+      // A node whose catalog is behind, as after a restart, would show fewer partitions than the client has seen.
+      if (directory.find(name)?.log.settings.partitionCount !== undefined && caller.may('describe', name)) {
+        refreshed ??= directory.refresh();
+        await refreshed;
       }
-    }),
-  };
+      await ensureTopic(caller, name, allowsCreation && !isForAll && ref === name);
+      return { error: KafkaCode.NONE, name, id: topicIdOf(name), partitions: partitionsOf(caller, name) };
+    } catch (error) {
+      // Kafka lists no topic that is being created or was just deleted, and kafkajs fails a listing that has an error.
+      if (isForAll && typeof ref === 'string' && logsOfTopic(directory, ref).length === 0) return null;
+      return {
+        error: caller.report(error, KafkaCode.LEADER_NOT_AVAILABLE).code,
+        ...asGiven(ref),
+        partitions: [],
+      };
+    }
+  });
+  return { ...clusterOf(caller), topics: described.filter((one) => one !== null) };
 }
 
 /** @throws KafkaError while the topic is being created, so that no client sees only some of its partitions */

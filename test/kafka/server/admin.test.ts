@@ -113,6 +113,37 @@ test('CreateTopics refuses what a log cannot be, and says what to do', async () 
   assert.is(await errorOf('refused'), KafkaCode.UNKNOWN_TOPIC_OR_PARTITION);
 });
 
+// kafkajs fails a whole listing that has one error.
+test('a listing of all topics omits a topic that is being created or was just deleted', async () => {
+  await kafka.createTopics('lasting');
+  const other = await connectTo(server);
+  let isChanging = true;
+  const change = async () => {
+    for (const name of ['changing-a', 'changing-b', 'changing-c']) {
+      assert.is((await createTopic(other, { name, partitionCount: 4 })).error, KafkaCode.NONE);
+      await other.call(DELETE_TOPICS, { names: [name], timeoutMs: 10_000 });
+    }
+  };
+  const changes = change().finally(() => {
+    isChanging = false;
+    other.close();
+  });
+  const [errors, counts] = [new Set(), new Set()];
+  while (isChanging) {
+    const { topics } = await kafka.metadata(null);
+    assert.ok(topics.some(({ name }) => name === 'lasting'));
+    for (const { name, error, partitions } of topics) {
+      errors.add(error);
+      if (name.startsWith('changing-')) counts.add(partitions.length);
+    }
+  }
+  await changes;
+  assert.equal([...errors], [KafkaCode.NONE]);
+  counts.delete(4);
+  assert.equal([...counts], []);
+  assert.is(await errorOf('changing-c'), KafkaCode.UNKNOWN_TOPIC_OR_PARTITION);
+});
+
 test('DeleteTopics moves a log to the trash', async () => {
   await kafka.createTopics('deleted');
   const { topics } = await kafka.call(DELETE_TOPICS, {
