@@ -16,6 +16,7 @@ import { addKafkaHandlers } from './leader/handlers.ts';
 import { Notices } from './notices.ts';
 import type { BatchLimits } from './records/decode.ts';
 import { TopicIds } from './topics/ids.ts';
+import { OfflineTopics } from './topics/offline.ts';
 
 const MIB = 1024 * 1024;
 const REQUEST_SIZE_MAX = 16 * MIB;
@@ -65,6 +66,7 @@ export class KafkaFront {
   readonly positionIndex = new PositionIndex();
   readonly notices: Notices;
   readonly topicIds: TopicIds;
+  readonly offlineTopics: OfflineTopics;
   /** Retries the request of each connection that waits for its quota, in the order in which they began to wait. */
   readonly throttled = new Set<() => void>();
   /** While this is set, the node closes every connection. Clients never leave a broker that still responds. */
@@ -93,6 +95,7 @@ export class KafkaFront {
     this.deliveries = options.awaitsCommits ? new Deliveries() : null;
     this.notices = new Notices(context);
     this.topicIds = new TopicIds(service.parts.directory);
+    this.offlineTopics = new OfflineTopics(service.parts.directory);
     this.coordinator = addKafkaHandlers(service);
   }
 

@@ -30,7 +30,13 @@ import {
   type ValueOf,
 } from '../protocol/schema.ts';
 import { topicIdOf } from '../topics/ids.ts';
-import { listTopics, logsOfTopic, partitionOf, requireTopic } from '../topics/partitions.ts';
+import {
+  listTopics,
+  logsOfTopic,
+  partitionCountOf,
+  partitionOf,
+  requireTopic,
+} from '../topics/partitions.ts';
 import { BROKER_ID, type KafkaCall, kafkaApi, mapLimited } from './api.ts';
 
 const request = struct({
@@ -140,10 +146,14 @@ async function metadata(
         await refreshed;
       }
       await ensureTopic(caller, name, allowsCreation && !isForAll && ref === name);
+      // Kafka lists no topic that is being created or deleted, and kafkajs fails a listing that has an error.
+      if (isForAll && logsOfTopic(directory, name).includes(null)) {
+        if (await caller.front.offlineTopics.isBeingDeleted(caller, name)) return null;
+      }
       return { error: KafkaCode.NONE, name, id: topicIdOf(name), partitions: partitionsOf(caller, name) };
     } catch (error) {
-      // Kafka lists no topic that is being created or was just deleted, and kafkajs fails a listing that has an error.
-      if (isForAll && typeof ref === 'string' && logsOfTopic(directory, ref).length === 0) return null;
+      const isUnfinishedOrDeleted = typeof ref === 'string' && (partitionCountOf(directory, ref) ?? 0) === 0;
+      if (isForAll && isUnfinishedOrDeleted) return null;
       return {
         error: caller.report(error, KafkaCode.LEADER_NOT_AVAILABLE).code,
         ...asGiven(ref),

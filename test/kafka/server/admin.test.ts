@@ -114,7 +114,7 @@ test('CreateTopics refuses what a log cannot be, and says what to do', async () 
 });
 
 // kafkajs fails a whole listing that has one error.
-test('a listing of all topics omits a topic that is being created or was just deleted', async () => {
+test('a listing of all topics omits a topic that is being created or deleted', async () => {
   await kafka.createTopics('lasting');
   const other = await connectTo(server);
   let isChanging = true;
@@ -134,6 +134,7 @@ test('a listing of all topics omits a topic that is being created or was just de
     assert.ok(topics.some(({ name }) => name === 'lasting'));
     for (const { name, error, partitions } of topics) {
       errors.add(error);
+      for (const partition of partitions) errors.add(partition.error);
       if (name.startsWith('changing-')) counts.add(partitions.length);
     }
   }
