@@ -37,6 +37,7 @@ testEachRelease(
     await delay(SESSION_TIMEOUT_MS);
     const repeats = (): number[] => load.groups.map(({ readCount, offsets }) => readCount - offsets.size);
     const before = repeats();
+    load.noteLeases();
     await current.command(['upgrade', 'finalize', '--yes', '--to', cluster.nodes[0]!.address]);
     const isCoordinated = async (): Promise<boolean> =>
       `${(await cluster.memberCounts()).sort((a, b) => a - b)}` === `0,0,${2 * libraries.length}`;

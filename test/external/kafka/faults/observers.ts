@@ -3,6 +3,8 @@ import type { Socket } from 'node:net';
 import { KafkaCode } from '../../../../src/kafka/protocol/errors.ts';
 import { MessageReader } from '../../../../src/kafka/protocol/schema.ts';
 import { sequenceOf } from '../../../../src/kafka/records/decode.ts';
+import { decompress } from '../../../../src/kafka/records/decompress.ts';
+import { AT_ATTRIBUTES, Attribute, HEADER_SIZE } from '../../../../src/kafka/records/format.ts';
 import { isFlexible, type KafkaApi } from '../../../../src/kafka/requests/api.ts';
 import { OFFSET_COMMIT } from '../../../../src/kafka/requests/offset-commit.ts';
 import { PRODUCE } from '../../../../src/kafka/requests/produce.ts';
@@ -11,7 +13,10 @@ import { decodeResponse } from '../../../kafka/support/client.ts';
 import type { TcpProxy } from '../../../support/proxy.ts';
 import { TOPIC } from './nodes.ts';
 
-const GAP_CODES: readonly number[] = [KafkaCode.OUT_OF_ORDER_SEQUENCE_NUMBER, KafkaCode.UNKNOWN_PRODUCER_ID];
+const GAP_CODES: readonly unknown[] = [KafkaCode.OUT_OF_ORDER_SEQUENCE_NUMBER, KafkaCode.UNKNOWN_PRODUCER_ID];
+/** The results after which a batch may be stored. A proxy may discard the response to a successful request. */
+const UNCERTAIN_CODES: readonly unknown[] = [null, KafkaCode.NONE, KafkaCode.REQUEST_TIMED_OUT];
+const RECORDS_SIZE_MAX = 8 * 1024 * 1024;
 
 /** Returns a consumer of a socket's chunks, which calls `onFrame` with each frame without its size. */
 function readFrames(onFrame: (frame: Buffer) => void): (chunk: Buffer) => void {
@@ -59,41 +64,71 @@ function observe<Request, Response>(
   }
 }
 
-/**
- * Returns a function that counts the epochs in which one of `libraries` may have stored a record, without compression.
- *
- * When a record times out, librdkafka starts a new epoch and renumbers the records behind it, including those that
- * may be stored already. Java does the same when it notices a request timeout and a delivery timeout at once. No broker
- * can recognize such a retry, so the record may be stored once for each epoch. An epoch does not count if its last
- * attempt got error 45 or 59, because the server has then claimed that the record is not stored.
- */
-export function observeEpochs(
-  proxies: readonly TcpProxy[],
-  libraries: readonly string[],
-): (name: string) => number {
-  const lastAttempts = new Map<string, Map<string, { isRefused: boolean }>>();
+interface Sending {
+  /** The producer's id and epoch. */
+  readonly epoch: string;
+  /** Null until the server has responded. */
+  code: number | null;
+}
+
+/** The Produce requests that have passed the proxies, for each record. */
+export class ProduceHistory {
+  readonly #sendings = new Map<string, Sending[]>();
+
+  constructor(proxies: readonly TcpProxy[]) {
+    observe(proxies, PRODUCE, ({ topics }) => {
+      const { records } = topics[0]!.partitions[0]!;
+      const { producerId, epoch } = sequenceOf(records);
+      const sending: Sending = { epoch: `${producerId} ${epoch}`, code: null };
+      for (const name of namesIn(records)) this.#sendings.set(name, [...this.#of(name), sending]);
+      return (response) => {
+        sending.code = response.topics[0]!.partitions[0]!.error;
+      };
+    });
+  }
+
+  /**
+   * Counts the epochs in which a record may have been stored.
+   *
+   * When a record times out, librdkafka starts a new epoch and renumbers the records behind it, including those that
+   * may be stored already. Java does the same when it notices a request timeout and a delivery timeout at once. No
+   * broker can recognize such a retry, so the record may be stored once for each epoch. An epoch does not count if its
+   * last request got error 45 or 59, because the server has then claimed that the record is not stored.
+   */
+  epochCount(name: string): number {
+    const lastCodes = new Map(this.#of(name).map(({ epoch, code }) => [epoch, code]));
+    return [...lastCodes.values()].filter((code) => !GAP_CODES.includes(code)).length;
+  }
+
+  /**
+   * Whether a request before the last one may have stored the record.
+   *
+   * franz-go forgets a request whose response it has missed as soon as a retry gets a transient error. It then reports
+   * the record as not stored. A broker cannot prevent that, because the error describes only the retry.
+   */
+  hasEarlierUncertainRequest(name: string): boolean {
+    return this.#of(name)
+      .slice(0, -1)
+      .some(({ code }) => UNCERTAIN_CODES.includes(code));
+  }
+
+  #of(name: string): Sending[] {
+    return this.#sendings.get(name) ?? [];
+  }
+}
+
+function namesIn(batch: Buffer): string[] {
+  const codec = batch.readInt16BE(AT_ATTRIBUTES) & Attribute.CODEC;
+  const text = decompress(codec, batch.subarray(HEADER_SIZE), RECORDS_SIZE_MAX).toString('latin1');
   // A name is followed by dots only in the record's value.
-  const names = new RegExp(`(?:${libraries.join('|')}):\\d+(?=\\.\\.)`, 'g');
-  observe(proxies, PRODUCE, ({ topics }) => {
-    const { records } = topics[0]!.partitions[0]!;
-    const { producerId, epoch } = sequenceOf(records);
-    const attempt = { isRefused: false };
-    for (const [name] of records.toString('latin1').matchAll(names))
-      lastAttempts.set(name, (lastAttempts.get(name) ?? new Map()).set(`${producerId} ${epoch}`, attempt));
-    return (response) => {
-      attempt.isRefused = GAP_CODES.includes(response.topics[0]!.partitions[0]!.error);
-    };
-  });
-  return (name) => {
-    const attempts = lastAttempts.get(name);
-    return attempts === undefined ? 1 : [...attempts.values()].filter(({ isRefused }) => !isRefused).length;
-  };
+  return text.match(/(?:confluent-kafka|java|franz-go):\d+(?=\.\.)/g) ?? [];
 }
 
 interface Commit {
   readonly group: string;
   readonly memberId: string;
   readonly offset: number;
+  isAnswered: boolean;
   /** The generation, the connection and the time of the request, and then its response. */
   details: string;
 }
@@ -108,9 +143,10 @@ export class CommitHistory {
       const offset = topics.find(({ name }) => name === TOPIC)?.partitions[0]?.offset;
       if (offset === undefined) return;
       const details = `generation ${generation}, ports ${localPort} to ${remotePort}, sent ${now()}`;
-      const commit = { group, memberId, offset, details };
+      const commit = { group, memberId, offset, isAnswered: false, details };
       this.#commits.push(commit);
       return (response) => {
+        commit.isAnswered = true;
         commit.details += `, code ${response.topics[0]?.partitions[0]?.error} at ${now()}`;
       };
     });
@@ -128,6 +164,17 @@ export class CommitHistory {
       ({ memberId, offset }, i) =>
         offset === from &&
         commits.slice(i).some((later) => later.memberId === memberId && later.offset === to),
+    );
+  }
+
+  /** Whether a member has given up on a commit of `to`, and has then committed `from`. */
+  isOwnDelay(group: string, from: number, to: number): boolean {
+    const commits = this.#withOffsets(group, from, to);
+    return commits.some(
+      ({ memberId, offset, isAnswered }, i) =>
+        offset === to &&
+        !isAnswered &&
+        commits.slice(i).some((later) => later.memberId === memberId && later.offset === from),
     );
   }
 

@@ -57,7 +57,7 @@ func produce(seeds kgo.Opt, topic string, requestTimeout, deliveryTimeout time.D
 			if err == nil {
 				fmt.Println("stored", name, record.Offset)
 			} else {
-				// An idempotent client fails a record only if it knows that the broker has not stored it.
+				// An idempotent client fails a record only if it has not sent it, or if its last attempt was refused.
 				fmt.Println("absent", name, err)
 			}
 		})
