@@ -82,7 +82,8 @@ async def consume(request):
             for partition, (message,) in (await consumer.getmany(timeout_ms=200, max_records=1)).items():
                 request.emit(record=convert(message))
                 if request.commitOn:
-                    await asyncio.to_thread(signal(request.commitOn).wait)
+                    # Blocks the event loop, so that the consumer cannot rejoin its group before it commits.
+                    signal(request.commitOn).wait()
                 try:
                     await consumer.commit({partition: message.offset + 1})
                     request.emit(committed=True)
