@@ -167,12 +167,20 @@ export class DirectoryLock {
       const code = (error as NodeJS.ErrnoException).code ?? (error as Error).message;
       throw new CannotLockError(this.#directory, `no Unix socket can be made there (${code}), and there is no flock`, { cause: error });
     }
+    // Two starters can give way to each other, so a starter that has given way tries again.
+    for (let attempt = 0; !(await this.#contend()); attempt++) {
+      if (attempt === RETRIES_MAX) throw new DirectoryInUseError(this.#directory, { holder: null });
+    }
+    await this.#step('unlink new');
+    unlinkIfThere(this.#at(this.#newName));
+  }
+
+  /** Returns whether the lock is ours, or false after giving way. Throws if another living socket is at `lock`. */
+  async #contend(): Promise<boolean> {
     const tookOver = await this.#linkToLock();
     const mayBeMissed = !tookOver && !this.#hasFlock && this.#isUsed();
     if (tookOver || mayBeMissed) await sleep(this.#options.settleMs ?? (mayBeMissed ? MISSING_MS : SETTLE_MS));
-    await this.#settle();
-    await this.#step('unlink new');
-    unlinkIfThere(this.#at(this.#newName));
+    return this.#settle();
   }
 
   /** Used by lockDirectory: closes everything, but leaves a `lock` in place. */
@@ -242,6 +250,8 @@ export class DirectoryLock {
       if (this.#isDirectory(LOCK_NAME)) throw new CannotLockError(this.#directory, `a directory is at ${LOCK_NAME}: move it away`);
       const found = await this.#ask(LOCK_NAME);
       if (found === 'gone') continue;
+      // Another starter may have put our socket back while we gave way.
+      if (this.isInPlace || this.#isMovedAway()) return tookOver;
       if (found !== 'dead') throw new DirectoryInUseError(this.#directory, found);
       tookOver = true;
       await this.#moveDeadAway();
@@ -261,8 +271,8 @@ export class DirectoryLock {
     throw new DirectoryInUseError(this.#directory, found);
   }
 
-  /** Waits until `lock` is ours and no living socket of another was moved away; or gives way. */
-  async #settle(): Promise<void> {
+  /** Waits until `lock` is ours and no living socket of another was moved away; or gives way, and returns false. */
+  async #settle(): Promise<boolean> {
     for (let attempt = 0; attempt < RETRIES_MAX; attempt++) {
       await this.#step('look');
       const inode = this.#inodeOf(LOCK_NAME);
@@ -272,7 +282,8 @@ export class DirectoryLock {
         continue;
       }
       if (inode === this.#inode) {
-        if (await this.#giveWayToOthers()) return;
+        if (await this.#giveWayToOthers()) return false;
+        if (this.isInPlace) return true;
         continue;
       }
       if (!this.#isMovedAway()) {
@@ -286,7 +297,7 @@ export class DirectoryLock {
     throw new DirectoryInUseError(this.#directory, { holder: null });
   }
 
-  /** Removes dead names. If the living socket of another process is at a `lock.old.*`, puts it back and throws. */
+  /** Removes dead names. If the living socket of another process is at a `lock.old.*`, puts it back and returns true. */
   async #giveWayToOthers(): Promise<boolean> {
     await this.#step('list');
     for (const name of fs.readdirSync(this.stablePath)) {
@@ -300,9 +311,9 @@ export class DirectoryLock {
       await this.#step('give way');
       await this.#removeOwn();
       await this.#putBack(name);
-      throw new DirectoryInUseError(this.#directory, found);
+      return true;
     }
-    return this.#inodeOf(LOCK_NAME) === this.#inode;
+    return false;
   }
 
   /** Links a living socket that was moved away to `lock` again. */

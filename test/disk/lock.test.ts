@@ -307,6 +307,30 @@ function parent(): void {
     await held.release();
   });
 
+  test('of two starters that give way to each other, one gets the lock', async ({ directory }) => {
+    writeFileSync(join(directory, 'lock'), '');
+    const [slow, slower] = [gated(directory, 'rename'), gated(directory, 'rename')];
+    await Promise.all([slow.reached, slower.reached]);
+    const first = gated(directory, 'list');
+    await first.reached;
+    await slow.then('put back'); // it has moved the first starter's socket away
+    const second = gated(directory, 'give way');
+    await second.reached;
+    await slower.then('put back'); // it has moved the second starter's socket away
+    slow.release();
+    await refusedBy(slow.attempt);
+    await first.then('give way');
+    second.release();
+    await refusedBy(second.attempt);
+    slower.release();
+    await refusedBy(slower.attempt);
+    first.release();
+    const held = await first.attempt;
+    await refusedBy(lockDirectory(directory, WITHOUT_FLOCK));
+    assert.equal(readdirSync(directory), ['lock', 'lock.owner']);
+    await held.release();
+  });
+
   test('a starter whose lock was deleted and taken by another meanwhile is refused', async ({ directory }) => {
     const first = gated(directory, 'look');
     await first.reached;
