@@ -297,7 +297,7 @@ export class DirectoryLock {
     throw new DirectoryInUseError(this.#directory, { holder: null });
   }
 
-  /** Removes dead names. If the living socket of another process is at a `lock.old.*`, puts it back and returns true. */
+  /** Removes dead names. If another living socket is at a `lock.old.*`, puts it back and returns true. */
   async #giveWayToOthers(): Promise<boolean> {
     await this.#step('list');
     for (const name of fs.readdirSync(this.stablePath)) {
