@@ -167,7 +167,7 @@ export class DirectoryLock {
       const code = (error as NodeJS.ErrnoException).code ?? (error as Error).message;
       throw new CannotLockError(this.#directory, `no Unix socket can be made there (${code}), and there is no flock`, { cause: error });
     }
-    // Two starters can give way to each other, so a starter that has given way tries again.
+    // Two starting processes can yield to each other, so a process that has yielded retries.
     for (let attempt = 0; !(await this.#contend()); attempt++) {
       if (attempt === RETRIES_MAX) throw new DirectoryInUseError(this.#directory, { holder: null });
     }
@@ -175,7 +175,7 @@ export class DirectoryLock {
     unlinkIfThere(this.#at(this.#newName));
   }
 
-  /** Returns whether the lock is ours, or false after giving way. Throws if another living socket is at `lock`. */
+  /** Returns true if this process has the lock, and false if it has yielded. Throws if the lock is in use. */
   async #contend(): Promise<boolean> {
     const tookOver = await this.#linkToLock();
     const mayBeMissed = !tookOver && !this.#hasFlock && this.#isUsed();
@@ -250,7 +250,7 @@ export class DirectoryLock {
       if (this.#isDirectory(LOCK_NAME)) throw new CannotLockError(this.#directory, `a directory is at ${LOCK_NAME}: move it away`);
       const found = await this.#ask(LOCK_NAME);
       if (found === 'gone') continue;
-      // Another starter may have put our socket back while we gave way.
+      // Another process may have restored this process's socket while it yielded.
       if (this.isInPlace || this.#isMovedAway()) return tookOver;
       if (found !== 'dead') throw new DirectoryInUseError(this.#directory, found);
       tookOver = true;
@@ -271,7 +271,7 @@ export class DirectoryLock {
     throw new DirectoryInUseError(this.#directory, found);
   }
 
-  /** Waits until `lock` is ours and no living socket of another was moved away; or gives way, and returns false. */
+  /** Returns true once this process has `lock` and no other listens at `lock.old.*`, or false if it yields. */
   async #settle(): Promise<boolean> {
     for (let attempt = 0; attempt < RETRIES_MAX; attempt++) {
       await this.#step('look');
@@ -297,7 +297,7 @@ export class DirectoryLock {
     throw new DirectoryInUseError(this.#directory, { holder: null });
   }
 
-  /** Removes dead names. If another living socket is at a `lock.old.*`, puts it back and returns true. */
+  /** Removes stale sockets. If another process listens at `lock.old.*`, restores its lock and returns true. */
   async #giveWayToOthers(): Promise<boolean> {
     await this.#step('list');
     for (const name of fs.readdirSync(this.stablePath)) {
