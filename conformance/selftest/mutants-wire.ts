@@ -12,7 +12,7 @@ export const wireMutants: readonly Fault[] = [
   { faults: { 'none-anywhere': 'NONE is taken as 0 where it is not allowed' }, file: BYTES,
     find: 'if (value === NONE) throw new FieldError(field);', replace: "if (value === NONE) { if (MUT('none-anywhere')) return 0; throw new FieldError(field); }" },
   { faults: { 'utf8-any': 'any bytes are taken for UTF-8' }, file: BYTES,
-    find: 'if (!isUtf8Range(buffer, start, end)) throw', replace: "if (!isUtf8(buffer.subarray(start, end)) && !MUT('utf8-any')) throw" },
+    find: 'if (!isUtf8Range(buffer, start, end)) throw', replace: "if (!isUtf8Range(buffer, start, end) && !MUT('utf8-any')) throw" },
   { faults: { 'trailing-ignored': 'bytes after the last field are ignored' }, file: BYTES,
     find: "if (this.position !== this.end) throw new FieldError('end');", replace: "if (this.position !== this.end && !MUT('trailing-ignored')) throw new FieldError('end');" },
   { faults: { 'short-field-name': 'the field that is cut short is not named' }, file: BYTES,

@@ -2,7 +2,7 @@
 import { spawnSync } from 'node:child_process';
 import { transform } from 'esbuild';
 import { patternOf, Sources } from './locate.ts';
-import { labelOf, located, type Patch, plant } from './plant.ts';
+import { labelOf, located, namesIn, type Patch, plant } from './plant.ts';
 
 const MARK = '__undeclared_';
 const MARKED_NAME = new RegExp(`${MARK}([\\w$]+)`, 'g');
@@ -23,9 +23,12 @@ export async function undeclaredNames(written: readonly Patch[], root = '.'): Pr
   const check = async (file: string): Promise<string[]> => {
     const own = patches.filter((patch) => patch.file === file);
     const text = plant(own, file, sources.read(file)!, () => {});
-    const names = await undeclaredAmong(own.flatMap(wordsOf), text);
+    const names = await undeclaredAmong(
+      own.flatMap(({ replace }) => wordsIn(replace)),
+      text,
+    );
     return names.map((name) => {
-      const users = own.filter((patch) => wordsOf(patch).includes(name)).map(labelOf);
+      const users = own.filter(({ replace }) => wordsIn(replace).includes(name)).map(labelOf);
       return `${users.join('; ')}: ${name} is not declared at its place in ${file}`;
     });
   };
@@ -33,8 +36,21 @@ export async function undeclaredNames(written: readonly Patch[], root = '.'): Pr
   return (await Promise.all([...files].map(check))).flat();
 }
 
-function wordsOf({ replace }: Patch): string[] {
-  return replace.match(/(?<![\w$])[A-Za-z_$][\w$]*/g) ?? [];
+/**
+ * Reports the names that a patch removes from its source. While its bugs are off, a patch must do what the source
+ * does. Otherwise the tests of that build check code that does not ship.
+ */
+export function droppedNames(patches: readonly Patch[]): string[] {
+  const withBugs = patches.filter((patch) => namesIn(patch).length > 0);
+  return withBugs.flatMap((patch) => {
+    const kept = new Set([...wordsIn(patch.replace), ...KEYWORDS]);
+    const dropped = new Set(wordsIn(patch.find).filter((word) => !kept.has(word)));
+    return dropped.size === 0 ? [] : [`${labelOf(patch)}: the replacement lacks ${[...dropped].join(', ')}`];
+  });
+}
+
+function wordsIn(code: string): string[] {
+  return code.match(/(?<![\w$])[A-Za-z_$][\w$]*/g) ?? [];
 }
 
 /** esbuild's `define` replaces a name only where no declaration is in scope. */

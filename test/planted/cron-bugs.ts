@@ -11,9 +11,10 @@ export const cronBugs: readonly Patch[] = [
     file: 'src/features/cron/leader.ts',
     find: 'modules.appendWith(CRONS, change, batchOf(row, run), undefined, dueAppendTime(this.#replica, run.due));',
     replace: `const batch = batchOf(row, run);
-    if (!MUT('cron-advances-after-its-record')) return modules.appendWith(CRONS, change, batch);
+    const appendTime = dueAppendTime(this.#replica, run.due);
+    if (!MUT('cron-advances-after-its-record')) return modules.appendWith(CRONS, change, batch, undefined, appendTime);
     modules.view(CRONS).apply(change);
-    this.#replica.appendRecords(batch, 0, batch.length, this.#replica.nextAppendTime);
+    this.#replica.appendRecords(batch, 0, batch.length, appendTime);
     const stageLatest = () => this.#stage(progressOf(modules.view(CRONS).get(row.name)));
     modules.committed(Infinity).then(() => this.#replica.condition.writes === 0 && stageLatest(), () => {});`,
   },

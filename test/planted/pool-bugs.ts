@@ -5,7 +5,7 @@ export const poolBugs: readonly Patch[] = [
   {
     file: 'src/features/pool/member.ts',
     find: 'const announce = (): Promise<void> => this.#announce(claim, replace);',
-    replace: `let announce = () => this.#announce(claim, replace);
+    replace: `let announce = (): Promise<void> => this.#announce(claim, replace);
       if (MUT('marker-before-fence')) { await announce(); announce = async () => {}; }`,
   },
   {

@@ -59,7 +59,7 @@ export const taskBugs: readonly (Patch & { check: string })[] = [
     check: 'value',
     find: '(fromJson(await call.record) as StepCheckpoint).value',
     replace: `((value) => MUT('value-not-decoded') ? { ...value, date: new Date(0) } : value)(
-      fromJson(await call.record).value)`,
+      (fromJson(await call.record) as StepCheckpoint).value)`,
   },
   {
     file: HISTORY,

@@ -4,7 +4,7 @@ import * as assert from 'uvu/assert';
 import { typescriptFaults } from '../../conformance/clients/faults/typescript.ts';
 import { SERVER_PATCHES } from '../../conformance/selftest/build-server.ts';
 import { NO_REPLAY_PATCHES } from '../crash/no-replay-build.ts';
-import { coincidences, undeclaredNames } from '../planted/audit.ts';
+import { coincidences, droppedNames, undeclaredNames } from '../planted/audit.ts';
 import { lagBugs } from '../planted/lag-bugs.ts';
 import { topicBugs } from '../planted/topic-bugs.ts';
 import { misfits } from '../planted/plant.ts';
@@ -28,6 +28,10 @@ test('each has its place in the sources, exactly once', () => {
 
 test('each uses only names that are declared at its place', async () => {
   for (const patches of BUILDS) assert.equal(await undeclaredNames(patches), [], ADVICE);
+});
+
+test('each keeps the names of the text that it replaces', () => {
+  assert.equal(droppedNames([...new Set(BUILDS.flat())]), [], ADVICE);
 });
 
 test('none has followed its text to a line that merely looks the same', () => {
