@@ -5,7 +5,7 @@ import { encodeRecord } from '../../wire/batch.ts';
 import { NONE } from '../../wire/layouts.ts';
 import { JOB_ACTION } from '../../wire/names.ts';
 import { committedEnd, produce } from '../help.ts';
-import { expectFields, expectTime, poll } from '../observe.ts';
+import { CLOCK_SLACK_MS, expectFields, expectTime, poll, serverClock } from '../observe.ts';
 import { storedRecords } from '../stored-records.ts';
 import { ACTION, OUTCOME, Worker } from '../worker.ts';
 import { Cron, CRON_FLAGS, EVERY_SECOND, LEAP_DAY, SECOND } from './cron.ts';
@@ -16,6 +16,14 @@ const define = area('cron', 'cron');
 async function withGroup(t: Context): Promise<{ cron: Cron; worker: Worker }> {
   const worker = await Worker.begin(t, []);
   return { worker, cron: new Cron(t, worker.client, worker.named.log) };
+}
+
+/** Reads the server's clock in another log, because a server can give an early run its due time as append time. */
+async function expectNextRunNotEarly(t: Context, cron: Cron): Promise<void> {
+  const readClock = await serverClock(t, cron.client);
+  const { last_due } = await cron.nextTick();
+  const now = await readClock();
+  t.ok(now >= last_due - CLOCK_SLACK_MS, `a server time from ${last_due} on after the run`, now);
 }
 
 const onTime = define(
@@ -47,7 +55,7 @@ const onTime = define(
       max_wait_ms: 600_000,
     });
     await client.okAnswer('FETCH', waiting, 1000 + t.ms(3000));
-    await other.nextTick();
+    await expectNextRunNotEarly(t, other);
     await cron.expectAccounted(first.next_due);
     await other.expectAccounted(otherFirst.next_due);
     await client.ok('DELETE_CRON', other.named);
