@@ -5,7 +5,7 @@ import { encodeRecord } from '../../wire/batch.ts';
 import { NONE } from '../../wire/layouts.ts';
 import { JOB_ACTION } from '../../wire/names.ts';
 import { committedEnd, produce } from '../help.ts';
-import { CLOCK_SLACK_MS, expectFields, expectTime, poll, serverClock } from '../observe.ts';
+import { expectFields, expectTime, poll, serverClock } from '../observe.ts';
 import { storedRecords } from '../stored-records.ts';
 import { ACTION, OUTCOME, Worker } from '../worker.ts';
 import { Cron, CRON_FLAGS, EVERY_SECOND, LEAP_DAY, SECOND } from './cron.ts';
@@ -22,8 +22,7 @@ async function withGroup(t: Context): Promise<{ cron: Cron; worker: Worker }> {
 async function expectNextRunNotEarly(t: Context, cron: Cron): Promise<void> {
   const readClock = await serverClock(t, cron.client);
   const { last_due } = await cron.nextTick();
-  const now = await readClock();
-  t.ok(now >= last_due - CLOCK_SLACK_MS, `a server time from ${last_due} on after the run`, now);
+  expectTime(t, await readClock(), last_due, last_due + HOUR, "the server's time after a run");
 }
 
 const onTime = define(
