@@ -1,12 +1,11 @@
 // Runs Biome (lint and format) on the files that were added after the last release without it. Older files
 // keep their form, also when they have moved. `--write` mends what Biome can mend.
 import { execFileSync, spawnSync } from 'node:child_process';
-import { existsSync, mkdirSync } from 'node:fs';
+import { existsSync, mkdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { CACHE } from './cache.mjs';
 
 const BIOME_VERSION = '2.6.11';
-const LAST_RELEASE_WITHOUT_BIOME = 'ca5bf8f';
 const CHECKED = /\.(ts|mts|cts|js|mjs|cjs|json|css)$/;
 
 const git = (...args) => execFileSync('git', args, { encoding: 'utf8', maxBuffer: 1 << 28 });
@@ -24,25 +23,7 @@ function fetchBiome() {
   return program;
 }
 
-/** Where the release's files lie today. Moves are followed commit by commit, so later edits hide none. */
-function releasedFiles() {
-  const paths = new Set(lines(git('ls-tree', '-r', '--name-only', LAST_RELEASE_WITHOUT_BIOME)));
-  const moves = ['--find-renames', '--diff-filter=R', '--name-status'];
-  const committed = git('log', '--reverse', '--format=', ...moves, `${LAST_RELEASE_WITHOUT_BIOME}..HEAD`);
-  const uncommitted = git('diff', ...moves, 'HEAD');
-  for (const move of lines(committed + uncommitted)) {
-    const [, from, to] = move.split('\t');
-    if (paths.delete(from)) paths.add(to);
-  }
-  return paths;
-}
-
-if (spawnSync('git', ['cat-file', '-e', LAST_RELEASE_WITHOUT_BIOME]).status !== 0) {
-  console.log('# skipped: only the git history tells which files are new, and this checkout lacks it');
-  process.exit(0);
-}
-
-const released = releasedFiles();
+const released = new Set(lines(readFileSync('.ci/lint/exempt.txt', 'utf8')));
 const present = lines(git('ls-files', '--cached', '--others', '--exclude-standard')).filter(existsSync);
 const added = present.filter((path) => CHECKED.test(path) && !released.has(path));
 const check = [fetchBiome(), 'check', '--error-on-warnings', ...process.argv.slice(2), ...added];
