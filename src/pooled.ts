@@ -12,7 +12,7 @@ import { warnOfNode } from './features/pool/mixed-prefix.ts';
 import type { Backlog, OwnNode, OwnStart } from './features/pool/ports.ts';
 import { POOL_REFUSALS } from './features/pool/refusals.ts';
 import type { LogEvent } from './replica/context.ts';
-import { lockDirectory } from './segment/lock.ts';
+import { lockDirectory } from './segment/lock/lock.ts';
 import { type Sidecar, startSidecar } from './sidecar.ts';
 import { SettingError, type Settings } from './start/config.ts';
 import { makeDataDirectory, StartError } from './start/start-checks.ts';

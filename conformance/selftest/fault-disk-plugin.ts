@@ -3,7 +3,7 @@ import { resolve } from 'node:path';
 import type { Plugin } from 'esbuild';
 import { Sources } from '../../test/planted/locate.ts';
 
-const REAL_DISK = { file: 'src/segment/node-disk.ts', find: 'export class NodeDisk ' };
+const REAL_DISK = { file: 'src/segment/disk/node-disk.ts', find: 'export class NodeDisk ' };
 
 /** The build fails if it never imports the real disk, because the server would then run without disk faults. */
 export function faultDiskPlugin(root: string): Plugin {

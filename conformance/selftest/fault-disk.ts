@@ -6,8 +6,8 @@ import { closeSync, openSync, readFileSync, readSync } from 'node:fs';
 import { join } from 'node:path';
 import type { Disk, DiskFile, DiskSpace, Mapping } from '../../src/index/disk.ts';
 import { DiskError } from '../../src/index/disk.ts';
-import type { IndexBackend } from '../../src/segment/node-disk.ts';
-import { NodeDisk as RealDisk } from '../../src/segment/node-disk.ts';
+import type { IndexBackend } from '../../src/segment/disk/node-disk.ts';
+import { NodeDisk as RealDisk } from '../../src/segment/disk/node-disk.ts';
 import { watchCuts } from './fault-net.ts';
 
 const PAGE_SIZE = 4096;
@@ -36,7 +36,7 @@ if (process.env['SIDELOG_FAULTS'] !== undefined) watchCuts(() => faults().cut ??
 
 const delay = (ms: number): Promise<void> => new Promise((resolve) => setTimeout(resolve, ms));
 
-/** Stands in for the class of this name in src/segment/node-disk.ts. */
+/** Stands in for the class of this name in src/segment/disk/node-disk.ts. */
 export class NodeDisk implements Disk {
   readonly root: string;
   readonly mapBackend = 'mirror' as const;

@@ -3,7 +3,7 @@
 import { get, type IncomingMessage } from 'node:http';
 import { join } from 'node:path';
 import { parseAddress } from '../client/address.ts';
-import { askSocket } from '../segment/lock-holds.ts';
+import { askSocket } from '../segment/lock/lock-holds.ts';
 import type { Settings } from '../start/config.ts';
 import { loadSettings, SettingError } from '../start/config.ts';
 import { formatAddress } from '../text/units.ts';

@@ -1,6 +1,6 @@
 // The disk port: everything that sidelog does to files goes through Disk and DiskFile, so that the simulator
 // can tear writes, lose unsynced data and fail any call under the code that ships. It stands here because
-// index/ is its lowest user; `segment/node-disk.ts` is the real one.
+// index/ is its lowest user; `segment/disk/node-disk.ts` is the real one.
 //
 // Contract: what `write` stored is durable only after a later `sync` resolved; before that, any subset of its
 // 512-byte sectors may survive. A name (create, rename, unlink) is durable only after `syncDirectory` of its

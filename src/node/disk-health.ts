@@ -6,7 +6,7 @@
 import { DiskError, isShortage } from '../index/disk.ts';
 import type { LogEvent } from '../replica/context.ts';
 import { explainCode } from '../segment/damage.ts';
-import { DIRECTORY_LOST } from '../segment/ownership.ts';
+import { DIRECTORY_LOST } from '../segment/lock/ownership.ts';
 import { Impairment, RECOVERY_MS } from './impairments.ts';
 
 /** What follows when the oldest unfinished operation reaches each age. */

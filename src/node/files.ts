@@ -13,7 +13,7 @@ import { decodeDescriptor, encodeDescriptor, isIntactDescriptor } from '../repli
 import type { LogDescriptor } from '../replica/settings.ts';
 import { messageOf } from '../segment/damage.ts';
 import { SharedSync } from '../segment/gates.ts';
-import type { RaftStateRecord } from '../segment/journal-format.ts';
+import type { RaftStateRecord } from '../segment/raft-state/journal-format.ts';
 import { RestoreError } from './restore.ts';
 
 export const LOGS = 'logs';

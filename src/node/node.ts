@@ -23,7 +23,7 @@ import { isFault, settingsFromWish } from '../replica/settings.ts';
 import { messageOf } from '../segment/damage.ts';
 import { SyncGate } from '../segment/gates.ts';
 import { HandleCache, handlesBeside } from '../segment/handles.ts';
-import { RaftStateJournal } from '../segment/journal.ts';
+import { RaftStateJournal } from '../segment/raft-state/journal.ts';
 import { ErrorCode, ProtocolError } from '../wire/errors.ts';
 import { Durability } from '../wire/ops.ts';
 import { Ages, readTime, TimeFile } from './ages.ts';

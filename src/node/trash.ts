@@ -6,7 +6,7 @@
 import { DiskError, isShortage } from '../index/disk.ts';
 import type { Disk } from '../index/disk.ts';
 import type { LogDescriptor } from '../replica/settings.ts';
-import { RaftStateJournal } from '../segment/journal.ts';
+import { RaftStateJournal } from '../segment/raft-state/journal.ts';
 import type { NodeContext } from './context.ts';
 import { LogFiles } from './files.ts';
 import { keepMsOf } from './scratch-logs.ts';

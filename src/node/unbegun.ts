@@ -3,9 +3,9 @@
 // commands must tell this state from that of a replica whose segments were lost.
 import { type Disk, readWholeFile } from '../index/disk.ts';
 import { isSnapshotName } from '../replica/snapshot-store.ts';
-import { listSegments } from '../segment/heads-read.ts';
-import { JOURNAL_PATHS } from '../segment/journal.ts';
-import { type MergedState, mergeCopies } from '../segment/journal-format.ts';
+import { listSegments } from '../segment/recovery/heads-read.ts';
+import { JOURNAL_PATHS } from '../segment/raft-state/journal.ts';
+import { type MergedState, mergeCopies } from '../segment/raft-state/journal-format.ts';
 import { type FoundLog, LOGS, LogFiles } from './files.ts';
 import { findIdentity, IdentityError } from './identity.ts';
 

@@ -5,7 +5,7 @@ import type { Transport } from '../raft/driver/ports.ts';
 import type { RaftSettings } from '../raft/settings.ts';
 import type { SyncGate } from '../segment/gates.ts';
 import type { HandleCache } from '../segment/handles.ts';
-import type { RaftStateJournal } from '../segment/journal.ts';
+import type { RaftStateJournal } from '../segment/raft-state/journal.ts';
 import type { SlabPool } from '../segment/tail.ts';
 import type { WriteJournal } from '../segment/write-journal/journal.ts';
 import type { CatchUpPace } from './catch-up/pace.ts';

@@ -8,7 +8,7 @@ import type { Disk } from '../index/disk.ts';
 import type { Configuration } from '../raft/config.ts';
 import { NO_PEERS } from '../raft/driver/ports.ts';
 import { describeDamage } from '../segment/damage.ts';
-import { listSegments } from '../segment/heads-read.ts';
+import { listSegments } from '../segment/recovery/heads-read.ts';
 import { SegmentedLog } from '../segment/log.ts';
 import { LogState } from '../segment/log-options.ts';
 import type { Durability as SegmentDurability, LogOptions } from '../segment/log-options.ts';

@@ -6,7 +6,7 @@
 //
 // Invariant: the note is written before the log is first served, or never. Under one log_uid, a stream that
 // was seen closed stays closed.
-import type { RaftStateJournal } from '../segment/journal.ts';
+import type { RaftStateJournal } from '../segment/raft-state/journal.ts';
 import type { SegmentedLog } from '../segment/log.ts';
 import { buildControlBatch } from '../wire/batch.ts';
 import type { StreamNote } from '../wire/streams/stream.ts';

@@ -8,7 +8,7 @@ import { readWholeFile } from '../index/disk.ts';
 import type { Disk, DiskFile } from '../index/disk.ts';
 import type { Configuration } from '../raft/config.ts';
 import { endBefore, showsEnd } from '../segment/head.ts';
-import { listSegments, readHeads } from '../segment/heads-read.ts';
+import { listSegments, readHeads } from '../segment/recovery/heads-read.ts';
 import { Scan } from '../segment/scan.ts';
 import type { Segment } from '../segment/segment.ts';
 import { batchIndex } from '../wire/batch.ts';

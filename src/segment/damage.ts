@@ -2,7 +2,7 @@
 // advice for operators about failed disk calls. Nothing here reads, writes or decides: what is done about damage
 // (repair from a peer, read-only, DATA_LOSS to readers) belongs to the replica.
 import { DiskError } from '../index/disk.ts';
-import { DIRECTORY_LOST } from './ownership.ts';
+import { DIRECTORY_LOST } from './lock/ownership.ts';
 
 /** One damaged stretch. Ranges are inclusive; `lastOffset < firstOffset` when no record is concerned. */
 export interface DamageRange {

@@ -6,7 +6,7 @@
 import { getHeapSpaceStatistics, getHeapStatistics, setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';
 import type { MemoryPlan } from '../node/memory-budget.ts';
-import { fixMmapThreshold, trimAllocator } from '../segment/node-disk-map.ts';
+import { fixMmapThreshold, trimAllocator } from '../segment/disk/node-disk-map.ts';
 import { GarbagePolicy, type Runtime } from './garbage-policy.ts';
 
 /** A fast client sends about a mebibyte in this time. */

@@ -5,7 +5,7 @@ import { dirname, join, resolve } from 'node:path';
 import { SettingError } from './config.ts';
 import type { Settings } from './config.ts';
 import { syncParentDirectory } from './durable-directory.ts';
-import { blockSizeOf } from '../segment/node-disk-space.ts';
+import { blockSizeOf } from '../segment/disk/node-disk-space.ts';
 import { UnixSocketError } from '../tls/unix-socket.ts';
 import { exactSize, formatAddress, formatSize, isLoopback } from '../text/units.ts';
 

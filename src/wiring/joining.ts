@@ -14,7 +14,7 @@ import { NOBODY } from '../peers/proof.ts';
 import { Peers } from '../peers/peers.ts';
 import { channelOf, dialer, needsCertificate } from './peering.ts';
 import type { PeerTrust } from './peering.ts';
-import type { OwnedDisk } from '../segment/ownership.ts';
+import type { OwnedDisk } from '../segment/lock/ownership.ts';
 import { listenError } from '../start/start-checks.ts';
 import { resolveAddress } from '../tls/dial.ts';
 import { Listener } from '../tls/listener.ts';

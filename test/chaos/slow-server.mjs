@@ -1,7 +1,7 @@
 // The entrance of a test build: while the file that SIDELOG_SLOW names exists, its disk port takes 100 times as long.
 import { existsSync } from 'node:fs';
 import { setTimeout as delay } from 'node:timers/promises';
-import { NodeDisk } from '../../src/segment/node-disk.ts';
+import { NodeDisk } from '../../src/segment/disk/node-disk.ts';
 import '../../src/main.ts';
 
 const FACTOR = 100;

@@ -2,7 +2,7 @@
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { keepIdentity, readIdentity } from '../../src/node/identity.ts';
-import { NodeDisk } from '../../src/segment/node-disk.ts';
+import { NodeDisk } from '../../src/segment/disk/node-disk.ts';
 import { send } from '../http/support.ts';
 import { TestCluster } from '../support/cluster.ts';
 import { endAll, run, serve, temporaryFolder, until } from '../support/sidecar.ts';

@@ -4,7 +4,7 @@ import * as assert from 'uvu/assert';
 import { CLUSTER_LOG } from '../../src/catalog/types.ts';
 import { startupIdentity } from '../../src/node/identity.ts';
 import { acceptLossOf, checkLog, findLogs } from '../../src/node/offline.ts';
-import { JOURNAL_PATHS } from '../../src/segment/journal.ts';
+import { JOURNAL_PATHS } from '../../src/segment/raft-state/journal.ts';
 import { deleteLogRequest } from '../../src/wire/messages.ts';
 import { Op } from '../../src/wire/ops.ts';
 import type { SimNode } from '../sim/node/sim-node.ts';

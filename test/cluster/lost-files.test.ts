@@ -3,7 +3,7 @@
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { planRecovery } from '../../src/node/recover.ts';
-import { JOURNAL_PATHS } from '../../src/segment/journal.ts';
+import { JOURNAL_PATHS } from '../../src/segment/raft-state/journal.ts';
 import { ErrorCode } from '../../src/wire/errors.ts';
 import type { ProtocolError } from '../../src/wire/errors.ts';
 import { NONE } from '../../src/wire/limits.ts';

@@ -3,7 +3,7 @@ import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { NOBODY } from '../../src/raft/types.ts';
 import { MARK_POSITIONS, SEGMENT_HEAD_SIZE } from '../../src/segment/head.ts';
-import { JOURNAL_PATHS } from '../../src/segment/journal.ts';
+import { JOURNAL_PATHS } from '../../src/segment/raft-state/journal.ts';
 import type { ProtocolError } from '../../src/wire/errors.ts';
 import { NONE } from '../../src/wire/limits.ts';
 import { alterLogRequest, deleteLogRequest } from '../../src/wire/messages.ts';

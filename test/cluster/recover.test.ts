@@ -7,7 +7,7 @@ import type { Disk } from '../../src/index/disk.ts';
 import type { ClusterStatus } from '../../src/node/cluster/report.ts';
 import { readIdentity } from '../../src/node/identity.ts';
 import { planRecovery } from '../../src/node/recover.ts';
-import { NodeDisk } from '../../src/segment/node-disk.ts';
+import { NodeDisk } from '../../src/segment/disk/node-disk.ts';
 import { TestCluster } from '../support/cluster.ts';
 import type { ClusterNode } from '../support/cluster.ts';
 import { endAll, exitOf, run, spawnSidelog, temporaryFolder, until } from '../support/sidecar.ts';

@@ -6,7 +6,7 @@ import * as assert from 'uvu/assert';
 import { ACTIVE_VERSION_MAX } from '../../src/node/active-version.ts';
 import type { ClusterStatus } from '../../src/node/cluster/report.ts';
 import { keepIdentity, openIdentity } from '../../src/node/identity.ts';
-import { NodeDisk } from '../../src/segment/node-disk.ts';
+import { NodeDisk } from '../../src/segment/disk/node-disk.ts';
 import { nextBuild } from '../planted/next-build.ts';
 import { TestCluster } from '../support/cluster.ts';
 import type { ClusterNode } from '../support/cluster.ts';

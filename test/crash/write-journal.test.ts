@@ -4,7 +4,7 @@ import { basename, join } from 'node:path';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { decodeHead, segmentFirstIndex } from '../../src/segment/head.ts';
-import { NodeDisk } from '../../src/segment/node-disk.ts';
+import { NodeDisk } from '../../src/segment/disk/node-disk.ts';
 import { readWriteJournal } from '../../src/segment/write-journal/contents.ts';
 import { endAll, run, type Server, serve, skipUnless, until } from '../support/sidecar.ts';
 import { BusyLogs, hasReplayed, journalMetric, untilJournalCounts } from './busy-logs.mjs';

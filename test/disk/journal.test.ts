@@ -3,8 +3,8 @@
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { DiskError } from '../../src/index/disk.ts';
-import { JOURNAL_PATHS, RaftStateJournal } from '../../src/segment/journal.ts';
-import { mergeCopies, replicaKey, JournalVersionError, RECORD_SIZE, type RaftStateRecord } from '../../src/segment/journal-format.ts';
+import { JOURNAL_PATHS, RaftStateJournal } from '../../src/segment/raft-state/journal.ts';
+import { mergeCopies, replicaKey, JournalVersionError, RECORD_SIZE, type RaftStateRecord } from '../../src/segment/raft-state/journal-format.ts';
 import { crc32 } from '../../src/wire/checksum.ts';
 import { InvariantError } from '../../src/wire/assert.ts';
 import { Prng, testSeed } from '../support/prng.ts';

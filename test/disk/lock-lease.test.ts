@@ -4,7 +4,7 @@ import { mkdirSync, readdirSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
-import { DirectoryLease } from '../../src/segment/lock-lease.ts';
+import { DirectoryLease } from '../../src/segment/lock/lock-lease.ts';
 import type { Server } from '../support/sidecar.ts';
 import { endAll, hasProgram, run, serve, skipUnless, temporaryFolder, until } from '../support/sidecar.ts';
 

@@ -9,9 +9,9 @@ import { fileURLToPath } from 'node:url';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { DiskError, readWholeFile, replaceFile } from '../../src/index/disk.ts';
-import { loadMmap, mmapIsSafeOn } from '../../src/segment/node-disk-map.ts';
-import { NodeDisk } from '../../src/segment/node-disk.ts';
-import { Descriptors } from '../../src/segment/node-disk-descriptors.ts';
+import { loadMmap, mmapIsSafeOn } from '../../src/segment/disk/node-disk-map.ts';
+import { NodeDisk } from '../../src/segment/disk/node-disk.ts';
+import { Descriptors } from '../../src/segment/disk/node-disk-descriptors.ts';
 import { SimDisk } from '../support/sim-disk.ts';
 
 const CHILD_VARIABLE = 'SIDELOG_FFI_TEST_CHILD';

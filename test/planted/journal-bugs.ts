@@ -63,7 +63,7 @@ export const journalBugs: readonly Patch[] = [
     replace: "if (failure === '' || MUT('failed-replay-removes-journal')) await",
   },
   {
-    file: 'src/segment/recovery.ts',
+    file: 'src/segment/recovery/recovery.ts',
     find: 'if (!needsJournal(decoded.mark)) return read;',
     replace: `if (needsJournal(decoded.mark) && MUT('reopened-without-copies')) {
         segment.leaveJournal();

@@ -3,7 +3,7 @@ import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import type { LoopOptions } from '../../src/raft/driver/loop.ts';
 import { isLost, TermStore } from '../../src/replica/group/start.ts';
-import { RaftStateJournal } from '../../src/segment/journal.ts';
+import { RaftStateJournal } from '../../src/segment/raft-state/journal.ts';
 import { SimDisk } from '../support/sim-disk.ts';
 import { records, TestClock, valuesOf, World } from './support.ts';
 

@@ -2,7 +2,7 @@
 // durable mark that is damage, named exactly; above it the log ends before it; never a wrong record.
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
-import { acceptLoss } from '../../src/segment/repair.ts';
+import { acceptLoss } from '../../src/segment/recovery/repair.ts';
 import { DamageError, describeDamage } from '../../src/segment/damage.ts';
 import { LogState } from '../../src/segment/log-options.ts';
 import type { SegmentedLog } from '../../src/segment/log.ts';

@@ -4,7 +4,7 @@ import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { SEGMENT_HEAD_SIZE, segmentFirstIndex } from '../../src/segment/head.ts';
 import { SegmentedLog } from '../../src/segment/log.ts';
-import { verifyLog } from '../../src/segment/verify.ts';
+import { verifyLog } from '../../src/segment/recovery/verify.ts';
 import { crc32 } from '../../src/wire/checksum.ts';
 import { Prng } from '../support/prng.ts';
 import { SimDisk } from '../support/sim-disk.ts';

@@ -1,9 +1,9 @@
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
-import { acceptLoss } from '../../src/segment/repair.ts';
+import { acceptLoss } from '../../src/segment/recovery/repair.ts';
 import { DamageError } from '../../src/segment/damage.ts';
 import { LogState } from '../../src/segment/log-options.ts';
-import { verifyLog, type VerifyReport } from '../../src/segment/verify.ts';
+import { verifyLog, type VerifyReport } from '../../src/segment/recovery/verify.ts';
 import { SimDisk } from '../support/sim-disk.ts';
 import { batchOf, controlOf, createLog, expectHolds, LOG_UID, Model, openLog } from './support.ts';
 

@@ -3,8 +3,8 @@
 // a minority may rot everywhere: it is mended by the others.
 import { ownUid } from '../../src/node/cluster/belonging.ts';
 import { decodeMark, MARK_POSITIONS, SEGMENT_HEAD_SIZE, segmentFirstIndex } from '../../src/segment/head.ts';
-import { JOURNAL_PATHS } from '../../src/segment/journal.ts';
-import { readRecord, RECORD_SIZE } from '../../src/segment/journal-format.ts';
+import { JOURNAL_PATHS } from '../../src/segment/raft-state/journal.ts';
+import { readRecord, RECORD_SIZE } from '../../src/segment/raft-state/journal-format.ts';
 import type { Prng } from '../support/prng.ts';
 import type { History } from './history/history.ts';
 import type { SimNode } from './node/sim-node.ts';

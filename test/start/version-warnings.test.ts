@@ -5,7 +5,7 @@ import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { type ActiveVersion, notUpgraded } from '../../src/node/active-version.ts';
 import { keepIdentity, readIdentity } from '../../src/node/identity.ts';
-import { NodeDisk } from '../../src/segment/node-disk.ts';
+import { NodeDisk } from '../../src/segment/disk/node-disk.ts';
 import { loadSettings } from '../../src/start/config.ts';
 import { createLogger } from '../../src/text/logger.ts';
 import { ErrorCode, ProtocolError } from '../../src/wire/errors.ts';

@@ -5,8 +5,8 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import type { Disk } from '../../src/index/disk.ts';
-import { loadMmap } from '../../src/segment/node-disk-map.ts';
-import { NodeDisk } from '../../src/segment/node-disk.ts';
+import { loadMmap } from '../../src/segment/disk/node-disk-map.ts';
+import { NodeDisk } from '../../src/segment/disk/node-disk.ts';
 import { SimDisk } from './sim-disk.ts';
 
 export interface TestDisk {

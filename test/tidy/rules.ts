@@ -65,7 +65,7 @@ export const ROOTS: readonly string[] = [
 
 /** Files that may touch clocks, randomness, timers, sockets and files. */
 export const OUTSIDE: readonly string[] = [
-  ...ROOTS, 'text/logger.ts', 'http/', 'monitor/remote.ts', 'page/', 'tls/', 'client/', 'features/forwards/targets/', 'segment/node-disk', 'segment/lock', 'segment/ownership.ts',
+  ...ROOTS, 'text/logger.ts', 'http/', 'monitor/remote.ts', 'page/', 'tls/', 'client/', 'features/forwards/targets/', 'segment/disk/', 'segment/lock/',
   'features/bucket/stores/', 'features/push/', 'outbound/', 'files/',
 ];
 

@@ -3,7 +3,7 @@ import { randomBytes } from 'node:crypto';
 import { closeSync, fdatasync, openSync, statfsSync, unlinkSync, write } from 'node:fs';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
-import { blockSizeOf } from '../../segment/node-disk-space.ts';
+import { blockSizeOf } from '../../segment/disk/node-disk-space.ts';
 import { type Latency, type Limits, Meter, oneAtATime } from './meter.ts';
 
 const SMALL_SIZE = 200;

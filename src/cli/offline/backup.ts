@@ -16,7 +16,7 @@ import { LogFiles, LOGS } from '../../node/files.ts';
 import { IdentityError, NewerDirectoryError, readIdentity, versionOf } from '../../node/identity.ts';
 import { becomeRestored } from '../../node/recover.ts';
 import { messageOf } from '../../segment/damage.ts';
-import { NodeDisk } from '../../segment/node-disk.ts';
+import { NodeDisk } from '../../segment/disk/node-disk.ts';
 import { makeDurableDirectory } from '../../start/durable-directory.ts';
 import { readInputFileSync } from '../../files/input-file.ts';
 import { isBucketUrl } from '../bucket/commands.ts';

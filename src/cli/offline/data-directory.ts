@@ -7,11 +7,11 @@ import { environmentName } from '../../start/config.ts';
 import { DiskError } from '../../index/disk.ts';
 import { IdentityError, refuseNewer } from '../../node/identity.ts';
 import { messageOf } from '../../segment/damage.ts';
-import { lockDirectory } from '../../segment/lock.ts';
-import type { DirectoryLock } from '../../segment/lock.ts';
-import { CannotLockError, DirectoryInUseError } from '../../segment/lock-holds.ts';
-import { NodeDisk } from '../../segment/node-disk.ts';
-import { LockWatch } from '../../segment/ownership.ts';
+import { lockDirectory } from '../../segment/lock/lock.ts';
+import type { DirectoryLock } from '../../segment/lock/lock.ts';
+import { CannotLockError, DirectoryInUseError } from '../../segment/lock/lock-holds.ts';
+import { NodeDisk } from '../../segment/disk/node-disk.ts';
+import { LockWatch } from '../../segment/lock/ownership.ts';
 import { CliError, Exit } from '../command.ts';
 import type { OptionSpec, OptionValues } from '../command.ts';
 

@@ -12,8 +12,8 @@ import {
   segmentFirstIndex, showsEnd,
 } from '../../segment/head.ts';
 import type { DurableMark } from '../../segment/head.ts';
-import { JournalVersionError, readRecord, RECORD_SIZE } from '../../segment/journal-format.ts';
-import type { NodeDisk } from '../../segment/node-disk.ts';
+import { JournalVersionError, readRecord, RECORD_SIZE } from '../../segment/raft-state/journal-format.ts';
+import type { NodeDisk } from '../../segment/disk/node-disk.ts';
 import { Scan } from '../../segment/scan.ts';
 import { readWriteJournal } from '../../segment/write-journal/contents.ts';
 import { decodeCopy, endOfCopy, FRAME_HEAD_SIZE } from '../../segment/write-journal/format.ts';

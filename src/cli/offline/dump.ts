@@ -3,7 +3,7 @@
 import { existsSync, statSync } from 'node:fs';
 import { basename, dirname, join } from 'node:path';
 import { DiskError } from '../../index/disk.ts';
-import { NodeDisk } from '../../segment/node-disk.ts';
+import { NodeDisk } from '../../segment/disk/node-disk.ts';
 import { JournalOverlay } from '../../segment/write-journal/overlay.ts';
 import { CliError, Exit } from '../command.ts';
 import type { Command, ExitCode } from '../command.ts';

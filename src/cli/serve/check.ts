@@ -12,7 +12,7 @@ import { isMember } from '../../node/cluster/belonging.ts';
 import { LogFiles } from '../../node/files.ts';
 import { startupIdentity } from '../../node/identity.ts';
 import { checkPoolDirectory } from '../../pooled.ts';
-import { NodeDisk } from '../../segment/node-disk.ts';
+import { NodeDisk } from '../../segment/disk/node-disk.ts';
 import { prepareNode, requirePeerCredentials } from '../../sidecar.ts';
 import { flagName, SettingError, type Settings } from '../../start/config.ts';
 import { checkReserve, StartError } from '../../start/start-checks.ts';

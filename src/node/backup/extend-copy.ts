@@ -9,7 +9,7 @@ import { GROUPS } from '../../replica/modules/groups.ts';
 import { HANDOFFS } from '../../replica/modules/handoffs.ts';
 import type { LogDescriptor } from '../../replica/settings.ts';
 import { decodeHead, endBefore, type LogEnd, SEGMENT_HEAD_SIZE, segmentName } from '../../segment/head.ts';
-import { listSegments } from '../../segment/heads-read.ts';
+import { listSegments } from '../../segment/recovery/heads-read.ts';
 import type { SegmentedLog } from '../../segment/log.ts';
 import { Scan } from '../../segment/scan.ts';
 import { appendTime, batchSize, batchTerm, buildControlBatch, isControl } from '../../wire/batch.ts';

@@ -9,7 +9,7 @@ import { GENERATION } from '../../replica/catch-up/staging.ts';
 import type { LogEvent } from '../../replica/context.ts';
 import { messageOf } from '../../segment/damage.ts';
 import { segmentName } from '../../segment/head.ts';
-import { listSegments } from '../../segment/heads-read.ts';
+import { listSegments } from '../../segment/recovery/heads-read.ts';
 import { type JournalContents, readWriteJournal } from '../../segment/write-journal/contents.ts';
 import { removeWriteJournal } from '../../segment/write-journal/files.ts';
 import { replayInto } from '../../segment/write-journal/replay.ts';

@@ -4,7 +4,7 @@ import type { Disk, DiskError } from '../../index/disk.ts';
 import type { LoopOptions } from '../../raft/driver/loop.ts';
 import type { Transport } from '../../raft/driver/ports.ts';
 import type { Index, NodeId, ReplicaId, Term } from '../../raft/types.ts';
-import type { RaftStateJournal } from '../../segment/journal.ts';
+import type { RaftStateJournal } from '../../segment/raft-state/journal.ts';
 import type { SegmentedLog } from '../../segment/log.ts';
 import type { ErrorCode } from '../../wire/errors.ts';
 import type { Offer } from '../catch-up/messages.ts';

@@ -12,7 +12,7 @@ import type { HardStatePort, Stored } from '../../raft/driver/ports.ts';
 import type { RaftSettings } from '../../raft/settings.ts';
 import type { Identity, Index, LogDescription, ReplicaId, Serving, Term } from '../../raft/types.ts';
 import { DamageError } from '../../segment/damage.ts';
-import type { RaftStateJournal } from '../../segment/journal.ts';
+import type { RaftStateJournal } from '../../segment/raft-state/journal.ts';
 import type { SegmentedLog } from '../../segment/log.ts';
 import { LogState } from '../../segment/log-options.ts';
 import { TrimmedError } from '../../segment/reader.ts';

@@ -4,7 +4,7 @@ import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { type Client, connect } from '../../../src/client/client.ts';
 import { keepIdentity, readIdentity } from '../../../src/node/identity.ts';
-import { NodeDisk } from '../../../src/segment/node-disk.ts';
+import { NodeDisk } from '../../../src/segment/disk/node-disk.ts';
 import { S3Mock } from '../../support/s3-mock.ts';
 import { run, serve } from '../../support/in-process.ts';
 import { endAll, type Server, temporaryFolder, until } from '../../support/sidecar.ts';

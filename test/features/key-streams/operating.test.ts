@@ -6,7 +6,7 @@ import { join } from 'node:path';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { keepIdentity, readIdentity } from '../../../src/node/identity.ts';
-import { NodeDisk } from '../../../src/segment/node-disk.ts';
+import { NodeDisk } from '../../../src/segment/disk/node-disk.ts';
 import { type Headers, head, Raw, send } from '../../http/support.ts';
 import {
   endAll,

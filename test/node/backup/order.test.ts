@@ -7,7 +7,7 @@ import { connect } from '../../../src/client/client.ts';
 import { CopyOrder } from '../../../src/node/backup/copy-order.ts';
 import { linksOf, linkTo } from '../../../src/node/backup/feeds.ts';
 import { ModuleStates } from '../../../src/replica/modules/states.ts';
-import { NodeDisk } from '../../../src/segment/node-disk.ts';
+import { NodeDisk } from '../../../src/segment/disk/node-disk.ts';
 import { seriesPrefix } from '../../../src/wire/schedules/schedule-log.ts';
 import { copyLogs } from '../../support/copy-logs.ts';
 import { Prng } from '../../support/prng.ts';

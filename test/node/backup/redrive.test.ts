@@ -7,7 +7,7 @@ import { connect } from '../../../src/client/client.ts';
 import { nameOf, tryCopy } from '../../../src/node/backup/copy-logs.ts';
 import { LogFiles } from '../../../src/node/files.ts';
 import { becomeRestored } from '../../../src/node/recover.ts';
-import { NodeDisk } from '../../../src/segment/node-disk.ts';
+import { NodeDisk } from '../../../src/segment/disk/node-disk.ts';
 import { QUEUE_GROUP } from '../../../src/wire/groups/groups.ts';
 import { copyLogs } from '../../support/copy-logs.ts';
 import { serve } from '../../support/in-process.ts';

@@ -2,8 +2,8 @@
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { FIRST_WATCH_KIND } from '../../../src/peers/watch.ts';
-import { JOURNAL_PATHS } from '../../../src/segment/journal.ts';
-import { RECORD_SIZE } from '../../../src/segment/journal-format.ts';
+import { JOURNAL_PATHS } from '../../../src/segment/raft-state/journal.ts';
+import { RECORD_SIZE } from '../../../src/segment/raft-state/journal-format.ts';
 import { MARK_POSITIONS } from '../../../src/segment/head.ts';
 import { batchSize } from '../../../src/wire/batch.ts';
 import { BATCH_HEADER_SIZE } from '../../../src/wire/limits.ts';

@@ -6,7 +6,7 @@ import * as assert from 'uvu/assert';
 import type { Client } from '../../../src/client/client.ts';
 import { connect } from '../../../src/client/client.ts';
 import { keepIdentity, readIdentity } from '../../../src/node/identity.ts';
-import { NodeDisk } from '../../../src/segment/node-disk.ts';
+import { NodeDisk } from '../../../src/segment/disk/node-disk.ts';
 import { proxyTo } from '../../support/proxy.ts';
 import { send } from '../../http/support.ts';
 import { blocksOf, readersFolder, runScript } from '../../support/manual.ts';

@@ -1,7 +1,7 @@
 // I3: a vote or an append ack leaves only after its state is durable. Watched where a message leaves: the
 // disk is asked what a power cut at this moment would leave of it. And a vote is given once in a term.
-import { JOURNAL_PATHS } from '../../../src/segment/journal.ts';
-import { readRecord, RECORD_SIZE } from '../../../src/segment/journal-format.ts';
+import { JOURNAL_PATHS } from '../../../src/segment/raft-state/journal.ts';
+import { readRecord, RECORD_SIZE } from '../../../src/segment/raft-state/journal-format.ts';
 import { MessageKind } from '../../../src/raft/types.ts';
 import { demand } from '../core/failure.ts';
 import type { Checker } from '../history/watch.ts';

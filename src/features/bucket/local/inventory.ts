@@ -7,8 +7,8 @@ import { RestoreError, relabel } from '../../../node/restore.ts';
 import { endReplicas } from '../../../node/trash.ts';
 import type { LogDescriptor } from '../../../replica/settings.ts';
 import { DamageError, messageOf } from '../../../segment/damage.ts';
-import { listSegments } from '../../../segment/heads-read.ts';
-import { RaftStateJournal } from '../../../segment/journal.ts';
+import { listSegments } from '../../../segment/recovery/heads-read.ts';
+import { RaftStateJournal } from '../../../segment/raft-state/journal.ts';
 import type { BucketPorts } from '../ports.ts';
 import { forEachAtOnce } from '../requests.ts';
 

@@ -8,7 +8,7 @@ import { LogFiles, LOGS } from '../../../node/files.ts';
 import { RestoreError } from '../../../node/restore.ts';
 import { SNAPSHOT_BYTES_MAX, snapshotIndex, snapshotName } from '../../../replica/snapshot-store.ts';
 import { decodeHead, SEGMENT_HEAD_SIZE, segmentName } from '../../../segment/head.ts';
-import { listSegments } from '../../../segment/heads-read.ts';
+import { listSegments } from '../../../segment/recovery/heads-read.ts';
 import * as batch from '../../../wire/batch.ts';
 import { readU32 } from '../../../wire/bytes.ts';
 import { BATCH_HEADER_SIZE } from '../../../wire/limits.ts';

@@ -9,7 +9,7 @@ import { encodeDescriptor, type LogDescriptor, type LogSettings } from '../../..
 import { decodeSnapshot, encodeSnapshot } from '../../../replica/snapshot.ts';
 import { snapshotName } from '../../../replica/snapshot-store.ts';
 import { segmentName } from '../../../segment/head.ts';
-import { listSegments } from '../../../segment/heads-read.ts';
+import { listSegments } from '../../../segment/recovery/heads-read.ts';
 import { BadObjectError } from '../errors.ts';
 import {
   type Changes,

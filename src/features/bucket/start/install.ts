@@ -6,7 +6,7 @@ import { type Disk, isShortage, unlinkIfThere } from '../../../index/disk.ts';
 import { type FoundLog, LogFiles, LOGS } from '../../../node/files.ts';
 import { findIdentity, keepIdentity, versionField } from '../../../node/identity.ts';
 import { keepIfNoted, SET_ASIDE, writeNote } from '../../../replica/catch-up/set-aside.ts';
-import { JOURNAL_PATHS } from '../../../segment/journal.ts';
+import { JOURNAL_PATHS } from '../../../segment/raft-state/journal.ts';
 import { LocalReadError } from '../errors.ts';
 import type { LogPoint } from '../format/contents.ts';
 import type { Ledger } from '../ledger.ts';

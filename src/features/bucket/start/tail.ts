@@ -4,7 +4,7 @@ import type { Disk } from '../../../index/disk.ts';
 import { stateAt } from '../../../node/offline.ts';
 import type { LogDescriptor } from '../../../replica/settings.ts';
 import { SnapshotStore } from '../../../replica/snapshot-store.ts';
-import { listSegments } from '../../../segment/heads-read.ts';
+import { listSegments } from '../../../segment/recovery/heads-read.ts';
 import * as batch from '../../../wire/batch.ts';
 import { LocalReadError } from '../errors.ts';
 import { isSamePoint, type LogPoint } from '../format/contents.ts';

@@ -3,7 +3,7 @@
 import { spawn } from 'node:child_process';
 import * as fs from 'node:fs';
 import { createConnection } from 'node:net';
-import { loadMmap } from './node-disk-map.ts';
+import { loadMmap } from '../disk/node-disk-map.ts';
 
 /** Time for a holder to answer. A stopped or busy one still holds the lock, but is not named. */
 const HOLDER_ANSWER_MS = 500;

@@ -3,16 +3,16 @@
 // for one read only, and nothing is changed.
 //
 // Invariant: the returned segments are in order, and every gap between them is reported as damage.
-import type { Disk } from '../index/disk.ts';
-import { baseOffset } from '../wire/batch.ts';
-import { BATCH_HEADER_SIZE, NONE } from '../wire/limits.ts';
-import { DamageError } from './damage.ts';
-import type { DamageRange } from './damage.ts';
-import { decodeHead, endBefore, MARK_POSITIONS, SEGMENT_HEAD_SIZE, segmentFirstIndex, segmentName } from './head.ts';
-import type { DecodedHead, LogEnd, SegmentHead } from './head.ts';
-import { firstBatchMs } from './index-build.ts';
-import { Segment, SegmentState } from './segment.ts';
-import { rangeOf } from './walk.ts';
+import type { Disk } from '../../index/disk.ts';
+import { baseOffset } from '../../wire/batch.ts';
+import { BATCH_HEADER_SIZE, NONE } from '../../wire/limits.ts';
+import { DamageError } from '../damage.ts';
+import type { DamageRange } from '../damage.ts';
+import { decodeHead, endBefore, MARK_POSITIONS, SEGMENT_HEAD_SIZE, segmentFirstIndex, segmentName } from '../head.ts';
+import type { DecodedHead, LogEnd, SegmentHead } from '../head.ts';
+import { firstBatchMs } from '../index-build.ts';
+import { Segment, SegmentState } from '../segment.ts';
+import { rangeOf } from '../walk.ts';
 
 /** Segment files whose heads are read at once. */
 const HEADS_AT_ONCE = 16;

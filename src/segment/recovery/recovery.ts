@@ -4,29 +4,29 @@
 //
 // Invariant: when this resolves, every byte that the log will serve is synced, and so is the name of its file. After a
 // crash of the process alone, valid batches above the mark may be in the page cache only.
-import type { DiskFile } from '../index/disk.ts';
-import type { OffsetIndex } from '../index/offset-index.ts';
-import type { TermTable } from '../index/terms.ts';
-import { batchIndex, batchTerm } from '../wire/batch.ts';
-import { NONE } from '../wire/limits.ts';
-import { DamageError } from './damage.ts';
-import type { DamageRange } from './damage.ts';
-import { removeIfThere } from './handles.ts';
-import type { HandleCache } from './handles.ts';
+import type { DiskFile } from '../../index/disk.ts';
+import type { OffsetIndex } from '../../index/offset-index.ts';
+import type { TermTable } from '../../index/terms.ts';
+import { batchIndex, batchTerm } from '../../wire/batch.ts';
+import { NONE } from '../../wire/limits.ts';
+import { DamageError } from '../damage.ts';
+import type { DamageRange } from '../damage.ts';
+import { removeIfThere } from '../handles.ts';
+import type { HandleCache } from '../handles.ts';
 import {
   endBefore, indexFirstIndex, indexName, MARK_SLOT_SIZE, needsJournal, showsEnd, TEMPORARY_SUFFIX,
-} from './head.ts';
-import type { LogEnd } from './head.ts';
+} from '../head.ts';
+import type { LogEnd } from '../head.ts';
 import { listSegments, noSegment, readHeads, unknownEnd } from './heads-read.ts';
 import type { ReadSegment } from './heads-read.ts';
-import { addEntry, buildIndex, roomAndTurn, StoredPlaces } from './index-build.ts';
-import type { LogOptions } from './log-options.ts';
-import { Scan } from './scan.ts';
-import type { BatchVisitor } from './scan.ts';
-import type { Segment } from './segment.ts';
-import { storeAgain } from './segment-writer.ts';
-import { walkDurable } from './walk.ts';
-import { replayLate } from './write-journal/replay.ts';
+import { addEntry, buildIndex, roomAndTurn, StoredPlaces } from '../index-build.ts';
+import type { LogOptions } from '../log-options.ts';
+import { Scan } from '../scan.ts';
+import type { BatchVisitor } from '../scan.ts';
+import type { Segment } from '../segment.ts';
+import { storeAgain } from '../segment-writer.ts';
+import { walkDurable } from '../walk.ts';
+import { replayLate } from '../write-journal/replay.ts';
 
 export interface RecoveryOptions {
   readonly options: LogOptions;

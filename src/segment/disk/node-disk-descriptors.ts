@@ -3,7 +3,7 @@
 // folder, a new segment). Without the wait, a log would fail an append and have to be truncated.
 //
 // Invariant: every file that is open or being opened is counted once.
-import { DiskError } from '../index/disk.ts';
+import { DiskError } from '../../index/disk.ts';
 
 /** How long an opening waits before it fails with EMFILE. */
 const PATIENCE_MS = 2_000;

@@ -1,19 +1,19 @@
 // Finding damage early, and repairing it. Scrubber reads sealed segments slowly again, so that damage is found while
 // another replica still has a good copy. repairSegment writes damaged entries again from such a copy. For operators,
 // offline: mendHeads writes damaged heads again, acceptLoss gives up what cannot be recovered.
-import type { Disk, DiskFile } from '../index/disk.ts';
-import * as batch from '../wire/batch.ts';
-import { BATCH_HEADER_SIZE, NONE } from '../wire/limits.ts';
-import { DamageError } from './damage.ts';
-import type { DamageRange } from './damage.ts';
-import { encodeHead, MARK_POSITIONS, MARK_SLOT_SIZE, SEGMENT_HEAD_SIZE, showsEnd } from './head.ts';
-import type { SegmentHead } from './head.ts';
+import type { Disk, DiskFile } from '../../index/disk.ts';
+import * as batch from '../../wire/batch.ts';
+import { BATCH_HEADER_SIZE, NONE } from '../../wire/limits.ts';
+import { DamageError } from '../damage.ts';
+import type { DamageRange } from '../damage.ts';
+import { encodeHead, MARK_POSITIONS, MARK_SLOT_SIZE, SEGMENT_HEAD_SIZE, showsEnd } from '../head.ts';
+import type { SegmentHead } from '../head.ts';
 import { listSegments, readHeads, unknownEnd } from './heads-read.ts';
-import type { SegmentList } from './list.ts';
-import type { Reader } from './reader.ts';
-import { Scan } from './scan.ts';
-import { SegmentState } from './segment.ts';
-import type { Segment } from './segment.ts';
+import type { SegmentList } from '../list.ts';
+import type { Reader } from '../reader.ts';
+import { Scan } from '../scan.ts';
+import { SegmentState } from '../segment.ts';
+import type { Segment } from '../segment.ts';
 
 /** Bytes per read of a scrub: large enough to be cheap, small enough not to delay other reads. */
 const READ_SIZE = 256 * 1024;

@@ -8,9 +8,9 @@
 // at unmapped memory.
 import * as fs from 'node:fs';
 import { constants } from 'node:os';
-import { DiskError } from '../index/disk.ts';
-import type { Mapping } from '../index/disk.ts';
-import { assert } from '../wire/assert.ts';
+import { DiskError } from '../../index/disk.ts';
+import type { Mapping } from '../../index/disk.ts';
+import { assert } from '../../wire/assert.ts';
 
 /** The part of node:ffi that is used. It is declared here because older @types/node do not have it. */
 interface Ffi {

@@ -5,9 +5,9 @@
 // file), and never while a part of the file is mapped.
 import * as fs from 'node:fs';
 import { join } from 'node:path';
-import { checkDiskPath, DiskError, WRITE_NOW_SIZE_MAX } from '../index/disk.ts';
-import type { Disk, DiskFile, DiskSpace, Mapping } from '../index/disk.ts';
-import { assert } from '../wire/assert.ts';
+import { checkDiskPath, DiskError, WRITE_NOW_SIZE_MAX } from '../../index/disk.ts';
+import type { Disk, DiskFile, DiskSpace, Mapping } from '../../index/disk.ts';
+import { assert } from '../../wire/assert.ts';
 import { Descriptors } from './node-disk-descriptors.ts';
 import { diskError, loadMmap, MirrorMapping, mmapIsSafeOn, MmapMapping, writeSyncWhole } from './node-disk-map.ts';
 import type { Mmap, NodeMapping } from './node-disk-map.ts';

@@ -3,21 +3,21 @@
 // directory. The active segment's index is not checked, because every start builds it again.
 //
 // Invariant: a report without findings means that every byte below the durable mark was read and is valid.
-import type { Disk, DiskFile } from '../index/disk.ts';
-import { IndexDamageError } from '../index/offset-index.ts';
-import type { OffsetIndex } from '../index/offset-index.ts';
-import { appendTime, baseOffset, batchCount, isControl } from '../wire/batch.ts';
-import { NONE } from '../wire/limits.ts';
-import { DamageError } from './damage.ts';
-import type { DamageRange } from './damage.ts';
-import { endBefore, LogEnd, SEGMENT_HEAD_SIZE, showsEnd } from './head.ts';
+import type { Disk, DiskFile } from '../../index/disk.ts';
+import { IndexDamageError } from '../../index/offset-index.ts';
+import type { OffsetIndex } from '../../index/offset-index.ts';
+import { appendTime, baseOffset, batchCount, isControl } from '../../wire/batch.ts';
+import { NONE } from '../../wire/limits.ts';
+import { DamageError } from '../damage.ts';
+import type { DamageRange } from '../damage.ts';
+import { endBefore, LogEnd, SEGMENT_HEAD_SIZE, showsEnd } from '../head.ts';
 import { listSegments, noSegment, readHeads, unknownEnd } from './heads-read.ts';
 import type { ReadSegment } from './heads-read.ts';
-import { buildIndex, openStoredIndex, StoredPlaces } from './index-build.ts';
-import { Scan } from './scan.ts';
-import type { BatchVisitor } from './scan.ts';
-import type { Segment } from './segment.ts';
-import { walkDurable } from './walk.ts';
+import { buildIndex, openStoredIndex, StoredPlaces } from '../index-build.ts';
+import { Scan } from '../scan.ts';
+import type { BatchVisitor } from '../scan.ts';
+import type { Segment } from '../segment.ts';
+import { walkDurable } from '../walk.ts';
 
 /** An index file that does not agree with its segment. No record is lost by that. */
 export interface IndexFinding {

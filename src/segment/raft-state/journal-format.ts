@@ -18,9 +18,9 @@
 // .b; a rewrite replaces .a, then .b, before any record is added.
 // Invariant: a replica's state is never taken from an older record if a newer one may have been acknowledged. If
 // that cannot be excluded, the replica is lost.
-import { assert } from '../wire/assert.ts';
-import { readU64, writeU64 } from '../wire/bytes.ts';
-import { crc32 } from '../wire/checksum.ts';
+import { assert } from '../../wire/assert.ts';
+import { readU64, writeU64 } from '../../wire/bytes.ts';
+import { crc32 } from '../../wire/checksum.ts';
 
 export const RECORD_SIZE = 64;
 const VERSION = 1;

@@ -5,8 +5,8 @@
 // Invariant: a sync resolves only if the directory was ours after all data that it covers was written. So the next
 // owner finds everything that was acknowledged.
 import { setTimeout as sleep } from 'node:timers/promises';
-import { DiskError } from '../index/disk.ts';
-import type { Disk, DiskFile, Mapping } from '../index/disk.ts';
+import { DiskError } from '../../index/disk.ts';
+import type { Disk, DiskFile, Mapping } from '../../index/disk.ts';
 import type { DirectoryLock } from './lock.ts';
 
 export interface Ownership {
