@@ -50,7 +50,8 @@ export const AREAS = {
     steps: ['chaos'],
   },
   replica: {
-    sources: ['src/replica/', 'src/serve/'],
+    // Without its slash, the second entry also covers the subfolders that belong to features.
+    sources: ['src/replica/', 'src/replica/modules', 'src/serve/'],
     tests: ['test/replica/', 'test/serve/'],
     slow: [
       'test/replica/clock',
@@ -65,13 +66,7 @@ export const AREAS = {
     steps: ['conformance', 'crash'],
   },
   kafka: {
-    sources: [
-      'src/kafka/',
-      'src/memory-gate/',
-      'src/wiring/kafka.ts',
-      'src/replica/modules/kafka-producers.ts',
-      'src/replica/modules/kafka-topic.ts',
-    ],
+    sources: ['src/kafka/', 'src/memory-gate/', 'src/wiring/kafka.ts', 'src/replica/modules/kafka/'],
     tests: ['test/kafka/', 'test/external/kafka/', 'test/sim/kafka/'],
     long: ['test/kafka/requests/layouts', 'test/memory/kafka', 'test/sim/kafka-cuts'],
     needs: ['go', 'javac', 'mvn', 'kcat', 'kafka_long'],
@@ -92,7 +87,7 @@ export const AREAS = {
     steps: ['kafka-clients'],
   },
   'kafka-faults': {
-    sources: ['src/kafka/', 'src/wiring/kafka.ts', 'src/replica/modules/kafka-producers.ts'],
+    sources: ['src/kafka/', 'src/wiring/kafka.ts', 'src/replica/modules/kafka/kafka-producers.ts'],
     tests: ['test/external/kafka/faults/', 'test/external/kafka/pipelines/'],
     long: [
       'test/external/kafka/faults/commits',
@@ -127,8 +122,7 @@ export const AREAS = {
   idempotency: {
     sources: [
       'src/replica/idempotency.ts',
-      'src/replica/modules/key-rows.ts',
-      'src/replica/modules/keys.ts',
+      'src/replica/modules/idempotency/',
       'src/serve/idempotency.ts',
       'src/wire/idempotency.ts',
       'src/wire/operations/idempotency.ts',
@@ -286,8 +280,7 @@ export const AREAS = {
     sources: [
       'src/features/groups/',
       'src/features/dead-letters/',
-      'src/replica/modules/group',
-      'src/replica/modules/outcome',
+      'src/replica/modules/groups/',
       'src/wire/groups/',
       'src/wire/operations/groups.ts',
       'src/wire/operations/outcomes.ts',
@@ -348,7 +341,7 @@ export const AREAS = {
       'src/cli/forwards/',
       'src/client/forwards/',
       'src/http/forwards/',
-      'src/replica/modules/forward',
+      'src/replica/modules/forwards/',
       'src/wire/forwards/',
       'src/wire/operations/forwards.ts',
     ],
@@ -377,7 +370,7 @@ export const AREAS = {
       'src/cli/schedules/',
       'src/client/schedules/',
       'src/http/schedules/',
-      'src/replica/modules/schedule',
+      'src/replica/modules/schedules/',
       'src/wire/schedules/',
       'src/wire/operations/schedules.ts',
     ],
@@ -400,7 +393,7 @@ export const AREAS = {
       'src/cli/cron/',
       'src/client/cron/',
       'src/http/cron/',
-      'src/replica/modules/crons.ts',
+      'src/replica/modules/schedules/crons.ts',
       'src/wire/schedules/cron.ts',
       'src/wire/schedules/described-cron.ts',
       'src/wire/operations/cron.ts',
@@ -414,8 +407,7 @@ export const AREAS = {
   compaction: {
     sources: [
       'src/features/compaction/',
-      'src/replica/modules/compaction.ts',
-      'src/replica/modules/compaction-tail.ts',
+      'src/replica/modules/compaction/',
       'src/replica/tombstone-room.ts',
       'src/wire/operations/compaction.ts',
     ],

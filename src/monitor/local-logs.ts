@@ -2,7 +2,7 @@
 import type { Node } from '../node/node.ts';
 import type { LogSlot } from '../node/opener.ts';
 import type { OvertakenPosition } from '../page/sight.ts';
-import { isCompacted } from '../replica/modules/compaction.ts';
+import { isCompacted } from '../replica/modules/compaction/compaction.ts';
 import { furthestBehind, readerLags } from '../replica/read.ts';
 import type { ReaderLag } from '../replica/read.ts';
 import { ErrorCode } from '../wire/errors.ts';

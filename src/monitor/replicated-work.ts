@@ -2,8 +2,8 @@
 // leader that could report their statistics.
 import { statsOf } from '../features/cron/stats.ts';
 import type { Node } from '../node/node.ts';
-import { CRONS } from '../replica/modules/crons.ts';
-import { GROUPS } from '../replica/modules/groups.ts';
+import { CRONS } from '../replica/modules/schedules/crons.ts';
+import { GROUPS } from '../replica/modules/groups/groups.ts';
 import type { ReplicatedWork } from './remote.ts';
 
 export function replicatedWork(node: Node, log: string): ReplicatedWork {

@@ -4,8 +4,8 @@
 // Invariant: a log never ends too early. Where a time is uncertain, because of a restart or a wrong clock, it counts
 // from later on. Only the replica that can commit the end decides.
 import { DiskError } from '../index/disk.ts';
-import { GROUPS } from '../replica/modules/groups.ts';
-import { SENDERS } from '../replica/modules/senders.ts';
+import { GROUPS } from '../replica/modules/groups/groups.ts';
+import { SENDERS } from '../replica/modules/forwards/senders.ts';
 import type { LogReplica } from '../replica/replica.ts';
 import { propertiesOf } from '../replica/streams.ts';
 import { NONE } from '../wire/limits.ts';

@@ -1,7 +1,7 @@
 // Tracks the senders of the logs that have a replica on this node, for status and metrics. A hub whose
 // senders are all silent is idle, so this must also cover logs that are closed or have not been used since
 // startup.
-import { SENDERS, type SenderRow, type SenderTable } from '../replica/modules/senders.ts';
+import { SENDERS, type SenderRow, type SenderTable } from '../replica/modules/forwards/senders.ts';
 import type { LogReplica } from '../replica/replica.ts';
 import type { LeaderService } from './leader-work.ts';
 import type { Node } from './node.ts';

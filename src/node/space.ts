@@ -9,7 +9,7 @@ import { DiskError, isShortage, unlinkIfThere } from '../index/disk.ts';
 import type { Disk } from '../index/disk.ts';
 import { RoomFor } from '../replica/context.ts';
 import type { Room } from '../replica/context.ts';
-import { COMPACTED_SEGMENT_BYTES_MAX } from '../replica/modules/compaction.ts';
+import { COMPACTED_SEGMENT_BYTES_MAX } from '../replica/modules/compaction/compaction.ts';
 import type { LogDescriptor } from '../replica/settings.ts';
 import { explainCode } from '../segment/damage.ts';
 

@@ -6,10 +6,10 @@
 import { batchCount } from '../wire/batch.ts';
 import { IDEMPOTENCY_KEYS_MAX, KEY_WINDOW_MS_DEFAULT } from '../wire/idempotency.ts';
 import { RoomFor } from './context.ts';
-import type { FirstAnswer, StoredKey } from './modules/key-rows.ts';
-import { rowOf } from './modules/key-rows.ts';
-import type { KeyChange, KeyTable } from './modules/keys.ts';
-import { KEYS } from './modules/keys.ts';
+import type { FirstAnswer, StoredKey } from './modules/idempotency/key-rows.ts';
+import { rowOf } from './modules/idempotency/key-rows.ts';
+import type { KeyChange, KeyTable } from './modules/idempotency/keys.ts';
+import { KEYS } from './modules/idempotency/keys.ts';
 import type { LogReplica } from './replica.ts';
 
 /** The disk space needed for the entry of one change. */

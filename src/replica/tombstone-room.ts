@@ -7,7 +7,7 @@ import { Compression } from '../wire/ops.ts';
 import { RecordReader } from '../wire/record.ts';
 import { admitsRecords, BUDGET_SEGMENTS, isAtBudget } from './budget.ts';
 import { RoomFor } from './context.ts';
-import { COMPACTED_SEGMENT_BYTES_MAX, COMPACTION } from './modules/compaction.ts';
+import { COMPACTED_SEGMENT_BYTES_MAX, COMPACTION } from './modules/compaction/compaction.ts';
 import type { LogReplica } from './replica.ts';
 
 /** The smallest size at which each open log was found to be at its budget. */

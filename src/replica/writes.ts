@@ -20,7 +20,7 @@ import type { AlterBufferRequest, AppendStreamRequest } from '../wire/streams/st
 import { RoomFor } from './context.ts';
 import { ControlType } from './control.ts';
 import { judgeFence, judgeInitProducer, judgePutPosition, judgeTrim, Judgment, refusalOptions } from './judge.ts';
-import { isCompacted } from './modules/compaction.ts';
+import { isCompacted } from './modules/compaction/compaction.ts';
 import type { PendingRing } from './pending.ts';
 import { indexToRead, lostBelow } from './read.ts';
 import type { LogReplica } from './replica.ts';

@@ -3,7 +3,7 @@
 import { DiskError, isShortage } from '../index/disk.ts';
 import type { DeletedLog, LogFacts, Place } from '../node/directory.ts';
 import { RoomFor } from '../replica/context.ts';
-import { notWhileCompacted } from '../replica/modules/compaction.ts';
+import { notWhileCompacted } from '../replica/modules/compaction/compaction.ts';
 import { hasKeyIndex } from '../replica/modules/key-index.ts';
 import { isFault, replicationOf, settingsFromWish } from '../replica/settings.ts';
 import type { LogFigures, SettingsChange } from '../replica/settings.ts';

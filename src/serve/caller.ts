@@ -8,9 +8,9 @@
 import { hasVersion } from '../node/active-version.ts';
 import { topicRoleOf } from '../node/topics.ts';
 import { keyWindowOf } from '../replica/idempotency.ts';
-import { COMPACTION, notWhileCompacted } from '../replica/modules/compaction.ts';
+import { COMPACTION, notWhileCompacted } from '../replica/modules/compaction/compaction.ts';
 import { hasKeyIndex } from '../replica/modules/key-index.ts';
-import { KEYS } from '../replica/modules/keys.ts';
+import { KEYS } from '../replica/modules/idempotency/keys.ts';
 import { GROUP_POSITION_PREFIX } from '../replica/modules/readers.ts';
 import { propertiesOf } from '../replica/streams.ts';
 import type { LogReplica } from '../replica/replica.ts';

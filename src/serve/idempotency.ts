@@ -8,8 +8,8 @@ import { requireRoom, requireValidBatch, requireWritable, writeError } from '../
 import { RoomFor } from '../replica/context.ts';
 import type { KeyOfRequest } from '../replica/idempotency.ts';
 import { appendWithKey, findKey, KEY_ENTRY_SIZE, stageKeyWindow, sweepKeys } from '../replica/idempotency.ts';
-import type { FirstAnswer } from '../replica/modules/key-rows.ts';
-import { KEYS } from '../replica/modules/keys.ts';
+import type { FirstAnswer } from '../replica/modules/idempotency/key-rows.ts';
+import { KEYS } from '../replica/modules/idempotency/keys.ts';
 import type { LogReplica } from '../replica/replica.ts';
 import { ErrorCode } from '../wire/errors.ts';
 import type { AppendEachOnceResponse, KeyedBatch, KeyedReceipt } from '../wire/idempotency.ts';

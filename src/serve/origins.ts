@@ -6,8 +6,8 @@
 import { requireFsync, requireWritable, stateError, writeError } from '../replica/admission.ts';
 import { admitsBatch } from '../replica/tombstone-room.ts';
 import { RoomFor } from '../replica/context.ts';
-import { isCompacted, notWhileCompacted } from '../replica/modules/compaction.ts';
-import { ORIGINS, ownCopy, sourceOf } from '../replica/modules/origins.ts';
+import { isCompacted, notWhileCompacted } from '../replica/modules/compaction/compaction.ts';
+import { ORIGINS, ownCopy, sourceOf } from '../replica/modules/forwards/origins.ts';
 import type { LogReplica } from '../replica/replica.ts';
 import { checkClientBatch } from '../wire/batch.ts';
 import { letterSizeMax, SHARING_CHECK } from '../wire/dead-letter.ts';

@@ -2,8 +2,8 @@
 // forget them.
 import { clientRows } from '../node/sender-watch.ts';
 import { RoomFor } from '../replica/context.ts';
-import { ORIGINS } from '../replica/modules/origins.ts';
-import { SENDERS, type SenderRow } from '../replica/modules/senders.ts';
+import { ORIGINS } from '../replica/modules/forwards/origins.ts';
+import { SENDERS, type SenderRow } from '../replica/modules/forwards/senders.ts';
 import type { LogReplica } from '../replica/replica.ts';
 import { requireWritable, writeError } from '../replica/admission.ts';
 import { ErrorCode } from '../wire/errors.ts';

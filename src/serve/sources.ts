@@ -4,9 +4,9 @@
 // Results have no such offsets, so their source always counts, whatever groups the results log has.
 //
 // Invariant: a source's end is stored no later than its dead letters, so no reader sees them without the check.
-import { GROUPS } from '../replica/modules/groups.ts';
+import { GROUPS } from '../replica/modules/groups/groups.ts';
 import { KEY_INDEX } from '../replica/modules/key-index.ts';
-import { ORIGINS, sourceOf, untilOrigin } from '../replica/modules/origins.ts';
+import { ORIGINS, sourceOf, untilOrigin } from '../replica/modules/forwards/origins.ts';
 import type { ModuleStates } from '../replica/modules/states.ts';
 import type { LogReplica } from '../replica/replica.ts';
 import { batchCount } from '../wire/batch.ts';

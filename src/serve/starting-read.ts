@@ -5,7 +5,7 @@
 // Invariants: a read is in exactly one place at a time (judged now, waiting at the log, postponed at the client,
 // reading, done), and keeps its log open until it is done. It gets on even if only one sealed segment may be open: it
 // uses a segment as soon as that is opened, and does not repeat the steps that needed another.
-import { COMPACTION } from '../replica/modules/compaction.ts';
+import { COMPACTION } from '../replica/modules/compaction/compaction.ts';
 import { isBeyondEnd, judgeStart, readErrorOptions, specOf, startOf } from '../replica/read.ts';
 import type { LogWait, ReadSpec } from '../replica/read.ts';
 import type { LogReplica } from '../replica/replica.ts';

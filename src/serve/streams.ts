@@ -3,7 +3,7 @@
 // are not copied while a log is being opened.
 import { partitionOfLog } from '../node/topics.ts';
 import { keyWindowOf } from '../replica/idempotency.ts';
-import { COMPACTION, isCompacted, notWhileCompacted } from '../replica/modules/compaction.ts';
+import { COMPACTION, isCompacted, notWhileCompacted } from '../replica/modules/compaction/compaction.ts';
 import { hasKeyIndex } from '../replica/modules/key-index.ts';
 import type { LogReplica } from '../replica/replica.ts';
 import { propertiesOf } from '../replica/streams.ts';

@@ -1,6 +1,6 @@
 // The requests that write, except PRODUCE: INIT_PRODUCER, FENCE, TRIM and PUT_POSITION. Each is parsed here and handed
 // to its log (replica/writes.ts).
-import { isCompacted, notWhileCompacted } from '../replica/modules/compaction.ts';
+import { isCompacted, notWhileCompacted } from '../replica/modules/compaction/compaction.ts';
 import type { LogReplica } from '../replica/replica.ts';
 import { ColdError } from '../segment/lookup.ts';
 import { fenceRequest, initProducerRequest, putPositionRequest, trimRequest } from '../wire/messages.ts';

@@ -1,8 +1,8 @@
 // Origin cursors and groups: whole stories of requests, time and crashes, and their bytes on disk.
 import { StateError } from '../../src/replica/control.ts';
-import { FORWARDS } from '../../src/replica/modules/forwards.ts';
-import { GROUPS } from '../../src/replica/modules/groups.ts';
-import { ORIGINS } from '../../src/replica/modules/origins.ts';
+import { FORWARDS } from '../../src/replica/modules/forwards/forwards.ts';
+import { GROUPS } from '../../src/replica/modules/groups/groups.ts';
+import { ORIGINS } from '../../src/replica/modules/forwards/origins.ts';
 import { ModuleStates } from '../../src/replica/modules/states.ts';
 import { buildBatch } from '../../src/wire/batch.ts';
 import { Reader } from '../../src/wire/bytes.ts';

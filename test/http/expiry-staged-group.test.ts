@@ -3,7 +3,7 @@ import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { Ages } from '../../src/node/ages.ts';
 import { Expiry } from '../../src/node/expiry.ts';
-import { GROUPS } from '../../src/replica/modules/groups.ts';
+import { GROUPS } from '../../src/replica/modules/groups/groups.ts';
 import { NONE } from '../../src/wire/limits.ts';
 
 const test = suite('http/expiry-staged-group');

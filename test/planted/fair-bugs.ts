@@ -1,7 +1,7 @@
 // Planted bugs against fair groups and limits per key. The simulations of `--fair` must find every one.
 import type { Patch } from './plant.ts';
 
-const ROWS = 'src/replica/modules/group-rows.ts';
+const ROWS = 'src/replica/modules/groups/group-rows.ts';
 const LANES = 'src/features/groups/lanes/lanes.ts';
 
 export const fairBugs: readonly Patch[] = [
@@ -22,7 +22,7 @@ export const fairBugs: readonly Patch[] = [
     replace: "MUT('skipped-job-dropped-as-read') ? Infinity : this.skipped.firstFrom(0)",
   },
   {
-    file: 'src/replica/modules/group-snapshot.ts',
+    file: 'src/replica/modules/groups/group-snapshot.ts',
     find: 'group.skipped.write(w);',
     replace:
       "(MUT('skipped-jobs-not-in-snapshot') ? new group.skipped.constructor() : group.skipped).write(w);",

@@ -26,34 +26,34 @@ export const groupBugs: readonly Patch[] = [
       "this.#writeAtMs = nowMs + WRITE_AGAIN_MS; if (MUT('row-goes-without-its-letter') && this.mayStage) this.#schedule.lettersWritten(1, 0);",
   },
   {
-    file: 'src/replica/modules/groups.ts',
+    file: 'src/replica/modules/groups/groups.ts',
     find: 'Math.min(lowest, group.lowestOffset)',
     replace: "Math.min(lowest, MUT('open-records-dropped-as-read') ? group.next : group.lowestOffset)",
   },
   {
-    file: 'src/replica/modules/group-snapshot.ts',
+    file: 'src/replica/modules/groups/group-snapshot.ts',
     find: 'for (const row of group.rows()) rowCodec.write(w, row);',
     replace:
       "for (const row of group.rows()) rowCodec.write(w, MUT('attempts-not-stored') && row.attempts > 1 ? new Proxy(row, { get: (_, field) => (field === 'attempts' ? 1 : row[field]) }) : row);",
   },
   {
-    file: 'src/replica/modules/group-rows.ts',
+    file: 'src/replica/modules/groups/group-rows.ts',
     find: 'if (row.state === RowState.HELD) { row.ending = Ending.CANCELED;',
     replace:
       "if (row.state === RowState.HELD && !MUT('canceled-job-frees-its-key')) { row.ending = Ending.CANCELED;",
   },
   {
-    file: 'src/replica/modules/group-rows.ts',
+    file: 'src/replica/modules/groups/group-rows.ts',
     find: 'if (!this.#passCanceled(this.next))',
     replace: "if (!this.#passCanceled(this.next) || MUT('canceled-job-is-reached'))",
   },
   {
-    file: 'src/replica/modules/group-rows.ts',
+    file: 'src/replica/modules/groups/group-rows.ts',
     find: 'const isKept = keepsHeldKeys &&',
     replace: "const isKept = !MUT('trim-frees-held-key') && keepsHeldKeys &&",
   },
   {
-    file: 'src/replica/modules/group-rows.ts',
+    file: 'src/replica/modules/groups/group-rows.ts',
     find: 'this.config = config; } open(',
     replace:
       "this.config = config; if (MUT('alter-forgets-attempts')) for (const row of this.rows()) row.attempts = Math.min(row.attempts, 1); } open(",
@@ -82,7 +82,7 @@ export const groupBugs: readonly Patch[] = [
     replace: "return letters.outOfTurn.has(number) && !MUT('letter-handled-twice') ?",
   },
   {
-    file: 'src/replica/modules/group-letters.ts',
+    file: 'src/replica/modules/groups/group-letters.ts',
     find: 'for (const number of outOfTurn) this.outOfTurn.add(number);',
     replace:
       "if (!MUT('handled-letters-not-stored')) for (const number of outOfTurn) this.outOfTurn.add(number);",

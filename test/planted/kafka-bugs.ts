@@ -71,7 +71,7 @@ export const kafkaBugs: readonly Patch[] = [
     replace: "if (needsSync && !MUT('kafka-cursor-not-synced') &&",
   },
   {
-    file: 'src/replica/modules/kafka-producers.ts',
+    file: 'src/replica/modules/kafka/kafka-producers.ts',
     find: 'const rows = [',
     replace: "const rows = MUT('kafka-cursors-not-in-snapshot') ? [] : [",
   },

@@ -9,7 +9,7 @@ export const keyBugs: readonly Patch[] = [
       "MUT('uncommitted-key-not-seen') ? replica.state.modules.of(KEYS) : replica.modules.view(KEYS); const found",
   },
   {
-    file: 'src/replica/modules/keys.ts',
+    file: 'src/replica/modules/idempotency/keys.ts',
     find: 'this.rows.write(w);',
     replace: "(MUT('keys-not-in-snapshot') ? new KeyRows() : this.rows).write(w);",
   },

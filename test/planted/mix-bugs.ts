@@ -39,7 +39,7 @@ export const mixBugs: readonly Patch[] = [
     replace: "leader.nowMs + (MUT('result-dropped-after-4-s') ? 4_000 : WRITE_MS_MAX);",
   },
   {
-    file: 'src/replica/modules/group-rows.ts',
+    file: 'src/replica/modules/groups/group-rows.ts',
     find: 'voids.add({ offset,',
     replace: "if (!MUT('earlier-result-not-voided')) voids.add({ offset,",
   },

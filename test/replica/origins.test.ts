@@ -1,7 +1,7 @@
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { ControlType, encodeControl } from '../../src/replica/control.ts';
-import { ORIGINS, OriginTable } from '../../src/replica/modules/origins.ts';
+import { ORIGINS, OriginTable } from '../../src/replica/modules/forwards/origins.ts';
 import { decodeSnapshot, encodeSnapshot } from '../../src/replica/snapshot.ts';
 import { ReplicaState } from '../../src/replica/state.ts';
 import { buildControlBatch, linkedCopy, stampBatch } from '../../src/wire/batch.ts';

@@ -1,7 +1,7 @@
 // A log knows who moved each origin cursor last, and when. On simulated nodes and time.
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
-import { SENDERS } from '../../src/replica/modules/senders.ts';
+import { SENDERS } from '../../src/replica/modules/forwards/senders.ts';
 import { Reader, Writer } from '../../src/wire/bytes.ts';
 import { NONE } from '../../src/wire/limits.ts';
 import { ORIGINS_MAX } from '../../src/wire/forwards/origin.ts';

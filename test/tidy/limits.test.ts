@@ -118,7 +118,7 @@ const CONSTANTS = [
   ['Pause between attempts', 'features/forwards/retries.ts', 'PAUSE_MS_MAX'],
   ['Pauses that `forward wait`', 'features/forwards/retries.ts', 'CUT_EVERY_MS'],
   ['`Retry-After` of an endpoint', 'features/forwards/retries.ts', 'RETRY_AFTER_MS_MAX'],
-  ['Former origins', 'replica/modules/forwards.ts', 'FORMER_ORIGINS_MAX'],
+  ['Former origins', 'replica/modules/forwards/forwards.ts', 'FORMER_ORIGINS_MAX'],
   ['Idempotency keys of a log', 'wire/idempotency.ts', 'IDEMPOTENCY_KEYS_MAX'],
   ['Idempotency key, size', 'wire/idempotency.ts', 'IDEMPOTENCY_KEY_SIZE_MAX'],
   ['Origins of a log', 'wire/forwards/origin.ts', 'ORIGINS_MAX'],

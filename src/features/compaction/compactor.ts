@@ -6,7 +6,7 @@
 import { DiskError } from '../../index/disk.ts';
 import type { LeaderTask } from '../../node/leader-work.ts';
 import { isAtBudget } from '../../replica/budget.ts';
-import { COMPACTION, type Compaction, compactionOf } from '../../replica/modules/compaction.ts';
+import { COMPACTION, type Compaction, compactionOf } from '../../replica/modules/compaction/compaction.ts';
 import { indexToRead } from '../../replica/read.ts';
 import type { LogReplica } from '../../replica/replica.ts';
 import { DamageError, messageOf } from '../../segment/damage.ts';

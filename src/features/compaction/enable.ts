@@ -3,9 +3,9 @@
 // Invariants: compaction is staged in the same turn in which the log was found to have nothing that would act on
 // copies or lose keys. The retention time changes only after compaction is committed.
 import { requireWritable } from '../../replica/admission.ts';
-import { COMPACTION, isCompacted } from '../../replica/modules/compaction.ts';
+import { COMPACTION, isCompacted } from '../../replica/modules/compaction/compaction.ts';
 import { hasKeyIndex, KEY_INDEX } from '../../replica/modules/key-index.ts';
-import { ORIGINS } from '../../replica/modules/origins.ts';
+import { ORIGINS } from '../../replica/modules/forwards/origins.ts';
 import { moduleReaders } from '../../replica/modules/readers.ts';
 import type { LogReplica } from '../../replica/replica.ts';
 import { Errand } from '../../serve/client.ts';

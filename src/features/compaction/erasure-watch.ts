@@ -1,7 +1,7 @@
 // On a log's leader, follows each erasure until every replica has its trims, and names the nodes that miss
 // the deadline.
 // The result is replicated, so every replica reports it, and an election does not forget it.
-import { COMPACTION, compactionOf } from '../../replica/modules/compaction.ts';
+import { COMPACTION, compactionOf } from '../../replica/modules/compaction/compaction.ts';
 import type { LogReplica } from '../../replica/replica.ts';
 import { erasureDeadlineMs, unconfirmedAfterReplication } from './policy.ts';
 

@@ -1,6 +1,6 @@
 // The rules of compaction, as functions of the replicated state: when the leader counts a log's keys, when it runs a
 // pass, and when an erasure is complete or overdue.
-import type { Compaction } from '../../replica/modules/compaction.ts';
+import type { Compaction } from '../../replica/modules/compaction/compaction.ts';
 
 /** A count that only refreshes the statistics runs at most this often, and reads this much per ms on average. */
 const COUNT_EVERY_MS_MIN = 10_000;

@@ -1,8 +1,8 @@
 // What each replica of a compacted log does on its own: it checks that its files with erased values are deleted in
 // time, and keeps the log's statistics, which stay available while the log is closed.
 import type { NodeContext } from '../../node/context.ts';
-import { type Compaction, compactionOf } from '../../replica/modules/compaction.ts';
-import { COMPACTION_TAIL, type Tail } from '../../replica/modules/compaction-tail.ts';
+import { type Compaction, compactionOf } from '../../replica/modules/compaction/compaction.ts';
+import { COMPACTION_TAIL, type Tail } from '../../replica/modules/compaction/compaction-tail.ts';
 import { currentOf } from '../../replica/modules/whole-state.ts';
 import type { LogReplica } from '../../replica/replica.ts';
 import { erasureDeadlineMs, isPassDue } from './policy.ts';

@@ -2,7 +2,7 @@
 //
 // Invariant: every method that waits throws InterruptedError afterwards unless this node still leads the log in the
 // same term. What a step has learned about uncommitted records holds only within that term.
-import { COMPACTION, type Compaction, compactionOf } from '../../replica/modules/compaction.ts';
+import { COMPACTION, type Compaction, compactionOf } from '../../replica/modules/compaction/compaction.ts';
 import type { LogReplica } from '../../replica/replica.ts';
 import { Latch } from '../../segment/gates.ts';
 import { ProtocolError } from '../../wire/errors.ts';

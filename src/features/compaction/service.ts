@@ -3,7 +3,7 @@
 import type { LeaderService, LeaderTask } from '../../node/leader-work.ts';
 import type { Node } from '../../node/node.ts';
 import type { LogSlot } from '../../node/opener.ts';
-import { COMPACTION } from '../../replica/modules/compaction.ts';
+import { COMPACTION } from '../../replica/modules/compaction/compaction.ts';
 import type { LogReplica } from '../../replica/replica.ts';
 import { handler, type RequestFor } from '../../serve/request.ts';
 import type { NodeService } from '../../serve/service.ts';

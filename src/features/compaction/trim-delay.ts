@@ -1,8 +1,8 @@
 // Delays the trims of a pass on a topic that was compacted through Kafka's protocol. A stream processor restores its
 // state up to an end offset that it has fetched first. If a pass copied and trimmed meanwhile, it would get neither the
 // originals nor their copies. Such a pass therefore copies first, and trims only after the restores have had time.
-import type { Compaction } from '../../replica/modules/compaction.ts';
-import { KAFKA_TOPIC_MARK } from '../../replica/modules/kafka-topic.ts';
+import type { Compaction } from '../../replica/modules/compaction/compaction.ts';
+import { KAFKA_TOPIC_MARK } from '../../replica/modules/kafka/kafka-topic.ts';
 import type { LogReplica } from '../../replica/replica.ts';
 
 /** An erasure can need two passes, and has three eighths of the retention time to spare. */

@@ -6,7 +6,12 @@ import { dueAppendTime } from '../../node/due-append-time.ts';
 import type { LeaderTask } from '../../node/leader-work.ts';
 import { writeError } from '../../replica/admission.ts';
 import { admitsRecords } from '../../replica/budget.ts';
-import { CRONS, CronChangeType, type CronProgress, type CronRow } from '../../replica/modules/crons.ts';
+import {
+  CRONS,
+  CronChangeType,
+  type CronProgress,
+  type CronRow,
+} from '../../replica/modules/schedules/crons.ts';
 import type { LogReplica } from '../../replica/replica.ts';
 import { ErrorCode, FieldError } from '../../wire/errors.ts';
 import { batchOf, dueRunOf, planFrom, progressOf } from './runs.ts';

@@ -3,9 +3,14 @@ import { TASKS_VERSION } from '../../node/active-version.ts';
 import { dueAppendTime } from '../../node/due-append-time.ts';
 import { requireFsync, requireRoom, requireWritable, writeError } from '../../replica/admission.ts';
 import { RoomFor } from '../../replica/context.ts';
-import { CRONS, CronChangeType, type CronProgress, type CronRow } from '../../replica/modules/crons.ts';
-import { GROUPS } from '../../replica/modules/groups.ts';
-import { ownCopy } from '../../replica/modules/origins.ts';
+import {
+  CRONS,
+  CronChangeType,
+  type CronProgress,
+  type CronRow,
+} from '../../replica/modules/schedules/crons.ts';
+import { GROUPS } from '../../replica/modules/groups/groups.ts';
+import { ownCopy } from '../../replica/modules/forwards/origins.ts';
 import type { LogReplica } from '../../replica/replica.ts';
 import { checkRecords } from '../../wire/batch.ts';
 import { Writer } from '../../wire/bytes.ts';

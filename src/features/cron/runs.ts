@@ -1,8 +1,8 @@
 // The rules for one cron: what happens when it is due, and how its progress changes. All functions are pure.
 //
 // Invariant: each due time up to `plannedAt` is counted exactly once, in `runs`, `missed` or `skipped`.
-import type { CronProgress, CronRow } from '../../replica/modules/crons.ts';
-import type { GroupRows } from '../../replica/modules/group-rows.ts';
+import type { CronProgress, CronRow } from '../../replica/modules/schedules/crons.ts';
+import type { GroupRows } from '../../replica/modules/groups/group-rows.ts';
 import { BatchBuilder } from '../../wire/batch.ts';
 import { CronHeader, type CronSchedule } from '../../wire/schedules/cron.ts';
 import { contentOf, RowState } from '../../wire/groups/groups.ts';

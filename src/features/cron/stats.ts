@@ -1,5 +1,5 @@
 // The statistics of a cron, and the few definitions that the service shares with the code that it loads later.
-import type { CronRow } from '../../replica/modules/crons.ts';
+import type { CronRow } from '../../replica/modules/schedules/crons.ts';
 import type { CronInfo } from '../../wire/schedules/cron.ts';
 
 /** A closed log is opened this long before its next run. */

@@ -1,6 +1,6 @@
 // Finds the runs that make a cron with `skipWhile` skip its next run.
-import { CRONS, type CronRow } from '../../replica/modules/crons.ts';
-import { GROUPS } from '../../replica/modules/groups.ts';
+import { CRONS, type CronRow } from '../../replica/modules/schedules/crons.ts';
+import { GROUPS } from '../../replica/modules/groups/groups.ts';
 import type { LogReplica } from '../../replica/replica.ts';
 import { isUnfinished } from './runs.ts';
 

@@ -1,6 +1,6 @@
 // Tracks the age of the record at each forward's position. Finding the age takes a disk read, which a metrics
 // scrape must not wait for, so the result is cached and refreshed once a second while the position moves.
-import type { ForwardRow } from '../../replica/modules/forwards.ts';
+import type { ForwardRow } from '../../replica/modules/forwards/forwards.ts';
 import type { LogReplica } from '../../replica/replica.ts';
 import { ProtocolError } from '../../wire/errors.ts';
 import { batchAt } from './source.ts';

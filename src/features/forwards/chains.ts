@@ -1,8 +1,8 @@
 // Warns about duplicates after a log in the middle of a forwarding chain is restored. The forwards that feed
 // the restored log see that it lacks records and resend them. The records get new offsets there, so the next
 // upstream treats them as new.
-import type { ForwardRow } from '../../replica/modules/forwards.ts';
-import { ORIGINS } from '../../replica/modules/origins.ts';
+import type { ForwardRow } from '../../replica/modules/forwards/forwards.ts';
+import { ORIGINS } from '../../replica/modules/forwards/origins.ts';
 import type { LogReplica } from '../../replica/replica.ts';
 import type { SenderParts } from './sender.ts';
 

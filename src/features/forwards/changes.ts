@@ -2,7 +2,7 @@
 //
 // Invariant: a change is validated and staged in the same event loop turn. A request that was in flight at
 // the time cannot move the position afterwards, because it refers to the row that it started from.
-import type { ForwardRow } from '../../replica/modules/forwards.ts';
+import type { ForwardRow } from '../../replica/modules/forwards/forwards.ts';
 import type { LogReplica } from '../../replica/replica.ts';
 import { unreachable } from '../../wire/assert.ts';
 import { ErrorCode, ProtocolError } from '../../wire/errors.ts';

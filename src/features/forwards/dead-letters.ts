@@ -1,6 +1,6 @@
 // Writes dead letters for the records that a forward has given up on (its dying records), and then advances
 // the position past them.
-import type { DyingRange, ForwardRow } from '../../replica/modules/forwards.ts';
+import type { DyingRange, ForwardRow } from '../../replica/modules/forwards/forwards.ts';
 import type { Handoff } from '../../replica/modules/handoffs.ts';
 import { READ_ONE_SIZE } from '../../replica/records/log-records.ts';
 import { UnreadableError } from '../../replica/records/unpack.ts';

@@ -1,6 +1,6 @@
 // The entry point to a node's forwards. The composition root and the simulator construct it, and the HTTP
 // layer calls it. It has no clock or timer of its own; the node's tick drives it.
-import { FORWARDS } from '../../replica/modules/forwards.ts';
+import { FORWARDS } from '../../replica/modules/forwards/forwards.ts';
 import { JOBS_VERSION } from '../../node/active-version.ts';
 import type { Node } from '../../node/node.ts';
 import { SERVER_IDENTITY } from '../../serve/policy.ts';

@@ -1,5 +1,5 @@
 // Sends one request to an HTTP endpoint and classifies the response as delivered, rejected or failed.
-import type { Rejection } from '../../replica/modules/forward-redrive.ts';
+import type { Rejection } from '../../replica/modules/forwards/forward-redrive.ts';
 import { PARTLY_ACCEPTED } from './letter-format.ts';
 import type { Failure } from './retries.ts';
 import { FORWARD_DEFAULTS, type ForwardSettings } from './settings.ts';

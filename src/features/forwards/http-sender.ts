@@ -3,8 +3,8 @@
 // Invariants: the requests cover the records from the committed position on, in order and without gaps. Only
 // the first `parallel` requests are sent, so a crash repeats at most that many. A request that may have
 // arrived is retried with the same records, and therefore the same idempotency key, before it is ever split.
-import type { Rejection } from '../../replica/modules/forward-redrive.ts';
-import type { ForwardRow } from '../../replica/modules/forwards.ts';
+import type { Rejection } from '../../replica/modules/forwards/forward-redrive.ts';
+import type { ForwardRow } from '../../replica/modules/forwards/forwards.ts';
 import { UnreadableError } from '../../replica/records/unpack.ts';
 import { ProtocolError } from '../../wire/errors.ts';
 import { deliver, type Failed, TOO_LARGE } from './http-outcome.ts';

@@ -1,6 +1,6 @@
 // Detects forwarding loops, in which records would return to the log that they came from and be copied
 // forever.
-import { ORIGINS } from '../../replica/modules/origins.ts';
+import { ORIGINS } from '../../replica/modules/forwards/origins.ts';
 import type { LogReplica } from '../../replica/replica.ts';
 import { ForwardError } from './retries.ts';
 

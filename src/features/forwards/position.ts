@@ -4,10 +4,10 @@
 // record also counts as lost if its dead letter is deleted while it is queued for resending. A change
 // carries the row that it was based on, and is dropped if another change came first.
 import { type ActiveVersion, JOBS_VERSION } from '../../node/active-version.ts';
-import type { RedriveState } from '../../replica/modules/forward-redrive.ts';
-import { isCompacted, notWhileCompacted } from '../../replica/modules/compaction.ts';
-import { FORWARDS, ForwardChangeKind, originOf } from '../../replica/modules/forwards.ts';
-import type { DyingRange, ForwardChange, ForwardRow } from '../../replica/modules/forwards.ts';
+import type { RedriveState } from '../../replica/modules/forwards/forward-redrive.ts';
+import { isCompacted, notWhileCompacted } from '../../replica/modules/compaction/compaction.ts';
+import { FORWARDS, ForwardChangeKind, originOf } from '../../replica/modules/forwards/forwards.ts';
+import type { DyingRange, ForwardChange, ForwardRow } from '../../replica/modules/forwards/forwards.ts';
 import type { LogReplica } from '../../replica/replica.ts';
 import { assert } from '../../wire/assert.ts';
 import { ErrorCode, ProtocolError } from '../../wire/errors.ts';

@@ -1,6 +1,6 @@
 // Counts the consecutive records that an upstream has refused under one leader. A wrong signing key or client
 // certificate gets the same response as a bad record, so only the number of refusals distinguishes the two.
-import type { Rejection } from '../../replica/modules/forward-redrive.ts';
+import type { Rejection } from '../../replica/modules/forwards/forward-redrive.ts';
 import type { LogReplica } from '../../replica/replica.ts';
 import { PARTLY_ACCEPTED } from './letter-format.ts';
 import { type Failure, oneLine } from './retries.ts';

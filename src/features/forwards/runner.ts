@@ -5,7 +5,7 @@
 // sends nothing beyond the requests that it already has in flight.
 import type { ActiveVersion } from '../../node/active-version.ts';
 import type { Replicas } from '../../node/replicas.ts';
-import { FORWARDS, type ForwardRow } from '../../replica/modules/forwards.ts';
+import { FORWARDS, type ForwardRow } from '../../replica/modules/forwards/forwards.ts';
 import type { LogWait } from '../../replica/read.ts';
 import { UnreadableError } from '../../replica/records/unpack.ts';
 import type { LogReplica } from '../../replica/replica.ts';

@@ -1,5 +1,5 @@
 // The interface between the two kinds of sender and the loop that drives them (runner.ts). Types only.
-import type { ForwardRow } from '../../replica/modules/forwards.ts';
+import type { ForwardRow } from '../../replica/modules/forwards/forwards.ts';
 import type { LogReplica } from '../../replica/replica.ts';
 import type { RateLimit } from './pacing.ts';
 import type { ForwardPosition } from './position.ts';

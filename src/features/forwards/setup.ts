@@ -2,8 +2,8 @@
 // dead-letter logs of its forwards. Every node that has the forward in its settings does this, so that the
 // positions exist even if the log's leader does not have it. The source of a `local://` forward is never created
 // here, because its user must choose its retention.
-import { notWhileCompacted } from '../../replica/modules/compaction.ts';
-import { FORWARDS } from '../../replica/modules/forwards.ts';
+import { notWhileCompacted } from '../../replica/modules/compaction/compaction.ts';
+import { FORWARDS } from '../../replica/modules/forwards/forwards.ts';
 import type { LogDescriptor } from '../../replica/settings.ts';
 import { SERVER_IDENTITY } from '../../serve/policy.ts';
 import type { NodeService } from '../../serve/service.ts';

@@ -4,7 +4,7 @@
 //
 // Invariant: the local position moves past given-up records before the upstream's cursor does. A cursor that
 // is ahead of the position therefore means that the records really arrived.
-import type { ForwardRow } from '../../replica/modules/forwards.ts';
+import type { ForwardRow } from '../../replica/modules/forwards/forwards.ts';
 import { readBatches } from '../../replica/records/log-records.ts';
 import { UnreadableError } from '../../replica/records/unpack.ts';
 import { BATCH_SIZE_DEFAULT } from '../../wire/limits.ts';

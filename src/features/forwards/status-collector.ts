@@ -2,7 +2,7 @@
 // settings.
 import type { Place } from '../../node/directory.ts';
 import type { LogSlot } from '../../node/opener.ts';
-import { FORWARD_POSITION_PREFIX, FORWARDS } from '../../replica/modules/forwards.ts';
+import { FORWARD_POSITION_PREFIX, FORWARDS } from '../../replica/modules/forwards/forwards.ts';
 import { SERVER_IDENTITY } from '../../serve/policy.ts';
 import type { NodeService } from '../../serve/service.ts';
 import { ErrorCode, ProtocolError } from '../../wire/errors.ts';

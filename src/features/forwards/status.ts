@@ -1,5 +1,5 @@
 // Builds the status of a forward from its committed row and the state of its runner.
-import { FORWARDS, type ForwardRow } from '../../replica/modules/forwards.ts';
+import { FORWARDS, type ForwardRow } from '../../replica/modules/forwards/forwards.ts';
 import type { LogReplica } from '../../replica/replica.ts';
 import { inheritedSources } from '../../serve/sources.ts';
 import type { ForwardState, ForwardStatus } from '../../wire/forwards/described-forwards.ts';

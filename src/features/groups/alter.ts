@@ -1,7 +1,7 @@
 // Handles ALTER_GROUP on the log's leader.
 import { RoomFor } from '../../replica/context.ts';
-import { GroupChangeType } from '../../replica/modules/group-changes.ts';
-import type { GroupRows } from '../../replica/modules/group-rows.ts';
+import { GroupChangeType } from '../../replica/modules/groups/group-changes.ts';
+import type { GroupRows } from '../../replica/modules/groups/group-rows.ts';
 import { ErrorCode, ProtocolError } from '../../wire/errors.ts';
 import type { AlterGroupRequest, GroupConfig } from '../../wire/groups/group-settings.ts';
 import { changedConfig } from '../../wire/groups/group-settings.ts';

@@ -1,9 +1,9 @@
 // Handles CREATE_GROUP and DEFINE_GROUP on the log's leader.
 import { RoomFor } from '../../replica/context.ts';
-import { isCompacted, notWhileCompacted } from '../../replica/modules/compaction.ts';
-import { type Fairness, GroupChangeType } from '../../replica/modules/group-changes.ts';
-import { type GroupRows, usesFairness } from '../../replica/modules/group-rows.ts';
-import { GROUPS } from '../../replica/modules/groups.ts';
+import { isCompacted, notWhileCompacted } from '../../replica/modules/compaction/compaction.ts';
+import { type Fairness, GroupChangeType } from '../../replica/modules/groups/group-changes.ts';
+import { type GroupRows, usesFairness } from '../../replica/modules/groups/group-rows.ts';
+import { GROUPS } from '../../replica/modules/groups/groups.ts';
 import { offsetOfTime } from '../../replica/read.ts';
 import type { LogReplica } from '../../replica/replica.ts';
 import { ErrorCode, FieldError, ProtocolError } from '../../wire/errors.ts';

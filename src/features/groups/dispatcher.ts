@@ -2,9 +2,9 @@
 // records, leaves the decisions to the JobQueue, and responds to a claim once its entry is committed.
 //
 // Invariant: every picked row either gets a running lease or is released.
-import { GroupChangeType } from '../../replica/modules/group-changes.ts';
-import type { GroupRows, Row } from '../../replica/modules/group-rows.ts';
-import { NO_KEY } from '../../replica/modules/group-rows.ts';
+import { GroupChangeType } from '../../replica/modules/groups/group-changes.ts';
+import type { GroupRows, Row } from '../../replica/modules/groups/group-rows.ts';
+import { NO_KEY } from '../../replica/modules/groups/group-rows.ts';
 import { ProtocolError } from '../../wire/errors.ts';
 import type { ClaimedRecord, ClaimResponse, KeyLimit } from '../../wire/groups/groups.ts';
 import type { TokenParts } from '../../wire/groups/tokens.ts';

@@ -1,6 +1,6 @@
 // Computes the results of a failed attempt: the backoff before the next attempt, and the stored error text.
-import type { Row } from '../../replica/modules/group-rows.ts';
-import type { GroupTable } from '../../replica/modules/groups.ts';
+import type { Row } from '../../replica/modules/groups/group-rows.ts';
+import type { GroupTable } from '../../replica/modules/groups/groups.ts';
 import type { GroupSettings } from '../../wire/groups/groups.ts';
 import { ERROR_SIZE_MAX, SHORT_ERROR_SIZE_MAX } from '../../wire/groups/groups.ts';
 import { shortened } from '../../wire/shortened.ts';

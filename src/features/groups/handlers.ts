@@ -1,6 +1,6 @@
 // The handlers of the ops about groups, except those in job-handlers.ts. All of them run at the log's leader.
 import { RoomFor } from '../../replica/context.ts';
-import { GroupChangeType } from '../../replica/modules/group-changes.ts';
+import { GroupChangeType } from '../../replica/modules/groups/group-changes.ts';
 import type { Handlers } from '../../serve/service.ts';
 import { Writer } from '../../wire/bytes.ts';
 import { ErrorCode, FieldError } from '../../wire/errors.ts';

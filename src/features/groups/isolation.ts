@@ -3,7 +3,7 @@
 //
 // Invariant: only a worker that holds an isolated record, and the worker being drained, are denied other
 // records.
-import type { Row } from '../../replica/modules/group-rows.ts';
+import type { Row } from '../../replica/modules/groups/group-rows.ts';
 import type { GroupConfig } from '../../wire/groups/group-settings.ts';
 import { NONE } from '../../wire/limits.ts';
 import { UNKNOWN_WORKER } from './workers.ts';

@@ -5,12 +5,12 @@
 //
 // Invariant: a granted lease is shortened only when the worker's connection ends, the worker requests it,
 // or its stored end time has come.
-import type { Fairness, GroupChange } from '../../replica/modules/group-changes.ts';
-import { GroupChangeType } from '../../replica/modules/group-changes.ts';
-import type { GroupRows, Row } from '../../replica/modules/group-rows.ts';
-import { NO_KEY, Ending, usesFairness } from '../../replica/modules/group-rows.ts';
-import type { GroupTable } from '../../replica/modules/groups.ts';
-import { pageOf } from '../../replica/modules/skipped-jobs.ts';
+import type { Fairness, GroupChange } from '../../replica/modules/groups/group-changes.ts';
+import { GroupChangeType } from '../../replica/modules/groups/group-changes.ts';
+import type { GroupRows, Row } from '../../replica/modules/groups/group-rows.ts';
+import { NO_KEY, Ending, usesFairness } from '../../replica/modules/groups/group-rows.ts';
+import type { GroupTable } from '../../replica/modules/groups/groups.ts';
+import { pageOf } from '../../replica/modules/groups/skipped-jobs.ts';
 import type { GroupConfig } from '../../wire/groups/group-settings.ts';
 import type { TokenParts } from '../../wire/groups/tokens.ts';
 import { LEASE_MS_AFTER_DISCONNECT, Outcome, RowState, Settle } from '../../wire/groups/groups.ts';

@@ -1,6 +1,6 @@
 // Inspects individual jobs of a group and applies operator actions to them. Runs on the leader.
-import type { Row } from '../../replica/modules/group-rows.ts';
-import { Ending } from '../../replica/modules/group-rows.ts';
+import type { Row } from '../../replica/modules/groups/group-rows.ts';
+import { Ending } from '../../replica/modules/groups/group-rows.ts';
 import { Writer } from '../../wire/bytes.ts';
 import { JOB_STATE_NAMES } from '../../wire/groups/described-groups.ts';
 import { ErrorCode, ProtocolError } from '../../wire/errors.ts';

@@ -2,11 +2,11 @@
 import { JOBS_VERSION, OUTCOMES_VERSION, TASKS_VERSION } from '../../node/active-version.ts';
 import type { NodeContext } from '../../node/context.ts';
 import { RoomFor } from '../../replica/context.ts';
-import type { GroupChange } from '../../replica/modules/group-changes.ts';
-import { GroupChangeType } from '../../replica/modules/group-changes.ts';
-import type { GroupRows } from '../../replica/modules/group-rows.ts';
-import type { GroupTable } from '../../replica/modules/groups.ts';
-import { GROUPS } from '../../replica/modules/groups.ts';
+import type { GroupChange } from '../../replica/modules/groups/group-changes.ts';
+import { GroupChangeType } from '../../replica/modules/groups/group-changes.ts';
+import type { GroupRows } from '../../replica/modules/groups/group-rows.ts';
+import type { GroupTable } from '../../replica/modules/groups/groups.ts';
+import { GROUPS } from '../../replica/modules/groups/groups.ts';
 import type { Handoff } from '../../replica/modules/handoffs.ts';
 import { LogRecords } from '../../replica/records/log-records.ts';
 import type { LogReplica } from '../../replica/replica.ts';

@@ -1,7 +1,7 @@
 // The leader task for a log's groups. It keeps one dispatcher per group, ticks the dispatchers, and wakes
 // them when records are appended.
 import type { LeaderTask } from '../../node/leader-work.ts';
-import type { GroupRows } from '../../replica/modules/group-rows.ts';
+import type { GroupRows } from '../../replica/modules/groups/group-rows.ts';
 import { QUEUE_GROUP } from '../../wire/groups/groups.ts';
 import type { GroupDetails } from '../../wire/groups/jobs.ts';
 import { Dispatcher } from './dispatcher.ts';

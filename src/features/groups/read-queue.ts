@@ -1,5 +1,5 @@
 // Runs operator requests that read a group's records one at a time, which bounds their memory.
-import type { GroupRows } from '../../replica/modules/group-rows.ts';
+import type { GroupRows } from '../../replica/modules/groups/group-rows.ts';
 import { ErrorCode, ProtocolError } from '../../wire/errors.ts';
 import type { Leader } from './leader.ts';
 

@@ -1,5 +1,5 @@
 // Helpers for stored records: hashing the key, and rebuilding a record with different headers.
-import { NO_KEY, type Row } from '../../replica/modules/group-rows.ts';
+import { NO_KEY, type Row } from '../../replica/modules/groups/group-rows.ts';
 import type { StoredRecord } from '../../replica/records/chunk.ts';
 import { Writer } from '../../wire/bytes.ts';
 import { CLAIMED_OVERHEAD_SIZE } from '../../wire/groups/groups.ts';

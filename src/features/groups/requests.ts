@@ -2,7 +2,7 @@
 import { TASKS_VERSION } from '../../node/active-version.ts';
 import type { Place } from '../../node/directory.ts';
 import type { RoomFor } from '../../replica/context.ts';
-import { GROUPS } from '../../replica/modules/groups.ts';
+import { GROUPS } from '../../replica/modules/groups/groups.ts';
 import type { LogReplica } from '../../replica/replica.ts';
 import { Errand } from '../../serve/client.ts';
 import { type Incoming, LogRequest, type Reply } from '../../serve/request.ts';

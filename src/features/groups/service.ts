@@ -3,7 +3,7 @@
 import type { LeaderService } from '../../node/leader-work.ts';
 import type { Node } from '../../node/node.ts';
 import type { LogSlot } from '../../node/opener.ts';
-import { GROUPS } from '../../replica/modules/groups.ts';
+import { GROUPS } from '../../replica/modules/groups/groups.ts';
 import type { LogReplica } from '../../replica/replica.ts';
 import type { Client } from '../../serve/client.ts';
 import { Errand } from '../../serve/client.ts';

@@ -3,9 +3,9 @@
 //
 // Invariant: a slot is in a claimable queue only while it is not held. With ordering by key, it must also be
 // the lowest slot of its key, and no slot of that key may be held. Only one SQS receive holds several of a key.
-import type { GroupRows, Row } from '../../replica/modules/group-rows.ts';
-import { NO_KEY } from '../../replica/modules/group-rows.ts';
-import { OffsetList } from '../../replica/modules/offset-list.ts';
+import type { GroupRows, Row } from '../../replica/modules/groups/group-rows.ts';
+import { NO_KEY } from '../../replica/modules/groups/group-rows.ts';
+import { OffsetList } from '../../replica/modules/groups/offset-list.ts';
 import { NONE } from '../../wire/limits.ts';
 import type { HeapItem, PriorityQueue } from './heap.ts';
 import { Heap } from './heap.ts';

@@ -1,6 +1,6 @@
 // A group's statistics, for DESCRIBE_GROUPS, INSPECT_GROUPS, the status page and the metrics.
-import type { Row } from '../../replica/modules/group-rows.ts';
-import { ORIGINS } from '../../replica/modules/origins.ts';
+import type { Row } from '../../replica/modules/groups/group-rows.ts';
+import { ORIGINS } from '../../replica/modules/forwards/origins.ts';
 import type { StoredRecord } from '../../replica/records/chunk.ts';
 import { READ_ONE_SIZE } from '../../replica/records/log-records.ts';
 import { ProtocolError } from '../../wire/errors.ts';

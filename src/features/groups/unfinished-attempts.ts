@@ -1,9 +1,9 @@
 // Decides what happens to a job whose attempt ends without success: it is retried, snoozed, released or dead.
 //
 // Invariant: each method stages at most one change, and moves the job's slot to match it.
-import { type GroupChange, GroupChangeType } from '../../replica/modules/group-changes.ts';
-import { Ending, type GroupRows } from '../../replica/modules/group-rows.ts';
-import type { GroupTable } from '../../replica/modules/groups.ts';
+import { type GroupChange, GroupChangeType } from '../../replica/modules/groups/group-changes.ts';
+import { Ending, type GroupRows } from '../../replica/modules/groups/group-rows.ts';
+import type { GroupTable } from '../../replica/modules/groups/groups.ts';
 import { ATTEMPTS_MAX, Outcome, Settle } from '../../wire/groups/groups.ts';
 import type { TokenParts } from '../../wire/groups/tokens.ts';
 import { NONE } from '../../wire/limits.ts';

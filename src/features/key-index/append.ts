@@ -4,7 +4,7 @@
 // no unverified candidate for any condition. The conditions are checked before the fence and the free space, so a
 // retry learns that its first attempt was stored. A refusal is sent only after its cause is committed (I13).
 import { requireRoom, requireValidBatch, requireWritable, stateError } from '../../replica/admission.ts';
-import { COMPACTION } from '../../replica/modules/compaction.ts';
+import { COMPACTION } from '../../replica/modules/compaction/compaction.ts';
 import { hasKeyIndex } from '../../replica/modules/key-index.ts';
 import { recordEnd, unpack } from '../../replica/records/unpack.ts';
 import type { LogReplica } from '../../replica/replica.ts';

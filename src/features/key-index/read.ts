@@ -3,7 +3,7 @@
 //
 // Invariant: the response has every record of the key from the start of the read up to its `nextOffset`. With the
 // flag LAST it has only the newest of them. Copies in a compacted log are the exception: see page.ts.
-import { COMPACTION } from '../../replica/modules/compaction.ts';
+import { COMPACTION } from '../../replica/modules/compaction/compaction.ts';
 import { hasKeyIndex } from '../../replica/modules/key-index.ts';
 import type { LogReplica } from '../../replica/replica.ts';
 import type { Client, Fetching } from '../../serve/client.ts';

@@ -3,7 +3,7 @@
 import type { LeaderService } from '../../node/leader-work.ts';
 import type { Node } from '../../node/node.ts';
 import { requireFsync, requireWritable } from '../../replica/admission.ts';
-import { isCompacted, notWhileCompacted } from '../../replica/modules/compaction.ts';
+import { isCompacted, notWhileCompacted } from '../../replica/modules/compaction/compaction.ts';
 import { hasKeyIndex, KEY_INDEX } from '../../replica/modules/key-index.ts';
 import type { LogReplica } from '../../replica/replica.ts';
 import { Errand } from '../../serve/client.ts';

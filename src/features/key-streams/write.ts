@@ -4,9 +4,9 @@
 // Invariants: a batch is appended in the same turn in which the state that it builds on was found to be current.
 // A response is sent only after the state that it describes is committed (I13).
 import { requireRoom, requireValidBatch, requireWritable, stateError } from '../../replica/admission.ts';
-import { isCompacted, notWhileCompacted } from '../../replica/modules/compaction.ts';
-import { FORWARDS } from '../../replica/modules/forwards.ts';
-import { GROUPS } from '../../replica/modules/groups.ts';
+import { isCompacted, notWhileCompacted } from '../../replica/modules/compaction/compaction.ts';
+import { FORWARDS } from '../../replica/modules/forwards/forwards.ts';
+import { GROUPS } from '../../replica/modules/groups/groups.ts';
 import { hasKeyIndex } from '../../replica/modules/key-index.ts';
 import type { LogReplica } from '../../replica/replica.ts';
 import { batchCount } from '../../wire/batch.ts';

@@ -6,7 +6,7 @@
 import { isAtBudget } from '../../replica/budget.ts';
 import { RoomFor } from '../../replica/context.ts';
 import type { Handoff } from '../../replica/modules/handoffs.ts';
-import { type Checkpoint, SCHEDULE } from '../../replica/modules/schedule.ts';
+import { type Checkpoint, SCHEDULE } from '../../replica/modules/schedules/schedule.ts';
 import { indexToRead } from '../../replica/read.ts';
 import { DiskError } from '../../index/disk.ts';
 import { SEGMENT_BREAK } from '../../replica/segment-break.ts';

@@ -4,8 +4,8 @@
 // under the same number. Each append states the cursor that it expects, so neither a retry nor a deposed
 // leader creates duplicates. A cursor that does not match these releases predates a restore, and then every
 // record in doubt is sent again.
-import type { ScheduleCursor } from '../../replica/modules/schedule.ts';
-import type { IdRun } from '../../replica/modules/schedule-history.ts';
+import type { ScheduleCursor } from '../../replica/modules/schedules/schedule.ts';
+import type { IdRun } from '../../replica/modules/schedules/schedule-history.ts';
 import type { StoredRecord } from '../../replica/records/chunk.ts';
 import { recordEnd } from '../../replica/records/unpack.ts';
 import { BatchBuilder } from '../../wire/batch.ts';

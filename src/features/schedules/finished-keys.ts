@@ -2,9 +2,9 @@
 // log, in the state module that all appends use, and stay valid for the target's key window. The key of a
 // record that was canceled or run early is also kept in a second table until the record's due time.
 import { findKey, stageKey, stageKeyWindow } from '../../replica/idempotency.ts';
-import { rowOf, type StoredKey } from '../../replica/modules/key-rows.ts';
-import { KEYS } from '../../replica/modules/keys.ts';
-import { CANCELED_KEYS } from '../../replica/modules/schedule-history.ts';
+import { rowOf, type StoredKey } from '../../replica/modules/idempotency/key-rows.ts';
+import { KEYS } from '../../replica/modules/idempotency/keys.ts';
+import { CANCELED_KEYS } from '../../replica/modules/schedules/schedule-history.ts';
 import type { LogReplica } from '../../replica/replica.ts';
 import { readU32, readU64, writeU32, writeU64 } from '../../wire/bytes.ts';
 import { DIGEST_SIZE, digestOf, IDEMPOTENCY_KEYS_MAX } from '../../wire/idempotency.ts';

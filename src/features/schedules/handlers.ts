@@ -5,8 +5,8 @@
 // The target's leader knows the permission, the fence and the series. The schedule log's leader has the
 // records.
 import { requireWritable } from '../../replica/admission.ts';
-import { SCHEDULE } from '../../replica/modules/schedule.ts';
-import { SCHEDULE_HISTORY } from '../../replica/modules/schedule-history.ts';
+import { SCHEDULE } from '../../replica/modules/schedules/schedule.ts';
+import { SCHEDULE_HISTORY } from '../../replica/modules/schedules/schedule-history.ts';
 import type { LogReplica } from '../../replica/replica.ts';
 import type { Client } from '../../serve/client.ts';
 import { type HandlerSteps, handler, type LogRequest, type Reply } from '../../serve/request.ts';

@@ -1,9 +1,9 @@
-// A leader's access to the history of finished ids (replica/modules/schedule-history.ts).
+// A leader's access to the history of finished ids (replica/modules/schedules/schedule-history.ts).
 //
 // Invariant: the history may forget an id, but it never reports a wrong result. An append is recorded
 // atomically with its records, and a cancel is recorded after its entry.
-import type { HistoryChange, IdRun } from '../../replica/modules/schedule-history.ts';
-import { SCHEDULE_HISTORY } from '../../replica/modules/schedule-history.ts';
+import type { HistoryChange, IdRun } from '../../replica/modules/schedules/schedule-history.ts';
+import { SCHEDULE_HISTORY } from '../../replica/modules/schedules/schedule-history.ts';
 import type { LogReplica } from '../../replica/replica.ts';
 import { NONE } from '../../wire/limits.ts';
 import { HISTORY_MS, HISTORY_RUNS_MAX } from '../../wire/schedules/schedules.ts';

@@ -5,8 +5,8 @@
 import { hasVersion, JOBS_VERSION, OUTCOMES_VERSION } from '../../node/active-version.ts';
 import type { NodeContext } from '../../node/context.ts';
 import { RoomFor } from '../../replica/context.ts';
-import type { ScheduleState } from '../../replica/modules/schedule.ts';
-import { SCHEDULE } from '../../replica/modules/schedule.ts';
+import type { ScheduleState } from '../../replica/modules/schedules/schedule.ts';
+import { SCHEDULE } from '../../replica/modules/schedules/schedule.ts';
 import type { StoredRecord } from '../../replica/records/chunk.ts';
 import { LogRecords, READ_AHEAD_SIZE } from '../../replica/records/log-records.ts';
 import { recordEnd } from '../../replica/records/unpack.ts';

@@ -1,6 +1,6 @@
 // What a request may do with an idempotency key that the schedule log already knows: repeat the original
 // request, or cancel or replace its records.
-import { SCHEDULE_HISTORY } from '../../replica/modules/schedule-history.ts';
+import { SCHEDULE_HISTORY } from '../../replica/modules/schedules/schedule-history.ts';
 import { ErrorCode, ProtocolError } from '../../wire/errors.ts';
 import { keyReused } from '../../wire/idempotency.ts';
 import * as wire from '../../wire/schedules/schedules.ts';

@@ -7,7 +7,7 @@
 import { DiskError, isShortage } from '../../index/disk.ts';
 import type { Node } from '../../node/node.ts';
 import type { LogSlot } from '../../node/opener.ts';
-import { SCHEDULE } from '../../replica/modules/schedule.ts';
+import { SCHEDULE } from '../../replica/modules/schedules/schedule.ts';
 import type { LogReplica } from '../../replica/replica.ts';
 import { plainSettings } from '../../replica/settings.ts';
 import { ErrorCode, ProtocolError } from '../../wire/errors.ts';

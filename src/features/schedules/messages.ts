@@ -13,8 +13,8 @@ import {
   u64,
 } from '../../wire/layout.ts';
 import type { Field, Values } from '../../wire/layout.ts';
-import type { ScheduleCursor } from '../../replica/modules/schedule.ts';
-import { type IdRun, idRun } from '../../replica/modules/schedule-history.ts';
+import type { ScheduleCursor } from '../../replica/modules/schedules/schedule.ts';
+import { type IdRun, idRun } from '../../replica/modules/schedules/schedule-history.ts';
 
 const flag: Field<boolean> = {
   write: (w, value) => w.u8(Number(value)),

@@ -3,7 +3,7 @@
 // every race.
 import { admitsRecords } from '../../replica/budget.ts';
 import { ControlType } from '../../replica/control.ts';
-import { SCHEDULE_HISTORY } from '../../replica/modules/schedule-history.ts';
+import { SCHEDULE_HISTORY } from '../../replica/modules/schedules/schedule-history.ts';
 import { UnreadableError, unpack } from '../../replica/records/unpack.ts';
 import { batchCount } from '../../wire/batch.ts';
 import { crc32 } from '../../wire/checksum.ts';

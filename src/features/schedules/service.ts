@@ -3,7 +3,7 @@
 import type { LeaderService } from '../../node/leader-work.ts';
 import type { Node } from '../../node/node.ts';
 import type { LogSlot } from '../../node/opener.ts';
-import { SCHEDULE } from '../../replica/modules/schedule.ts';
+import { SCHEDULE } from '../../replica/modules/schedules/schedule.ts';
 import type { LogReplica } from '../../replica/replica.ts';
 import { Errand } from '../../serve/client.ts';
 import { SERVER_IDENTITY } from '../../serve/policy.ts';

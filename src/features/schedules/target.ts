@@ -10,8 +10,8 @@ import {
   writeError,
 } from '../../replica/admission.ts';
 import { RoomFor } from '../../replica/context.ts';
-import { SCHEDULE } from '../../replica/modules/schedule.ts';
-import { SCHEDULE_HISTORY } from '../../replica/modules/schedule-history.ts';
+import { SCHEDULE } from '../../replica/modules/schedules/schedule.ts';
+import { SCHEDULE_HISTORY } from '../../replica/modules/schedules/schedule-history.ts';
 import type { LogReplica } from '../../replica/replica.ts';
 import { checkBatch } from '../../wire/batch.ts';
 import { ErrorCode, ProtocolError } from '../../wire/errors.ts';

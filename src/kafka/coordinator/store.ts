@@ -2,7 +2,7 @@
 // its value.
 import { firstState } from '../../features/compaction/policy.ts';
 import { RoomFor } from '../../replica/context.ts';
-import { COMPACTION } from '../../replica/modules/compaction.ts';
+import { COMPACTION } from '../../replica/modules/compaction/compaction.ts';
 import { KEY_INDEX } from '../../replica/modules/key-index.ts';
 import { LogRecords, READ_AHEAD_SIZE } from '../../replica/records/log-records.ts';
 import type { LogReplica } from '../../replica/replica.ts';

@@ -8,9 +8,9 @@
 // never gets a code that means "not stored".
 import { requireValidBatch, requireWritable, stateError, writeError } from '../../replica/admission.ts';
 import { admitsBatch } from '../../replica/tombstone-room.ts';
-import { isCompacted } from '../../replica/modules/compaction.ts';
-import { KAFKA_PRODUCERS, type ProducerBatch } from '../../replica/modules/kafka-producers.ts';
-import { KAFKA_TOPIC_MARK } from '../../replica/modules/kafka-topic.ts';
+import { isCompacted } from '../../replica/modules/compaction/compaction.ts';
+import { KAFKA_PRODUCERS, type ProducerBatch } from '../../replica/modules/kafka/kafka-producers.ts';
+import { KAFKA_TOPIC_MARK } from '../../replica/modules/kafka/kafka-topic.ts';
 import { recordEnd } from '../../replica/records/unpack.ts';
 import type { LogReplica } from '../../replica/replica.ts';
 import { LogState } from '../../segment/log-options.ts';

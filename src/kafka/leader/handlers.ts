@@ -1,6 +1,6 @@
 // Registers the handlers of the Kafka ops, which run on a log's leader.
 import { requireWritable } from '../../replica/admission.ts';
-import { KAFKA_TOPIC_MARK } from '../../replica/modules/kafka-topic.ts';
+import { KAFKA_TOPIC_MARK } from '../../replica/modules/kafka/kafka-topic.ts';
 import type { LogReplica } from '../../replica/replica.ts';
 import { handler, type RequestFor } from '../../serve/request.ts';
 import type { NodeService } from '../../serve/service.ts';

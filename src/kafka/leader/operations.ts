@@ -1,7 +1,7 @@
 // The private ops with which a node that serves Kafka's clients reaches a log's leader. A client connection cannot
 // send them.
 import { PARTIAL_FAILURES_VERSION } from '../../node/active-version.ts';
-import { KAFKA_TOPIC_MARK } from '../../replica/modules/kafka-topic.ts';
+import { KAFKA_TOPIC_MARK } from '../../replica/modules/kafka/kafka-topic.ts';
 import type { Values } from '../../wire/layout.ts';
 import {
   answer,

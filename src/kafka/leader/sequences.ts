@@ -1,5 +1,5 @@
 // The rule for a batch of an idempotent producer: it is new, a retry of a remembered batch, or refused.
-import type { ProducerBatch } from '../../replica/modules/kafka-producers.ts';
+import type { ProducerBatch } from '../../replica/modules/kafka/kafka-producers.ts';
 import { KafkaCode, KafkaError } from '../protocol/errors.ts';
 
 /** Sequence numbers count records, and wrap around at this value. */

@@ -1,12 +1,12 @@
 // The facts about a log's copy that a backup compares with the copies of other logs (gaps.ts). A backup keeps
 // these instead of each log's complete state, which can be large.
 import { decodeConfiguration } from '../../raft/config.ts';
-import { FORWARDS, type ForwardRow } from '../../replica/modules/forwards.ts';
-import type { GroupRows } from '../../replica/modules/group-rows.ts';
-import { GROUPS } from '../../replica/modules/groups.ts';
+import { FORWARDS, type ForwardRow } from '../../replica/modules/forwards/forwards.ts';
+import type { GroupRows } from '../../replica/modules/groups/group-rows.ts';
+import { GROUPS } from '../../replica/modules/groups/groups.ts';
 import { HANDOFFS, type Handoff } from '../../replica/modules/handoffs.ts';
-import { ORIGINS, type OriginTable } from '../../replica/modules/origins.ts';
-import { SCHEDULE } from '../../replica/modules/schedule.ts';
+import { ORIGINS, type OriginTable } from '../../replica/modules/forwards/origins.ts';
+import { SCHEDULE } from '../../replica/modules/schedules/schedule.ts';
 import type { LogDescriptor } from '../../replica/settings.ts';
 import type { ReplicaState } from '../../replica/state.ts';
 

@@ -4,8 +4,8 @@
 // Invariant: the extended copy gains records and releases none, so no other log has to be copied after it.
 import type { Disk, DiskFile } from '../../index/disk.ts';
 import { type Control, ControlType, decodeControl, encodeControl } from '../../replica/control.ts';
-import { FORWARDS } from '../../replica/modules/forwards.ts';
-import { GROUPS } from '../../replica/modules/groups.ts';
+import { FORWARDS } from '../../replica/modules/forwards/forwards.ts';
+import { GROUPS } from '../../replica/modules/groups/groups.ts';
 import { HANDOFFS } from '../../replica/modules/handoffs.ts';
 import type { LogDescriptor } from '../../replica/settings.ts';
 import { decodeHead, endBefore, type LogEnd, SEGMENT_HEAD_SIZE, segmentName } from '../../segment/head.ts';

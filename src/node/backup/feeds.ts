@@ -2,9 +2,9 @@
 // other log has stored it.
 //
 // The two logs are matched by a *link*: a string that each of them can derive from its own name and state.
-import { FORWARDS } from '../../replica/modules/forwards.ts';
-import { GROUPS } from '../../replica/modules/groups.ts';
-import { ORIGINS } from '../../replica/modules/origins.ts';
+import { FORWARDS } from '../../replica/modules/forwards/forwards.ts';
+import { GROUPS } from '../../replica/modules/groups/groups.ts';
+import { ORIGINS } from '../../replica/modules/forwards/origins.ts';
 import type { ReplicaState } from '../../replica/state.ts';
 import { QUEUE_GROUP } from '../../wire/groups/groups.ts';
 import { resultsLogsOf } from '../../wire/groups/job-outcomes.ts';

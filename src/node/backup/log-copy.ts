@@ -8,7 +8,7 @@
 import type { Disk, DiskFile } from '../../index/disk.ts';
 import { LogFiles, LOGS } from '../files.ts';
 import { beginLog, checkLog, stateAt } from '../offline.ts';
-import { CRONS } from '../../replica/modules/crons.ts';
+import { CRONS } from '../../replica/modules/schedules/crons.ts';
 import { isUnbegun } from '../unbegun.ts';
 import type { LogDescriptor } from '../../replica/settings.ts';
 import { isSnapshotName } from '../../replica/snapshot-store.ts';

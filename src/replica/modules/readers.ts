@@ -1,6 +1,6 @@
 // Exposes the positions that modules keep, for lag reporting, under names that no client can use.
-import { FORWARD_POSITION_PREFIX, FORWARDS } from './forwards.ts';
-import { GROUPS } from './groups.ts';
+import { FORWARD_POSITION_PREFIX, FORWARDS } from './forwards/forwards.ts';
+import { GROUPS } from './groups/groups.ts';
 import type { ModuleStates } from './states.ts';
 
 export const GROUP_POSITION_PREFIX = 'group:';

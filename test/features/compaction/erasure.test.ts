@@ -3,7 +3,7 @@ import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { withTombstones } from '../../../src/features/compaction/tail/policy.ts';
 import { replaceFile } from '../../../src/index/disk.ts';
-import { COMPACTION } from '../../../src/replica/modules/compaction.ts';
+import { COMPACTION } from '../../../src/replica/modules/compaction/compaction.ts';
 import { buildBatch } from '../../../src/wire/batch.ts';
 import { LOG } from '../key-index/support.ts';
 import { CompactedNode, EXPIRY_MS, RETAIN_MS } from './support.ts';

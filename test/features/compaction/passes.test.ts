@@ -1,7 +1,7 @@
 // When a pass runs, what it copies, and what it erases.
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
-import { KAFKA_TOPIC_MARK } from '../../../src/replica/modules/kafka-topic.ts';
+import { KAFKA_TOPIC_MARK } from '../../../src/replica/modules/kafka/kafka-topic.ts';
 import { Prng } from '../../support/prng.ts';
 import { LOG } from '../key-index/support.ts';
 import { CompactedNode, EXPIRY_MS, RETAIN_MS } from './support.ts';

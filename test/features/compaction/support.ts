@@ -1,6 +1,6 @@
 // One simulated node with a compacted log, driven through the typed service.
 import type { CompactionLimits } from '../../../src/features/compaction/limits.ts';
-import { type Compaction, compactionOf } from '../../../src/replica/modules/compaction.ts';
+import { type Compaction, compactionOf } from '../../../src/replica/modules/compaction/compaction.ts';
 import { MODULES } from '../../../src/replica/modules/states.ts';
 import { recordEnd, unpack } from '../../../src/replica/records/unpack.ts';
 import { baseOffset, batchSize, isCopy } from '../../../src/wire/batch.ts';

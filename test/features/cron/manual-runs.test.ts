@@ -1,7 +1,7 @@
 // How manual runs interact with skipWhile, on one node with a simulated disk and clock.
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
-import { CRONS } from '../../../src/replica/modules/crons.ts';
+import { CRONS } from '../../../src/replica/modules/schedules/crons.ts';
 import { Settle } from '../../../src/wire/groups/groups.ts';
 import { NONE } from '../../../src/wire/limits.ts';
 import { DELETE_CRON, RUN_CRON } from '../../../src/wire/operations/cron.ts';

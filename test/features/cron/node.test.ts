@@ -1,7 +1,7 @@
 // The rules of crons, on one node with a simulated disk and clock.
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
-import { CRONS, CronChangeType } from '../../../src/replica/modules/crons.ts';
+import { CRONS, CronChangeType } from '../../../src/replica/modules/schedules/crons.ts';
 import { FilePolicy } from '../../../src/serve/policy.ts';
 import { parseRules } from '../../../src/serve/rules.ts';
 import { buildBatch } from '../../../src/wire/batch.ts';

@@ -5,8 +5,8 @@ import { runInNewContext } from 'node:vm';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { JobQueue } from '../../../src/features/groups/job-queue.ts';
-import { GroupChangeType } from '../../../src/replica/modules/group-changes.ts';
-import { GroupTable } from '../../../src/replica/modules/groups.ts';
+import { GroupChangeType } from '../../../src/replica/modules/groups/group-changes.ts';
+import { GroupTable } from '../../../src/replica/modules/groups/groups.ts';
 import { Reader, Writer } from '../../../src/wire/bytes.ts';
 import { QUEUE_GROUP } from '../../../src/wire/groups/groups.ts';
 

@@ -1,7 +1,7 @@
 // The ledger of job outcomes, compared with a plain array.
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
-import { OutcomeLedger } from '../../../src/replica/modules/outcomes.ts';
+import { OutcomeLedger } from '../../../src/replica/modules/groups/outcomes.ts';
 import { Reader, Writer } from '../../../src/wire/bytes.ts';
 import { JobOutcome, OUTCOME_RANGES_MAX } from '../../../src/wire/groups/job-outcomes.ts';
 import { Prng } from '../../support/prng.ts';

@@ -1,7 +1,7 @@
 // PackedRows against a Map of plain objects.
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
-import { PackedRows } from '../../../src/replica/modules/packed-rows.ts';
+import { PackedRows } from '../../../src/replica/modules/groups/packed-rows.ts';
 import { NONE } from '../../../src/wire/limits.ts';
 import { Prng, testSeed } from '../../support/prng.ts';
 

@@ -1,7 +1,7 @@
 // What the requests about groups may cost a node, and what they show to whom.
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
-import { GROUPS } from '../../../src/replica/modules/groups.ts';
+import { GROUPS } from '../../../src/replica/modules/groups/groups.ts';
 import { JobAction, JobState } from '../../../src/wire/groups/jobs.ts';
 import { listLogsRequest, listLogsResponse } from '../../../src/wire/messages.ts';
 import { Op } from '../../../src/wire/ops.ts';

@@ -1,7 +1,7 @@
 // Results while their log stalls or refuses writes, and after the group has forgotten the job's outcome.
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
-import { GROUPS } from '../../../src/replica/modules/groups.ts';
+import { GROUPS } from '../../../src/replica/modules/groups/groups.ts';
 import { statusFactsOf } from '../../../src/wire/groups/described-status.ts';
 import { OUTCOME_RANGES_MAX, ResultKind } from '../../../src/wire/groups/job-outcomes.ts';
 import { JobAction } from '../../../src/wire/groups/jobs.ts';

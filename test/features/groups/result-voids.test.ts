@@ -2,7 +2,7 @@
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { LateResults } from '../../../src/features/groups/results/late-results.ts';
-import { PENDING_VOIDS_MAX, ResultVoids } from '../../../src/replica/modules/result-voids.ts';
+import { PENDING_VOIDS_MAX, ResultVoids } from '../../../src/replica/modules/groups/result-voids.ts';
 import { Reader, Writer } from '../../../src/wire/bytes.ts';
 
 const test = suite('groups/result-voids');

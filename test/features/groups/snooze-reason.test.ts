@@ -1,7 +1,7 @@
 // The reason of a snooze is replicated state from active version 6.
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
-import { GROUPS, GroupTable } from '../../../src/replica/modules/groups.ts';
+import { GROUPS, GroupTable } from '../../../src/replica/modules/groups/groups.ts';
 import { Reader, Writer } from '../../../src/wire/bytes.ts';
 import { ERROR_SIZE_MAX, Settle } from '../../../src/wire/groups/groups.ts';
 import { JobAction } from '../../../src/wire/groups/jobs.ts';

@@ -1,7 +1,7 @@
 // Schedule ids, and canceling or replacing by key, on one node with a simulated disk and clock.
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
-import { ScheduleHistory } from '../../../src/replica/modules/schedule-history.ts';
+import { ScheduleHistory } from '../../../src/replica/modules/schedules/schedule-history.ts';
 import { FilePolicy } from '../../../src/serve/policy.ts';
 import { parseRules } from '../../../src/serve/rules.ts';
 import { Reader, Writer } from '../../../src/wire/bytes.ts';

@@ -8,7 +8,7 @@ import { KafkaCode } from '../../../src/kafka/protocol/errors.ts';
 import { HEARTBEAT, JOIN_GROUP, LEAVE_GROUP, SYNC_GROUP } from '../../../src/kafka/requests/membership.ts';
 import { OFFSET_COMMIT } from '../../../src/kafka/requests/offset-commit.ts';
 import { OFFSET_FETCH } from '../../../src/kafka/requests/offset-fetch.ts';
-import { COMPACTION } from '../../../src/replica/modules/compaction.ts';
+import { COMPACTION } from '../../../src/replica/modules/compaction/compaction.ts';
 import { Reader } from '../../../src/wire/bytes.ts';
 import { ErrorCode, hasCode } from '../../../src/wire/errors.ts';
 import { KAFKA_GROUPS_LOG } from '../../../src/wire/hidden-logs.ts';

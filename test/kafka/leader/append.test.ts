@@ -6,7 +6,7 @@ import { KafkaCode } from '../../../src/kafka/protocol/errors.ts';
 import { convertBatch } from '../../../src/kafka/records/decode.ts';
 import { API_VERSIONS } from '../../../src/kafka/requests/api-versions.ts';
 import { PRODUCE } from '../../../src/kafka/requests/produce.ts';
-import { KAFKA_PRODUCERS } from '../../../src/replica/modules/kafka-producers.ts';
+import { KAFKA_PRODUCERS } from '../../../src/replica/modules/kafka/kafka-producers.ts';
 import { batchCount, buildBatch } from '../../../src/wire/batch.ts';
 import { NONE, PRODUCERS_MAX } from '../../../src/wire/limits.ts';
 import { trimRequest, trimResponse } from '../../../src/wire/messages.ts';

@@ -1,8 +1,8 @@
 // The ring of keys against a plain list, through growth, shrinking, colliding buckets and snapshots.
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
-import type { StoredKey } from '../../../src/replica/modules/key-rows.ts';
-import { KeyRows, rowOf } from '../../../src/replica/modules/key-rows.ts';
+import type { StoredKey } from '../../../src/replica/modules/idempotency/key-rows.ts';
+import { KeyRows, rowOf } from '../../../src/replica/modules/idempotency/key-rows.ts';
 import { Reader, Writer } from '../../../src/wire/bytes.ts';
 import { digestOf } from '../../../src/wire/idempotency.ts';
 import { Prng } from '../../support/prng.ts';

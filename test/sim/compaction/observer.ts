@@ -3,7 +3,7 @@
 import { walkBatches } from '../../../src/client/batches.ts';
 import type { LogRecord } from '../../../src/client/types.ts';
 import { ControlType, decodeControl } from '../../../src/replica/control.ts';
-import { COMPACTION_TAIL } from '../../../src/replica/modules/compaction-tail.ts';
+import { COMPACTION_TAIL } from '../../../src/replica/modules/compaction/compaction-tail.ts';
 import { LogReplica } from '../../../src/replica/replica.ts';
 import { isControl, isCopy } from '../../../src/wire/batch.ts';
 import { Reader } from '../../../src/wire/bytes.ts';

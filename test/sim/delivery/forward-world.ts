@@ -5,7 +5,7 @@ import type { ForwardStatus } from '../../../src/wire/forwards/described-forward
 import { ENGINE } from '../../../src/features/forwards/engine.ts';
 import { Forwards } from '../../../src/features/forwards/forwards.ts';
 import { defaultDeadLetterLog, FORWARD_DEFAULTS } from '../../../src/features/forwards/settings.ts';
-import { FORWARDS } from '../../../src/replica/modules/forwards.ts';
+import { FORWARDS } from '../../../src/replica/modules/forwards/forwards.ts';
 import { ProtocolError } from '../../../src/wire/errors.ts';
 import { demand } from '../core/failure.ts';
 import type { SimProcess } from '../node/process.ts';

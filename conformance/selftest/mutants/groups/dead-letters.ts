@@ -106,7 +106,7 @@ export const deadLetterMutants = [
       code: 'false',
     },
   ]),
-  ...mutantsIn('src/replica/modules/group-rows.ts', [
+  ...mutantsIn('src/replica/modules/groups/group-rows.ts', [
     {
       name: 'group-dead-log-changes-while-dying',
       bug: 'dead_log can change while a job is dying',

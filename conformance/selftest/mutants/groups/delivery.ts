@@ -168,7 +168,7 @@ export const deliveryMutants = [
       code: 'Math.max(endMs, this.delays.first?.rank ?? 0)',
     },
   ]),
-  ...mutantsIn('src/replica/modules/groups.ts', [
+  ...mutantsIn('src/replica/modules/groups/groups.ts', [
     {
       name: 'group-claim-numbers-per-group',
       bug: 'each group numbers its claims from 1',
@@ -176,7 +176,7 @@ export const deliveryMutants = [
       code: '++this.lastClaim, group.totals.attempts + 1',
     },
   ]),
-  ...mutantsIn('src/replica/modules/group-rows.ts', [
+  ...mutantsIn('src/replica/modules/groups/group-rows.ts', [
     {
       name: 'group-unread-not-lost',
       bug: 'trimmed jobs that the group has not read are not counted',

@@ -98,7 +98,7 @@ export const fairMutants = [
       code: 'groups.length === 1',
     },
   ]),
-  ...mutantsIn('src/replica/modules/group-rows.ts', [
+  ...mutantsIn('src/replica/modules/groups/group-rows.ts', [
     {
       name: 'group-skipped-not-in-backlog',
       bug: 'the backlog omits skipped jobs',

@@ -214,7 +214,7 @@ export const leaseMutants = [
       code: 'Math.min(maxDelayMs, (delayMs << (attempts - 1)) >>> 0)',
     },
   ]),
-  ...mutantsIn('src/replica/modules/group-rows.ts', [
+  ...mutantsIn('src/replica/modules/groups/group-rows.ts', [
     {
       name: 'group-release-counts',
       bug: 'RELEASE uses an attempt',

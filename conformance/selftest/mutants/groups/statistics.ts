@@ -16,7 +16,7 @@ export const statisticsMutants = [
       code: 'a.name.toLowerCase() < b.name.toLowerCase()',
     },
   ]),
-  ...mutantsIn('src/replica/modules/group-rows.ts', [
+  ...mutantsIn('src/replica/modules/groups/group-rows.ts', [
     {
       name: 'group-redeliveries-count-all',
       bug: 'first attempts count as redeliveries',

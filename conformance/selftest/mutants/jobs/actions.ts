@@ -52,7 +52,7 @@ export const actionMutants = [
       code: 'false',
     },
   ]),
-  ...mutantsIn('src/replica/modules/group-rows.ts', [
+  ...mutantsIn('src/replica/modules/groups/group-rows.ts', [
     {
       name: 'purge-spares-delayed',
       bug: 'a purge leaves delayed jobs',

@@ -82,7 +82,7 @@ export const outcomeMutants = [
       code: '60_000',
     },
   ]),
-  ...mutantsIn('src/replica/modules/outcomes.ts', [
+  ...mutantsIn('src/replica/modules/groups/outcomes.ts', [
     {
       name: 'outcome-dead-forever',
       bug: 'a retried job stays DEAD after it succeeds',

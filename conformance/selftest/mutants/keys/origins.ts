@@ -14,7 +14,7 @@ export const originMutants: readonly Fault[] = [
   },
   {
     faults: { 'few-origins': 'a log keeps one origin too few' },
-    file: 'src/replica/modules/origins.ts',
+    file: 'src/replica/modules/forwards/origins.ts',
     find: 'this.#clients.size > ORIGINS_MAX',
     replace: "this.#clients.size > ORIGINS_MAX - (MUT('few-origins') ? 1 : 0)",
   },
@@ -43,13 +43,13 @@ export const originMutants: readonly Fault[] = [
   },
   {
     faults: {},
-    file: 'src/replica/modules/origins.ts',
+    file: 'src/replica/modules/forwards/origins.ts',
     find: 'apply(move: CursorMove): void {',
     replace: 'forget() { this.#clients.clear(); } apply(move: CursorMove): void {',
   },
   {
     faults: { 'origins-evicted-by-creation': 'the oldest origin is evicted even if it has just moved' },
-    file: 'src/replica/modules/origins.ts',
+    file: 'src/replica/modules/forwards/origins.ts',
     find: 'this.#clients.delete(origin);',
     replace: "if (!MUT('origins-evicted-by-creation')) this.#clients.delete(origin);",
   },

@@ -4,7 +4,7 @@ import { type Disk, readWholeFile, replaceFile } from '../../../index/disk.ts';
 import { relabel } from '../../../node/restore.ts';
 import { CURRENT, FIRST_GENERATION } from '../../../replica/catch-up/staging.ts';
 import { StateError } from '../../../replica/control.ts';
-import { COMPACTED_SEGMENT_BYTES_MAX } from '../../../replica/modules/compaction.ts';
+import { COMPACTED_SEGMENT_BYTES_MAX } from '../../../replica/modules/compaction/compaction.ts';
 import { encodeDescriptor, type LogDescriptor, type LogSettings } from '../../../replica/settings.ts';
 import { decodeSnapshot, encodeSnapshot } from '../../../replica/snapshot.ts';
 import { snapshotName } from '../../../replica/snapshot-store.ts';

@@ -1,7 +1,7 @@
 // The rules for the records that have not expired, as functions of the replicated state: which tombstones wait for
 // their erasure, and when and how far the table start moves.
-import type { Compaction } from '../../../replica/modules/compaction.ts';
-import type { Tail, TombstoneSpan } from '../../../replica/modules/compaction-tail.ts';
+import type { Compaction } from '../../../replica/modules/compaction/compaction.ts';
+import type { Tail, TombstoneSpan } from '../../../replica/modules/compaction/compaction-tail.ts';
 import type { CompactionLimits } from '../limits.ts';
 import type { Count } from '../policy.ts';
 

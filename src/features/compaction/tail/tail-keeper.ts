@@ -1,5 +1,5 @@
 // The part of a leader's task that concerns the records that have not expired. It needs active version 7.
-import { compactionOf } from '../../../replica/modules/compaction.ts';
+import { compactionOf } from '../../../replica/modules/compaction/compaction.ts';
 import type { LogReplica } from '../../../replica/replica.ts';
 import { hasRoomForCopies } from '../early-copies.ts';
 import type { CompactionLimits } from '../limits.ts';

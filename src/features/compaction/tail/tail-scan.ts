@@ -1,7 +1,7 @@
 // Reads each record of a compacted log once, soon after its commit, so that tombstones and records without a key are
 // known before they expire. Its findings are stored when they change a report. A new leader repeats the rest.
-import { COMPACTION_TAIL, type Tail } from '../../../replica/modules/compaction-tail.ts';
-import { compactionOf } from '../../../replica/modules/compaction.ts';
+import { COMPACTION_TAIL, type Tail } from '../../../replica/modules/compaction/compaction-tail.ts';
+import { compactionOf } from '../../../replica/modules/compaction/compaction.ts';
 import { currentOf } from '../../../replica/modules/whole-state.ts';
 import { recordEnd } from '../../../replica/records/unpack.ts';
 import type { LogReplica } from '../../../replica/replica.ts';

@@ -1,5 +1,9 @@
 // Reads a forward's dead-letter log, which another node may lead.
-import { type DeadLogMark, NO_REDRIVE, type RedriveState } from '../../../replica/modules/forward-redrive.ts';
+import {
+  type DeadLogMark,
+  NO_REDRIVE,
+  type RedriveState,
+} from '../../../replica/modules/forwards/forward-redrive.ts';
 import { type Chunk, chunkOf, unreadableChunk } from '../../../replica/records/chunk.ts';
 import { ErrorCode, hasCode, ProtocolError } from '../../../wire/errors.ts';
 import { From } from '../../../wire/ops.ts';

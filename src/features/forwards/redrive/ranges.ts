@@ -1,5 +1,5 @@
 // Sets of offsets, as ranges. Pure; a set is never changed, only replaced.
-import type { Range, Ranges } from '../../../replica/modules/forward-redrive.ts';
+import type { Range, Ranges } from '../../../replica/modules/forwards/forward-redrive.ts';
 
 export function only(offset: number): Range {
   return { from: offset, to: offset + 1 };

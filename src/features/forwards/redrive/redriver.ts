@@ -3,7 +3,7 @@
 //
 // Invariants: every step starts from a committed state. A dead letter leaves the queue only when the upstream
 // has accepted it, a new dead letter has replaced it, or it has been discarded or deleted.
-import type { DyingLetter, Range, RedriveState } from '../../../replica/modules/forward-redrive.ts';
+import type { DyingLetter, Range, RedriveState } from '../../../replica/modules/forwards/forward-redrive.ts';
 import { stageHandoff } from '../../../serve/handoffs.ts';
 import { ErrorCode, hasCode, ProtocolError } from '../../../wire/errors.ts';
 import { Alarm } from '../alarm.ts';

@@ -2,7 +2,7 @@
 //
 // Invariant: the dead letters are read first. The change is then validated against the current state and
 // staged in the same event loop turn.
-import type { RedriveState } from '../../../replica/modules/forward-redrive.ts';
+import type { RedriveState } from '../../../replica/modules/forwards/forward-redrive.ts';
 import { ErrorCode, ProtocolError } from '../../../wire/errors.ts';
 import type { Logs } from '../../../wire/session/logs.ts';
 import type {

@@ -9,9 +9,9 @@ import type {
   Range,
   RedriveState,
   Restore,
-} from '../../../replica/modules/forward-redrive.ts';
-import { NO_REDRIVE } from '../../../replica/modules/forward-redrive.ts';
-import type { ForwardRow } from '../../../replica/modules/forwards.ts';
+} from '../../../replica/modules/forwards/forward-redrive.ts';
+import { NO_REDRIVE } from '../../../replica/modules/forwards/forward-redrive.ts';
+import type { ForwardRow } from '../../../replica/modules/forwards/forwards.ts';
 import { NONE } from '../../../wire/limits.ts';
 import { dyingLetters } from '../dying.ts';
 import { difference, has, only, sizeOf, union } from './ranges.ts';

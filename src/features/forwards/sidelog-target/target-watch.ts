@@ -5,7 +5,7 @@
 // its source deletes nothing. The source is then the event history, which other consumers read.
 import { DiskError } from '../../../index/disk.ts';
 import type { Place } from '../../../node/directory.ts';
-import { FORWARDS, type ForwardRow } from '../../../replica/modules/forwards.ts';
+import { FORWARDS, type ForwardRow } from '../../../replica/modules/forwards/forwards.ts';
 import type { LogReplica } from '../../../replica/replica.ts';
 import { exactDuration } from '../../../text/units.ts';
 import { ProtocolError } from '../../../wire/errors.ts';

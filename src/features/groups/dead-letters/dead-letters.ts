@@ -3,7 +3,7 @@
 //
 // Invariant: a dead letter is written only after its row is committed as dying, and the row is removed only
 // after that write.
-import type { GroupRows, Row } from '../../../replica/modules/group-rows.ts';
+import type { GroupRows, Row } from '../../../replica/modules/groups/group-rows.ts';
 import { ChunkCache } from '../../../replica/records/cache.ts';
 import type { Chunk, StoredRecord } from '../../../replica/records/chunk.ts';
 import { chunkOf, unreadableChunk } from '../../../replica/records/chunk.ts';

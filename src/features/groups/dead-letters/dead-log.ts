@@ -3,7 +3,7 @@
 // dead-lettered.
 //
 // Invariant: the `admin` permission on one log can create only a bounded share of the node's logs.
-import { GROUPS } from '../../../replica/modules/groups.ts';
+import { GROUPS } from '../../../replica/modules/groups/groups.ts';
 import type { LogReplica } from '../../../replica/replica.ts';
 import { DeadLetterWriter } from '../../dead-letters/writer.ts';
 import { SERVER_IDENTITY } from '../../../serve/policy.ts';

@@ -1,6 +1,6 @@
 // Builds a group's dead letters, which add fields to the common format (wire/dead-letter.ts), and parses them
 // back into records.
-import type { GroupRows, Row } from '../../../replica/modules/group-rows.ts';
+import type { GroupRows, Row } from '../../../replica/modules/groups/group-rows.ts';
 import type { Chunk, StoredRecord } from '../../../replica/records/chunk.ts';
 import { bytesOf } from '../../../replica/records/chunk.ts';
 import type { DeadLetter } from '../../../wire/dead-letter.ts';

@@ -3,9 +3,9 @@
 // the next leader continues a running one. Before that, they end with their leader.
 //
 // Invariant: a message is deleted only after its copy is committed.
-import { GroupChangeType } from '../../../replica/modules/group-changes.ts';
-import { withMoveTask } from '../../../replica/modules/group-rows.ts';
-import { ORIGINS } from '../../../replica/modules/origins.ts';
+import { GroupChangeType } from '../../../replica/modules/groups/group-changes.ts';
+import { withMoveTask } from '../../../replica/modules/groups/group-rows.ts';
+import { ORIGINS } from '../../../replica/modules/forwards/origins.ts';
 import { SERVER_IDENTITY } from '../../../serve/policy.ts';
 import { sourcesOf } from '../../../serve/sources.ts';
 import { splitDeadHeaders } from '../../../wire/dead-letter.ts';

@@ -3,8 +3,8 @@
 //
 // Invariant: a message is removed from the dead-letter queue only after its copy in the source is committed.
 // A crash between the two steps can duplicate the message, and never loses it.
-import { GROUPS } from '../../../replica/modules/groups.ts';
-import { ORIGINS } from '../../../replica/modules/origins.ts';
+import { GROUPS } from '../../../replica/modules/groups/groups.ts';
+import { ORIGINS } from '../../../replica/modules/forwards/origins.ts';
 import { bytesOf } from '../../../replica/records/chunk.ts';
 import { describeHandoff, type HandoffTarget, RECORD_HANDOFF } from '../../../serve/handoffs.ts';
 import { SERVER_IDENTITY } from '../../../serve/policy.ts';

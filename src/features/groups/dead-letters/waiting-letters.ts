@@ -2,10 +2,10 @@
 // or individually out of order. These operations read the dead-letter log and run one at a time.
 //
 // Invariant: a dead letter is retried at most once, and only if its death is part of this log's history.
-import type { RetryProgress } from '../../../replica/modules/group-changes.ts';
-import { GroupChangeType } from '../../../replica/modules/group-changes.ts';
-import type { GroupRows } from '../../../replica/modules/group-rows.ts';
-import { NO_KEY } from '../../../replica/modules/group-rows.ts';
+import type { RetryProgress } from '../../../replica/modules/groups/group-changes.ts';
+import { GroupChangeType } from '../../../replica/modules/groups/group-changes.ts';
+import type { GroupRows } from '../../../replica/modules/groups/group-rows.ts';
+import { NO_KEY } from '../../../replica/modules/groups/group-rows.ts';
 import { type Chunk, unreadableChunk } from '../../../replica/records/chunk.ts';
 import { ErrorCode, hasCode, ProtocolError } from '../../../wire/errors.ts';
 import type { RetryDeadResponse } from '../../../wire/groups/groups.ts';

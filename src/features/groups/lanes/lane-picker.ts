@@ -1,6 +1,6 @@
 // Picks the jobs for a claim from a group's lanes. A job gets its row only when its record is in memory and fits
 // the claim.
-import { type Row, usesFairness } from '../../../replica/modules/group-rows.ts';
+import { type Row, usesFairness } from '../../../replica/modules/groups/group-rows.ts';
 import type { StoredRecord } from '../../../replica/records/chunk.ts';
 import { READ_AHEAD_SIZE } from '../../../replica/records/log-records.ts';
 import type { KeyLimit } from '../../../wire/groups/groups.ts';

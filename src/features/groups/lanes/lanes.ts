@@ -3,8 +3,8 @@
 //
 // Invariants: the lanes contain exactly the unopened jobs below `readTo`. A lane is listed in the order whenever
 // it has a ready or unopened job that may start. In a fair group, suspect jobs count too.
-import type { Fairness } from '../../../replica/modules/group-changes.ts';
-import { type GroupRows, NO_KEY, type Row } from '../../../replica/modules/group-rows.ts';
+import type { Fairness } from '../../../replica/modules/groups/group-changes.ts';
+import { type GroupRows, NO_KEY, type Row } from '../../../replica/modules/groups/group-rows.ts';
 import { IN_FLIGHT_PER_GROUP_MAX } from '../../../wire/groups/groups.ts';
 import { ReadAheadPause } from '../../../wire/groups/lanes.ts';
 import { KeyedQueue } from './keyed-queue.ts';

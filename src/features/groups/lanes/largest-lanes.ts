@@ -1,6 +1,6 @@
 // Lists the keys of a group that have the most unfinished jobs. Lanes store only hashes, so each listed key is read
 // from one of its records.
-import { NO_KEY } from '../../../replica/modules/group-rows.ts';
+import { NO_KEY } from '../../../replica/modules/groups/group-rows.ts';
 import type { StoredRecord } from '../../../replica/records/chunk.ts';
 import { READ_ONE_SIZE } from '../../../replica/records/log-records.ts';
 import { ProtocolError } from '../../../wire/errors.ts';

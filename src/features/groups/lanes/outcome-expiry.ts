@@ -1,6 +1,6 @@
 // Decides when a group stops keeping the outcomes of a page in which it skipped jobs. See OutcomePages.
-import type { GroupRows } from '../../../replica/modules/group-rows.ts';
-import { PAGE_JOBS } from '../../../replica/modules/skipped-jobs.ts';
+import type { GroupRows } from '../../../replica/modules/groups/group-rows.ts';
+import { PAGE_JOBS } from '../../../replica/modules/groups/skipped-jobs.ts';
 
 export const OUTCOMES_KEPT_MS = 10 * 60_000;
 const CHECK_EVERY_MS = 30_000;

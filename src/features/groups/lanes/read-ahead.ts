@@ -1,5 +1,5 @@
 // Reads a group's unopened jobs in log order, a slice at a time, and sorts them into lanes. It writes nothing.
-import { type GroupRows, NO_KEY } from '../../../replica/modules/group-rows.ts';
+import { type GroupRows, NO_KEY } from '../../../replica/modules/groups/group-rows.ts';
 import type { Chunk } from '../../../replica/records/chunk.ts';
 import { READ_AHEAD_SIZE } from '../../../replica/records/log-records.ts';
 import { ProtocolError } from '../../../wire/errors.ts';

@@ -1,6 +1,6 @@
 // Tracks the jobs of one group whose result may still arrive in the results log. For these jobs, finding no record
 // in that log does not prove that there is nothing to void.
-import type { GroupRows } from '../../../replica/modules/group-rows.ts';
+import type { GroupRows } from '../../../replica/modules/groups/group-rows.ts';
 import type { Leader } from '../leader.ts';
 
 const PRUNE_EVERY_MS = 10_000;

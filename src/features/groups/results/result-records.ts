@@ -1,5 +1,5 @@
 // The records of a results log (docs/protocol-jobs.md): builds them, and selects the one that counts.
-import type { PendingVoid } from '../../../replica/modules/result-voids.ts';
+import type { PendingVoid } from '../../../replica/modules/groups/result-voids.ts';
 import { contentOf } from '../../../wire/groups/groups.ts';
 import { type JobResult, missingResult, NO_RESULT, ResultKind } from '../../../wire/groups/job-outcomes.ts';
 import type { JobCompletion } from '../../../wire/groups/job-status.ts';

@@ -3,7 +3,7 @@
 //
 // Invariant: the retention of a log that holds anything but this source's results is never changed.
 import { PARTIAL_FAILURES_VERSION } from '../../../node/active-version.ts';
-import { GROUPS } from '../../../replica/modules/groups.ts';
+import { GROUPS } from '../../../replica/modules/groups/groups.ts';
 import type { LogReplica } from '../../../replica/replica.ts';
 import { SERVER_IDENTITY } from '../../../serve/policy.ts';
 import { lacksVersion } from '../../../serve/version.ts';

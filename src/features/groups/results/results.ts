@@ -1,10 +1,10 @@
 // Stores the results of one group's jobs, and voids the results of attempts that did not finish their job.
 //
 // Invariant: a result that cannot be stored never fails its settlement, because the job would then run again.
-import { GroupChangeType } from '../../../replica/modules/group-changes.ts';
-import type { Row } from '../../../replica/modules/group-rows.ts';
-import { GROUPS } from '../../../replica/modules/groups.ts';
-import type { PendingVoid } from '../../../replica/modules/result-voids.ts';
+import { GroupChangeType } from '../../../replica/modules/groups/group-changes.ts';
+import type { Row } from '../../../replica/modules/groups/group-rows.ts';
+import { GROUPS } from '../../../replica/modules/groups/groups.ts';
+import type { PendingVoid } from '../../../replica/modules/groups/result-voids.ts';
 import { sizeAlone } from '../../../wire/dead-letter.ts';
 import type { TokenParts } from '../../../wire/groups/tokens.ts';
 import { type JobResult, limitedResult, missingResult } from '../../../wire/groups/job-outcomes.ts';

@@ -1,5 +1,5 @@
 // The released ids that are not known to be in the target, in the order of their numbers.
-import type { ScheduleCursor } from '../../../replica/modules/schedule.ts';
+import type { ScheduleCursor } from '../../../replica/modules/schedules/schedule.ts';
 
 const LOW = 0x1_0000_0000;
 

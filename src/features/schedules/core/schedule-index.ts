@@ -5,7 +5,7 @@
 // Invariant: if an id is both released and canceled, the earlier entry in the log wins. A record stays in the
 // table until it is canceled or known to be in the target. The log is needed from the lowest offset in the
 // table.
-import type { Checkpoint, ScheduleCursor } from '../../../replica/modules/schedule.ts';
+import type { Checkpoint, ScheduleCursor } from '../../../replica/modules/schedules/schedule.ts';
 import { recordEnd } from '../../../replica/records/unpack.ts';
 import { BATCH_HEADER_SIZE, RECORD_FIXED_SIZE } from '../../../wire/limits.ts';
 import type { Entry, ReleasedEntry, ScheduledEntry } from './entries.ts';

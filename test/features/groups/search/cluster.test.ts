@@ -1,7 +1,7 @@
 // Searches through any node of a simulated cluster, and bulk retries during which the leader is killed.
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
-import { GROUPS } from '../../../../src/replica/modules/groups.ts';
+import { GROUPS } from '../../../../src/replica/modules/groups/groups.ts';
 import { ALL_STATES } from '../../../../src/wire/groups/job-search/messages.ts';
 import { JobAction } from '../../../../src/wire/groups/jobs.ts';
 import { NONE } from '../../../../src/wire/limits.ts';

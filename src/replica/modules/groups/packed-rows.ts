@@ -4,7 +4,7 @@
 //
 // Invariant: a position in a buffer is never reused. A row therefore behaves like a plain object: it keeps its
 // identity when the rows move to a new buffer, and it keeps its last values after it is deleted.
-import { NONE } from '../../wire/limits.ts';
+import { NONE } from '../../../wire/limits.ts';
 import type { Row } from './group-rows.ts';
 import { OffsetList } from './offset-list.ts';
 

@@ -1,7 +1,7 @@
 // The state module that marks a log as compacted through Kafka's protocol (kafka/topics/compacted.ts). A change and
 // the snapshot section are both `u8 marked`.
-import type { Reader, Writer } from '../../wire/bytes.ts';
-import type { ModuleState, StateModule } from './module.ts';
+import type { Reader, Writer } from '../../../wire/bytes.ts';
+import type { ModuleState, StateModule } from '../module.ts';
 
 class TopicMark implements ModuleState<boolean> {
   #isMarked = false;

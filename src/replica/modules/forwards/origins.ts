@@ -3,15 +3,15 @@
 //   str origin  u64 next  bytes check
 //
 // The section is `u32 n` and the rows: the server's own, then those of clients, least recently moved first.
-import type { Codec, Reader, Writer } from '../../wire/bytes.ts';
+import type { Codec, Reader, Writer } from '../../../wire/bytes.ts';
 import {
   HOLD_ORIGIN_SUFFIX,
   isServerOrigin,
   ORIGINS_MAX,
   SERVER_ORIGIN_PREFIX,
-} from '../../wire/forwards/origin.ts';
-import type { Cursor } from '../../wire/forwards/origin.ts';
-import type { ModuleState, StateModule } from './module.ts';
+} from '../../../wire/forwards/origin.ts';
+import type { Cursor } from '../../../wire/forwards/origin.ts';
+import type { ModuleState, StateModule } from '../module.ts';
 
 export interface CursorMove extends Cursor {
   readonly origin: string;

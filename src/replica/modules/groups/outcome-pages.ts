@@ -1,7 +1,7 @@
 // Keeps the outcomes that the OutcomeLedger forgets, for the pages in which jobs were skipped. The ledger forgets
 // its lowest offsets first, so a skipped job could otherwise have an unknown outcome as soon as it finishes.
-import type { Reader, Writer } from '../../wire/bytes.ts';
-import { JobOutcome } from '../../wire/groups/job-outcomes.ts';
+import type { Reader, Writer } from '../../../wire/bytes.ts';
+import { JobOutcome } from '../../../wire/groups/job-outcomes.ts';
 import { PAGE_JOBS, pageOf } from './skipped-jobs.ts';
 
 /**

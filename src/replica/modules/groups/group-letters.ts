@@ -3,8 +3,8 @@
 // retried or discarded.
 //
 // Invariant: a dead letter that has been handled never waits again.
-import type { Reader, Writer } from '../../wire/bytes.ts';
-import { list, listOf, str, struct, u64 } from '../../wire/layout.ts';
+import type { Reader, Writer } from '../../../wire/bytes.ts';
+import { list, listOf, str, struct, u64 } from '../../../wire/layout.ts';
 import type { RetryProgress } from './group-changes.ts';
 
 const laterFields = struct({

@@ -3,14 +3,14 @@
 // waits for its row, or it is done, dead, canceled or lost. Use `isFinished` to tell, never `next`.
 //
 // Invariant: a record leaves the group only by being counted as one of these four.
-import type { GroupConfig } from '../../wire/groups/group-settings.ts';
-import { DEFAULT_CONTROLS } from '../../wire/groups/group-settings.ts';
-import type { GroupSettings } from '../../wire/groups/groups.ts';
-import { RowState, SHORT_ERROR_SIZE_MAX } from '../../wire/groups/groups.ts';
-import { JobOutcome } from '../../wire/groups/job-outcomes.ts';
-import { NONE } from '../../wire/limits.ts';
-import { MOVE_TASKS_MAX, type MoveTask } from '../../wire/groups/move-tasks.ts';
-import { StateError } from '../control.ts';
+import type { GroupConfig } from '../../../wire/groups/group-settings.ts';
+import { DEFAULT_CONTROLS } from '../../../wire/groups/group-settings.ts';
+import type { GroupSettings } from '../../../wire/groups/groups.ts';
+import { RowState, SHORT_ERROR_SIZE_MAX } from '../../../wire/groups/groups.ts';
+import { JobOutcome } from '../../../wire/groups/job-outcomes.ts';
+import { NONE } from '../../../wire/limits.ts';
+import { MOVE_TASKS_MAX, type MoveTask } from '../../../wire/groups/move-tasks.ts';
+import { StateError } from '../../control.ts';
 import type { Fairness } from './group-changes.ts';
 import { Ending, newRow, type Row, type Totals } from './group-fields.ts';
 import { LetterLedger } from './group-letters.ts';

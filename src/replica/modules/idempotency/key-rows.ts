@@ -4,10 +4,10 @@
 //
 // Rows are numbered as they come, and each links to the row before it in its bucket. A link to a number below
 // the oldest row ends the chain, so dropping rows costs nothing.
-import { assert } from '../../wire/assert.ts';
-import type { Reader, Writer } from '../../wire/bytes.ts';
-import { readU32, readU64, writeU32, writeU64 } from '../../wire/bytes.ts';
-import { DIGEST_SIZE, IDEMPOTENCY_KEYS_MAX } from '../../wire/idempotency.ts';
+import { assert } from '../../../wire/assert.ts';
+import type { Reader, Writer } from '../../../wire/bytes.ts';
+import { readU32, readU64, writeU32, writeU64 } from '../../../wire/bytes.ts';
+import { DIGEST_SIZE, IDEMPOTENCY_KEYS_MAX } from '../../../wire/idempotency.ts';
 
 /**
  * The response to the original request. For an append: the first offset, the record count and the append

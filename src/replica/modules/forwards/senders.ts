@@ -4,11 +4,11 @@
 //   str origin  str identity  u64 last_seen      a change with last_seen NONE removes the row
 //
 // The section is a list of the rows, least recently noted first.
-import { type Codec, type Reader, readList, type Writer, writeList } from '../../wire/bytes.ts';
-import { str, struct, u64OrNone } from '../../wire/layout.ts';
-import { NONE } from '../../wire/limits.ts';
-import { ORIGINS_MAX } from '../../wire/forwards/origin.ts';
-import type { ModuleState, StateModule } from './module.ts';
+import { type Codec, type Reader, readList, type Writer, writeList } from '../../../wire/bytes.ts';
+import { str, struct, u64OrNone } from '../../../wire/layout.ts';
+import { NONE } from '../../../wire/limits.ts';
+import { ORIGINS_MAX } from '../../../wire/forwards/origin.ts';
+import type { ModuleState, StateModule } from '../module.ts';
 
 export interface SenderRow {
   readonly origin: string;

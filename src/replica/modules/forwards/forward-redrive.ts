@@ -1,8 +1,8 @@
 // A forward's redrive state: which dead letters are queued to be resent, and which are closed. The state
 // needs active version 3, and exists only after `retry-dead`, `discard-dead` or a restore. The rules are in
 // src/features/forwards/redrive/, and the encoding is in docs/storage-format.md.
-import type { Codec } from '../../wire/bytes.ts';
-import { type Field, list, str, struct, u64 } from '../../wire/layout.ts';
+import type { Codec } from '../../../wire/bytes.ts';
+import { type Field, list, str, struct, u64 } from '../../../wire/layout.ts';
 
 /** A range of offsets in the dead-letter log. `to` is exclusive. */
 export interface Range {

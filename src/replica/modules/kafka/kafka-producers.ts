@@ -4,11 +4,11 @@
 //   section  u32 n  n × change: the least recently active producer first, and its oldest batch first
 //
 // Invariant: a producer's batches have one epoch, and only the last one can be incomplete.
-import type { Values } from '../../wire/layout.ts';
-import { struct, u16, u32, u64, u64OrNone } from '../../wire/layout.ts';
-import type { Reader, Writer } from '../../wire/bytes.ts';
-import { PRODUCERS_MAX } from '../../wire/limits.ts';
-import type { ModuleState, StateModule } from './module.ts';
+import type { Values } from '../../../wire/layout.ts';
+import { struct, u16, u32, u64, u64OrNone } from '../../../wire/layout.ts';
+import type { Reader, Writer } from '../../../wire/bytes.ts';
+import { PRODUCERS_MAX } from '../../../wire/limits.ts';
+import type { ModuleState, StateModule } from '../module.ts';
 
 /** Kafka's idempotent producers have at most this many requests in flight. */
 const BATCHES_PER_PRODUCER = 5;

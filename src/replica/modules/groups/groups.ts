@@ -7,15 +7,15 @@
 //   if any of them has fairness settings or has skipped jobs, for each of them in turn: that state
 //
 // Invariant: no group id and no claim number is given out twice under one log_uid.
-import type { Reader, Writer } from '../../wire/bytes.ts';
-import { QUEUE_GROUP, RowState } from '../../wire/groups/groups.ts';
-import { NONE } from '../../wire/limits.ts';
-import { StateError } from '../control.ts';
+import type { Reader, Writer } from '../../../wire/bytes.ts';
+import { QUEUE_GROUP, RowState } from '../../../wire/groups/groups.ts';
+import { NONE } from '../../../wire/limits.ts';
+import { StateError } from '../../control.ts';
 import type { GroupChange } from './group-changes.ts';
 import { GroupChangeType, groupChange } from './group-changes.ts';
 import { GroupRows, plainConfig, withMoveTask } from './group-rows.ts';
 import * as snapshot from './group-snapshot.ts';
-import type { ModuleState, StateModule } from './module.ts';
+import type { ModuleState, StateModule } from '../module.ts';
 import { ResultVoids } from './result-voids.ts';
 
 type OfOneGroup = Extract<GroupChange, { groupId: number }>;

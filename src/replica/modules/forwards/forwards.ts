@@ -8,17 +8,17 @@
 //   section  list of rows, by name; then, only if there is one, list { str name  state }
 //
 // A state (forward-redrive.ts) needs active version 3.
-import { unreachable } from '../../wire/assert.ts';
-import { readList, writeList } from '../../wire/bytes.ts';
-import type { Codec, Reader, Writer } from '../../wire/bytes.ts';
-import { FieldError } from '../../wire/errors.ts';
-import { id16, list, str, struct, u64 } from '../../wire/layout.ts';
-import type { Field } from '../../wire/layout.ts';
-import { NONE } from '../../wire/limits.ts';
-import { StateError } from '../control.ts';
+import { unreachable } from '../../../wire/assert.ts';
+import { readList, writeList } from '../../../wire/bytes.ts';
+import type { Codec, Reader, Writer } from '../../../wire/bytes.ts';
+import { FieldError } from '../../../wire/errors.ts';
+import { id16, list, str, struct, u64 } from '../../../wire/layout.ts';
+import type { Field } from '../../../wire/layout.ts';
+import { NONE } from '../../../wire/limits.ts';
+import { StateError } from '../../control.ts';
 import { NO_REDRIVE, orNull, redriveCodec } from './forward-redrive.ts';
 import type { RedriveState, Rejection } from './forward-redrive.ts';
-import type { ModuleState, StateModule } from './module.ts';
+import type { ModuleState, StateModule } from '../module.ts';
 
 /** Client position names cannot contain a colon, so this prefix never collides with them. */
 export const FORWARD_POSITION_PREFIX = 'forward:';

@@ -1,8 +1,8 @@
 // The fields of a group and of its rows, and their layout in a snapshot.
-import { RowState } from '../../wire/groups/groups.ts';
-import type { Values } from '../../wire/layout.ts';
-import { list, listOf, oneOf, str, struct, u16, u32, u64, u64OrNone } from '../../wire/layout.ts';
-import { moveTask } from '../../wire/groups/move-tasks.ts';
+import { RowState } from '../../../wire/groups/groups.ts';
+import type { Values } from '../../../wire/layout.ts';
+import { list, listOf, oneOf, str, struct, u16, u32, u64, u64OrNone } from '../../../wire/layout.ts';
+import { moveTask } from '../../../wire/groups/move-tasks.ts';
 import { bool, fairness, groupConfig, nested } from './group-changes.ts';
 
 /** Why a held row will be removed when its attempt ends. Until then, the row blocks its key. */

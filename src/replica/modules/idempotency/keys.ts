@@ -4,12 +4,12 @@
 //   u32 dropped  u32 window_ms (0 = as before)  bytes row (key-rows.ts, or none)
 //
 // The section is `u32 window_ms`, `u32 n` and the rows, oldest first.
-import type { Codec, Reader, Writer } from '../../wire/bytes.ts';
-import { FieldError } from '../../wire/errors.ts';
-import { KEY_WINDOW_MS_DEFAULT } from '../../wire/idempotency.ts';
-import { StateError } from '../control.ts';
+import type { Codec, Reader, Writer } from '../../../wire/bytes.ts';
+import { FieldError } from '../../../wire/errors.ts';
+import { KEY_WINDOW_MS_DEFAULT } from '../../../wire/idempotency.ts';
+import { StateError } from '../../control.ts';
 import { KeyRows, ROW_SIZE } from './key-rows.ts';
-import type { ModuleState, StateModule } from './module.ts';
+import type { ModuleState, StateModule } from '../module.ts';
 
 export interface KeyChange {
   readonly dropped: number;

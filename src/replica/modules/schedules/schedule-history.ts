@@ -4,12 +4,12 @@
 //
 //   change    u32 dropped  u64 time  u64 offset or NONE  list of { u64 first_id  u32 count }
 //   snapshot  u32 n  n × { u64 first_id  u32 count  u64 offset or NONE  u64 time }, oldest first
-import type { Reader, Writer } from '../../wire/bytes.ts';
-import { list, struct, u32, u64, u64OrNone, type Values } from '../../wire/layout.ts';
-import { NONE } from '../../wire/limits.ts';
-import { StateError } from '../control.ts';
-import { type KeyChange, KEYS, type KeyTable } from './keys.ts';
-import type { ModuleState, StateModule } from './module.ts';
+import type { Reader, Writer } from '../../../wire/bytes.ts';
+import { list, struct, u32, u64, u64OrNone, type Values } from '../../../wire/layout.ts';
+import { NONE } from '../../../wire/limits.ts';
+import { StateError } from '../../control.ts';
+import { type KeyChange, KEYS, type KeyTable } from '../idempotency/keys.ts';
+import type { ModuleState, StateModule } from '../module.ts';
 
 /** Consecutive ids. */
 export const idRun = struct({ firstId: u64, count: u32 });

@@ -3,8 +3,8 @@
 // A change is the whole new state, and so is the section of a snapshot:
 //
 //   str series  u64 next  u64 check  u64 next_id
-import type { Codec, Reader, Writer } from '../../wire/bytes.ts';
-import type { ModuleState, StateModule } from './module.ts';
+import type { Codec, Reader, Writer } from '../../../wire/bytes.ts';
+import type { ModuleState, StateModule } from '../module.ts';
 
 /** A position in the sequence of released records, which are numbered from 0. */
 export interface ScheduleCursor {

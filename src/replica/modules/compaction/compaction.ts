@@ -1,9 +1,9 @@
 // The state module of a compacted log (features/compaction/). The state is never removed, because retention would
 // then delete current values.
-import { ErrorCode, FieldError } from '../../wire/errors.ts';
-import { listOf, str, struct, u64, type Values } from '../../wire/layout.ts';
-import { COMPACTION_VERSION } from '../../wire/operations/compaction.ts';
-import { currentOf, type ModuleViews, type WholeModule, wholeModule } from './whole-state.ts';
+import { ErrorCode, FieldError } from '../../../wire/errors.ts';
+import { listOf, str, struct, u64, type Values } from '../../../wire/layout.ts';
+import { COMPACTION_VERSION } from '../../../wire/operations/compaction.ts';
+import { currentOf, type ModuleViews, type WholeModule, wholeModule } from '../whole-state.ts';
 
 /** A pass needs free space for the copies of one segment before it can delete that segment. */
 export const COMPACTED_SEGMENT_BYTES_MAX = 16 * 1024 * 1024;

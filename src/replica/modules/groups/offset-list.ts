@@ -1,6 +1,6 @@
 // Items that are sorted and found by offset. An item takes one array element, about a sixth of
 // what it takes in a Map whose entries are added and deleted all the time.
-import { assert } from '../../wire/assert.ts';
+import { assert } from '../../../wire/assert.ts';
 
 /** A list is compacted when it has this many more deleted items than remaining ones. */
 const EXTRA_DELETED_MAX = 64;

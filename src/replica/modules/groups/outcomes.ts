@@ -2,8 +2,8 @@
 // of offsets. When there are too many ranges, the lowest is forgotten, with everything below it.
 //
 // Invariant: a finished job that did not succeed is inside a range or below `knownFrom`.
-import type { Reader, Writer } from '../../wire/bytes.ts';
-import { JobOutcome, OUTCOME_RANGES_MAX } from '../../wire/groups/job-outcomes.ts';
+import type { Reader, Writer } from '../../../wire/bytes.ts';
+import { JobOutcome, OUTCOME_RANGES_MAX } from '../../../wire/groups/job-outcomes.ts';
 import { OutcomePages } from './outcome-pages.ts';
 import { pageOf } from './skipped-jobs.ts';
 

@@ -1,8 +1,8 @@
 // Writes and reads one group's part of each section of a snapshot. groups.ts decides which sections a snapshot has,
 // and group-fields.ts has the codecs of their fields.
-import type { Reader, Writer } from '../../wire/bytes.ts';
-import { NONE } from '../../wire/limits.ts';
-import { StateError } from '../control.ts';
+import type { Reader, Writer } from '../../../wire/bytes.ts';
+import { NONE } from '../../../wire/limits.ts';
+import { StateError } from '../../control.ts';
 import { groupSettings, retryProgress } from './group-changes.ts';
 import {
   Ending,

@@ -3,8 +3,8 @@
 //
 // Invariant: if a finished job has a result that must not count, the job is listed, or its result is voided in the
 // results log, or its offset is inside the span that `isDoneResultValid` or `provesSuccess` checks.
-import type { Reader, Writer } from '../../wire/bytes.ts';
-import { list, struct, u16, u64, type Values } from '../../wire/layout.ts';
+import type { Reader, Writer } from '../../../wire/bytes.ts';
+import { list, struct, u16, u64, type Values } from '../../../wire/layout.ts';
 import { bool, nested } from './group-changes.ts';
 
 export const PENDING_VOIDS_MAX = 10_000;

@@ -1,8 +1,8 @@
 // The jobs below a group's `next` that have not had a row yet. Each takes one bit, in pages of consecutive offsets.
 //
 // Invariant: every page contains at least one skipped job.
-import type { Reader, Writer } from '../../wire/bytes.ts';
-import { StateError } from '../control.ts';
+import type { Reader, Writer } from '../../../wire/bytes.ts';
+import { StateError } from '../../control.ts';
 import { OffsetList } from './offset-list.ts';
 
 /** The number of offsets in a page. It is part of the snapshot format. */

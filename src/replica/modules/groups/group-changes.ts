@@ -1,12 +1,12 @@
 // The changes to the groups' state (groups.ts) and their encoding: `u8 type`, then the fields of that type.
 // Changes carry results: the leader reads the records and the clock, so applying a change needs neither.
-import type { Codec } from '../../wire/bytes.ts';
-import { FieldError } from '../../wire/errors.ts';
-import { controlFields, labels } from '../../wire/groups/group-settings.ts';
-import { CLAIM_RECORDS_MAX } from '../../wire/groups/groups.ts';
-import type { Field, Values } from '../../wire/layout.ts';
-import { list, listOf, str, struct, u16, u32, u64 } from '../../wire/layout.ts';
-import { moveTask } from '../../wire/groups/move-tasks.ts';
+import type { Codec } from '../../../wire/bytes.ts';
+import { FieldError } from '../../../wire/errors.ts';
+import { controlFields, labels } from '../../../wire/groups/group-settings.ts';
+import { CLAIM_RECORDS_MAX } from '../../../wire/groups/groups.ts';
+import type { Field, Values } from '../../../wire/layout.ts';
+import { list, listOf, str, struct, u16, u32, u64 } from '../../../wire/layout.ts';
+import { moveTask } from '../../../wire/groups/move-tasks.ts';
 
 /** Numbers are never reused. */
 export const GroupChangeType = {

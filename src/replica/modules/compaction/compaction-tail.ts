@@ -1,7 +1,7 @@
 // The state module that describes the records of a compacted log before they expire (features/compaction/tail/).
-import { listOf, struct, u64, type Values } from '../../wire/layout.ts';
-import { TABLES_VERSION } from '../../wire/operations/compaction.ts';
-import { type WholeModule, wholeModule } from './whole-state.ts';
+import { listOf, struct, u64, type Values } from '../../../wire/layout.ts';
+import { TABLES_VERSION } from '../../../wire/operations/compaction.ts';
+import { type WholeModule, wholeModule } from '../whole-state.ts';
 
 /** Consecutive tombstones: the offset after the last one, and the append time of the first one. */
 const tombstoneSpan = struct({ end: u64, firstMs: u64 });
