@@ -1,6 +1,6 @@
 // The sizes, consumer lags and failures of the logs that have a replica on this node.
 import type { Node } from '../node/node.ts';
-import type { LogSlot } from '../node/opener.ts';
+import type { LogSlot } from '../node/logs/opener.ts';
 import type { OvertakenPosition } from '../page/sight.ts';
 import { isCompacted } from '../replica/modules/compaction/compaction.ts';
 import { furthestBehind, readerLags } from '../replica/read.ts';

@@ -3,12 +3,12 @@
 import type { PeerWatch } from '../peers/watch.ts';
 import type { RaftContext, ReplicaContext } from '../replica/context.ts';
 import type { WriteJournal } from '../segment/write-journal/journal.ts';
-import type { Ages } from './ages.ts';
-import type { TrustedClock } from './clock.ts';
-import type { DiskHealth } from './disk-health.ts';
-import type { DueClock } from './due-clock.ts';
+import type { Ages } from './time/ages.ts';
+import type { TrustedClock } from './time/clock.ts';
+import type { DiskHealth } from './disk/disk-health.ts';
+import type { DueClock } from './time/due-clock.ts';
 import type { MemoryBudget } from './memory-budget.ts';
-import type { Space } from './space.ts';
+import type { Space } from './disk/space.ts';
 
 export interface NodeContext extends ReplicaContext {
   readonly raft: RaftContext & { readonly watch: PeerWatch };

@@ -13,9 +13,9 @@ import { LocalVersion } from './active-version.ts';
 import type { ActiveVersion } from './active-version.ts';
 import type { ClusterFacts } from './cluster/facts.ts';
 import type { NodeContext } from './context.ts';
-import type { LogSlot } from './opener.ts';
-import { FIRST_REPLICA } from './replicas.ts';
-import type { ReplicaOwner, Replicas } from './replicas.ts';
+import type { LogSlot } from './logs/opener.ts';
+import { FIRST_REPLICA } from './logs/replicas.ts';
+import type { ReplicaOwner, Replicas } from './logs/replicas.ts';
 
 /** What a log is, whoever holds it. */
 export type LogFacts = Pick<LogDescriptor, 'uid' | 'name' | 'createdMs' | 'settings'>;

@@ -10,7 +10,7 @@ import { crc32 } from '../wire/checksum.ts';
 import { ACTIVE_VERSION_MAX } from '../catalog/types.ts';
 import type { FoundingRecord } from '../catalog/founding.ts';
 import type { PeerNode } from '../peers/peers.ts';
-import { BALLAST_PATH } from './space.ts';
+import { BALLAST_PATH } from './disk/space.ts';
 
 const PATH = 'node.json';
 const FORMAT_VERSION = 1;

@@ -5,7 +5,7 @@
 import { FIRST_WATCH_KIND } from '../peers/watch.ts';
 import type { PeerWatch } from '../peers/watch.ts';
 import { kindOf, logUidOf, messageEnd } from '../raft/codec.ts';
-import type { Replicas } from './replicas.ts';
+import type { Replicas } from './logs/replicas.ts';
 
 /** A message waits this long for its log to open. After that the sender has repeated it. */
 const WAIT_MS = 1_000;

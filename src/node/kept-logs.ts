@@ -3,9 +3,9 @@
 // and the join is refused.
 import type { Disk } from '../index/disk.ts';
 import { JournalOverlay } from '../segment/write-journal/overlay.ts';
-import { LOGS } from './files.ts';
+import { LOGS } from './logs/files.ts';
 import { checkLog, findLogs } from './offline.ts';
-import { forgetLogs } from './trash.ts';
+import { forgetLogs } from './logs/trash.ts';
 
 /**
  * Resolves with the name of a log that must not be discarded, or '' if there is none. Rejects with DiskError.

@@ -5,7 +5,7 @@
 // Invariant: a task belongs to one term of one open replica. Its in-memory state is discarded when that term
 // ends.
 import type { LogReplica } from '../replica/replica.ts';
-import type { LogOpener, LogSlot } from './opener.ts';
+import type { LogOpener, LogSlot } from './logs/opener.ts';
 
 export interface LeaderTask {
   /**

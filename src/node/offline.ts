@@ -26,10 +26,10 @@ import { acceptLoss, mendHeads } from '../segment/recovery/repair.ts';
 import { verifyLog } from '../segment/recovery/verify.ts';
 import type { VerifyReport } from '../segment/recovery/verify.ts';
 import { batchIndex } from '../wire/batch.ts';
-import { LogFiles, LOGS, missingFolders, TRASH } from './files.ts';
-import type { FoundLog } from './files.ts';
-import { RestoreError } from './restore.ts';
-import { isUnbegun } from './unbegun.ts';
+import { LogFiles, LOGS, missingFolders, TRASH } from './logs/files.ts';
+import type { FoundLog } from './logs/files.ts';
+import { RestoreError } from './logs/restore.ts';
+import { isUnbegun } from './logs/unbegun.ts';
 
 const OFFLINE_SEGMENT_BYTES = 64 * 1024 * 1024;
 

@@ -11,13 +11,13 @@ import { ACTIVE_VERSION_MAX, CLUSTER_LOG } from '../catalog/types.ts';
 import type { Disk } from '../index/disk.ts';
 import type { LogDescriptor } from '../replica/settings.ts';
 import { ownUid } from './cluster/belonging.ts';
-import { LogFiles, LOGS, TRASH } from './files.ts';
+import { LogFiles, LOGS, TRASH } from './logs/files.ts';
 import { IdentityError, keepIdentity, readIdentity, versionField, versionOf } from './identity.ts';
 import type { NodeIdentity } from './identity.ts';
 import { stateAt } from './offline.ts';
-import { FIRST_REPLICA } from './replicas.ts';
+import { FIRST_REPLICA } from './logs/replicas.ts';
 import { keepStanding } from './standing-note.ts';
-import { forgetLogs } from './trash.ts';
+import { forgetLogs } from './logs/trash.ts';
 import { replayWriteJournal } from './write-journal/startup-replay.ts';
 
 const FORMER_IDS_MAX = 16;

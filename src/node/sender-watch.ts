@@ -5,7 +5,7 @@ import { SENDERS, type SenderRow, type SenderTable } from '../replica/modules/fo
 import type { LogReplica } from '../replica/replica.ts';
 import type { LeaderService } from './leader-work.ts';
 import type { Node } from './node.ts';
-import type { LogSlot } from './opener.ts';
+import type { LogSlot } from './logs/opener.ts';
 
 export interface SenderStats {
   /** The number of senders of each log. Logs without senders are omitted. */

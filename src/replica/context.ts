@@ -40,7 +40,7 @@ export interface RaftContext {
 export const RoomFor = { RECORDS: 0, SMALL_STATE: 1, MAINTENANCE: 2 } as const;
 export type RoomFor = (typeof RoomFor)[keyof typeof RoomFor];
 
-/** Room on the disk (node/space.ts). */
+/** Room on the disk (node/disk/space.ts). */
 export interface Room {
   /** A batch may be refused for want of room. */
   readonly full: boolean;
@@ -53,7 +53,7 @@ export interface Room {
   exhausted(shortage: DiskError): void;
 }
 
-/** Time (node/clock.ts). Milliseconds; `passed…` since the data directory was made. */
+/** Time (node/time/clock.ts). Milliseconds; `passed…` since the data directory was made. */
 export interface ReplicaClock {
   nowMs(): number;
   /** Ahead of `nowMs` for ten minutes after a short downtime. */
@@ -72,7 +72,7 @@ export interface ReplicaClock {
   ageMs(stampMs: number): number;
 }
 
-/** How old the records of each log are (node/ages.ts). Times are `passedMs`. */
+/** How old the records of each log are (node/time/ages.ts). Times are `passedMs`. */
 export interface RecordAges {
   /** True once after a log got a new limit. */
   takeNewLimit(uid: string): boolean;

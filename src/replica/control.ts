@@ -14,7 +14,7 @@
 //   MODULES        u8 is_announcement  u16 n  n × { u8 module id  bytes change }   (modules/states.ts)
 //   COMMAND        bytes data            (for the log's own state machine, see commands.ts)
 //
-// The files of a log can become another log, with a log_uid of its own (node/restore.ts). CONFIG and SEAL say something
+// The files of a log can become another log, with a log_uid of its own (node/logs/restore.ts). CONFIG and SEAL say something
 // of one log only, so they name it and mean nothing in another.
 //
 // Invariant: decode(encode(c)) equals c, and a body with a byte too many is refused. The time of a change is the

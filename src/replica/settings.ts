@@ -1,5 +1,5 @@
 // The settings of a log and its file `log.json`: defaults, checks, and how they are stored. Reading and writing the
-// file is done elsewhere (node/files.ts).
+// file is done elsewhere (node/logs/files.ts).
 //
 // Invariant: a file that decodes has a valid checksum and settings that a CREATE_LOG could have made. Anything else is
 // an error value for the caller, who must never delete a log because of it.

@@ -1,5 +1,5 @@
 // The background work of one open log: snapshots of its state, retention, and deleting the files that a trim left.
-// Ticks and the replica start it, and one job on disk runs at a time. Limits of age are in node/ages.ts.
+// Ticks and the replica start it, and one job on disk runs at a time. Limits of age are in node/time/ages.ts.
 //
 // Invariant: entries are deleted only below the older of two synced snapshots, so one damaged file never costs the
 // producers, the positions or the fence. A trim that needs them makes both: the second is of a later entry, a NOOP if

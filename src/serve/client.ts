@@ -8,7 +8,7 @@
 // Invariant: postponed requests are woken by `resume`, after every drain and after every disk read.
 import type { NodeContext } from '../node/context.ts';
 import type { Place } from '../node/directory.ts';
-import type { LogSlot } from '../node/opener.ts';
+import type { LogSlot } from '../node/logs/opener.ts';
 import type { LogReplica } from '../replica/replica.ts';
 import { Reader, Writer } from '../wire/bytes.ts';
 import { ErrorCode, optionsOf } from '../wire/errors.ts';

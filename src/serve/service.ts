@@ -8,7 +8,7 @@ import type { Standing } from '../node/cluster/standing.ts';
 import type { NodeContext } from '../node/context.ts';
 import type { Directory, Place } from '../node/directory.ts';
 import type { Node } from '../node/node.ts';
-import type { LogOpener, LogSlot } from '../node/opener.ts';
+import type { LogOpener, LogSlot } from '../node/logs/opener.ts';
 import type { LogReplica } from '../replica/replica.ts';
 import { Reader } from '../wire/bytes.ts';
 import { ErrorCode } from '../wire/errors.ts';

@@ -3,7 +3,7 @@
 import type { Preflight } from '../features/bucket/ports.ts';
 import type { Forward } from '../features/forwards/upstream.ts';
 import type { Disk } from '../index/disk.ts';
-import { defaultReserve } from '../node/space.ts';
+import { defaultReserve } from '../node/disk/space.ts';
 import type { LogDescriptor } from '../replica/settings.ts';
 import { SettingError, type Settings } from '../start/config.ts';
 import { StartError } from '../start/start-checks.ts';

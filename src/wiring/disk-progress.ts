@@ -2,7 +2,7 @@
 // a single node to tell a stalled disk from a process that is only short of CPU time.
 import { readdir, rmdir, unlink } from 'node:fs/promises';
 import { join } from 'node:path';
-import type { DiskHealth } from '../node/disk-health.ts';
+import type { DiskHealth } from '../node/disk/disk-health.ts';
 import type { DiskActivity } from './within.ts';
 
 export class DiskProgress implements DiskActivity {

@@ -1,7 +1,7 @@
 // Time limits for the steps of startup and shutdown.
 //
 // Invariant: a limit excludes pauses of this process, because the work that it limits could not advance either.
-import type { DiskHealth } from '../node/disk-health.ts';
+import type { DiskHealth } from '../node/disk/disk-health.ts';
 
 const STEP_MS = 10;
 /** A step whose timer fires late counts as at most this long. */

@@ -6,7 +6,7 @@ import * as assert from 'uvu/assert';
 import { yieldTurn } from '../../src/cli/offline/data-directory.ts';
 import { copyLog } from '../../src/node/backup/log-copy.ts';
 import { connect } from '../../src/client/client.ts';
-import { LogFiles } from '../../src/node/files.ts';
+import { LogFiles } from '../../src/node/logs/files.ts';
 import type { LogDescriptor } from '../../src/replica/settings.ts';
 import { sized, World } from '../replica/support.ts';
 import { TestCluster } from '../support/cluster.ts';

@@ -1,7 +1,7 @@
 // One of three simulated nodes has a wrong wall clock, and leads: no record goes too early, and no stamp is wrong.
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
-import { agreedAheadMs, CLOCK_SUSPECT_MS, TrustedClock } from '../../src/node/clock.ts';
+import { agreedAheadMs, CLOCK_SUSPECT_MS, TrustedClock } from '../../src/node/time/clock.ts';
 import { WALL_START_MS } from '../sim/node/sim-clock.ts';
 import type { SimNode } from '../sim/node/sim-node.ts';
 import { kill, Story } from '../sim/story.ts';

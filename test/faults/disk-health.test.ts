@@ -1,7 +1,7 @@
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { DiskError } from '../../src/index/disk.ts';
-import { DiskHealth } from '../../src/node/disk-health.ts';
+import { DiskHealth } from '../../src/node/disk/disk-health.ts';
 
 const test = suite('faults/disk-health');
 

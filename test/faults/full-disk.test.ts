@@ -9,7 +9,7 @@ import { run, serve, skipUnless, temporaryFolder, until } from '../support/sidec
 import type { Server } from '../support/sidecar.ts';
 import { buildBatch, connect, ErrorCode } from '../../src/client/client.ts';
 import type { Client, SidelogError } from '../../src/client/client.ts';
-import { BALLAST_BYTES, BALLAST_PATH } from '../../src/node/space.ts';
+import { BALLAST_BYTES, BALLAST_PATH } from '../../src/node/disk/space.ts';
 
 const test = suite('faults/full-disk');
 const MIB = 1024 * 1024;

@@ -1,8 +1,8 @@
 // A sweep can see an expiring log while its first group is staged but not yet committed.
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
-import { Ages } from '../../src/node/ages.ts';
-import { Expiry } from '../../src/node/expiry.ts';
+import { Ages } from '../../src/node/time/ages.ts';
+import { Expiry } from '../../src/node/logs/expiry.ts';
 import { GROUPS } from '../../src/replica/modules/groups/groups.ts';
 import { NONE } from '../../src/wire/limits.ts';
 

@@ -44,8 +44,8 @@ export const bugs: readonly Patch[] = [
   { file: 'src/index/offset-index.ts', find: 'new OffsetIndex(file, firstIndex, firstOffset, firstMs, count)',
     replace: "new OffsetIndex(file, firstIndex, firstOffset, firstMs, MUT('index-trusted-by-length') ? file.blockCount * ENTRIES_PER_BLOCK : count)" },
   before('src/index/offset-index.ts', 'if (view.getUint16(12) !== INDEX_VERSION) return false;', "if (MUT('index-trusted-by-length')) return true;"),
-  { file: 'src/node/clock.ts', find: 'if (Math.abs(aheadMs) <= CLOCK_JUMP_MS) {', replace: "if (Math.abs(aheadMs) <= CLOCK_JUMP_MS || MUT('clock-jump-believed')) {" },
-  before('src/node/clock.ts', 'this.#silentLeftMs = stored.silentLeftMs;', "if (MUT('clock-at-start-believed')) this.#move(this.#wallMs - stored.nowMs);"),
+  { file: 'src/node/time/clock.ts', find: 'if (Math.abs(aheadMs) <= CLOCK_JUMP_MS) {', replace: "if (Math.abs(aheadMs) <= CLOCK_JUMP_MS || MUT('clock-jump-believed')) {" },
+  before('src/node/time/clock.ts', 'this.#silentLeftMs = stored.silentLeftMs;', "if (MUT('clock-at-start-believed')) this.#move(this.#wallMs - stored.nowMs);"),
 
   { file: 'src/raft/commit.ts', find: 'replicaId === self ? s.log.durableIndex :',
     replace: "replicaId === self ? (MUT('leader-counts-itself-unsynced') ? s.log.lastIndex : s.log.durableIndex) :" },

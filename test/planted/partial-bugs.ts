@@ -23,7 +23,7 @@ export const partialBugs: readonly Patch[] = [
     replace: "(MUT('impaired-node-gets-leads') || !peers.impairmentsOf?.(nodeId)) &&",
   },
   {
-    file: 'src/node/disk-health.ts',
+    file: 'src/node/disk/disk-health.ts',
     find: "if (this.#stall === null) return '';",
     replace: "if (MUT('stalled-disk-not-reported') || this.#stall === null) return '';",
   },

@@ -1,6 +1,6 @@
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
-import { Ages } from '../../src/node/ages.ts';
+import { Ages } from '../../src/node/time/ages.ts';
 
 const test = suite('replica/ages');
 

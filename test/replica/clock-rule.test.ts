@@ -1,8 +1,8 @@
 // The rule by which a wall clock is believed, on clocks that are set by hand: time is run through in steps, for weeks.
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
-import { CLOCK_SUSPECT_MS, TrustedClock } from '../../src/node/clock.ts';
-import type { StoredTime } from '../../src/node/clock.ts';
+import { CLOCK_SUSPECT_MS, TrustedClock } from '../../src/node/time/clock.ts';
+import type { StoredTime } from '../../src/node/time/clock.ts';
 import { Prng } from '../support/prng.ts';
 
 const test = suite('replica/clock-rule');

@@ -1,6 +1,6 @@
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
-import { CLOCK_SUSPECT_MS, TrustedClock } from '../../src/node/clock.ts';
+import { CLOCK_SUSPECT_MS, TrustedClock } from '../../src/node/time/clock.ts';
 import type { TestClient } from './support.ts';
 import { EMPTY, records, sized, TestClock, World } from './support.ts';
 import { Op } from '../../src/wire/ops.ts';

@@ -1,8 +1,8 @@
 // The time at which delays end and schedules fall due.
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
-import { CLOCK_SUSPECT_MS, type ServerClocks } from '../../src/node/clock.ts';
-import { DueClock } from '../../src/node/due-clock.ts';
+import { CLOCK_SUSPECT_MS, type ServerClocks } from '../../src/node/time/clock.ts';
+import { DueClock } from '../../src/node/time/due-clock.ts';
 import { World } from './support.ts';
 
 const test = suite('node/due-clock');

@@ -6,7 +6,7 @@ import { DeadlineQueue, NOT_QUEUED } from '../../src/serve/tasks.ts';
 import type { Waiting } from '../../src/serve/tasks.ts';
 import { alteredSettings, decodeDescriptor, encodeDescriptor, isFault, replicationOf, settingsFromWish } from '../../src/replica/settings.ts';
 import type { LogDescriptor, LogSettings } from '../../src/replica/settings.ts';
-import { Space } from '../../src/node/space.ts';
+import { Space } from '../../src/node/disk/space.ts';
 import { RoomFor } from '../../src/replica/context.ts';
 import { Prng } from '../support/prng.ts';
 import { SimDisk } from '../support/sim-disk.ts';

@@ -42,7 +42,7 @@ const CONSTANTS = [
   ['Segment size', 'wire/log-rules.ts', 'SEGMENT_BYTES_MAX'],
   ['Sync interval', 'wire/log-rules.ts', 'INTERVAL_MS_MAX'],
   ['Size of a log', 'wire/streams/stream.ts', 'BUDGET_BYTES_MIN'],
-  ['Free disk space', 'node/space.ts', 'RESERVE_BYTES_MAX'],
+  ['Free disk space', 'node/disk/space.ts', 'RESERVE_BYTES_MAX'],
   ['Frame before the handshake', WIRE, 'FRAME_SIZE_BEFORE_READY_MAX'],
   ['Extension block', WIRE, 'EXT_SIZE_MAX'],
   ['Data of a PING', WIRE, 'PING_SIZE_MAX'],

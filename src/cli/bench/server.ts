@@ -1,7 +1,7 @@
 // Measures a server or cluster from one client, using a temporary log that is deleted afterwards.
 import { randomBytes } from 'node:crypto';
 import { buildBatch, type Client } from '../../client/client.ts';
-import { isScratchLog, SCRATCH_PREFIX, SCRATCH_RANDOM_SIZE } from '../../node/scratch-logs.ts';
+import { isScratchLog, SCRATCH_PREFIX, SCRATCH_RANDOM_SIZE } from '../../node/logs/scratch-logs.ts';
 import { BATCH_HEADER_SIZE } from '../../wire/limits.ts';
 import { CliError, Exit } from '../command.ts';
 import { type Latency, type Limits, Meter, oneAtATime, type Throughput } from './meter.ts';

@@ -12,7 +12,7 @@ import { ACTIVE_VERSION_MAX } from '../../node/active-version.ts';
 import { backUp } from '../../node/backup/back-up.ts';
 import { tryCopy } from '../../node/backup/copy-logs.ts';
 import type { CopiedLog } from '../../node/backup/copy-logs.ts';
-import { LogFiles, LOGS } from '../../node/files.ts';
+import { LogFiles, LOGS } from '../../node/logs/files.ts';
 import { IdentityError, NewerDirectoryError, readIdentity, versionOf } from '../../node/identity.ts';
 import { becomeRestored } from '../../node/recover.ts';
 import { messageOf } from '../../segment/damage.ts';

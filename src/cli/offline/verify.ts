@@ -4,7 +4,7 @@ import { DiskError } from '../../index/disk.ts';
 import { IdentityError, readIdentity } from '../../node/identity.ts';
 import { acceptLossOf, checkLog, excuseUnbegun, findLogs, findMissing, giveUpMissing } from '../../node/offline.ts';
 import type { LogCheck } from '../../node/offline.ts';
-import { readJournal } from '../../node/unbegun.ts';
+import { readJournal } from '../../node/logs/unbegun.ts';
 import { replayWriteJournal } from '../../node/write-journal/startup-replay.ts';
 import { DamageError, describeDamage, messageOf } from '../../segment/damage.ts';
 import { JOURNAL_PATHS } from '../../segment/raft-state/journal.ts';

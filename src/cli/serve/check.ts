@@ -9,7 +9,7 @@ import { checkDirectory } from '../../features/bucket/start/examine.ts';
 import type { Forward } from '../../features/forwards/upstream.ts';
 import { refuseWithoutBucket } from '../../node/bucket-note.ts';
 import { isMember } from '../../node/cluster/belonging.ts';
-import { LogFiles } from '../../node/files.ts';
+import { LogFiles } from '../../node/logs/files.ts';
 import { startupIdentity } from '../../node/identity.ts';
 import { checkPoolDirectory } from '../../pooled.ts';
 import { NodeDisk } from '../../segment/disk/node-disk.ts';

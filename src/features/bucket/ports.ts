@@ -1,6 +1,6 @@
 // The external dependencies and the options of the bucket feature.
 import type { Disk } from '../../index/disk.ts';
-import type { Clock } from '../../node/clock.ts';
+import type { Clock } from '../../node/time/clock.ts';
 import type { LogEvent } from '../../replica/context.ts';
 import type { LogDescriptor } from '../../replica/settings.ts';
 import type { ObjectStore } from './store.ts';

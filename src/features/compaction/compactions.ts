@@ -2,7 +2,7 @@
 import { DiskError } from '../../index/disk.ts';
 import type { OverdueErasure } from '../../node/cluster/inspector.ts';
 import type { Node } from '../../node/node.ts';
-import type { LogSlot } from '../../node/opener.ts';
+import type { LogSlot } from '../../node/logs/opener.ts';
 import type { LogReplica } from '../../replica/replica.ts';
 import { SyncGate } from '../../segment/gates.ts';
 import { ProtocolError } from '../../wire/errors.ts';

@@ -2,7 +2,7 @@
 // a node without a compacted log pays only for this file.
 import type { LeaderService, LeaderTask } from '../../node/leader-work.ts';
 import type { Node } from '../../node/node.ts';
-import type { LogSlot } from '../../node/opener.ts';
+import type { LogSlot } from '../../node/logs/opener.ts';
 import { COMPACTION } from '../../replica/modules/compaction/compaction.ts';
 import type { LogReplica } from '../../replica/replica.ts';
 import { handler, type RequestFor } from '../../serve/request.ts';

@@ -2,7 +2,7 @@
 //
 // Invariant: a run's record and the advance of its cron take effect together (`appendWith`), so a crash or a
 // leader change can neither repeat nor lose a run.
-import { dueAppendTime } from '../../node/due-append-time.ts';
+import { dueAppendTime } from '../../node/time/due-append-time.ts';
 import type { LeaderTask } from '../../node/leader-work.ts';
 import { writeError } from '../../replica/admission.ts';
 import { admitsRecords } from '../../replica/budget.ts';
@@ -27,7 +27,7 @@ const RUN_OVERHEAD_SIZE = 1024;
 export interface LeaderPorts {
   /** Null if there are no timers. A run is then appended at the first tick after its due time. */
   readonly alarm: Alarm | null;
-  /** The due clock (node/due-clock.ts), which returns null if it was never set. */
+  /** The due clock (node/time/due-clock.ts), which returns null if it was never set. */
   nowMs(): number | null;
 }
 

@@ -1,6 +1,6 @@
 // Executes the requests about crons on a log's leader. Each function rejects with ProtocolError.
 import { TASKS_VERSION } from '../../node/active-version.ts';
-import { dueAppendTime } from '../../node/due-append-time.ts';
+import { dueAppendTime } from '../../node/time/due-append-time.ts';
 import { requireFsync, requireRoom, requireWritable, writeError } from '../../replica/admission.ts';
 import { RoomFor } from '../../replica/context.ts';
 import {

@@ -3,7 +3,7 @@
 import { DiskError, isShortage } from '../../index/disk.ts';
 import type { LeaderService } from '../../node/leader-work.ts';
 import type { Node } from '../../node/node.ts';
-import type { LogSlot } from '../../node/opener.ts';
+import type { LogSlot } from '../../node/logs/opener.ts';
 import { CRONS, CronTable } from '../../replica/modules/schedules/crons.ts';
 import type { LogReplica } from '../../replica/replica.ts';
 import { LogRequest } from '../../serve/request.ts';

@@ -2,7 +2,7 @@
 import { DiskError } from '../../index/disk.ts';
 import type { LeaderService, LeaderTask } from '../../node/leader-work.ts';
 import type { Node } from '../../node/node.ts';
-import type { LogSlot } from '../../node/opener.ts';
+import type { LogSlot } from '../../node/logs/opener.ts';
 import { FORWARDS } from '../../replica/modules/forwards/forwards.ts';
 import type { ForwardRow } from '../../replica/modules/forwards/forwards.ts';
 import type { LogReplica } from '../../replica/replica.ts';

@@ -4,7 +4,7 @@
 // Invariant: every step starts from a committed position (but see run-ahead.ts). A deposed leader therefore
 // sends nothing beyond the requests that it already has in flight.
 import type { ActiveVersion } from '../../node/active-version.ts';
-import type { Replicas } from '../../node/replicas.ts';
+import type { Replicas } from '../../node/logs/replicas.ts';
 import { FORWARDS, type ForwardRow } from '../../replica/modules/forwards/forwards.ts';
 import type { LogWait } from '../../replica/read.ts';
 import { UnreadableError } from '../../replica/records/unpack.ts';

@@ -1,7 +1,7 @@
 // Collects the status of this node's configured forwards, and of positions whose forward is no longer in the
 // settings.
 import type { Place } from '../../node/directory.ts';
-import type { LogSlot } from '../../node/opener.ts';
+import type { LogSlot } from '../../node/logs/opener.ts';
 import { FORWARD_POSITION_PREFIX, FORWARDS } from '../../replica/modules/forwards/forwards.ts';
 import { SERVER_IDENTITY } from '../../serve/policy.ts';
 import type { NodeService } from '../../serve/service.ts';

@@ -1,6 +1,6 @@
 // Handles DESCRIBE_GROUPS, INSPECT_GROUPS and GET_GROUP_CONFIG.
 import { hasVersion, JOBS_VERSION } from '../../node/active-version.ts';
-import type { LogSlot } from '../../node/opener.ts';
+import type { LogSlot } from '../../node/logs/opener.ts';
 import { GROUP_POSITION_PREFIX } from '../../replica/modules/readers.ts';
 import type { LogReplica } from '../../replica/replica.ts';
 import { Errand } from '../../serve/client.ts';

@@ -2,7 +2,7 @@
 // are workers, and provides stats for status pages. The request handlers are in handlers.ts.
 import type { LeaderService } from '../../node/leader-work.ts';
 import type { Node } from '../../node/node.ts';
-import type { LogSlot } from '../../node/opener.ts';
+import type { LogSlot } from '../../node/logs/opener.ts';
 import { GROUPS } from '../../replica/modules/groups/groups.ts';
 import type { LogReplica } from '../../replica/replica.ts';
 import type { Client } from '../../serve/client.ts';

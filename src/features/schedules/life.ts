@@ -6,7 +6,7 @@
 // trash.
 import { DiskError, isShortage } from '../../index/disk.ts';
 import type { Node } from '../../node/node.ts';
-import type { LogSlot } from '../../node/opener.ts';
+import type { LogSlot } from '../../node/logs/opener.ts';
 import { SCHEDULE } from '../../replica/modules/schedules/schedule.ts';
 import type { LogReplica } from '../../replica/replica.ts';
 import { plainSettings } from '../../replica/settings.ts';

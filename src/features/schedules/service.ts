@@ -2,7 +2,7 @@
 // the closed ones, and provides stats for status pages. See docs/internals/schedules.md for the design.
 import type { LeaderService } from '../../node/leader-work.ts';
 import type { Node } from '../../node/node.ts';
-import type { LogSlot } from '../../node/opener.ts';
+import type { LogSlot } from '../../node/logs/opener.ts';
 import { SCHEDULE } from '../../replica/modules/schedules/schedule.ts';
 import type { LogReplica } from '../../replica/replica.ts';
 import { Errand } from '../../serve/client.ts';

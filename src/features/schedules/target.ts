@@ -1,6 +1,6 @@
 // The role of a target's leader: it checks a client's request against the target's rules before the request
 // is forwarded to the schedule log, and it appends the records that are due.
-import { dueAppendTime } from '../../node/due-append-time.ts';
+import { dueAppendTime } from '../../node/time/due-append-time.ts';
 import {
   requireFsync,
   requireRoom,

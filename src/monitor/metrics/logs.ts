@@ -1,6 +1,6 @@
 // The metrics of this node's logs, with their positions and idempotency keys.
-import { logLimitShare } from '../../node/log-limit.ts';
-import type { LogSlot } from '../../node/opener.ts';
+import { logLimitShare } from '../../node/logs/log-limit.ts';
+import type { LogSlot } from '../../node/logs/opener.ts';
 import { keyStatsOf } from '../../replica/idempotency.ts';
 import { ErrorCode } from '../../wire/errors.ts';
 import { nodeLags, overtakenPositions, slotBytes, slotsByName, stoppedLogs } from '../local-logs.ts';

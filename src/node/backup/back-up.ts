@@ -8,7 +8,7 @@ import { CLUSTER_LOG } from '../../catalog/types.ts';
 import { DiskError } from '../../index/disk.ts';
 import { JournalOverlay } from '../../segment/write-journal/overlay.ts';
 import { hasKnownNodes } from '../cluster/renewal.ts';
-import { type FoundLog, LogFiles } from '../files.ts';
+import { type FoundLog, LogFiles } from '../logs/files.ts';
 import { findIdentity, IdentityError, type NodeIdentity } from '../identity.ts';
 import { type CatalogCopy, Copies, type Gap, type GapKind } from './copies.ts';
 import { factsOf } from './copy-facts.ts';

@@ -14,7 +14,7 @@ import type { SegmentedLog } from '../../segment/log.ts';
 import { Scan } from '../../segment/scan.ts';
 import { appendTime, batchSize, batchTerm, buildControlBatch, isControl } from '../../wire/batch.ts';
 import { BATCH_HEADER_SIZE } from '../../wire/limits.ts';
-import { LOGS, LogFiles } from '../files.ts';
+import { LOGS, LogFiles } from '../logs/files.ts';
 import { openOffline } from '../offline.ts';
 import { type LogCopy, verifyCopy } from './log-copy.ts';
 

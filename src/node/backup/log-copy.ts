@@ -6,10 +6,10 @@
 //
 // Invariant: nothing is written to the source.
 import type { Disk, DiskFile } from '../../index/disk.ts';
-import { LogFiles, LOGS } from '../files.ts';
+import { LogFiles, LOGS } from '../logs/files.ts';
 import { beginLog, checkLog, stateAt } from '../offline.ts';
 import { CRONS } from '../../replica/modules/schedules/crons.ts';
-import { isUnbegun } from '../unbegun.ts';
+import { isUnbegun } from '../logs/unbegun.ts';
 import type { LogDescriptor } from '../../replica/settings.ts';
 import { isSnapshotName } from '../../replica/snapshot-store.ts';
 import type { ReplicaState } from '../../replica/state.ts';

@@ -9,7 +9,7 @@ import type { LogReplica } from '../../replica/replica.ts';
 import type { ActiveVersion } from '../active-version.ts';
 import type { NodeContext } from '../context.ts';
 import type { LeaderService } from '../leader-work.ts';
-import type { LogSlot } from '../opener.ts';
+import type { LogSlot } from '../logs/opener.ts';
 
 interface Handover {
   /** The highest replica id that has the ages, as far as this node knows. */

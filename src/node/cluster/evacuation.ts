@@ -7,7 +7,7 @@ import type { RaftNode } from '../../raft/node.ts';
 import type { Index, Term } from '../../raft/types.ts';
 import type { RaftGroup } from '../../replica/group/group.ts';
 import { PARTIAL_FAILURES_VERSION } from '../active-version.ts';
-import { AFTER_MS } from '../disk-health.ts';
+import { AFTER_MS } from '../disk/disk-health.ts';
 import { Impairment } from '../impairments.ts';
 import { Heirs } from './heirs.ts';
 import type { ClusterParts } from './own-catalog.ts';

@@ -11,8 +11,8 @@ import { explainSetAside, listSetAside } from '../../replica/catch-up/set-aside.
 import type { LogReplica } from '../../replica/replica.ts';
 import type { LogFigures } from '../../replica/settings.ts';
 import { ErrorCode } from '../../wire/errors.ts';
-import { damageIn, type Finding } from '../known-damage.ts';
-import type { LogSlot } from '../opener.ts';
+import { damageIn, type Finding } from '../disk/known-damage.ts';
+import type { LogSlot } from '../logs/opener.ts';
 import type { ClusterParts } from './own-catalog.ts';
 import { isLost } from './own-catalog.ts';
 

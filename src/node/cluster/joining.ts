@@ -8,7 +8,7 @@ import type { Id, NodeFacts } from '../../catalog/types.ts';
 import type { Disk } from '../../index/disk.ts';
 import { CallError } from '../../peers/calls.ts';
 import type { LogEvent } from '../../replica/context.ts';
-import { agreedAheadMs } from '../clock.ts';
+import { agreedAheadMs } from '../time/clock.ts';
 import { keepIdentity, versionField, versionOf } from '../identity.ts';
 import type { NodeIdentity } from '../identity.ts';
 import type { JoinAnswer, JoinQuestion } from './ports.ts';

@@ -11,7 +11,7 @@ import type { PeerNode } from '../../peers/peers.ts';
 import { crc32 } from '../../wire/checksum.ts';
 import { ErrorCode, ProtocolError } from '../../wire/errors.ts';
 import type { NodeContext } from '../context.ts';
-import type { Replicas } from '../replicas.ts';
+import type { Replicas } from '../logs/replicas.ts';
 import { descriptorOf } from './directory.ts';
 import type { Keeper } from './keeper.ts';
 import type { OwnCatalog } from './own-catalog.ts';

@@ -6,7 +6,7 @@ import { type JournalLimits, journalLimits } from '../../segment/write-journal/l
 import { WRITE_JOURNAL_VERSION } from '../active-version.ts';
 import { findIdentity, IdentityError, versionOf } from '../identity.ts';
 import type { MemoryBudget } from '../memory-budget.ts';
-import type { Space } from '../space.ts';
+import type { Space } from '../disk/space.ts';
 
 export interface JournalConfig {
   /** Whether another host may mount the data directory. */

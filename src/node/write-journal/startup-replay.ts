@@ -13,7 +13,7 @@ import { listSegments } from '../../segment/recovery/heads-read.ts';
 import { type JournalContents, readWriteJournal } from '../../segment/write-journal/contents.ts';
 import { removeWriteJournal } from '../../segment/write-journal/files.ts';
 import { replayInto } from '../../segment/write-journal/replay.ts';
-import { LOGS, TRASH } from '../files.ts';
+import { LOGS, TRASH } from '../logs/files.ts';
 
 const LOGS_AT_ONCE = 16;
 /** Also matches the folders of logs that are being restored or were set aside. */

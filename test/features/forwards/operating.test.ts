@@ -3,7 +3,7 @@ import { cpSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
-import { BALLAST_BYTES, BALLAST_PATH } from '../../../src/node/space.ts';
+import { BALLAST_BYTES, BALLAST_PATH } from '../../../src/node/disk/space.ts';
 import { mountSmall, unmount } from '../../chaos/disks.mjs';
 import { buildRelease, hasHistory, NO_HISTORY } from '../../releases/builds.mjs';
 import { withClient } from '../../support/clients.ts';

@@ -2,7 +2,7 @@
 import { schedulesOf } from './calls.ts';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
-import { LOGS } from '../../../src/node/files.ts';
+import { LOGS } from '../../../src/node/logs/files.ts';
 import { SCHEDULE_LOG_PREFIX } from '../../../src/wire/schedules/schedule-log.ts';
 import { DEFAULT_SETTINGS } from '../../../src/wire/session/logs.ts';
 import { ADMIN } from '../forwards/edge.ts';

@@ -1,7 +1,7 @@
 // The schedule log: its room on disk, and its life beside its target.
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
-import { LOGS } from '../../../src/node/files.ts';
+import { LOGS } from '../../../src/node/logs/files.ts';
 import { SCHEDULE_LOG_PREFIX } from '../../../src/wire/schedules/schedule-log.ts';
 import { DEFAULT_SETTINGS } from '../../../src/wire/session/logs.ts';
 import { numbered } from '../forwards/edge.ts';

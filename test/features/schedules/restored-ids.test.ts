@@ -2,7 +2,7 @@
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { ScheduleIndex } from '../../../src/features/schedules/core/schedule-index.ts';
-import { LOGS } from '../../../src/node/files.ts';
+import { LOGS } from '../../../src/node/logs/files.ts';
 import { ScheduledOutcome } from '../../../src/wire/schedules/schedules.ts';
 import { World } from '../../replica/support.ts';
 import { filesBelow, putBack } from '../../support/folder-copy.ts';

@@ -4,7 +4,7 @@ import { dirname, join } from 'node:path';
 import { text } from 'node:stream/consumers';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
-import { LOGS } from '../../../src/node/files.ts';
+import { LOGS } from '../../../src/node/logs/files.ts';
 import { Settle } from '../../../src/wire/groups/groups.ts';
 import { filesBelow } from '../../support/folder-copy.ts';
 import { endAll, exitOf, run, spawnSidelog, temporaryFolder } from '../../support/sidecar.ts';

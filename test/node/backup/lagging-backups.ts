@@ -4,7 +4,7 @@ import { CLUSTER_LOG } from '../../../src/catalog/types.ts';
 import { ENGINE } from '../../../src/features/forwards/engine.ts';
 import { Forwards } from '../../../src/features/forwards/forwards.ts';
 import { type Backup, backUp } from '../../../src/node/backup/back-up.ts';
-import { LOGS } from '../../../src/node/files.ts';
+import { LOGS } from '../../../src/node/logs/files.ts';
 import { becomeRestored } from '../../../src/node/recover.ts';
 import { HANDOFFS } from '../../../src/replica/modules/handoffs.ts';
 import { buildBatch } from '../../../src/wire/batch.ts';

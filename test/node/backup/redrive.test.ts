@@ -5,7 +5,7 @@ import * as assert from 'uvu/assert';
 import { newId, yieldTurn } from '../../../src/cli/offline/data-directory.ts';
 import { connect } from '../../../src/client/client.ts';
 import { nameOf, tryCopy } from '../../../src/node/backup/copy-logs.ts';
-import { LogFiles } from '../../../src/node/files.ts';
+import { LogFiles } from '../../../src/node/logs/files.ts';
 import { becomeRestored } from '../../../src/node/recover.ts';
 import { NodeDisk } from '../../../src/segment/disk/node-disk.ts';
 import { QUEUE_GROUP } from '../../../src/wire/groups/groups.ts';

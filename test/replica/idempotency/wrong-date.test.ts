@@ -1,7 +1,7 @@
 // Idempotency keys in a simulated cluster whose nodes all restart with the same wrong date.
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
-import { CLOCK_SUSPECT_MS } from '../../../src/node/clock.ts';
+import { CLOCK_SUSPECT_MS } from '../../../src/node/time/clock.ts';
 import { buildBatch } from '../../../src/wire/batch.ts';
 import { appendOnceRequest, setKeyWindowRequest } from '../../../src/wire/idempotency.ts';
 import { NONE } from '../../../src/wire/limits.ts';

@@ -4,7 +4,7 @@
 //
 // Only a single node promises that: in a cluster the two replicas on one node lag apart.
 import type { CopiedLogs } from '../../../src/node/backup/copy-logs.ts';
-import { LOGS, LogFiles } from '../../../src/node/files.ts';
+import { LOGS, LogFiles } from '../../../src/node/logs/files.ts';
 import { stateAt } from '../../../src/node/offline.ts';
 import type { ReplicaState } from '../../../src/replica/state.ts';
 import { copyLogs } from '../../support/copy-logs.ts';

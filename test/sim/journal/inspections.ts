@@ -2,7 +2,7 @@
 // The copy's operations take no simulated time, so the run continues unchanged.
 import type { Disk } from '../../../src/index/disk.ts';
 import { backUp } from '../../../src/node/backup/back-up.ts';
-import { LogFiles, LOGS, TRASH } from '../../../src/node/files.ts';
+import { LogFiles, LOGS, TRASH } from '../../../src/node/logs/files.ts';
 import { openOffline } from '../../../src/node/offline.ts';
 import { replayWriteJournal } from '../../../src/node/write-journal/startup-replay.ts';
 import type { SegmentedLog } from '../../../src/segment/log.ts';

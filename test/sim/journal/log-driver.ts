@@ -1,7 +1,7 @@
 // Does to one log what a replica does, for the life of one process: it appends, truncates, changes the durability,
 // reopens the log, moves its folder, and replaces it with a new log at the same path.
 import { DiskError } from '../../../src/index/disk.ts';
-import { LogFiles, LOGS, TRASH } from '../../../src/node/files.ts';
+import { LogFiles, LOGS, TRASH } from '../../../src/node/logs/files.ts';
 import { isFault, settingsFromWish } from '../../../src/replica/settings.ts';
 import { SegmentedLog } from '../../../src/segment/log.ts';
 import { type LogOptions, LogState } from '../../../src/segment/log-options.ts';

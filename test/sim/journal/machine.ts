@@ -1,6 +1,6 @@
 // One machine with logs and a write journal, but without Raft or clients, so that a run has many checkpoints and
 // replays. Its disk outlives its processes.
-import { LogFiles } from '../../../src/node/files.ts';
+import { LogFiles } from '../../../src/node/logs/files.ts';
 import { MemoryBudget, planMemory } from '../../../src/node/memory-budget.ts';
 import { createWriteJournal } from '../../../src/node/write-journal/setup.ts';
 import { replayWriteJournal } from '../../../src/node/write-journal/startup-replay.ts';

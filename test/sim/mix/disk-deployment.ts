@@ -1,6 +1,6 @@
 // A single node or a cluster on local disks, which is also backed up under load and then restored.
 import { backUp } from '../../../src/node/backup/back-up.ts';
-import { LOGS } from '../../../src/node/files.ts';
+import { LOGS } from '../../../src/node/logs/files.ts';
 import { becomeRestored } from '../../../src/node/recover.ts';
 import { SimDisk } from '../../support/sim-disk.ts';
 import { demand } from '../core/failure.ts';

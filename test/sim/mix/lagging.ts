@@ -1,6 +1,6 @@
 // Prepares one node of a cluster for a backup: first it is in sync, and then some of its replicas fall behind.
 import { CLUSTER_LOG } from '../../../src/catalog/types.ts';
-import { LOGS } from '../../../src/node/files.ts';
+import { LOGS } from '../../../src/node/logs/files.ts';
 import { decodeMessage } from '../../../src/raft/codec.ts';
 import type { Heartbeat } from '../../../src/raft/types.ts';
 import { replicaOf } from '../cluster.ts';

@@ -2,8 +2,8 @@
 // monotonic one stands still while the machine under the node is stopped.
 //
 // Invariant: the monotonic clock never goes back while a process lives; it begins anew with each.
-import { CLOCK_JUMP_MS } from '../../../src/node/clock.ts';
-import type { Clock } from '../../../src/node/clock.ts';
+import { CLOCK_JUMP_MS } from '../../../src/node/time/clock.ts';
+import type { Clock } from '../../../src/node/time/clock.ts';
 import type { Scheduler } from '../core/scheduler.ts';
 
 /** 2026-09-21T14:13:20Z, where true time begins, in Unix milliseconds. */

@@ -1,7 +1,7 @@
 // What an operator does on a bad day. Each of these makes two histories meet, and must end as the rules say: the
 // right one gives way and acks nothing from then on, and no member of the healthy cluster is stopped.
 import { ownUid } from '../../../src/node/cluster/belonging.ts';
-import { LogFiles } from '../../../src/node/files.ts';
+import { LogFiles } from '../../../src/node/logs/files.ts';
 import { readIdentity } from '../../../src/node/identity.ts';
 import { becomeRestored, planRecovery } from '../../../src/node/recover.ts';
 import { SimDisk } from '../../support/sim-disk.ts';

@@ -1,6 +1,6 @@
 // An app that schedules records, repeats its requests by their keys, and cancels or runs some around their time.
 import { buildBatch } from '../../../src/wire/batch.ts';
-import { CLOCK_JUMP_MS } from '../../../src/node/clock.ts';
+import { CLOCK_JUMP_MS } from '../../../src/node/time/clock.ts';
 import { Op } from '../../../src/wire/ops.ts';
 import * as wire from '../../../src/wire/schedules/schedules.ts';
 import { demand } from '../core/failure.ts';

@@ -2,7 +2,7 @@
 //
 // Invariant: a base is created only after all its runs exist, and its parts cover each log without a gap,
 // from the log's start to its end as of the base's pack.
-import type { TimeKept } from '../../../node/ages.ts';
+import type { TimeKept } from '../../../node/time/ages.ts';
 import { BucketError, LocalReadError } from '../errors.ts';
 import {
   type Base,

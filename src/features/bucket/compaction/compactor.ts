@@ -5,7 +5,7 @@
 // Invariant: the objects that a base replaces are deleted only after this node has confirmed that it still
 // owned the bucket after writing that base. Otherwise a fenced owner could delete runs that its successor
 // references.
-import type { TimeKept } from '../../../node/ages.ts';
+import type { TimeKept } from '../../../node/time/ages.ts';
 import { Latch } from '../../../segment/gates.ts';
 import { ProtocolError } from '../../../wire/errors.ts';
 import { Alarm } from '../alarm.ts';

@@ -1,6 +1,6 @@
 // The JSON contents of packs, runs and bases (docs/storage-format.md). Everything read from a bucket is
 // validated here, because uids are used in file paths and sizes are used for reads.
-import type { TimeKept } from '../../../node/ages.ts';
+import type { TimeKept } from '../../../node/time/ages.ts';
 import { decodeDescriptor, encodeDescriptor, type LogDescriptor } from '../../../replica/settings.ts';
 import { BadObjectError } from '../errors.ts';
 import type { AckKind } from '../ports.ts';

@@ -1,10 +1,10 @@
 // Finds the logs in a data directory and the end of each, before the node starts. It uses the same recovery
 // as opening a log, so the node will find the same ends.
 import { type Disk, DiskError } from '../../../index/disk.ts';
-import { type FoundLog, LogFiles, LOGS } from '../../../node/files.ts';
+import { type FoundLog, LogFiles, LOGS } from '../../../node/logs/files.ts';
 import { findMissing, stateAt } from '../../../node/offline.ts';
-import { RestoreError, relabel } from '../../../node/restore.ts';
-import { endReplicas } from '../../../node/trash.ts';
+import { RestoreError, relabel } from '../../../node/logs/restore.ts';
+import { endReplicas } from '../../../node/logs/trash.ts';
 import type { LogDescriptor } from '../../../replica/settings.ts';
 import { DamageError, messageOf } from '../../../segment/damage.ts';
 import { listSegments } from '../../../segment/recovery/heads-read.ts';

@@ -4,8 +4,8 @@
 // Invariant: the returned entries have valid checksums, and each continues the previous one.
 import { createHash } from 'node:crypto';
 import { type Disk, DiskError, type DiskFile, readWholeFile } from '../../../index/disk.ts';
-import { LogFiles, LOGS } from '../../../node/files.ts';
-import { RestoreError } from '../../../node/restore.ts';
+import { LogFiles, LOGS } from '../../../node/logs/files.ts';
+import { RestoreError } from '../../../node/logs/restore.ts';
 import { SNAPSHOT_BYTES_MAX, snapshotIndex, snapshotName } from '../../../replica/snapshot-store.ts';
 import { decodeHead, SEGMENT_HEAD_SIZE, segmentName } from '../../../segment/head.ts';
 import { listSegments } from '../../../segment/recovery/heads-read.ts';

@@ -5,7 +5,7 @@
 // valid only after `confirm`.
 //
 // Invariant: a consistent cut is applied completely or not at all.
-import { FIRST_REPLICA } from '../../../node/replicas.ts';
+import { FIRST_REPLICA } from '../../../node/logs/replicas.ts';
 import type { LogDescriptor } from '../../../replica/settings.ts';
 import { DEFAULT_SETTINGS } from '../../../wire/session/logs.ts';
 import { BadObjectError } from '../errors.ts';

@@ -1,7 +1,7 @@
 // Builds log folders from a bucket's objects, under `incoming/` in a data directory. A folder takes effect
 // only when it is moved to `logs/`. The next startup removes anything left in `incoming/`.
 import { type Disk, readWholeFile, replaceFile } from '../../../index/disk.ts';
-import { relabel } from '../../../node/restore.ts';
+import { relabel } from '../../../node/logs/restore.ts';
 import { CURRENT, FIRST_GENERATION } from '../../../replica/catch-up/staging.ts';
 import { StateError } from '../../../replica/control.ts';
 import { COMPACTED_SEGMENT_BYTES_MAX } from '../../../replica/modules/compaction/compaction.ts';

@@ -1,7 +1,7 @@
 // Implements `sidelog restore` from a bucket, without taking the bucket over. It writes nothing to the
 // bucket, so the owner can keep running.
 import { ACTIVE_VERSION_MAX } from '../../../node/active-version.ts';
-import { LogFiles } from '../../../node/files.ts';
+import { LogFiles } from '../../../node/logs/files.ts';
 import { acceptLossOf } from '../../../node/offline.ts';
 import { becomeRestored } from '../../../node/recover.ts';
 import { BucketError, NoNodeError } from '../errors.ts';

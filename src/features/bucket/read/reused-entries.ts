@@ -4,7 +4,7 @@
 // Invariant: entries are reused only after a comparison of their bytes, and the local log does not change until
 // `moveTo`.
 import type { Disk } from '../../../index/disk.ts';
-import { LogFiles, LOGS } from '../../../node/files.ts';
+import { LogFiles, LOGS } from '../../../node/logs/files.ts';
 import { segmentName } from '../../../segment/head.ts';
 import { LocalReadError } from '../errors.ts';
 import type { LogPoint } from '../format/contents.ts';

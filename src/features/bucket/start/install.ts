@@ -3,7 +3,7 @@
 // Invariants: entries that the bucket lacks are set aside, never removed. Until the last step the
 // note names no author, so after a crash the directory is filled again.
 import { type Disk, isShortage, unlinkIfThere } from '../../../index/disk.ts';
-import { type FoundLog, LogFiles, LOGS } from '../../../node/files.ts';
+import { type FoundLog, LogFiles, LOGS } from '../../../node/logs/files.ts';
 import { findIdentity, keepIdentity, versionField } from '../../../node/identity.ts';
 import { keepIfNoted, SET_ASIDE, writeNote } from '../../../replica/catch-up/set-aside.ts';
 import { JOURNAL_PATHS } from '../../../segment/raft-state/journal.ts';

@@ -4,7 +4,7 @@
 import { type Disk, isShortage, unlinkIfThere } from '../../../index/disk.ts';
 import { ACTIVE_VERSION_MAX, JOBS_VERSION } from '../../../node/active-version.ts';
 import { findIdentity, storeVersion, versionOf } from '../../../node/identity.ts';
-import { BALLAST_PATH } from '../../../node/space.ts';
+import { BALLAST_PATH } from '../../../node/disk/space.ts';
 import { formatSize } from '../../../text/units.ts';
 import { BadObjectError, OwnerActiveError } from '../errors.ts';
 import type { Changes } from '../format/contents.ts';

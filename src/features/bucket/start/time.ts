@@ -1,7 +1,7 @@
 // Restores the node's time state at startup. After downtime, a node distrusts its wall clock for ten minutes,
 // which is longer than many containers run. The store's clock is used to confirm the wall clock instead.
-import { Ages, readTime, TimeFile, type TimeKept } from '../../../node/ages.ts';
-import { CLOCK_SET_MS, CLOCKS_AGREE_MS } from '../../../node/clock.ts';
+import { Ages, readTime, TimeFile, type TimeKept } from '../../../node/time/ages.ts';
+import { CLOCK_SET_MS, CLOCKS_AGREE_MS } from '../../../node/time/clock.ts';
 import type { Ledger } from '../ledger.ts';
 import type { BucketPorts } from '../ports.ts';
 

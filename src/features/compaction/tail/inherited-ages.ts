@@ -1,11 +1,11 @@
-// The ages that earlier leaders have stored in a compacted log. A node's own ages (node/ages.ts) are lost with its
+// The ages that earlier leaders have stored in a compacted log. A node's own ages (node/time/ages.ts) are lost with its
 // disk, so without these a tombstone would never expire on nodes that are replaced within the retention time.
 //
 // Invariant: an age never exceeds the truth. It grows only with the time that this process has run since it first
 // saw the stored ages, and with a downtime that the clock of a bucket confirms at both ends.
 import { isDeepStrictEqual } from 'node:util';
-import { Ages } from '../../../node/ages.ts';
-import { CLOCKS_AGREE_MS } from '../../../node/clock.ts';
+import { Ages } from '../../../node/time/ages.ts';
+import { CLOCKS_AGREE_MS } from '../../../node/time/clock.ts';
 import type { NodeContext } from '../../../node/context.ts';
 import { RECORD_AGES, type RecordAge, type StoredAges } from '../../../replica/modules/record-ages.ts';
 import { currentOf } from '../../../replica/modules/whole-state.ts';

@@ -5,13 +5,13 @@
 // or file descriptors: once a write has failed for want of them, only a trial shows that they are there again.
 // Invariant: `free` never counts bytes accepted after the reading on which it rests, nor those that were accepted
 // before it and not yet written.
-import { DiskError, isShortage, unlinkIfThere } from '../index/disk.ts';
-import type { Disk } from '../index/disk.ts';
-import { RoomFor } from '../replica/context.ts';
-import type { Room } from '../replica/context.ts';
-import { COMPACTED_SEGMENT_BYTES_MAX } from '../replica/modules/compaction/compaction.ts';
-import type { LogDescriptor } from '../replica/settings.ts';
-import { explainCode } from '../segment/damage.ts';
+import { DiskError, isShortage, unlinkIfThere } from '../../index/disk.ts';
+import type { Disk } from '../../index/disk.ts';
+import { RoomFor } from '../../replica/context.ts';
+import type { Room } from '../../replica/context.ts';
+import { COMPACTED_SEGMENT_BYTES_MAX } from '../../replica/modules/compaction/compaction.ts';
+import type { LogDescriptor } from '../../replica/settings.ts';
+import { explainCode } from '../../segment/damage.ts';
 
 /** Removed when the disk is nearly full, so that trims, fences and snapshots still have room. */
 export const BALLAST_BYTES = 8 * 1024 * 1024;

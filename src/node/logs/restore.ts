@@ -3,12 +3,12 @@
 //
 // Invariant: it can go on after a crash at any point. A file names the old uid or the new one, never anything else, and
 // the folder gets its place among the other logs only when all files name the new one.
-import { readWholeFile, replaceFile } from '../index/disk.ts';
-import type { Disk, DiskFile } from '../index/disk.ts';
-import { StateError } from '../replica/control.ts';
-import { decodeSnapshot, encodeSnapshot } from '../replica/snapshot.ts';
-import { isSnapshotName, SNAPSHOT_BYTES_MAX } from '../replica/snapshot-store.ts';
-import { decodeHead, relabelHead, SEGMENT_HEAD_SIZE, segmentFirstIndex } from '../segment/head.ts';
+import { readWholeFile, replaceFile } from '../../index/disk.ts';
+import type { Disk, DiskFile } from '../../index/disk.ts';
+import { StateError } from '../../replica/control.ts';
+import { decodeSnapshot, encodeSnapshot } from '../../replica/snapshot.ts';
+import { isSnapshotName, SNAPSHOT_BYTES_MAX } from '../../replica/snapshot-store.ts';
+import { decodeHead, relabelHead, SEGMENT_HEAD_SIZE, segmentFirstIndex } from '../../segment/head.ts';
 
 /** The sector with uid and checksum, which the disk writes whole or not at all. */
 const SECTOR_SIZE = 512;

@@ -1,5 +1,5 @@
 // The append time of cron runs and scheduled records.
-import type { LogReplica } from '../replica/replica.ts';
+import type { LogReplica } from '../../replica/replica.ts';
 import { CLOCK_JUMP_MS } from './clock.ts';
 
 /**

@@ -2,12 +2,12 @@
 // groups, so the leader sleeps on. A message, a client or the end of the leader opens it again.
 //
 // Invariant: to Raft this is a restart of the follower, and a heartbeat that arrives twice.
-import { encodeMessage } from '../raft/codec.ts';
-import { MessageKind } from '../raft/types.ts';
-import type { NodeId } from '../raft/types.ts';
-import type { RaftGroup } from '../replica/group/group.ts';
-import type { WatchedGroup } from '../replica/group/ports.ts';
-import type { LogReplica } from '../replica/replica.ts';
+import { encodeMessage } from '../../raft/codec.ts';
+import { MessageKind } from '../../raft/types.ts';
+import type { NodeId } from '../../raft/types.ts';
+import type { RaftGroup } from '../../replica/group/group.ts';
+import type { WatchedGroup } from '../../replica/group/ports.ts';
+import type { LogReplica } from '../../replica/replica.ts';
 
 /** Opens the replica, and gives `run` its group. */
 type Wake = (run: (group: RaftGroup) => void) => void;

@@ -1,8 +1,8 @@
 // Summarizes the known damage in a replica, for the node's status and for its report to the cluster.
-import type { ReplicaFault } from '../catalog/status.ts';
-import { lostBelow } from '../replica/read.ts';
-import type { LogReplica } from '../replica/replica.ts';
-import type { DamageRange } from '../segment/damage.ts';
+import type { ReplicaFault } from '../../catalog/status.ts';
+import { lostBelow } from '../../replica/read.ts';
+import type { LogReplica } from '../../replica/replica.ts';
+import type { DamageRange } from '../../segment/damage.ts';
 
 /** The maximum number of damaged ranges reported for one replica. */
 const RANGES_MAX = 16;

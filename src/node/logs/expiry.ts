@@ -3,17 +3,17 @@
 //
 // Invariant: a log never ends too early. Where a time is uncertain, because of a restart or a wrong clock, it counts
 // from later on. Only the replica that can commit the end decides.
-import { DiskError } from '../index/disk.ts';
-import { GROUPS } from '../replica/modules/groups/groups.ts';
-import { SENDERS } from '../replica/modules/forwards/senders.ts';
-import type { LogReplica } from '../replica/replica.ts';
-import { propertiesOf } from '../replica/streams.ts';
-import { NONE } from '../wire/limits.ts';
-import { ProtocolError } from '../wire/errors.ts';
-import type { ExpiryRule } from './ages.ts';
-import type { NodeContext } from './context.ts';
-import type { Directory } from './directory.ts';
-import type { LeaderService } from './leader-work.ts';
+import { DiskError } from '../../index/disk.ts';
+import { GROUPS } from '../../replica/modules/groups/groups.ts';
+import { SENDERS } from '../../replica/modules/forwards/senders.ts';
+import type { LogReplica } from '../../replica/replica.ts';
+import { propertiesOf } from '../../replica/streams.ts';
+import { NONE } from '../../wire/limits.ts';
+import { ProtocolError } from '../../wire/errors.ts';
+import type { ExpiryRule } from '../time/ages.ts';
+import type { NodeContext } from '../context.ts';
+import type { Directory } from '../directory.ts';
+import type { LeaderService } from '../leader-work.ts';
 import type { LogSlot } from './opener.ts';
 
 /** How long it may take until a leader hears of a use at a follower. */

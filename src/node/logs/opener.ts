@@ -6,26 +6,26 @@
 // Invariants: `slot.replica` is set exactly while requests may be given to it, and a waiting task is run or failed
 // exactly once. Everything that changes a slot (opening, closing, altering, retiring) runs under `slot.changing`, one
 // at a time. Only an idle log is closed while the node runs.
-import { DiskError, isShortage } from '../index/disk.ts';
-import type { RaftNode } from '../raft/node.ts';
-import { FIRST_GENERATION } from '../replica/catch-up/staging.ts';
-import type { Replacement } from '../replica/catch-up/staging.ts';
-import { StateError } from '../replica/control.ts';
-import { openLog } from '../replica/open.ts';
-import type { OpenLog } from '../replica/open.ts';
-import { lostBelow, readerLags } from '../replica/read.ts';
-import type { ReaderLag } from '../replica/read.ts';
-import type { LogReplica } from '../replica/replica.ts';
-import type { LogDescriptor, LogFigures } from '../replica/settings.ts';
-import { propertiesOf } from '../replica/streams.ts';
-import { readSummary } from '../replica/summary.ts';
-import type { LogSummary } from '../replica/summary.ts';
-import type { LogUpkeep } from '../replica/upkeep.ts';
-import { DamageError, messageOf } from '../segment/damage.ts';
-import { Latch, SyncGate } from '../segment/gates.ts';
-import { ErrorCode, ProtocolError } from '../wire/errors.ts';
-import type { StreamProperties } from '../wire/streams/stream.ts';
-import type { NodeContext } from './context.ts';
+import { DiskError, isShortage } from '../../index/disk.ts';
+import type { RaftNode } from '../../raft/node.ts';
+import { FIRST_GENERATION } from '../../replica/catch-up/staging.ts';
+import type { Replacement } from '../../replica/catch-up/staging.ts';
+import { StateError } from '../../replica/control.ts';
+import { openLog } from '../../replica/open.ts';
+import type { OpenLog } from '../../replica/open.ts';
+import { lostBelow, readerLags } from '../../replica/read.ts';
+import type { ReaderLag } from '../../replica/read.ts';
+import type { LogReplica } from '../../replica/replica.ts';
+import type { LogDescriptor, LogFigures } from '../../replica/settings.ts';
+import { propertiesOf } from '../../replica/streams.ts';
+import { readSummary } from '../../replica/summary.ts';
+import type { LogSummary } from '../../replica/summary.ts';
+import type { LogUpkeep } from '../../replica/upkeep.ts';
+import { DamageError, messageOf } from '../../segment/damage.ts';
+import { Latch, SyncGate } from '../../segment/gates.ts';
+import { ErrorCode, ProtocolError } from '../../wire/errors.ts';
+import type { StreamProperties } from '../../wire/streams/stream.ts';
+import type { NodeContext } from '../context.ts';
 import type { LogFiles } from './files.ts';
 import { RestoreError } from './restore.ts';
 import { ClosedFollower } from './sleep.ts';

@@ -7,13 +7,13 @@
 //
 // Invariant: records below a noted offset existed at the noted time, so they are at least that old. Times are
 // `passedMs` of the node's clock.
-import { DiskError, isShortage, readWholeFile, replaceFile } from '../index/disk.ts';
-import type { Disk } from '../index/disk.ts';
-import type { LogEvent } from '../replica/context.ts';
-import type { RecordAge } from '../replica/modules/record-ages.ts';
-import { messageOf } from '../segment/damage.ts';
-import { crc32 } from '../wire/checksum.ts';
-import type { StreamProperties } from '../wire/streams/stream.ts';
+import { DiskError, isShortage, readWholeFile, replaceFile } from '../../index/disk.ts';
+import type { Disk } from '../../index/disk.ts';
+import type { LogEvent } from '../../replica/context.ts';
+import type { RecordAge } from '../../replica/modules/record-ages.ts';
+import { messageOf } from '../../segment/damage.ts';
+import { crc32 } from '../../wire/checksum.ts';
+import type { StreamProperties } from '../../wire/streams/stream.ts';
 import type { StoredTime } from './clock.ts';
 
 /** Between two marks of a log lies at most this part (1/8) of its retention. Records may be kept that much too long. */

@@ -6,14 +6,14 @@
 //   logs/restore-<uid>   being restored from the trash under that uid: finished at the next start
 //
 // Invariant: a folder named by a uid is complete; nothing is removed because a file in it is damaged.
-import { DiskError, readWholeFile, replaceFile } from '../index/disk.ts';
-import type { Disk } from '../index/disk.ts';
-import { CURRENT, FIRST_GENERATION, GENERATION } from '../replica/catch-up/staging.ts';
-import { decodeDescriptor, encodeDescriptor, isIntactDescriptor } from '../replica/settings.ts';
-import type { LogDescriptor } from '../replica/settings.ts';
-import { messageOf } from '../segment/damage.ts';
-import { SharedSync } from '../segment/gates.ts';
-import type { RaftStateRecord } from '../segment/raft-state/journal-format.ts';
+import { DiskError, readWholeFile, replaceFile } from '../../index/disk.ts';
+import type { Disk } from '../../index/disk.ts';
+import { CURRENT, FIRST_GENERATION, GENERATION } from '../../replica/catch-up/staging.ts';
+import { decodeDescriptor, encodeDescriptor, isIntactDescriptor } from '../../replica/settings.ts';
+import type { LogDescriptor } from '../../replica/settings.ts';
+import { messageOf } from '../../segment/damage.ts';
+import { SharedSync } from '../../segment/gates.ts';
+import type { RaftStateRecord } from '../../segment/raft-state/journal-format.ts';
 import { RestoreError } from './restore.ts';
 
 export const LOGS = 'logs';

@@ -3,11 +3,11 @@
 //
 // Expiry goes by the time that has surely passed since the deletion, as ages do (ages.ts). Invariant: a log that is
 // being restored or removed is not listed.
-import { DiskError, isShortage } from '../index/disk.ts';
-import type { Disk } from '../index/disk.ts';
-import type { LogDescriptor } from '../replica/settings.ts';
-import { RaftStateJournal } from '../segment/raft-state/journal.ts';
-import type { NodeContext } from './context.ts';
+import { DiskError, isShortage } from '../../index/disk.ts';
+import type { Disk } from '../../index/disk.ts';
+import type { LogDescriptor } from '../../replica/settings.ts';
+import { RaftStateJournal } from '../../segment/raft-state/journal.ts';
+import type { NodeContext } from '../context.ts';
 import { LogFiles } from './files.ts';
 import { keepMsOf } from './scratch-logs.ts';
 

@@ -1,6 +1,6 @@
 // Warns before --max-logs is reached, since an application that creates logs at run time fails from then on.
-import type { NodeContext } from './context.ts';
-import type { Directory } from './directory.ts';
+import type { NodeContext } from '../context.ts';
+import type { Directory } from '../directory.ts';
 
 /** The alert SidelogLogLimit uses the same threshold. */
 const WARNING_SHARE = 0.8;

@@ -1,12 +1,12 @@
 // Slowly reads stored records again, one log after the other, so that damage is found before a reader needs them. It
 // reads only logs that are open anyway, one step at a time.
-import { DiskError } from '../index/disk.ts';
-import type { LogReplica } from '../replica/replica.ts';
-import { describeDamage } from '../segment/damage.ts';
-import { ProtocolError } from '../wire/errors.ts';
-import type { NodeContext } from './context.ts';
-import type { LogSlot } from './opener.ts';
-import type { Replicas } from './replicas.ts';
+import { DiskError } from '../../index/disk.ts';
+import type { LogReplica } from '../../replica/replica.ts';
+import { describeDamage } from '../../segment/damage.ts';
+import { ProtocolError } from '../../wire/errors.ts';
+import type { NodeContext } from '../context.ts';
+import type { LogSlot } from '../logs/opener.ts';
+import type { Replicas } from '../logs/replicas.ts';
 
 /** Bytes checked per step. At one step per second a terabyte takes a month. */
 const STEP_BYTES = 512 * 1024;

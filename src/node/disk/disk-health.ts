@@ -3,11 +3,11 @@
 //
 // Invariant: ages exclude pauses of this process. After a pause, finished operations may still be waiting for
 // their callbacks, so the pause says nothing about the disk.
-import { DiskError, isShortage } from '../index/disk.ts';
-import type { LogEvent } from '../replica/context.ts';
-import { explainCode } from '../segment/damage.ts';
-import { DIRECTORY_LOST } from '../segment/lock/ownership.ts';
-import { Impairment, RECOVERY_MS } from './impairments.ts';
+import { DiskError, isShortage } from '../../index/disk.ts';
+import type { LogEvent } from '../../replica/context.ts';
+import { explainCode } from '../../segment/damage.ts';
+import { DIRECTORY_LOST } from '../../segment/lock/ownership.ts';
+import { Impairment, RECOVERY_MS } from '../impairments.ts';
 
 /** What follows when the oldest unfinished operation reaches each age. */
 export const AFTER_MS = {

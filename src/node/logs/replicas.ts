@@ -4,11 +4,11 @@
 // Invariants: each folder in `logs/` is in one state; changes of one replica run one after another; whatever was
 // answered is on disk.
 import { isDeepStrictEqual } from 'node:util';
-import { DiskError, isShortage } from '../index/disk.ts';
-import { segmentAgeMsMax } from '../replica/settings.ts';
-import type { LogDescriptor, LogSettings } from '../replica/settings.ts';
-import { ErrorCode, ProtocolError } from '../wire/errors.ts';
-import type { NodeContext } from './context.ts';
+import { DiskError, isShortage } from '../../index/disk.ts';
+import { segmentAgeMsMax } from '../../replica/settings.ts';
+import type { LogDescriptor, LogSettings } from '../../replica/settings.ts';
+import { ErrorCode, ProtocolError } from '../../wire/errors.ts';
+import type { NodeContext } from '../context.ts';
 import { LogFiles, LOGS, missingFolders, TRASH } from './files.ts';
 import type { FoundLog } from './files.ts';
 import { LogOpener, LogSlot } from './opener.ts';

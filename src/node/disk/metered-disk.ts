@@ -1,8 +1,8 @@
 // A disk that measures, for metrics: how long syncs take, and how many bytes are read and written. It also reports
 // each operation to disk-health.ts. It changes nothing else.
-import type { Disk, DiskFile, DiskSpace, Mapping } from '../index/disk.ts';
-import type { Counters } from '../replica/counters.ts';
-import type { Clock } from './clock.ts';
+import type { Disk, DiskFile, DiskSpace, Mapping } from '../../index/disk.ts';
+import type { Counters } from '../../replica/counters.ts';
+import type { Clock } from '../time/clock.ts';
 import type { DiskHealth } from './disk-health.ts';
 
 export class MeteredDisk implements Disk {
