@@ -2,7 +2,7 @@
 // NAME, SHA-256, EXPIRES`. A token is `sl_ID_SECRET`. Its 256 random bits rule out brute force, so no salt or
 // slow hash is needed. Invariant: the file stores only hashes, never the tokens themselves.
 import { createHash, timingSafeEqual } from 'node:crypto';
-import { StringTable } from '../serve/string-table.ts';
+import { StringTable } from '../serve/permissions/string-table.ts';
 import { csvRows } from '../text/csv.ts';
 import type { Row } from '../text/csv.ts';
 

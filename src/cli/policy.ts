@@ -1,7 +1,7 @@
 // `sidelog policy check`: what a policy file says, and which of its lines.
 import { existsSync } from 'node:fs';
-import { parseRules } from '../serve/rules.ts';
-import type { Rules } from '../serve/rules.ts';
+import { parseRules } from '../serve/permissions/rules.ts';
+import type { Rules } from '../serve/permissions/rules.ts';
 import { FILE_SIZE_MAX, readInputFileSync } from '../files/input-file.ts';
 import { decodeText, excerpt, linesOf } from '../text/lines.ts';
 import { CliError, Exit } from './command.ts';

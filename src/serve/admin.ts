@@ -21,7 +21,7 @@ import { Compression, NodeState, Op, REMOVE_NODE_FORCE, Role } from '../wire/ops
 import { describeStreamRequest, describeStreamResponse } from '../wire/streams/stream.ts';
 import { Errand } from './client.ts';
 import type { Client } from './client.ts';
-import { whyUndeletable } from './explain.ts';
+import { whyUndeletable } from './relay/explain.ts';
 import { Listing, NO_GREASE } from './listing.ts';
 import type { Handlers, NodeService } from './service.ts';
 import { ServiceTask } from './tasks.ts';

@@ -47,7 +47,7 @@ import type {
 import type { Identity } from '../wire/session/ports.ts';
 import * as stream from '../wire/streams/stream.ts';
 import type { AppendStreamResponse } from '../wire/streams/stream.ts';
-import type { Action } from './policy.ts';
+import type { Action } from './permissions/policy.ts';
 import type { Excess } from './quotas.ts';
 import type { NodeService } from './service.ts';
 

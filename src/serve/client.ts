@@ -17,8 +17,8 @@ import { TIMEOUT_MS_DEFAULT, TIMEOUT_MS_MAX } from '../wire/limits.ts';
 import type { Op } from '../wire/ops.ts';
 import { Exchange } from '../wire/session/exchange.ts';
 import type { Service, Session } from '../wire/session/ports.ts';
-import type { Policy } from './policy.ts';
-import type { Lane } from './lane.ts';
+import type { Policy } from './permissions/policy.ts';
+import type { Lane } from './relay/lane.ts';
 import type { DeadlineQueue, ServiceTask } from './tasks.ts';
 
 /** Disk reads under way for one connection: with two, the next one is ready while one is sent. */

@@ -21,7 +21,7 @@ import { Op, PRODUCE_DUPLICATE } from '../wire/ops.ts';
 import { Outcome } from '../wire/streams/stream.ts';
 import { handler, type RequestFor } from './request.ts';
 import type { Handlers, NodeService } from './service.ts';
-import { noteReturnedSources } from './sources.ts';
+import { noteReturnedSources } from './permissions/sources.ts';
 
 export const KEY_HANDLERS: Handlers = {
   ...handler(ops.APPEND_ONCE, appendOnce),

@@ -20,7 +20,7 @@ import type { Identity } from '../wire/session/ports.ts';
 import { handler, type RequestFor } from './request.ts';
 import { noteSender } from './senders.ts';
 import type { Handlers } from './service.ts';
-import { noteSources } from './sources.ts';
+import { noteSources } from './permissions/sources.ts';
 
 export const ORIGIN_HANDLERS: Handlers = handler(APPEND_ORIGIN, handleAppend, {
   validate: ({ fields, client }) => checkRequest(fields, client.session.identity),

@@ -15,8 +15,8 @@ import {
   alterBufferRequest, appendStreamRequest, describeStreamRequest, describeStreamResponse, fetchStreamResponse,
 } from '../wire/streams/stream.ts';
 import type { Client } from './client.ts';
-import { CONFIRM_MS, Fetch } from './fetch.ts';
-import { LinearizableRead } from './reads.ts';
+import { CONFIRM_MS, Fetch } from './reads/fetch.ts';
+import { LinearizableRead } from './reads/reads.ts';
 import type { Handlers, NodeService } from './service.ts';
 import { invalidTopic } from './topics/refusals.ts';
 

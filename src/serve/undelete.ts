@@ -7,7 +7,7 @@ import { ErrorCode, ProtocolError } from '../wire/errors.ts';
 import { Op } from '../wire/ops.ts';
 import { SCHEDULE_LOG_PREFIX } from '../wire/schedules/schedule-log.ts';
 import type { Identity } from '../wire/session/ports.ts';
-import type { Action } from './policy.ts';
+import type { Action } from './permissions/policy.ts';
 import type { NodeService } from './service.ts';
 import { requireUnreservedName } from './topics/refusals.ts';
 

@@ -10,7 +10,7 @@ import type { Node } from '../node/node.ts';
 import type { Channel } from '../peers/link.ts';
 import type { PeerNode, Peers } from '../peers/peers.ts';
 import { Topic } from '../peers/topics.ts';
-import { SERVER_IDENTITY } from '../serve/policy.ts';
+import { SERVER_IDENTITY } from '../serve/permissions/policy.ts';
 import { listenError } from '../start/start-checks.ts';
 import { formatAddress } from '../text/units.ts';
 import type { Connection } from '../tls/connection.ts';

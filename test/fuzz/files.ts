@@ -2,8 +2,8 @@
 import { generateKeyPairSync, X509Certificate } from 'node:crypto';
 import { tlsSource } from '../../src/access/certificate.ts';
 import { parseSettings, SettingError, SETTINGS, settingsOf } from '../../src/start/config.ts';
-import { FilePolicy } from '../../src/serve/policy.ts';
-import { parseRules } from '../../src/serve/rules.ts';
+import { FilePolicy } from '../../src/serve/permissions/policy.ts';
+import { parseRules } from '../../src/serve/permissions/rules.ts';
 import { fromPem, pem } from '../../src/tls/der.ts';
 import { makeRevocationList } from '../../src/tls/revocation.ts';
 import { makeCertificate } from '../../src/tls/x509.ts';

@@ -6,8 +6,8 @@ import { encodeMessage } from '../../src/kafka/protocol/schema.ts';
 import type { KafkaApi } from '../../src/kafka/requests/api.ts';
 import { API_VERSIONS, APIS } from '../../src/kafka/requests/api-versions.ts';
 import { topicIdOf } from '../../src/kafka/topics/ids.ts';
-import { FilePolicy, SERVER_IDENTITY } from '../../src/serve/policy.ts';
-import { parseRules } from '../../src/serve/rules.ts';
+import { FilePolicy, SERVER_IDENTITY } from '../../src/serve/permissions/policy.ts';
+import { parseRules } from '../../src/serve/permissions/rules.ts';
 import { KAFKA_GROUPS_LOG } from '../../src/wire/hidden-logs.ts';
 import { encodeBatch } from '../kafka/support/batches.ts';
 import {

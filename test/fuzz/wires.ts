@@ -5,8 +5,8 @@ import { decodePacket, encodeMessage as encodeRumour } from '../../src/membershi
 import { encodeWatch, WatchKind } from '../../src/peers/watch.ts';
 import { decodeMessage } from '../../src/raft/codec.ts';
 import { decodeConfiguration } from '../../src/raft/config.ts';
-import { parseRules } from '../../src/serve/rules.ts';
-import { FilePolicy } from '../../src/serve/policy.ts';
+import { parseRules } from '../../src/serve/permissions/rules.ts';
+import { FilePolicy } from '../../src/serve/permissions/policy.ts';
 import { AT_BODY_LEN, buildBatch, checkClientBatch, stampBodyCrc, stampHeaderCrc } from '../../src/wire/batch.ts';
 import { ProtocolError } from '../../src/wire/errors.ts';
 import { BATCH_HEADER_SIZE } from '../../src/wire/limits.ts';

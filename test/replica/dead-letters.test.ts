@@ -2,7 +2,7 @@ import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { walkBatches } from '../../src/client/batches.ts';
 import { DeadLetterWriter } from '../../src/features/dead-letters/writer.ts';
-import { SERVER_IDENTITY } from '../../src/serve/policy.ts';
+import { SERVER_IDENTITY } from '../../src/serve/permissions/policy.ts';
 import { splitDeadHeaders } from '../../src/wire/dead-letter.ts';
 import { World } from './support.ts';
 

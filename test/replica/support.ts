@@ -4,7 +4,7 @@
 import type { Transport } from '../../src/raft/driver/ports.ts';
 import { Node } from '../../src/node/node.ts';
 import type { NodeConfig } from '../../src/node/node.ts';
-import type { Policy } from '../../src/serve/policy.ts';
+import type { Policy } from '../../src/serve/permissions/policy.ts';
 import type { Quotas } from '../../src/serve/quotas.ts';
 import { NodeService } from '../../src/serve/service.ts';
 import { attachFeatures } from '../../src/wiring/features.ts';

@@ -3,8 +3,8 @@
 // holds nothing twice, and nothing that the client was told had no effect.
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
-import { Lane } from '../../src/serve/lane.ts';
-import type { Bundle, Leader } from '../../src/serve/lane.ts';
+import { Lane } from '../../src/serve/relay/lane.ts';
+import type { Bundle, Leader } from '../../src/serve/relay/lane.ts';
 import { CLASS_OUTCOME_UNKNOWN, errorClass, ErrorCode, errorName } from '../../src/wire/errors.ts';
 import { Prng } from '../support/prng.ts';
 

@@ -2,7 +2,7 @@
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { Topic } from '../../src/peers/topics.ts';
-import { encodeQuestion, stamp, STAMP_SIZE, stampOf } from '../../src/serve/guests.ts';
+import { encodeQuestion, stamp, STAMP_SIZE, stampOf } from '../../src/serve/relay/guests.ts';
 import { Writer } from '../../src/wire/bytes.ts';
 import { ErrorCode } from '../../src/wire/errors.ts';
 import type { ProtocolError } from '../../src/wire/errors.ts';

@@ -2,7 +2,7 @@
 // and each run is the same. For what worlds of random faults are too short for, or meet too seldom.
 import type { Cluster as NodeCluster } from '../../src/node/cluster/cluster.ts';
 import type { LogReplica } from '../../src/replica/replica.ts';
-import { endOf } from '../../src/serve/far-fetch.ts';
+import { endOf } from '../../src/serve/relay/far-fetch.ts';
 import type { Reader } from '../../src/wire/bytes.ts';
 import type { Layout } from '../../src/wire/layout.ts';
 import { NONE } from '../../src/wire/limits.ts';

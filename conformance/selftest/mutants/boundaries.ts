@@ -107,7 +107,7 @@ export const boundaryMutants = [
       code: 'items.length',
     },
   ]),
-  ...mutantsIn('src/serve/fetch.ts', [
+  ...mutantsIn('src/serve/reads/fetch.ts', [
     {
       name: 'fetch-omits-frame-overhead',
       bug: 'only the batches of a FETCH response count toward max_frame',

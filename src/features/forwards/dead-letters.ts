@@ -8,7 +8,7 @@ import type { LogReplica } from '../../replica/replica.ts';
 import { DeadLetterWriter, LETTERS_AT_ONCE } from '../dead-letters/writer.ts';
 import { describeHandoff, stageHandoff } from '../../serve/handoffs.ts';
 import type { NodeService } from '../../serve/service.ts';
-import { inheritedSources } from '../../serve/sources.ts';
+import { inheritedSources } from '../../serve/permissions/sources.ts';
 import type { DeadLetter } from '../../wire/dead-letter.ts';
 import { ProtocolError } from '../../wire/errors.ts';
 import type { Logs } from '../../wire/session/logs.ts';

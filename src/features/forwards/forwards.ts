@@ -3,7 +3,7 @@
 import { FORWARDS } from '../../replica/modules/forwards/forwards.ts';
 import { JOBS_VERSION } from '../../node/active-version.ts';
 import type { Node } from '../../node/node.ts';
-import { SERVER_IDENTITY } from '../../serve/policy.ts';
+import { SERVER_IDENTITY } from '../../serve/permissions/policy.ts';
 import type { NodeService } from '../../serve/service.ts';
 import { lacksVersion } from '../../serve/version.ts';
 import { ErrorCode, ProtocolError } from '../../wire/errors.ts';

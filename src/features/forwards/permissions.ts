@@ -3,7 +3,7 @@
 //
 // Invariant: an identity with no permission on the log cannot distinguish the forward from one that does not
 // exist.
-import type { Action } from '../../serve/policy.ts';
+import type { Action } from '../../serve/permissions/policy.ts';
 import type { NodeService } from '../../serve/service.ts';
 import { ErrorCode, ProtocolError } from '../../wire/errors.ts';
 import type { Op } from '../../wire/ops.ts';

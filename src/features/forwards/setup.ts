@@ -5,7 +5,7 @@
 import { notWhileCompacted } from '../../replica/modules/compaction/compaction.ts';
 import { FORWARDS } from '../../replica/modules/forwards/forwards.ts';
 import type { LogDescriptor } from '../../replica/settings.ts';
-import { SERVER_IDENTITY } from '../../serve/policy.ts';
+import { SERVER_IDENTITY } from '../../serve/permissions/policy.ts';
 import type { NodeService } from '../../serve/service.ts';
 import { exactSize, formatSize } from '../../text/units.ts';
 import { ErrorCode, ProtocolError } from '../../wire/errors.ts';

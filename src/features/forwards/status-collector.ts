@@ -3,7 +3,7 @@
 import type { Place } from '../../node/directory.ts';
 import type { LogSlot } from '../../node/logs/opener.ts';
 import { FORWARD_POSITION_PREFIX, FORWARDS } from '../../replica/modules/forwards/forwards.ts';
-import { SERVER_IDENTITY } from '../../serve/policy.ts';
+import { SERVER_IDENTITY } from '../../serve/permissions/policy.ts';
 import type { NodeService } from '../../serve/service.ts';
 import { ErrorCode, ProtocolError } from '../../wire/errors.ts';
 import type { Logs } from '../../wire/session/logs.ts';

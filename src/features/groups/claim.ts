@@ -5,9 +5,9 @@
 import type { LogReplica } from '../../replica/replica.ts';
 import type { Client, Fetching } from '../../serve/client.ts';
 import { Errand } from '../../serve/client.ts';
-import { READ_OVERHEAD_SIZE } from '../../serve/fetch.ts';
+import { READ_OVERHEAD_SIZE } from '../../serve/reads/fetch.ts';
 import type { NodeService } from '../../serve/service.ts';
-import { mayReadRecords } from '../../serve/sources.ts';
+import { mayReadRecords } from '../../serve/permissions/sources.ts';
 import type { Waiting } from '../../serve/tasks.ts';
 import { NOT_QUEUED } from '../../serve/tasks.ts';
 import type { ErrorOptions } from '../../wire/errors.ts';

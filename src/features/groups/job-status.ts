@@ -1,6 +1,6 @@
 // Handles JOB_STATUS: reports how a job ended, and waits for that if the request asks to.
 import { Errand } from '../../serve/client.ts';
-import { READ_OVERHEAD_SIZE } from '../../serve/fetch.ts';
+import { READ_OVERHEAD_SIZE } from '../../serve/reads/fetch.ts';
 import { ErrorCode, ProtocolError } from '../../wire/errors.ts';
 import { FEATURE } from '../../wire/features.ts';
 import {

@@ -6,7 +6,7 @@ import { GROUPS } from '../../replica/modules/groups/groups.ts';
 import type { LogReplica } from '../../replica/replica.ts';
 import { Errand } from '../../serve/client.ts';
 import { type Incoming, LogRequest, type Reply } from '../../serve/request.ts';
-import { mayReadRecords } from '../../serve/sources.ts';
+import { mayReadRecords } from '../../serve/permissions/sources.ts';
 import { ErrorCode, ProtocolError } from '../../wire/errors.ts';
 import { QUEUE_GROUP } from '../../wire/groups/groups.ts';
 import type { FieldsOf, LogFields, LogOperation, ResponseOf } from '../../wire/operation.ts';

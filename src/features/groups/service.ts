@@ -7,7 +7,7 @@ import { GROUPS } from '../../replica/modules/groups/groups.ts';
 import type { LogReplica } from '../../replica/replica.ts';
 import type { Client } from '../../serve/client.ts';
 import { Errand } from '../../serve/client.ts';
-import { SERVER_IDENTITY } from '../../serve/policy.ts';
+import { SERVER_IDENTITY } from '../../serve/permissions/policy.ts';
 import type { NodeService } from '../../serve/service.ts';
 import { ErrorCode, ProtocolError } from '../../wire/errors.ts';
 import type { GroupDetails } from '../../wire/groups/jobs.ts';

@@ -4,7 +4,7 @@
 // Invariant: a token is released only if it is certain to identify the same claim. If a claim's entry is lost
 // with its leader, the next leader reuses the claim number.
 import { Errand } from '../../serve/client.ts';
-import { SERVER_IDENTITY } from '../../serve/policy.ts';
+import { SERVER_IDENTITY } from '../../serve/permissions/policy.ts';
 import { ProtocolError } from '../../wire/errors.ts';
 import type { TokenParts } from '../../wire/groups/tokens.ts';
 import { CLAIM_RECORDS_MAX, Settle } from '../../wire/groups/groups.ts';

@@ -1,4 +1,4 @@
-// One FETCH_KEY. It starts like a FETCH (serve/starting-read.ts), so it has the same consistency, and then
+// One FETCH_KEY. It starts like a FETCH (serve/reads/starting-read.ts), so it has the same consistency, and then
 // searches the index up to the committed end.
 //
 // Invariant: the response has every record of the key from the start of the read up to its `nextOffset`. With the
@@ -7,8 +7,8 @@ import { COMPACTION } from '../../replica/modules/compaction/compaction.ts';
 import { hasKeyIndex } from '../../replica/modules/key-index.ts';
 import type { LogReplica } from '../../replica/replica.ts';
 import type { Client, Fetching } from '../../serve/client.ts';
-import { CONFIRM_MS } from '../../serve/fetch.ts';
-import { StartingRead } from '../../serve/starting-read.ts';
+import { CONFIRM_MS } from '../../serve/reads/fetch.ts';
+import { StartingRead } from '../../serve/reads/starting-read.ts';
 import type { Writer } from '../../wire/bytes.ts';
 import { ErrorCode, optionsOf, type ProtocolError } from '../../wire/errors.ts';
 import { FEATURE } from '../../wire/features.ts';

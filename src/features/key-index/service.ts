@@ -7,10 +7,10 @@ import { isCompacted, notWhileCompacted } from '../../replica/modules/compaction
 import { hasKeyIndex, KEY_INDEX } from '../../replica/modules/key-index.ts';
 import type { LogReplica } from '../../replica/replica.ts';
 import { Errand } from '../../serve/client.ts';
-import { READ_OVERHEAD_SIZE } from '../../serve/fetch.ts';
+import { READ_OVERHEAD_SIZE } from '../../serve/reads/fetch.ts';
 import { handler, type Incoming, LogRequest, type RequestFor } from '../../serve/request.ts';
 import type { NodeService } from '../../serve/service.ts';
-import { sourcesOf } from '../../serve/sources.ts';
+import { sourcesOf } from '../../serve/permissions/sources.ts';
 import { ServiceTask } from '../../serve/tasks.ts';
 import { ErrorCode, FieldError } from '../../wire/errors.ts';
 import { FEATURE } from '../../wire/features.ts';

@@ -1,4 +1,4 @@
-// One READ_KEY_STREAM on any replica. It starts like a FETCH (serve/starting-read.ts), and may then wait until its
+// One READ_KEY_STREAM on any replica. It starts like a FETCH (serve/reads/starting-read.ts), and may then wait until its
 // key changes. The response may have no records even so.
 //
 // Invariants: the state and the records of a response belong to one committed prefix of the log. An expiry is
@@ -6,8 +6,8 @@
 import { hasKeyIndex } from '../../replica/modules/key-index.ts';
 import type { SyncGate } from '../../segment/gates.ts';
 import type { Client, Fetching } from '../../serve/client.ts';
-import { CONFIRM_MS } from '../../serve/fetch.ts';
-import { StartingRead } from '../../serve/starting-read.ts';
+import { CONFIRM_MS } from '../../serve/reads/fetch.ts';
+import { StartingRead } from '../../serve/reads/starting-read.ts';
 import type { Writer } from '../../wire/bytes.ts';
 import { ErrorCode, optionsOf, ProtocolError } from '../../wire/errors.ts';
 import { NONE } from '../../wire/limits.ts';

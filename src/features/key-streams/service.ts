@@ -3,7 +3,7 @@
 import type { LogReplica } from '../../replica/replica.ts';
 import { handler } from '../../serve/request.ts';
 import type { NodeService } from '../../serve/service.ts';
-import { sourcesOf } from '../../serve/sources.ts';
+import { sourcesOf } from '../../serve/permissions/sources.ts';
 import type { KeyIndexService } from '../key-index/service.ts';
 import { CHANGE_KEY_STREAM, type ChangeRequest, READ_KEY_STREAM } from './operations.ts';
 import type { KeyStreams } from './streams.ts';

@@ -2,7 +2,7 @@
 import type { LogReplica } from '../../replica/replica.ts';
 import { SyncGate } from '../../segment/gates.ts';
 import type { Client } from '../../serve/client.ts';
-import { SERVER_IDENTITY } from '../../serve/policy.ts';
+import { SERVER_IDENTITY } from '../../serve/permissions/policy.ts';
 import type { NodeService } from '../../serve/service.ts';
 import { ProtocolError } from '../../wire/errors.ts';
 import type { KeyIndexes } from '../key-index/indexes.ts';

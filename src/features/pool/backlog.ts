@@ -5,7 +5,7 @@
 import type { ForwardStatus } from '../../wire/forwards/described-forwards.ts';
 import type { Forwards } from '../forwards/forwards.ts';
 import type { Node } from '../../node/node.ts';
-import { SERVER_IDENTITY } from '../../serve/policy.ts';
+import { SERVER_IDENTITY } from '../../serve/permissions/policy.ts';
 import { ProtocolError } from '../../wire/errors.ts';
 import type { Backlog } from './ports.ts';
 

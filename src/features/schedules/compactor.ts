@@ -12,7 +12,7 @@ import { DiskError } from '../../index/disk.ts';
 import { SEGMENT_BREAK } from '../../replica/segment-break.ts';
 import { DamageError } from '../../segment/damage.ts';
 import { describeHandoff, stageHandoff } from '../../serve/handoffs.ts';
-import { SERVER_IDENTITY } from '../../serve/policy.ts';
+import { SERVER_IDENTITY } from '../../serve/permissions/policy.ts';
 import { ErrorCode, ProtocolError } from '../../wire/errors.ts';
 import { seriesOf } from '../../wire/schedules/schedule-log.ts';
 import { SMALL_GAIN_EVERY_MS, urgencyOfCompaction } from './core/compaction.ts';

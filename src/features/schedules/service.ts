@@ -6,7 +6,7 @@ import type { LogSlot } from '../../node/logs/opener.ts';
 import { SCHEDULE } from '../../replica/modules/schedules/schedule.ts';
 import type { LogReplica } from '../../replica/replica.ts';
 import { Errand } from '../../serve/client.ts';
-import { SERVER_IDENTITY } from '../../serve/policy.ts';
+import { SERVER_IDENTITY } from '../../serve/permissions/policy.ts';
 import type { NodeService } from '../../serve/service.ts';
 import { ErrorCode, ProtocolError } from '../../wire/errors.ts';
 import type { Operation } from '../../wire/operation.ts';

@@ -6,7 +6,7 @@
 import { readBatches } from '../../replica/records/log-records.ts';
 import { UnreadableError } from '../../replica/records/unpack.ts';
 import type { LogReplica } from '../../replica/replica.ts';
-import { FETCH_BYTES_MAX } from '../../serve/fetch.ts';
+import { FETCH_BYTES_MAX } from '../../serve/reads/fetch.ts';
 import { batchSize } from '../../wire/batch.ts';
 import { ProtocolError } from '../../wire/errors.ts';
 import { From } from '../../wire/ops.ts';

@@ -1,5 +1,5 @@
 // Asks the coordinator which members read a topic, for the command and the dashboard. Any node can do that.
-import { SERVER_IDENTITY } from '../../serve/policy.ts';
+import { SERVER_IDENTITY } from '../../serve/permissions/policy.ts';
 import type { NodeService } from '../../serve/service.ts';
 import { KAFKA_GROUPS_LOG } from '../../wire/hidden-logs.ts';
 import type { ActiveGroup } from '../../wire/operations/consumers.ts';

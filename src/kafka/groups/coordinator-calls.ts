@@ -1,7 +1,7 @@
 // How a node reaches the coordinator (coordinator/) on behalf of a client. The node keeps nothing about the members,
 // so a client may send each request to another node.
 import { hasVersion } from '../../node/active-version.ts';
-import { SERVER_IDENTITY } from '../../serve/policy.ts';
+import { SERVER_IDENTITY } from '../../serve/permissions/policy.ts';
 import { lacksVersion } from '../../serve/version.ts';
 import { ErrorCode, hasCode, ProtocolError } from '../../wire/errors.ts';
 import { KAFKA_GROUPS_LOG } from '../../wire/hidden-logs.ts';

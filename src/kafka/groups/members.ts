@@ -1,5 +1,5 @@
 // The group members that are connected to this node. A member outlives its connection, because clients reconnect.
-import { SERVER_IDENTITY } from '../../serve/policy.ts';
+import { SERVER_IDENTITY } from '../../serve/permissions/policy.ts';
 import type { NodeService } from '../../serve/service.ts';
 import { KafkaCode, KafkaError, KafkaRefusal } from '../protocol/errors.ts';
 import { GroupMember } from './member.ts';

@@ -3,7 +3,7 @@
 //
 // Invariant: the index has every position that existed when it was built, and every one that this node's Kafka
 // clients have committed since. It holds no offsets, so those are always current.
-import { SERVER_IDENTITY } from '../../serve/policy.ts';
+import { SERVER_IDENTITY } from '../../serve/permissions/policy.ts';
 import { ErrorCode, hasCode, ProtocolError } from '../../wire/errors.ts';
 import { isHiddenLog } from '../../wire/hidden-logs.ts';
 import type { KafkaCaller } from '../connection/caller.ts';

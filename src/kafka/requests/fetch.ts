@@ -1,7 +1,7 @@
 // Fetch. A Kafka offset is the log's own offset, and a response has one batch per log.
 //
 // Invariant: a Fetch holds no records while it waits, whether for new records or for memory.
-import { FETCH_BYTES_MAX } from '../../serve/fetch.ts';
+import { FETCH_BYTES_MAX } from '../../serve/reads/fetch.ts';
 import { ErrorCode, hasCode } from '../../wire/errors.ts';
 import { NONE, TIMEOUT_MS_DEFAULT } from '../../wire/limits.ts';
 import { partitionName } from '../../wire/partitions.ts';

@@ -6,7 +6,7 @@ import { countingHeadOf, type LogFinder } from '../../node/topics.ts';
 import { ErrorCode, ProtocolError } from '../../wire/errors.ts';
 import { Op, traitsOf } from '../../wire/ops.ts';
 import { describeHead, parsePartitionName } from '../../wire/partitions.ts';
-import type { Action } from '../policy.ts';
+import type { Action } from '../permissions/policy.ts';
 
 /** The ops that change a setting. On a head, they change all logs of the topic. */
 export const SETTING_OPS = [

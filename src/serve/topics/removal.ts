@@ -5,7 +5,7 @@ import { findPartition, partitionOfLog } from '../../node/topics.ts';
 import { ErrorCode, hasCode, ProtocolError } from '../../wire/errors.ts';
 import { tooManyLogs } from '../../wire/log-rules.ts';
 import { faultOfTopic, partitionName } from '../../wire/partitions.ts';
-import { whyUndeletable } from '../explain.ts';
+import { whyUndeletable } from '../relay/explain.ts';
 import type { NodeService } from '../service.ts';
 import { confirmedHead, existingPartitions, indexesBelow, requireAbsent, runAll } from './logs.ts';
 import { invalidTopic } from './refusals.ts';

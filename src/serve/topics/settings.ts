@@ -16,7 +16,7 @@ import type { LogRef, Logs, LogState } from '../../wire/session/logs.ts';
 import type { Identity } from '../../wire/session/ports.ts';
 import { alterBufferRequest } from '../../wire/streams/stream.ts';
 import { Errand } from '../client.ts';
-import { SERVER_IDENTITY } from '../policy.ts';
+import { SERVER_IDENTITY } from '../permissions/policy.ts';
 import type { NodeService } from '../service.ts';
 import { absenceOf, confirmedHead, existingPartitions, indexesBelow, runAll } from './logs.ts';
 import { invalidTopic, type SettingOp } from './refusals.ts';

@@ -12,7 +12,7 @@ import { measure } from '../../features/pool/backlog.ts';
 import { type AdoptedNode, AdoptionError, type Backlog } from '../../features/pool/ports.ts';
 import type { LogEvent } from '../../replica/context.ts';
 import { NodeDisk } from '../../segment/disk/node-disk.ts';
-import { SERVER_IDENTITY } from '../../serve/policy.ts';
+import { SERVER_IDENTITY } from '../../serve/permissions/policy.ts';
 import { NodeService } from '../../serve/service.ts';
 import { SettingError, type Settings } from '../../start/config.ts';
 import { attachForwards } from '../forwarding.ts';

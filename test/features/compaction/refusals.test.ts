@@ -3,7 +3,7 @@ import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { DeadLetterWriter } from '../../../src/features/dead-letters/writer.ts';
 import { createGroup } from '../../../src/http/groups/calls.ts';
-import { SERVER_IDENTITY } from '../../../src/serve/policy.ts';
+import { SERVER_IDENTITY } from '../../../src/serve/permissions/policy.ts';
 import { buildBatch, CONDITIONAL_PRODUCER } from '../../../src/wire/batch.ts';
 import { NONE } from '../../../src/wire/limits.ts';
 import { trimRequest, trimResponse } from '../../../src/wire/messages.ts';

@@ -2,8 +2,8 @@
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { CRONS, CronChangeType } from '../../../src/replica/modules/schedules/crons.ts';
-import { FilePolicy } from '../../../src/serve/policy.ts';
-import { parseRules } from '../../../src/serve/rules.ts';
+import { FilePolicy } from '../../../src/serve/permissions/policy.ts';
+import { parseRules } from '../../../src/serve/permissions/rules.ts';
 import { buildBatch } from '../../../src/wire/batch.ts';
 import { CRON_CHANGED, CRON_CREATED, WITH_RECORDS } from '../../../src/wire/schedules/cron.ts';
 import { Settle } from '../../../src/wire/groups/groups.ts';

@@ -2,7 +2,7 @@
 import { ENGINE } from '../../../src/features/forwards/engine.ts';
 import { Forwards } from '../../../src/features/forwards/forwards.ts';
 import { FORWARD_DEFAULTS } from '../../../src/features/forwards/settings.ts';
-import { SERVER_IDENTITY } from '../../../src/serve/policy.ts';
+import { SERVER_IDENTITY } from '../../../src/serve/permissions/policy.ts';
 import { buildBatch } from '../../../src/wire/batch.ts';
 import { splitDeadHeaders } from '../../../src/wire/dead-letter.ts';
 import { ErrorCode } from '../../../src/wire/errors.ts';

@@ -2,7 +2,7 @@
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { reportResponse } from '../../../src/features/forwards/messages.ts';
-import { SERVER_IDENTITY } from '../../../src/serve/policy.ts';
+import { SERVER_IDENTITY } from '../../../src/serve/permissions/policy.ts';
 import { Reader, Writer } from '../../../src/wire/bytes.ts';
 import { answer, bytes } from '../../../src/wire/layout.ts';
 import { opName } from '../../../src/wire/ops.ts';

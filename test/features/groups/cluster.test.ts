@@ -2,7 +2,7 @@
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { Errand } from '../../../src/serve/client.ts';
-import { SERVER_IDENTITY } from '../../../src/serve/policy.ts';
+import { SERVER_IDENTITY } from '../../../src/serve/permissions/policy.ts';
 import * as wire from '../../../src/wire/groups/groups.ts';
 import { fenceOf } from '../../../src/wire/groups/tokens.ts';
 import { NONE } from '../../../src/wire/limits.ts';

@@ -2,7 +2,7 @@
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { DeadLetterWriter } from '../../../src/features/dead-letters/writer.ts';
-import { SERVER_IDENTITY } from '../../../src/serve/policy.ts';
+import { SERVER_IDENTITY } from '../../../src/serve/permissions/policy.ts';
 import { buildBatch } from '../../../src/wire/batch.ts';
 import { GROUP_BY_KEY } from '../../../src/wire/groups/groups.ts';
 import { JobAction, JobState } from '../../../src/wire/groups/jobs.ts';

@@ -1,7 +1,7 @@
 // A retry only points at its dead letter. Retention must keep that letter, and any other removal must be reported.
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
-import { SERVER_IDENTITY } from '../../../src/serve/policy.ts';
+import { SERVER_IDENTITY } from '../../../src/serve/permissions/policy.ts';
 import { DEAD, ok, replicaOf, textOf, Worker, withGroup } from './support.ts';
 
 const test = suite('groups: dead letters that are being retried');

@@ -8,7 +8,7 @@ import {
   voidOf,
 } from '../../../src/features/groups/results/result-records.ts';
 import { linksOf, linkTo } from '../../../src/node/backup/feeds.ts';
-import { SERVER_IDENTITY } from '../../../src/serve/policy.ts';
+import { SERVER_IDENTITY } from '../../../src/serve/permissions/policy.ts';
 import { buildBatch } from '../../../src/wire/batch.ts';
 import { JobOutcome, ResultKind } from '../../../src/wire/groups/job-outcomes.ts';
 import { BATCH_HEADER_SIZE, NONE } from '../../../src/wire/limits.ts';

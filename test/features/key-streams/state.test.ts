@@ -6,7 +6,7 @@ import { Action } from '../../../src/features/key-streams/operations.ts';
 import { STREAM_START } from '../../../src/features/key-streams/reader.ts';
 import { newStream } from '../../../src/features/key-streams/state.ts';
 import { planMemory } from '../../../src/node/memory-budget.ts';
-import { SERVER_IDENTITY } from '../../../src/serve/policy.ts';
+import { SERVER_IDENTITY } from '../../../src/serve/permissions/policy.ts';
 import { Quotas } from '../../../src/serve/quotas.ts';
 import { buildBatch } from '../../../src/wire/batch.ts';
 import { NONE } from '../../../src/wire/limits.ts';

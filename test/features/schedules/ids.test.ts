@@ -2,8 +2,8 @@
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { ScheduleHistory } from '../../../src/replica/modules/schedules/schedule-history.ts';
-import { FilePolicy } from '../../../src/serve/policy.ts';
-import { parseRules } from '../../../src/serve/rules.ts';
+import { FilePolicy } from '../../../src/serve/permissions/policy.ts';
+import { parseRules } from '../../../src/serve/permissions/rules.ts';
 import { Reader, Writer } from '../../../src/wire/bytes.ts';
 import { NONE } from '../../../src/wire/limits.ts';
 import * as wire from '../../../src/wire/schedules/schedules.ts';

@@ -4,7 +4,7 @@ import * as assert from 'uvu/assert';
 import { KafkaCode } from '../../../src/kafka/protocol/errors.ts';
 import { FETCH } from '../../../src/kafka/requests/fetch.ts';
 import { CREATE_TOPICS } from '../../../src/kafka/requests/topics.ts';
-import type { Policy } from '../../../src/serve/policy.ts';
+import type { Policy } from '../../../src/serve/permissions/policy.ts';
 import { buildBatch } from '../../../src/wire/batch.ts';
 import { NONE } from '../../../src/wire/limits.ts';
 import { partitionName } from '../../../src/wire/partitions.ts';

@@ -2,7 +2,7 @@
 // when the leader must refuse the commit, so the position never moves back.
 import { KAFKA_COMMIT, KAFKA_LEASE } from '../../../src/kafka/leader/operations.ts';
 import type { LogReplica } from '../../../src/replica/replica.ts';
-import { SERVER_IDENTITY } from '../../../src/serve/policy.ts';
+import { SERVER_IDENTITY } from '../../../src/serve/permissions/policy.ts';
 import { Reader } from '../../../src/wire/bytes.ts';
 import type { Stage } from '../delivery/stage.ts';
 import type { SimNode } from '../node/sim-node.ts';

@@ -6,7 +6,7 @@
 import { GROUPS } from '../../../replica/modules/groups/groups.ts';
 import type { LogReplica } from '../../../replica/replica.ts';
 import { DeadLetterWriter } from '../../dead-letters/writer.ts';
-import { SERVER_IDENTITY } from '../../../serve/policy.ts';
+import { SERVER_IDENTITY } from '../../../serve/permissions/policy.ts';
 import { lacksVersion } from '../../../serve/version.ts';
 import { SHARING_CHECK } from '../../../wire/dead-letter.ts';
 import { ErrorCode, FieldError, hasCode, optionsOf, ProtocolError } from '../../../wire/errors.ts';

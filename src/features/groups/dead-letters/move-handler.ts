@@ -1,6 +1,6 @@
 // Handles MOVE_TASKS on the leader of a queue.
 import { RoomFor } from '../../../replica/context.ts';
-import { sourcesOf } from '../../../serve/sources.ts';
+import { sourcesOf } from '../../../serve/permissions/sources.ts';
 import { ErrorCode, ProtocolError } from '../../../wire/errors.ts';
 import { MoveAction } from '../../../wire/groups/move-tasks.ts';
 import type { MOVE_TASKS } from '../../../wire/operations/move-tasks.ts';

@@ -6,8 +6,8 @@
 import { GroupChangeType } from '../../../replica/modules/groups/group-changes.ts';
 import { withMoveTask } from '../../../replica/modules/groups/group-rows.ts';
 import { ORIGINS } from '../../../replica/modules/forwards/origins.ts';
-import { SERVER_IDENTITY } from '../../../serve/policy.ts';
-import { sourcesOf } from '../../../serve/sources.ts';
+import { SERVER_IDENTITY } from '../../../serve/permissions/policy.ts';
+import { sourcesOf } from '../../../serve/permissions/sources.ts';
 import { splitDeadHeaders } from '../../../wire/dead-letter.ts';
 import { ErrorCode, ProtocolError } from '../../../wire/errors.ts';
 import { type ClaimedRecord, contentOf, Outcome, QUEUE_GROUP, Settle } from '../../../wire/groups/groups.ts';

@@ -1,7 +1,7 @@
 // Decides which pending voids must be written. A job that failed without submitting a result has nothing to void,
 // so the readers of the results log see no record of it.
 import type { PendingVoid } from '../../../replica/modules/groups/result-voids.ts';
-import { SERVER_IDENTITY } from '../../../serve/policy.ts';
+import { SERVER_IDENTITY } from '../../../serve/permissions/policy.ts';
 import { ProtocolError } from '../../../wire/errors.ts';
 import { readRetained } from '../../../wire/session/keyed-logs.ts';
 import type { Logs } from '../../../wire/session/logs.ts';

@@ -1,7 +1,7 @@
 // Reads the result of a finished job from its group's results log, and decides whether that result counts.
 import type { GroupRows } from '../../../replica/modules/groups/group-rows.ts';
 import { READ_ONE_SIZE } from '../../../replica/records/log-records.ts';
-import { SERVER_IDENTITY } from '../../../serve/policy.ts';
+import { SERVER_IDENTITY } from '../../../serve/permissions/policy.ts';
 import { ProtocolError } from '../../../wire/errors.ts';
 import { JobOutcome, type JobResult, missingResult } from '../../../wire/groups/job-outcomes.ts';
 import type { JobCompletion } from '../../../wire/groups/job-status.ts';

@@ -2,7 +2,7 @@
 //
 // Invariant: a write ends within its time limit, even if the disk or the other node never responds.
 import type { HandoffTarget } from '../../../serve/handoffs.ts';
-import { SERVER_IDENTITY } from '../../../serve/policy.ts';
+import { SERVER_IDENTITY } from '../../../serve/permissions/policy.ts';
 import { NOT_QUEUED } from '../../../serve/tasks.ts';
 import { BatchBuilder } from '../../../wire/batch.ts';
 import { sizeAlone } from '../../../wire/dead-letter.ts';

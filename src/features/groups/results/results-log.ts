@@ -5,7 +5,7 @@
 import { PARTIAL_FAILURES_VERSION } from '../../../node/active-version.ts';
 import { GROUPS } from '../../../replica/modules/groups/groups.ts';
 import type { LogReplica } from '../../../replica/replica.ts';
-import { SERVER_IDENTITY } from '../../../serve/policy.ts';
+import { SERVER_IDENTITY } from '../../../serve/permissions/policy.ts';
 import { lacksVersion } from '../../../serve/version.ts';
 import { ErrorCode, optionsOf, ProtocolError } from '../../../wire/errors.ts';
 import { resultsLogOf, resultsLogsOf } from '../../../wire/groups/job-outcomes.ts';
@@ -67,7 +67,7 @@ async function prepareLog(
   }
 }
 
-/** The log may once have been a shared dead-letter log, whose source need not count for readers (serve/sources.ts). */
+/** The log may once have been a shared dead-letter log, whose source need not count for readers (serve/permissions/sources.ts). */
 async function endSharing(logs: Logs, log: string, source: string): Promise<void> {
   const binding = { origin: SERVER_ORIGIN_PREFIX + source, check: NO_BYTES, batch: NO_BYTES };
   const { check } = await logs.appendOrigin({ log }, { ...binding, expected: NONE, next: NONE });

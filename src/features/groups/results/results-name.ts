@@ -1,5 +1,5 @@
 // Finds the name of a group's results log, which is not stored with the group.
-import { SERVER_IDENTITY } from '../../../serve/policy.ts';
+import { SERVER_IDENTITY } from '../../../serve/permissions/policy.ts';
 import type { NodeService } from '../../../serve/service.ts';
 import { resultsLogsOf } from '../../../wire/groups/job-outcomes.ts';
 import { useOf } from '../dead-letters/dead-log.ts';

@@ -4,8 +4,8 @@
 // Invariant: a watched key has no record from the watcher's `from` up to its `candidate` or the tail's `offset`,
 // whichever is lower. The records only wake reads and never reach a client.
 import { recordEnd } from '../../../replica/records/unpack.ts';
-import { fetchBy, POLL_MS, Watch } from '../../../serve/far-fetch.ts';
-import { SERVER_IDENTITY } from '../../../serve/policy.ts';
+import { fetchBy, POLL_MS, Watch } from '../../../serve/relay/far-fetch.ts';
+import { SERVER_IDENTITY } from '../../../serve/permissions/policy.ts';
 import type { NodeService } from '../../../serve/service.ts';
 import { NOT_QUEUED } from '../../../serve/tasks.ts';
 import { baseOffset, batchCompression, batchCount, batchSize } from '../../../wire/batch.ts';

@@ -32,7 +32,7 @@ const cursorMove: Codec<CursorMove> = {
 
 /**
  * The cursor `$SOURCE/$until/LOG` says that the records of LOG which came through SOURCE are all below `next`.
- * LOG is SOURCE itself, or a queue whose dead-letter queue is SOURCE. See serve/sources.ts.
+ * LOG is SOURCE itself, or a queue whose dead-letter queue is SOURCE. See serve/permissions/sources.ts.
  */
 const UNTIL = '/$until/';
 

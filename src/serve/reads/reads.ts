@@ -1,27 +1,27 @@
 // The requests that read: FETCH, SUBSCRIBE, FIND_OFFSET, GET_POSITION and LIST_POSITIONS. Each is parsed here and
 // handed to its log. FETCH and SUBSCRIBE go on in fetch.ts and subscription.ts.
-import type { Position } from '../replica/positions.ts';
-import { OUT_OF_TOUCH, offsetOfTime } from '../replica/read.ts';
-import type { LogReplica } from '../replica/replica.ts';
-import type { Reader, Writer } from '../wire/bytes.ts';
-import { ErrorCode } from '../wire/errors.ts';
-import type { ErrorOptions } from '../wire/errors.ts';
-import { NONE, SUBSCRIPTIONS_DEFAULT } from '../wire/limits.ts';
+import type { Position } from '../../replica/positions.ts';
+import { OUT_OF_TOUCH, offsetOfTime } from '../../replica/read.ts';
+import type { LogReplica } from '../../replica/replica.ts';
+import type { Reader, Writer } from '../../wire/bytes.ts';
+import { ErrorCode } from '../../wire/errors.ts';
+import type { ErrorOptions } from '../../wire/errors.ts';
+import { NONE, SUBSCRIPTIONS_DEFAULT } from '../../wire/limits.ts';
 import {
   fetchRequest, findOffsetRequest, findOffsetResponse, getPositionRequest, getPositionResponse, listPositionsRequest, listPositionsResponse,
   positionInfo, subscribeRequest,
-} from '../wire/messages.ts';
-import type { PositionInfo } from '../wire/messages.ts';
-import { Op } from '../wire/ops.ts';
-import type { Client } from './client.ts';
+} from '../../wire/messages.ts';
+import type { PositionInfo } from '../../wire/messages.ts';
+import { Op } from '../../wire/ops.ts';
+import type { Client } from '../client.ts';
 import { Fetch } from './fetch.ts';
-import { Listing, NO_GREASE } from './listing.ts';
-import type { ListSource } from './listing.ts';
-import type { Handlers, NodeService } from './service.ts';
+import { Listing, NO_GREASE } from '../listing.ts';
+import type { ListSource } from '../listing.ts';
+import type { Handlers, NodeService } from '../service.ts';
 import { failUnconfirmed } from './starting-read.ts';
 import { SUBSCRIBE_AFTER_MS, Subscription } from './subscription.ts';
-import { NOT_QUEUED } from './tasks.ts';
-import type { Waiting } from './tasks.ts';
+import { NOT_QUEUED } from '../tasks.ts';
+import type { Waiting } from '../tasks.ts';
 
 export const READS: Handlers = {
   [Op.FETCH]: fetch, [Op.SUBSCRIBE]: subscribe, [Op.FIND_OFFSET]: find, [Op.GET_POSITION]: getPosition, [Op.LIST_POSITIONS]: listPositions,

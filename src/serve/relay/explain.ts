@@ -1,10 +1,10 @@
 // Builds the messages for refusals that are caused by another node, so that the operator knows where to look.
-import type { NodeContext } from '../node/context.ts';
-import type { Directory, Place } from '../node/directory.ts';
-import { optionsOf, ProtocolError } from '../wire/errors.ts';
-import type { ErrorOptions } from '../wire/errors.ts';
-import { BATCH_RECORDS_MAX } from '../wire/limits.ts';
-import { NodeState, Role } from '../wire/ops.ts';
+import type { NodeContext } from '../../node/context.ts';
+import type { Directory, Place } from '../../node/directory.ts';
+import { optionsOf, ProtocolError } from '../../wire/errors.ts';
+import type { ErrorOptions } from '../../wire/errors.ts';
+import { BATCH_RECORDS_MAX } from '../../wire/limits.ts';
+import { NodeState, Role } from '../../wire/ops.ts';
 
 type Cluster = Directory['cluster'];
 

@@ -12,19 +12,19 @@
 //
 // Invariant: the bundles of a channel are taken in the order of their numbers, none is left out, and only in the term for
 // which the channel was opened. A refused bundle ends its channel. So the other node may send again what was refused.
-import { isElsewhere } from '../replica/group/condition.ts';
-import { Latch } from '../segment/gates.ts';
-import { Reader, Writer } from '../wire/bytes.ts';
-import { readErrorBody, writeErrorBody } from '../wire/error-body.ts';
-import { ErrorCode, optionsOf, ProtocolError } from '../wire/errors.ts';
-import type { ErrorOptions } from '../wire/errors.ts';
-import { FEATURES_FORWARDED } from '../wire/features.ts';
-import { Op } from '../wire/ops.ts';
-import { writeError, writeProduceAck } from '../wire/session/answers.ts';
-import { Exchange } from '../wire/session/exchange.ts';
-import { OutputQueue } from '../wire/session/output.ts';
-import type { Identity, Session } from '../wire/session/ports.ts';
-import type { NodeService } from './service.ts';
+import { isElsewhere } from '../../replica/group/condition.ts';
+import { Latch } from '../../segment/gates.ts';
+import { Reader, Writer } from '../../wire/bytes.ts';
+import { readErrorBody, writeErrorBody } from '../../wire/error-body.ts';
+import { ErrorCode, optionsOf, ProtocolError } from '../../wire/errors.ts';
+import type { ErrorOptions } from '../../wire/errors.ts';
+import { FEATURES_FORWARDED } from '../../wire/features.ts';
+import { Op } from '../../wire/ops.ts';
+import { writeError, writeProduceAck } from '../../wire/session/answers.ts';
+import { Exchange } from '../../wire/session/exchange.ts';
+import { OutputQueue } from '../../wire/session/output.ts';
+import type { Identity, Session } from '../../wire/session/ports.ts';
+import type { NodeService } from '../service.ts';
 
 /** Channels that are remembered. The oldest goes first; its node opens another one when it needs it. */
 const CHANNELS_MAX = 4096;

@@ -2,34 +2,34 @@
 // has none, and brings the answers back. PRODUCEs keep their order (lane.ts); other requests have none.
 //
 // Invariant: a request that another node may have carried out is not sent again, unless it only reads.
-import type { Directory, Place } from '../node/directory.ts';
-import { isElsewhere } from '../replica/group/condition.ts';
-import { BEHIND_MS } from '../replica/group/contact.ts';
-import { confirmed } from '../replica/read.ts';
-import type { LogReplica, Seen } from '../replica/replica.ts';
-import { Latch } from '../segment/gates.ts';
-import { Reader, readU16, readU32, readU64, Writer } from '../wire/bytes.ts';
-import { readErrorBody } from '../wire/error-body.ts';
-import { ErrorCode, FieldError, ProtocolError } from '../wire/errors.ts';
-import type { LeaderHint } from '../wire/errors.ts';
-import { FEATURES_FORWARDED } from '../wire/features.ts';
-import { TIMEOUT_MS_MAX } from '../wire/limits.ts';
-import { fetchRequest, subscribeRequest } from '../wire/messages.ts';
-import { needsLeader, Op, traitsOf } from '../wire/ops.ts';
-import { ProduceView } from '../wire/produce-view.ts';
-import { Errand } from './client.ts';
-import type { Client, LogUse } from './client.ts';
+import type { Directory, Place } from '../../node/directory.ts';
+import { isElsewhere } from '../../replica/group/condition.ts';
+import { BEHIND_MS } from '../../replica/group/contact.ts';
+import { confirmed } from '../../replica/read.ts';
+import type { LogReplica, Seen } from '../../replica/replica.ts';
+import { Latch } from '../../segment/gates.ts';
+import { Reader, readU16, readU32, readU64, Writer } from '../../wire/bytes.ts';
+import { readErrorBody } from '../../wire/error-body.ts';
+import { ErrorCode, FieldError, ProtocolError } from '../../wire/errors.ts';
+import type { LeaderHint } from '../../wire/errors.ts';
+import { FEATURES_FORWARDED } from '../../wire/features.ts';
+import { TIMEOUT_MS_MAX } from '../../wire/limits.ts';
+import { fetchRequest, subscribeRequest } from '../../wire/messages.ts';
+import { needsLeader, Op, traitsOf } from '../../wire/ops.ts';
+import { ProduceView } from '../../wire/produce-view.ts';
+import { Errand } from '../client.ts';
+import type { Client, LogUse } from '../client.ts';
 import { explainLimit, whyLeaderless } from './explain.ts';
 import { FarFetch, Watch } from './far-fetch.ts';
-import { READ_OVERHEAD_SIZE } from './fetch.ts';
+import { READ_OVERHEAD_SIZE } from '../reads/fetch.ts';
 import { encodeQuestion, readAnswer, stamp, STAMP_SIZE, stampOf } from './guests.ts';
 import type { ChannelHead, RequestHead } from './guests.ts';
 import { Lane, LEADERLESS_MS, optionsOfRefusal } from './lane.ts';
 import type { Bundle, Entry, Leader } from './lane.ts';
-import { passPositions } from './reads.ts';
+import { passPositions } from '../reads/reads.ts';
 import { Relay } from './relay.ts';
-import type { NodeService } from './service.ts';
-import { ServiceTask } from './tasks.ts';
+import type { NodeService } from '../service.ts';
+import { ServiceTask } from '../tasks.ts';
 
 /** Another node answers TIMEOUT by itself; this much later nothing is expected any more. */
 const LATE_MS = 2_000;

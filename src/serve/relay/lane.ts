@@ -10,9 +10,9 @@
 //   or given up: what the older leader may still append then lies before them in the log, or is gone (Raft §5.4).
 // - An answer without OUTCOME_UNKNOWN is given only to what no leader has taken, or what its leader has refused.
 // - Each PRODUCE is answered once, in the order in which they came.
-import { Writer } from '../wire/bytes.ts';
-import { ErrorCode } from '../wire/errors.ts';
-import type { ErrorOptions, LeaderHint } from '../wire/errors.ts';
+import { Writer } from '../../wire/bytes.ts';
+import { ErrorCode } from '../../wire/errors.ts';
+import type { ErrorOptions, LeaderHint } from '../../wire/errors.ts';
 
 /** Who leads a log. */
 export interface Leader {

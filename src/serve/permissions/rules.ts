@@ -1,10 +1,10 @@
 // The rules of a policy file: CSV lines `p, subject, object, action` and `g, user, group`, as Casbin writes them. Pure.
 //
 // Invariant: rules only allow. What no line allows is denied, so a line that is left out never opens anything.
-import { csvRows, rowError } from '../text/csv.ts';
-import type { Row } from '../text/csv.ts';
-import { excerpt } from '../text/lines.ts';
-import { isNameRange } from '../wire/layout.ts';
+import { csvRows, rowError } from '../../text/csv.ts';
+import type { Row } from '../../text/csv.ts';
+import { excerpt } from '../../text/lines.ts';
+import { isNameRange } from '../../wire/layout.ts';
 import type { Action } from './policy.ts';
 import { StringTable } from './string-table.ts';
 

@@ -4,17 +4,17 @@
 // Results have no such offsets, so their source always counts, whatever groups the results log has.
 //
 // Invariant: a source's end is stored no later than its dead letters, so no reader sees them without the check.
-import { GROUPS } from '../replica/modules/groups/groups.ts';
-import { KEY_INDEX } from '../replica/modules/key-index.ts';
-import { ORIGINS, sourceOf, untilOrigin } from '../replica/modules/forwards/origins.ts';
-import type { ModuleStates } from '../replica/modules/states.ts';
-import type { LogReplica } from '../replica/replica.ts';
-import { batchCount } from '../wire/batch.ts';
-import { SHARING_CHECK, splitDeadHeaders } from '../wire/dead-letter.ts';
-import { contentOf, QUEUE_GROUP } from '../wire/groups/groups.ts';
-import { BATCH_HEADER_SIZE } from '../wire/limits.ts';
-import { type AppendOriginRequest, SERVER_ORIGIN_PREFIX } from '../wire/forwards/origin.ts';
-import type { Identity } from '../wire/session/ports.ts';
+import { GROUPS } from '../../replica/modules/groups/groups.ts';
+import { KEY_INDEX } from '../../replica/modules/key-index.ts';
+import { ORIGINS, sourceOf, untilOrigin } from '../../replica/modules/forwards/origins.ts';
+import type { ModuleStates } from '../../replica/modules/states.ts';
+import type { LogReplica } from '../../replica/replica.ts';
+import { batchCount } from '../../wire/batch.ts';
+import { SHARING_CHECK, splitDeadHeaders } from '../../wire/dead-letter.ts';
+import { contentOf, QUEUE_GROUP } from '../../wire/groups/groups.ts';
+import { BATCH_HEADER_SIZE } from '../../wire/limits.ts';
+import { type AppendOriginRequest, SERVER_ORIGIN_PREFIX } from '../../wire/forwards/origin.ts';
+import type { Identity } from '../../wire/session/ports.ts';
 import type { Policy } from './policy.ts';
 
 const NO_SOURCES: readonly string[] = [];

@@ -1,8 +1,8 @@
 // Who may do what with which log. The service asks this before anything else. Without rules everything is allowed except
 // changes of the cluster, which need an identity that may make them.
-import { type LogFinder, permissionNameOf } from '../node/topics.ts';
-import { isHiddenLog } from '../wire/hidden-logs.ts';
-import type { Identity } from '../wire/session/ports.ts';
+import { type LogFinder, permissionNameOf } from '../../node/topics.ts';
+import { isHiddenLog } from '../../wire/hidden-logs.ts';
+import type { Identity } from '../../wire/session/ports.ts';
 import type { Rule, Rules } from './rules.ts';
 
 /** `jobs`: cancel, retry and run jobs. `manage`: create, alter, delete, trim. `admin`: what concerns nodes. */

@@ -3,17 +3,17 @@
 // Credit counts bytes of batches and may be overdrawn by one batch, so that it cannot deadlock. Data is read only while
 // the connection takes output, so a slow reader costs a bounded buffer. Invariant: `offset` never skips a record,
 // and at most one read is under way.
-import { indexToServe, readCachedData, readStoredData } from '../replica/read.ts';
-import type { DataRun } from '../replica/read.ts';
-import type { LogReplica } from '../replica/replica.ts';
-import { assert } from '../wire/assert.ts';
-import type { Writer } from '../wire/bytes.ts';
-import { ErrorCode } from '../wire/errors.ts';
-import { CREDIT_MAX, TIMEOUT_MS_DEFAULT } from '../wire/limits.ts';
-import { subscribeRequest } from '../wire/messages.ts';
-import type { SubscribeRequest } from '../wire/messages.ts';
-import { Op } from '../wire/ops.ts';
-import type { Client } from './client.ts';
+import { indexToServe, readCachedData, readStoredData } from '../../replica/read.ts';
+import type { DataRun } from '../../replica/read.ts';
+import type { LogReplica } from '../../replica/replica.ts';
+import { assert } from '../../wire/assert.ts';
+import type { Writer } from '../../wire/bytes.ts';
+import { ErrorCode } from '../../wire/errors.ts';
+import { CREDIT_MAX, TIMEOUT_MS_DEFAULT } from '../../wire/limits.ts';
+import { subscribeRequest } from '../../wire/messages.ts';
+import type { SubscribeRequest } from '../../wire/messages.ts';
+import { Op } from '../../wire/ops.ts';
+import type { Client } from '../client.ts';
 import { READ_OVERHEAD_SIZE, writeDeliverHead, writeReadHead } from './fetch.ts';
 import { StartingRead } from './starting-read.ts';
 

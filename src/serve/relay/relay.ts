@@ -2,17 +2,17 @@
 // on like those of any client (forward.ts), so it outlives the node that it reads from.
 //
 // Invariant: at most one FETCH is under way, and one is made only while there is credit and the connection takes output.
-import { ErrorCode, optionsOf } from '../wire/errors.ts';
-import type { ErrorOptions, ProtocolError } from '../wire/errors.ts';
-import { CREDIT_MAX } from '../wire/limits.ts';
-import type { FetchRequest, FetchResponse, SubscribeRequest } from '../wire/messages.ts';
-import { From, Op } from '../wire/ops.ts';
-import type { Service } from '../wire/session/ports.ts';
-import { Errand } from './client.ts';
-import type { Client, Subscribed } from './client.ts';
+import { ErrorCode, optionsOf } from '../../wire/errors.ts';
+import type { ErrorOptions, ProtocolError } from '../../wire/errors.ts';
+import { CREDIT_MAX } from '../../wire/limits.ts';
+import type { FetchRequest, FetchResponse, SubscribeRequest } from '../../wire/messages.ts';
+import { From, Op } from '../../wire/ops.ts';
+import type { Service } from '../../wire/session/ports.ts';
+import { Errand } from '../client.ts';
+import type { Client, Subscribed } from '../client.ts';
 import { endOf, fetchBy, POLL_MS } from './far-fetch.ts';
-import { READ_OVERHEAD_SIZE, writeDeliverHead, writeReadHead } from './fetch.ts';
-import { DELIVER_BYTES_MAX, SUBSCRIBE_AFTER_MS } from './subscription.ts';
+import { READ_OVERHEAD_SIZE, writeDeliverHead, writeReadHead } from '../reads/fetch.ts';
+import { DELIVER_BYTES_MAX, SUBSCRIBE_AFTER_MS } from '../reads/subscription.ts';
 
 export class Relay implements Subscribed {
   readonly #client: Client;

@@ -2,20 +2,20 @@
 // at GOAWAY like any other. The other node is asked what there is now, and again when the log has grown or the wait is over.
 //
 // Invariant: all that wait at the same end of a log cost the other node one open question. Those are few, and PRODUCEs need them.
-import { baseOffset, batchCount, batchSize } from '../wire/batch.ts';
-import { Reader } from '../wire/bytes.ts';
-import { ErrorCode, optionsOf } from '../wire/errors.ts';
-import type { ErrorOptions, ProtocolError } from '../wire/errors.ts';
-import { TIMEOUT_MS_MAX } from '../wire/limits.ts';
-import { fetchRequest, fetchResponse } from '../wire/messages.ts';
-import type { FetchRequest, FetchResponse } from '../wire/messages.ts';
-import { From, Op } from '../wire/ops.ts';
-import { fetchStreamResponse } from '../wire/streams/stream.ts';
-import { Errand } from './client.ts';
-import type { Client, Fetching } from './client.ts';
-import type { NodeService } from './service.ts';
-import { NOT_QUEUED } from './tasks.ts';
-import type { Waiting } from './tasks.ts';
+import { baseOffset, batchCount, batchSize } from '../../wire/batch.ts';
+import { Reader } from '../../wire/bytes.ts';
+import { ErrorCode, optionsOf } from '../../wire/errors.ts';
+import type { ErrorOptions, ProtocolError } from '../../wire/errors.ts';
+import { TIMEOUT_MS_MAX } from '../../wire/limits.ts';
+import { fetchRequest, fetchResponse } from '../../wire/messages.ts';
+import type { FetchRequest, FetchResponse } from '../../wire/messages.ts';
+import { From, Op } from '../../wire/ops.ts';
+import { fetchStreamResponse } from '../../wire/streams/stream.ts';
+import { Errand } from '../client.ts';
+import type { Client, Fetching } from '../client.ts';
+import type { NodeService } from '../service.ts';
+import { NOT_QUEUED } from '../tasks.ts';
+import type { Waiting } from '../tasks.ts';
 
 /** How long the other node waits for records, also when nobody wants them any more. */
 export const POLL_MS = 5_000;

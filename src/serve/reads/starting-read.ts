@@ -5,21 +5,21 @@
 // Invariants: a read is in exactly one place at a time (judged now, waiting at the log, postponed at the client,
 // reading, done), and keeps its log open until it is done. It gets on even if only one sealed segment may be open: it
 // uses a segment as soon as that is opened, and does not repeat the steps that needed another.
-import { COMPACTION } from '../replica/modules/compaction/compaction.ts';
-import { isBeyondEnd, judgeStart, readErrorOptions, specOf, startOf } from '../replica/read.ts';
-import type { LogWait, ReadSpec } from '../replica/read.ts';
-import type { LogReplica } from '../replica/replica.ts';
-import { ColdError } from '../segment/lookup.ts';
-import type { Writer } from '../wire/bytes.ts';
-import { ErrorCode } from '../wire/errors.ts';
-import type { ErrorOptions } from '../wire/errors.ts';
-import { NONE } from '../wire/limits.ts';
-import type { FetchRequest, SubscribeRequest } from '../wire/messages.ts';
-import { From, Op } from '../wire/ops.ts';
-import { forbiddenSource } from './sources.ts';
-import type { Client, StoredReader } from './client.ts';
-import { NOT_QUEUED } from './tasks.ts';
-import type { Waiting } from './tasks.ts';
+import { COMPACTION } from '../../replica/modules/compaction/compaction.ts';
+import { isBeyondEnd, judgeStart, readErrorOptions, specOf, startOf } from '../../replica/read.ts';
+import type { LogWait, ReadSpec } from '../../replica/read.ts';
+import type { LogReplica } from '../../replica/replica.ts';
+import { ColdError } from '../../segment/lookup.ts';
+import type { Writer } from '../../wire/bytes.ts';
+import { ErrorCode } from '../../wire/errors.ts';
+import type { ErrorOptions } from '../../wire/errors.ts';
+import { NONE } from '../../wire/limits.ts';
+import type { FetchRequest, SubscribeRequest } from '../../wire/messages.ts';
+import { From, Op } from '../../wire/ops.ts';
+import { forbiddenSource } from '../permissions/sources.ts';
+import type { Client, StoredReader } from '../client.ts';
+import { NOT_QUEUED } from '../tasks.ts';
+import type { Waiting } from '../tasks.ts';
 
 export abstract class StartingRead implements LogWait, StoredReader, Waiting {
   readonly id: number;

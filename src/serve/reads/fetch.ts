@@ -2,16 +2,16 @@
 // take queued output, or for the disk, and is judged again after each wait.
 //
 // Invariant: it is answered exactly once, unless the connection is gone.
-import { indexToServe, readCachedData, readStoredData } from '../replica/read.ts';
-import type { DataRun } from '../replica/read.ts';
-import type { LogReplica } from '../replica/replica.ts';
-import type { Writer } from '../wire/bytes.ts';
-import { ErrorCode } from '../wire/errors.ts';
-import { NONE, TIMEOUT_MS_MAX } from '../wire/limits.ts';
-import { fetchRequest } from '../wire/messages.ts';
-import type { FetchRequest } from '../wire/messages.ts';
-import { FETCH_LINEARIZABLE, From, Op } from '../wire/ops.ts';
-import type { Client } from './client.ts';
+import { indexToServe, readCachedData, readStoredData } from '../../replica/read.ts';
+import type { DataRun } from '../../replica/read.ts';
+import type { LogReplica } from '../../replica/replica.ts';
+import type { Writer } from '../../wire/bytes.ts';
+import { ErrorCode } from '../../wire/errors.ts';
+import { NONE, TIMEOUT_MS_MAX } from '../../wire/limits.ts';
+import { fetchRequest } from '../../wire/messages.ts';
+import type { FetchRequest } from '../../wire/messages.ts';
+import { FETCH_LINEARIZABLE, From, Op } from '../../wire/ops.ts';
+import type { Client } from '../client.ts';
 import { StartingRead } from './starting-read.ts';
 
 /** Batch bytes in one FETCH answer, whatever its max_bytes, because a connection keeps them in memory. */
