@@ -594,7 +594,7 @@ export const AREAS = {
   // Libraries
 
   client: {
-    sources: ['src/client/'],
+    sources: ['src/client/', 'src/client/forwards/'],
     tests: ['test/client/'],
     slow: [
       'test/client/compaction/passes',

@@ -1,6 +1,6 @@
 // How every client command finds and reaches its server: the same flags, environment names and one-line
 // errors everywhere. Also the parsing of options, with errors that name the option.
-import { addressOf, isLocal, parseServers } from '../client/address.ts';
+import { addressOf, isLocal, parseServers } from '../client/connection/address.ts';
 import { Client, ErrorCode, SidelogError } from '../client/client.ts';
 import type { ConnectionState, ConnectOptions } from '../client/client.ts';
 import { FILE_SIZE_MAX, readInputFileSync } from '../files/input-file.ts';

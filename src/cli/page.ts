@@ -4,7 +4,7 @@ import type { IncomingMessage } from 'node:http';
 import { request as httpsRequest } from 'node:https';
 import type { RequestOptions } from 'node:https';
 import { isIP } from 'node:net';
-import { parseAddress } from '../client/address.ts';
+import { parseAddress } from '../client/connection/address.ts';
 import { CliError } from './command.ts';
 import type { ServerOptions } from './connection.ts';
 import { noneReachable, unreachable, UnreachableError } from './unreachable.ts';

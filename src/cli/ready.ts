@@ -2,7 +2,7 @@
 // permission, and it locates the server from the server's own settings.
 import { get, type IncomingMessage } from 'node:http';
 import { join } from 'node:path';
-import { parseAddress } from '../client/address.ts';
+import { parseAddress } from '../client/connection/address.ts';
 import { askSocket } from '../segment/lock/lock-holds.ts';
 import type { Settings } from '../start/config.ts';
 import { loadSettings, SettingError } from '../start/config.ts';

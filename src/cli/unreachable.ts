@@ -1,7 +1,7 @@
 // Why a server cannot be reached, as one line with what to do about it. The messages of sockets and OpenSSL
 // are for experts; the usual reason is TLS on one side only, or another program at that port.
 import { ErrorCode, SidelogError } from '../client/client.ts';
-import { isMissingToken } from '../client/missing-token.ts';
+import { isMissingToken } from '../client/connection/missing-token.ts';
 import { printable } from '../text/printable.ts';
 import { CliError, Exit } from './command.ts';
 

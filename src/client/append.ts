@@ -7,7 +7,7 @@ import { readProduceResponse, writeProduceHead } from '../wire/produce-codec.ts'
 import { type CallSpec, type ClientContext, call, type LogPins, uidFor } from './call.ts';
 import { withKey } from './idempotency.ts';
 import { checkBatch, checkName } from './options.ts';
-import { receiptOf } from './producer-batch.ts';
+import { receiptOf } from './producer/producer-batch.ts';
 import type { AppendOptions, Receipt } from './types.ts';
 
 /** Time for the response to arrive, or for a new connection, beyond the PRODUCE's own. */

@@ -1,7 +1,7 @@
 // The orderly end of a client: first everything that was written is answered, within limits of time.
 import type { ProtocolError } from '../wire/errors.ts';
 import { LocalCode, LocalError } from './errors.ts';
-import type { Link, LinkListener } from './link.ts';
+import type { Link, LinkListener } from './connection/link.ts';
 import { clearTimeout, setTimeout } from './timers.ts';
 
 /**

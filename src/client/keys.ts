@@ -8,7 +8,7 @@ import { type BytesInput, bytesOf, checkNumber, RecordReader, refused } from '..
 import { type ClientContext, uidFor } from './call.ts';
 import { invoke } from './invoke.ts';
 import { type Checks, checkBatch, checkName, checkOptions, LOG_UID, whole, yesOrNo } from './options.ts';
-import { receiptOf } from './producer-batch.ts';
+import { receiptOf } from './producer/producer-batch.ts';
 import type { AppendOptions, LogRecord, Receipt } from './types.ts';
 
 /** Maps each key to an offset. Use a Map or a list of pairs for keys that are not text. */

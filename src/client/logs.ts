@@ -18,7 +18,7 @@ import { type CompactionStatus, describeCompaction, enableCompaction, requireCom
 import { setKeyWindow } from './idempotency.ts';
 import { describeKeyIndex, type KeyIndexStatus, requireKeyIndexes, setKeyIndex } from './keys.ts';
 import { checkName, checkOptions, LIST_LOGS, LOG_ALTERATION, LOG_SETTINGS, LOG_UID, parseUid, POSITION, text } from './options.ts';
-import { durabilityCode, durabilityName } from './producer-batch.ts';
+import { durabilityCode, durabilityName } from './producer/producer-batch.ts';
 import type { CurrentLogSettings, LogAlteration, LogDescription, LogSettings, PositionEntry } from './types.ts';
 
 /** Creates, lists, describes, alters, trims, deletes and restores logs. */

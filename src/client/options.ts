@@ -9,8 +9,8 @@ import { bytesOf, checkNumber, checkText, refused } from '../wire/record.ts';
 import { BUDGET_BYTES_MIN } from '../wire/streams/stream.ts';
 import { COMPRESSION_NAMES } from './batches.ts';
 import type { PositionOptions } from './logs.ts';
-import { durabilityCode } from './producer-batch.ts';
-import type { RawProducerOptions } from './raw-producer.ts';
+import { durabilityCode } from './producer/producer-batch.ts';
+import type { RawProducerOptions } from './producer/raw-producer.ts';
 import type {
   AppendOptions,
   CloseOptions, ConnectOptions, FetchOptions, LogSettings, ProduceOptions, ProducerOptions, ReadFrom, SubscribeOptions,

@@ -4,8 +4,8 @@
 // the others, so after a while the next address is tried.
 import { ErrorCode as Status } from '../wire/errors.ts';
 import type { ProtocolError } from '../wire/errors.ts';
-import type { Way } from './link.ts';
-import type { ClientMachine } from './machine.ts';
+import type { Way } from './connection/link.ts';
+import type { ClientMachine } from './connection/machine.ts';
 import { exponentialDelayMs } from '../wire/backoff.ts';
 import { performance } from './timers.ts';
 

@@ -6,7 +6,7 @@ import { homedir, hostname } from 'node:os';
 import { join, resolve } from 'node:path';
 import * as z from 'zod/mini';
 import { didYouMean } from '../text/nearest.ts';
-import { serverAddress } from '../client/server-address.ts';
+import { serverAddress } from '../client/connection/server-address.ts';
 import { decodeText, excerpt } from '../text/lines.ts';
 import {
   exactDuration, exactSize, formatAddress, parseAddress, parseDuration, parseDurationOrMs, parseSizeOrBytes,

@@ -1,7 +1,7 @@
 // What people get at a terminal, and the forms in which they name a server and shape the output.
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
-import { serverAddress } from '../../src/client/server-address.ts';
+import { serverAddress } from '../../src/client/connection/server-address.ts';
 import { compileTemplate } from '../../src/cli/template.ts';
 import { type Client, connect } from '../../src/client/client.ts';
 import { run, serve } from '../support/in-process.ts';

@@ -2,7 +2,7 @@
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { type Client, type ConnectOptions, connect } from '../../src/client/client.ts';
-import { Failover } from '../../src/client/failover.ts';
+import { Failover } from '../../src/client/connection/failover.ts';
 import { ErrorCode as Status } from '../../src/wire/errors.ts';
 import { Op } from '../../src/wire/ops.ts';
 import { until } from '../support/sidecar.ts';

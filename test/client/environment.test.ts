@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { selfSigned } from '../../conformance/selftest/certificate.ts';
-import { endpointOf } from '../../src/client/endpoint.ts';
+import { endpointOf } from '../../src/client/connection/endpoint.ts';
 import { temporaryFolder } from '../support/sidecar.ts';
 
 const test = suite('client/environment');

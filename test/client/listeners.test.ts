@@ -1,7 +1,7 @@
 // The listeners of a link must keep their order, because waiting requests are sent in that order.
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
-import { type ListenerEntry, Listeners } from '../../src/client/listeners.ts';
+import { type ListenerEntry, Listeners } from '../../src/client/connection/listeners.ts';
 import { Prng, testSeed } from '../support/prng.ts';
 
 const test = suite('client/listeners');

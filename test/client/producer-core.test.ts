@@ -7,9 +7,9 @@ import { batchCount, producerSeq } from '../../src/wire/batch.ts';
 import { ErrorCode, ProtocolError } from '../../src/wire/errors.ts';
 import { NONE } from '../../src/wire/limits.ts';
 import { LocalCode, LocalError } from '../../src/client/errors.ts';
-import { ProducerCore } from '../../src/client/producer-core.ts';
-import type { ProducerSettings } from '../../src/client/producer-core.ts';
-import type { ProducerBatch } from '../../src/client/producer-batch.ts';
+import { ProducerCore } from '../../src/client/producer/producer-core.ts';
+import type { ProducerSettings } from '../../src/client/producer/producer-core.ts';
+import type { ProducerBatch } from '../../src/client/producer/producer-batch.ts';
 import { Prng, testSeed } from '../support/prng.ts';
 
 const test = suite('client/producer-core');

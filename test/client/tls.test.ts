@@ -8,7 +8,7 @@ import type { TLSSocket } from 'node:tls';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { connect, ErrorCode } from '../../src/client/client.ts';
-import { parseAddress } from '../../src/client/address.ts';
+import { parseAddress } from '../../src/client/connection/address.ts';
 import { FakeServer } from './fake-server.ts';
 import { errorOf, FAST, value } from './support.ts';
 

@@ -1,8 +1,8 @@
 // Stores an idempotency key as the libraries of release 0.5 do: with the server's default fingerprint.
-import { parseAddresses } from '../../../src/client/address.ts';
+import { parseAddresses } from '../../../src/client/connection/address.ts';
 import { LogPins } from '../../../src/client/call.ts';
 import { invoke } from '../../../src/client/invoke.ts';
-import { Link } from '../../../src/client/link.ts';
+import { Link } from '../../../src/client/connection/link.ts';
 import { ID_SIZE, NONE } from '../../../src/wire/limits.ts';
 import { APPEND_ONCE } from '../../../src/wire/operations/idempotency.ts';
 import { SCHEDULE } from '../../../src/wire/operations/schedules.ts';

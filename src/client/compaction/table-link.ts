@@ -3,7 +3,7 @@
 // sends the log's uid with every offset.
 //
 // Invariant: the client's other calls never use that connection, so a reader cannot move a write to another cluster.
-import type { Link, LinkListener } from '../link.ts';
+import type { Link, LinkListener } from '../connection/link.ts';
 
 export class TableLink {
   readonly #clientLink: Link;

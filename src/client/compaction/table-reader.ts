@@ -1,7 +1,7 @@
 // `client.readTable`: hands the events of a TableSource to the app, by record or by batch.
 import { refused } from '../../wire/record.ts';
 import type { ClientContext } from '../call.ts';
-import type { Way } from '../link.ts';
+import type { Way } from '../connection/link.ts';
 import { type Checks, checkName, checkOptions } from '../options.ts';
 import { formatCheckpoint, parseCheckpoint } from './checkpoint.ts';
 import type { ReadTableOptions, TableChunk, TableEvent, TableRecord } from './table-events.ts';

@@ -5,7 +5,7 @@ import { ErrorCode, ProtocolError } from '../../wire/errors.ts';
 import { type ClientContext, LogPins } from '../call.ts';
 import { LocalCode } from '../errors.ts';
 import { whenAborted } from '../groups/shared-signal.ts';
-import type { Way } from '../link.ts';
+import type { Way } from '../connection/link.ts';
 import { Backoff } from '../retry.ts';
 import { Subscription } from '../subscription.ts';
 import { clearTimeout, setTimeout } from '../timers.ts';

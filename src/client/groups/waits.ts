@@ -4,7 +4,7 @@
 import { ErrorCode, hasCode, ProtocolError } from '../../wire/errors.ts';
 import { JobOutcome } from '../../wire/groups/job-outcomes.ts';
 import type { JobStatusResponse } from '../../wire/groups/job-status.ts';
-import type { Link } from '../link.ts';
+import type { Link } from '../connection/link.ts';
 import { clearTimeout, performance, setTimeout } from '../timers.ts';
 import { RequestLimiter } from './request-limiter.ts';
 

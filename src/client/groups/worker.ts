@@ -6,7 +6,7 @@
 // Invariant: each received record is settled exactly once, with its handler's result or as not started.
 import { ErrorCode, ProtocolError } from '../../wire/errors.ts';
 import { callBack, LocalCode, LocalError } from '../errors.ts';
-import type { Link, LinkListener } from '../link.ts';
+import type { Link, LinkListener } from '../connection/link.ts';
 import type { AttemptResult } from './attempt.ts';
 import { attempt, NOT_BEGUN } from './attempt.ts';
 import type { Claimer, ClaimOrder } from './claimers.ts';

@@ -9,7 +9,7 @@ import { EXPIRED_BEFORE_KEY, journalLogOf, NONCE_HEADER } from '../../wire/group
 import type { Client } from '../client.ts';
 import { withOutcome } from '../errors.ts';
 import { TIMER_MS_MAX } from '../options.ts';
-import type { Producer } from '../producer.ts';
+import type { Producer } from '../producer/producer.ts';
 import { clearInterval, performance, setInterval } from '../timers.ts';
 import type { ConnectionState, ConnectOptions, LogDescription } from '../types.ts';
 import type { QueueDefinition, TaskRecord } from './backend.ts';

@@ -3,7 +3,7 @@
 import { type ClientContext, LogPins } from '../../client/call.ts';
 import type { Job } from '../../client/groups/types.ts';
 import { Worker } from '../../client/groups/worker.ts';
-import type { Link } from '../../client/link.ts';
+import type { Link } from '../../client/connection/link.ts';
 import type { LogRecord } from '../../client/types.ts';
 import type { LogFields, LogLevel } from '../../text/logger.ts';
 import { exponentialDelayMs } from '../../wire/backoff.ts';

@@ -4,7 +4,7 @@
 // Each push talks to its own node as a client, over an in-memory connection. It needs no port or credentials,
 // and the leases of a node that crashes end early, like those of any worker that disconnects.
 import type { Socket } from 'node:net';
-import { Link } from '../../client/link.ts';
+import { Link } from '../../client/connection/link.ts';
 import { HttpEndpoint } from '../../features/push/http-endpoint.ts';
 import { PushMemory } from '../../features/push/memory.ts';
 import { Push, type PushSettings } from '../../features/push/push.ts';

@@ -3,9 +3,9 @@
 // one core; when the core gives up, or now and then, the app begins a new life.
 import { ErrorCode, ProtocolError } from '../../../src/wire/errors.ts';
 import { LocalCode, LocalError } from '../../../src/client/errors.ts';
-import { ProducerCore } from '../../../src/client/producer-core.ts';
-import type { ProducerBatch } from '../../../src/client/producer-batch.ts';
-import { receiptOf } from '../../../src/client/producer-batch.ts';
+import { ProducerCore } from '../../../src/client/producer/producer-core.ts';
+import type { ProducerBatch } from '../../../src/client/producer/producer-batch.ts';
+import { receiptOf } from '../../../src/client/producer/producer-batch.ts';
 import { BATCH_HEADER_SIZE, NONE } from '../../../src/wire/limits.ts';
 import { Op } from '../../../src/wire/ops.ts';
 import { RecordReader } from '../../../src/wire/record.ts';

@@ -6,7 +6,7 @@
 import type { Reader as ReaderType } from '../../../src/wire/bytes.ts';
 import { Reader } from '../../../src/wire/bytes.ts';
 import { LocalCode, LocalError } from '../../../src/client/errors.ts';
-import { ClientMachine } from '../../../src/client/machine.ts';
+import { ClientMachine } from '../../../src/client/connection/machine.ts';
 import { readErrorBody } from '../../../src/wire/error-body.ts';
 import type { ProtocolError } from '../../../src/wire/errors.ts';
 import type { FrameReader } from '../../../src/wire/frame.ts';

@@ -1,5 +1,5 @@
 // Explains why a connection to another sidelog failed, and names the forward's settings to check.
-import { isMissingToken } from '../../../client/missing-token.ts';
+import { isMissingToken } from '../../../client/connection/missing-token.ts';
 import { ErrorCode, ProtocolError } from '../../../wire/errors.ts';
 import { reasonOf } from '../../../wire/older-sentences.ts';
 import { explain } from '../../../outbound/http-exchange.ts';

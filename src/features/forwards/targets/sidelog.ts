@@ -1,7 +1,7 @@
 // Implements SidelogUpstream (features/forwards/upstream.ts) with the project's client. The connection is
 // closed after any failure, so that the next attempt resolves the host name and reads the token and
 // certificates again. A connection is also replaced once it reaches its maximum age.
-import { parseAddresses, type Target } from '../../../client/address.ts';
+import { parseAddresses, type Target } from '../../../client/connection/address.ts';
 import { Client } from '../../../client/client.ts';
 import type { ConnectOptions } from '../../../client/types.ts';
 import type { CursorAnswer, CursorAppend, SidelogUpstream, UpstreamCursor } from '../upstream.ts';

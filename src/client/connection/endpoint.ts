@@ -3,10 +3,10 @@
 // environment belong to the server that the environment names.
 import type { Target } from './address.ts';
 import { defaultServers, parseAddresses } from './address.ts';
-import { CONNECT } from './options.ts';
+import { CONNECT } from '../options.ts';
 import type { TlsSource } from './tls-files.ts';
 import { tlsSource } from './tls-files.ts';
-import type { ConnectOptions } from './types.ts';
+import type { ConnectOptions } from '../types.ts';
 
 export interface Endpoint {
   readonly targets: readonly Target[];

@@ -1,10 +1,10 @@
 // The open requests of one connection: id → who gets the answer. Every PRODUCE goes through this table, so
 // it consists of slots, not of a Map: opening and closing a request allocates nothing.
 // Invariant: an id is in at most one slot, and its slot is id modulo the capacity.
-import { assert } from '../wire/assert.ts';
-import type { ProtocolError } from '../wire/errors.ts';
-import type { FrameReader } from '../wire/frame.ts';
-import { U32_MAX } from '../wire/limits.ts';
+import { assert } from '../../wire/assert.ts';
+import type { ProtocolError } from '../../wire/errors.ts';
+import type { FrameReader } from '../../wire/frame.ts';
+import { U32_MAX } from '../../wire/limits.ts';
 
 /** Gets the answers of requests; `tag` is the sender's own number for the request. */
 export interface AnswerSink {

@@ -3,7 +3,7 @@
 //
 // The client cannot tell a broken node from a broken cluster. It therefore tries each address once without
 // delay, and then stays longer at each node, so that an outage does not cause a reconnect storm.
-import { ErrorCode } from '../wire/errors.ts';
+import { ErrorCode } from '../../wire/errors.ts';
 
 /** How long a node may report that it has no leader. An election takes less time. */
 const LEADERLESS_MS_MAX = 1_000;

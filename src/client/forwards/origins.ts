@@ -1,18 +1,18 @@
 // `client.origins`: appends that also move an origin's cursor, so that a sender that retries or is replaced
 // neither duplicates nor skips a record.
-import { BatchBuilder } from '../wire/batch.ts';
-import { BATCH_RECORDS_MAX, NONE } from '../wire/limits.ts';
-import { APPEND_ORIGIN } from '../wire/operations/origins.ts';
-import { CHECK_SIZE_MAX } from '../wire/forwards/origin.ts';
-import { isClientOrigin, ORIGIN_SIZE_MAX } from '../wire/forwards/origin.ts';
-import type { AppendOriginRequest, AppendOriginResponse } from '../wire/forwards/origin.ts';
-import { bytesOf, checkNumber, refused } from '../wire/record.ts';
-import { uidFor } from './call.ts';
-import type { ClientContext } from './call.ts';
-import { invoke } from './invoke.ts';
-import { checkBatch, checkName, checkOptions, LOG_UID, viewOf, whole, yesOrNo } from './options.ts';
-import type { Checks } from './options.ts';
-import type { RecordInput } from './types.ts';
+import { BatchBuilder } from '../../wire/batch.ts';
+import { BATCH_RECORDS_MAX, NONE } from '../../wire/limits.ts';
+import { APPEND_ORIGIN } from '../../wire/operations/origins.ts';
+import { CHECK_SIZE_MAX } from '../../wire/forwards/origin.ts';
+import { isClientOrigin, ORIGIN_SIZE_MAX } from '../../wire/forwards/origin.ts';
+import type { AppendOriginRequest, AppendOriginResponse } from '../../wire/forwards/origin.ts';
+import { bytesOf, checkNumber, refused } from '../../wire/record.ts';
+import { uidFor } from '../call.ts';
+import type { ClientContext } from '../call.ts';
+import { invoke } from '../invoke.ts';
+import { checkBatch, checkName, checkOptions, LOG_UID, viewOf, whole, yesOrNo } from '../options.ts';
+import type { Checks } from '../options.ts';
+import type { RecordInput } from '../types.ts';
 
 /** A conditional update of a sender's cursor. */
 export interface OriginMove {

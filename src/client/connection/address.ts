@@ -3,8 +3,8 @@ import { connect as connectTcp, isIP } from 'node:net';
 import type { Socket } from 'node:net';
 import { connect as connectTls } from 'node:tls';
 import { serverAddress } from './server-address.ts';
-import type { TlsOptions } from './types.ts';
-import { queueMicrotask } from './timers.ts';
+import type { TlsOptions } from '../types.ts';
+import { queueMicrotask } from '../timers.ts';
 
 const ALPN_NAME = 'sidelog/1';
 

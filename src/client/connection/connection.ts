@@ -1,15 +1,15 @@
 // A socket and its machine: moves bytes both ways, with one vectored write per turn. What becomes of a client when a
 // connection ends is decided in link.ts.
 import type { Socket } from 'node:net';
-import type { GoAway } from '../wire/error-body.ts';
-import type { ProtocolError } from '../wire/errors.ts';
+import type { GoAway } from '../../wire/error-body.ts';
+import type { ProtocolError } from '../../wire/errors.ts';
 import { openSocket } from './address.ts';
 import type { Target } from './address.ts';
-import { LocalCode, LocalError } from './errors.ts';
+import { LocalCode, LocalError } from '../errors.ts';
 import { ClientMachine } from './machine.ts';
 import type { MachineConfig } from './machine.ts';
-import type { ServerInfo, TlsOptions } from './types.ts';
-import { clearTimeout, performance, setImmediate, setTimeout } from './timers.ts';
+import type { ServerInfo, TlsOptions } from '../types.ts';
+import { clearTimeout, performance, setImmediate, setTimeout } from '../timers.ts';
 
 /** Time for a socket to finish after a GOAWAY or an error. */
 const LINGER_MS = 2_000;

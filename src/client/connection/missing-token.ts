@@ -1,5 +1,5 @@
 // The error of a client that has no token for a server that requires one.
-import { ErrorCode, ProtocolError } from '../wire/errors.ts';
+import { ErrorCode, ProtocolError } from '../../wire/errors.ts';
 
 export function missingTokenError(): ProtocolError {
   const message =

@@ -7,16 +7,16 @@
 // - In order (idempotent, or one batch after the other): everything from the first failed batch on is sent
 //   again, byte for byte. If that is not possible the producer ends, so no record is ever skipped.
 // - Otherwise each batch stands alone: it is sent again only if it certainly had no effect.
-import { BatchBuilder } from '../wire/batch.ts';
-import { ErrorCode, ProtocolError } from '../wire/errors.ts';
-import { BATCH_HEADER_SIZE, BATCH_RECORDS_MAX, NONE } from '../wire/limits.ts';
-import { recordBytes, recordSize } from '../wire/record.ts';
-import type { RecordInput } from '../wire/record.ts';
-import { LocalCode, LocalError, withOutcome } from './errors.ts';
-import type { Outcome } from './errors.ts';
+import { BatchBuilder } from '../../wire/batch.ts';
+import { ErrorCode, ProtocolError } from '../../wire/errors.ts';
+import { BATCH_HEADER_SIZE, BATCH_RECORDS_MAX, NONE } from '../../wire/limits.ts';
+import { recordBytes, recordSize } from '../../wire/record.ts';
+import type { RecordInput } from '../../wire/record.ts';
+import { LocalCode, LocalError, withOutcome } from '../errors.ts';
+import type { Outcome } from '../errors.ts';
 import { ProducerBatch } from './producer-batch.ts';
 import type { RecordWaiter } from './producer-batch.ts';
-import type { Receipt } from './types.ts';
+import type { Receipt } from '../types.ts';
 
 export interface ProducerSettings {
   readonly isIdempotent: boolean;

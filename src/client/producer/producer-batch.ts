@@ -1,14 +1,14 @@
 // One batch of a producer under way: its bytes, how often it was sent, and who waits for it. Also the
 // answer to PRODUCE as an application sees it.
 // Invariant: the bytes do not change after the first sending, so that a resend is the same batch.
-import { AT_ATTRIBUTES, AT_BODY_LEN, AT_COUNT, AT_MAGIC, AT_PRODUCER_EPOCH, AT_PRODUCER_ID, AT_SEQ, BATCH_MAGIC, stampBodyCrc } from '../wire/batch.ts';
-import { writeU16, writeU32, writeU64 } from '../wire/bytes.ts';
-import type { ProtocolError } from '../wire/errors.ts';
-import { BATCH_HEADER_SIZE, NONE } from '../wire/limits.ts';
-import type { ProduceResponse } from '../wire/messages.ts';
-import { Durability, PRODUCE_DUPLICATE } from '../wire/ops.ts';
-import { refused } from '../wire/record.ts';
-import type { DurabilityName, Receipt, RecordReceipt } from './types.ts';
+import { AT_ATTRIBUTES, AT_BODY_LEN, AT_COUNT, AT_MAGIC, AT_PRODUCER_EPOCH, AT_PRODUCER_ID, AT_SEQ, BATCH_MAGIC, stampBodyCrc } from '../../wire/batch.ts';
+import { writeU16, writeU32, writeU64 } from '../../wire/bytes.ts';
+import type { ProtocolError } from '../../wire/errors.ts';
+import { BATCH_HEADER_SIZE, NONE } from '../../wire/limits.ts';
+import type { ProduceResponse } from '../../wire/messages.ts';
+import { Durability, PRODUCE_DUPLICATE } from '../../wire/ops.ts';
+import { refused } from '../../wire/record.ts';
+import type { DurabilityName, Receipt, RecordReceipt } from '../types.ts';
 
 /** Who waits for one record of a batch. */
 export interface RecordWaiter {

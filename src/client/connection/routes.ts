@@ -3,12 +3,12 @@
 // That only saves a hop, because any node serves any request. So what is known here may be old, and while the better node is
 // unknown or out of reach the client's own connection ("home") is used.
 // Invariant: a move ends no connection, so what is under way gets its answer. A producer waits for these before it sends more.
-import type { ProtocolError } from '../wire/errors.ts';
+import type { ProtocolError } from '../../wire/errors.ts';
 import type { Link, LinkListener, Way } from './link.ts';
-import type { LogAdmin } from './logs.ts';
+import type { LogAdmin } from '../logs.ts';
 import type { ClientMachine } from './machine.ts';
-import type { ClusterDescription } from './types.ts';
-import { performance, queueMicrotask, setTimeout } from './timers.ts';
+import type { ClusterDescription } from '../types.ts';
+import { performance, queueMicrotask, setTimeout } from '../timers.ts';
 
 /** Pause between two looks at who leads. */
 const LOOK_MS = 2_000;

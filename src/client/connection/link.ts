@@ -1,20 +1,20 @@
 // The client's connection over time: Link connects, goes on through another address of the same cluster after a loss, with
 // growing random pauses when none answers, and tells its listeners. What the bytes mean is decided in machine.ts.
 // Invariant: at most one connection takes new requests; one that drains keeps its open requests to their end.
-import { ErrorCode as Status, ProtocolError } from '../wire/errors.ts';
+import { ErrorCode as Status, ProtocolError } from '../../wire/errors.ts';
 import { addressOf, isLocal, parseAddress } from './address.ts';
 import type { Target } from './address.ts';
 import { Connection } from './connection.ts';
 import type { ConnectionEvents } from './connection.ts';
-import { Deadlines } from './deadlines.ts';
-import { callBack, ErrorCode, LocalCode, LocalError } from './errors.ts';
+import { Deadlines } from '../deadlines.ts';
+import { callBack, ErrorCode, LocalCode, LocalError } from '../errors.ts';
 import { Failover } from './failover.ts';
 import { type ListenerEntry, Listeners } from './listeners.ts';
 import type { ClientMachine, MachineConfig } from './machine.ts';
-import { Backoff } from './retry.ts';
+import { Backoff } from '../retry.ts';
 import type { TlsSource } from './tls-files.ts';
-import type { ConnectionState, ServerInfo } from './types.ts';
-import { clearInterval, clearTimeout, performance, setInterval, setTimeout } from './timers.ts';
+import type { ConnectionState, ServerInfo } from '../types.ts';
+import { clearInterval, clearTimeout, performance, setInterval, setTimeout } from '../timers.ts';
 
 const TICK_MS = 1_000;
 /** With other addresses to try, a host that does not answer is given up after so long; twice as long in the next round. */

@@ -1,12 +1,12 @@
 // `client.senders`: lists the senders that write to a log through origin cursors, such as forwards, and when
 // each last sent.
-import { ErrorCode, hasCode, ProtocolError } from '../wire/errors.ts';
-import { SENDERS } from '../wire/operations/origins.ts';
-import type { Sender, SenderPage, SendersRequest } from '../wire/forwards/senders.ts';
-import { pageOf, SenderAction } from '../wire/forwards/senders.ts';
-import { type ClientContext, uidFor } from './call.ts';
-import { invoke } from './invoke.ts';
-import { checkName } from './options.ts';
+import { ErrorCode, hasCode, ProtocolError } from '../../wire/errors.ts';
+import { SENDERS } from '../../wire/operations/origins.ts';
+import type { Sender, SenderPage, SendersRequest } from '../../wire/forwards/senders.ts';
+import { pageOf, SenderAction } from '../../wire/forwards/senders.ts';
+import { type ClientContext, uidFor } from '../call.ts';
+import { invoke } from '../invoke.ts';
+import { checkName } from '../options.ts';
 import { checkOrigin } from './origins.ts';
 
 const TOO_OLD = 'this server keeps no list of senders: upgrade it, then run "sidelog upgrade finalize"';

@@ -3,7 +3,7 @@
 import { existsSync, readFileSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { createSecureContext } from 'node:tls';
-import type { TlsOptions } from './types.ts';
+import type { TlsOptions } from '../types.ts';
 
 const PEM_SIZE_MAX = 4 * 1024 * 1024;
 

@@ -1,17 +1,17 @@
 // The shortest way from ready-made batches to acks: no promise, no object and no retry per batch. It is for
 // programs that build batches themselves and count acks; all others should use Producer.
-import { Reader, readU16, readU64, Writer } from '../wire/bytes.ts';
-import { readErrorBody } from '../wire/error-body.ts';
-import type { ProtocolError } from '../wire/errors.ts';
-import type { FrameReader } from '../wire/frame.ts';
-import { NONE } from '../wire/limits.ts';
-import { produceRequest, produceResponse } from '../wire/messages.ts';
-import { Op } from '../wire/ops.ts';
-import { refused } from '../wire/record.ts';
-import { aboutLog, callBack, LocalCode, LocalError, tooLarge, uncaught } from './errors.ts';
-import type { Link } from './link.ts';
-import { checkBatch } from './options.ts';
-import type { AnswerSink } from './pending.ts';
+import { Reader, readU16, readU64, Writer } from '../../wire/bytes.ts';
+import { readErrorBody } from '../../wire/error-body.ts';
+import type { ProtocolError } from '../../wire/errors.ts';
+import type { FrameReader } from '../../wire/frame.ts';
+import { NONE } from '../../wire/limits.ts';
+import { produceRequest, produceResponse } from '../../wire/messages.ts';
+import { Op } from '../../wire/ops.ts';
+import { refused } from '../../wire/record.ts';
+import { aboutLog, callBack, LocalCode, LocalError, tooLarge, uncaught } from '../errors.ts';
+import type { Link } from '../connection/link.ts';
+import { checkBatch } from '../options.ts';
+import type { AnswerSink } from '../connection/pending.ts';
 
 export interface RawProducerOptions {
   /** Uid (hex) of the log that is meant. Default: the one this client has seen under the name. */

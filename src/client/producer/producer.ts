@@ -2,28 +2,28 @@
 // what to send and what a failure means (producer-core.ts).
 // Invariant: no loss is silent. Each is reported by the record's promise, by onError, or by the next flush or
 // close; if none of them exists, it becomes an unhandled rejection.
-import { Reader } from '../wire/bytes.ts';
-import { readErrorBody } from '../wire/error-body.ts';
-import type { ProtocolError } from '../wire/errors.ts';
-import type { FrameReader } from '../wire/frame.ts';
-import { BATCH_HEADER_SIZE, BATCH_RECORDS_MAX, BATCH_SIZE_DEFAULT, NONE } from '../wire/limits.ts';
-import { initProducerRequest, initProducerResponse, produceRequest, produceResponse } from '../wire/messages.ts';
-import { Op } from '../wire/ops.ts';
-import type { RecordInput } from '../wire/record.ts';
-import { compress, compressionCode } from './batches.ts';
-import { call } from './call.ts';
-import type { LogPins } from './call.ts';
-import { aboutLog, asRetriable, callBack, forCaller, LocalCode, LocalError, tooLarge, withoutStack } from './errors.ts';
-import type { Link, LinkListener, Way } from './link.ts';
-import { parseUid, TIMER_MS_MAX } from './options.ts';
-import type { AnswerSink } from './pending.ts';
+import { Reader } from '../../wire/bytes.ts';
+import { readErrorBody } from '../../wire/error-body.ts';
+import type { ProtocolError } from '../../wire/errors.ts';
+import type { FrameReader } from '../../wire/frame.ts';
+import { BATCH_HEADER_SIZE, BATCH_RECORDS_MAX, BATCH_SIZE_DEFAULT, NONE } from '../../wire/limits.ts';
+import { initProducerRequest, initProducerResponse, produceRequest, produceResponse } from '../../wire/messages.ts';
+import { Op } from '../../wire/ops.ts';
+import type { RecordInput } from '../../wire/record.ts';
+import { compress, compressionCode } from '../batches.ts';
+import { call } from '../call.ts';
+import type { LogPins } from '../call.ts';
+import { aboutLog, asRetriable, callBack, forCaller, LocalCode, LocalError, tooLarge, withoutStack } from '../errors.ts';
+import type { Link, LinkListener, Way } from '../connection/link.ts';
+import { parseUid, TIMER_MS_MAX } from '../options.ts';
+import type { AnswerSink } from '../connection/pending.ts';
 import { receiptOf } from './producer-batch.ts';
 import type { ProducerBatch } from './producer-batch.ts';
 import { ProducerCore } from './producer-core.ts';
 import type { ProducerPort, ProducerSettings } from './producer-core.ts';
-import { Retry } from './retry.ts';
-import type { ProducerInfo, ProducerOptions, Receipt, RecordReceipt } from './types.ts';
-import { clearTimeout, performance, setImmediate, setTimeout } from './timers.ts';
+import { Retry } from '../retry.ts';
+import type { ProducerInfo, ProducerOptions, Receipt, RecordReceipt } from '../types.ts';
+import { clearTimeout, performance, setImmediate, setTimeout } from '../timers.ts';
 
 const BATCH_BYTES_DEFAULT = 256 * 1024;
 const IN_FLIGHT_DEFAULT = 16;

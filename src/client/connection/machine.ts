@@ -2,23 +2,23 @@
 // PING and idleness, GOAWAY. Bytes come in through receive() and go out through `output`; time is an
 // argument. If the server breaks the protocol, the connection ends with PROTOCOL_VIOLATION.
 // Invariant: every sink of a request gets exactly one last answer() or one lost().
-import { assert } from '../wire/assert.ts';
-import { Reader, Writer } from '../wire/bytes.ts';
-import { goAway, readErrorBody, writeErrorBody } from '../wire/error-body.ts';
-import type { GoAway } from '../wire/error-body.ts';
-import { CLASS_FATAL, ErrorCode, FieldError, ProtocolError } from '../wire/errors.ts';
-import { FEATURES_KNOWN, FEATURES_MINOR } from '../wire/features.ts';
-import { beginFrame, endFrame, FrameReader } from '../wire/frame.ts';
-import { greaseType } from '../wire/layout.ts';
-import { FRAME_SIZE_BEFORE_READY_MAX, FRAME_SIZE_MAX, ID_SIZE, IDLE_NEVER, PREFACE_SIZE } from '../wire/limits.ts';
-import { authRequest, authResponse, cancelRequest, decodePrefaceResponse, encodePrefaceRequest, helloRequest, helloResponse, ping } from '../wire/messages.ts';
-import { FLAG_MORE, FLAG_RESPONSE, MAJOR_VERSION, Op, opName, PLANE_CLIENT, PREFACE_MAGIC } from '../wire/ops.ts';
-import { LocalCode, LocalError } from './errors.ts';
+import { assert } from '../../wire/assert.ts';
+import { Reader, Writer } from '../../wire/bytes.ts';
+import { goAway, readErrorBody, writeErrorBody } from '../../wire/error-body.ts';
+import type { GoAway } from '../../wire/error-body.ts';
+import { CLASS_FATAL, ErrorCode, FieldError, ProtocolError } from '../../wire/errors.ts';
+import { FEATURES_KNOWN, FEATURES_MINOR } from '../../wire/features.ts';
+import { beginFrame, endFrame, FrameReader } from '../../wire/frame.ts';
+import { greaseType } from '../../wire/layout.ts';
+import { FRAME_SIZE_BEFORE_READY_MAX, FRAME_SIZE_MAX, ID_SIZE, IDLE_NEVER, PREFACE_SIZE } from '../../wire/limits.ts';
+import { authRequest, authResponse, cancelRequest, decodePrefaceResponse, encodePrefaceRequest, helloRequest, helloResponse, ping } from '../../wire/messages.ts';
+import { FLAG_MORE, FLAG_RESPONSE, MAJOR_VERSION, Op, opName, PLANE_CLIENT, PREFACE_MAGIC } from '../../wire/ops.ts';
+import { LocalCode, LocalError } from '../errors.ts';
 import { missingTokenError } from './missing-token.ts';
-import { featuresOf } from './features.ts';
+import { featuresOf } from '../features.ts';
 import { PendingTable } from './pending.ts';
 import type { AnswerSink } from './pending.ts';
-import type { ServerInfo } from './types.ts';
+import type { ServerInfo } from '../types.ts';
 
 /** The first of the four GREASE feature bits. */
 const GREASE_FEATURE = 2 ** 48;
