@@ -229,7 +229,6 @@ export const AREAS = {
       'src/wiring/',
       'src/files/',
       'src/text/',
-      'src/cli/serve.ts',
       'src/cli/serve/',
       'src/cli/run/',
     ],
@@ -248,7 +247,7 @@ export const AREAS = {
     steps: ['node-26'],
   },
   tls: {
-    sources: ['src/tls/', 'src/cli/certs/', 'src/cli/certs.ts'],
+    sources: ['src/tls/', 'src/cli/certs/'],
     tests: ['test/tls/'],
     slow: ['test/tls/certs', 'test/tls/renewal'],
     long: ['test/tls/chains'],
@@ -501,7 +500,7 @@ export const AREAS = {
   // Interfaces
 
   cli: {
-    sources: ['src/cli/'],
+    sources: ['src/cli/', 'src/cli/certs/', 'src/cli/run/', 'src/cli/serve/'],
     tests: ['test/cli/'],
     slow: [
       'test/cli/bench',

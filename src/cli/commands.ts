@@ -7,17 +7,17 @@ type Load = () => Promise<Command | readonly Command[]>;
 /** By their heading in the help, and then by the words with which their names or former names begin. */
 const TABLE: Readonly<Record<string, Readonly<Record<string, Load>>>> = {
   start: {
-    serve: async () => (await import('./serve.ts')).serveCommand,
-    run: async () => (await import('./run.ts')).runCommand,
-    playground: async () => (await import('./playground.ts')).playgroundCommand,
+    serve: async () => (await import('./serve/serve.ts')).serveCommand,
+    run: async () => (await import('./run/run.ts')).runCommand,
+    playground: async () => (await import('./cluster/playground.ts')).playgroundCommand,
     completion: async () => (await import('./completion.ts')).completionCommand(allCommands),
   },
   'append and read': {
-    produce: async () => (await import('./produce.ts')).produceCommand,
-    consume: async () => (await import('./consume.ts')).consumeCommand,
+    produce: async () => (await import('./produce/produce.ts')).produceCommand,
+    consume: async () => (await import('./consume/consume.ts')).consumeCommand,
   },
   'logs and positions': {
-    log: async () => (await import('./log.ts')).logCommands,
+    log: async () => (await import('./log/log.ts')).logCommands,
     position: async () => (await import('./position.ts')).positionCommands,
     schedule: async () => (await import('./schedules/commands.ts')).scheduleCommands,
     cron: async () => (await import('./cron/commands.ts')).cronCommands,
@@ -34,14 +34,14 @@ const TABLE: Readonly<Record<string, Readonly<Record<string, Load>>>> = {
     status: async () => (await import('./status.ts')).statusCommand,
     ready: async () => (await import('./ready.ts')).readyCommand,
     'log-level logs': async () => (await import('./level.ts')).levelCommand,
-    'upgrade cluster': async () => (await import('./upgrade.ts')).finalizeUpgradeCommand,
+    'upgrade cluster': async () => (await import('./cluster/upgrade.ts')).finalizeUpgradeCommand,
     bench: async () => (await import('./bench/command.ts')).benchCommand,
   },
   'a cluster': {
-    'cluster members keyring': async () => (await import('./cluster.ts')).clusterCommands,
+    'cluster members keyring': async () => (await import('./cluster/cluster.ts')).clusterCommands,
   },
   security: {
-    certs: async () => (await import('./certs.ts')).certsCommands,
+    certs: async () => (await import('./certs/certs.ts')).certsCommands,
     token: async () => (await import('./token.ts')).tokenCommands,
     link: async () => (await import('./link.ts')).linkCommand,
     policy: async () => (await import('./policy.ts')).policyCommand,

@@ -6,7 +6,7 @@ import { CliError, type Command, Exit, listed, type OptionValues } from './comma
 import { spellingsOf } from './commands.ts';
 import { CONNECTION_OPTIONS, connectOptions, type ServerOptions } from './connection.ts';
 import { fetchPage } from './page.ts';
-import { writeStdout } from './stdout.ts';
+import { writeStdout } from './output/stdout.ts';
 
 /** This timeout is short because a user is waiting at the prompt. */
 const LIST_WAIT_MS = 1500;

@@ -13,7 +13,7 @@ import { reasonOf } from '../wire/older-sentences.ts';
 import { CliError, Exit } from './command.ts';
 import type { OptionSpecs, OptionValues } from './command.ts';
 import { fetchPage, hasStatus } from './page.ts';
-import { writeStderr } from './stdout.ts';
+import { writeStderr } from './output/stdout.ts';
 import { isHopeless, noneReachable, unreachable } from './unreachable.ts';
 
 const DEFAULT_ADDRESS = '127.0.0.1:8400';

@@ -4,7 +4,7 @@ import { isLevel } from '../text/logger.ts';
 import { CliError, Exit } from './command.ts';
 import type { Command } from './command.ts';
 import { CONNECTION_OPTIONS, connectOptions } from './connection.ts';
-import { JSON_OPTION, printResult } from './output.ts';
+import { JSON_OPTION, printResult } from './output/output.ts';
 import { fetchPage } from './page.ts';
 
 export const levelCommand: Command = {

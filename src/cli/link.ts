@@ -6,7 +6,7 @@ import { parseDuration } from '../text/units.ts';
 import { CliError, type Command, type CommandInput, Exit, type ExitCode } from './command.ts';
 import { parsedOption, setting } from './connection.ts';
 import { checkName } from './operands.ts';
-import { writeStdout } from './stdout.ts';
+import { writeStdout } from './output/stdout.ts';
 
 export const linkCommand: Command = {
   name: 'link sign',

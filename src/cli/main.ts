@@ -5,7 +5,7 @@ import type { Command, ExitCode } from './command.ts';
 import { allCommands, commandsOf, COMMON_COMMANDS, helpSections, intendedCommand, isNamed } from './commands.ts';
 import { endProcess, interrupted } from './interrupt.ts';
 import { checkNames } from './operands.ts';
-import { checkStdout, outputTaken, watchOutput, writeStderr, writeStdout } from './stdout.ts';
+import { checkStdout, outputTaken, watchOutput, writeStderr, writeStdout } from './output/stdout.ts';
 
 declare const __SIDELOG_VERSION__: string;
 

@@ -7,7 +7,7 @@ import { decodeText, excerpt, linesOf } from '../text/lines.ts';
 import { CliError, Exit } from './command.ts';
 import type { Command, CommandInput, ExitCode } from './command.ts';
 import { setting } from './connection.ts';
-import { printJson, writeStdout } from './stdout.ts';
+import { printJson, writeStdout } from './output/stdout.ts';
 
 const ACTIONS = ['produce', 'consume', 'jobs', 'admin'] as const;
 const USUAL = 'policy.csv';

@@ -5,7 +5,7 @@ import type { Command } from './command.ts';
 import { CONNECTION_OPTIONS, numberOption, withClient } from './connection.ts';
 import { didYouMean } from '../text/nearest.ts';
 import { offsetWithin, placeOperand } from './operands.ts';
-import { type Columns, JSON_OPTION, printResult, printRows, wantsJson } from './output.ts';
+import { type Columns, JSON_OPTION, printResult, printRows, wantsJson } from './output/output.ts';
 
 export const positionCommands: readonly Command[] = [
   {

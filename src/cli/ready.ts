@@ -10,7 +10,7 @@ import { formatAddress } from '../text/units.ts';
 import type { Command } from './command.ts';
 import { CliError, Exit } from './command.ts';
 import { connectOptions } from './connection.ts';
-import { writeStdout } from './stdout.ts';
+import { writeStdout } from './output/stdout.ts';
 import { unreachable } from './unreachable.ts';
 
 const TIMEOUT_MS = 5000;

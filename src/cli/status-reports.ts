@@ -3,7 +3,7 @@ import type { TerminalFormat } from '../monitor/report.ts';
 import { REPORTS } from '../monitor/reports/all.ts';
 import type { Status } from '../monitor/status.ts';
 import { printable } from '../text/printable.ts';
-import { formatAge, tableOf } from './output.ts';
+import { formatAge, tableOf } from './output/output.ts';
 import { formatDue } from './schedules/describe.ts';
 
 const FORMAT: TerminalFormat = {

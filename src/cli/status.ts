@@ -7,11 +7,11 @@ import { Exit } from './command.ts';
 import type { Command } from './command.ts';
 import { CONNECTION_OPTIONS, connectOptions, parsedOption } from './connection.ts';
 import type { ServerOptions } from './connection.ts';
-import { formatAge } from './output.ts';
+import { formatAge } from './output/output.ts';
 import { fetchPage } from './page.ts';
 import { describeReports, summaryRows } from './status-reports.ts';
-import { printJson, writeStdout } from './stdout.ts';
-import { formatTable } from './terminal.ts';
+import { printJson, writeStdout } from './output/stdout.ts';
+import { formatTable } from './output/terminal.ts';
 
 /** Between two attempts of --wait. */
 const WAIT_STEP_MS = 100;

@@ -7,12 +7,12 @@ import type { ListedToken } from '../access/tokens.ts';
 import { syncParentDirectory } from '../start/durable-directory.ts';
 import { FILE_SIZE_MAX, readInputFileSync } from '../files/input-file.ts';
 import { decodeText, encodingOf, linesOf } from '../text/lines.ts';
-import { checkOwner, inFolder, parseLife, replace } from './certs.ts';
+import { checkOwner, inFolder, parseLife, replace } from './certs/certs.ts';
 import { CliError, Exit } from './command.ts';
 import type { Command, CommandInput, ExitCode, OptionSpecs, OptionValues } from './command.ts';
 import { parsedOption, setting } from './connection.ts';
-import { printJson, writeStdout } from './stdout.ts';
-import { formatTable } from './terminal.ts';
+import { printJson, writeStdout } from './output/stdout.ts';
+import { formatTable } from './output/terminal.ts';
 
 const USUAL = 'tokens.csv';
 const FILE: OptionSpecs = { tokens: { type: 'string', hint: 'FILE', help: `the --tokens file of the server (default ${USUAL})` } };

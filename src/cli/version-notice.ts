@@ -3,7 +3,7 @@
 import { CliError, type ExitCode, type OptionValues } from './command.ts';
 import { connectOptions } from './connection.ts';
 import { fetchPage } from './page.ts';
-import { writeStderr } from './stdout.ts';
+import { writeStderr } from './output/stdout.ts';
 
 interface Versions {
   readonly activeVersion: number;

@@ -3,7 +3,7 @@ import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
-import { formatTable } from '../../src/cli/terminal.ts';
+import { formatTable } from '../../src/cli/output/terminal.ts';
 import { run } from '../support/in-process.ts';
 import { endAll, temporaryFolder } from '../support/sidecar.ts';
 import { withSidecar } from '../client/groups/support.ts';

@@ -2,7 +2,7 @@
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { allCommands } from '../../src/cli/commands.ts';
-import { formatAge } from '../../src/cli/output.ts';
+import { formatAge } from '../../src/cli/output/output.ts';
 import { CHANGE_FIELDS, CREATE_FIELDS } from '../../src/http/logs/log-settings.ts';
 import { duration } from '../../src/page/format.ts';
 import { formatSize, parseDuration, parseSize } from '../../src/text/units.ts';

@@ -3,7 +3,7 @@ import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { parseCommand } from '../../src/cli/command.ts';
 import { allCommands } from '../../src/cli/commands.ts';
-import { consumeCommand } from '../../src/cli/consume.ts';
+import { consumeCommand } from '../../src/cli/consume/consume.ts';
 import { run, serve } from '../support/in-process.ts';
 import { endAll, freePort } from '../support/sidecar.ts';
 

@@ -2,7 +2,7 @@
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { serverAddress } from '../../src/client/connection/server-address.ts';
-import { compileTemplate } from '../../src/cli/template.ts';
+import { compileTemplate } from '../../src/cli/consume/template.ts';
 import { type Client, connect } from '../../src/client/client.ts';
 import { run, serve } from '../support/in-process.ts';
 import { endAll, type Server, skipUnless } from '../support/sidecar.ts';

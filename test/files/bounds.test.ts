@@ -6,7 +6,7 @@ import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { TOKENS_MAX } from '../../src/access/tokens.ts';
 import { connect } from '../../src/client/client.ts';
-import { jsonLine } from '../../src/cli/large-json.ts';
+import { jsonLine } from '../../src/cli/consume/large-json.ts';
 import { formatJsonRecord } from '../../src/cli/record-json.ts';
 import { FilePolicy } from '../../src/serve/permissions/policy.ts';
 import { POLICY_LINES_MAX, parseRules } from '../../src/serve/permissions/rules.ts';

@@ -2,7 +2,7 @@
 import { Readable } from 'node:stream';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
-import { textLines } from '../../src/cli/input-lines.ts';
+import { textLines } from '../../src/cli/produce/input-lines.ts';
 import { parseJsonRecord } from '../../src/cli/record-json.ts';
 import { compactText, readJson, stringBytes } from '../../src/text/json.ts';
 import { run, serve } from '../support/in-process.ts';

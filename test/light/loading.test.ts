@@ -39,7 +39,7 @@ const BUCKET = ['features/bucket/', 'features/bucket/stores/', 'wiring/bucket.ts
 const FEATURE_ROUTES = ['http/groups/', 'http/forwards/table.ts', 'http/openapi/', 'http/sqs/front.ts'];
 const CRON = ['features/cron/leader.ts', 'features/cron/timetable.ts'];
 const SCHEDULES = ['features/schedules/leader.ts', 'features/schedules/core/'];
-const OTHER_COMMANDS = ['cli/certs.ts', 'cli/offline/', 'cli/bench/', 'cli/groups/'];
+const OTHER_COMMANDS = ['cli/certs/certs.ts', 'cli/offline/', 'cli/bench/', 'cli/groups/'];
 
 function checkAbsent(loaded: readonly string[], prefixes: readonly string[]): void {
   const all = sourcesIn(BUNDLE);
@@ -63,7 +63,13 @@ test('--version loads no command, no client and no server', async () => {
   const watch = new LoadWatch();
   assert.is((await run(['--version'], { env: watch.env })).code, 0);
   assert.ok(watch.loaded().includes('cli/main.ts'));
-  checkAbsent(watch.loaded(), [...SERVER, ...OTHER_COMMANDS, 'client/', 'cli/produce.ts', 'node:crypto']);
+  checkAbsent(watch.loaded(), [
+    ...SERVER,
+    ...OTHER_COMMANDS,
+    'client/',
+    'cli/produce/produce.ts',
+    'node:crypto',
+  ]);
 });
 
 test('commands that talk to a server load neither the server nor each other', async () => {
@@ -72,7 +78,13 @@ test('commands that talk to a server load neither the server nor each other', as
     const watch = new LoadWatch();
     const { code, stderr } = await run([...command.split(' '), '--to', address], { env: watch.env });
     assert.is(code, 0, stderr);
-    checkAbsent(watch.loaded(), [...SERVER, 'cli/serve.ts', 'cli/certs.ts', 'cli/offline/', 'cli/bench/']);
+    checkAbsent(watch.loaded(), [
+      ...SERVER,
+      'cli/serve/serve.ts',
+      'cli/certs/certs.ts',
+      'cli/offline/',
+      'cli/bench/',
+    ]);
   }
 });
 

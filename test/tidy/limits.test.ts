@@ -132,7 +132,7 @@ const CONSTANTS = [
   ['Gossip keys', 'membership/keyring.ts', 'KEYS_MAX'],
   ['Events that wait', 'wiring/gossiping.ts', 'COMMANDS_MAX'],
   ['Path of', 'tls/unix-socket.ts', 'PATH_BYTES_MAX'],
-  ['Server log that waits', 'cli/serve.ts', 'BACKLOG_SIZE_MAX'],
+  ['Server log that waits', 'cli/serve/serve.ts', 'BACKLOG_SIZE_MAX'],
   ['Audit lines', 'access/audit.ts', 'WAITING_MAX'],
   ['Items of a list', 'text/yaml.ts', 'LIST_ITEMS_MAX'],
   ['Rules and group memberships', 'serve/permissions/rules.ts', 'POLICY_LINES_MAX'],

@@ -119,7 +119,7 @@ export const SENTENCE_READERS: readonly { file: string; code?: string; why: stri
   { file: 'features/groups/search/cause.ts', why: "groups the errors of the user's jobs" },
   { file: 'start/start-checks.ts', code: 'Max open files', why: "the kernel's table of limits" },
   { file: 'start/forwards/secret-files.ts', code: 'BEGIN CERTIFICATE', why: 'PEM' },
-  { file: 'cli/certs.ts', code: 'BEGIN CERTIFICATE', why: 'PEM' },
+  { file: 'cli/certs/certs.ts', code: 'BEGIN CERTIFICATE', why: 'PEM' },
   { file: 'cli/main.ts', code: 'PRIVATE KEY', why: 'hides secrets in any message' },
   { file: 'cli/page.ts', code: 'line.test', why: 'counts lines and characters' },
   { file: 'cli/connection.ts', code: '=== undefined || message.includes(', why: 'does not print a detail twice' },

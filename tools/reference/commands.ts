@@ -2,7 +2,7 @@
 import { flagOf, listed, usageLine } from '../../src/cli/command.ts';
 import { allCommands } from '../../src/cli/commands.ts';
 import { CONNECTION_OPTIONS } from '../../src/cli/connection.ts';
-import { SERVER_OPTIONS } from '../../src/cli/serve.ts';
+import { SERVER_OPTIONS } from '../../src/cli/serve/serve.ts';
 import { code } from './markdown.ts';
 
 const COMMANDS = await allCommands();

@@ -1,7 +1,7 @@
 // Generates the pages of docs/reference/generated/ from the declarations in the code, and their index.
 import { readFileSync } from 'node:fs';
 import { flagOf } from '../../src/cli/command.ts';
-import { serveCommand } from '../../src/cli/serve.ts';
+import { serveCommand } from '../../src/cli/serve/serve.ts';
 import { accepted, environmentName, flagName, SETTINGS } from '../../src/start/config.ts';
 import { alertsTable, metricsTable } from './monitoring.ts';
 import { commandSections } from './commands.ts';

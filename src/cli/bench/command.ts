@@ -17,7 +17,7 @@ import {
 } from '../command.ts';
 import { CONNECTION_OPTIONS, connectOptions, setting, withClient } from '../connection.ts';
 import { Interrupt } from '../interrupt.ts';
-import { JSON_OPTION, printResult, wantsJson } from '../output.ts';
+import { JSON_OPTION, printResult, wantsJson } from '../output/output.ts';
 import { fetchPage } from '../page.ts';
 import { type DiskStats, measureDisk } from './disk.ts';
 import type { Limits } from './meter.ts';

@@ -1,6 +1,6 @@
 // Formats the results of `sidelog bench` as human-readable lines.
 import { formatSize } from '../../text/units.ts';
-import { counted } from '../output.ts';
+import { counted } from '../output/output.ts';
 import type { DiskStats } from './disk.ts';
 import type { Latency, Throughput } from './meter.ts';
 import type { ServerStats } from './server.ts';

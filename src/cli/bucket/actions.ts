@@ -12,9 +12,9 @@ import { formatSize } from '../../text/units.ts';
 import { bucketPorts, type ClosableStore, storePorts } from '../../wiring/bucket.ts';
 import { CliError, type CommandInput, Exit, type ExitCode } from '../command.ts';
 import { dataDirOf } from '../offline/data-directory.ts';
-import { counted, printResult, tableOf, wantsJson } from '../output.ts';
-import { printJson, writeStdout } from '../stdout.ts';
-import { formatTable } from '../terminal.ts';
+import { counted, printResult, tableOf, wantsJson } from '../output/output.ts';
+import { printJson, writeStdout } from '../output/stdout.ts';
+import { formatTable } from '../output/terminal.ts';
 import { openCommandStore } from './open-store.ts';
 
 type Instance = Pick<InstanceView, 'instance' | 'state'>;

@@ -1,6 +1,6 @@
 // Defines the `sidelog bucket …` commands. Their implementation is loaded only when one of them runs.
 import type { Command } from '../command.ts';
-import { JSON_OPTION } from '../output.ts';
+import { JSON_OPTION } from '../output/output.ts';
 import { drainCommand } from './drain-command.ts';
 
 const COMMON = { operands: 'URL', arity: [1, 1], options: JSON_OPTION } as const;

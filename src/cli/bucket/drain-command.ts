@@ -1,7 +1,7 @@
 // Defines `sidelog bucket drain`. The implementation is loaded only when the command runs.
 import type { Command } from '../command.ts';
-import { JSON_OPTION } from '../output.ts';
-import { SERVER_OPTIONS } from '../serve.ts';
+import { JSON_OPTION } from '../output/output.ts';
+import { SERVER_OPTIONS } from '../serve/serve.ts';
 
 const OF_SERVE = Object.entries(SERVER_OPTIONS).map(([name, spec]) => [name, { ...spec, unlisted: true }]);
 

@@ -16,8 +16,8 @@ import { poolPorts } from '../../wiring/pool/ports.ts';
 import { durationOption } from '../amounts.ts';
 import { CliError, type CommandInput, Exit, type ExitCode, type OptionValues } from '../command.ts';
 import { leaveSignals } from '../interrupt.ts';
-import { counted, printResult, wantsJson } from '../output.ts';
-import { writeStdout } from '../stdout.ts';
+import { counted, printResult, wantsJson } from '../output/output.ts';
+import { writeStdout } from '../output/stdout.ts';
 import { openCommandStore } from './open-store.ts';
 
 const STALL_TIMEOUT_MS_DEFAULT = 60_000;

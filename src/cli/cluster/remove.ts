@@ -11,9 +11,9 @@ import { abridged } from './status.ts';
 import { CliError, Exit } from '../command.ts';
 import type { Command, ExitCode, OptionValues } from '../command.ts';
 import { CONNECTION_OPTIONS, connectOptions, withClient } from '../connection.ts';
-import { confirm } from '../log.ts';
-import { writeStderr } from '../stdout.ts';
-import { JSON_OPTION, printResult } from '../output.ts';
+import { confirm } from '../log/log.ts';
+import { writeStderr } from '../output/stdout.ts';
+import { JSON_OPTION, printResult } from '../output/output.ts';
 
 /**
  * How long to wait for an election, because the node that was just stopped may have been the cluster leader.

@@ -12,8 +12,8 @@ import type { Command, ExitCode, OptionValues } from '../command.ts';
 import { CONNECTION_OPTIONS, connectOptions, parsedOption } from '../connection.ts';
 import type { ServerOptions } from '../connection.ts';
 import { fetchPage, hasStatus } from '../page.ts';
-import { printJson, writeStderr, writeStdout } from '../stdout.ts';
-import { formatTable } from '../terminal.ts';
+import { printJson, writeStderr, writeStdout } from '../output/stdout.ts';
+import { formatTable } from '../output/terminal.ts';
 
 const WATCH_MS = 1_000;
 const WAIT_STEP_MS = 250;

@@ -5,7 +5,7 @@ import { spawn } from 'node:child_process';
 import type { Client, LogRecord } from '../../client/client.ts';
 import { CliError, type ExitCode } from '../command.ts';
 import { Interrupt } from '../interrupt.ts';
-import type { ReaderPosition } from '../reader-position.ts';
+import type { ReaderPosition } from './reader-position.ts';
 import { Watchdog } from '../run/watchdog.ts';
 
 /** Size limit, in stored bytes, of the records passed to one run of the command. */

@@ -2,7 +2,7 @@
 import { type Client, ErrorCode, type LogRecord, type ReadFrom, SidelogError } from '../../client/client.ts';
 import { CliError, Exit, type ExitCode, type OptionValues } from '../command.ts';
 import { scanPages } from './scan.ts';
-import { isStdoutGone, whenStdoutGone, writeStdout } from '../stdout.ts';
+import { isStdoutGone, whenStdoutGone, writeStdout } from '../output/stdout.ts';
 
 const PAGE_RECORDS = 1_000;
 const NEWLINE = Buffer.from('\n');

@@ -6,9 +6,9 @@ import { EVERY_MS_MAX, EVERY_MS_MIN } from '../../wire/schedules/cron.ts';
 import { CliError, type Command, type CommandInput, Exit, type ExitCode } from '../command.ts';
 import { parsedOption, withClient } from '../connection.ts';
 import { COMMON_OPTIONS } from '../groups/arguments.ts';
-import { printResult, printRows, wantsJson } from '../output.ts';
+import { printResult, printRows, wantsJson } from '../output/output.ts';
 import { formatDue } from '../schedules/describe.ts';
-import { printJson, writeStderr } from '../stdout.ts';
+import { printJson, writeStderr } from '../output/stdout.ts';
 import { CRON_COLUMNS, describeBlocked, formatSchedule, RECORD_COLUMNS } from './describe.ts';
 
 const OF_ONE_CRON = { operands: 'LOG NAME', arity: [2, 2], options: COMMON_OPTIONS } as const;

@@ -3,7 +3,7 @@ import type { Cron, CronStatus } from '../../client/client.ts';
 import { excerpt } from '../../text/lines.ts';
 import { printable } from '../../text/printable.ts';
 import { exactDuration } from '../../text/units.ts';
-import type { Columns } from '../output.ts';
+import type { Columns } from '../output/output.ts';
 import { formatDue } from '../schedules/describe.ts';
 
 export function formatSchedule({ expression, everyMs, zone }: CronStatus): string {

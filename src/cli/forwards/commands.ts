@@ -7,9 +7,9 @@ import { orphanOf } from '../../wire/forwards/forward-control.ts';
 import { compactedTargetAlert } from '../../wire/forwards/forward-states.ts';
 import { CliError, type Command, type CommandInput, Exit, type ExitCode } from '../command.ts';
 import { numberOption, parsedOption, withClient } from '../connection.ts';
-import { confirm } from '../log.ts';
-import { type Columns, counted, formatAge, printResult, printRows, wantsJson } from '../output.ts';
-import { writeStdout } from '../stdout.ts';
+import { confirm } from '../log/log.ts';
+import { type Columns, counted, formatAge, printResult, printRows, wantsJson } from '../output/output.ts';
+import { writeStdout } from '../output/stdout.ts';
 import { COMMON, confirmResend, withForward, YES } from './common.ts';
 import { deadLetterCommands } from './dead-letters.ts';
 

@@ -3,10 +3,10 @@ import { type Client, ErrorCode, SidelogError } from '../../client/client.ts';
 import { printable } from '../../text/printable.ts';
 import { CliError, type CommandInput, Exit, type ExitCode } from '../command.ts';
 import { CONNECTION_OPTIONS, withClient } from '../connection.ts';
-import { confirm } from '../log.ts';
+import { confirm } from '../log/log.ts';
 import { checkName } from '../operands.ts';
-import { JSON_OPTION } from '../output.ts';
-import { writeStderr } from '../stdout.ts';
+import { JSON_OPTION } from '../output/output.ts';
+import { writeStderr } from '../output/stdout.ts';
 
 export const COMMON = { ...JSON_OPTION, ...CONNECTION_OPTIONS };
 export const YES = { yes: { type: 'boolean', help: 'do not ask for confirmation' } } as const;

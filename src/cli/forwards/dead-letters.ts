@@ -3,9 +3,9 @@ import type { ForwardDeadLetter, ForwardLetterResult } from '../../wire/forwards
 import { LETTERS_LISTED_MAX, LETTERS_NAMED_MAX } from '../../wire/forwards/forward-control.ts';
 import { CliError, type Command, type CommandInput, Exit, type ExitCode } from '../command.ts';
 import { numberOption } from '../connection.ts';
-import { confirm } from '../log.ts';
-import { type Columns, counted, formatAge, printResult, printRows } from '../output.ts';
-import { writeStderr } from '../stdout.ts';
+import { confirm } from '../log/log.ts';
+import { type Columns, counted, formatAge, printResult, printRows } from '../output/output.ts';
+import { writeStderr } from '../output/stdout.ts';
 import { COMMON, confirmResend, withForward, YES } from './common.ts';
 
 const CELL_LENGTH_MAX = 40;

@@ -8,7 +8,7 @@ import type { CommandInput, ExitCode, OptionSpecs, OptionValues } from '../comma
 import { CONNECTION_OPTIONS, parsedOption, withClient } from '../connection.ts';
 import { nearest } from '../../text/nearest.ts';
 import { checkName } from '../operands.ts';
-import { JSON_OPTION } from '../output.ts';
+import { JSON_OPTION } from '../output/output.ts';
 
 export const COMMON_OPTIONS: OptionSpecs = { ...JSON_OPTION, ...CONNECTION_OPTIONS };
 export const YES_OPTION: OptionSpecs = { yes: { type: 'boolean', help: 'do not ask' } };

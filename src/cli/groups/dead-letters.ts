@@ -3,9 +3,9 @@ import type { Client, GroupDescription } from '../../client/client.ts';
 import { U32_MAX } from '../../wire/limits.ts';
 import type { Command, CommandInput, OptionSpecs } from '../command.ts';
 import { numberOption } from '../connection.ts';
-import { confirm } from '../log.ts';
-import { counted, printResult } from '../output.ts';
-import { writeStderr } from '../stdout.ts';
+import { confirm } from '../log/log.ts';
+import { counted, printResult } from '../output/output.ts';
+import { writeStderr } from '../output/stdout.ts';
 import { COMMON_OPTIONS, OF_ONE_GROUP, withGroup, YES_OPTION } from './arguments.ts';
 import { number } from './describe.ts';
 

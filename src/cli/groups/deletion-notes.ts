@@ -1,7 +1,7 @@
 // Tells the user of `group delete` which jobs a new group would repeat or miss.
 import type { GroupDescription } from '../../client/client.ts';
 import { OPEN_SHOWN_MAX } from '../../wire/groups/groups.ts';
-import { counted } from '../output.ts';
+import { counted } from '../output/output.ts';
 
 export function notesAfterDeletion(
   { backlog, canceled, deadWaiting, lowestOffset, nextOffset, open }: GroupDescription,

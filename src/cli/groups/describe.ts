@@ -11,9 +11,9 @@ import type {
 } from '../../client/client.ts';
 import type { StepSummary } from '../../wire/groups/task-steps.ts';
 import { exactDuration } from '../../text/units.ts';
-import type { Columns } from '../output.ts';
-import { counted, formatAge, tableOf } from '../output.ts';
-import { formatTable } from '../terminal.ts';
+import type { Columns } from '../output/output.ts';
+import { counted, formatAge, tableOf } from '../output/output.ts';
+import { formatTable } from '../output/terminal.ts';
 import type { JobDetails } from './job-details.ts';
 import { compactJson } from './job-json.ts';
 

@@ -8,7 +8,7 @@ import { exactDuration } from '../../text/units.ts';
 import { CliError } from '../command.ts';
 import { endAtOnce, leaveSignals } from '../interrupt.ts';
 import { Watchdog } from '../run/watchdog.ts';
-import { counted } from '../output.ts';
+import { counted } from '../output/output.ts';
 import { formatJsonRecord } from '../record-json.ts';
 import { jobEnvironment } from './environment.ts';
 import type { Ending } from './program.ts';

@@ -4,8 +4,8 @@ import { isMember } from '../../node/cluster/belonging.ts';
 import { keepIdentity, readIdentity } from '../../node/identity.ts';
 import { CliError, Exit } from '../command.ts';
 import type { Command } from '../command.ts';
-import { confirm } from '../log.ts';
-import { JSON_OPTION, printResult } from '../output.ts';
+import { confirm } from '../log/log.ts';
+import { JSON_OPTION, printResult } from '../output/output.ts';
 import { DATA_DIR_OPTION, withDataDirectory } from './data-directory.ts';
 
 export const abandonCommand: Command = {

@@ -22,7 +22,7 @@ import { readInputFileSync } from '../../files/input-file.ts';
 import { isBucketUrl } from '../bucket/commands.ts';
 import { CliError, Exit } from '../command.ts';
 import type { Command, CommandInput, ExitCode } from '../command.ts';
-import { counted, JSON_OPTION, printResult } from '../output.ts';
+import { counted, JSON_OPTION, printResult } from '../output/output.ts';
 import { DATA_DIR_OPTION, dataDirOf, existingDataDir, newId, yieldTurn } from './data-directory.ts';
 
 const MANIFEST = 'backup.json';

@@ -8,7 +8,7 @@ import { JournalOverlay } from '../../segment/write-journal/overlay.ts';
 import { CliError, Exit } from '../command.ts';
 import type { Command, ExitCode } from '../command.ts';
 import { dumpIndex, dumpJournal, dumpSegment, dumpSnapshot, dumpWriteJournal } from './dump-files.ts';
-import { isStdoutGone, writeStdout } from '../stdout.ts';
+import { isStdoutGone, writeStdout } from '../output/stdout.ts';
 
 /** Prints a line; waits when stdout is slow. */
 export type Emit = (line: object) => Promise<void> | null;

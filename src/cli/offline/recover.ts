@@ -6,7 +6,7 @@ import { planRecovery } from '../../node/recover.ts';
 import { syncParentDirectory } from '../../start/durable-directory.ts';
 import { CliError, Exit } from '../command.ts';
 import type { Command } from '../command.ts';
-import { JSON_OPTION, printResult } from '../output.ts';
+import { JSON_OPTION, printResult } from '../output/output.ts';
 import { DATA_DIR_OPTION, newId, withDataDirectory, yieldTurn } from './data-directory.ts';
 
 export const recoverCommand: Command = {

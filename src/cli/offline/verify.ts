@@ -14,8 +14,8 @@ import { formatSize } from '../../text/units.ts';
 import { Exit } from '../command.ts';
 import type { Command, ExitCode, OptionValues } from '../command.ts';
 import { DATA_DIR_OPTION, withDataDirectory, yieldTurn } from './data-directory.ts';
-import { isStdoutGone, printJson, writeStdout } from '../stdout.ts';
-import { Progress } from '../terminal.ts';
+import { isStdoutGone, printJson, writeStdout } from '../output/stdout.ts';
+import { Progress } from '../output/terminal.ts';
 
 export const verifyCommand: Command = {
   name: 'verify',

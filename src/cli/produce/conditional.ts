@@ -5,7 +5,7 @@ import { KEY_CONDITIONS_MAX } from '../../wire/keys.ts';
 import { BATCH_HEADER_SIZE, TIMEOUT_MS_MAX } from '../../wire/limits.ts';
 import { RecordReader } from '../../wire/record.ts';
 import { CliError, Exit, type ExitCode, type OptionSpecs, type OptionValues } from '../command.ts';
-import { counted, printResult } from '../output.ts';
+import { counted, printResult } from '../output/output.ts';
 import { DUE_OPTIONS } from './later.ts';
 import { batchOfInput, OF_STREAMS, type OncePlan } from './once.ts';
 

@@ -7,7 +7,7 @@ import type { DueTime } from '../../wire/schedules/schedules.ts';
 import type { ExitCode, OptionSpecs, OptionValues } from '../command.ts';
 import { CliError, Exit } from '../command.ts';
 import { parsedOption } from '../connection.ts';
-import { counted, printResult } from '../output.ts';
+import { counted, printResult } from '../output/output.ts';
 import { formatDue } from '../schedules/describe.ts';
 import type { OncePlan } from './once.ts';
 import { batchOfInput, OF_STREAMS } from './once.ts';

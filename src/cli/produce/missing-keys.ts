@@ -2,7 +2,7 @@
 // programs may rely on that.
 // The log's settings are requested only if the input needs them, and a failed request never fails the command.
 import { type Client, type RecordInput, SidelogError } from '../../client/client.ts';
-import { writeStderr } from '../stdout.ts';
+import { writeStderr } from '../output/stdout.ts';
 
 /** The longest time that the command waits for the settings. */
 const SETTINGS_WAIT_MS = 2_000;

@@ -7,7 +7,7 @@ import { BatchBuilder } from '../../wire/batch.ts';
 import { TIMEOUT_MS_MAX } from '../../wire/limits.ts';
 import type { ExitCode, OptionValues } from '../command.ts';
 import { CliError, Exit } from '../command.ts';
-import { counted, printResult } from '../output.ts';
+import { counted, printResult } from '../output/output.ts';
 
 export interface OncePlan {
   readonly log: string;

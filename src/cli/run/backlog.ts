@@ -3,7 +3,7 @@ import { nodeLags } from '../../monitor/local-logs.ts';
 import { GROUP_POSITION_PREFIX } from '../../replica/modules/readers.ts';
 import type { Sidecar } from '../../sidecar.ts';
 import type { GroupDetails } from '../../wire/groups/jobs.ts';
-import { hasUnsent } from '../drain.ts';
+import { hasUnsent } from '../serve/drain.ts';
 
 /** A worker that has neither held nor asked for a job for this long is taken to have been the application. */
 const QUIET_MS = 2_000;

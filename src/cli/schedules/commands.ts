@@ -9,10 +9,10 @@ import { numberOption, withClient } from '../connection.ts';
 import { COMMON_OPTIONS, YES_OPTION } from '../groups/arguments.ts';
 import { changeByIds, showByIds } from '../groups/job-ids/commands.ts';
 import { type IdOperands, idOperandsOf, isJobId } from '../groups/job-ids/operands.ts';
-import { confirm } from '../log.ts';
-import { counted, printResult, printRows, wantsJson } from '../output.ts';
+import { confirm } from '../log/log.ts';
+import { counted, printResult, printRows, wantsJson } from '../output/output.ts';
 import { idempotencyKeyOption } from '../produce/once.ts';
-import { printJson, writeStderr } from '../stdout.ts';
+import { printJson, writeStderr } from '../output/stdout.ts';
 import { describeBlocked, SCHEDULED_COLUMNS } from './describe.ts';
 
 /** Upper bound of --limit, because table rows are held in memory until they are printed. */

@@ -2,8 +2,8 @@
 import type { ScheduledRecord, ScheduleSummary } from '../../client/client.ts';
 import { excerpt } from '../../text/lines.ts';
 import { printable } from '../../text/printable.ts';
-import type { Columns } from '../output.ts';
-import { formatAge } from '../output.ts';
+import type { Columns } from '../output/output.ts';
+import { formatAge } from '../output/output.ts';
 
 /** Formats a time as in `2027-03-01T09:00:00Z`, which `--at` accepts. */
 export function formatDue(ms: number): string {

@@ -4,7 +4,7 @@ import { isClientOrigin } from '../../wire/forwards/origin.ts';
 import type { Sender } from '../../wire/forwards/senders.ts';
 import { CliError, type Command, type CommandInput, Exit, type ExitCode } from '../command.ts';
 import { CONNECTION_OPTIONS, parsedOption, withClient } from '../connection.ts';
-import { type Columns, formatAge, JSON_OPTION, printResult, printRows } from '../output.ts';
+import { type Columns, formatAge, JSON_OPTION, printResult, printRows } from '../output/output.ts';
 
 const COMMON = { ...JSON_OPTION, ...CONNECTION_OPTIONS };
 

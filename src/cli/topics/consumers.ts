@@ -3,7 +3,7 @@ import type { ConsumerGroup } from '../../http/logs/consumer-table.ts';
 import { CliError, type OptionValues } from '../command.ts';
 import { connectOptions } from '../connection.ts';
 import { fetchPage } from '../page.ts';
-import { formatTable } from '../terminal.ts';
+import { formatTable } from '../output/terminal.ts';
 
 /**
  * Returns no groups if the server cannot list them. The positions of a plain log have their own command, so they are

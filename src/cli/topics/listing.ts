@@ -5,7 +5,7 @@ import { formatSize } from '../../text/units.ts';
 import { NAME_SIZE_MAX } from '../../wire/limits.ts';
 import { parsePartitionName, partitionName } from '../../wire/partitions.ts';
 import type { OptionValues } from '../command.ts';
-import { formatTable } from '../terminal.ts';
+import { formatTable } from '../output/terminal.ts';
 import { findTopicLogs } from './requests.ts';
 
 export interface TopicSummary extends TopicDescription {

@@ -1,7 +1,7 @@
 // Runs, cancels, retries or discards the jobs that match a filter.
 import { CliError, type CommandInput, Exit, type ExitCode, type OptionSpecs } from '../../command.ts';
-import { confirm } from '../../log.ts';
-import { counted, printResult } from '../../output.ts';
+import { confirm } from '../../log/log.ts';
+import { counted, printResult } from '../../output/output.ts';
 import { withGroup } from '../arguments.ts';
 import { conditionsOf, FILTER_OPTIONS, stateOption } from './filter.ts';
 

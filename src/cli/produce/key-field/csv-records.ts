@@ -4,7 +4,7 @@ import type { RecordInput } from '../../../client/client.ts';
 import { excerpt } from '../../../text/lines.ts';
 import { exactSize } from '../../../text/units.ts';
 import { CliError } from '../../command.ts';
-import { LINE_SIZE_MAX } from '../../input-lines.ts';
+import { LINE_SIZE_MAX } from '../input-lines.ts';
 import { type CsvHeader, parseHeader, SEPARATORS } from './csv-header.ts';
 import { CsvRow } from './csv-row.ts';
 

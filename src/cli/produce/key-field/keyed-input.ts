@@ -2,7 +2,7 @@
 // line that is not blank decides the format.
 import type { RecordInput } from '../../../client/client.ts';
 import { CliError, Exit, type OptionSpecs, type OptionValues } from '../../command.ts';
-import { textLines } from '../../input-lines.ts';
+import { textLines } from '../input-lines.ts';
 import { isBlank } from '../../record-json.ts';
 import { CsvRecords } from './csv-records.ts';
 import { jsonKey } from './json-key.ts';

@@ -1,6 +1,6 @@
 // Gives a sidecar's forwards time to send their records, and Kafka's consumers time to commit, before it shuts down.
 import { setTimeout as delay } from 'node:timers/promises';
-import type { Sidecar } from '../sidecar.ts';
+import type { Sidecar } from '../../sidecar.ts';
 
 const LOOK_MS = 50;
 

@@ -1,12 +1,12 @@
 // Formats records for `consume`: applies a template and hides the server's internal header.
-import type { LogRecord } from '../client/client.ts';
-import { printable } from '../text/printable.ts';
-import { Reader } from '../wire/bytes.ts';
-import { FieldError } from '../wire/errors.ts';
-import { streamNote } from '../wire/streams/stream.ts';
-import { NOTE_HEADER } from '../http/new-batch.ts';
-import { CliError, Exit } from './command.ts';
-import { didYouMean } from '../text/nearest.ts';
+import type { LogRecord } from '../../client/client.ts';
+import { printable } from '../../text/printable.ts';
+import { Reader } from '../../wire/bytes.ts';
+import { FieldError } from '../../wire/errors.ts';
+import { streamNote } from '../../wire/streams/stream.ts';
+import { NOTE_HEADER } from '../../http/new-batch.ts';
+import { CliError, Exit } from '../command.ts';
+import { didYouMean } from '../../text/nearest.ts';
 
 type Field = (record: LogRecord) => Buffer;
 

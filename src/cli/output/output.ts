@@ -1,6 +1,6 @@
 // Command output: sentences and tables for a terminal, or JSON lines for a pipe or with --json.
-import { printable } from '../text/printable.ts';
-import type { OptionSpecs, OptionValues } from './command.ts';
+import { printable } from '../../text/printable.ts';
+import type { OptionSpecs, OptionValues } from '../command.ts';
 import { printJson, writeStdout } from './stdout.ts';
 import { formatTable } from './terminal.ts';
 

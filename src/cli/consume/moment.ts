@@ -1,8 +1,8 @@
 // Parses the times of --since and --until. Relative times are based on the server's clock, which timestamps
 // the records. After a restart, that clock may be hours behind the local one (node/time/clock.ts).
-import { parseDuration, parseTime } from '../text/units.ts';
-import type { ServerOptions } from './connection.ts';
-import { fetchServerTime } from './page.ts';
+import { parseDuration, parseTime } from '../../text/units.ts';
+import type { ServerOptions } from '../connection.ts';
+import { fetchServerTime } from '../page.ts';
 
 export type Moment = { readonly atMs: number } | { readonly agoMs: number };
 

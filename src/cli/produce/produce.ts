@@ -1,30 +1,30 @@
 // `sidelog produce`: one record per line of stdin, byte for byte. It prints one JSON line at the end and exits
 // 0 only if every record was acked. At the first record that is not, it stops and sends nothing after it.
 import { fstatSync } from 'node:fs';
-import { ErrorCode, SidelogError } from '../client/client.ts';
-import type { Client, CompressionName, Producer, Receipt, RecordInput } from '../client/client.ts';
-import { excerpt } from '../text/lines.ts';
-import { BATCH_RECORDS_MAX } from '../wire/limits.ts';
-import { durationOption } from './amounts.ts';
-import { CliError, Exit } from './command.ts';
-import type { Command, CommandInput, ExitCode, OptionValues } from './command.ts';
+import { ErrorCode, SidelogError } from '../../client/client.ts';
+import type { Client, CompressionName, Producer, Receipt, RecordInput } from '../../client/client.ts';
+import { excerpt } from '../../text/lines.ts';
+import { BATCH_RECORDS_MAX } from '../../wire/limits.ts';
+import { durationOption } from '../amounts.ts';
+import { CliError, Exit } from '../command.ts';
+import type { Command, CommandInput, ExitCode, OptionValues } from '../command.ts';
 import {
   abandon, choiceOption, CONNECTION_OPTIONS, connectOptions, explain, numberOption, withClient,
-} from './connection.ts';
+} from '../connection.ts';
 import { formattingIn, splitLines, textLines } from './input-lines.ts';
-import { Interrupt } from './interrupt.ts';
-import { checkName } from './operands.ts';
-import { counted, JSON_OPTION, printResult } from './output.ts';
-import { CONDITION_OPTIONS, conditionsOption, produceIfUnchanged } from './produce/conditional.ts';
-import { KEY_FIELD_DETAILS, KEY_FIELD_OPTION, keyFieldOption } from './produce/key-field/keyed-input.ts';
-import { DUE_DETAILS, DUE_OPTIONS, dueOption, produceLater, REPLACE_OPTION } from './produce/later.ts';
-import { MissingKeys } from './produce/missing-keys.ts';
-import { idempotencyKeyOption, produceOnce } from './produce/once.ts';
-import { StreamProducer } from './produce/stream-producer.ts';
-import { parseJsonRecord } from './record-json.ts';
+import { Interrupt } from '../interrupt.ts';
+import { checkName } from '../operands.ts';
+import { counted, JSON_OPTION, printResult } from '../output/output.ts';
+import { CONDITION_OPTIONS, conditionsOption, produceIfUnchanged } from './conditional.ts';
+import { KEY_FIELD_DETAILS, KEY_FIELD_OPTION, keyFieldOption } from './key-field/keyed-input.ts';
+import { DUE_DETAILS, DUE_OPTIONS, dueOption, produceLater, REPLACE_OPTION } from './later.ts';
+import { MissingKeys } from './missing-keys.ts';
+import { idempotencyKeyOption, produceOnce } from './once.ts';
+import { StreamProducer } from './stream-producer.ts';
+import { parseJsonRecord } from '../record-json.ts';
 import { ResumedInput, resumingProducer, tellUnfinished } from './resumed-input.ts';
-import { checkStdout, outputTaken } from './stdout.ts';
-import { Progress } from './terminal.ts';
+import { checkStdout, outputTaken } from '../output/stdout.ts';
+import { Progress } from '../output/terminal.ts';
 import { isServerSilent, NO_ANSWER, whyUndelivered } from './undelivered.ts';
 
 /** Large batches make long inputs fast, because each waits for the one before it. */

@@ -1,9 +1,9 @@
 // Splits stdin into lines for `produce`, either byte for byte or as text in the encodings and line endings
 // that editors use.
 import { StringDecoder } from 'node:string_decoder';
-import { type Encoding, encodingOf, markedEncoding } from '../text/lines.ts';
-import { exactSize } from '../text/units.ts';
-import { BATCH_SIZE_MAX } from '../wire/limits.ts';
+import { type Encoding, encodingOf, markedEncoding } from '../../text/lines.ts';
+import { exactSize } from '../../text/units.ts';
+import { BATCH_SIZE_MAX } from '../../wire/limits.ts';
 
 const LF = 0x0a;
 const CR = 0x0d;

@@ -1,11 +1,11 @@
 // The position of `consume --position`: it follows the records that stdout took, and is stored after them, so
 // after a crash some records may come again and none is missing. It is moved by compare-and-set, so that two
 // readers of one name cannot both continue.
-import { ErrorCode, SidelogError } from '../client/client.ts';
-import type { Client, ReadFrom } from '../client/client.ts';
-import { CliError } from './command.ts';
-import { explain } from './connection.ts';
-import { isStdoutGone, syncStdout } from './stdout.ts';
+import { ErrorCode, SidelogError } from '../../client/client.ts';
+import type { Client, ReadFrom } from '../../client/client.ts';
+import { CliError } from '../command.ts';
+import { explain } from '../connection.ts';
+import { isStdoutGone, syncStdout } from '../output/stdout.ts';
 
 const STORE_EVERY_MS = 1000;
 /** How often the last offset is sent when answers get lost. */

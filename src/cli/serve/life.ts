@@ -1,9 +1,9 @@
 // When a sidecar ends by itself, and what it says at its end.
-import type { Settings } from '../start/config.ts';
-import { nodeLags } from '../monitor/local-logs.ts';
-import type { Logger } from '../text/logger.ts';
-import type { Sidecar } from '../sidecar.ts';
-import { endAtOnce } from './interrupt.ts';
+import type { Settings } from '../../start/config.ts';
+import { nodeLags } from '../../monitor/local-logs.ts';
+import type { Logger } from '../../text/logger.ts';
+import type { Sidecar } from '../../sidecar.ts';
+import { endAtOnce } from '../interrupt.ts';
 
 const LOOK_MS = 100;
 /** Named positions in the report. */

@@ -4,14 +4,14 @@ import { spawn } from 'node:child_process';
 import type { ChildProcess } from 'node:child_process';
 import { constants } from 'node:os';
 import { isatty } from 'node:tty';
-import { CliError, Exit } from './command.ts';
-import type { Command, CommandInput, ExitCode } from './command.ts';
-import { drain } from './drain.ts';
-import { stopWell, watchForEnd } from './life.ts';
-import { BacklogWatch } from './run/backlog.ts';
-import { appEnvironment, variablesCostingIdentity } from './run/environment.ts';
-import { Watchdog } from './run/watchdog.ts';
-import { addressFromHere, begin, SERVER_OPTIONS } from './serve.ts';
+import { CliError, Exit } from '../command.ts';
+import type { Command, CommandInput, ExitCode } from '../command.ts';
+import { drain } from '../serve/drain.ts';
+import { stopWell, watchForEnd } from '../serve/life.ts';
+import { BacklogWatch } from './backlog.ts';
+import { appEnvironment, variablesCostingIdentity } from './environment.ts';
+import { Watchdog } from './watchdog.ts';
+import { addressFromHere, begin, SERVER_OPTIONS } from '../serve/serve.ts';
 
 const DRAIN_MS_DEFAULT = 10_000;
 /** If the app is still running this long after it was told to stop, pushes resume. */

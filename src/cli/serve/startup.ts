@@ -1,10 +1,10 @@
 // Handles signals and the exit settings until the sidecar is ready. That can take any length of time, because a
 // node may wait for its cluster or its store, and a restarted standby waits until its bucket is free.
-import type { Sidecar } from '../sidecar.ts';
-import type { Settings } from '../start/config.ts';
-import type { LogFields, Logger } from '../text/logger.ts';
-import type { OnStandby } from '../wiring/standby/sidecar.ts';
-import { endAtOnce } from './interrupt.ts';
+import type { Sidecar } from '../../sidecar.ts';
+import type { Settings } from '../../start/config.ts';
+import type { LogFields, Logger } from '../../text/logger.ts';
+import type { OnStandby } from '../../wiring/standby/sidecar.ts';
+import { endAtOnce } from '../interrupt.ts';
 import { watchExitSettings } from './life.ts';
 
 const STOP_SIGNALS = ['SIGINT', 'SIGTERM'] as const;

@@ -1,6 +1,6 @@
 // Tables and a progress line for a user at a terminal. In a pipe every command prints JSON lines instead.
-import { printable } from '../text/printable.ts';
-import { formatSize } from '../text/units.ts';
+import { printable } from '../../text/printable.ts';
+import { formatSize } from '../../text/units.ts';
 
 /** One line per row, the first with the names of the columns; each column is as wide as its widest cell. */
 export function formatTable(cells: readonly (readonly string[])[]): string {

@@ -1,27 +1,27 @@
 // `sidelog consume`: each value and a newline, byte for byte, or a JSON object per record. It stops at the
 // end that the log had at the start, unless it follows. --position continues where the last reader ended.
 import { fstatSync } from 'node:fs';
-import type { Client, FetchResult, LogRecord, ReadFrom, Subscription } from '../client/client.ts';
-import type { BufferPage } from '../http/streams/stream-buffer.ts';
-import { CliError, Exit } from './command.ts';
-import type { Command, CommandInput, ExitCode, OptionValues } from './command.ts';
-import { explainLostRecords, warningOfCopies } from './compaction/reading.ts';
-import { findTableStart } from './compaction/table-start.ts';
+import type { Client, FetchResult, LogRecord, ReadFrom, Subscription } from '../../client/client.ts';
+import type { BufferPage } from '../../http/streams/stream-buffer.ts';
+import { CliError, Exit } from '../command.ts';
+import type { Command, CommandInput, ExitCode, OptionValues } from '../command.ts';
+import { explainLostRecords, warningOfCopies } from '../compaction/reading.ts';
+import { findTableStart } from '../compaction/table-start.ts';
 import {
   choiceOption, CONNECTION_OPTIONS, connectOptions, numberOption, parsedOption, withClient,
-} from './connection.ts';
-import { consumeInto } from './consume/exec.ts';
-import { checkKeyOptions, consumeKey } from './consume/key.ts';
-import { Interrupt } from './interrupt.ts';
+} from '../connection.ts';
+import { consumeInto } from './exec.ts';
+import { checkKeyOptions, consumeKey } from './key.ts';
+import { Interrupt } from '../interrupt.ts';
 import { jsonLine } from './large-json.ts';
 import { A_MOMENT, type Moment, parseMoment, resolveMoments } from './moment.ts';
-import { checkName, parseWhere } from './operands.ts';
-import { counted } from './output.ts';
-import { fetchPage } from './page.ts';
+import { checkName, parseWhere } from '../operands.ts';
+import { counted } from '../output/output.ts';
+import { fetchPage } from '../page.ts';
 import { ReaderPosition } from './reader-position.ts';
-import { isStdoutGone, outputTaken, stopWaiting, whenStdoutGone, writeStdout } from './stdout.ts';
+import { isStdoutGone, outputTaken, stopWaiting, whenStdoutGone, writeStdout } from '../output/stdout.ts';
 import { compileTemplate, forTerminal, ownHeaders, TEMPLATE_HELP } from './template.ts';
-import { Progress } from './terminal.ts';
+import { Progress } from '../output/terminal.ts';
 
 /** Output is gathered into writes of about this size, in bytes. */
 const WRITE_SIZE = 64 * 1024;

@@ -1,8 +1,8 @@
 // The input of `produce --resume NAME`, which is given from its first line each time. The server counts the
 // batches of a producer. With each record in a batch of its own, that is the number of records stored, and
 // so many lines are skipped.
-import type { ProducerOptions } from '../client/client.ts';
-import { CliError } from './command.ts';
+import type { ProducerOptions } from '../../client/client.ts';
+import { CliError } from '../command.ts';
 
 /** Keeps these producers apart from those of --producer, whose batches hold more than one record. */
 const NAME_PREFIX = 'lines.';

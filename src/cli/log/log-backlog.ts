@@ -1,8 +1,8 @@
 // Describes the unfinished work in a log or a topic's partitions, for a command that is about to delete them.
 import { setTimeout as sleep } from 'node:timers/promises';
-import type { OptionValues } from './command.ts';
-import { withClient } from './connection.ts';
-import { counted } from './output.ts';
+import type { OptionValues } from '../command.ts';
+import { withClient } from '../connection.ts';
+import { counted } from '../output/output.ts';
 
 const RESPONSE_TIMEOUT_MS = 2000;
 

@@ -1,12 +1,12 @@
 // `sidelog upgrade finalize`: raises the active version of a cluster or of a single node.
-import { fetchCluster } from './cluster/page.ts';
-import { Exit } from './command.ts';
-import type { Command } from './command.ts';
-import { CONNECTION_OPTIONS, connectOptions, withClient } from './connection.ts';
-import type { ServerOptions } from './connection.ts';
-import { confirm } from './log.ts';
-import { JSON_OPTION, printResult } from './output.ts';
-import { fetchPage } from './page.ts';
+import { fetchCluster } from './page.ts';
+import { Exit } from '../command.ts';
+import type { Command } from '../command.ts';
+import { CONNECTION_OPTIONS, connectOptions, withClient } from '../connection.ts';
+import type { ServerOptions } from '../connection.ts';
+import { confirm } from '../log/log.ts';
+import { JSON_OPTION, printResult } from '../output/output.ts';
+import { fetchPage } from '../page.ts';
 
 interface Versions {
   readonly activeVersion: number;

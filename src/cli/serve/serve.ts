@@ -3,32 +3,32 @@
 import { fstatSync, writeSync } from 'node:fs';
 import { basename, relative, resolve } from 'node:path';
 import { isSea } from 'node:sea';
-import { environmentName, flagName, loadSettings, SettingError, SETTINGS, unknownVariables } from '../start/config.ts';
-import type { Settings } from '../start/config.ts';
-import { createLogger } from '../text/logger.ts';
-import type { LogFields, Logger } from '../text/logger.ts';
-import { IdentityError } from '../node/identity.ts';
-import { messageOf } from '../segment/damage.ts';
-import { JournalVersionError } from '../segment/raft-state/journal-format.ts';
-import { CannotLockError, DirectoryInUseError } from '../segment/lock/lock-holds.ts';
-import { startSidecar } from '../sidecar.ts';
-import type { ReadyInfo, Sidecar } from '../sidecar.ts';
-import { explainLoopbackInContainer } from '../start/container.ts';
-import { planMemory } from '../node/memory-budget.ts';
-import { controlGarbage } from '../start/garbage.ts';
-import { processMemoryLimit } from '../start/memory-limit.ts';
-import { StartError } from '../start/start-checks.ts';
-import { tuneEngine } from '../start/v8-flags.ts';
-import { parseAddress } from '../text/units.ts';
-import type { OnStandby } from '../wiring/standby/sidecar.ts';
-import { CliError, Exit } from './command.ts';
-import type { Command, CommandInput, ExitCode, OptionSpec, OptionSpecs, OptionValues } from './command.ts';
+import { environmentName, flagName, loadSettings, SettingError, SETTINGS, unknownVariables } from '../../start/config.ts';
+import type { Settings } from '../../start/config.ts';
+import { createLogger } from '../../text/logger.ts';
+import type { LogFields, Logger } from '../../text/logger.ts';
+import { IdentityError } from '../../node/identity.ts';
+import { messageOf } from '../../segment/damage.ts';
+import { JournalVersionError } from '../../segment/raft-state/journal-format.ts';
+import { CannotLockError, DirectoryInUseError } from '../../segment/lock/lock-holds.ts';
+import { startSidecar } from '../../sidecar.ts';
+import type { ReadyInfo, Sidecar } from '../../sidecar.ts';
+import { explainLoopbackInContainer } from '../../start/container.ts';
+import { planMemory } from '../../node/memory-budget.ts';
+import { controlGarbage } from '../../start/garbage.ts';
+import { processMemoryLimit } from '../../start/memory-limit.ts';
+import { StartError } from '../../start/start-checks.ts';
+import { tuneEngine } from '../../start/v8-flags.ts';
+import { parseAddress } from '../../text/units.ts';
+import type { OnStandby } from '../../wiring/standby/sidecar.ts';
+import { CliError, Exit } from '../command.ts';
+import type { Command, CommandInput, ExitCode, OptionSpec, OptionSpecs, OptionValues } from '../command.ts';
 import { drainServer } from './drain.ts';
-import { endAtOnce, leaveSignals } from './interrupt.ts';
+import { endAtOnce, leaveSignals } from '../interrupt.ts';
 import { stopWell, watchForEnd } from './life.ts';
-import { didYouMean } from '../text/nearest.ts';
+import { didYouMean } from '../../text/nearest.ts';
 import { debugToggle, type EarlyExit, superviseStartup } from './startup.ts';
-import { printJson, waitForReadersAtMost } from './stdout.ts';
+import { printJson, waitForReadersAtMost } from '../output/stdout.ts';
 
 /** Signals so close together count as one: the terminal sends Ctrl-C to npm and its child, and npm passes it on. */
 const ONE_SIGNAL_MS = 500;
@@ -91,9 +91,9 @@ async function serve({ values }: CommandInput): Promise<ExitCode> {
 
 async function check(values: OptionValues): Promise<ExitCode> {
   const { settings, logger } = configure(values);
-  const { checkStartup } = await import('./serve/check.ts');
+  const { checkStartup } = await import('./check.ts');
   await checkStartup(settings, logger).catch((error: unknown) => throwStartupError(error, settings));
-  const { printResult } = await import('./output.ts');
+  const { printResult } = await import('../output/output.ts');
   printResult(values, { valid: true }, 'The settings are valid.');
   return Exit.ok;
 }
@@ -146,7 +146,7 @@ export async function begin(values: OptionValues, exit: EarlyExit = endAtOnce): 
 async function start(settings: Settings, logger: Logger, onStandby: OnStandby): Promise<Sidecar> {
   try {
     if (settings.bucketPool === null) return await startSidecar(settings, logger, undefined, onStandby);
-    return await (await import('../pooled.ts')).startPooledSidecar(settings, logger);
+    return await (await import('../../pooled.ts')).startPooledSidecar(settings, logger);
   } catch (error) {
     throwStartupError(error, settings);
   }

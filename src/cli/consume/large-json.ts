@@ -1,8 +1,8 @@
 // Formats a record as a line of JSON, even if the text is too large for the heap. Escaping can make a value
 // up to six times as long.
 import { isUtf8 } from 'node:buffer';
-import type { LogRecord } from '../client/client.ts';
-import { formatJsonRecord } from './record-json.ts';
+import type { LogRecord } from '../../client/client.ts';
+import { formatJsonRecord } from '../record-json.ts';
 
 /**
  * Bytes converted to a string at a time. The size is a multiple of 3, so that base64 pieces can be

@@ -1,12 +1,18 @@
 // The settings of a log as options of `log create`, `log alter` and `log buffer`. Each option also accepts the
 // value that `log describe` displays.
-import type { CompressionName, LogAlteration, LogSettings } from '../client/client.ts';
-import { exactSize, parseDuration, parseDurationOrMs, parseSize, parseSizeOrBytes } from '../text/units.ts';
-import { KEY_WINDOW_MS_MAX, KEY_WINDOW_MS_MIN } from '../wire/idempotency.ts';
-import { BUDGET_BYTES_MIN } from '../wire/streams/stream.ts';
-import { durationOption, sizeOption, warnAbout } from './amounts.ts';
-import { CliError, Exit, type OptionSpecs, type OptionValues } from './command.ts';
-import { parsedOption } from './connection.ts';
+import type { CompressionName, LogAlteration, LogSettings } from '../../client/client.ts';
+import {
+  exactSize,
+  parseDuration,
+  parseDurationOrMs,
+  parseSize,
+  parseSizeOrBytes,
+} from '../../text/units.ts';
+import { KEY_WINDOW_MS_MAX, KEY_WINDOW_MS_MIN } from '../../wire/idempotency.ts';
+import { BUDGET_BYTES_MIN } from '../../wire/streams/stream.ts';
+import { durationOption, sizeOption, warnAbout } from '../amounts.ts';
+import { CliError, Exit, type OptionSpecs, type OptionValues } from '../command.ts';
+import { parsedOption } from '../connection.ts';
 
 export const BUFFER_OPTIONS: OptionSpecs = {
   budget: {

@@ -3,9 +3,9 @@
 // one. Files are written here, because process.stdout drops the rest of a short write to a file.
 import { fdatasync, fstatSync, writeSync } from 'node:fs';
 import { promisify } from 'node:util';
-import { Latch } from '../segment/gates.ts';
-import { printableLines } from '../text/printable.ts';
-import { CliError, Exit } from './command.ts';
+import { Latch } from '../../segment/gates.ts';
+import { printableLines } from '../../text/printable.ts';
+import { CliError, Exit } from '../command.ts';
 
 const STDOUT = 1;
 /** Errors of a write when the reader has left: a pipe gives EPIPE, a socket either. */

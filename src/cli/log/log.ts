@@ -1,27 +1,27 @@
 // `sidelog log …`: create, list, describe, alter, delete, undelete and trim named logs, and make buffers of them. Answers are JSON
 // lines for scripts, and sentences or tables on a terminal. `alter` and `buffer` ask before they delete anything.
-import type { Client, CompactionStatus, LogAlteration, LogDescription } from '../client/client.ts';
-import { ErrorCode, SidelogError } from '../client/client.ts';
-import type { BufferPage } from '../http/streams/stream-buffer.ts';
-import { exactDuration, exactSize, formatSize } from '../text/units.ts';
-import { CliError, Exit } from './command.ts';
-import type { Command, CommandInput, ExitCode, OptionValues } from './command.ts';
-import { compactionRows, compactionStatus, isCompacted } from './compaction/describe.ts';
-import { type ListedLog, markCompacted } from './compaction/listing.ts';
-import { CONNECTION_OPTIONS, connectOptions, withClient } from './connection.ts';
+import type { Client, CompactionStatus, LogAlteration, LogDescription } from '../../client/client.ts';
+import { ErrorCode, SidelogError } from '../../client/client.ts';
+import type { BufferPage } from '../../http/streams/stream-buffer.ts';
+import { exactDuration, exactSize, formatSize } from '../../text/units.ts';
+import { CliError, Exit } from '../command.ts';
+import type { Command, CommandInput, ExitCode, OptionValues } from '../command.ts';
+import { compactionRows, compactionStatus, isCompacted } from '../compaction/describe.ts';
+import { type ListedLog, markCompacted } from '../compaction/listing.ts';
+import { CONNECTION_OPTIONS, connectOptions, withClient } from '../connection.ts';
 import { backlogOf } from './log-backlog.ts';
 import { ALTER_OPTIONS, alteration, BUFFER_OPTIONS, bufferChanges, CREATE_OPTIONS, createSettings } from './log-options.ts';
 import { makeStream, streamSettings, withStreamFacts } from './log-stream.ts';
-import { checkName, describeNow, offsetWithin, placeOperand } from './operands.ts';
-import { counted, JSON_OPTION, printResult, wantsJson } from './output.ts';
-import { fetchPage } from './page.ts';
-import { printJson, writeStdout } from './stdout.ts';
-import { formatTable } from './terminal.ts';
-import { consumerTable, findConsumerGroups } from './topics/consumers.ts';
+import { checkName, describeNow, offsetWithin, placeOperand } from '../operands.ts';
+import { counted, JSON_OPTION, printResult, wantsJson } from '../output/output.ts';
+import { fetchPage } from '../page.ts';
+import { printJson, writeStdout } from '../output/stdout.ts';
+import { formatTable } from '../output/terminal.ts';
+import { consumerTable, findConsumerGroups } from '../topics/consumers.ts';
 import {
   foldTopics, partitionsCell, partitionTable, recordLogsOf, type TopicSummary, withPartitions,
-} from './topics/listing.ts';
-import { changeTopic, createTopic, partitionChanges } from './topics/requests.ts';
+} from '../topics/listing.ts';
+import { changeTopic, createTopic, partitionChanges } from '../topics/requests.ts';
 
 const YES_OPTION = { type: 'boolean', help: 'delete without confirmation' } as const;
 

@@ -1,19 +1,19 @@
 // `sidelog cluster …`, `members` and `keyring …`: the few things that a cluster does not do by itself.
-import { names } from '../catalog/diagnosis.ts';
-import type { MemberView } from '../wiring/gossiping.ts';
-import { KEYRING_PATH } from '../http/handler.ts';
-import type { RingReport } from '../membership/gossip.ts';
-import { clusterRemoveCommand } from './cluster/remove.ts';
-import { clusterStatusCommand } from './cluster/status.ts';
-import { fetchCluster } from './cluster/page.ts';
-import { CliError, Exit } from './command.ts';
-import type { Command, ExitCode } from './command.ts';
-import { CONNECTION_OPTIONS, connectOptions, withClient } from './connection.ts';
-import { abandonCommand } from './offline/abandon.ts';
-import { counted, JSON_OPTION, printResult } from './output.ts';
-import { fetchPage } from './page.ts';
-import { printJson, writeStdout } from './stdout.ts';
-import { formatTable } from './terminal.ts';
+import { names } from '../../catalog/diagnosis.ts';
+import type { MemberView } from '../../wiring/gossiping.ts';
+import { KEYRING_PATH } from '../../http/handler.ts';
+import type { RingReport } from '../../membership/gossip.ts';
+import { clusterRemoveCommand } from './remove.ts';
+import { clusterStatusCommand } from './status.ts';
+import { fetchCluster } from './page.ts';
+import { CliError, Exit } from '../command.ts';
+import type { Command, ExitCode } from '../command.ts';
+import { CONNECTION_OPTIONS, connectOptions, withClient } from '../connection.ts';
+import { abandonCommand } from '../offline/abandon.ts';
+import { counted, JSON_OPTION, printResult } from '../output/output.ts';
+import { fetchPage } from '../page.ts';
+import { printJson, writeStdout } from '../output/stdout.ts';
+import { formatTable } from '../output/terminal.ts';
 
 const WATCH_MS = 1_000;
 

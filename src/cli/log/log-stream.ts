@@ -1,14 +1,14 @@
 // Sets and reads a log's stream properties for `sidelog log`. The binary protocol does not support them, so
 // these requests use HTTP.
-import type { LogDescription } from '../client/client.ts';
-import { CREATE_FIELDS } from '../http/logs/log-settings.ts';
-import type { FullDescription, Wanted } from '../http/logs/log-settings.ts';
-import { SECONDS_MAX } from '../http/streams/stream-headers.ts';
-import { parseDuration, parseTime } from '../text/units.ts';
-import { CliError, Exit } from './command.ts';
-import type { OptionValues } from './command.ts';
-import { connectOptions, parsedOption } from './connection.ts';
-import { fetchPage } from './page.ts';
+import type { LogDescription } from '../../client/client.ts';
+import { CREATE_FIELDS } from '../../http/logs/log-settings.ts';
+import type { FullDescription, Wanted } from '../../http/logs/log-settings.ts';
+import { SECONDS_MAX } from '../../http/streams/stream-headers.ts';
+import { parseDuration, parseTime } from '../../text/units.ts';
+import { CliError, Exit } from '../command.ts';
+import type { OptionValues } from '../command.ts';
+import { connectOptions, parsedOption } from '../connection.ts';
+import { fetchPage } from '../page.ts';
 
 type StreamSettings = Pick<Wanted, 'contentType' | 'ttlSeconds' | 'expiresAtMs'>;
 

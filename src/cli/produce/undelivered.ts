@@ -1,12 +1,12 @@
 // Explains why records were not delivered in time, and suggests a remedy. A request that waits for a leader
 // times out without any response from the server, so this module queries the cluster status.
 import { setTimeout as sleep } from 'node:timers/promises';
-import { type Client, ErrorCode, SidelogError } from '../client/client.ts';
-import type { Status } from '../monitor/status.ts';
-import { printable } from '../text/printable.ts';
-import { fetchCluster } from './cluster/page.ts';
-import type { ServerOptions } from './connection.ts';
-import { fetchPage } from './page.ts';
+import { type Client, ErrorCode, SidelogError } from '../../client/client.ts';
+import type { Status } from '../../monitor/status.ts';
+import { printable } from '../../text/printable.ts';
+import { fetchCluster } from '../cluster/page.ts';
+import type { ServerOptions } from '../connection.ts';
+import { fetchPage } from '../page.ts';
 
 export const NO_ANSWER = '; the server did not answer; see: sidelog cluster status';
 const PING_MS = 1500;
