@@ -33,7 +33,7 @@ const FORWARDS = [
   'wiring/push/',
   'features/forwards/runner.ts',
   'features/forwards/setup.ts',
-  'features/forwards/http-sender.ts',
+  'features/forwards/http-target/http-sender.ts',
 ];
 const BUCKET = ['features/bucket/', 'features/bucket/stores/', 'wiring/bucket.ts'];
 const FEATURE_ROUTES = ['http/groups/', 'http/forwards/table.ts', 'http/openapi/', 'http/sqs/front.ts'];

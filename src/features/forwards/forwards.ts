@@ -35,7 +35,7 @@ import { Change, LetterChange } from './messages.ts';
 import { ForwardPermissions, noSuchForward } from './permissions.ts';
 import type { ForwardSettings } from './settings.ts';
 import type { LogSetup } from './setup.ts';
-import { StatusCollector } from './status-collector.ts';
+import { StatusCollector } from './status/status-collector.ts';
 import type { Forward } from './upstream.ts';
 import { waitFor } from './wait.ts';
 

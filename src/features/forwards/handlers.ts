@@ -16,7 +16,7 @@ import * as ops from './operations.ts';
 import type { LetterRequests } from './redrive/requests.ts';
 import * as rules from './redrive/state.ts';
 import type { Runner } from './runner.ts';
-import { notInSettings } from './status.ts';
+import { notInSettings } from './status/status.ts';
 
 /** The names of the changes in the server's log. */
 const EFFECTS: Record<Change, string> = {

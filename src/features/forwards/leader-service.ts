@@ -7,12 +7,12 @@ import { FORWARDS } from '../../replica/modules/forwards/forwards.ts';
 import type { ForwardRow } from '../../replica/modules/forwards/forwards.ts';
 import type { LogReplica } from '../../replica/replica.ts';
 import { ProtocolError } from '../../wire/errors.ts';
-import { BacklogAges } from './ages.ts';
+import { BacklogAges } from './status/ages.ts';
 import type { Engine } from './engine.ts';
-import { OrphanWarnings, warnOfRename } from './orphans.ts';
+import { OrphanWarnings, warnOfRename } from './status/orphans.ts';
 import { ForwardPosition } from './position.ts';
 import type { Runner, RunnerPorts } from './runner.ts';
-import { leaderStatus, type QuotingStatus } from './status.ts';
+import { leaderStatus, type QuotingStatus } from './status/status.ts';
 import type { Forward } from './upstream.ts';
 
 /** The forwards of one log, for one term. */

@@ -9,7 +9,7 @@ import type {
   ForwardStatus,
   LetterCounts,
 } from '../../wire/forwards/described-forwards.ts';
-import { NO_LETTER_STATS, type QuotingStatus } from './status.ts';
+import { NO_LETTER_STATS, type QuotingStatus } from './status/status.ts';
 
 /** `awaited`: the forward that the caller waits for; '' = none. */
 export const describeForwardsRequest = layout({ log: name, awaited: str });

@@ -9,7 +9,7 @@ import { ErrorCode, ProtocolError } from '../../wire/errors.ts';
 import type { Op } from '../../wire/ops.ts';
 import type { Identity } from '../../wire/session/ports.ts';
 import type { ForwardStatus } from '../../wire/forwards/described-forwards.ts';
-import type { QuotingStatus } from './status.ts';
+import type { QuotingStatus } from './status/status.ts';
 
 export class ForwardPermissions {
   readonly #parts: Pick<NodeService['parts'], 'policy' | 'judged'>;

@@ -12,10 +12,10 @@ import type { LogReplica } from '../../replica/replica.ts';
 import { assert } from '../../wire/assert.ts';
 import { ErrorCode, ProtocolError } from '../../wire/errors.ts';
 import { ID_SIZE, TIMEOUT_MS_DEFAULT } from '../../wire/limits.ts';
-import { dyingLetters, LOST } from './dying.ts';
-import type { LetterOwner } from './letter-format.ts';
+import { dyingLetters, LOST } from './dead-letters/dying.ts';
+import type { LetterOwner } from './dead-letters/letter-format.ts';
 import { lacksRestore, noteRestore, queuedCount } from './redrive/state.ts';
-import { uidOf } from './resume.ts';
+import { uidOf } from './sidelog-target/resume.ts';
 
 const ORIGIN_SUFFIX_SIZE = 8;
 const SENT_AND_DELETED =

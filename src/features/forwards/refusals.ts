@@ -2,7 +2,7 @@
 // certificate gets the same response as a bad record, so only the number of refusals distinguishes the two.
 import type { Rejection } from '../../replica/modules/forwards/forward-redrive.ts';
 import type { LogReplica } from '../../replica/replica.ts';
-import { PARTLY_ACCEPTED } from './letter-format.ts';
+import { PARTLY_ACCEPTED } from './dead-letters/letter-format.ts';
 import { type Failure, oneLine } from './retries.ts';
 import { REFUSALS_IN_A_ROW } from '../../wire/forwards/forward-states.ts';
 import type { ForwardSettings } from './settings.ts';

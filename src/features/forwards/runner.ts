@@ -16,8 +16,8 @@ import { Durability } from '../../wire/ops.ts';
 import type { Logs } from '../../wire/session/logs.ts';
 import { Alarm } from './alarm.ts';
 import { warnOfPossibleDoubles } from './chains.ts';
-import { DeadLetters } from './dead-letters.ts';
-import { HttpSender } from './http-sender.ts';
+import { DeadLetters } from './dead-letters/dead-letters.ts';
+import { HttpSender } from './http-target/http-sender.ts';
 import { RateLimit } from './pacing.ts';
 import { ForwardPosition } from './position.ts';
 import { LetterHold } from '../dead-letters/hold.ts';
@@ -27,13 +27,13 @@ import { lowestQueued, queuedCount } from './redrive/state.ts';
 import { RefusalRun } from './refusals.ts';
 import { Backoff, FailureLog, ForwardError } from './retries.ts';
 import type { Failure } from './retries.ts';
-import { RunAhead } from './run-ahead.ts';
+import { RunAhead } from './http-target/run-ahead.ts';
 import type { Idle, Sender, SenderParts } from './sender.ts';
 import type { ForwardSettings } from './settings.ts';
-import { SidelogSender } from './sidelog-sender.ts';
+import { SidelogSender } from './sidelog-target/sidelog-sender.ts';
 import { TargetWatch } from './sidelog-target/target-watch.ts';
 import type { Forward } from './upstream.ts';
-import { UpstreamCheck } from './upstream-check.ts';
+import { UpstreamCheck } from './sidelog-target/upstream-check.ts';
 
 /**
  * How long the response to a wait is delayed for the upstream check. A check that finishes later counts at

@@ -15,7 +15,7 @@ import { DEFAULT_SETTINGS, type Logs } from '../../wire/session/logs.ts';
 import { Alarm } from './alarm.ts';
 import { describeHead } from '../../wire/partitions.ts';
 import { changeAtLeader } from './leaders.ts';
-import { letterWriter } from './dead-letters.ts';
+import { letterWriter } from './dead-letters/dead-letters.ts';
 import { Change } from './messages.ts';
 import { AS_SOURCE } from './position.ts';
 import { pauseMs } from './retries.ts';

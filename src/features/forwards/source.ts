@@ -4,7 +4,7 @@ import { LogRecords, READ_AHEAD_SIZE, readBatches } from '../../replica/records/
 import { UnreadableError } from '../../replica/records/unpack.ts';
 import type { LogReplica } from '../../replica/replica.ts';
 import { RecordReader } from '../../wire/record.ts';
-import { SourceBatch } from './batches.ts';
+import { SourceBatch } from './sidelog-target/batches.ts';
 import type { SourceRecord } from './upstream.ts';
 
 export const TRIMMED = 'retention or a trim deleted the records before they were sent';

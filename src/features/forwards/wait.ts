@@ -4,7 +4,7 @@
 import { ErrorCode, ProtocolError } from '../../wire/errors.ts';
 import type { ForwardStatus } from '../../wire/forwards/described-forwards.ts';
 import type { ForwardWait, ForwardWaitResult } from './control.ts';
-import { LEADER_TIMEOUT_MS } from './status-collector.ts';
+import { LEADER_TIMEOUT_MS } from './status/status-collector.ts';
 
 const LOOK_EVERY_MS_MAX = 250;
 /** A poll that starts just before the timeout may still take this long. */

@@ -1,7 +1,7 @@
 // What a forward says when its surroundings change, and whether the remedies that it names work.
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
-import { notInSettings } from '../../../src/features/forwards/status.ts';
+import { notInSettings } from '../../../src/features/forwards/status/status.ts';
 import { DEFAULT_SETTINGS } from '../../../src/wire/session/logs.ts';
 import { ADMIN, Edge, Endpoint, forwardTo, Hub, numbered } from './edge.ts';
 

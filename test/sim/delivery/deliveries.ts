@@ -8,7 +8,7 @@
 //   redrive   a dead letter is not upstream after retry-dead and a wait, or a partly accepted one was sent again
 import type { LogRecord } from '../../../src/client/types.ts';
 import type { ForwardStatus } from '../../../src/wire/forwards/described-forwards.ts';
-import { PARTLY_ACCEPTED } from '../../../src/features/forwards/letter-format.ts';
+import { PARTLY_ACCEPTED } from '../../../src/features/forwards/dead-letters/letter-format.ts';
 import { splitDeadHeaders } from '../../../src/wire/dead-letter.ts';
 import { demand } from '../core/failure.ts';
 import { type Endpoint, SECRET } from './endpoint.ts';

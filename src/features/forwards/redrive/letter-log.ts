@@ -8,7 +8,7 @@ import { type Chunk, chunkOf, unreadableChunk } from '../../../replica/records/c
 import { ErrorCode, hasCode, ProtocolError } from '../../../wire/errors.ts';
 import { From } from '../../../wire/ops.ts';
 import type { LogRef, Logs, LogState } from '../../../wire/session/logs.ts';
-import { type LetterOwner, type OwnLetter, readLetter } from '../letter-format.ts';
+import { type LetterOwner, type OwnLetter, readLetter } from '../dead-letters/letter-format.ts';
 import { RecordView } from '../source.ts';
 import { closeBelow, forgetOffsets } from './state.ts';
 

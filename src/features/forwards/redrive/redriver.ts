@@ -7,9 +7,9 @@ import type { DyingLetter, Range, RedriveState } from '../../../replica/modules/
 import { stageHandoff } from '../../../serve/handoffs.ts';
 import { ErrorCode, hasCode, ProtocolError } from '../../../wire/errors.ts';
 import { Alarm } from '../alarm.ts';
-import { letterHandoff, letterWriter } from '../dead-letters.ts';
-import { DELIVERED, type Outcome } from '../http-outcome.ts';
-import { detailsOf, type OwnLetter, letterWithRecord } from '../letter-format.ts';
+import { letterHandoff, letterWriter } from '../dead-letters/dead-letters.ts';
+import { DELIVERED, type Outcome } from '../http-target/http-outcome.ts';
+import { detailsOf, type OwnLetter, letterWithRecord } from '../dead-letters/letter-format.ts';
 import { Backoff, type Failure } from '../retries.ts';
 import type { RunnerPorts } from '../runner.ts';
 import type { SenderParts } from '../sender.ts';

@@ -10,7 +10,7 @@ import type {
   ForwardDeadLetterPage,
   LetterCounts,
 } from '../../../wire/forwards/described-forwards.ts';
-import type { LetterOwner, OwnLetter } from '../letter-format.ts';
+import type { LetterOwner, OwnLetter } from '../dead-letters/letter-format.ts';
 import type { ForwardPosition } from '../position.ts';
 import { LetterLog } from './letter-log.ts';
 import { difference, has, sizeOf } from './ranges.ts';

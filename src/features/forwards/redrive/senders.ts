@@ -3,9 +3,9 @@ import { BatchBuilder } from '../../../wire/batch.ts';
 import { Reader, Writer } from '../../../wire/bytes.ts';
 import { ProtocolError } from '../../../wire/errors.ts';
 import { LETTER_ORIGIN_SUFFIX } from '../../../wire/forwards/origin.ts';
-import { DELIVERED, deliver, type Outcome, rejected, unanswered } from '../http-outcome.ts';
-import { deliveryOf } from '../http-sender.ts';
-import type { OwnLetter } from '../letter-format.ts';
+import { DELIVERED, deliver, type Outcome, rejected, unanswered } from '../http-target/http-outcome.ts';
+import { deliveryOf } from '../http-target/http-sender.ts';
+import type { OwnLetter } from '../dead-letters/letter-format.ts';
 import type { SenderParts } from '../sender.ts';
 import type { HttpUpstream, SidelogUpstream, Upstream, UpstreamCursor } from '../upstream.ts';
 

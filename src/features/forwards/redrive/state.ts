@@ -13,7 +13,7 @@ import type {
 import { NO_REDRIVE } from '../../../replica/modules/forwards/forward-redrive.ts';
 import type { ForwardRow } from '../../../replica/modules/forwards/forwards.ts';
 import { NONE } from '../../../wire/limits.ts';
-import { dyingLetters } from '../dying.ts';
+import { dyingLetters } from '../dead-letters/dying.ts';
 import { difference, has, only, sizeOf, union } from './ranges.ts';
 
 /**

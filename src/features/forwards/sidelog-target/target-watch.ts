@@ -9,7 +9,7 @@ import { FORWARDS, type ForwardRow } from '../../../replica/modules/forwards/for
 import type { LogReplica } from '../../../replica/replica.ts';
 import { exactDuration } from '../../../text/units.ts';
 import { ProtocolError } from '../../../wire/errors.ts';
-import { letterWriter } from '../dead-letters.ts';
+import { letterWriter } from '../dead-letters/dead-letters.ts';
 import type { RunnerPorts } from '../runner.ts';
 import { bufferBytesOf, type ForwardSettings } from '../settings.ts';
 

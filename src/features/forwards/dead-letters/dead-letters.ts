@@ -1,26 +1,26 @@
 // Writes dead letters for the records that a forward has given up on (its dying records), and then advances
 // the position past them.
-import type { DyingRange, ForwardRow } from '../../replica/modules/forwards/forwards.ts';
-import type { Handoff } from '../../replica/modules/handoffs.ts';
-import { READ_ONE_SIZE } from '../../replica/records/log-records.ts';
-import { UnreadableError } from '../../replica/records/unpack.ts';
-import type { LogReplica } from '../../replica/replica.ts';
-import { DeadLetterWriter, LETTERS_AT_ONCE } from '../dead-letters/writer.ts';
-import { describeHandoff, stageHandoff } from '../../serve/handoffs.ts';
-import type { NodeService } from '../../serve/service.ts';
-import { inheritedSources } from '../../serve/permissions/sources.ts';
-import type { DeadLetter } from '../../wire/dead-letter.ts';
-import { ProtocolError } from '../../wire/errors.ts';
-import type { Logs } from '../../wire/session/logs.ts';
+import type { DyingRange, ForwardRow } from '../../../replica/modules/forwards/forwards.ts';
+import type { Handoff } from '../../../replica/modules/handoffs.ts';
+import { READ_ONE_SIZE } from '../../../replica/records/log-records.ts';
+import { UnreadableError } from '../../../replica/records/unpack.ts';
+import type { LogReplica } from '../../../replica/replica.ts';
+import { DeadLetterWriter, LETTERS_AT_ONCE } from '../../dead-letters/writer.ts';
+import { describeHandoff, stageHandoff } from '../../../serve/handoffs.ts';
+import type { NodeService } from '../../../serve/service.ts';
+import { inheritedSources } from '../../../serve/permissions/sources.ts';
+import type { DeadLetter } from '../../../wire/dead-letter.ts';
+import { ProtocolError } from '../../../wire/errors.ts';
+import type { Logs } from '../../../wire/session/logs.ts';
 import { dyingLetters, LOST } from './dying.ts';
-import { deliveryOf } from './http-sender.ts';
+import { deliveryOf } from '../http-target/http-sender.ts';
 import { detailsOf, letterWithRecord } from './letter-format.ts';
-import type { ForwardPosition } from './position.ts';
-import { writerSeries } from './redrive/state.ts';
-import { ForwardError } from './retries.ts';
-import type { ForwardSettings } from './settings.ts';
-import { ForwardSource } from './source.ts';
-import type { Forward, Upstream } from './upstream.ts';
+import type { ForwardPosition } from '../position.ts';
+import { writerSeries } from '../redrive/state.ts';
+import { ForwardError } from '../retries.ts';
+import type { ForwardSettings } from '../settings.ts';
+import { ForwardSource } from '../source.ts';
+import type { Forward, Upstream } from '../upstream.ts';
 
 const LOG_LINE_EVERY_MS = 1_000;
 

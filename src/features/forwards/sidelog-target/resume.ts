@@ -1,5 +1,5 @@
 // Decides where a forward resumes, given the cursor that an upstream sidelog has stored for it. Pure.
-import type { FormerOrigin, ForwardRow } from '../../replica/modules/forwards/forwards.ts';
+import type { FormerOrigin, ForwardRow } from '../../../replica/modules/forwards/forwards.ts';
 
 /**
  * Returns the origin (the forward's name at the upstream) that was current when `offset` was appended. A

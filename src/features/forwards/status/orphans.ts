@@ -1,7 +1,7 @@
 // Logs warnings on a log's leader about orphaned positions, which are positions whose forward is not in the
 // leader's settings.
-import type { ForwardRow } from '../../replica/modules/forwards/forwards.ts';
-import type { LogReplica } from '../../replica/replica.ts';
+import type { ForwardRow } from '../../../replica/modules/forwards/forwards.ts';
+import type { LogReplica } from '../../../replica/replica.ts';
 import { remedyForOrphan } from './status.ts';
 
 export class OrphanWarnings {

@@ -1,6 +1,6 @@
 // Dying records are records that a forward has given up on, but whose dead letters are not yet known to be
 // written.
-import type { ForwardRow } from '../../replica/modules/forwards/forwards.ts';
+import type { ForwardRow } from '../../../replica/modules/forwards/forwards.ts';
 
 /** The `reason` of a range whose records are gone. */
 export const LOST = 'lost';

@@ -1,12 +1,12 @@
 // Builds the status of a forward from its committed row and the state of its runner.
-import { FORWARDS, type ForwardRow } from '../../replica/modules/forwards/forwards.ts';
-import type { LogReplica } from '../../replica/replica.ts';
-import { inheritedSources } from '../../serve/permissions/sources.ts';
-import type { ForwardState, ForwardStatus } from '../../wire/forwards/described-forwards.ts';
-import { queuedCount } from './redrive/state.ts';
-import { describeFailure, type Failure, oneLine } from './retries.ts';
-import type { Runner } from './runner.ts';
-import type { ForwardSettings } from './settings.ts';
+import { FORWARDS, type ForwardRow } from '../../../replica/modules/forwards/forwards.ts';
+import type { LogReplica } from '../../../replica/replica.ts';
+import { inheritedSources } from '../../../serve/permissions/sources.ts';
+import type { ForwardState, ForwardStatus } from '../../../wire/forwards/described-forwards.ts';
+import { queuedCount } from '../redrive/state.ts';
+import { describeFailure, type Failure, oneLine } from '../retries.ts';
+import type { Runner } from '../runner.ts';
+import type { ForwardSettings } from '../settings.ts';
 
 type Names = Pick<ForwardSettings, 'name' | 'log'> &
   Partial<Pick<ForwardSettings, 'target' | 'deadLetterLog'>>;

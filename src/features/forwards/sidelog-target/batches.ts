@@ -1,11 +1,17 @@
 // Joins batches of a forwarded log into one batch for an upstream sidelog.
-import { isWellFormed, MALFORMED, recordEnd, UnreadableError, unpack } from '../../replica/records/unpack.ts';
-import * as batch from '../../wire/batch.ts';
-import { readU32, Writer, writeU16, writeU32 } from '../../wire/bytes.ts';
-import { ProtocolError } from '../../wire/errors.ts';
-import { BATCH_HEADER_SIZE, BATCH_RECORDS_MAX } from '../../wire/limits.ts';
-import { Compression } from '../../wire/ops.ts';
-import { stamped } from '../../wire/forwards/stamps.ts';
+import {
+  isWellFormed,
+  MALFORMED,
+  recordEnd,
+  UnreadableError,
+  unpack,
+} from '../../../replica/records/unpack.ts';
+import * as batch from '../../../wire/batch.ts';
+import { readU32, Writer, writeU16, writeU32 } from '../../../wire/bytes.ts';
+import { ProtocolError } from '../../../wire/errors.ts';
+import { BATCH_HEADER_SIZE, BATCH_RECORDS_MAX } from '../../../wire/limits.ts';
+import { Compression } from '../../../wire/ops.ts';
+import { stamped } from '../../../wire/forwards/stamps.ts';
 
 /**
  * A compressed batch with at least this uncompressed size is sent unchanged. Smaller batches are joined,

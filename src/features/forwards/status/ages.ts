@@ -1,9 +1,9 @@
 // Tracks the age of the record at each forward's position. Finding the age takes a disk read, which a metrics
 // scrape must not wait for, so the result is cached and refreshed once a second while the position moves.
-import type { ForwardRow } from '../../replica/modules/forwards/forwards.ts';
-import type { LogReplica } from '../../replica/replica.ts';
-import { ProtocolError } from '../../wire/errors.ts';
-import { batchAt } from './source.ts';
+import type { ForwardRow } from '../../../replica/modules/forwards/forwards.ts';
+import type { LogReplica } from '../../../replica/replica.ts';
+import { ProtocolError } from '../../../wire/errors.ts';
+import { batchAt } from '../source.ts';
 
 /** How long a cached append time may still be used after the position has moved past its record. */
 const STALE_MS_MAX = 2_500;

@@ -1,7 +1,7 @@
 // Tracks when an upstream sidelog last confirmed that it has all records below the position. The upstream may
 // have been restored since then, so waiting for the forward triggers a new check.
-import type { DeadlineQueue } from '../../serve/tasks.ts';
-import { Alarm } from './alarm.ts';
+import type { DeadlineQueue } from '../../../serve/tasks.ts';
+import { Alarm } from '../alarm.ts';
 
 export class UpstreamCheck {
   /** When the upstream last confirmed that it has all sent records, in monotonic milliseconds. */

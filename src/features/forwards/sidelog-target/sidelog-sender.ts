@@ -4,22 +4,22 @@
 //
 // Invariant: the local position moves past given-up records before the upstream's cursor does. A cursor that
 // is ahead of the position therefore means that the records really arrived.
-import type { ForwardRow } from '../../replica/modules/forwards/forwards.ts';
-import { readBatches } from '../../replica/records/log-records.ts';
-import { UnreadableError } from '../../replica/records/unpack.ts';
-import { BATCH_SIZE_DEFAULT } from '../../wire/limits.ts';
+import type { ForwardRow } from '../../../replica/modules/forwards/forwards.ts';
+import { readBatches } from '../../../replica/records/log-records.ts';
+import { UnreadableError } from '../../../replica/records/unpack.ts';
+import { BATCH_SIZE_DEFAULT } from '../../../wire/limits.ts';
 import { joinBatches } from './batches.ts';
 import type { Joined } from './batches.ts';
-import { warnOfDoubles } from './chains.ts';
-import { LoopGuard } from './loops.ts';
+import { warnOfDoubles } from '../chains.ts';
+import { LoopGuard } from '../loops.ts';
 import { needsCheck, originAt, resume } from './resume.ts';
 import type { CheckResult, FoundCursor } from './resume.ts';
-import { ForwardError } from './retries.ts';
-import type { Idle, Sender, SenderParts } from './sender.ts';
-import type { TargetWatch } from './sidelog-target/target-watch.ts';
-import { batchAt, TRIMMED } from './source.ts';
+import { ForwardError } from '../retries.ts';
+import type { Idle, Sender, SenderParts } from '../sender.ts';
+import type { TargetWatch } from './target-watch.ts';
+import { batchAt, TRIMMED } from '../source.ts';
 import type { UpstreamCheck } from './upstream-check.ts';
-import type { SidelogUpstream, UpstreamCursor } from './upstream.ts';
+import type { SidelogUpstream, UpstreamCursor } from '../upstream.ts';
 
 /** An idle forward asks this often whether the upstream still has everything. */
 const RECHECK_EVERY_MS = 30_000;

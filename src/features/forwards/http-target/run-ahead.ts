@@ -4,8 +4,8 @@
 //
 // Invariant: only deliveries may be uncommitted. The forward waits for the commit of any change that gives up
 // a record or moves the position back.
-import { FORWARDS, type ForwardRow } from '../../replica/modules/forwards/forwards.ts';
-import type { LogReplica } from '../../replica/replica.ts';
+import { FORWARDS, type ForwardRow } from '../../../replica/modules/forwards/forwards.ts';
+import type { LogReplica } from '../../../replica/replica.ts';
 
 /**
  * The forward stops sending ahead of its committed position after this long without a commit. That limits the

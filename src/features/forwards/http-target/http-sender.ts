@@ -3,17 +3,17 @@
 // Invariants: the requests cover the records from the committed position on, in order and without gaps. Only
 // the first `parallel` requests are sent, so a crash repeats at most that many. A request that may have
 // arrived is retried with the same records, and therefore the same idempotency key, before it is ever split.
-import type { Rejection } from '../../replica/modules/forwards/forward-redrive.ts';
-import type { ForwardRow } from '../../replica/modules/forwards/forwards.ts';
-import { UnreadableError } from '../../replica/records/unpack.ts';
-import { ProtocolError } from '../../wire/errors.ts';
+import type { Rejection } from '../../../replica/modules/forwards/forward-redrive.ts';
+import type { ForwardRow } from '../../../replica/modules/forwards/forwards.ts';
+import { UnreadableError } from '../../../replica/records/unpack.ts';
+import { ProtocolError } from '../../../wire/errors.ts';
 import { deliver, type Failed, TOO_LARGE } from './http-outcome.ts';
-import { PARTLY_ACCEPTED } from './letter-format.ts';
-import { SizeLimit } from './pacing.ts';
-import { originAt, uidOf } from './resume.ts';
-import type { Idle, Sender, SenderParts } from './sender.ts';
-import { ForwardSource, TRIMMED } from './source.ts';
-import type { Delivery, HttpUpstream, SourceRecord } from './upstream.ts';
+import { PARTLY_ACCEPTED } from '../dead-letters/letter-format.ts';
+import { SizeLimit } from '../pacing.ts';
+import { originAt, uidOf } from '../sidelog-target/resume.ts';
+import type { Idle, Sender, SenderParts } from '../sender.ts';
+import { ForwardSource, TRIMMED } from '../source.ts';
+import type { Delivery, HttpUpstream, SourceRecord } from '../upstream.ts';
 
 class Request {
   readonly records: readonly SourceRecord[];

@@ -1,11 +1,11 @@
 // Defines the fields that a forward's dead letters add to the common format (wire/dead-letter.ts), and
 // recovers the original record from a dead letter.
-import type { RedriveState, Rejection } from '../../replica/modules/forwards/forward-redrive.ts';
-import type { ForwardRow } from '../../replica/modules/forwards/forwards.ts';
-import { type DeadLetter, splitDeadHeaders } from '../../wire/dead-letter.ts';
-import { isNewerThanLog, type LetterRef } from './redrive/state.ts';
-import { uidOf } from './resume.ts';
-import type { SourceRecord } from './upstream.ts';
+import type { RedriveState, Rejection } from '../../../replica/modules/forwards/forward-redrive.ts';
+import type { ForwardRow } from '../../../replica/modules/forwards/forwards.ts';
+import { type DeadLetter, splitDeadHeaders } from '../../../wire/dead-letter.ts';
+import { isNewerThanLog, type LetterRef } from '../redrive/state.ts';
+import { uidOf } from '../sidelog-target/resume.ts';
+import type { SourceRecord } from '../upstream.ts';
 
 /** The `reason` for a record whose request got a 2xx response that rejected part of the request. */
 export const PARTLY_ACCEPTED = 'partly accepted';

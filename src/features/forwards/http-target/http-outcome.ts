@@ -1,10 +1,10 @@
 // Sends one request to an HTTP endpoint and classifies the response as delivered, rejected or failed.
-import type { Rejection } from '../../replica/modules/forwards/forward-redrive.ts';
-import { PARTLY_ACCEPTED } from './letter-format.ts';
-import type { Failure } from './retries.ts';
-import { FORWARD_DEFAULTS, type ForwardSettings } from './settings.ts';
-import { type Delivery, type HttpAnswer, type HttpUpstream, UNSENDABLE } from './upstream.ts';
-import { UpstreamTimeout } from '../../outbound/timeout.ts';
+import type { Rejection } from '../../../replica/modules/forwards/forward-redrive.ts';
+import { PARTLY_ACCEPTED } from '../dead-letters/letter-format.ts';
+import type { Failure } from '../retries.ts';
+import { FORWARD_DEFAULTS, type ForwardSettings } from '../settings.ts';
+import { type Delivery, type HttpAnswer, type HttpUpstream, UNSENDABLE } from '../upstream.ts';
+import { UpstreamTimeout } from '../../../outbound/timeout.ts';
 
 export const TOO_LARGE = 413;
 const TOO_MANY_REQUESTS = 429;

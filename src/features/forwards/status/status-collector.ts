@@ -1,18 +1,18 @@
 // Collects the status of this node's configured forwards, and of positions whose forward is no longer in the
 // settings.
-import type { Place } from '../../node/directory.ts';
-import type { LogSlot } from '../../node/logs/opener.ts';
-import { FORWARD_POSITION_PREFIX, FORWARDS } from '../../replica/modules/forwards/forwards.ts';
-import { SERVER_IDENTITY } from '../../serve/permissions/policy.ts';
-import type { NodeService } from '../../serve/service.ts';
-import { ErrorCode, ProtocolError } from '../../wire/errors.ts';
-import type { Logs } from '../../wire/session/logs.ts';
-import type { Identity } from '../../wire/session/ports.ts';
-import type { ForwardService } from './leader-service.ts';
-import { describeAtLeader } from './leaders.ts';
-import type { LeaderReport } from './messages.ts';
-import type { ForwardSettings } from './settings.ts';
-import type { LogSetup } from './setup.ts';
+import type { Place } from '../../../node/directory.ts';
+import type { LogSlot } from '../../../node/logs/opener.ts';
+import { FORWARD_POSITION_PREFIX, FORWARDS } from '../../../replica/modules/forwards/forwards.ts';
+import { SERVER_IDENTITY } from '../../../serve/permissions/policy.ts';
+import type { NodeService } from '../../../serve/service.ts';
+import { ErrorCode, ProtocolError } from '../../../wire/errors.ts';
+import type { Logs } from '../../../wire/session/logs.ts';
+import type { Identity } from '../../../wire/session/ports.ts';
+import type { ForwardService } from '../leader-service.ts';
+import { describeAtLeader } from '../leaders.ts';
+import type { LeaderReport } from '../messages.ts';
+import type { ForwardSettings } from '../settings.ts';
+import type { LogSetup } from '../setup.ts';
 import { bareStatus, notInSettings, unknownStatus } from './status.ts';
 import type { Progress, QuotingStatus } from './status.ts';
 
