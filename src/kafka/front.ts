@@ -9,7 +9,7 @@ import { WorkPace } from './connection/pace.ts';
 import { PageCache } from './connection/page-cache.ts';
 import type { CoordinatorService } from './coordinator/service.ts';
 import { Deliveries } from './groups/deliveries.ts';
-import { Members } from './groups/members.ts';
+import { Members } from './leases/members.ts';
 import { PositionIndex } from './groups/position-index.ts';
 import { StampedCommits } from './groups/stamped-commits.ts';
 import { addKafkaHandlers } from './leader/handlers.ts';

@@ -5,7 +5,7 @@ const APPEND = 'src/kafka/leader/append.ts';
 const SEQUENCES = 'src/kafka/leader/sequences.ts';
 const LANES = 'src/kafka/connection/lanes.ts';
 const READ_AHEAD = 'src/kafka/connection/read-ahead.ts';
-const LEASES = 'src/kafka/leader/leases.ts';
+const LEASES = 'src/kafka/leases/leases.ts';
 const STAMPS = 'src/kafka/leader/stamps.ts';
 const GROUP = 'src/kafka/coordinator/group.ts';
 
@@ -86,7 +86,7 @@ export const kafkaBugs: readonly Patch[] = [
     replace: "const isUnmoved = MUT('kafka-renewal-ignores-position') ||",
   },
   {
-    file: 'src/kafka/groups/member.ts',
+    file: 'src/kafka/leases/member.ts',
     find: 'owned.has(log) &&',
     replace: "owned.has(log) && !MUT('kafka-stale-offset-kept') &&",
   },
@@ -132,7 +132,7 @@ export const kafkaBugs: readonly Patch[] = [
     replace: `if (isHeld === 1 && !MUT('kafka-position-read-under-lease'))`,
   },
   {
-    file: 'src/kafka/groups/leased-join.ts',
+    file: 'src/kafka/leases/leased-join.ts',
     find: `if ([...owned].some(`,
     replace: `if (!MUT('kafka-lease-ends-before-commit') && [...owned].some(`,
   },

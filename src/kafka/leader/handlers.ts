@@ -11,7 +11,7 @@ import type { ResponseOf } from '../../wire/operation.ts';
 import { CoordinatorService } from '../coordinator/service.ts';
 import { randomId } from '../random-id.ts';
 import { appendBatches } from './append.ts';
-import { LeaseTable } from './leases.ts';
+import { LeaseTable } from '../leases/leases.ts';
 import {
   type AppendRequest,
   COORDINATOR_VERSION,

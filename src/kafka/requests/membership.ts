@@ -23,7 +23,7 @@ import {
   requirePlainConsumer,
   usesLeases,
   waitForLeases,
-} from '../groups/leased-join.ts';
+} from '../leases/leased-join.ts';
 import { positionNameOf } from '../groups/names.ts';
 import { KafkaCode, KafkaError, KafkaRefusal } from '../protocol/errors.ts';
 import {

@@ -3,7 +3,7 @@ import { ErrorCode, hasCode } from '../../wire/errors.ts';
 import { NONE } from '../../wire/limits.ts';
 import type { KafkaCaller } from '../connection/caller.ts';
 import { hasCoordinator } from '../groups/coordinator-calls.ts';
-import { requireLeasedMember, usesLeases } from '../groups/leased-join.ts';
+import { requireLeasedMember, usesLeases } from '../leases/leased-join.ts';
 import { positionNameOf } from '../groups/names.ts';
 import { NON_MEMBER, type OffsetCommit } from '../groups/stamped-commits.ts';
 import { NO_CLAIM } from '../groups/subscription.ts';

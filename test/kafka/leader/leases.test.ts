@@ -1,7 +1,7 @@
 // The rules of a leader's lease table. A new table stands for an election.
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
-import { LeaseTable } from '../../../src/kafka/leader/leases.ts';
+import { LeaseTable } from '../../../src/kafka/leases/leases.ts';
 import type { LeaseClaim } from '../../../src/kafka/leader/operations.ts';
 import { POSITIONS_MAX } from '../../../src/wire/limits.ts';
 

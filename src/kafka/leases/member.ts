@@ -7,7 +7,7 @@ import type { NodeService } from '../../serve/service.ts';
 import type { ProtocolError } from '../../wire/errors.ts';
 import type { Logs } from '../../wire/session/logs.ts';
 import { randomId } from '../random-id.ts';
-import { type Claimant, LogSubscription } from './subscription.ts';
+import { type Claimant, LogSubscription } from '../groups/subscription.ts';
 
 /** Generations are positive int32 values. */
 const GENERATION_END = 2 ** 30;

@@ -3,7 +3,7 @@ import { SERVER_IDENTITY } from '../../serve/permissions/policy.ts';
 import type { NodeService } from '../../serve/service.ts';
 import { KafkaCode, KafkaError, KafkaRefusal } from '../protocol/errors.ts';
 import { GroupMember } from './member.ts';
-import type { Claimant } from './subscription.ts';
+import type { Claimant } from '../groups/subscription.ts';
 
 const SWEEP_EVERY_MS = 1_000;
 /** After a shutdown, a member has a third of its session timeout to reconnect, but at most this long. */

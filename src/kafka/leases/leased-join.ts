@@ -4,10 +4,10 @@ import { ErrorCode, hasCode } from '../../wire/errors.ts';
 import { isNameText } from '../../wire/layout.ts';
 import type { KafkaCaller } from '../connection/caller.ts';
 import { KafkaCode, KafkaError, KafkaRefusal } from '../protocol/errors.ts';
-import { decodeSubscription, needsOwnAssignor } from './consumer-protocol.ts';
-import { confirmCoordinator, hasCoordinator, REFUSAL_DELAY_MS } from './coordinator-calls.ts';
+import { decodeSubscription, needsOwnAssignor } from '../groups/consumer-protocol.ts';
+import { confirmCoordinator, hasCoordinator, REFUSAL_DELAY_MS } from '../groups/coordinator-calls.ts';
 import type { GroupMember } from './member.ts';
-import { positionNameOf } from './names.ts';
+import { positionNameOf } from '../groups/names.ts';
 
 /** A request waits this long for the leaders of the member's logs, so that one of them cannot delay the others. */
 const LEASE_WAIT_MS = 500;
