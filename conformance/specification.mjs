@@ -4,8 +4,8 @@ import { join } from 'node:path';
 
 export function readSpecification(root = '.') {
   const docs = join(root, 'docs');
-  const extensions = readdirSync(docs).filter((name) => /^protocol-.+\.md$/.test(name));
-  return ['protocol.md', ...extensions.sort()]
+  const extensions = readdirSync(join(docs, 'protocol')).filter((name) => name.endsWith('.md'));
+  return ['protocol.md', ...extensions.sort().map((name) => join('protocol', name))]
     .map((name) => readFileSync(join(docs, name), 'utf8'))
     .join('\n');
 }

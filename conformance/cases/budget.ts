@@ -1,4 +1,4 @@
-// docs/protocol-budget.md: SET_BUDGET and DESCRIBE_BUDGET.
+// docs/protocol/budget.md: SET_BUDGET and DESCRIBE_BUDGET.
 import { area } from '../engine/case.ts';
 import type { Context } from '../engine/context.ts';
 import type { Client } from '../net/client.ts';

@@ -1,4 +1,4 @@
-// docs/protocol-idempotency.md: APPEND_ONCE and SET_KEY_WINDOW.
+// docs/protocol/idempotency.md: APPEND_ONCE and SET_KEY_WINDOW.
 import { createHash } from 'node:crypto';
 import { setTimeout as delay } from 'node:timers/promises';
 import { area } from '../engine/case.ts';

@@ -1,4 +1,4 @@
-// docs/protocol-origin.md: APPEND_ORIGIN.
+// docs/protocol/origin.md: APPEND_ORIGIN.
 import { area } from '../engine/case.ts';
 import type { Context } from '../engine/context.ts';
 import type { Client } from '../net/client.ts';

@@ -1,4 +1,4 @@
-// The parts that the layouts of docs/protocol-jobs.md share. A type that ends in `?` is `opt`.
+// The parts that the layouts of docs/protocol/jobs.md share. A type that ends in `?` is `opt`.
 
 export const CHANGE_FIELDS = [
   ['lease_ms', 'u32?'],
@@ -73,7 +73,7 @@ export const COMPLETION_FIELDS = [
   ['result', 'bytes'],
 ] as const;
 
-/** The elements of the two TLVs that docs/protocol-groups.md defines for fair groups. */
+/** The elements of the two TLVs that docs/protocol/groups.md defines for fair groups. */
 export const FAIRNESS_FIELDS = [
   ['fair', 'u8'],
   ['max_held_per_key', 'u32'],

@@ -1,4 +1,4 @@
-// The parts that the layouts of docs/protocol-jobs.md share.
+// The parts that the layouts of docs/protocol/jobs.md share.
 import { JOB_FIELDS } from './job-layouts.ts';
 
 export const SEARCH_FIELDS = [

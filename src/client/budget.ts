@@ -1,4 +1,4 @@
-// A log's budget and drop-read setting (docs/protocol-budget.md).
+// A log's budget and drop-read setting (docs/protocol/budget.md).
 import { type BudgetDescription, DropRead } from '../wire/budget.ts';
 import { ErrorCode, hasCode } from '../wire/errors.ts';
 import { NONE } from '../wire/limits.ts';

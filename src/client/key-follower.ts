@@ -1,4 +1,4 @@
-// Follows one key with repeated waiting FETCH_KEY requests (docs/protocol-keys.md).
+// Follows one key with repeated waiting FETCH_KEY requests (docs/protocol/keys.md).
 //
 // Invariant: each request starts where the previous response ended and names the same log uid, so a record is
 // never skipped or repeated.

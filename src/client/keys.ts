@@ -1,4 +1,4 @@
-// Reads by key and conditional appends (docs/protocol-keys.md).
+// Reads by key and conditional appends (docs/protocol/keys.md).
 import { randomBytes } from 'node:crypto';
 import { ErrorCode, FieldError, hasCode, ProtocolError } from '../wire/errors.ts';
 import * as wire from '../wire/keys.ts';

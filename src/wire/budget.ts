@@ -1,4 +1,4 @@
-// A log's budget and drop-read setting (docs/protocol-budget.md).
+// A log's budget and drop-read setting (docs/protocol/budget.md).
 import {
   answer,
   checked,

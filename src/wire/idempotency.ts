@@ -1,4 +1,4 @@
-// Idempotency keys (docs/protocol-idempotency.md). A log remembers the key of an append for a limited time,
+// Idempotency keys (docs/protocol/idempotency.md). A log remembers the key of an append for a limited time,
 // so a repeated request stores nothing and gets the original response.
 import { createHash } from 'node:crypto';
 import { ErrorCode, ProtocolError } from './errors.ts';

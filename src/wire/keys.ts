@@ -1,4 +1,4 @@
-// Reads by key and conditional appends (docs/protocol-keys.md). Both need a log that has a key index.
+// Reads by key and conditional appends (docs/protocol/keys.md). Both need a log that has a key index.
 import type { Field, Values } from './layout.ts';
 import {
   answer,

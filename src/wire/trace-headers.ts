@@ -1,5 +1,5 @@
 // Trace headers do not count in the fingerprint of an idempotency key, because each repeat of a request has
-// its own trace. The Python and Go libraries compute the same bytes (docs/protocol-clients.md).
+// its own trace. The Python and Go libraries compute the same bytes (docs/protocol/clients.md).
 import { batchCompression } from './batch.ts';
 import { Writer } from './bytes.ts';
 import { BATCH_HEADER_SIZE } from './limits.ts';

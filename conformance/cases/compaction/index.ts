@@ -1,4 +1,4 @@
-// The cases of docs/protocol-compaction.md, and of the section on compacted logs in docs/protocol-keys.md.
+// The cases of docs/protocol/compaction.md, and of the section on compacted logs in docs/protocol/keys.md.
 import { byKeyCases } from './by-key.ts';
 import { failureCases } from './failures.ts';
 import { passCases } from './passes.ts';

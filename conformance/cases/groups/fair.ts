@@ -1,4 +1,4 @@
-// docs/protocol-groups.md: fair groups, the concurrency limit per key, and lane statistics.
+// docs/protocol/groups.md: fair groups, the concurrency limit per key, and lane statistics.
 import { area } from '../../engine/case.ts';
 import type { Context } from '../../engine/context.ts';
 import type { Client } from '../../net/client.ts';

@@ -1,4 +1,4 @@
-// The cases for docs/protocol-groups.md.
+// The cases for docs/protocol/groups.md.
 import { attemptCases } from './attempts.ts';
 import { claimCases } from './claims.ts';
 import { deadLetterCases } from './dead-letters.ts';

@@ -1,4 +1,4 @@
-// docs/protocol-jobs.md: CHANGE_JOB, DISCARD_DEAD and PURGE_GROUP.
+// docs/protocol/jobs.md: CHANGE_JOB, DISCARD_DEAD and PURGE_GROUP.
 import { area } from '../../engine/case.ts';
 import { CLAIM_FLAGS, JOB_ACTION, SETTLE_ACTION } from '../../wire/names.ts';
 import { committedEnd } from '../help.ts';

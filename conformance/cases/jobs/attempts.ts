@@ -1,4 +1,4 @@
-// docs/protocol-jobs.md: the TLV `completion` of feature bit 11.
+// docs/protocol/jobs.md: the TLV `completion` of feature bit 11.
 import { area } from '../../engine/case.ts';
 import { ALL_FEATURE_BITS, FEATURE_BITS } from '../../wire/layouts.ts';
 import { expectTime, serverClock } from '../observe.ts';

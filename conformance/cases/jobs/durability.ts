@@ -1,4 +1,4 @@
-// docs/protocol-jobs.md: what survives a crash and a leader change.
+// docs/protocol/jobs.md: what survives a crash and a leader change.
 import { area } from '../../engine/case.ts';
 import type { Context } from '../../engine/context.ts';
 import { clusterCase } from '../nodes.ts';

@@ -1,4 +1,4 @@
-// The cases of docs/protocol-jobs.md.
+// The cases of docs/protocol/jobs.md.
 import { actionCases } from './actions.ts';
 import { completionCases } from './attempts.ts';
 import { jobDurabilityCases } from './durability.ts';

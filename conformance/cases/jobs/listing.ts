@@ -1,4 +1,4 @@
-// docs/protocol-jobs.md: LIST_JOBS and DESCRIBE_JOB.
+// docs/protocol/jobs.md: LIST_JOBS and DESCRIBE_JOB.
 import { area } from '../../engine/case.ts';
 import { str, tlv } from '../../wire/codec.ts';
 import { NONE } from '../../wire/layouts.ts';

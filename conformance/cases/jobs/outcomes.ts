@@ -1,4 +1,4 @@
-// docs/protocol-jobs.md: JOB_STATUS.
+// docs/protocol/jobs.md: JOB_STATUS.
 import { area } from '../../engine/case.ts';
 import { NONE } from '../../wire/layouts.ts';
 import { JOB_ACTION, JOB_OUTCOME, JOB_STATE } from '../../wire/names.ts';

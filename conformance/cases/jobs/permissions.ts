@@ -1,4 +1,4 @@
-// docs/protocol-jobs.md: who may send each request, and who may see errors and results.
+// docs/protocol/jobs.md: who may send each request, and who may see errors and results.
 import { area } from '../../engine/case.ts';
 import { JOB_ACTION, JOB_STATE, RESULT_KIND } from '../../wire/names.ts';
 import { asRole } from '../featured.ts';

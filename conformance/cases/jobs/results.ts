@@ -1,4 +1,4 @@
-// docs/protocol-jobs.md: COMPLETE, results and the results log.
+// docs/protocol/jobs.md: COMPLETE, results and the results log.
 import { area } from '../../engine/case.ts';
 import type { Client } from '../../net/client.ts';
 import { u16, u32 } from '../../wire/codec.ts';

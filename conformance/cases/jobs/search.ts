@@ -1,4 +1,4 @@
-// docs/protocol-jobs.md: FIND_JOBS, SUMMARIZE_JOBS and CHANGE_JOBS.
+// docs/protocol/jobs.md: FIND_JOBS, SUMMARIZE_JOBS and CHANGE_JOBS.
 import { area } from '../../engine/case.ts';
 import type { Context } from '../../engine/context.ts';
 import { buildBatch } from '../../wire/batch.ts';

@@ -1,4 +1,4 @@
-// docs/protocol-keys.md: APPEND_IF and its retries.
+// docs/protocol/keys.md: APPEND_IF and its retries.
 import { area } from '../../engine/case.ts';
 import { buildBatch } from '../../wire/batch.ts';
 import { FEATURE_BITS, U64_MAX } from '../../wire/layouts.ts';

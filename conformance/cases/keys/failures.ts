@@ -1,4 +1,4 @@
-// docs/protocol-keys.md: keys across crashes, disk damage, leader changes and partitions.
+// docs/protocol/keys.md: keys across crashes, disk damage, leader changes and partitions.
 import { area } from '../../engine/case.ts';
 import type { Context } from '../../engine/context.ts';
 import type { Client } from '../../net/client.ts';

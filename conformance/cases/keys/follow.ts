@@ -1,4 +1,4 @@
-// docs/protocol-keys.md: a FETCH_KEY that waits.
+// docs/protocol/keys.md: a FETCH_KEY that waits.
 import { area } from '../../engine/case.ts';
 import type { Context } from '../../engine/context.ts';
 import type { Client } from '../../net/client.ts';

@@ -1,4 +1,4 @@
-// The cases of docs/protocol-keys.md.
+// The cases of docs/protocol/keys.md.
 import { conditionCases } from './conditions.ts';
 import { failureCases } from './failures.ts';
 import { followKeyCases } from './follow.ts';

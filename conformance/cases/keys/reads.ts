@@ -1,4 +1,4 @@
-// docs/protocol-keys.md: FETCH_KEY.
+// docs/protocol/keys.md: FETCH_KEY.
 import { area } from '../../engine/case.ts';
 import { demandError } from '../../net/client.ts';
 import { buildBatch, encodeRecord, type RecordInput } from '../../wire/batch.ts';

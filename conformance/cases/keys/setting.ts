@@ -1,4 +1,4 @@
-// docs/protocol-keys.md: enabling and describing a key index, and which records it covers.
+// docs/protocol/keys.md: enabling and describing a key index, and which records it covers.
 import { area } from '../../engine/case.ts';
 import { buildBatch, encodeRecord } from '../../wire/batch.ts';
 import { READ_FLAGS } from '../../wire/names.ts';

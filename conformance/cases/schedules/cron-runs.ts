@@ -1,4 +1,4 @@
-// docs/protocol-schedules.md: the runs of crons.
+// docs/protocol/schedules.md: the runs of crons.
 import { area } from '../../engine/case.ts';
 import type { Context } from '../../engine/context.ts';
 import { encodeRecord } from '../../wire/batch.ts';

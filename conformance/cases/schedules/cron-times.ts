@@ -1,4 +1,4 @@
-// docs/protocol-schedules.md: the due times of crons, as `next_due` reveals them.
+// docs/protocol/schedules.md: the due times of crons, as `next_due` reveals them.
 import { area } from '../../engine/case.ts';
 import type { Context } from '../../engine/context.ts';
 import { CLOCK_SLACK_MS, expectFields, expectTime, serverClock } from '../observe.ts';

@@ -1,4 +1,4 @@
-// docs/protocol-schedules.md: what survives a crash and a leader change.
+// docs/protocol/schedules.md: what survives a crash and a leader change.
 import { area } from '../../engine/case.ts';
 import type { Context } from '../../engine/context.ts';
 import { buildBatch, encodeRecord } from '../../wire/batch.ts';

@@ -1,4 +1,4 @@
-// docs/protocol-schedules.md: records and runs that are due while their log has reached its budget.
+// docs/protocol/schedules.md: records and runs that are due while their log has reached its budget.
 import { randomBytes } from 'node:crypto';
 import { area } from '../../engine/case.ts';
 import type { Client } from '../../net/client.ts';

@@ -1,4 +1,4 @@
-// docs/protocol-schedules.md: DESCRIBE_SCHEDULED, CANCEL_SCHEDULED_KEY, and the flags of feature bit 8.
+// docs/protocol/schedules.md: DESCRIBE_SCHEDULED, CANCEL_SCHEDULED_KEY, and the flags of feature bit 8.
 import { area } from '../../engine/case.ts';
 import { produce } from '../help.ts';
 import { beforeTimer, poll } from '../observe.ts';

@@ -1,4 +1,4 @@
-// The cases of docs/protocol-schedules.md.
+// The cases of docs/protocol/schedules.md.
 import { cronDefinitionCases } from './cron-definitions.ts';
 import { cronRunCases } from './cron-runs.ts';
 import { cronTimeCases } from './cron-times.ts';

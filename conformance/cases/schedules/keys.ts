@@ -1,4 +1,4 @@
-// docs/protocol-schedules.md: the idempotency keys of SCHEDULE.
+// docs/protocol/schedules.md: the idempotency keys of SCHEDULE.
 import { area } from '../../engine/case.ts';
 import { batchOf, buildBatch, type RecordInput } from '../../wire/batch.ts';
 import { featured } from '../featured.ts';

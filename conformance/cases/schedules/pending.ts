@@ -1,4 +1,4 @@
-// docs/protocol-schedules.md: listing, canceling and running pending records.
+// docs/protocol/schedules.md: listing, canceling and running pending records.
 import { area } from '../../engine/case.ts';
 import type { Context } from '../../engine/context.ts';
 import { buildBatch, encodeRecord, type RecordInput } from '../../wire/batch.ts';

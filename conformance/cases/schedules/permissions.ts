@@ -1,4 +1,4 @@
-// docs/protocol-schedules.md: who may send each request, and whose records it may change.
+// docs/protocol/schedules.md: who may send each request, and whose records it may change.
 import { area } from '../../engine/case.ts';
 import { asRole } from '../featured.ts';
 import { ANY_ROLE, expectPermitted } from '../permitted.ts';

@@ -1,4 +1,4 @@
-// docs/protocol-schedules.md: accepting scheduled records, and appending them.
+// docs/protocol/schedules.md: accepting scheduled records, and appending them.
 import { area } from '../../engine/case.ts';
 import {
   BATCH_HEADER_SIZE,

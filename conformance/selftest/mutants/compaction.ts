@@ -1,4 +1,4 @@
-// The server mutants for docs/protocol-compaction.md.
+// The server mutants for docs/protocol/compaction.md.
 import type { Fault } from '../server-mutants.ts';
 import { mutantsIn } from './marked.ts';
 

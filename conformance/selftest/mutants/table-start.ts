@@ -1,4 +1,4 @@
-// The server mutants for the section on the table start in docs/protocol-compaction.md.
+// The server mutants for the section on the table start in docs/protocol/compaction.md.
 import type { Fault } from '../server-mutants.ts';
 import { type Mutant, mutantsIn } from './marked.ts';
 

@@ -1,4 +1,4 @@
-// The setting `compact`, and the status of a compacted log (docs/protocol-compaction.md).
+// The setting `compact`, and the status of a compacted log (docs/protocol/compaction.md).
 import { ErrorCode, hasCode, ProtocolError } from '../../wire/errors.ts';
 import { DESCRIBE_COMPACTION, ENABLE_COMPACTION } from '../../wire/operations/compaction.ts';
 import { describeBudget } from '../budget.ts';

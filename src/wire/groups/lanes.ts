@@ -1,4 +1,4 @@
-// The fairness settings and lane statistics of a group in INSPECT_GROUPS (docs/protocol-groups.md#fair-groups). A lane is
+// The fairness settings and lane statistics of a group in INSPECT_GROUPS (docs/protocol/groups.md#fair-groups). A lane is
 // the set of a group's unfinished jobs that have the same key.
 import { isUtf8 } from 'node:buffer';
 import type { Codec } from '../bytes.ts';

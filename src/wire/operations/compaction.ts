@@ -1,4 +1,4 @@
-// The ops of compacted logs (docs/protocol-compaction.md).
+// The ops of compacted logs (docs/protocol/compaction.md).
 import { FEATURE } from '../features.ts';
 import { answer, layout, listOf, name, str, tlv, u8, u32, u64, type Values } from '../layout.ts';
 import { logUidTlv } from '../messages.ts';

@@ -1,4 +1,4 @@
-// The messages about crons (docs/protocol-schedules.md). A cron appends a record to its log on a schedule.
+// The messages about crons (docs/protocol/schedules.md). A cron appends a record to its log on a schedule.
 import type { Values } from '../layout.ts';
 import {
   answer,

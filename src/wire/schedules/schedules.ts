@@ -1,4 +1,4 @@
-// Scheduled records (docs/protocol-schedules.md): a record is accepted now and appended to its log when it is
+// Scheduled records (docs/protocol/schedules.md): a record is accepted now and appended to its log when it is
 // due.
 import {
   answer,

@@ -1,4 +1,4 @@
-// The server's side of a queue: its jobs, and a journal log with the rules of docs/protocol-keys.md.
+// The server's side of a queue: its jobs, and a journal log with the rules of docs/protocol/keys.md.
 import { ErrorCode, ProtocolError } from '../../../src/wire/errors.ts';
 
 export class Server {

@@ -1,4 +1,4 @@
-// The server mutants for docs/protocol-groups.md.
+// The server mutants for docs/protocol/groups.md.
 import { deadLetterMutants } from './dead-letters.ts';
 import { deliveryMutants } from './delivery.ts';
 import { fairMutants } from './fair.ts';

@@ -1,4 +1,4 @@
-// The server mutants for docs/protocol-jobs.md.
+// The server mutants for docs/protocol/jobs.md.
 import { actionMutants } from './actions.ts';
 import { outcomeMutants } from './outcomes.ts';
 import { searchMutants } from './search.ts';

@@ -1,4 +1,4 @@
-// The server mutants for docs/protocol-schedules.md.
+// The server mutants for docs/protocol/schedules.md.
 import { cronMutants } from './crons.ts';
 import { keyMutants } from './keys.ts';
 import { recordMutants } from './records.ts';

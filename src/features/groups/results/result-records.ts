@@ -1,4 +1,4 @@
-// The records of a results log (docs/protocol-jobs.md): builds them, and selects the one that counts.
+// The records of a results log (docs/protocol/jobs.md): builds them, and selects the one that counts.
 import type { PendingVoid } from '../../../replica/modules/groups/result-voids.ts';
 import { contentOf } from '../../../wire/groups/groups.ts';
 import { type JobResult, missingResult, NO_RESULT, ResultKind } from '../../../wire/groups/job-outcomes.ts';

@@ -1,4 +1,4 @@
-// The wire format for finding jobs and for changing the jobs that were found (docs/protocol-jobs.md).
+// The wire format for finding jobs and for changing the jobs that were found (docs/protocol/jobs.md).
 import { optional } from '../group-settings.ts';
 import { ERROR_SIZE_MAX } from '../groups.ts';
 import { JOBS_LISTED_MAX, JobAction, JobState, jobFields } from '../jobs.ts';
