@@ -11,7 +11,7 @@ import { join } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
 import { buildSync } from 'esbuild';
 import { startNode } from './support/nodes.mjs';
-import { here, PRODUCE, product, residentMiB } from './processes.mjs';
+import { here, PRODUCE, product, residentMiB } from './support/processes.mjs';
 import { begin, inTurns, report, rounded } from './support/rounds.mjs';
 
 const { connect } = createRequire(import.meta.url)(product);

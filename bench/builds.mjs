@@ -12,7 +12,7 @@ import { buildRelease, RELEASES } from '../test/releases/builds.mjs';
 import { FOOTPRINT_CASES } from './support/builds/footprint.mjs';
 import { LOG_CASES } from './support/builds/logs.mjs';
 import { REQUEST_CASES } from './support/builds/requests.mjs';
-import { median, Processes, product } from './processes.mjs';
+import { median, Processes, product } from './support/processes.mjs';
 import { inTurns, rounded } from './support/rounds.mjs';
 
 /**

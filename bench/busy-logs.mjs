@@ -8,7 +8,7 @@
 // --seconds, which by default includes a checkpoint. Every other turn lasts --short-seconds.
 import { join, resolve } from 'node:path';
 import { buildRelease, RELEASES } from '../test/releases/builds.mjs';
-import { median, product } from './processes.mjs';
+import { median, product } from './support/processes.mjs';
 import { jetStreamSide, redisSide, sidelogSide } from './support/busy-logs/sides.mjs';
 import { runWriters } from './support/busy-logs/writers.mjs';
 import { begin, inTurns, report, rounded } from './support/rounds.mjs';

@@ -15,7 +15,7 @@ import { setTimeout as delay } from 'node:timers/promises';
 import { readOptions } from '../test/support/run-options.mjs';
 import { Cluster } from './support/nodes.mjs';
 import { cutPath, hungDisk, overloadedHost } from './support/partial-failures.mjs';
-import { here, median, PRODUCE, Processes, product } from './processes.mjs';
+import { here, median, PRODUCE, Processes, product } from './support/processes.mjs';
 
 const CASES = [...Object.keys(PRODUCE), 'C1', 'E1', 'failover', 'restart', 'stalls', 'wiped', 'idle', 'hung', 'cut', 'overload'];
 const values = readOptions({
@@ -52,7 +52,7 @@ for (const name of wanted.filter((one) => one in others)) await others[name]();
 process.exit(0);
 
 async function produceCase(name, shape) {
-  const bare = (...args) => processes.serve([join(here, 'bare.mjs'), ...args]);
+  const bare = (...args) => processes.serve([join(here, 'support', 'bare.mjs'), ...args]);
   const followers = [await bare('follow', processes.folder('f1')), await bare('follow', processes.folder('f2'))];
   const leader = await bare('produce', processes.folder('f0'), ...followers.map(({ port }) => String(port)));
   const samples = { sidelog: [], bare: [] };

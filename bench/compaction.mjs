@@ -7,7 +7,7 @@ import { readdirSync, statSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import { join } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
-import { cpuMicroseconds, product, residentMiB } from './processes.mjs';
+import { cpuMicroseconds, product, residentMiB } from './support/processes.mjs';
 import { LatestMessages } from './support/compaction/jetstream.mjs';
 import { readTable } from './support/compaction/minimal-sidelog.mjs';
 import { forEachConcurrently, VALUE } from './support/keys/data.mjs';

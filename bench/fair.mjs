@@ -8,7 +8,7 @@ import { execFile } from 'node:child_process';
 import { createRequire } from 'node:module';
 import { setTimeout as delay } from 'node:timers/promises';
 import { promisify } from 'node:util';
-import { cpuMicroseconds, product, residentMiB } from './processes.mjs';
+import { cpuMicroseconds, product, residentMiB } from './support/processes.mjs';
 import { nodeClient } from './support/apps/install.mjs';
 import { startNode } from './support/nodes.mjs';
 import { begin, inTurns, report, rounded } from './support/rounds.mjs';

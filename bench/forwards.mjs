@@ -7,7 +7,7 @@ import { createRequire } from 'node:module';
 import { join } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
 import { startNode } from './support/nodes.mjs';
-import { cpuMicroseconds, here, PRODUCE, product, residentMiB } from './processes.mjs';
+import { cpuMicroseconds, here, PRODUCE, product, residentMiB } from './support/processes.mjs';
 import { begin, inTurns, report, rounded } from './support/rounds.mjs';
 
 const { connect } = createRequire(import.meta.url)(product);
@@ -116,7 +116,7 @@ async function httpCase() {
     const load = { port: edge.port, request, connections: 64, runMs: PATIENCE_MS, answersMax: requests };
     const start = await count();
     const before = await endOf(edge, log);
-    const { answers, ms } = await whileStopped(sink, () => processes.client('support/http-load.mjs', load));
+    const { answers, ms } = await whileStopped(sink, () => processes.client('http-load.mjs', load));
     // Requests that were under way when the client ended count too.
     const end = start + (await endOf(edge, log)) - before;
     const rps = await drainRate(count, start, end);

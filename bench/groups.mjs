@@ -5,7 +5,7 @@
 //   node bench/groups.mjs --redis PATH --nats PATH [--case one,three,cost]
 import { createRequire } from 'node:module';
 import { startNode } from './support/nodes.mjs';
-import { cpuMicroseconds, PRODUCE, product } from './processes.mjs';
+import { cpuMicroseconds, PRODUCE, product } from './support/processes.mjs';
 import { begin, inTurns, report, warmUp } from './support/rounds.mjs';
 import { clusters, singleNodes } from './support/systems.mjs';
 
@@ -27,7 +27,7 @@ async function compare(layout, start) {
   const run = async (system, options) => {
     const { kind, task = options.task } = system;
     const where = { kind, ports: await system.ports() };
-    const sample = await processes.client('support/queues/client.mjs', {
+    const sample = await processes.client('queues/client.mjs', {
       ...where,
       jobs,
       runMs,
@@ -67,7 +67,7 @@ async function costCase() {
   const results = await inTurns(sides, { rounds, warmRounds }, async ({ log }) => {
     const options = { kind: 'sidelog', ports: [node.port], log, group: 'g', limit: 1, jobs, runMs: HOUR_MS };
     const before = cpuMicroseconds(node);
-    const { done } = await processes.client('support/queues/client.mjs', { ...options, task: 'drain' });
+    const { done } = await processes.client('queues/client.mjs', { ...options, task: 'drain' });
     return { cpuUs: (cpuMicroseconds(node) - before) / done };
   });
   report("cost: the server's processor time for one claim and its settlement", results, 'cpuUs', 'µs');

@@ -7,7 +7,7 @@ import { execFileSync, spawn } from 'node:child_process';
 import { join } from 'node:path';
 import { createInterface } from 'node:readline';
 import { startBroker } from '../test/external/kafka/broker.mjs';
-import { here } from './processes.mjs';
+import { here } from './support/processes.mjs';
 import { Cluster, startNode } from './support/nodes.mjs';
 import { begin, inTurns, report } from './support/rounds.mjs';
 

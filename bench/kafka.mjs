@@ -9,7 +9,7 @@ import { once } from 'node:events';
 import { join } from 'node:path';
 import { createInterface } from 'node:readline';
 import { startBroker } from '../test/external/kafka/broker.mjs';
-import { cpuMicroseconds, here, residentMiB } from './processes.mjs';
+import { cpuMicroseconds, here, residentMiB } from './support/processes.mjs';
 import { journalCounts } from './support/journal-metrics.mjs';
 import { Cluster, startNode } from './support/nodes.mjs';
 import { begin, inTurns, report, rounded } from './support/rounds.mjs';

@@ -9,7 +9,7 @@
 import { once } from 'node:events';
 import { get } from 'node:http';
 import { connect } from 'node:net';
-import { cpuMicroseconds, residentMiB } from './processes.mjs';
+import { cpuMicroseconds, residentMiB } from './support/processes.mjs';
 import { startNode } from './support/nodes.mjs';
 import { begin, inTurns, report, rounded } from './support/rounds.mjs';
 

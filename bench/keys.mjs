@@ -3,7 +3,7 @@
 // with minimal clients. The files are in the page cache, so a "file read" is a system call and not a seek. Linux only.
 //
 //   node bench/keys.mjs [--keys 1000000] [--case latest,history,...] [--nats PATH] [--postgres PATH]
-import { cpuMicroseconds } from './processes.mjs';
+import { cpuMicroseconds } from './support/processes.mjs';
 import { DataSet, HISTORY_LENGTH } from './support/keys/data.mjs';
 import { JetStream } from './support/keys/jetstream.mjs';
 import { Postgres } from './support/keys/postgres.mjs';
@@ -172,7 +172,7 @@ async function bulkCase() {
   ];
   const results = await inTurns(sides, { rounds }, async ({ log }) => {
     const shape = { port: sidelog.server.port, log, runMs };
-    const bulk = processes.client('support/keys/bulk.mjs', shape);
+    const bulk = processes.client('keys/bulk.mjs', shape);
     const { maxMs } = await measure(1, () => entityWriter(sidelog));
     return { ...(await bulk), maxMs };
   });

@@ -15,7 +15,7 @@ import { join } from 'node:path';
 import { createInterface } from 'node:readline';
 import { setTimeout as delay } from 'node:timers/promises';
 import { readOptions } from '../test/support/run-options.mjs';
-import { here, Processes, product } from './processes.mjs';
+import { here, Processes, product } from './support/processes.mjs';
 
 const values = readOptions({
   name: 'bench:logs',

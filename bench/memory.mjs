@@ -10,7 +10,7 @@ import { join } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
 import { buildSync } from 'esbuild';
 import { readOptions } from '../test/support/run-options.mjs';
-import { cpuMicroseconds, freeAddress, here, Processes, product, residentMiB } from './processes.mjs';
+import { cpuMicroseconds, freeAddress, here, Processes, product, residentMiB } from './support/processes.mjs';
 import * as loads from './support/memory-loads.mjs';
 import * as readers from './support/memory-readers.mjs';
 import { startNode } from './support/nodes.mjs';

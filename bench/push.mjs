@@ -10,7 +10,7 @@ import { createRequire } from 'node:module';
 import { join } from 'node:path';
 import { setTimeout as delay, setImmediate as nextTurn } from 'node:timers/promises';
 import { promisify } from 'node:util';
-import { here, product } from './processes.mjs';
+import { here, product } from './support/processes.mjs';
 import { startNode } from './support/nodes.mjs';
 import { begin, inTurns, report } from './support/rounds.mjs';
 

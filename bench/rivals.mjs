@@ -3,12 +3,12 @@
 // to plain sockets, and talks to the leader.
 //
 //   node bench/rivals.mjs --redis PATH --nats PATH [--case one,three]
-import { PRODUCE } from './processes.mjs';
+import { PRODUCE } from './support/processes.mjs';
 import { begin, inTurns, report } from './support/rounds.mjs';
 import { clusters, singleNodes } from './support/systems.mjs';
 
 const LAYOUTS = { one: singleNodes, three: clusters };
-const CLIENTS = { sidelog: 'load.mjs', redis: 'support/redis.mjs', jetstream: 'jetstream.mjs' };
+const CLIENTS = { sidelog: 'load.mjs', redis: 'redis.mjs', jetstream: 'jetstream.mjs' };
 /** The first of them also warms up the servers, which takes V8 some thousand appends. */
 const SHAPES = {
   P2: ['256 in flight on one connection', 'rps', 'records/s'],

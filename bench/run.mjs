@@ -8,8 +8,8 @@ import { readFileSync, readdirSync, rmSync, statSync } from 'node:fs';
 import { cpus, tmpdir, totalmem } from 'node:os';
 import { join } from 'node:path';
 import { readOptions } from '../test/support/run-options.mjs';
-import { HTTP, httpCase } from './http.mjs';
-import { here, median, PRODUCE, Processes, product } from './processes.mjs';
+import { HTTP, httpCase } from './support/http.mjs';
+import { here, median, PRODUCE, Processes, product } from './support/processes.mjs';
 
 const USAGE = `usage: npm run bench -- [--quick] [--rounds N] [--json] [--transport plain|tls] [--case P1,P2,…]
        [--node PATH] [--dir DIR]`;
@@ -172,7 +172,7 @@ function client(script, options) {
 }
 
 function startBare(args) {
-  return processes.serve([join(here, 'bare.mjs'), ...args, ...(tls === null ? [] : ['--tls', tls.cert, tls.key])]);
+  return processes.serve([join(here, 'support', 'bare.mjs'), ...args, ...(tls === null ? [] : ['--tls', tls.cert, tls.key])]);
 }
 
 function startSidelog(data) {

@@ -8,7 +8,7 @@ import { createRequire } from 'node:module';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { wakeUpsOf } from './support/builds/footprint.mjs';
 import { Cluster, startNode } from './support/nodes.mjs';
-import { cpuMicroseconds, PRODUCE, product, residentMiB } from './processes.mjs';
+import { cpuMicroseconds, PRODUCE, product, residentMiB } from './support/processes.mjs';
 import { begin, inTurns, report, rounded } from './support/rounds.mjs';
 
 const { connect, buildBatch } = createRequire(import.meta.url)(product);

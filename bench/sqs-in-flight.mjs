@@ -3,7 +3,7 @@
 //   node bench/sqs-in-flight.mjs [--quick]        --quick holds 12,000 messages instead of 120,000
 //
 // The environment variable HEAP_MIB sets another heap size. The servers also get the flags in NODE_OPTIONS.
-import { cpuMicroseconds } from './processes.mjs';
+import { cpuMicroseconds } from './support/processes.mjs';
 import { startNode } from './support/nodes.mjs';
 import { begin, inTurns, report } from './support/rounds.mjs';
 

@@ -9,7 +9,7 @@ import { join } from 'node:path';
 import { json } from 'node:stream/consumers';
 import { setTimeout as delay } from 'node:timers/promises';
 import { startNode } from './support/nodes.mjs';
-import { freeAddress } from './processes.mjs';
+import { freeAddress } from './support/processes.mjs';
 import { begin, inTurns, report } from './support/rounds.mjs';
 
 const CONNECTIONS = 16;

@@ -6,7 +6,7 @@
 // --baseline adds another build of sidelog, such as the sidelog.cjs of a release. The same library drives both.
 import { createRequire } from 'node:module';
 import { join } from 'node:path';
-import { product } from './processes.mjs';
+import { product } from './support/processes.mjs';
 import { nodeClient } from './support/apps/install.mjs';
 import { startNode } from './support/nodes.mjs';
 import { begin, inTurns, report } from './support/rounds.mjs';

@@ -3,7 +3,7 @@ import { once } from 'node:events';
 import { createServer, get } from 'node:http';
 import { createRequire } from 'node:module';
 import { setTimeout as delay } from 'node:timers/promises';
-import { product } from '../processes.mjs';
+import { product } from './processes.mjs';
 
 const { connect } = createRequire(import.meta.url)(product);
 const MIB = 1024 * 1024;

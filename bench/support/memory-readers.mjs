@@ -7,7 +7,7 @@ import { connect as connectSocket, createServer } from 'node:net';
 import { join } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
 import { buildSync } from 'esbuild';
-import { here, product } from '../processes.mjs';
+import { here, product } from './processes.mjs';
 
 const sidelog = createRequire(import.meta.url)(product);
 export const LINK_SECRET = 'b'.repeat(32);

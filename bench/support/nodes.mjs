@@ -3,7 +3,7 @@ import { randomBytes } from 'node:crypto';
 import { rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
-import { cpuMicroseconds, freeAddress, product } from '../processes.mjs';
+import { cpuMicroseconds, freeAddress, product } from './processes.mjs';
 
 /** Resolves with the server's process, port and address. `end` stops it and removes its data. */
 export async function startNode(processes, options = {}) {

@@ -7,7 +7,7 @@ import { availableParallelism } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
 import { Network, whyNoNetwork } from '../../test/chaos/hosts.mjs';
-import { here, product } from '../processes.mjs';
+import { here, product } from './processes.mjs';
 import { Cluster } from './nodes.mjs';
 
 const { connect } = createRequire(import.meta.url)(product);

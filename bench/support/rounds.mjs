@@ -1,7 +1,7 @@
 // What the benchmarks that compare share: their options, taking turns, and the lines of the result.
 import { cpus, tmpdir } from 'node:os';
 import { readOptions } from '../../test/support/run-options.mjs';
-import { median, Processes } from '../processes.mjs';
+import { median, Processes } from './processes.mjs';
 
 /** The kinds of client, with their titles. A comparison gives every system the same kind. */
 export const CLIENT_KINDS = { library: 'library against library', minimal: 'minimal against minimal' };

@@ -1,5 +1,5 @@
 // A minimal sidelog client for any op. The caller builds each frame by hand.
-import { FRAME_HEADER_SIZE, opening } from '../frames.mjs';
+import { FRAME_HEADER_SIZE, opening } from './frames.mjs';
 import { dial, lineOn } from './queues/line.mjs';
 
 const PREFACE_SIZE = 8;

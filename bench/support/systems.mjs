@@ -6,7 +6,7 @@ import { connect } from 'node:net';
 import { join } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
 import { Cluster, startNode } from './nodes.mjs';
-import { freeAddress } from '../processes.mjs';
+import { freeAddress } from './processes.mjs';
 
 /** One node of sidelog, and Redis with a sync before each reply. */
 export async function singleNodes(processes, { redis }) {

@@ -4,7 +4,7 @@ import { createRequire } from 'node:module';
 import { connect } from 'node:net';
 import { join } from 'node:path';
 import { createInterface } from 'node:readline';
-import { product } from '../../processes.mjs';
+import { product } from '../processes.mjs';
 import { sidelogClient } from '../busy-logs/clients.mjs';
 
 const require = createRequire(join(process.argv[2], 'package.json'));

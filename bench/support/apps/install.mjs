@@ -3,7 +3,7 @@ import { execFileSync } from 'node:child_process';
 import { existsSync, mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { CACHE } from '../../../.ci/cache.mjs';
-import { here } from '../../processes.mjs';
+import { here } from '../processes.mjs';
 
 const SOURCES = join(here, 'support', 'apps');
 const FOLDER = join(CACHE, 'bench-apps');

@@ -4,9 +4,9 @@ import { readdirSync, readFileSync } from 'node:fs';
 import { connect } from 'node:net';
 import { join } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
-import { opening } from '../../frames.mjs';
+import { opening } from '../frames.mjs';
 import { startNode } from '../nodes.mjs';
-import { cpuMicroseconds, here, residentMiB } from '../../processes.mjs';
+import { cpuMicroseconds, here, residentMiB } from '../processes.mjs';
 
 const BARE_NODE = { label: 'bare Node', path: join(here, 'support', 'builds', 'bare-node.cjs') };
 const SETTLE_MS = 300;

@@ -5,7 +5,7 @@ import { createRequire } from 'node:module';
 import { join } from 'node:path';
 import { createInterface } from 'node:readline';
 import { startNode } from '../nodes.mjs';
-import { here } from '../../processes.mjs';
+import { here } from '../processes.mjs';
 
 const LOGS = 1000;
 /** Requests in flight. */

@@ -1,9 +1,9 @@
 // The cases of bench/builds.mjs with requests. Each is a fixed amount of work where it can be, so that processor
 // time can be compared even on a busy machine.
 import { join } from 'node:path';
-import { fill, HTTP, requestOf } from '../../http.mjs';
+import { fill, HTTP, requestOf } from '../http.mjs';
 import { startNode } from '../nodes.mjs';
-import { cpuMicroseconds, here, mainThreadMicroseconds, PRODUCE } from '../../processes.mjs';
+import { cpuMicroseconds, here, mainThreadMicroseconds, PRODUCE } from '../processes.mjs';
 import { warmUp } from '../rounds.mjs';
 import { startRedis } from '../systems.mjs';
 
@@ -71,7 +71,7 @@ function appendCase(title, shape, count) {
 /** `tasks` are those of queues/client.mjs. `work` goes through the client library of the server's own build. */
 function jobCase(title, limit, tasks) {
   const run = ({ processes, share }, { kind, port, build }, task, more = {}) =>
-    processes.client('support/queues/client.mjs', {
+    processes.client('queues/client.mjs', {
       kind,
       ports: [port],
       build,
@@ -107,7 +107,7 @@ function httpCase(shape, count) {
     const answersMax = count * share;
     const load = { port: server.port, request, connections: 64, runMs: HOUR_MS, answersMax };
     const measure = async () => {
-      const { ms, cpu } = await metered(server, () => processes.client('support/http-load.mjs', load));
+      const { ms, cpu } = await metered(server, () => processes.client('http-load.mjs', load));
       return { 'requests a second': (answersMax * 1000) / ms, ...cpuFigures(cpu, answersMax) };
     };
     return { ...server, measure };

@@ -1,6 +1,6 @@
 // Minimal clients that append one record to a named log. Each has `append(log, done)` and `close()`. It calls `done`
 // with null, or with the text of an error. The clients cache their requests, and use no promises.
-import { buildBatch, FRAME_HEADER_SIZE, opening, produceFrame } from '../../frames.mjs';
+import { buildBatch, FRAME_HEADER_SIZE, opening, produceFrame } from '../frames.mjs';
 import { greeting, publication } from '../nats.mjs';
 import { dial, lineOn, VALUE } from '../queues/line.mjs';
 import { command } from '../queues/redis.mjs';

@@ -3,7 +3,7 @@ import { execFileSync } from 'node:child_process';
 import { once } from 'node:events';
 import { existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { cpuMicroseconds, here } from '../../processes.mjs';
+import { cpuMicroseconds, here } from '../processes.mjs';
 
 const CLOUD_LATENCY_US = 1000;
 const CLOUD_SYNCS_PER_SECOND = 3000;

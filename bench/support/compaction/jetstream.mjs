@@ -1,6 +1,6 @@
 // One JetStream server for bench/compaction.mjs, whose stream keeps one message per subject. Only reads are timed, so
 // the server loads without syncs.
-import { freeAddress } from '../../processes.mjs';
+import { freeAddress } from '../processes.mjs';
 import { forEachConcurrently, openSocket, VALUE, versionOf, whenReady } from '../keys/data.mjs';
 import { NatsConnection } from '../nats.mjs';
 import { connectNats } from '../peer-libraries.mjs';

@@ -1,5 +1,5 @@
 // A minimal reader of a compacted log. Like that of JetStream, it builds the table and verifies no checksums.
-import { BATCH_HEADER_SIZE, FRAME_HEADER_SIZE, frame, opening } from '../../frames.mjs';
+import { BATCH_HEADER_SIZE, FRAME_HEADER_SIZE, frame, opening } from '../frames.mjs';
 import { dial } from '../queues/line.mjs';
 import { NO_EXT, names, u64 } from '../sidelog-requests.mjs';
 

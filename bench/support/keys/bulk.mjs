@@ -1,7 +1,7 @@
 // Bulk appends for bench/keys.mjs: batches of 100 records with distinct keys, 64 batches in flight. The batches are
 // built in advance and reused, so that the client is not the limit. Prints {rate} in records per second.
 import { createRequire } from 'node:module';
-import { product } from '../../processes.mjs';
+import { product } from '../processes.mjs';
 import { VALUE } from './data.mjs';
 
 const { buildBatch, connect } = createRequire(import.meta.url)(product);

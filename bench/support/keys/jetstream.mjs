@@ -3,7 +3,7 @@
 import { execFileSync } from 'node:child_process';
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { freeAddress, residentMiB } from '../../processes.mjs';
+import { freeAddress, residentMiB } from '../processes.mjs';
 import { NatsConnection } from '../nats.mjs';
 import {
   forEachConcurrently,

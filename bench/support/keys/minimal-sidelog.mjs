@@ -1,6 +1,6 @@
 // A minimal sidelog client for bench/keys.mjs. Like the other minimal clients, it counts records but decodes none.
 import { crc32 } from 'node:zlib';
-import { BATCH_HEADER_SIZE, frame, produceFrame } from '../../frames.mjs';
+import { BATCH_HEADER_SIZE, frame, produceFrame } from '../frames.mjs';
 import { NO_EXT, names, openRequests, u16, u64 } from '../sidelog-requests.mjs';
 import { VALUE } from './data.mjs';
 

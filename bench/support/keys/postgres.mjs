@@ -4,7 +4,7 @@
 import { execFileSync, spawn } from 'node:child_process';
 import { chmodSync, chownSync } from 'node:fs';
 import { dirname, join } from 'node:path';
-import { freeAddress } from '../../processes.mjs';
+import { freeAddress } from '../processes.mjs';
 import { openSocket, VALUE, versionOf, whenReady } from './data.mjs';
 import { postgresLibrary } from './peer-libraries.mjs';
 

@@ -3,7 +3,7 @@ import { once } from 'node:events';
 import { readdirSync, rmSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import { basename, join } from 'node:path';
-import { here, product, residentMiB } from '../../processes.mjs';
+import { here, product, residentMiB } from '../processes.mjs';
 import { startNode } from '../nodes.mjs';
 import { forEachConcurrently, kill, VALUE, whenReady } from './data.mjs';
 import { minimalSidelog } from './minimal-sidelog.mjs';

@@ -1,7 +1,7 @@
 // A group of sidelog as a queue. The requests that are timed are built by hand, as those of the others are.
 import { createRequire } from 'node:module';
-import { buildBatch, frame, produceFrame } from '../../frames.mjs';
-import { product } from '../../processes.mjs';
+import { buildBatch, frame, produceFrame } from '../frames.mjs';
+import { product } from '../processes.mjs';
 import { NO_EXT, names, openRequests, u16 } from '../sidelog-requests.mjs';
 import { VALUE } from './line.mjs';
 

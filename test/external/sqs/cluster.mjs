@@ -9,7 +9,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { Cluster } from '../../../bench/support/nodes.mjs';
-import { Processes, product } from '../../../bench/processes.mjs';
+import { Processes, product } from '../../../bench/support/processes.mjs';
 import { home, judge, kill } from '../forwards/harness.mjs';
 import { Shop } from './celery.mjs';
 import { begin, endOf, here, messagesLeft, readLines, startClient, succeeds, until } from './harness.mjs';

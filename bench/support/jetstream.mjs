@@ -3,8 +3,8 @@
 //
 //   node jetstream.mjs '{"ports":[4222,4223,4224],"connections":1,"window":256,"valueSize":100,"warmMs":500,"runMs":3000}'
 import { setTimeout as delay } from 'node:timers/promises';
-import { createReplicated, greeting, publication } from './support/nats.mjs';
-import { dial } from './support/queues/line.mjs';
+import { createReplicated, greeting, publication } from './nats.mjs';
+import { dial } from './queues/line.mjs';
 
 const { ports, connections, window, valueSize, warmMs, runMs } = JSON.parse(process.argv[2]);
 /** An ack is one JSON object without another in it. */

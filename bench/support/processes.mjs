@@ -4,7 +4,8 @@ import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:
 import { createServer } from 'node:net';
 import { join } from 'node:path';
 
-export const here = import.meta.dirname ?? new URL('.', import.meta.url).pathname;
+/** The folder bench/. */
+export const here = join(import.meta.dirname, '..');
 export const product = join(here, '..', 'dist', 'sidelog.cjs');
 
 export class Processes {
@@ -43,7 +44,7 @@ export class Processes {
   }
 
   spawnClient(script, options) {
-    const child = spawn(this.#node, [join(here, script), JSON.stringify({ ca: null, ...options })], { stdio: ['ignore', 'pipe', 'inherit'] });
+    const child = spawn(this.#node, [join(here, 'support', script), JSON.stringify({ ca: null, ...options })], { stdio: ['ignore', 'pipe', 'inherit'] });
     this.#children.add(child);
     let output = '';
     let resolveLine;

@@ -59,7 +59,7 @@ export async function httpCase(name, processes, { rounds, runMs }) {
   const measure = async (server, length) => {
     const beforeUs = processorUs(server);
     const options = { port: server.port, request: server.request, connections: 64, ...length };
-    const run = await processes.client('support/http-load.mjs', options);
+    const run = await processes.client('http-load.mjs', options);
     return { rps: (run.answers * 1000) / run.ms, cpuUs: (processorUs(server) - beforeUs) / run.answers };
   };
   for (const server of [bare, sidelog])
