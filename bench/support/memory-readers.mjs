@@ -75,7 +75,7 @@ async function createJob(client) {
 /** The library does not export the codec of job ids. */
 function loadJobIds() {
   const outfile = join(here, '..', 'build', 'bench-job-id.mjs');
-  const entryPoints = [join(here, '..', 'src', 'wire', 'job-id.ts')];
+  const entryPoints = [join(here, '..', 'src', 'wire', 'groups', 'job-id.ts')];
   buildSync({ entryPoints, outfile, bundle: true, format: 'esm', platform: 'node' });
   return import(outfile);
 }
