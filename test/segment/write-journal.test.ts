@@ -145,7 +145,7 @@ test('a truncation that waits for space after its marks are synced does not hold
   await tick();
   assert.is(journal.counts.checkpoints, 1);
   await log.close();
-  assert.not(journal.isKept);
+  assert.is(journal.state, 'running');
 });
 
 test('a sync that fails while the log closes is not retried', async () => {
@@ -159,7 +159,7 @@ test('a sync that fails while the log closes is not retried', async () => {
     const closed = log.close();
     for (let left = microtasks; left > 0; left--) await null;
     await Promise.all([tick(), closed]);
-    assert.equal([microtasks, syncCount, journal.isKept], [microtasks, 1, true]);
+    assert.equal([microtasks, syncCount, journal.state], [microtasks, 1, 'kept']);
   }
 });
 

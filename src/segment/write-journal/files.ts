@@ -3,8 +3,9 @@
 // Invariants: the files never grow, so a sync has only data to store. A file's header durably says that its frames
 // are settled before any of them is overwritten.
 import { type Disk, type DiskFile, unlinkIfThere, WRITE_NOW_SIZE_MAX } from '../../index/disk.ts';
+import { assert } from '../../wire/assert.ts';
 import { allOrThrow } from '../gates.ts';
-import { encodeHeader, HEADER_SIZE, sealFrame, WRITE_JOURNAL_PATHS } from './format.ts';
+import { encodeHeader, HEADER_SIZE, roundUpToPage, sealFrame, WRITE_JOURNAL_PATHS } from './format.ts';
 
 /** Larger writes would get larger pages in the page cache, and a sync stores whole pages. */
 const ZEROS_SIZE = 64 * 1024;
@@ -27,6 +28,8 @@ export class JournalFiles {
   #active: JournalFile;
   #spare: JournalFile;
   #frameCount = 0;
+  /** Stays true after a failed write or sync, which must never be retried. */
+  #hasUnsyncedFrame = false;
 
   private constructor(journalId: number, fileBytes: number, files: readonly DiskFile[]) {
     this.journalId = journalId;
@@ -73,6 +76,9 @@ export class JournalFiles {
    * as this returns. Rejects with DiskError.
    */
   async append(frame: Buffer, size: number, nowMs: number): Promise<void> {
+    assert(!this.#hasUnsyncedFrame, 'the previous frame is synced');
+    assert(roundUpToPage(size) <= this.roomBytes, 'the frame fits into the active file');
+    this.#hasUnsyncedFrame = true;
     const active = this.#active;
     const { position } = active;
     const paddedSize = sealFrame(frame, size, this.journalId, ++this.#frameCount);
@@ -83,10 +89,13 @@ export class JournalFiles {
       active.file.writeNow(frame, at, Math.min(WRITE_NOW_SIZE_MAX, paddedSize - at), position + at);
     }
     await active.file.sync();
+    this.#hasUnsyncedFrame = false;
   }
 
-  /** Makes the other file active. It must be empty, and no frame may be in flight. */
+  /** Makes the other file active. */
   swap(): void {
+    assert(this.#spare.position === HEADER_SIZE, 'the spare file is empty');
+    assert(!this.#hasUnsyncedFrame, 'no frame is in flight');
     [this.#active, this.#spare] = [this.#spare, this.#active];
   }
 

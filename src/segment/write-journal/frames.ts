@@ -2,6 +2,7 @@
 // written at the end of a turn, so it has no timer.
 //
 // Invariant: a frame is written only after the one before it was synced, so only the last frame can be torn.
+import { assert } from '../../wire/assert.ts';
 import { copyBytes } from '../../wire/bytes.ts';
 import type { WriteGroup } from '../flusher.ts';
 import { COPY_HEAD_SIZE, encodeCopyHead, FRAME_HEAD_SIZE } from './format.ts';
@@ -46,6 +47,7 @@ export class FrameQueue {
 
   /** Copies a group for which there is room. Resolves with whether the copy is durable. */
   add(member: number, group: WriteGroup, commitIndex: number): Promise<boolean> {
+    assert(this.hasRoomFor(group), 'the copy fits into the frame');
     encodeCopyHead(
       this.#buffer,
       this.#size,
@@ -71,6 +73,7 @@ export class FrameQueue {
   readonly #writeTask = (): void => void this.#write();
 
   async #write(): Promise<void> {
+    assert(!this.isInFlight, 'one frame is in flight at a time');
     const resolve = this.#resolve;
     const stored = this.#store(this.#buffer, this.#size, this.#groupCount);
     this.#lastGroupCount = this.#groupCount;

@@ -6,6 +6,7 @@
 // only after its segment and then its mark were synced. After any error the journal takes no more groups, so a failed
 // sync is never retried.
 import { type Disk, DiskError } from '../../index/disk.ts';
+import { assert } from '../../wire/assert.ts';
 import { messageOf } from '../damage.ts';
 import type { WriteGroup } from '../flusher.ts';
 import { SyncGate } from '../gates.ts';
@@ -15,6 +16,7 @@ import { roundUpToPage } from './format.ts';
 import { FrameQueue } from './frames.ts';
 import type { JournalLimits } from './limits.ts';
 import type { JournalMember } from './member.ts';
+import { type JournalState, NEXT_STATES } from './state.ts';
 
 export interface JournalPorts {
   readonly disk: Disk;
@@ -48,14 +50,14 @@ export class WriteJournal {
   interval = 0;
   /** Whether the node has been crowded for long enough to need the journal, or has to keep an earlier one. */
   isNeeded = false;
-  /** Why the journal has stopped, or ''. */
-  #problem = '';
-  /** Whether the files stay until a restart has replayed them. */
-  isKept = false;
+  #state: JournalState = 'idle';
+  /** Why the journal has stopped, or null. */
+  #problem: string | null = null;
   /** When the oldest copy was written, or found, in files that are no longer in use. Infinity without such files. */
   #leftSinceMs = Infinity;
   readonly #ports: JournalPorts;
   readonly #members = new Set<JournalMember>();
+  /** Set exactly in the states `running` and `full`. */
   #running: Running | null = null;
   #lastMember = 0;
   #intervalSinceMs: number;
@@ -63,17 +65,19 @@ export class WriteJournal {
   #crowdedGroups = 0;
   /** The first interval in which files may be created. */
   #startInterval = 0;
-  /** Set while the files are being created or removed. */
-  #changing: Promise<void> | null = null;
+  /** The latest creation or release of the files. */
+  #fileChange: Promise<void> = Promise.resolve();
   #checkpoint: Promise<void> | null = null;
   #lastSync: Promise<unknown> = Promise.resolve();
-  /** The active file is full, and the checkpoint of the other one has not finished. */
-  #isFull = false;
 
   constructor(ports: JournalPorts, limits: JournalLimits) {
     this.#ports = ports;
     this.limits = limits;
     this.#intervalSinceMs = ports.monotonicMs();
+  }
+
+  get state(): JournalState {
+    return this.#state;
   }
 
   get isRunning(): boolean {
@@ -82,9 +86,9 @@ export class WriteJournal {
 
   /** Why it cannot take groups, or ''. */
   get reason(): string {
-    if (this.#running !== null)
-      return this.#isFull ? 'the write journal is full until its checkpoint ends' : '';
-    return this.#problem || this.#ports.obstacle();
+    if (this.#state === 'running') return '';
+    if (this.#state === 'full') return 'the write journal is full until its checkpoint ends';
+    return this.#problem ?? this.#ports.obstacle();
   }
 
   /** The memory that it holds. */
@@ -99,7 +103,7 @@ export class WriteJournal {
   }
 
   /** Whether a group is small, and would have to wait for the syncs of other logs. */
-  suits(group: WriteGroup): boolean {
+  wouldSaveSync(group: WriteGroup): boolean {
     const isCrowded =
       this.#running?.frames.isBusy === true || this.#ports.syncGate.load >= this.limits.crowdedSyncs;
     return isCrowded && group.bytes <= this.limits.groupBytes;
@@ -109,6 +113,7 @@ export class WriteJournal {
   admit(member: JournalMember, groupCount: number): JournalTag | null {
     if (this.#running === null && ++this.#crowdedGroups >= this.limits.startGroups) this.#start();
     if (this.#running === null || groupCount < this.limits.memberGroups) return null;
+    assert(!this.#members.has(member), 'a log has one member number at a time');
     this.#members.add(member);
     return { journalId: this.#running.files.journalId, member: ++this.#lastMember };
   }
@@ -118,14 +123,13 @@ export class WriteJournal {
   }
 
   accepts(group: WriteGroup): boolean {
-    return (
-      this.#running !== null && !this.#isFull && this.suits(group) && this.#running.frames.hasRoomFor(group)
-    );
+    return this.#state === 'running' && this.wouldSaveSync(group) && this.#running!.frames.hasRoomFor(group);
   }
 
   /** For a group that it accepts. Resolves with whether the copy is durable. */
-  copy(member: number, group: WriteGroup, commitIndex: number): Promise<boolean> {
-    return this.#running!.frames.add(member, group, commitIndex);
+  copy({ journalId, member }: JournalTag, group: WriteGroup, commitIndex: number): Promise<boolean> {
+    assert(journalId === this.#running?.files.journalId, 'the mark names the journal that gets the copy');
+    return this.#running.frames.add(member, group, commitIndex);
   }
 
   /** Stops the journal until a restart, because the segment at `path` may need its copies. */
@@ -139,10 +143,10 @@ export class WriteJournal {
   }
 
   #keep(problem: string): void {
-    if (this.isKept) return;
-    this.isKept = true;
+    if (this.#state === 'kept') return;
+    this.#enter('kept');
     this.#leftSinceMs = Math.min(this.#leftSinceMs, this.#ports.monotonicMs());
-    this.#stop(problem);
+    this.#stopAndReport(problem);
   }
 
   /** Call at least once a second. */
@@ -155,9 +159,17 @@ export class WriteJournal {
   /** Call after the logs are closed. The files are removed unless a log needs them. Never rejects. */
   async close(): Promise<void> {
     this.#startInterval = Infinity;
-    await this.#changing;
-    this.#end();
-    await this.#changing;
+    await this.#fileChange;
+    this.#releaseFiles();
+    await this.#fileChange;
+  }
+
+  #enter(next: JournalState): void {
+    assert(
+      NEXT_STATES[this.#state].includes(next),
+      `the write journal may go from ${this.#state} to ${next}`,
+    );
+    this.#state = next;
   }
 
   get #isIntervalOver(): boolean {
@@ -171,17 +183,16 @@ export class WriteJournal {
   }
 
   #start(): void {
-    if (this.#changing !== null || this.isKept || this.interval < this.#startInterval) return;
+    if (this.#state !== 'idle' || this.interval < this.#startInterval) return;
     this.#crowdedGroups = 0;
     this.isNeeded = true;
-    if (this.#ports.obstacle() === '') this.#change(this.#create());
-  }
-
-  #change(work: Promise<void>): void {
-    const changing = work.catch(this.#fail).finally(() => {
-      if (this.#changing === changing) this.#changing = null;
-    });
-    this.#changing = changing;
+    if (this.#ports.obstacle() !== '') return;
+    this.#enter('creating');
+    this.#fileChange = this.#create()
+      .catch(this.#fail)
+      .then(() => {
+        if (this.#state === 'creating') this.#enter('idle');
+      });
   }
 
   async #create(): Promise<void> {
@@ -193,14 +204,15 @@ export class WriteJournal {
     const store = (frame: Buffer, size: number, groupCount: number): Promise<boolean> =>
       this.#store(files, frame, size, groupCount);
     this.#running = { files, frames: new FrameQueue(this.limits.frameBytes, store, defer) };
-    this.#problem = '';
+    this.#problem = null;
+    this.#enter('running');
   }
 
   async #store(files: JournalFiles, frame: Buffer, size: number, groupCount: number): Promise<boolean> {
     if (files !== this.#running?.files) return false;
     if (this.#isIntervalOver || roundUpToPage(size) > files.roomBytes) this.#beginCheckpoint(files);
     if (roundUpToPage(size) > files.roomBytes) {
-      this.#isFull = true;
+      if (this.#state === 'running') this.#enter('full');
       return false;
     }
     const stored = files.append(frame, size, this.#ports.monotonicMs());
@@ -226,7 +238,7 @@ export class WriteJournal {
       .catch(this.#fail)
       .finally(() => {
         this.#checkpoint = null;
-        this.#isFull = false;
+        if (this.#state === 'full') this.#enter('running');
       });
   }
 
@@ -234,6 +246,7 @@ export class WriteJournal {
     await this.#settleMembers();
     // A member that has failed still needs its copies.
     if (files !== this.#running?.files) return;
+    assert(this.#state !== 'kept', 'a checkpoint wipes no copies that must be kept');
     await files.retire();
     this.counts.checkpoints++;
   }
@@ -249,22 +262,27 @@ export class WriteJournal {
   readonly #fail = (error: unknown): void => {
     if (!(error instanceof DiskError)) throw error;
     this.#startInterval = Math.max(this.#startInterval, this.interval + RETRY_INTERVALS);
-    if (!this.isKept) this.#stop(`the write journal has failed: ${messageOf(error)}`);
+    if (this.#state !== 'kept') this.#stopAndReport(`the write journal has failed: ${messageOf(error)}`);
   };
 
-  #stop(problem: string): void {
+  #stopAndReport(problem: string): void {
     if (problem !== this.#problem) this.#ports.onStop(problem);
     this.#problem = problem;
     this.isNeeded = true;
-    this.#end();
+    this.#releaseFiles();
   }
 
-  #end(): void {
+  #releaseFiles(): void {
     if (this.#running === null) return;
     const { files } = this.#running;
     this.#running = null;
     this.#leftSinceMs = Math.min(this.#leftSinceMs, files.usedSinceMs);
-    this.#change(this.#remove(files));
+    if (this.#state !== 'kept') this.#enter('stopping');
+    this.#fileChange = this.#remove(files)
+      .catch(this.#fail)
+      .then(() => {
+        if (this.#state === 'stopping') this.#enter('idle');
+      });
   }
 
   async #remove(files: JournalFiles): Promise<void> {
@@ -272,7 +290,8 @@ export class WriteJournal {
     await this.#settleMembers();
     await this.#lastSync.catch(() => {});
     await files.close();
-    if (this.isKept) return;
+    if (this.#state === 'kept') return;
+    assert(this.#members.size === 0, 'no mark names a journal that is removed');
     await removeWriteJournal(this.#ports.disk);
     this.#leftSinceMs = Infinity;
   }

@@ -3,6 +3,7 @@
 //
 // Invariants: a group is copied only under a number that the mark durably has, and only if every earlier byte of the
 // segment is synced or copied. A number is never used again, so the copies of an earlier membership cannot be replayed.
+import { assert } from '../../wire/assert.ts';
 import type { WriteGroup } from '../flusher.ts';
 import { Latch } from '../gates.ts';
 import type { JournalTag } from '../head.ts';
@@ -43,7 +44,7 @@ export class JournalMember {
   /** Call before a group syncs its own segment. Returns the tag to put into the mark, if the log joins now. */
   tryJoin(segment: Segment, group: WriteGroup): JournalTag | null {
     const journal = this.#journal;
-    if (this.segment !== null || !journal.suits(group)) return null;
+    if (this.segment !== null || !journal.wouldSaveSync(group)) return null;
     if (this.#interval !== journal.interval) this.#groupCount = 0;
     this.#interval = journal.interval;
     const tag = journal.admit(this, ++this.#groupCount);
@@ -62,15 +63,22 @@ export class JournalMember {
   /** Whether the journal accepts a group that is about to be written to `segment`. */
   accepts(segment: Segment, group: WriteGroup): boolean {
     if (segment !== this.segment || !this.#hasJoined || segment.tag.member === 0) return false;
-    const isContinuous = Math.max(segment.synced.position, this.#copiedTo) === segment.end.position;
+    const isContinuous = this.#durablePosition(segment) === segment.end.position;
     return isContinuous && this.#journal.accepts(group);
   }
 
   /** For an accepted group that is written to its segment. After false, the log must sync the segment at once. */
   copy(group: WriteGroup, commitIndex: number): Promise<boolean> {
+    const { segment } = this;
+    assert(segment !== null && segment === group.segment, 'a copy belongs to the segment that has joined');
+    assert(this.#hasJoined && segment.tag.member !== 0, 'the mark durably has the member number');
+    assert(
+      this.#durablePosition(segment) >= group.end.position - group.bytes,
+      'every byte before a copy is synced or copied',
+    );
     this.#groupCount++;
     this.#copiedTo = group.end.position;
-    return this.#journal.copy(this.segment!.tag.member, group, commitIndex);
+    return this.#journal.copy(segment.tag, group, commitIndex);
   }
 
   /** Resolves once no copy that exists now is needed, or the log has failed. */
@@ -95,7 +103,16 @@ export class JournalMember {
     this.noteSettled(true);
   }
 
+  #durablePosition(segment: Segment): number {
+    return Math.max(segment.synced.position, this.#copiedTo);
+  }
+
   #leave(): void {
+    const needsCopies = this.segment !== null && this.segment.tag.member !== 0;
+    assert(
+      !needsCopies || this.#journal.state === 'kept',
+      'the journal is kept for a log that needs its copies',
+    );
     this.segment = null;
     this.#journal.release(this);
   }

@@ -171,8 +171,8 @@ export class JournalWorld {
     const machine = this.#machine;
     await this.#restart();
     await this.#pass(SECOND_US / 2);
-    const { isKept } = machine.journals.at(-1)!;
-    demand(!isKept, 'replay', () => 'a startup without faults has kept the old journal');
+    const { state } = machine.journals.at(-1)!;
+    demand(state !== 'kept', 'replay', () => 'a startup without faults has kept the old journal');
     const wasUsed = machine.journals.some(({ counts }) => counts.frames > 0);
     demand(this.#isShared || wasUsed, 'coverage', () => 'no process has used the journal');
     for (const driver of machine.drivers) driver.isPaused = true;
