@@ -4,6 +4,7 @@
 // the log, including uncommitted records. Otherwise a copy could revive an older value.
 import { RoomFor } from '../../replica/context.ts';
 import { recordEnd } from '../../replica/records/unpack.ts';
+import { assert } from '../../wire/assert.ts';
 import { BatchBuilder, COPY_BATCH, isCopy } from '../../wire/batch.ts';
 import { readU64, Writer, writeU64 } from '../../wire/bytes.ts';
 import { ErrorCode, ProtocolError } from '../../wire/errors.ts';
@@ -41,8 +42,12 @@ export class Copier {
   /** The table has every key that has changed below this offset. The key index covers the rest of the log. */
   #knownEnd: number;
   #isTableFull = false;
+  #isFlushing = false;
 
   constructor(run: CompactionRun, liveKeys: LiveKeyScan) {
+    assert(liveKeys.isComplete, 'the scan for live keys is complete');
+    // A key in the table counts as changed, and gets no copy.
+    assert(liveKeys.table.isEmpty, 'the table of changed keys is empty');
     this.#run = run;
     this.#liveKeys = liveKeys;
     this.#knownEnd = liveKeys.count.end;
@@ -55,6 +60,7 @@ export class Copier {
 
   /** Queues the record at records[start, end). A copy keeps the original's time in its `client_time`. */
   add(records: Buffer, start: number, end: number, appendTime: number): void {
+    assert(!this.#isFlushing, 'no record is queued during a flush, which would drop it');
     const at = this.#records.reserve(end - start);
     const { buffer } = this.#records;
     records.copy(buffer, at, start, end);
@@ -64,6 +70,8 @@ export class Copier {
   /** Resolves once each queued record has a committed copy, or a later record with its key is in the log. */
   async flush(): Promise<void> {
     if (this.pendingBytes === 0) return;
+    assert(!this.#isFlushing, 'one flush runs at a time');
+    this.#isFlushing = true;
     await this.#readChanges();
     let candidates = this.#unchangedRecords();
     while (candidates.length > 0) {
@@ -78,6 +86,7 @@ export class Copier {
       candidates = await this.#withoutSuccessor(doubtful, end);
     }
     this.#records.length = 0;
+    this.#isFlushing = false;
   }
 
   async #readChanges(): Promise<void> {
@@ -111,6 +120,9 @@ export class Copier {
 
   /** Copies the candidates for which memory alone rules out a later record below `end`, and returns the others. */
   #copyAbsent(candidates: readonly Candidate[], end: number): Candidate[] {
+    const { replica, index } = this.#run;
+    assert(end === replica.overlay.nextOffset, 'the search for later records reaches the end of the log');
+    assert(index.endOffset >= end, 'the key index covers the uncommitted records');
     const records = this.#records.view();
     const builder = this.#builder;
     const doubtful: Candidate[] = [];

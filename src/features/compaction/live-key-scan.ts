@@ -68,6 +68,11 @@ export class LiveKeyScan {
     };
   }
 
+  /** Whether `run` has covered every hash. Until then, a live record may look like garbage. */
+  get isComplete(): boolean {
+    return this.#hashStart === HASH_END;
+  }
+
   get memoryBytes(): number {
     return this.table.memoryBytes + this.#live.length;
   }
@@ -80,12 +85,13 @@ export class LiveKeyScan {
   /** Whether a record of a batch that begins below `passEnd` was its key's latest value. */
   isLive(offset: number): boolean {
     const bit = offset - this.start;
+    assert(bit >= 0 && bit < 8 * this.#live.length, 'the scan has marked whether the record is live');
     return (this.#live[bit >>> 3]! & (1 << (bit & 7))) !== 0;
   }
 
   async run(): Promise<void> {
     const { table, count } = this;
-    while (this.#hashStart < HASH_END) {
+    while (!this.isComplete) {
       const scan = this.#run.scanFrom(this.start);
       while (scan.offset < count.end) await this.#run.step(scan, count.end, (batch) => this.#add(batch));
       table.visitAll((offset, size) => this.#countLatest(offset, size));

@@ -4,6 +4,7 @@
 // no replica, backup or bucket can have the trim without them.
 import { recordEnd } from '../../replica/records/unpack.ts';
 import { segmentAgeMsMax } from '../../replica/settings.ts';
+import { assert } from '../../wire/assert.ts';
 import { appendTime } from '../../wire/batch.ts';
 import { keyedRecordAt } from '../key-index/records.ts';
 import { Copier } from './copier.ts';
@@ -20,6 +21,7 @@ export class Pass {
 
   /** `onTrim` is called when a trim has been appended to the log. */
   constructor(run: CompactionRun, liveKeys: LiveKeyScan, onTrim: () => void) {
+    assert(liveKeys.passEnd <= liveKeys.count.expiredEnd, 'a pass covers only expired records');
     this.#run = run;
     this.#liveKeys = liveKeys;
     this.#copier = new Copier(run, liveKeys);
@@ -31,6 +33,7 @@ export class Pass {
     const run = this.#run;
     const copier = this.#copier;
     const { start, passEnd } = this.#liveKeys;
+    assert(start <= run.replica.logStart, 'a pass has scanned every record that it trims');
     for (let offset = start; offset < passEnd; ) {
       const end = Math.min(passEnd, this.#segmentWith(offset)?.nextOffset ?? passEnd);
       const scan = run.scanFrom(offset);
@@ -73,6 +76,7 @@ export class Pass {
 
   /** The state comes first. If the trim after it is lost, the next leader repeats the trim from `trimEnd`. */
   async #trim(trim: Trim): Promise<void> {
+    assert(this.#copier.pendingBytes === 0, 'the copies precede the trim');
     const run = this.#run;
     await run.committed();
     const remainder = await this.#remainderFrom(trim.end);
