@@ -3,6 +3,7 @@
 // Invariant: a base is created only after all its runs exist, and its parts cover each log without a gap,
 // from the log's start to its end as of the base's pack.
 import type { TimeKept } from '../../../node/time/ages.ts';
+import { assert } from '../../../wire/assert.ts';
 import { BucketError, LocalReadError } from '../errors.ts';
 import {
   type Base,
@@ -29,7 +30,8 @@ export interface AsOf {
 }
 
 export function asOf({ number, clusterId, writer, flags, node, logs }: Ledger, time: TimeKept | null): AsOf {
-  return { head: { number, clusterId: clusterId!, writer, flags }, node: node!, logs: new Map(logs), time };
+  assert(clusterId !== null && node !== null, 'a base follows a complete cut');
+  return { head: { number, clusterId, writer, flags }, node, logs: new Map(logs), time };
 }
 
 interface BaseWork {

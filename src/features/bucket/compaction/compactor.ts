@@ -7,6 +7,7 @@
 // references.
 import type { TimeKept } from '../../../node/time/ages.ts';
 import { Latch } from '../../../segment/gates.ts';
+import { assert } from '../../../wire/assert.ts';
 import { ProtocolError } from '../../../wire/errors.ts';
 import { Alarm } from '../alarm.ts';
 import { BucketError, EndedError, LocalReadError, unlessStoreError } from '../errors.ts';
@@ -247,12 +248,13 @@ export class BucketCompactor {
   }
 
   async #sweep(): Promise<void> {
-    const { ports, limits, traffic } = this.#parts;
+    const { ports, limits, traffic, ledger } = this.#parts;
     this.#cancelSweep();
     await this.#audit();
+    assert(this.#confirmed?.writer === ledger.writer, 'a sweep follows a confirmed base of this owner');
     const deletion = new Deletion(new Requests(traffic, RETRY_BRIEFLY), () => this.needsRepair);
     const isDone = await this.#sweeper
-      .sweep(this.#confirmed!, limits.keepMs, deletion)
+      .sweep(this.#confirmed, limits.keepMs, deletion)
       .catch((error: unknown) => {
         if (!(error instanceof StoreError)) throw error;
         deletion.firstError ??= error;

@@ -6,10 +6,12 @@
 //
 // Invariant: a sweep never deletes a fence, an object that the base references, or an object with a higher
 // number than the base.
+import { assert } from '../../../wire/assert.ts';
 import { BadObjectError } from '../errors.ts';
 import type { Base } from '../format/contents.ts';
 import {
   BASES,
+  baseKey,
   CHECKS,
   FENCE_SIZE,
   HANDOVERS,
@@ -61,9 +63,9 @@ export class Sweeper {
         if (numberOf(key) >= number) for (const run of await this.#runsOf(numberOf(key))) named.add(run);
       }
       const isBelow = ({ key }: StoredObject): boolean => numberOf(key) > 0 && numberOf(key) <= number;
-      await deletion.deleteWhere(BASES, (base) => isBelow(base) && numberOf(base.key) < number);
-      await deletion.deleteWhere(PACKS, (pack) => isBelow(pack) && pack.size !== FENCE_SIZE);
-      await deletion.deleteWhere(RUNS, (run) => isBelow(run) && !named.has(run.key));
+      await deleteReplaced(deletion, own, BASES, (base) => isBelow(base) && numberOf(base.key) < number);
+      await deleteReplaced(deletion, own, PACKS, (pack) => isBelow(pack) && pack.size !== FENCE_SIZE);
+      await deleteReplaced(deletion, own, RUNS, (run) => isBelow(run) && !named.has(run.key));
       if (this.#sweptNumber === 0) await this.#deleteLeftovers(deletion, dateMs, own.number);
       if (deletion.isComplete) this.#sweptNumber = number;
       for (const known of this.#runsOfBases.keys()) if (known < number) this.#runsOfBases.delete(known);
@@ -97,6 +99,21 @@ export class Sweeper {
       throw error;
     }
   }
+}
+
+function deleteReplaced(
+  deletion: Deletion,
+  own: Base,
+  prefix: string,
+  isReplaced: (object: StoredObject) => boolean,
+): Promise<void> {
+  const needed = new Set([baseKey(own.number), ...runsOf(own)]);
+  return deletion.deleteWhere(prefix, (object) => {
+    if (!isReplaced(object)) return false;
+    assert(numberOf(object.key) <= own.number, 'a sweep deletes nothing that is newer than its base');
+    assert(!needed.has(object.key), 'a sweep keeps its base and the runs of that base');
+    return true;
+  });
 }
 
 function runsOf({ runs }: Base): string[] {

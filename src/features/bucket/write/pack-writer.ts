@@ -3,6 +3,7 @@
 // Invariant: it creates only the number after its own last pack. A successor's fence lies in exactly that
 // number and is never deleted, so no pack of this writer is accepted after it. A lifecycle rule can delete
 // fences all the same, so a writer that has been out of contact also looks for newer objects.
+import { assert } from '../../../wire/assert.ts';
 import { DivergedError, FencedError } from '../errors.ts';
 import type { Changes, Part } from '../format/contents.ts';
 import {
@@ -71,6 +72,7 @@ export class PackWriter {
   async write({ parts, buffers }: Gathered, changes: Changes | null): Promise<void> {
     const { ledger } = this;
     const { writer } = ledger;
+    assert(this.#first > ledger.cutNumber, 'a pack belongs to a cut that has begun and is not complete');
     const number = ledger.number + 1;
     const head: ObjectHead = {
       kind: ObjectKind.PACK,
@@ -88,6 +90,7 @@ export class PackWriter {
     await this.#confirmContact(began, number);
     this.#lastPackAt = this.#now();
     this.#lastPackDateMs = this.#requests.traffic.ports.store.dateMs();
+    assert(ledger.number === number - 1, 'one pack is written at a time');
     ledger.addPack(head, bytes.length);
     for (const part of parts) this.#parts.push(part);
     if (changes === null) return;

@@ -4,6 +4,7 @@
 // Invariant: a cut is reported only after a request that started after its capture has shown that this node
 // still owned the bucket. The exception is a cut with no new data and no waiters.
 import { DiskError } from '../../../index/disk.ts';
+import { assert } from '../../../wire/assert.ts';
 import { Alarm } from '../alarm.ts';
 import { LocalReadError } from '../errors.ts';
 import type { NoteFile } from '../local/note.ts';
@@ -124,6 +125,13 @@ export class Shipper {
       throw error;
     } finally {
       tracker.holds.delete(hold);
+    }
+    for (const { descriptor, endIndex } of cut.logs) {
+      const stored = writer.ledger.logs.get(descriptor.uid);
+      assert(
+        stored !== undefined && stored.end.index >= endIndex,
+        'the bucket has every entry of a reported cut',
+      );
     }
     this.#readFailures = 0;
     this.readError = null;

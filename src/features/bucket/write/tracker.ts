@@ -5,6 +5,7 @@
 // Invariant: every log that differs from the bucket is either dirty or in the cut that is being uploaded.
 import type { LocalEntries, Offsite, OffsiteLog, OffsiteWatcher } from '../../../replica/offsite.ts';
 import type { LogDescriptor } from '../../../replica/settings.ts';
+import { assert } from '../../../wire/assert.ts';
 import { ErrorCode, ProtocolError } from '../../../wire/errors.ts';
 import { needsErasure } from '../compaction/base-plan.ts';
 import type { LocalLog } from '../local/inventory.ts';
@@ -168,6 +169,7 @@ export class Tracker implements Offsite {
 
   /** Captures all pending changes as a consistent cut. The caller must then call `shipped` or `giveBack`. */
   capture(): ConsistentCut {
+    assert(this.#underWay === null, 'one cut is uploaded at a time');
     const uids = this.#dirty;
     const logs = [...uids].flatMap((uid) => this.logs.get(uid)?.capture() ?? []);
     const cut = { logs, uids, waiters: this.#waiters };
@@ -178,16 +180,20 @@ export class Tracker implements Offsite {
   }
 
   /** Reports that the cut is in the bucket, and that this node still owned the bucket after the capture. */
-  shipped({ logs, waiters }: ConsistentCut): void {
+  shipped(cut: ConsistentCut): void {
+    assert(cut === this.#underWay?.cut, 'the stored cut is the one that was captured last');
+    const { logs, waiters } = cut;
     this.#underWay = null;
     for (const { log, endIndex, term } of logs) log.stored(endIndex, term);
     waiters?.resolve();
   }
 
   /** Reports that the cut was abandoned. Its changes and waiters move to the next cut. */
-  giveBack({ uids, waiters }: ConsistentCut): void {
+  giveBack(cut: ConsistentCut): void {
+    assert(cut === this.#underWay?.cut, 'the abandoned cut is the one that was captured last');
+    const { uids, waiters } = cut;
     for (const uid of uids) this.#dirty.add(uid);
-    this.#waitingSinceMs = this.#underWay?.sinceMs ?? this.#waitingSinceMs;
+    this.#waitingSinceMs = this.#underWay.sinceMs ?? this.#waitingSinceMs;
     this.#underWay = null;
     if (waiters !== null) this.confirm().then(waiters.resolve, waiters.reject);
   }
