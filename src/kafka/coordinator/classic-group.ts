@@ -3,6 +3,7 @@
 //
 // Invariant: a client assigns the partitions only if every member may consume all topics of the group. Otherwise the
 // coordinator does, so that no member learns or decides anything about the topics of another identity.
+import { assert } from '../../wire/assert.ts';
 import type { TopicPartition } from '../../wire/partitions.ts';
 import {
   ABSENT_LEADER,
@@ -30,6 +31,16 @@ import { type ClassicRecord, classicRecord, GroupKind, HoldingState, recordHead 
 /** The size of a protocol in a group's record, without its name and metadata. */
 const PROTOCOL_SIZE = 6;
 const NO_TICKET = -1;
+/** The leader of a group whose partitions the coordinator assigns. */
+const NO_LEADER = '';
+
+/** The states have Kafka's names, and follow each other in this order. A rebalance can begin in any of them. */
+type ClassicState =
+  /** The group waits for its members to join. */
+  | 'PreparingRebalance'
+  /** The group has a new generation, and waits for its assignment. */
+  | 'CompletingRebalance'
+  | 'Stable';
 
 type JoinRequest = CallRequest<'join'>;
 
@@ -52,7 +63,7 @@ export class ClassicGroup extends Group<ClassicMember> {
   #isPreparing = false;
   #protocolType = '';
   #protocol = '';
-  #leader = '';
+  #leader = NO_LEADER;
   /** When the current step of a rebalance ends. */
   #deadlineMs = Infinity;
   /** Whether the coordinator's own assignment may differ from the ranges that it would assign now. */
@@ -72,6 +83,12 @@ export class ClassicGroup extends Group<ClassicMember> {
     return group;
   }
 
+  get #state(): ClassicState {
+    if (this.#isPreparing) return 'PreparingRebalance';
+    return this.#isAssigned ? 'Stable' : 'CompletingRebalance';
+  }
+
+  /** Whether the current generation has its assignment, which stays valid while the next rebalance is prepared. */
   get #isAssigned(): boolean {
     return this.#assignedGeneration === this.generation;
   }
@@ -86,7 +103,8 @@ export class ClassicGroup extends Group<ClassicMember> {
     const isNew = isInvited && !this.members.has(request.memberId);
     const known = isNew ? undefined : this.touch(identity, request, context.nowMs);
     // A generation that awaits its assignment is void once the next rebalance has begun.
-    const isUsable = !this.#isPreparing || (this.#isAssigned && request.memberId !== this.#leader);
+    const isUsable =
+      this.#state !== 'PreparingRebalance' || (this.#isAssigned && request.memberId !== this.#leader);
     const isRepeated = request.ticket === (known?.waiting?.ticket ?? (isUsable ? known?.ticket : null));
     if (!isRepeated) {
       if (known?.hasSynced) this.#requireHeld(known, request.owned, context);
@@ -108,11 +126,18 @@ export class ClassicGroup extends Group<ClassicMember> {
   /** Returns null while the leader's assignment is awaited. */
   sync(identity: string, request: CallRequest<'sync'>, context: GroupContext): CallResponse<'sync'> | null {
     const member = this.#touchCurrent(identity, request, context.nowMs);
-    if (!this.#isAssigned) {
-      if (this.#isPreparing) throw new KafkaError(KafkaCode.REBALANCE_IN_PROGRESS);
-      if (member.memberId !== this.#leader) return null;
-      this.#adoptFromLeader(request.assignments, context);
+    switch (this.#state) {
+      case 'PreparingRebalance':
+        if (!this.#isAssigned) throw new KafkaError(KafkaCode.REBALANCE_IN_PROGRESS);
+        break;
+      case 'CompletingRebalance':
+        if (member.memberId !== this.#leader) return null;
+        this.#adoptFromLeader(request.assignments, context);
+        break;
+      case 'Stable':
+        break;
     }
+    assert(this.#isAssigned, 'a member receives the assignment of its own generation');
     member.hasSynced = true;
     return {
       protocolType: this.#protocolType,
@@ -123,17 +148,21 @@ export class ClassicGroup extends Group<ClassicMember> {
 
   heartbeat(identity: string, sender: Sender, context: GroupContext): void {
     this.#touchCurrent(identity, sender, context.nowMs);
-    if (this.#mayBeOutdated && !this.#isPreparing && this.#leader === '' && !this.#hasRanges(context))
+    if (
+      this.#mayBeOutdated &&
+      this.#state === 'Stable' &&
+      this.#leader === NO_LEADER &&
+      !this.#hasRanges(context)
+    )
       this.membersChanged(context);
     this.#mayBeOutdated = false;
-    if (this.#isPreparing) throw new KafkaError(KafkaCode.REBALANCE_IN_PROGRESS);
+    if (this.#state === 'PreparingRebalance') throw new KafkaError(KafkaCode.REBALANCE_IN_PROGRESS);
   }
 
   describe(): DescribedGroup {
-    const settledState = this.#isAssigned ? 'Stable' : 'CompletingRebalance';
     return {
       type: 'classic',
-      state: this.#isPreparing ? 'PreparingRebalance' : settledState,
+      state: this.#state,
       protocolType: this.#protocolType,
       protocol: this.#protocol,
       generation: this.generation,
@@ -176,12 +205,19 @@ export class ClassicGroup extends Group<ClassicMember> {
 
   protected isOverdue({ memberId, waiting }: ClassicMember, nowMs: number): boolean {
     if (nowMs < this.#deadlineMs) return false;
-    return this.#isPreparing ? waiting === null : !this.#isAssigned && memberId === this.#leader;
+    switch (this.#state) {
+      case 'PreparingRebalance':
+        return waiting === null;
+      case 'CompletingRebalance':
+        return memberId === this.#leader;
+      case 'Stable':
+        return false;
+    }
   }
 
   /** Begins a rebalance, and ends its first step if all members have joined. */
   protected membersChanged(context: GroupContext): void {
-    if (!this.#isPreparing) {
+    if (this.#state !== 'PreparingRebalance') {
       this.#isPreparing = true;
       this.revision++;
       this.#startDeadline(context.nowMs);
@@ -195,7 +231,7 @@ export class ClassicGroup extends Group<ClassicMember> {
     const protocol = electProtocol(members);
     this.#protocol = protocol ?? members[0]!.protocols[0]!.name;
     if (protocol === null || !isShared(members, context)) {
-      this.#leader = '';
+      this.#leader = NO_LEADER;
       this.#assignRanges(members, context);
     } else if (!this.members.has(this.#leader)) {
       this.#leader = members[0]!.memberId;
@@ -228,7 +264,8 @@ export class ClassicGroup extends Group<ClassicMember> {
       waiting: { ticket, owned },
     };
     this.#requireFit(member, former, request.protocolType, context);
-    const isSettled = former !== undefined && !this.#isPreparing && this.#keepsGeneration(former, member);
+    const isSettled =
+      former !== undefined && this.#state !== 'PreparingRebalance' && this.#keepsGeneration(former, member);
     this.admit(member, former, context);
     this.#protocolType = request.protocolType;
     if (former !== undefined && former.memberId !== memberId) this.revision++;
@@ -252,10 +289,12 @@ export class ClassicGroup extends Group<ClassicMember> {
     if (former.memberId !== member.memberId) {
       const names = ({ protocols, topics }: ClassicMember): string =>
         JSON.stringify([protocols.map(({ name }) => name), topics.toSorted()]);
-      return this.#isAssigned && former.identity === member.identity && names(former) === names(member);
+      return (
+        this.#state === 'Stable' && former.identity === member.identity && names(former) === names(member)
+      );
     }
     // The leader rejoins with the same metadata when a topic has gained partitions.
-    if (this.#isAssigned && member.memberId === this.#leader) return false;
+    if (this.#state === 'Stable' && member.memberId === this.#leader) return false;
     return (
       former.protocols.length === member.protocols.length &&
       former.protocols.every(
@@ -336,6 +375,10 @@ export class ClassicGroup extends Group<ClassicMember> {
   }
 
   #adopt(shares: ReadonlyMap<string, Share>, context: GroupContext): void {
+    assert(
+      this.#state === 'CompletingRebalance',
+      'a generation is assigned once, after all members have joined',
+    );
     for (const member of this.members.values()) {
       const { assignment, partitions } = shares.get(member.memberId)!;
       const kept = new Set(partitions.map(keyOf));
@@ -361,7 +404,7 @@ export class ClassicGroup extends Group<ClassicMember> {
 
   /** If the coordinator assigns the partitions, each member is told that its favorite assignor did. */
   #protocolOf({ protocols }: ClassicMember): string {
-    return this.#leader === '' ? protocols[0]!.name : this.#protocol;
+    return this.#leader === NO_LEADER ? protocols[0]!.name : this.#protocol;
   }
 
   #metadataOf(member: ClassicMember): Buffer {

@@ -3,6 +3,7 @@
 //
 // Invariant: a partition is assigned to a member only after its previous reader has confirmed that it gave it up, or
 // has left the group.
+import { assert } from '../../wire/assert.ts';
 import type { TopicPartition } from '../../wire/partitions.ts';
 import { PROTOCOL_TYPE } from '../groups/consumer-protocol.ts';
 import { KafkaCode, KafkaError } from '../protocol/errors.ts';
@@ -130,6 +131,17 @@ export class ConsumerGroup extends Group<ConsumerMember> {
   protected topicsChanged(context: GroupContext): void {
     const targets = assignRanges(this.members.values(), context.partitionCountOf);
     if (JSON.stringify([...targets]) !== JSON.stringify([...this.#targets])) this.membersChanged(context);
+  }
+
+  protected override grant(
+    member: ConsumerMember,
+    partition: TopicPartition,
+    epoch: number,
+    context: GroupContext,
+  ): void {
+    const key = keyOf(partition);
+    assert(this.#isFree(key), 'the previous reader has given the partition up');
+    super.grant(member, partition, epoch, context);
   }
 
   /** A static member that restarts keeps its partitions until its session ends. */

@@ -1,6 +1,7 @@
 // The coordinator of all groups, as a pure state machine. task.ts runs it on the leader of `$kafka-groups`.
 //
 // Invariant: a group exists only while it has members. Its offsets are positions in the logs that it reads.
+import { assert } from '../../wire/assert.ts';
 import { KafkaCode, KafkaError, KafkaRefusal } from '../protocol/errors.ts';
 import { MessageReader, NO_BYTES } from '../protocol/schema.ts';
 import { ClassicGroup } from './classic-group.ts';
@@ -182,10 +183,12 @@ export class Coordinator {
   }
 
   #change<T>(name: string, group: Group, context: CoordinatorContext, work: () => T): T {
-    const { revision, admissionCount } = group;
+    const { generation, revision, admissionCount } = group;
     try {
       return work();
     } finally {
+      assert(group.generation >= generation, 'the generation of a group never decreases');
+      assert(group.generation === generation || group.revision !== revision, 'a new generation is stored');
       if (group.revision !== revision) this.unstored.add(name);
       if (group.revision !== revision || group.admissionCount !== admissionCount)
         this.#put(name, group, context);

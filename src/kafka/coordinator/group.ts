@@ -2,6 +2,7 @@
 //
 // Invariant: a member holds a partition from its assignment until another member is assigned it. Every change that a
 // client can learn of increases `revision`, and the caller stores the group before it responds.
+import { assert } from '../../wire/assert.ts';
 import type { TopicPartition } from '../../wire/partitions.ts';
 import { KafkaCode, KafkaError, KafkaRefusal } from '../protocol/errors.ts';
 import type { CallResponse, DescribedGroup, Sender } from './messages.ts';
@@ -97,6 +98,7 @@ export abstract class Group<M extends Member = Member> {
    * commit is accepted unless the partition has since gone to another member.
    */
   judgeCommit(member: M, generation: number, partition: TopicPartition): Verdict {
+    assert(this.#has(member), 'only a current member may commit');
     const key = keyOf(partition);
     const holding = member.holdings.get(key);
     const current = this.generationOf(member);
@@ -166,6 +168,11 @@ export abstract class Group<M extends Member = Member> {
 
   /** Adds a member, or puts it in the place of `former`. @throws KafkaError if a limit is reached */
   protected admit(member: M, former: M | undefined, context: GroupContext): void {
+    assert(former === undefined || this.#has(former), 'a member takes the place of a current one');
+    assert(
+      !this.members.has(member.memberId) || member.memberId === former?.memberId,
+      'a member id is in use only once',
+    );
     const before = [...this.members.values()];
     const after = former === undefined ? [...before, member] : before.map((m) => (m === former ? member : m));
     context.requireRoom(after.length, this.sizeWith(after, context));
@@ -184,6 +191,8 @@ export abstract class Group<M extends Member = Member> {
 
   /** Assigns a partition to a member in the given generation. */
   protected grant(member: M, partition: TopicPartition, generation: number, context: GroupContext): void {
+    assert(this.#has(member), 'a partition goes to a current member');
+    assert(generation === this.generation, 'a partition is assigned in the current generation');
     const key = keyOf(partition);
     const held = member.holdings.get(key);
     if (held?.state === HoldingState.ASSIGNED) return;
@@ -201,6 +210,10 @@ export abstract class Group<M extends Member = Member> {
         if (state === HoldingState.FORMER && (assigned.has(key) || !topics.has(topic)))
           member.holdings.delete(key);
     }
+  }
+
+  #has(member: M): boolean {
+    return this.members.get(member.memberId) === member;
   }
 }
 

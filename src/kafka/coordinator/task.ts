@@ -6,6 +6,7 @@ import type { LeaderTask } from '../../node/leader-work.ts';
 import { requireWritable, writeError } from '../../replica/admission.ts';
 import type { LogReplica } from '../../replica/replica.ts';
 import type { NodeService } from '../../serve/service.ts';
+import { assert } from '../../wire/assert.ts';
 import { ErrorCode, ProtocolError } from '../../wire/errors.ts';
 import { KafkaError } from '../protocol/errors.ts';
 import { contextOf } from './context.ts';
@@ -130,6 +131,7 @@ export class CoordinatorTask implements LeaderTask {
 
   /** Stores all changes so far, and confirms the leadership. Resolves with the groups that the disk refused. */
   #write(): Promise<ReadonlySet<string>> {
+    assert(this.#isLoaded, 'the stored groups are loaded before one is replaced');
     const write = async (): Promise<ReadonlySet<string>> => {
       const { coordinator } = this;
       const replica = this.#replica;
