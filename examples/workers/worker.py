@@ -1,11 +1,15 @@
 # A worker: python3 worker.py LOG GROUP. Put your own code in handle().
-import os, sys
+import os
+import sys
 
-sys.path.append(os.path.join(os.path.dirname(__file__), "../clients"))  # Not needed once the library is installed.
+# The next line is not needed once the library is installed.
+sys.path.append(os.path.join(os.path.dirname(__file__), "../clients"))
 import sidelog
+
 
 def handle(job):  # The handler has no time limit. If it raises an exception, the job is retried.
     print("sent", job.json()["to"], flush=True)
+
 
 if __name__ == "__main__":  # The processes of a process pool import this file too.
     if len(sys.argv) != 3:

@@ -53,7 +53,9 @@ class Habits(unittest.TestCase):
             address = f"127.0.0.1:{mute.getsockname()[1]}"
             sidelog.Producer(sidelog.Client(f"{address},{address}", None, 0.1), self.log)
         with self.assertRaises(ssl.SSLError) as caught:
-            sidelog.Producer(sidelog.Client(os.environ["SIDELOG_TO"], ssl.create_default_context(), 0.1), self.log)
+            sidelog.Producer(
+                sidelog.Client(os.environ["SIDELOG_TO"], ssl.create_default_context(), 0.1), self.log
+            )
         self.assertIsInstance(pickle.loads(pickle.dumps(caught.exception)), sidelog.Unavailable)
 
     def test_after_an_unknown_outcome_a_producer_takes_that_batch_again_and_no_other(self):
@@ -63,7 +65,9 @@ class Habits(unittest.TestCase):
             call(request)
             raise KeyboardInterrupt
 
-        with unittest.mock.patch.object(self.client, "_call", lose_answer), self.assertRaises(KeyboardInterrupt):
+        with unittest.mock.patch.object(self.client, "_call", lose_answer), self.assertRaises(
+            KeyboardInterrupt
+        ):
             producer.append([sidelog.Record(b"a")])
         with self.assertRaises(sidelog.Error) as caught:
             producer.append([sidelog.Record(b"b")])

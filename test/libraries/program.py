@@ -55,6 +55,7 @@ def work(client, log, parallel, until_empty=""):
 
 def flood(client, log, threads):
     """Each thread appends until the end of stdin, every other time with an idempotency key."""
+
     def append_all(thread):
         n = 0
         while not go_on.is_set():

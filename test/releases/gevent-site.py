@@ -3,6 +3,7 @@
 The test programs make two system calls that gevent does not support. The library's clients make neither.
 """
 
+# ruff: noqa: E402
 from gevent import monkey
 
 monkey.patch_all()

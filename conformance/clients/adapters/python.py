@@ -1,4 +1,5 @@
 """The adapter of the Python library for the conformance suite: see docs/conformance-clients.md."""
+
 import itertools
 import json
 import os
@@ -25,7 +26,9 @@ def arguments_of(fields):
     """Translates the suite's names and milliseconds into the library's names and durations."""
     names = {"from": "start", "timeout_ms": "job_timeout"}
     return {
-        names.get(name, name.replace("_ms", "")): timedelta(milliseconds=value) if name.endswith("_ms") else value
+        names.get(name, name.replace("_ms", "")): timedelta(milliseconds=value)
+        if name.endswith("_ms")
+        else value
         for name, value in fields.items()
     }
 
@@ -41,15 +44,24 @@ def settings_of(info, kind):
 
 
 def record_of(record):
-    return {"offset": record.offset, "value": text(record.value), "key": text(record.key),
-            "headers": [(name, text(value)) for name, value in record.headers], "append_time": record.append_time,
-            "copy": record.copy}
+    return {
+        "offset": record.offset,
+        "value": text(record.value),
+        "key": text(record.key),
+        "headers": [(name, text(value)) for name, value in record.headers],
+        "append_time": record.append_time,
+        "copy": record.copy,
+    }
 
 
 def status_of(job):
     result = json.dumps(job.result, separators=(",", ":"), ensure_ascii=False)
-    return {"outcome": job.outcome, "attempts": job.attempts, "result_state": job.result_state,
-            "result_json": result if job.result_state == "present" else None}
+    return {
+        "outcome": job.outcome,
+        "attempts": job.attempts,
+        "result_state": job.result_state,
+        "result_json": result if job.result_state == "present" else None,
+    }
 
 
 def names_of(items):
@@ -58,8 +70,10 @@ def names_of(items):
 
 def call(method, response_of=lambda result: None):
     """A command whose fields and settings are the arguments of one method of the client."""
+
     def command(self, settings=None, **fields):
         return response_of(getattr(self.client, method)(**arguments_of({**fields, **(settings or {})})))
+
     return command
 
 
@@ -68,21 +82,38 @@ class Capabilities:
 
     ensure_log = call("ensure_log")
     alter_log = call("alter_log")
-    describe_log = call("describe_log", lambda log: {
-        "log_start": log.log_start, "committed_end": log.committed_end,
-        "settings": settings_of(log, sidelog.LogSettings)})
-    describe_compaction = call("describe_compaction", lambda status: {
-        "enabled": status.enabled, "live_keys": status.live_keys, "table_start": status.table_start,
-        "keyless_retained": status.keyless_retained})
+    describe_log = call(
+        "describe_log",
+        lambda log: {
+            "log_start": log.log_start,
+            "committed_end": log.committed_end,
+            "settings": settings_of(log, sidelog.LogSettings),
+        },
+    )
+    describe_compaction = call(
+        "describe_compaction",
+        lambda status: {
+            "enabled": status.enabled,
+            "live_keys": status.live_keys,
+            "table_start": status.table_start,
+            "keyless_retained": status.keyless_retained,
+        },
+    )
     list_logs = call("list_logs", names_of)
     trim_log = call("trim_log")
     delete_log = call("delete_log")
     forget_log = call("forget")
     define_group = call("ensure_group")
     alter_group = call("alter_group")
-    describe_group = call("describe_group", lambda group: {
-        "backlog": group.backlog, "settings": settings_of(group, sidelog.GroupSettings), "lane_count": group.lane_count,
-        "lanes": [{**vars(lane), "key": text(lane.key)} for lane in group.lanes]})
+    describe_group = call(
+        "describe_group",
+        lambda group: {
+            "backlog": group.backlog,
+            "settings": settings_of(group, sidelog.GroupSettings),
+            "lane_count": group.lane_count,
+            "lanes": [{**vars(lane), "key": text(lane.key)} for lane in group.lanes],
+        },
+    )
     list_groups = call("list_groups", names_of)
     delete_group = call("delete_group")
     purge_group = call("purge_group", lambda count: {"count": count})
@@ -99,8 +130,13 @@ class Capabilities:
     list_crons = call("list_crons", names_of)
     run_cron = call("run_cron", lambda offset: {"offset": offset})
     delete_cron = call("delete_cron")
-    read_key = call("fetch_key", lambda history: {
-        "records": list(map(record_of, history.records)), "next_offset": history.next_offset})
+    read_key = call(
+        "fetch_key",
+        lambda history: {
+            "records": list(map(record_of, history.records)),
+            "next_offset": history.next_offset,
+        },
+    )
 
     def enqueue(self, at=None, **fields):
         due = None if at is None else datetime.fromtimestamp(at / 1000, timezone.utc)
@@ -199,8 +235,9 @@ class Commands(Capabilities):
         offset = job.record.offset
         self.outcomes[offset] = queue.SimpleQueue()
         say({"event": "job", "offset": offset, "value": text(job.value), "attempt": job.attempt})
-        threading.Thread(target=lambda: job.lost.wait() and say({"event": "lost", "offset": offset}),
-                         daemon=True).start()
+        threading.Thread(
+            target=lambda: job.lost.wait() and say({"event": "lost", "offset": offset}), daemon=True
+        ).start()
         error = self.outcomes[offset].get()
         if error is not None:
             raise RuntimeError(error)
@@ -210,8 +247,15 @@ def answer(commands, n, do, **fields):
     try:
         result = getattr(commands, do)(**fields) if hasattr(commands, do) else {"skip": f"no command {do}"}
     except sidelog.Error as error:
-        result = {"error": {"code": error.name, "message": str(error), "retriable": error.retriable,
-                            "outcome_unknown": error.outcome_unknown, "text": str(error)}}
+        result = {
+            "error": {
+                "code": error.name,
+                "message": str(error),
+                "retriable": error.retriable,
+                "outcome_unknown": error.outcome_unknown,
+                "text": str(error),
+            }
+        }
     except Exception as error:
         result = {"error": {"message": repr(error)}}
     say({"n": n, **(result or {})})

@@ -1,4 +1,5 @@
 """Rows of the budget and drop-read ops."""
+
 from .encode import NONE, P, u8
 from .rows import MIB, UID, UID_ASK, request, response
 from .schedules import of_log
@@ -18,9 +19,19 @@ def rows_budget():
     yield response("set-budget-response", op, 110, P().ext())
     op = "DESCRIBE_BUDGET"
     yield request("describe-budget-request", op, 113, of_log().ext())
-    yield response("describe-budget-response", op, 113,
-                   P().u64("budget_bytes", 8192 * MIB).u8("drop_read", ON).u64("bytes", 4096)
-                   .u64("idempotency_window_ms", 600_000).u8("key_index", 0).id16("log_uid", UID).ext())
+    yield response(
+        "describe-budget-response",
+        op,
+        113,
+        P()
+        .u64("budget_bytes", 8192 * MIB)
+        .u8("drop_read", ON)
+        .u64("bytes", 4096)
+        .u64("idempotency_window_ms", 600_000)
+        .u8("key_index", 0)
+        .id16("log_uid", UID)
+        .ext(),
+    )
 
 
 # One request of each op, for the mechanical negatives.

@@ -1,6 +1,7 @@
 """Rows of job outcomes and results."""
+
 from .batch import APPEND_TIME
-from .encode import P, u16, u64, u8
+from .encode import P, u8, u16, u64
 from .features import of_group, token
 from .jobs import job, one_job
 from .rows import UID_ASK, request, response
@@ -21,12 +22,27 @@ def rows_outcomes():
     yield response("job-status-response-held", op, 57, status(job(41, 2, 1, 29000, "web-1:4711"), 0))
     yield response("job-status-response-canceled", op, 57, status(job(41, 7, 0), 3))
     yield response("job-status-response-done", op, 57, status(job(41, 7, 0), 1, 2, b'{"width":3}'))
-    yield response("job-status-response-completion", op, 57,
-                   status(job(41, 7, 2), 1, 1, b"", (16, u16(2) + u64(APPEND_TIME + 100) + u64(APPEND_TIME + 350))),
-                   note="feature bit 11: the second attempt succeeded after 250 ms")
-    yield request("complete-request", "COMPLETE", 58, of_group().list("completions", [completion(7, 2, b"true")]).ext())
-    yield request("complete-request-all-kinds", "COMPLETE", 58, of_group().list("completions", [
-        completion(7, 1), completion(8, 3, b"\xff\x00"), completion(9, 4, b"it is circular")]).ext(UID_ASK))
+    yield response(
+        "job-status-response-completion",
+        op,
+        57,
+        status(job(41, 7, 2), 1, 1, b"", (16, u16(2) + u64(APPEND_TIME + 100) + u64(APPEND_TIME + 350))),
+        note="feature bit 11: the second attempt succeeded after 250 ms",
+    )
+    yield request(
+        "complete-request", "COMPLETE", 58, of_group().list("completions", [completion(7, 2, b"true")]).ext()
+    )
+    yield request(
+        "complete-request-all-kinds",
+        "COMPLETE",
+        58,
+        of_group()
+        .list(
+            "completions",
+            [completion(7, 1), completion(8, 3, b"\xff\x00"), completion(9, 4, b"it is circular")],
+        )
+        .ext(UID_ASK),
+    )
     yield response("complete-response", "COMPLETE", 58, P().u8s("outcomes", [0, 1, 2]).ext())
 
 
@@ -38,5 +54,13 @@ def bad_outcome_values(n):
     n.replace("complete-no-completions", "complete-request", "completions", u16(0), state="features")
     at = n.at("complete-request", "completions")[0] + 2 + 40
     for kind in (0, 5):
-        n.add(f"complete-result-kind-{kind}", "complete-request", at, 1, u8(kind), "INVALID_ARGUMENT",
-              field="result_kind", state="features")
+        n.add(
+            f"complete-result-kind-{kind}",
+            "complete-request",
+            at,
+            1,
+            u8(kind),
+            "INVALID_ARGUMENT",
+            field="result_kind",
+            state="features",
+        )

@@ -1,12 +1,22 @@
 # A worker over HTTP: python3 worker.py LOG GROUP. Put your own code in handle().
-import http.client, json, os, signal, socket, sys, threading, urllib.request
+import http.client
+import json
+import os
+import signal
+import socket
+import sys
+import threading
+import urllib.request
 
-GROUP = "http://%s/v1/logs/%s/groups/%s" % (os.environ.get("SIDELOG_TO", "127.0.0.1:8400"), *sys.argv[1:3])
-NAME = "%s:%d" % (socket.gethostname(), os.getpid())
+SERVER = os.environ.get("SIDELOG_TO", "127.0.0.1:8400")
+GROUP = f"http://{SERVER}/v1/logs/{sys.argv[1]}/groups/{sys.argv[2]}"
+NAME = f"{socket.gethostname()}:{os.getpid()}"
 stop = threading.Event()
+
 
 def handle(record):  # Must finish within the group's lease (30 s by default), or the job runs again.
     print("sent", json.loads(record["value"])["to"], flush=True)
+
 
 def post(path, body):  # Retries while the server is unreachable. Both requests are safe to repeat.
     while True:
@@ -14,8 +24,11 @@ def post(path, body):  # Retries while the server is unreachable. Both requests 
             with urllib.request.urlopen(GROUP + path, json.dumps(body).encode(), timeout=40) as answer:
                 return json.load(answer)
         except (OSError, http.client.HTTPException) as error:
-            if getattr(error, "code", 503) < 500: sys.exit(error.read().decode())
-            if stop.wait(0.5): sys.exit("stopped while the server was unreachable")
+            if getattr(error, "code", 503) < 500:
+                sys.exit(error.read().decode())
+            if stop.wait(0.5):
+                sys.exit("stopped while the server was unreachable")
+
 
 if __name__ == "__main__":  # The processes of a process pool import this file too.
     signal.signal(signal.SIGTERM, lambda *_: stop.set())
@@ -23,7 +36,8 @@ if __name__ == "__main__":  # The processes of a process pool import this file t
         for record in post("/claim?wait=2s&worker=" + NAME, {})["records"]:
             result = {"action": "release" if stop.is_set() else "done"}
             try:
-                if result["action"] == "done": handle(record)
+                if result["action"] == "done":
+                    handle(record)
             except Exception as error:
                 result = {"action": "again", "error": repr(error)}
             [outcome] = post("/settle", [{"token": record["token"], **result}])["outcomes"]

@@ -1,24 +1,36 @@
 """Prints cronsim's due times. Each input line is [expression, zone, start in ms, count], as JSON."""
+
 import itertools
 import json
 import sys
 from datetime import datetime, timedelta
-from zoneinfo import ZoneInfo, reset_tzpath
 
 from cronsim import CronSim, CronSimError
+from zoneinfo import ZoneInfo, reset_tzpath
 
 # Use the pinned tzdata package instead of the system's database.
 reset_tzpath([])
 
-# The clocks of these zones have changed at midnight, off the hour, or by half an hour. For an expression without
-# a fixed time, cronsim then misses matching times, yields times that do not match, or never returns.
-IRREGULAR_ZONES = """America/Havana America/Santiago America/Sao_Paulo America/St_Johns Asia/Beirut Asia/Tehran
-    Atlantic/Azores Africa/Casablanca Australia/Lord_Howe Pacific/Apia Pacific/Chatham""".split()
+# The clocks of these zones have changed at midnight, off the hour, or by half an hour. For an expression
+# without a fixed time, cronsim then misses matching times, yields times that do not match, or never returns.
+IRREGULAR_ZONES = [
+    "America/Havana",
+    "America/Santiago",
+    "America/Sao_Paulo",
+    "America/St_Johns",
+    "Asia/Beirut",
+    "Asia/Tehran",
+    "Atlantic/Azores",
+    "Africa/Casablanca",
+    "Australia/Lord_Howe",
+    "Pacific/Apia",
+    "Pacific/Chatham",
+]
 MARGIN = timedelta(hours=3)
 
 
 def by_wall_clock(expression, start, count):
-    """Lets cronsim match local times without a zone, and returns each instant at which the clock shows one."""
+    """Lets cronsim match local times without a zone, and returns each instant when the clock shows one."""
     instants, enough_at = set(), None
     for local in CronSim(expression, start.replace(tzinfo=None) - MARGIN):
         for fold in (0, 1):

@@ -1,7 +1,7 @@
 """Recorders for the `eventsourcing` package that store their events in one log with a key index.
 
-An aggregate is a key, and an event's notification id is its offset plus 1. A tracking record is appended in the
-same batch as its events, so both are stored or neither is.
+An aggregate is a key, and an event's notification id is its offset plus 1. A tracking record is appended in
+the same batch as its events, so both are stored or neither is.
 """
 
 import time

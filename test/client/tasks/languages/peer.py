@@ -66,11 +66,16 @@ def cancel(job_id):
 
 
 def output(job_id):
-    return ["exact" if each.value == BIG else each.value or each.state or each.type for each in queue.output(job_id)]
+    return [
+        "exact" if each.value == BIG else each.value or each.state or each.type
+        for each in queue.output(job_id)
+    ]
 
 
 def link(job_id, secret, expires_ms):
-    return queue.link(job_id, secret=secret, expires_at=datetime.fromtimestamp(expires_ms / 1000, timezone.utc))
+    return queue.link(
+        job_id, secret=secret, expires_at=datetime.fromtimestamp(expires_ms / 1000, timezone.utc)
+    )
 
 
 def enqueue_nan():

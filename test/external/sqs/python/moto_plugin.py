@@ -1,4 +1,5 @@
 """A plugin of pytest that fits moto's tests to another server, and prints each outcome as JSON."""
+
 import json
 
 import boto3

@@ -1,4 +1,5 @@
-"""Moves the messages of the queue named on the command line back with boto3, purges it, and prints the count."""
+"""Moves the messages of the given queue back with boto3, purges it, and prints the count."""
+
 import sys
 import time
 

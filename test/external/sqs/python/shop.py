@@ -2,6 +2,7 @@
 
 Run as a program, it sends the tasks that the lines of its input name, and prints what became of each.
 """
+
 import json
 import os
 import sys

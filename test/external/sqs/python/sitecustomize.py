@@ -1,4 +1,5 @@
 """Python loads this at its start. It refuses every connection and lookup but that of AWS_ENDPOINT_URL."""
+
 import os
 import sys
 from urllib.parse import urlsplit

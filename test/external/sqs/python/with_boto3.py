@@ -1,4 +1,5 @@
 """What an app does with boto3, against the server at AWS_ENDPOINT_URL."""
+
 import hashlib
 import json
 import time

@@ -1,4 +1,5 @@
 """A Dramatiq app with its SQS broker, against the server at AWS_ENDPOINT_URL."""
+
 import threading
 import time
 import unittest
@@ -41,7 +42,9 @@ class Dramatiq(unittest.TestCase):
         self.assertTrue(dead.body)
         may_finish.set()
         broker.join("default", timeout=60)
-        self.assertEqual(sorted(name for name, _ in runs), sorted(["slow", "poison", "poison", "later", *orders]))
+        self.assertEqual(
+            sorted(name for name, _ in runs), sorted(["slow", "poison", "poison", "later", *orders])
+        )
         self.assertGreaterEqual(times_of("later")[0], sent_at + 1)
 
 

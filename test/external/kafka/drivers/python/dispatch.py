@@ -22,7 +22,14 @@ def record_of(topic, offset, key, value, headers, time):
         return None if data is None else data.decode()
 
     pairs = [[name, decode(data)] for name, data in headers or []]
-    return {"topic": topic, "offset": offset, "key": decode(key), "value": decode(value), "headers": pairs, "time": time}
+    return {
+        "topic": topic,
+        "offset": offset,
+        "key": decode(key),
+        "value": decode(value),
+        "headers": pairs,
+        "time": time,
+    }
 
 
 def serve(operations, code_of):
@@ -35,7 +42,11 @@ def serve(operations, code_of):
 
         request.emit = lambda **event: send(event=event)
         try:
-            send(result=signal(request.name).set() if request.op == "signal" else operations[request.op](request))
+            send(
+                result=signal(request.name).set()
+                if request.op == "signal"
+                else operations[request.op](request)
+            )
         except Exception as error:
             send(error={"code": code_of(error), "message": repr(error)})
 

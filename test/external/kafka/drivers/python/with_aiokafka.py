@@ -24,7 +24,9 @@ async def started(kind, request, *topics, **options):
 
 
 def convert(message):
-    return record_of(message.topic, message.offset, message.key, message.value, message.headers, message.timestamp)
+    return record_of(
+        message.topic, message.offset, message.key, message.value, message.headers, message.timestamp
+    )
 
 
 async def produce(request):
@@ -92,6 +94,9 @@ async def consume(request):
 
 
 serve(
-    {one.__name__: lambda request, one=one: asyncio.run(one(request)) for one in [produce, read, offset, consume]},
+    {
+        one.__name__: lambda request, one=one: asyncio.run(one(request))
+        for one in [produce, read, offset, consume]
+    },
     lambda error: getattr(error, "errno", None),
 )

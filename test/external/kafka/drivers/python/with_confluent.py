@@ -2,7 +2,14 @@
 
 from contextlib import closing
 
-from confluent_kafka import Consumer, ConsumerGroupTopicPartitions, KafkaError, KafkaException, Producer, TopicPartition
+from confluent_kafka import (
+    Consumer,
+    ConsumerGroupTopicPartitions,
+    KafkaError,
+    KafkaException,
+    Producer,
+    TopicPartition,
+)
 from confluent_kafka.admin import AdminClient, ConfigResource, NewTopic, OffsetSpec
 from dispatch import encode, record_of, serve, signal
 
@@ -63,7 +70,9 @@ def poll(consumer):
     if message.error():
         raise KafkaException(message.error())
     time = message.timestamp()[1]
-    return record_of(message.topic(), message.offset(), message.key(), message.value(), message.headers(), time)
+    return record_of(
+        message.topic(), message.offset(), message.key(), message.value(), message.headers(), time
+    )
 
 
 def read(request):
@@ -145,7 +154,9 @@ OPERATIONS = {
     "read": read,
     "consume": consume,
     "offset": admin(list_offsets, lambda found: found.offset),
-    "createTopic": admin(lambda client, r: client.create_topics([NewTopic(r.topic, r.partitions, 1, config=r.configs)])),
+    "createTopic": admin(
+        lambda client, r: client.create_topics([NewTopic(r.topic, r.partitions, 1, config=r.configs)])
+    ),
     "deleteTopic": admin(lambda client, r: client.delete_topics([r.topic])),
     "listTopics": lambda r: list(AdminClient(config_of(r)).list_topics(timeout=TIMEOUT_S).topics),
     "topicConfigs": admin(

@@ -1,4 +1,4 @@
-"""The driver for Quix Streams. An application needs a main thread, so each one runs in a process of its own."""
+"""The driver for Quix Streams. An application needs a main thread, so each one runs in its own process."""
 
 import json
 import subprocess
@@ -37,7 +37,9 @@ def count(request):
 
 def set_retention(request):
     admin = AdminClient({"bootstrap.servers": request.address})
-    entry = ConfigEntry("delete.retention.ms", str(request.retentionMs), incremental_operation=AlterConfigOpType.SET)
+    entry = ConfigEntry(
+        "delete.retention.ms", str(request.retentionMs), incremental_operation=AlterConfigOpType.SET
+    )
     resource = ConfigResource("topic", request.topic, incremental_configs=[entry])
     admin.incremental_alter_configs([resource])[resource].result()
 

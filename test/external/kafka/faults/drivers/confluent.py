@@ -17,7 +17,12 @@ def on_error(error):
 
 
 def produce(bootstrap, topic, request_timeout_ms, delivery_timeout_ms, *others):
-    settings = {"bootstrap.servers": bootstrap, "enable.idempotence": True, "linger.ms": 20, "error_cb": on_error}
+    settings = {
+        "bootstrap.servers": bootstrap,
+        "enable.idempotence": True,
+        "linger.ms": 20,
+        "error_cb": on_error,
+    }
     if int(request_timeout_ms):
         settings["request.timeout.ms"] = request_timeout_ms
     if int(delivery_timeout_ms):
