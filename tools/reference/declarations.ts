@@ -1,11 +1,19 @@
 // The reference's log events, error codes and feature bits. Each is a table row that begins with its name.
+import type { EventTable } from '../../src/text/events/declaration.ts';
 import { EVENTS_BY_AREA } from '../../src/text/events/events.ts';
 import * as wire from '../../src/wire/errors.ts';
 import { FEATURE_TABLE } from '../../src/wire/features.ts';
-import { HTTP_ERRORS, LIBRARY_ERRORS, PROTOCOL_ERRORS, SQS_ERRORS } from './errors.ts';
-import { code, sentence, table } from './markdown.ts';
+import {
+  type ErrorExplanation,
+  type ErrorExplanations,
+  HTTP_ERRORS,
+  LIBRARY_ERRORS,
+  PROTOCOL_ERRORS,
+  SQS_ERRORS,
+} from './errors.ts';
+import { type Cells, code, sentence, table } from './markdown.ts';
 
-const CLASSES = {
+const CLASSES: Readonly<Record<string, number>> = {
   retriable: wire.CLASS_RETRIABLE,
   'outcome unknown': wire.CLASS_OUTCOME_UNKNOWN,
   fatal: wire.CLASS_FATAL,
@@ -13,8 +21,8 @@ const CLASSES = {
 };
 
 /** Turns the commands, flags and page names of a log line into code and links. */
-function asMarkdown(text) {
-  const anchor = (heading) => heading.toLowerCase().replaceAll(' ', '-');
+function asMarkdown(text: string): string {
+  const anchor = (heading: string): string => heading.toLowerCase().replaceAll(' ', '-');
   return text
     .replace(
       /"([^"]+)" in docs\/(\S+\.md)/g,
@@ -24,9 +32,9 @@ function asMarkdown(text) {
     .replace(/"(sidelog [^"]+)"|(--[a-z-]+)/g, (_, command, flag) => code(command ?? flag));
 }
 
-function eventSection([area, events]) {
-  const warnings = [];
-  const others = [];
+function eventSection([area, events]: [string, EventTable]): string {
+  const warnings: Cells[] = [];
+  const others: Cells[] = [];
   for (const [name, { message, remedy }] of Object.entries(events)) {
     if (remedy === undefined) others.push([code(name), asMarkdown(message)]);
     else warnings.push([code(name), asMarkdown(`${message} ${sentence(remedy)}`)]);
@@ -38,19 +46,20 @@ function eventSection([area, events]) {
   ].join('\n\n');
 }
 
-export const eventSections = () => Object.entries(EVENTS_BY_AREA).map(eventSection).join('\n\n');
+export const eventSections = (): string => Object.entries(EVENTS_BY_AREA).map(eventSection).join('\n\n');
 
-const explained = ({ meaning, remedy }) => `${meaning} ${remedy}`;
+const explained = ({ meaning, remedy }: ErrorExplanation): string => `${meaning} ${remedy}`;
 
-function errorTable(errors) {
+function errorTable(errors: ErrorExplanations): string {
   const rows = Object.entries(errors).map(([name, explanation]) => [code(name), explained(explanation)]);
   return table(['code', 'meaning and remedy'], rows);
 }
 
-export function errorSections() {
+export function errorSections(): string {
+  const explanations: ErrorExplanations = PROTOCOL_ERRORS;
   const rows = [...wire.ERROR_TABLE].map(([number, { name, class: bits }]) => {
     const classes = Object.keys(CLASSES).filter((word) => bits & CLASSES[word]);
-    return [code(name), [number, ...classes].join(', '), explained(PROTOCOL_ERRORS[name])];
+    return [code(name), [number, ...classes].join(', '), explained(explanations[name])];
   });
   return [
     table(['code', 'number, class', 'meaning and remedy'], rows),
@@ -63,7 +72,7 @@ export function errorSections() {
   ].join('\n\n');
 }
 
-export function featureTable() {
+export function featureTable(): string {
   const rows = Object.values(FEATURE_TABLE).map(({ specName, bit, description }) => [
     code(specName),
     bit,

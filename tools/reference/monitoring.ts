@@ -1,12 +1,9 @@
 // The tables of metrics and status warnings in the generated reference.
 import { METRICS } from '../../src/monitor/metrics/scrape.ts';
 import { WARNINGS } from '../../src/monitor/warnings.ts';
+import { code, table } from './markdown.ts';
 
-const code = (text) => `\`${text}\``;
-const row = (cells) => `| ${cells.join(' | ')} |`;
-const table = (head, rows) => [row(head), `${'|---'.repeat(head.length)}|`, ...rows.map(row)].join('\n');
-
-export function metricsTable() {
+export function metricsTable(): string {
   const rows = METRICS.map(({ name, type, labels, help }) => [
     code(name),
     type,
@@ -16,7 +13,7 @@ export function metricsTable() {
   return table(['Metric', 'Type', 'Labels', 'Meaning'], rows);
 }
 
-export function alertsTable() {
+export function alertsTable(): string {
   const rows = WARNINGS.map(({ phrases, explanation }) => [phrases.map(code).join('<br>'), explanation]);
   return table(['The message contains', 'Meaning and remedy'], rows);
 }
