@@ -60,13 +60,13 @@ test('the gate stops after a failed lint or npm test, and has not yet fetched fo
   assert.not.match(afterQuick.calls.join(), /releases|helm|kafka/);
   fail('lint');
   const afterLint = script('.ci/run');
-  assert.equal([afterLint.status, afterLint.calls], [1, []]);
+  assert.equal([afterLint.status, afterLint.calls], [1, ['fetch python3 go']]);
   assert.not.match(afterLint.output, '== quick');
 });
 
 test('a named step fetches what it needs, and nothing for other steps', () => {
   const { script } = repository();
-  assert.equal(script('.ci/run', 'lint').calls, []);
+  assert.equal(script('.ci/run', 'lint').calls, ['fetch python3 go']);
   const { status, calls } = script('.ci/run', 'slow');
   assert.is(status, 0);
   assert.match(calls.join(), 'releases');
