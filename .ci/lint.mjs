@@ -1,30 +1,50 @@
-// Runs Biome (lint and format) on the files that were added after the last release without it. Older files
-// keep their form, also when they have moved. `--write` mends what Biome can mend.
-import { execFileSync, spawnSync } from 'node:child_process';
-import { existsSync, mkdirSync, readFileSync } from 'node:fs';
+// Runs the linters and format checks on every file that lint/exempt.txt does not list. A linter that cannot run, or
+// that finds no file to check, counts as failed.
 import { join } from 'node:path';
-import { CACHE } from './cache.mjs';
+import { filesToCheck, SetupError } from './lint/files.mjs';
+import { LINTERS } from './lint/linters.mjs';
 
-const BIOME_VERSION = '2.6.11';
-const CHECKED = /\.(ts|mts|cts|js|mjs|cjs|json|css)$/;
+const USAGE = `usage: npm run lint -- [--write] [LANGUAGE...]
+  LANGUAGE   only these of ${Object.keys(LINTERS).join(', ')}
+  --write    fix what the linters can fix`;
 
-const git = (...args) => execFileSync('git', args, { encoding: 'utf8', maxBuffer: 1 << 28 });
-const lines = (text) => text.split('\n').filter((line) => line !== '');
-
-/** Biome judges the project and is no dependency of it, so it lies in the cache folder of `.ci/run`. */
-function fetchBiome() {
-  const folder = join(CACHE, `biome-${BIOME_VERSION}`);
-  const program = join(folder, 'node_modules/@biomejs/biome/bin/biome');
-  if (!existsSync(program)) {
-    mkdirSync(folder, { recursive: true });
-    const options = ['--prefix', folder, '--no-save', '--no-audit', '--no-fund'];
-    execFileSync('npm', ['install', ...options, `@biomejs/biome@${BIOME_VERSION}`], { stdio: 'inherit' });
+/**
+ * Returns the result of `work`, or prints its SetupError and returns null.
+ * @template T
+ * @param {() => T} work
+ * @returns {T | null}
+ */
+function attempt(work) {
+  try {
+    return work();
+  } catch (error) {
+    if (!(error instanceof SetupError)) throw error;
+    console.error(`lint: ${error.message}`);
+    return null;
   }
-  return program;
 }
 
-const released = new Set(lines(readFileSync('.ci/lint/exempt.txt', 'utf8')));
-const present = lines(git('ls-files', '--cached', '--others', '--exclude-standard')).filter(existsSync);
-const added = present.filter((path) => CHECKED.test(path) && !released.has(path));
-const check = [fetchBiome(), 'check', '--error-on-warnings', ...process.argv.slice(2), ...added];
-process.exit(spawnSync(process.execPath, check, { stdio: 'inherit' }).status ?? 1);
+/** @type {(language: string, files: string[], mayWrite: boolean) => boolean} */
+function lint(language, files, mayWrite) {
+  const { covers, check } = LINTERS[language];
+  const paths = files.filter(covers);
+  const hasPassed = paths.length > 0 && attempt(() => check(paths, mayWrite).every(Boolean)) === true;
+  console.log(
+    `${hasPassed ? 'ok  ' : 'FAIL'} ${language}: ${paths.length} ${paths.length === 1 ? 'file' : 'files'}`,
+  );
+  return hasPassed;
+}
+
+const args = process.argv.slice(2);
+const named = args.filter((word) => word !== '--write');
+if (!named.every((word) => Object.hasOwn(LINTERS, word))) {
+  console.error(USAGE);
+  process.exit(2);
+}
+
+process.chdir(join(import.meta.dirname, '..'));
+const files = attempt(filesToCheck) ?? process.exit(1);
+const languages = named.length > 0 ? named : Object.keys(LINTERS).filter((name) => !LINTERS[name].isLong);
+const failed = languages.filter((language) => !lint(language, files, args.includes('--write')));
+console.log(`${languages.length - failed.length} passed, ${failed.length} failed`);
+process.exitCode = failed.length > 0 ? 1 : 0;

@@ -1,3 +1,4 @@
+# shellcheck shell=bash
 # What `.ci/run` and `.ci/long` share: how a command is run, timed and counted.
 #
 #   record NAME COMMAND...          runs it now
@@ -11,15 +12,16 @@
 set -uo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/.." || exit 1
 source .ci/fetch/common.sh
+# shellcheck source=/dev/null
 for file in .ci/fetch/*.sh; do [[ $file == */common.sh ]] || source "$file"; done
 
 # A command in the background ignores Ctrl-C, and would outlive the script.
 kill_trees() {
   local pid children
   for pid; do
-    children=$(pgrep -P "$pid")
+    mapfile -t children < <(pgrep -P "$pid")
     kill "$pid" 2> /dev/null
-    kill_trees $children
+    kill_trees "${children[@]}"
   done
 }
 
@@ -140,6 +142,7 @@ without_kernels() {
 }
 
 # finish [NOTE]
+# shellcheck disable=SC2120 # .ci/long passes the note.
 finish() {
   wait
   echo
@@ -149,7 +152,7 @@ finish() {
   [[ -z ${1:-} ]] || echo $'\n'"$1"
   local processor
   processor=$(awk '{ sum += $3 } END { print sum + 0 }' "$results/counts")
-  echo $'\n'"$script took $((SECONDS / 60)) min $((SECONDS % 60)) s, and $processor s of processor time"
+  echo $'\n'"${script:?} took $((SECONDS / 60)) min $((SECONDS % 60)) s, and $processor s of processor time"
   awk '{ passed += $4; failed += $5; skipped += $6 }
     END { printf "%d passed, %d failed, %d skipped\n", passed, failed, skipped; exit failed > 0 }' "$results/counts"
   exit

@@ -66,12 +66,18 @@ export const AREAS = {
     steps: ['conformance', 'crash'],
   },
   kafka: {
-    sources: ['src/kafka/', 'src/memory-gate/', 'src/wiring/kafka.ts', 'src/replica/modules/kafka/'],
+    sources: [
+      'src/kafka/',
+      'src/memory-gate/',
+      'src/wiring/kafka.ts',
+      'src/replica/modules/kafka/',
+      'bench/support/kafka/',
+    ],
     tests: ['test/kafka/', 'test/external/kafka/', 'test/sim/kafka/'],
     long: ['test/kafka/requests/layouts', 'test/memory/kafka', 'test/sim/kafka-cuts'],
     needs: ['go', 'javac', 'mvn', 'kcat', 'kafka_long'],
     simulations: ['kafka', 'mix'],
-    steps: ['kafka-clients', 'kafka-no-kernels', 'kafka-broker', 'kafka-suite', 'fuzz'],
+    steps: ['kafka-clients', 'kafka-no-kernels', 'kafka-broker', 'kafka-suite', 'fuzz', 'go-vet'],
   },
   topics: {
     sources: [
@@ -118,6 +124,7 @@ export const AREAS = {
       'debezium',
       'releases',
     ],
+    steps: ['go-vet'],
   },
   idempotency: {
     sources: [
@@ -675,12 +682,12 @@ export const AREAS = {
     steps: ['django-backend', 'django', 'django-suite'],
   },
   go: {
-    sources: ['clients/go/', 'examples/clients/go/'],
+    sources: ['clients/go/', 'examples/clients/go/', 'bench/support/apps/go/'],
     tests: ['test/libraries/tables'],
     slow: ['test/libraries/examples/go'],
     long: ['test/libraries/go', 'test/libraries/table-readers'],
     needs: ['go', 'gocache', 'releases'],
-    steps: ['go', 'clients', 'capabilities', 'released-libraries'],
+    steps: ['go', 'go-vet', 'clients', 'capabilities', 'released-libraries'],
   },
   examples: {
     sources: ['examples/'],
@@ -788,6 +795,10 @@ export const AREAS = {
   conventions: {
     sources: [
       '.ci/',
+      '.github/',
+      '.shellcheckrc',
+      'biome.json',
+      'ruff.toml',
       'bench/',
       'tools/reference/',
       'CHANGELOG.md',
@@ -798,7 +809,7 @@ export const AREAS = {
       'test/run.mjs',
     ],
     tests: ['test/tidy/', 'test/runner/'],
-    slow: ['test/runner/product', 'test/runner/scripts', 'test/runner/selection'],
+    slow: ['test/runner/lint', 'test/runner/product', 'test/runner/scripts', 'test/runner/selection'],
     steps: ['lint'],
   },
 };

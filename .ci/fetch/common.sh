@@ -3,6 +3,7 @@
 cache=${SIDELOG_CI_CACHE:-${XDG_CACHE_HOME:-$HOME/.cache}/sidelog-ci}
 node26=$cache/node_modules/node/bin/node
 schemathesis_version=4.32.5
+ruff_version=0.17.8
 python_tools=$cache/python-tools
 schemathesis=$cache/schemathesis-$schemathesis_version/bin/schemathesis
 PATH=$PATH:$cache/helm/bin:$cache/promtool/usr/bin
@@ -22,10 +23,10 @@ install_packages() {
 }
 
 # PROGRAM:PACKAGE. A browser for the dashboard, a FUSE file system for the lock, shells for their completions,
-# the compilers of the clients in other languages, and a Kafka client.
+# the compilers of the clients in other languages, a Kafka client, and the linter of shell scripts.
 debian_programs=(chromium:chromium bindfs:bindfs zsh:zsh fish:fish curl:curl openssl:openssl ip:iproute2
   script:bsdutils python3:python3-venv cc:gcc go:golang-go javac:default-jdk-headless rustc:rustc mvn:maven
-  kcat:kcat)
+  kcat:kcat shellcheck:shellcheck)
 
 # What most tests expect of a developer's machine.
 basics=(curl openssl ip script python3 cc)
@@ -45,12 +46,15 @@ absent_packages() {
 
 # fetch_programs PROGRAM... comes before the other fetches, which may need Python or Go.
 fetch_programs() {
+  local absent
+  mapfile -t absent < <(absent_packages "$@")
   if [[ $EUID -eq 0 ]] && has apt-get; then
     timeout 60 apt-get update -qq
     DEBIAN_FRONTEND=noninteractive timeout 600 \
-      apt-get install -qq -y --no-install-recommends $(absent_packages "$@") > /dev/null
+      apt-get install -qq -y --no-install-recommends "${absent[@]}" > /dev/null
+    mapfile -t absent < <(absent_packages "$@")
   fi
-  [[ -z $(absent_packages "$@") ]] || { echo "missing packages:" $(absent_packages "$@") && return 1; }
+  ((${#absent[@]} == 0)) || { echo "missing packages: ${absent[*]}" && return 1; }
 }
 
 # Go compiles its standard library at first use. That is better done now than within a test's time limit.
@@ -64,8 +68,8 @@ fetch_pythontools() {
   [[ -x $python_tools/bin/mypy && -x $python_tools/bin/ruff && -x $python_tools/bin/pytest ]] &&
     "$python_tools/bin/python" -c 'import django, gevent' 2> /dev/null && return
   python3 -m venv "$python_tools" &&
-    timeout 300 "$python_tools/bin/pip" install -q hatchling==1.27.0 mypy==1.14.1 pytest==9.2.0 ruff==0.17.8 \
-      django==5.2.20 gevent==26.9.0 greenlet==3.5.6
+    timeout 300 "$python_tools/bin/pip" install -q hatchling==1.27.0 mypy==1.14.1 pytest==9.2.0 \
+      "ruff==$ruff_version" django==5.2.20 gevent==26.9.0 greenlet==3.5.6
 }
 
 # An independent implementation of Debian's cron, for test/features/cron/cronsim.test.ts.

@@ -29,7 +29,10 @@ fetch_django_tests() {
 
 fetch_postgresql() {
   if has initdb || compgen -G '/usr/lib/postgresql/*/bin/initdb' > /dev/null; then return 0; fi
-  [[ $EUID -eq 0 ]] && has apt-get || { echo "missing package: postgresql" && return 1; }
+  if [[ $EUID -ne 0 ]] || ! has apt-get; then
+    echo "missing package: postgresql"
+    return 1
+  fi
   timeout 60 apt-get update -qq
   DEBIAN_FRONTEND=noninteractive timeout 600 apt-get install -qq -y --no-install-recommends postgresql > /dev/null
 }

@@ -3,7 +3,8 @@
 fetch_task_guides() {
   local folder=$cache/task-guides
   local modules=(@opentelemetry/api@1.9.1 @opentelemetry/sdk-trace-node@2.12.2 tsx@4.23.16)
-  local wheels=(opentelemetry-sdk==1.46.2 pytest==9.2.0 $(cat examples/apps/fastapi-jobs/requirements.txt))
+  local wheels=(opentelemetry-sdk==1.46.2 pytest==9.2.0)
+  mapfile -t -O "${#wheels[@]}" wheels < examples/apps/fastapi-jobs/requirements.txt
   [[ $(cat "$folder/fetched" 2> /dev/null) == "${modules[*]} ${wheels[*]}" ]] && return
   npm_into "$folder" --ignore-scripts "${modules[@]}" &&
     python3 -m venv "$folder/python" &&

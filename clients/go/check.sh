@@ -6,7 +6,12 @@ library=../../examples/clients/go
 passed=0 failed=0
 
 check() { if "$@"; then passed=$((passed + 1)); else failed=$((failed + 1)); fi; }
-is_formatted() { local diff; diff=$(gofmt -d "$@") && [[ -z $diff ]] || { echo "$diff" && false; }; }
+is_formatted() {
+  local diff
+  diff=$(gofmt -d "$@") && [[ -z $diff ]] && return
+  echo "$diff"
+  return 1
+}
 
 check is_formatted . "$library"
 check go vet . sidelog

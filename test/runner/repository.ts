@@ -37,5 +37,5 @@ export function sampleRepository(paths) {
   for (const path of paths) write(path, path);
   git('init', '--initial-branch=main');
   commit();
-  return { cwd, git, write, commit, run, runner, listed };
+  return { cwd, env, git, write, commit, run, runner, listed };
 }

@@ -39,8 +39,9 @@ make_stand_in() {
 }
 
 remove_unused_images() {
-  local file
-  for file in $(find "$images" -name '*.json' -mmin +720); do
+  local file files
+  mapfile -t files < <(find "$images" -name '*.json' -mmin +720)
+  for file in "${files[@]}"; do
     buildah rmi --force "$(basename "$file" .json)" || true
     rm -f "$file" "${file%.json}.layers"
   done
