@@ -3,7 +3,7 @@
 import { existsSync } from 'node:fs';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
-import { buildTestServer } from './selftest/build-server.ts';
+import { buildMutantServer } from './selftest/build-server.ts';
 import type { Gate } from './selftest/gates.ts';
 import { SecondServer } from './selftest/second-server.ts';
 import { nothingFound } from './selftest/saved.ts';
@@ -18,7 +18,7 @@ test('sound servers pass, and some of the mutants and the servers that do nothin
   assert.ok(existsSync('conformance/second/server.py'));
   skipUnless(SecondServer.isThere(), 'the second implementation, there is no python3');
   const log: string[] = [];
-  const gates: Gate[] = await selftest(await buildTestServer(process.cwd()), {
+  const gates: Gate[] = await selftest(await buildMutantServer(process.cwd()), {
     mode: 'quick', parts: ['plain', 'second', 'nulls', 'proxy', 'faults'], seed: SEED, only: null, found: nothingFound(), log: (line) => void log.push(line),
   });
   const broken = gates.filter(({ problems }) => problems.length > 0);

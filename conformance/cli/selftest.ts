@@ -3,7 +3,7 @@ import { existsSync, mkdirSync, writeFileSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
 import { allCases } from '../cases/all.ts';
 import { type Case, matches } from '../engine/case.ts';
-import { TEST_BUILD, buildTestServer } from '../selftest/build-server.ts';
+import { buildMutantServer } from '../selftest/build-server.ts';
 import { matrixHtml, matrixJson } from '../selftest/matrix.ts';
 import { isOfExtension, plan } from '../selftest/plan.ts';
 import { buildKey, load, nothingFound, save } from '../selftest/saved.ts';
@@ -21,9 +21,9 @@ export async function selftestCommand(argv: readonly string[]): Promise<number> 
   const only = selectMutants(args.list('only'), args.list('case'), args.flag('extensions'));
   const seed = args.whole('seed', 1, 0);
   mkdirSync(FOLDER, { recursive: true });
-  const program = await buildTestServer(process.cwd());
+  const program = await buildMutantServer(process.cwd());
   const state = `${FOLDER}/selftest.json`;
-  const key = buildKey([fileURLToPath(import.meta.url), TEST_BUILD, 'conformance/second/server.py', 'conformance/second/wire.py']);
+  const key = buildKey([fileURLToPath(import.meta.url), program, 'conformance/second/server.py', 'conformance/second/wire.py']);
   // A run of everything begins anew; a part adds to what the parts before it found.
   const found = mode === 'full' && (some.length > 0 || only !== null) ? load(state, key) : nothingFound();
   const parts: readonly Part[] = some.length > 0 ? some : only !== null ? ['proxy', 'faults'] : mode === 'quick' ? ['plain', 'second', 'nulls', 'proxy', 'faults'] : PARTS;

@@ -1,5 +1,5 @@
 // The test build of our server: the same sources, bundled with the fault disk in place of NodeDisk, a
-// clock that hooks can move, an address that counts as far, and the named faults of
+// clock that hooks can move, an address that counts as far, and for the self-test also the named faults of
 // server-mutants.ts patched in. Nothing of this is in a product build or in the sources themselves.
 import { mkdirSync, renameSync, writeFileSync } from 'node:fs';
 import { dirname, resolve } from 'node:path';
@@ -9,7 +9,8 @@ import type { Patch } from '../../test/planted/plant.ts';
 import { faultDiskPlugin } from './fault-disk-plugin.ts';
 import { patches } from './server-mutants.ts';
 
-export const TEST_BUILD = 'build/conformance/sidelog-faults.cjs';
+const TEST_BUILD = 'build/conformance/sidelog-faults.cjs';
+const MUTANT_BUILD = 'build/conformance/sidelog-mutants.cjs';
 
 const SCENERY: readonly Patch[] = [
   {
@@ -39,13 +40,22 @@ globalThis.sidelogMutant = process.env.SIDELOG_MUTANT ?? '';
 
 export const SERVER_PATCHES: readonly Patch[] = [...bugs, ...SCENERY, ...patches];
 
+/** Builds the server for tests of ordinary behavior, which need its hooks but none of the planted bugs. */
+export function buildTestServer(root: string): Promise<string> {
+  return buildServer(root, TEST_BUILD, SCENERY);
+}
+
+export function buildMutantServer(root: string): Promise<string> {
+  return buildServer(root, MUTANT_BUILD, SERVER_PATCHES);
+}
+
 /** Rejects unless every patch has exactly one place in a source that the server loads. */
-export async function buildTestServer(root: string): Promise<string> {
+async function buildServer(root: string, path: string, changes: readonly Patch[]): Promise<string> {
   const { build } = await import('esbuild');
-  const outfile = resolve(root, TEST_BUILD);
+  const outfile = resolve(root, path);
   const { outputFiles } = await build({
     write: false, absWorkingDir: root, entryPoints: ['src/main.ts'], outfile, bundle: true, platform: 'node', target: 'node20.19', format: 'cjs', keepNames: true,
-    define: { __SIDELOG_VERSION__: '"0.0.0-test"' }, banner: { js: BANNER }, plugins: [faultDiskPlugin(root), planting(SERVER_PATCHES, root)], logLevel: 'warning',
+    define: { __SIDELOG_VERSION__: '"0.0.0-test"' }, banner: { js: BANNER }, plugins: [faultDiskPlugin(root), planting(changes, root)], logLevel: 'warning',
   });
   // Renamed into place: a server of another run may be reading the file.
   mkdirSync(dirname(outfile), { recursive: true });

@@ -4,7 +4,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
-import { buildTestServer } from '../selftest/build-server.ts';
+import { buildMutantServer } from '../selftest/build-server.ts';
 import { baseOf, type MutantBases, runMutant } from '../selftest/mutant-run.ts';
 import { plan } from '../selftest/plan.ts';
 import { ReusedServer } from '../selftest/reused-server.ts';
@@ -23,7 +23,7 @@ const firstCaseOf = (mutant: string) =>
     .slice(0, 1);
 
 test.before(async () => {
-  const code = readFileSync(await buildTestServer(process.cwd()), 'utf8');
+  const code = readFileSync(await buildMutantServer(process.cwd()), 'utf8');
   folder = mkdtempSync(join(tmpdir(), 'sidelog-broken-mutant-'));
   program = join(folder, 'server.cjs');
   writeFileSync(program, code.replaceAll('MUT("fence-ignored")', '($& && renamedVariable)'));

@@ -20,10 +20,10 @@ const CHECKS = {
   'claims-continue-in-outage': 'pause',
 };
 
-const worlds = buildWorlds();
+const plantedWorlds = buildWorlds(pushBugs);
 
 test('no job is done without a complete 2xx, or loses an attempt without having been sent', async () => {
-  const run = await worlds;
+  const run = await buildWorlds();
   for (let seed = FIRST_SEED; seed < FIRST_SEED + SEEDS; seed++) {
     const violation = await run(seed);
     assert.is(violation, null, `SEED=${seed}: ${violation}`);
@@ -36,7 +36,7 @@ test('each planted bug has its check', () => {
 
 for (const [bug, check] of Object.entries(CHECKS)) {
   test(`${bug} fails the check "${check}"`, async () => {
-    const run = await worlds;
+    const run = await plantedWorlds;
     let seed = 1;
     while (seed <= BUG_SEEDS_MAX && !(await run(seed, bug))?.startsWith(`${check}:`)) seed++;
     assert.ok(seed <= BUG_SEEDS_MAX, 'no run has noticed it');

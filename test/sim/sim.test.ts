@@ -6,7 +6,7 @@ import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { Prng } from '../support/prng.ts';
-import { buildSim, OUTPUT } from './build.mjs';
+import { buildSim, OUTPUT, outputFor } from './build.mjs';
 import { Scheduler } from './core/scheduler.ts';
 import { Trace, TraceKind } from './core/trace.ts';
 import { Network } from './net/network.ts';
@@ -26,7 +26,7 @@ interface Ended {
 
 function sim(...args: string[]): Promise<Ended> {
   return new Promise((resolve) => {
-    execFile(process.execPath, ['--enable-source-maps', OUTPUT, ...args], { maxBuffer: 1 << 28 }, (error, stdout, stderr) => {
+    execFile(process.execPath, ['--enable-source-maps', outputFor(args), ...args], { maxBuffer: 1 << 28 }, (error, stdout, stderr) => {
       resolve({ code: error === null ? 0 : Number(error.code ?? 1), output: stdout + stderr });
     });
   });
@@ -40,6 +40,11 @@ function hashesIn(output: string): Record<string, string> {
 test.before(async () => {
   mkdirSync('build/sim', { recursive: true });
   await buildSim();
+});
+
+test('only a run that turns on a planted bug uses the build that has them', () => {
+  const hasBugs = (...args: string[]): boolean => readFileSync(outputFor(args), 'utf8').includes('MUT(');
+  assert.equal([hasBugs('--seed', '1'), hasBugs('--mutants'), hasBugs('--mutant', 'a')], [false, true, true]);
 });
 
 test('worlds of every size are clean', async () => {

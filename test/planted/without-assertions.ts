@@ -1,0 +1,19 @@
+// An assertion stops these planted bugs before they harm a record. They exist to test the simulator's checkers, so
+// they run with the assertions turned off.
+import type { Patch } from './plant.ts';
+
+const BUGS = [
+  'truncation-keeps-copies',
+  'journaled-after-unsynced-bytes',
+  'failed-log-loses-copies',
+  'trim-before-copies',
+  'kafka-revocation-not-awaited',
+  'packs-above-the-base-deleted',
+  'named-runs-deleted',
+];
+
+export const WITHOUT_ASSERTIONS: Patch = {
+  file: 'src/wire/assert.ts',
+  find: 'if (!condition)',
+  replace: `if (!condition && ${BUGS.map((name) => `!MUT('${name}')`).join(' && ')})`,
+};
