@@ -7,7 +7,15 @@ import { AREAS } from '../test/areas.mjs';
 import { RELEASES } from '../test/releases/builds.mjs';
 import { changedSince } from '../test/runner/changes.mjs';
 import { Selection } from '../test/runner/selection.mjs';
-import { digestOf, isUnchangedSince, RESULTS_FILE, readResults, stateOf, writeResults } from './results.mjs';
+import {
+  digestOf,
+  hasCurrentSources,
+  isUnchangedSince,
+  RESULTS_FILE,
+  readResults,
+  stateOf,
+  writeResults,
+} from './results.mjs';
 
 const USAGE = `usage: .ci/long [--resume] [--minutes N] [--status] [NAME... | --changed BASE]
   NAME...          only these steps or pieces, such as tests or tests.cron; --status lists them
@@ -102,19 +110,25 @@ function show(args) {
   const options = readOptions(args);
   if (options.help) return console.log(USAGE);
   const [commands, results] = [readPieces(), readResults()];
+  let currentCount = 0;
   const states = select([...commands.keys()], options).map((piece) => {
     const row = results.get(piece);
     const state = stateOf(row, commands.get(piece));
     const details =
       row === undefined ? [] : [`${row.verdict} at ${row.commit} on ${row.date} in ${row.seconds} s`];
     if (Number(row?.skipped) > 0) details.push(`${row.skipped} skipped`);
+    if (state === 'passed') {
+      if (hasCurrentSources(row.commit)) currentCount++;
+      else details.push('src/ has changed since');
+    }
     console.log(`${piece.padEnd(28)} ${state.padEnd(9)} ${details.join(', ')}`.trimEnd());
     return state;
   });
   const count = (state) => states.filter((other) => other === state).length;
-  const failures = count('failed') > 0 ? `, and ${count('failed')} failed` : '';
+  const failures = count('failed') > 0 ? `; ${count('failed')} failed` : '';
   console.log(
-    `${count('passed')} of ${states.length} pieces of .ci/long have passed on these sources${failures}`,
+    `${count('passed')} of ${states.length} pieces of .ci/long have passed since their areas last changed; ` +
+      `${currentCount} of them ran on the current src/${failures}`,
   );
   process.exitCode = count('passed') === states.length ? 0 : 1;
 }

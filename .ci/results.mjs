@@ -28,15 +28,29 @@ export function writeResults(rows) {
   renameSync(`${RESULTS_FILE}.new`, RESULTS_FILE);
 }
 
-const selections = new Map();
+const changes = new Map();
+
+/**
+ * Returns null if this checkout lacks the commit.
+ * @param {string} commit
+ * @returns {{ paths: string[], selection: Selection } | null}
+ */
+function changesSince(commit) {
+  if (!changes.has(commit)) {
+    const paths = differingFrom(commit);
+    changes.set(commit, paths === null ? null : { paths, selection: new Selection(paths) });
+  }
+  return changes.get(commit);
+}
 
 /** True if no area that the piece covers differs from the commit, and if this checkout has that commit. */
 export function isUnchangedSince(commit, piece) {
-  if (!selections.has(commit)) {
-    const paths = differingFrom(commit);
-    selections.set(commit, paths === null ? null : new Selection(paths));
-  }
-  return selections.get(commit)?.hasPiece(piece) === false;
+  return changesSince(commit)?.selection.hasPiece(piece) === false;
+}
+
+/** @type {(commit: string) => boolean} */
+export function hasCurrentSources(commit) {
+  return changesSince(commit)?.paths.some((path) => path.startsWith('src/')) === false;
 }
 
 /** @returns {'passed' | 'failed' | 'outdated' | 'not run'} */

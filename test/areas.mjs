@@ -12,21 +12,36 @@
  * @property {string[]} [needs] What `.ci/long` fetches for the long tests, by its name in `.ci/fetch/`.
  * @property {string[]} [simulations] The simulator's modes, by the names of their steps in `.ci/long`.
  * @property {string[]} [steps] Other steps of `.ci/run` and `.ci/long`, such as external suites.
+ * @property {string[]} [longTestsOf] Other areas whose long tests a change to this one also outdates.
  */
+
+/**
+ * Adds the checks of upgrades, backups, buckets and chaos to an area that every record passes through.
+ * @param {Area} area
+ * @returns {Area}
+ */
+function onRecordPath({ simulations = [], steps = [], ...area }) {
+  return {
+    ...area,
+    simulations: [...simulations, 'bucket', 'rollouts'],
+    steps: [...steps, 'release', 'chaos', 'chaos-operator'],
+    longTestsOf: ['upgrades', 'releases', 'released-programs', 'backup', 'bucket'],
+  };
+}
 
 /** @type {Record<string, Area>} */
 export const AREAS = {
   // The log
 
-  wire: {
+  wire: onRecordPath({
     // Without its slash, the entry also covers the subfolders that belong to features.
     sources: ['src/wire'],
     tests: ['test/wire/', 'test/fuzz/'],
     slow: ['test/wire/session/fuzz', 'test/wire/session/memory', 'test/wire/session/splits'],
-    simulations: ['worlds'],
-    steps: ['conformance', 'fuzz', 'node-26'],
-  },
-  storage: {
+    simulations: ['worlds', 'planted-bugs'],
+    steps: ['conformance', 'fuzz', 'node-26', 'released-libraries'],
+  }),
+  storage: onRecordPath({
     sources: ['src/segment/', 'src/index/', 'src/node/write-journal/'],
     tests: ['test/segment/', 'test/index/', 'test/disk/', 'test/crash/', 'test/sim/journal/'],
     slow: [
@@ -40,16 +55,15 @@ export const AREAS = {
     long: ['test/crash/power-cut', 'test/deploy/power-cut'],
     simulations: ['worlds', 'journal', 'planted-bugs'],
     steps: ['crash', 'node-26'],
-  },
-  raft: {
+  }),
+  raft: onRecordPath({
     sources: ['src/raft/', 'src/replica/group/', 'src/replica/catch-up/'],
     tests: ['test/raft/'],
     slow: ['test/raft/driver/catch-up', 'test/raft/driver/catch-up-flow', 'test/raft/driver/repair'],
     long: ['test/raft/driver/soak'],
     simulations: ['worlds', 'links-3', 'links-5', 'partial', 'planted-bugs'],
-    steps: ['chaos'],
-  },
-  replica: {
+  }),
+  replica: onRecordPath({
     // Without its slash, the second entry also covers the subfolders that belong to features.
     sources: ['src/replica/', 'src/replica/modules', 'src/serve/'],
     tests: ['test/replica/', 'test/serve/'],
@@ -64,7 +78,7 @@ export const AREAS = {
     ],
     simulations: ['worlds', 'mix', 'planted-bugs'],
     steps: ['conformance', 'crash'],
-  },
+  }),
   kafka: {
     sources: [
       'src/kafka/',
@@ -76,7 +90,7 @@ export const AREAS = {
     tests: ['test/kafka/', 'test/external/kafka/', 'test/sim/kafka/'],
     long: ['test/kafka/requests/layouts', 'test/memory/kafka', 'test/sim/kafka-cuts'],
     needs: ['go', 'javac', 'mvn', 'kcat', 'kafka_long'],
-    simulations: ['kafka', 'mix'],
+    simulations: ['kafka', 'mix', 'planted-bugs'],
     steps: ['kafka-clients', 'kafka-no-kernels', 'kafka-broker', 'kafka-suite', 'fuzz', 'go-vet'],
   },
   topics: {
@@ -137,7 +151,7 @@ export const AREAS = {
     tests: ['test/replica/idempotency/'],
     slow: ['test/replica/idempotency/server'],
     long: ['test/replica/idempotency/wrong-date'],
-    simulations: ['keys'],
+    simulations: ['keys', 'planted-bugs'],
     steps: ['conformance'],
   },
   cluster: {
@@ -223,7 +237,7 @@ export const AREAS = {
       'test/sim/backup-bugs',
     ],
     needs: ['releases'],
-    simulations: ['mix', 'operator'],
+    simulations: ['mix', 'operator', 'planted-bugs'],
   },
   startup: {
     sources: [
@@ -310,7 +324,7 @@ export const AREAS = {
     slow: ['test/features/groups/lanes/neighbors', 'test/features/groups/lanes/random'],
     long: ['test/features/groups/lanes/tenants', 'test/releases/fair', 'test/releases/fair-settings'],
     needs: ['releases'],
-    simulations: ['fair'],
+    simulations: ['fair', 'planted-bugs'],
   },
   'job-search': {
     sources: ['src/features/groups/search/', 'src/cli/groups/search/', 'src/wire/groups/job-search/'],
@@ -367,7 +381,7 @@ export const AREAS = {
       'test/features/forwards/kills',
     ],
     needs: ['releases'],
-    simulations: ['forwards', 'mix'],
+    simulations: ['forwards', 'mix', 'planted-bugs'],
     steps: ['exporters', 'recipes'],
   },
   schedules: {
@@ -391,7 +405,7 @@ export const AREAS = {
       'test/features/schedules/life',
     ],
     long: ['test/features/schedules/proof'],
-    simulations: ['schedules', 'mix'],
+    simulations: ['schedules', 'mix', 'planted-bugs'],
   },
   cron: {
     sources: [
@@ -408,7 +422,7 @@ export const AREAS = {
     slow: ['test/features/cron/interfaces'],
     long: ['test/features/cron/cronsim'],
     needs: ['cronsim'],
-    simulations: ['cron'],
+    simulations: ['cron', 'planted-bugs'],
   },
   compaction: {
     sources: [
@@ -419,7 +433,7 @@ export const AREAS = {
     ],
     tests: ['test/features/compaction/', 'test/sim/compaction/'],
     slow: ['test/features/compaction/faults', 'test/sim/compaction/erasure/erasure'],
-    simulations: ['compaction', 'mix'],
+    simulations: ['compaction', 'mix', 'planted-bugs'],
     steps: ['conformance', 'extension-mutants'],
   },
   'key-index': {
@@ -443,7 +457,7 @@ export const AREAS = {
       'test/releases/follow-key',
     ],
     needs: ['go', 'gocache', 'releases'],
-    simulations: ['key-index'],
+    simulations: ['key-index', 'planted-bugs'],
     steps: ['eventsourcing'],
   },
   streams: {
@@ -459,7 +473,7 @@ export const AREAS = {
     slow: ['test/features/key-streams/cutoffs', 'test/features/key-streams/wrong-date'],
     long: ['test/features/key-streams/operating', 'test/http/streams/clients'],
     needs: ['chromium', 'stream_clients'],
-    simulations: ['key-streams'],
+    simulations: ['key-streams', 'planted-bugs'],
     steps: ['streams'],
   },
   bucket: {
@@ -482,7 +496,7 @@ export const AREAS = {
       'test/releases/bucket-handover',
     ],
     needs: ['helm', 'stores', 'go', 'node26', 'emulators', 'releases'],
-    simulations: ['bucket', 'rollouts'],
+    simulations: ['bucket', 'rollouts', 'planted-bugs'],
   },
   'object-stores': {
     sources: ['src/features/bucket/stores/', 'src/outbound/'],
@@ -580,7 +594,7 @@ export const AREAS = {
     ],
     long: ['test/http/sqs/rules-cluster', 'test/releases/sqs'],
     needs: ['releases'],
-    simulations: ['queues'],
+    simulations: ['queues', 'planted-bugs'],
     steps: ['sqs', 'sqs-moto', 'sqs-spring', 'sqs-countdown', 'sqs-cluster'],
   },
   dashboard: {
@@ -737,7 +751,9 @@ export const AREAS = {
     tests: ['test/sim/', 'test/planted/'],
     slow: ['test/sim/outage'],
     long: ['test/sim/sim'],
-    simulations: ['worlds', 'planted-bugs', 'same-traces'],
+    simulations: ['same-traces'],
+    steps: ['extension-mutants', 'conformance-mutants'],
+    longTestsOf: ['storage', 'kafka', 'topics', 'backup', 'push', 'tasks', 'conformance'],
   },
   releases: {
     sources: ['tools/release/'],
@@ -813,3 +829,6 @@ export const AREAS = {
     steps: ['lint'],
   },
 };
+
+// A change to the simulator or its planted bugs affects the simulations of every area.
+AREAS.simulator.simulations = Object.values(AREAS).flatMap(({ simulations = [] }) => simulations);

@@ -97,6 +97,19 @@ test('a result stops counting when an area that the piece covers changes, or whe
   assert.equal(long('--resume').calls, ['chaos', 'fair']);
 });
 
+test('--status tells the results that still count from those that ran on the current sources', () => {
+  const { long, write, commit } = repository();
+  long();
+  assert.match(long('--status').output, /^3 of 3 pieces .*; 3 of them ran on the current src\/$/m);
+  write('src/features/cron/engine.ts', 'changed');
+  commit();
+  assert.match(long('--status').output, /^2 of 3 pieces .*; 0 of them ran/m);
+  long('--resume');
+  const { output } = long('--status');
+  assert.match(output, /^3 of 3 pieces .*; 1 of them ran/m);
+  assert.match(output, /^chaos +passed .*src\/ has changed since$/m);
+});
+
 test('a piece that covers uncommitted changes is not recorded', () => {
   const { long, write, git } = repository();
   write('src/features/cron/engine.ts', 'changed');

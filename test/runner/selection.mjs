@@ -12,6 +12,7 @@ const ROWS = Object.entries(AREAS).map(([name, row]) => ({
   long: [],
   simulations: [],
   steps: [],
+  longTestsOf: [],
   ...row,
 }));
 
@@ -72,13 +73,14 @@ export class Selection {
 
   get longSteps() {
     const names = this.#rows.flatMap(({ simulations, steps }) => [...simulations, ...steps]);
-    if (this.#rows.some(({ long }) => long.length > 0)) names.push('tests');
+    if (this.#rows.some(({ long, longTestsOf }) => long.length + longTestsOf.length > 0)) names.push('tests');
     return stepsIn('.ci/long').filter((step) => names.includes(step));
   }
 
   /** A piece of `.ci/long` is named STEP or STEP.PART. The parts of the step `tests` are the areas. */
   hasPiece(piece) {
     const [step, part] = piece.split('.');
-    return step === 'tests' ? this.areas.includes(part) : this.longSteps.includes(step);
+    if (step !== 'tests') return this.longSteps.includes(step);
+    return this.#rows.some(({ name, longTestsOf }) => name === part || longTestsOf.includes(part));
   }
 }

@@ -31,7 +31,7 @@ test('a test file that the table does not list is quick', () => {
 test('an area selects its simulations, external suites and long tests', () => {
   const { gateSteps, longSteps } = new Selection(['src/features/forwards/engine.ts']);
   assert.equal(gateSteps, ['lint', 'exporters']);
-  assert.equal(longSteps, ['mix', 'forwards', 'tests', 'recipes']);
+  assert.equal(longSteps, ['planted-bugs', 'mix', 'forwards', 'tests', 'recipes']);
 });
 
 test('a path without a row selects everything', () => {
