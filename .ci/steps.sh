@@ -8,7 +8,8 @@
 #   build, build_simulator          build once, and end the script if that fails
 #   finish                          waits for all, prints times, skips and counts, and ends the script
 #
-# A command that runs tests ends with a line `N passed, N failed` or `N passed, N failed, N skipped`.
+# A command that runs tests ends with a line `N passed, N failed` or `N passed, N failed, N skipped`. A line
+# `# unsupported: N TEXT` reports the cases of an external suite that do not apply to sidelog. They are not skips.
 set -uo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/.." || exit 1
 source .ci/fetch/common.sh
@@ -28,7 +29,7 @@ kill_trees() {
 results=$(mktemp -d)
 trap 'kill_trees $(jobs -p); rm -rf "$results"' EXIT
 trap 'exit 130' INT TERM
-touch "$results/counts" "$results/skips"
+touch "$results/counts" "$results/skips" "$results/unsupported"
 
 # One line in this pipe for each core that `on_spare_core` has not taken.
 mkfifo "$results/cores"
@@ -59,6 +60,7 @@ record() {
     sed -n "s/^ *# skipped: /  $name: /p" "$log" >> "$results/skips"
     ((skipped > 0)) || skipped=1
   fi
+  sed -n "s/^ *# unsupported: /  $name: /p" "$log" >> "$results/unsupported"
   ((status == 0 || failed > 0)) || failed=1
   echo "== $name: $((SECONDS - began)) s$( ((failed == 0)) || echo ", FAILED with status $status")"
   echo "$name $((SECONDS - began)) ${processor:-0} $passed $failed $skipped" >> "$results/counts"
@@ -149,6 +151,7 @@ finish() {
   awk '{ printf "%-28s %5d s %5d s processor %6d passed %4d failed %4d skipped\n", $1, $2, $3, $4, $5, $6 }' \
     "$results/counts"
   [[ ! -s $results/skips ]] || { echo $'\nSkipped:' && sort -u "$results/skips"; }
+  [[ ! -s $results/unsupported ]] || { echo $'\nUnsupported, in external suites:' && sort "$results/unsupported"; }
   [[ -z ${1:-} ]] || echo $'\n'"$1"
   local processor
   processor=$(awk '{ sum += $3 } END { print sum + 0 }' "$results/counts")

@@ -4,6 +4,7 @@ import { join } from 'node:path';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { sampleRepository } from './repository.ts';
+import { stepsIn } from './selection.mjs';
 
 const test = suite('runner/scripts');
 
@@ -71,6 +72,20 @@ test('a named step fetches what it needs, and nothing for other steps', () => {
   assert.is(status, 0);
   assert.match(calls.join(), 'releases');
   assert.not.match(calls.join(), /schemathesis|django/);
+});
+
+test("an external suite's unsupported cases are reported apart from the skips", () => {
+  const { script, edit } = repository();
+  const lines = `'# unsupported: 7 forks' '# skipped: no helm' '3 passed, 0 failed, 1 skipped'`;
+  edit('.ci/run', /^step slow .*/m, `step slow printf '%s\\n' ${lines}`);
+  const { output } = script('.ci/run', 'slow');
+  assert.match(output, 'Skipped:\n  slow: no helm\n\nUnsupported, in external suites:\n  slow: 7 forks\n');
+  assert.match(output, /processor time\n3 passed, 0 failed, 1 skipped\n$/);
+});
+
+test('--list prints the steps for the workflow, and runs none', () => {
+  const { status, output, calls } = repository().script('.ci/run', '--list');
+  assert.equal([status, output.trim().split('\n'), calls], [0, stepsIn('.ci/run'), []]);
 });
 
 test('--resume continues where --minutes stopped, and then --status passes', () => {

@@ -68,15 +68,18 @@ def main():
         getattr(test, "test_case", test).id().removeprefix("tasks."): text
         for test, text in result.errors + result.failures
     }
-    skipped = failures.keys() & NOT_APPLICABLE.keys()
-    for name in NOT_APPLICABLE.keys() - skipped:
+    unsupported = failures.keys() & NOT_APPLICABLE.keys()
+    for name in NOT_APPLICABLE.keys() - unsupported:
         failures[name] = "it is listed as not applicable, but it passes or does not exist"
     for name, text in sorted(failures.items()):
         print(
-            f"not applicable: {name}: {NOT_APPLICABLE[name]}" if name in skipped else f"FAILED {name}\n{text}"
+            f"not applicable: {name}: {NOT_APPLICABLE[name]}"
+            if name in unsupported
+            else f"FAILED {name}\n{text}"
         )
-    passed, failed = len(names - failures.keys()) - len(result.skipped), len(failures) - len(skipped)
-    print(f"{passed} passed, {failed} failed, {len(skipped) + len(result.skipped)} skipped")
+    passed, failed = len(names - failures.keys()) - len(result.skipped), len(failures) - len(unsupported)
+    print(f"# unsupported: {len(unsupported)} tests that do not apply to this backend")
+    print(f"{passed} passed, {failed} failed, {len(result.skipped)} skipped")
     return 0 if passed and not failed else 1
 
 

@@ -40,14 +40,15 @@ const tests = spawn(process.execPath, ['node_modules/vitest/vitest.mjs', 'run', 
 });
 await once(tests, 'exit');
 
-const totals = { passed: 0, failed: 0, skipped: 0, forks: 0 };
+const totals = { passed: 0, failed: 0, skipped: 0, forks: 0, webhooks: 0 };
 const runs = JSON.parse(readFileSync(report, 'utf8')).testResults.filter((run) => run.assertionResults.length > 0);
 const results = runs.flatMap((run) => run.assertionResults.map((result) => ({ ...result, file: basename(run.name) })));
 for (const { status, fullName, failureMessages, file } of results) {
   const isFork = status === 'failed' && fullName.startsWith('Fork ');
-  totals[isFork ? 'forks' : status]++;
+  const isWebhook = status === 'skipped' && /webhook|subscription/i.test(fullName);
+  totals[isFork ? 'forks' : isWebhook ? 'webhooks' : status]++;
   if (status === 'failed' && !isFork) console.log(`FAILED ${file}: ${fullName}\n  ${failureMessages[0].split('\n', 3).join('\n  ')}`);
 }
-console.log(`# skipped: ${totals.forks} cases about forks, which are not offered, and ${totals.skipped} that the suite leaves out`);
-console.log(`${totals.passed} passed, ${totals.failed} failed, ${totals.skipped + totals.forks} skipped`);
+console.log(`# unsupported: ${totals.forks} cases about forks, and ${totals.webhooks} about webhooks`);
+console.log(`${totals.passed} passed, ${totals.failed} failed, ${totals.skipped} skipped`);
 process.exit(totals.failed === 0 && totals.passed > 0 && runs.length === files.length ? 0 : 1);
