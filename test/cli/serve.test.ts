@@ -11,6 +11,7 @@ import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { connect } from '../../src/client/client.ts';
 import { run } from '../support/in-process.ts';
+import { canBeNobody, NOBODY } from '../support/nobody.ts';
 import { BUILT, cleanEnvironment, endAll, exitOf, freePort, hasProgram, serve, skipUnless, spawnSidelog, temporaryFolder, until } from '../support/sidecar.ts';
 import { makeCertificate } from '../support/certificate.ts';
 import { hasTerminal } from '../support/terminal.ts';
@@ -156,13 +157,13 @@ test('logs without their node.json, or with one of another version, are left alo
 });
 
 test('a data directory that cannot be written to is said, not reported as a bug', async () => {
-  if (!skipUnless(process.getuid?.() !== 0, 'root writes everywhere')) return;
-  const dataDir = join(temporaryFolder(), 'data');
-  mkdirSync(dataDir);
-  chmodSync(dataDir, 0o500);
-  const { code, stderr } = await run(['serve', '--data-dir', dataDir, ...openLoopback]);
+  if (!skipUnless(canBeNobody || process.getuid?.() !== 0, 'root writes everywhere, and no other user may run the program')) return;
+  const dataDir = temporaryFolder();
+  chmodSync(dataDir, 0o555);
+  const account = canBeNobody ? { uid: NOBODY, gid: NOBODY } : {};
+  const { code, stderr } = await run(['serve', '--data-dir', dataDir, ...openLoopback], account);
   assert.is(code, 1);
-  assert.match(stderr, /^sidelog: cannot start: /);
+  assert.match(stderr, /^sidelog: cannot start: .*EACCES/);
 });
 
 test('the Unix socket is its owner\'s alone, and a stale one is replaced', async () => {

@@ -1,21 +1,17 @@
 // What a clumsy operator does to the files of a stopped server: a directory in the place of a file, rights
 // taken away, folders gone. The server starts with all that can be had, or says in one line which path it
 // is and what to do; `sidelog verify` names each such place and looks at everything else all the same.
-import { spawnSync } from 'node:child_process';
 import { chmodSync, cpSync, lchownSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { run, serve } from '../support/in-process.ts';
-import { BUILT, endAll, skipUnless, temporaryFolder } from '../support/sidecar.ts';
+import { canBeNobody, NOBODY } from '../support/nobody.ts';
+import { endAll, skipUnless, temporaryFolder } from '../support/sidecar.ts';
 import { connect } from '../../src/client/client.ts';
 import type { SidelogError } from '../../src/client/client.ts';
 
 const test = suite('faults/files');
-/** Whose processes may not read what belongs to root. */
-const NOBODY = 65_534;
-/** Root can become somebody else, who can run the same program. */
-const canBeNobody = process.getuid?.() === 0 && spawnSync(process.execPath, [BUILT, '--version'], { uid: NOBODY, gid: NOBODY }).status === 0;
 
 let original = '';
 /** log_uid of log `b`. */

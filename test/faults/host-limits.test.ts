@@ -7,7 +7,8 @@ import { join } from 'node:path';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { refusedCalls } from '../support/refused-calls.ts';
-import { BUILT, endAll, run, serve, skipUnless, temporaryFolder, until } from '../support/sidecar.ts';
+import { canBeNobody, NOBODY } from '../support/nobody.ts';
+import { endAll, run, serve, skipUnless, temporaryFolder, until } from '../support/sidecar.ts';
 import type { Server } from '../support/sidecar.ts';
 import { buildBatch, connect, ErrorCode } from '../../src/client/client.ts';
 import type { Client, SidelogError } from '../../src/client/client.ts';
@@ -54,8 +55,6 @@ async function refusal(client: Client, log = 'default'): Promise<SidelogError> {
 }
 
 const { errno } = constants;
-const NOBODY = 65_534;
-const canBeNobody = process.getuid?.() === 0 && spawnSync(process.execPath, [BUILT, '--version'], { uid: NOBODY, gid: NOBODY }).status === 0;
 const statusOf = async ({ address }: Server) => JSON.parse((await run(['status', '--json', '--to', address])).stdout);
 const saidOf = ({ output }: Server, event: string): string[] => output.stderr.split('\n').filter((line) => line.includes(`"${event}"`));
 
