@@ -1,5 +1,5 @@
 // Runs each release's own library tests against the current libraries. The tests, their runner and the server
-// come from the release, so that only the libraries differ.
+// come from the release, so that only the libraries differ. It needs a current build (`npm run build`).
 //
 //   node test/releases/library-tests.mjs [WORD...]   only the suites whose name, such as 0.5.0/go, has a word
 //   node test/releases/library-tests.mjs latest/     the suites of the latest release
@@ -78,6 +78,25 @@ function replaceLibraries(folder) {
   symlinkSync(resolve('node_modules'), join(folder, 'node_modules'));
 }
 
+/**
+ * Some tests import the built files. Those get the current library, and the release's server when they run the file.
+ * From 0.7 on, the release's runner rebuilds them from the replaced entry point instead.
+ */
+function replaceBuiltLibrary(folder) {
+  const current = (name) => JSON.stringify(resolve('dist', name));
+  const file = join(folder, 'dist/sidelog.cjs');
+  const redirect = `if (require.main !== module) return void (module.exports = require(${current('sidelog.cjs')}));`;
+  writeFileSync(
+    file,
+    readFileSync(file, 'utf8').replace(/^#!.*\n("use strict";)?/, (head) => head + redirect),
+  );
+  writeFileSync(join(folder, 'dist/client.mjs'), `export * from ${current('client.mjs')};\n`);
+  const check = `import { connect } from './dist/sidelog.cjs';
+    import library from ${current('sidelog.cjs')};
+    if (connect !== library.connect) throw new Error('the built file still exports the released library');`;
+  execFileSync(process.execPath, ['--input-type=module', '--eval', check], { cwd: folder });
+}
+
 /** The compiler would follow the replaced entry point, and write its declarations into this checkout. */
 function omitDeclarations(folder) {
   for (const path of DECLARATION_BUILDERS) {
@@ -110,6 +129,7 @@ function runSuite(source, suite, paths) {
     execFileSync('git', ['clone', '-q', '--shared', '--no-checkout', '.', cwd], { env: ENV_WITHOUT_GIT });
     cpSync(source, cwd, { recursive: true });
     replaceLibraries(cwd);
+    replaceBuiltLibrary(cwd);
     omitDeclarations(cwd);
     editTests(cwd);
     const [program, ...args] = [...suite.command, ...paths];
