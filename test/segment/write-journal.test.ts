@@ -6,6 +6,7 @@ import { SyncGate } from '../../src/segment/gates.ts';
 import { SegmentedLog } from '../../src/segment/log.ts';
 import { LogState } from '../../src/segment/log-options.ts';
 import { readWriteJournal } from '../../src/segment/write-journal/contents.ts';
+import { JournalFiles } from '../../src/segment/write-journal/files.ts';
 import { WriteJournal } from '../../src/segment/write-journal/journal.ts';
 import { journalLimits } from '../../src/segment/write-journal/limits.ts';
 import { Prng } from '../support/prng.ts';
@@ -161,6 +162,37 @@ test('a sync that fails while the log closes is not retried', async () => {
     await Promise.all([tick(), closed]);
     assert.equal([microtasks, syncCount, journal.state], [microtasks, 1, 'kept']);
   }
+});
+
+test('the journal stops after a failed sync, and starts again with new files', async () => {
+  const { disk, journal, model, append, tick } = await begin();
+  const states = [journal.state];
+  disk.fail(() => {
+    if (journal.state !== states.at(-1)) states.push(journal.state);
+    return null;
+  });
+  disk.failNext('sync', 'EIO', /^write-journal/);
+  for (let count = 0; count < 10; count++) {
+    await append();
+    await tick();
+  }
+  assert.equal(states, ['running', 'stopping', 'idle', 'creating', 'running']);
+  await expectAfterRestart(disk.crash({ keep: 'none' }), model);
+});
+
+test('the files refuse every call that would endanger a copy', async () => {
+  const disk = new SimDisk();
+  const files = await JournalFiles.create(disk, 1, 16_384);
+  const append = (size) => files.append(Buffer.alloc(16_384), size, 0).then(() => 'stored', String);
+  assert.match(await append(16_384), 'the frame fits');
+  const inFlight = append(100);
+  assert.throws(() => files.swap(), /no frame is in flight/);
+  assert.is(await inFlight, 'stored');
+  files.swap();
+  assert.throws(() => files.swap(), /the spare file is empty/);
+  disk.failNext('sync', 'EIO', /^write-journal/);
+  assert.match(await append(100), 'EIO');
+  assert.match(await append(100), 'the previous frame is synced');
 });
 
 test('the age of the copies is reported until their files are removed', async () => {
