@@ -103,6 +103,9 @@ export const PACKAGES: Readonly<Record<string, RegExp>> = {
   sidelog: /^test\/cli\/package\.test\.ts$/,
 };
 
+/** Files directly inside one folder of src. */
+export const FOLDER_FILES_MAX = 32;
+
 /** Lines of one function, with all that is inside. */
 export const FUNCTION_LINES_MAX = 60;
 

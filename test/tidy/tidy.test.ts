@@ -3,7 +3,7 @@ import { dirname, join, normalize } from 'node:path';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { globSync } from '../support/glob.mjs';
-import { BANS, BANS_EVERYWHERE, IMPORT_TABLE, LAYERS, OUTSIDE, PACKAGES, PAGE_TYPES, ROOTS } from './rules.ts';
+import { BANS, BANS_EVERYWHERE, FOLDER_FILES_MAX, IMPORT_TABLE, LAYERS, OUTSIDE, PACKAGES, PAGE_TYPES, ROOTS } from './rules.ts';
 
 const test = suite('tidy');
 
@@ -53,6 +53,12 @@ function startsWithAny(path: string, prefixes: readonly string[]): boolean {
 
 test('finds the sources it is to check', () => {
   assert.ok(product.length > 20);
+});
+
+test('no folder of src has too many files', () => {
+  const counts = new Map<string, number>();
+  for (const folder of globSync('src', '').map((path) => dirname(path))) counts.set(folder, (counts.get(folder) ?? 0) + 1);
+  none([...counts].filter(([, count]) => count > FOLDER_FILES_MAX).map(([folder, count]) => `${folder}: move some of its ${count} files into a subfolder`));
 });
 
 test('imports go down the layers and never up', () => {
