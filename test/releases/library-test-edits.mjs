@@ -26,7 +26,11 @@ const CHANGED_BY_A_RELEASE = [
     "of [client.produce('t', value('b')), client.fetch(",
     "of [client.produce('t', value('b'), { expectedOffset: 0 }), client.fetch(",
   ],
-  // Since 0.8, a read by key without a start succeeds on a compacted log after a pass. An expired start still fails.
+];
+
+// Since 0.8, a read by key without a start succeeds on a compacted log after a pass. An expired start still fails.
+// Later releases have the same calls, and expect them to succeed.
+const ONLY_IN_0_7 = [
   ['clients/python/tests/test_table.py', 'fetch_key(log, "kept")', 'fetch_key(log, "kept", start=1)'],
   [
     'clients/go/table_test.go',
@@ -43,7 +47,14 @@ const USES_INTERNALS = ['workers', 'client/groups'].map((folder) => [
   "void ('a caller awaits what the",
 ]);
 
-export const TEST_EDITS = [...ERROR_TEXTS, ...CHANGED_BY_A_RELEASE, ...USES_INTERNALS];
+export function editsOf(version) {
+  return [
+    ...ERROR_TEXTS,
+    ...CHANGED_BY_A_RELEASE,
+    ...USES_INTERNALS,
+    ...(version === '0.7.0' ? ONLY_IN_0_7 : []),
+  ];
+}
 
 /** By release. These files need the values of `ErrorCode` to be numbers. Since 0.2 they are names. */
 export const OMITTED_FILES = new Map([

@@ -9,7 +9,7 @@ import { tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
 import { CACHE } from '../../.ci/cache.mjs';
 import { buildRelease, hasHistory, NO_HISTORY, RELEASES } from './builds.mjs';
-import { OMITTED_FILES, TEST_EDITS } from './library-test-edits.mjs';
+import { editsOf, OMITTED_FILES } from './library-test-edits.mjs';
 
 const SUITE_TIMEOUT_MS = 900_000;
 /** Some tests run `git init` and `git commit`, which a variable such as GIT_DIR would redirect. */
@@ -105,8 +105,8 @@ function omitDeclarations(folder) {
   }
 }
 
-function editTests(folder) {
-  for (const [path, before, after] of TEST_EDITS) {
+function editTests(folder, version) {
+  for (const [path, before, after] of editsOf(version)) {
     const file = join(folder, path);
     if (existsSync(file)) writeFileSync(file, readFileSync(file, 'utf8').split(before).join(after));
   }
@@ -122,7 +122,7 @@ function environmentFor(folder, { hasGevent }) {
   return { ...env, PYTHONPATH: site };
 }
 
-function runSuite(source, suite, paths) {
+function runSuite(version, source, suite, paths) {
   const cwd = mkdtempSync(join(tmpdir(), 'sidelog-release-'));
   try {
     // Some tests build older releases, so the folder needs the history.
@@ -131,7 +131,7 @@ function runSuite(source, suite, paths) {
     replaceLibraries(cwd);
     replaceBuiltLibrary(cwd);
     omitDeclarations(cwd);
-    editTests(cwd);
+    editTests(cwd, version);
     const [program, ...args] = [...suite.command, ...paths];
     const env = environmentFor(cwd, suite);
     const options = { cwd, env, encoding: 'utf8', timeout: SUITE_TIMEOUT_MS, maxBuffer: 64 << 20 };
@@ -161,7 +161,7 @@ for (const { version, commit } of RELEASES) {
     const paths = suite.paths.filter((path) => existsSync(join(source, path)) && !omitted.includes(path));
     if (paths.length === 0) continue;
     console.log(`${version}/${name}`);
-    for (const [key, count] of Object.entries(runSuite(source, suite, paths))) totals[key] += count;
+    for (const [key, count] of Object.entries(runSuite(version, source, suite, paths))) totals[key] += count;
   }
 }
 console.log(`${totals.passed} passed, ${totals.failed} failed, ${totals.skipped} skipped`);
