@@ -44,14 +44,17 @@ async function begin(limits = EAGER) {
     await turn();
     model.truncate(log.lastIndex + 1);
   };
-  const tick = (ms = 11_000) => {
+  const advance = (ms) => {
     nowMs += ms;
+  };
+  const tick = (ms = 11_000) => {
+    advance(ms);
     journal.tick();
     log.tick(nowMs);
     return turn();
   };
   for (let count = 0; count < 8; count++) await append();
-  return { disk, journal, log, model, append, tick };
+  return { disk, journal, log, model, append, advance, tick };
 }
 
 async function expectAfterRestart(disk, model, directory = DIRECTORY) {
@@ -162,6 +165,31 @@ test('a sync that fails while the log closes is not retried', async () => {
     await Promise.all([tick(), closed]);
     assert.equal([microtasks, syncCount, journal.state], [microtasks, 1, 'kept']);
   }
+});
+
+test('a group that a checkpoint starts while a frame is being written survives a power cut', async () => {
+  const { disk, journal, log, model, append, advance } = await begin();
+  await disk.makeDirectory('other');
+  const other = await SegmentedLog.create(optionsOn(disk, { directory: 'other', writeJournal: journal }));
+  const otherModel = new Model();
+  // The log postpones its marks until its next tick. A roll ends that checkpoint, and the log joins again.
+  const endFault = refuseMarks(disk);
+  advance(11_000);
+  journal.tick();
+  await turn();
+  endFault();
+  log.completeSegment();
+  for (let count = 0; count < 4; count++) {
+    otherModel.append(other, batchOf('other', 1, 600));
+    await append();
+  }
+  // The other log's frame begins the next checkpoint, which wakes this log while it has a queued batch.
+  advance(11_000);
+  otherModel.append(other, batchOf('other', 1, 600));
+  other.flush();
+  await append();
+  assert.equal([journal.interval, log.durableIndex], [2, 13]);
+  await expectAfterRestart(disk.crash({ keep: 'none' }), model);
 });
 
 test('the journal stops after a failed sync, and starts again with new files', async () => {

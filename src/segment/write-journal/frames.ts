@@ -19,6 +19,8 @@ export class FrameQueue {
   readonly #buffer: Buffer;
   readonly #store: StoreFrame;
   readonly #defer: (task: () => void) => void;
+  /** Whether `#store` is using the buffer. It can wake a log, whose copy would then miss the frame. */
+  #isStoring = false;
   #size = FRAME_HEAD_SIZE;
   #groupCount = 0;
   #lastGroupCount = 0;
@@ -42,7 +44,7 @@ export class FrameQueue {
   }
 
   hasRoomFor(group: WriteGroup): boolean {
-    return this.#size + COPY_HEAD_SIZE + group.bytes <= this.#buffer.length;
+    return !this.#isStoring && this.#size + COPY_HEAD_SIZE + group.bytes <= this.#buffer.length;
   }
 
   /** Copies a group for which there is room. Resolves with whether the copy is durable. */
@@ -75,7 +77,11 @@ export class FrameQueue {
   async #write(): Promise<void> {
     assert(!this.isInFlight, 'one frame is in flight at a time');
     const resolve = this.#resolve;
-    const stored = this.#store(this.#buffer, this.#size, this.#groupCount);
+    const size = this.#size;
+    this.#isStoring = true;
+    const stored = this.#store(this.#buffer, size, this.#groupCount);
+    this.#isStoring = false;
+    assert(this.#size === size, 'the frame has every copy that waits for it');
     this.#lastGroupCount = this.#groupCount;
     this.#size = FRAME_HEAD_SIZE;
     this.#groupCount = 0;
