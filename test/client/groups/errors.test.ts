@@ -42,8 +42,10 @@ test('a failure has its message first, then whole frames within 1,024 bytes', ()
 });
 
 test('of a long stderr the error stays, and the frames go', () => {
-  const script = `Error.stackTraceLimit = 100; console.error('starting');
-    (function deep(n) { if (n === 0) throw new Error(['no', 'mailbox'].join(' ')); deep(n - 1); })(80)`;
+  // Node 22 and later collapse repeated frames, so each call has its own position.
+  const fail = "throw new Error(['no', 'mailbox'].join(' '));";
+  const calls = `${'(() => {\n'.repeat(80)}${fail}${'\n})()'.repeat(80)}`;
+  const script = `Error.stackTraceLimit = 100; console.error('starting'); ${calls}`;
   const { stderr } = spawnSync(process.execPath, ['-e', script], { encoding: 'utf8' });
   assert.ok(stderr.length > 1_024);
   assert.match(shortError(stderrSummary(stderr)), /^starting\n.*Error: no mailbox\nNode\.js/s);

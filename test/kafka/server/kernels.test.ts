@@ -1,4 +1,5 @@
 // The real server with its WebAssembly kernels, and where it cannot have them.
+import { spawnSync } from 'node:child_process';
 import { resolve } from 'node:path';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
@@ -46,9 +47,11 @@ test('the preload for the checks without kernels disables all of them', async ()
 });
 
 test('the server works if it lacks the address space for a WebAssembly memory', async () => {
-  const hasGuardRegions = process.platform === 'linux' && process.arch === 'x64';
-  if (!skipUnless(hasGuardRegions, 'V8 may reserve less than 4 GiB for a memory on this platform')) return;
-  const program = ['sh', '-c', `ulimit -v ${4 * 1024 * 1024}; exec "$0" "$@"`, process.execPath, BUILT];
+  const limited = ['-c', `ulimit -v ${4 * 1024 * 1024}; exec "$0" "$@"`, process.execPath];
+  // Node 24 and later omit the guard regions under such a limit, as some platforms always do.
+  const { stderr } = spawnSync('sh', [...limited, '-e', 'new WebAssembly.Memory({ initial: 1 })']);
+  if (!skipUnless(stderr.includes('RangeError'), 'this Node reserves less than 4 GiB for a memory')) return;
+  const program = ['sh', ...limited, BUILT];
   assert.equal(await roundTrip({ program, env: { NODE_OPTIONS: '' } }), [0, 0]);
 });
 
