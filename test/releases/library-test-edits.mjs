@@ -10,6 +10,12 @@ const ERROR_TEXTS = [
   // Since 0.8, the advice names this command by its new name.
   ['test/workers/client.test.ts', '.*cluster upgrade/', '.*upgrade finalize/'],
   ['test/client/groups/client.test.ts', '.*cluster upgrade/', '.*upgrade finalize/'],
+  // The server stores its own message if the lease ends before the worker's report arrives.
+  ...['workers', 'client/groups'].map((folder) => [
+    `test/${folder}/managing.test.ts`,
+    `"group's timeout of 200 ms"`,
+    "/group's timeout of 200 ms|^the attempt timed out$/",
+  ]),
 ];
 
 // The releases contradict each other here, so the older tests check what the later ones do.

@@ -95,12 +95,15 @@ test('a handler snoozes without using an attempt, under the name of its worker',
 });
 
 test("the group's timeout aborts a handler, and is its error", async ({ client, jobs }) => {
-  const log = await jobs(['a'], { maxAttempts: 1, timeoutMs: 200 });
-  const codes = [];
+  const log = await jobs(['a'], { maxAttempts: 1, timeoutMs: 1_000 });
+  const errors = [];
   const handler = (_, { signal }) => aborted(signal).then(() => Promise.reject(new Error('aborted')));
-  await client.work(log, 'g', handler, { untilEmpty: true, onError: ({ code }) => codes.push(code) });
-  assert.equal(codes, ['TIMED_OUT']);
-  assert.match((await client.groups.describeJob(log, 'g', 0)).error, "group's timeout of 200 ms");
+  const onError = ({ code, message }) => errors.push([code, message]);
+  await client.work(log, 'g', handler, { untilEmpty: true, onError });
+  assert.equal(errors, [['TIMED_OUT', "the attempt did not finish in the group's timeout of 1000 ms"]]);
+  // The server stores its own message if the lease ends before the worker's report arrives.
+  const { error } = await client.groups.describeJob(log, 'g', 0);
+  assert.match(error, /group's timeout of 1000 ms|^the attempt timed out$/);
 });
 
 test('a handler that blocks the process beyond the timeout gets the same error', async ({ client, jobs }) => {
