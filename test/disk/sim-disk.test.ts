@@ -344,5 +344,67 @@ async function refused(call: Promise<unknown>, code: string): Promise<void> {
   assert.is((error as DiskError).code, code);
 }
 
+const BLOCK = 4096;
+
+/** A durable file of three blocks of ones, whose second block is unreadable. */
+async function agedFile(disk: SimDisk): Promise<DiskFile> {
+  const file = await disk.open('a', 'create');
+  await file.write(Buffer.alloc(3 * BLOCK, 1), 0, 3 * BLOCK, 0);
+  await file.sync();
+  await disk.syncDirectory('');
+  disk.makeUnreadable('a', 1);
+  return file;
+}
+
+/** The error code of a call, or 'ok'. */
+async function codeOf(call: () => unknown): Promise<string> {
+  try {
+    await call();
+    return 'ok';
+  } catch (error) {
+    if (error instanceof DiskError) return error.code;
+    throw error;
+  }
+}
+
+test('an unreadable block fails the reads and maps that touch it, and the writes of a part of it', async () => {
+  const disk = new SimDisk();
+  const file = await agedFile(disk);
+  const buffer = Buffer.alloc(3 * BLOCK, 2);
+  assert.is(await codeOf(() => file.write(buffer, 0, 2 * BLOCK - 1, 0)), 'EIO');
+  assert.is(await codeOf(() => file.writeNow(buffer, 0, BLOCK, BLOCK + 1)), 'EIO');
+  assert.is(await codeOf(() => file.read(buffer, 0, BLOCK, 0)), 'ok');
+  assert.is(await codeOf(() => file.read(buffer, 0, BLOCK, 2 * BLOCK)), 'ok');
+  assert.is(await codeOf(() => file.read(buffer, 0, 2, BLOCK - 1)), 'EIO');
+  assert.is(await codeOf(() => file.map(0, 3 * BLOCK)), 'EIO');
+  assert.equal(disk.unreadableBlocks('a'), [1]);
+  disk.makeReadable();
+  assert.is(await file.read(buffer, 0, 3 * BLOCK, 0), 3 * BLOCK);
+  assert.equal(buffer, Buffer.alloc(3 * BLOCK, 1));
+});
+
+test('an unreadable block survives crashes, until a write covers it or a truncation removes it', async () => {
+  const disk = new SimDisk();
+  const file = await agedFile(disk);
+  assert.equal(disk.after({ mode: 'process' }).unreadableBlocks('a'), [1]);
+  assert.equal(disk.after({ mode: 'power' }).unreadableBlocks('a'), [1]);
+  await file.write(Buffer.alloc(BLOCK, 2), 0, BLOCK, BLOCK);
+  assert.equal(disk.unreadableBlocks('a'), []);
+  disk.makeUnreadable('a', 1);
+  disk.makeUnreadable('a', 2);
+  await file.truncate(BLOCK + 1);
+  assert.equal(disk.unreadableBlocks('a'), [1]);
+  await file.truncate(BLOCK);
+  assert.equal(disk.unreadableBlocks('a'), []);
+});
+
+test('a zeroed block stays zero in every outcome of a power cut', async () => {
+  const disk = new SimDisk();
+  const file = await durableFile(disk);
+  await file.write(bytesOf(2), 0, SECTOR, SECTOR);
+  disk.zeroBlock('a', 0);
+  assert.equal([...outcomes(disk, sectors)], ['000']);
+});
+
 test.run();
 prngTest.run();

@@ -6,7 +6,7 @@
 // Invariant: equal seeds, options and calls give equal results, and nothing here reads the time.
 import { DiskError, type Disk, type DiskFile, type DiskSpace, checkDiskPath, parentPath, baseName } from '../../src/index/disk.ts';
 import { assert } from '../../src/wire/assert.ts';
-import { SECTOR_SIZE, SimFileNode, SimFolderNode, SimMedia, type SimNode } from './sim-media.ts';
+import { BLOCK_SIZE, SECTOR_SIZE, SimFileNode, SimFolderNode, SimMedia, type SimNode } from './sim-media.ts';
 import { SimFile } from './sim-file.ts';
 import { Prng } from './prng.ts';
 
@@ -144,6 +144,30 @@ export class SimDisk implements Disk {
     assert(node?.kind === 'file', `no file ${path}`);
     assert(position < node.size, `position ${position} past the end of ${path}`);
     node.rot(position, mask);
+  }
+
+  /** Replaces a block of 4,096 bytes with zeros. The file keeps its size. */
+  zeroBlock(path: string, block: number): void {
+    this.fileWithBlock(path, block).zeroBlock(block);
+  }
+
+  /**
+   * Makes a block of 4,096 bytes unreadable, also after a crash. A read or map that touches it fails with EIO, and
+   * so does a write of a part of it. It is good again once one write covers all of it, or a truncation removes it.
+   */
+  makeUnreadable(path: string, block: number): void {
+    this.fileWithBlock(path, block).unreadable.add(block);
+  }
+
+  /** The unreadable blocks of a file, in order. */
+  unreadableBlocks(path: string): number[] {
+    return [...this.fileWithBlock(path, null).unreadable].sort((a, b) => a - b);
+  }
+
+  /** Makes the blocks of one file, or of all files, readable with their old content, as when a volume is reattached. */
+  makeReadable(path?: string): void {
+    if (path !== undefined) this.fileWithBlock(path, null).unreadable.clear();
+    else for (const [, file] of this.media.files()) file.unreadable.clear();
   }
 
   /** A file is there, durably and without anybody's doing, in the root. */
@@ -357,6 +381,14 @@ export class SimDisk implements Disk {
 
   /** Writes as much as there is room for; throws ENOSPC when that is not all. */
   store(node: SimFileNode, bytes: Uint8Array, operation: DiskOperation): void {
+    if (node.refusesWrite(operation.position, bytes.length)) throw this.error('EIO', operation);
+    this.storeWhatFits(node, bytes, operation);
+    node.overwritten(operation.position, bytes.length);
+  }
+
+  // ---- inside -------------------------------------------------------------------------------
+
+  private storeWhatFits(node: SimFileNode, bytes: Uint8Array, operation: DiskOperation): void {
     if (this.totalBytes === Number.MAX_SAFE_INTEGER) return void node.write(bytes, operation.position);
     let room = Math.floor((this.totalBytes - this.usedBytes) / SECTOR_SIZE);
     let full = false;
@@ -368,7 +400,12 @@ export class SimDisk implements Disk {
     if (full) throw this.error('ENOSPC', operation);
   }
 
-  // ---- inside -------------------------------------------------------------------------------
+  private fileWithBlock(path: string, block: number | null): SimFileNode {
+    const node = this.find(path);
+    assert(node?.kind === 'file', `no file ${path}`);
+    assert(block === null || block * BLOCK_SIZE < node.size, `block ${block} past the end of ${path}`);
+    return node;
+  }
 
   private runNames(call: DiskCall, path: string, act: (operation: DiskOperation) => void): Promise<void> {
     return this.run(call, path, 0, 0, act, { names: () => act({ ...UNFINISHED, path }) });

@@ -26,7 +26,8 @@ export class SimFile implements DiskFile {
   read(target: Buffer, offset: number, length: number, position: number): Promise<number> {
     this.checkOpen('read');
     assert(offset + length <= target.length, 'read past the target');
-    return this.disk.run('read', this.path, position, length, () => {
+    return this.disk.run('read', this.path, position, length, (operation) => {
+      if (this.node.refusesRead(position, length)) throw this.disk.error('EIO', operation);
       this.absorbMappings();
       return this.node.read(target, offset, length, position);
     });
@@ -83,7 +84,8 @@ export class SimFile implements DiskFile {
 
   map(position: number, length: number): Mapping {
     this.checkOpen('map');
-    this.disk.runNow('map', this.path, position, length);
+    const operation = this.disk.runNow('map', this.path, position, length);
+    if (operation !== null && this.node.refusesRead(position, length)) throw this.disk.error('EIO', operation);
     assert(position + length <= this.node.size, 'mapped past the end of the file');
     const bytes = new Uint8Array(length);
     this.absorbMappings();
@@ -113,7 +115,11 @@ export class SimFile implements DiskFile {
   }
 
   flushMapping(mapping: SimMapping, start: number, end: number): void {
-    if (this.disk.runNow('flush', this.path, mapping.position + start, end - start) !== null) mapping.store(start, end);
+    const operation = this.disk.runNow('flush', this.path, mapping.position + start, end - start);
+    if (operation === null) return;
+    if (this.node.refusesWrite(operation.position, operation.length)) throw this.disk.error('EIO', operation);
+    mapping.store(start, end);
+    this.node.overwritten(operation.position, operation.length);
   }
 
   unmapped(mapping: SimMapping): void {
@@ -122,10 +128,12 @@ export class SimFile implements DiskFile {
 
   private writeEffect(bytes: Uint8Array, position: number): Effect {
     const apply = (node: SimFileNode, sectorsMax: number): void => {
+      if (node.refusesWrite(position, bytes.length)) return;
       let left = sectorsMax;
       node.write(bytes, position, () => left-- > 0);
     };
     const failed = (): void => {
+      if (this.node.refusesWrite(position, bytes.length)) return;
       this.node.write(bytes, position, () => this.disk.prng.chance(0.5));
     };
     return { file: { node: this.node, apply, sectorCount: Math.ceil(bytes.length / SECTOR_SIZE) + 1 }, failed };

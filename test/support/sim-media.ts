@@ -9,6 +9,9 @@
 
 export const SECTOR_SIZE = 512;
 
+/** The unit in which a drive loses data. */
+export const BLOCK_SIZE = 4096;
+
 /** Unsynced versions kept per sector; older ones in between are forgotten (a subset of the model). */
 const VERSIONS_MAX = 4;
 
@@ -72,6 +75,8 @@ export class SimFileNode {
   sizes: number[] = [];
   /** Sectors with content now: what the file takes of the space. */
   allocatedCount = 0;
+  /** The numbers of the blocks that the drive cannot read. They keep their content. */
+  unreadable = new Set<number>();
   private syncsBegun = 0;
   private syncsEnded = 0;
 
@@ -87,6 +92,27 @@ export class SimFileNode {
 
   isAllocated(number: number): boolean {
     return this.sector(number) !== HOLE;
+  }
+
+  /** Whether a read of this range touches an unreadable block before the end of the file. */
+  refusesRead(position: number, length: number): boolean {
+    return this.unreadableIn(position, Math.min(position + length, this.size)).length > 0;
+  }
+
+  /** Whether a write of this range covers only a part of an unreadable block. */
+  refusesWrite(position: number, length: number): boolean {
+    const end = position + length;
+    return this.unreadableIn(position, end).some((block) => position > block * BLOCK_SIZE || end < (block + 1) * BLOCK_SIZE);
+  }
+
+  /** Makes the blocks of a completed write readable. The caller has checked `refusesWrite`. */
+  overwritten(position: number, length: number): void {
+    for (const block of this.unreadableIn(position, position + length)) this.unreadable.delete(block);
+  }
+
+  private unreadableIn(start: number, end: number): number[] {
+    if (this.unreadable.size === 0 || start >= end) return [];
+    return [...this.unreadable].filter((block) => start < (block + 1) * BLOCK_SIZE && end > block * BLOCK_SIZE);
   }
 
   /** Copies what there is of [position, position + length) to `target`; returns how many bytes. */
@@ -159,6 +185,7 @@ export class SimFileNode {
       }
     }
     if (size !== this.size) this.sizes.push(size);
+    for (const block of this.unreadableIn(size, Infinity)) if (block * BLOCK_SIZE >= size) this.unreadable.delete(block);
   }
 
   beginSync(): SyncTicket {
@@ -218,6 +245,17 @@ export class SimFileNode {
     if (state !== undefined) state.versions = state.versions.map(flip);
   }
 
+  /** Replaces a block with zeros, in every version of it. The size stays. */
+  zeroBlock(block: number): void {
+    const first = (block * BLOCK_SIZE) / SECTOR_SIZE;
+    const zero = (bytes: Uint8Array): Uint8Array => (bytes === HOLE ? HOLE : ZEROS.subarray(0));
+    for (let number = first; number < first + BLOCK_SIZE / SECTOR_SIZE; number++) {
+      if (this.durable.has(number)) this.durable.set(number, ZEROS.subarray(0));
+      const state = this.dirty.get(number);
+      if (state !== undefined) state.versions = state.versions.map(zero);
+    }
+  }
+
   /** The same content and unsynced state, independent of this one from here on. */
   copy(): SimFileNode {
     const copy = new SimFileNode();
@@ -225,6 +263,7 @@ export class SimFileNode {
     copy.durableSize = this.durableSize;
     copy.sizes = this.sizes.slice();
     copy.allocatedCount = this.allocatedCount;
+    copy.unreadable = new Set(this.unreadable);
     for (const [number, state] of this.dirty) {
       copy.dirty.set(number, { versions: state.versions.slice(), forgotten: state.forgotten });
     }
@@ -251,6 +290,7 @@ export class SimFileNode {
     for (const number of left.durable.keys()) {
       if (number * SECTOR_SIZE >= left.durableSize) left.durable.delete(number);
     }
+    left.unreadable = new Set([...this.unreadable].filter((block) => block * BLOCK_SIZE < left.durableSize));
     left.clearPastEnd();
     left.allocatedCount = left.durable.size;
     return left;
