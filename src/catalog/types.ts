@@ -108,7 +108,7 @@ export interface CatalogLog {
 }
 
 /** What this build understands at most, and what a new cluster begins with. */
-export const ACTIVE_VERSION_MAX = 7;
+export const ACTIVE_VERSION_MAX = 8;
 
 /** The name of the catalog's own log. No client can use it, because names that begin with `$` are the server's. */
 export const CLUSTER_LOG = '$cluster';

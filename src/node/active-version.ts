@@ -35,6 +35,8 @@ export const PARTIAL_FAILURES_VERSION = 6;
 
 /** From this version on, a node may have a write journal, which earlier releases would not replay. */
 export const WRITE_JOURNAL_VERSION = 7;
+/** From this version on, the write journal fills its unused sectors with a pattern, so that zeros count as damage. */
+export const DAMAGE_VERSION = 8;
 
 export interface VersionNeed {
   readonly version: number;
