@@ -22,6 +22,7 @@ which worlds
   --operator         an operator grows, replaces, removes, restores and recovers nodes, instead of faults
   --partial          disks stall or fail, and paths between nodes break, for longer than a client waits
   --journal          busy logs share the write journal, under crashes, failed syncs and corruption
+  --damage           files of all nodes get flipped bits, zeroed and unreadable blocks, or are absent for a while
   --groups           workers share a log, under faults
   --fair             tenants share a group with fairness, order by key or a limit per key, under faults
   --mix              all features together, with restores, takeovers, replaced logs and stalls

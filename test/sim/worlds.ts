@@ -3,6 +3,7 @@ import { RolloutWorld } from './bucket/rollouts/world.ts';
 import { BucketWorld } from './bucket/world.ts';
 import { CompactionWorld } from './compaction/world.ts';
 import { CronWorld } from './cron/world.ts';
+import { DamageWorld } from './damage/world.ts';
 import { ForwardWorld } from './delivery/forward-world.ts';
 import { GroupWorld } from './delivery/group-world.ts';
 import { KeyIndexWorld } from './delivery/key-index-world.ts';
@@ -39,6 +40,7 @@ const KINDS = {
   mix: MixWorld,
   partial: PartialWorld,
   journal: JournalWorld,
+  damage: DamageWorld,
 };
 
 export interface WorldWishes extends OptionWishes {
@@ -53,7 +55,7 @@ export function optionsOf(seed: number, wishes: WorldWishes): SimOptions {
 
 export function worldOf(seed: number, wishes: WorldWishes, lines: ((line: string) => void) | null) {
   const world = wishes.kind ? new KINDS[wishes.kind](seed, lines) : new World(optionsOf(seed, wishes), lines);
-  if (!usesJournal(seed)) return world;
+  if (!usesJournal(seed) || wishes.kind === 'damage') return world;
   const journal = new JournalUse(world.scheduler, seed);
   const run = async (): Promise<WorldResult> => {
     const result = await world.run();
