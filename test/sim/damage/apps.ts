@@ -29,6 +29,7 @@ export class Apps {
   thinkUs = SECOND_US / 2;
   /** Without background reads, only the server can find damage. */
   readsInBackground = false;
+  isPaused = false;
   /** Whether some record may have no good copy. */
   allowsDataLoss = false;
   readonly #site: Site;
@@ -64,7 +65,7 @@ export class Apps {
     const { prng, scheduler, nodes } = this.#site;
     scheduler.after(prng.next(2 * this.thinkUs), () => {
       const link = this.#links.get(prng.pick(nodes))!;
-      if (link.ready) link.deliver(() => this.#request(link, prng.pick(this.ledgers)));
+      if (link.ready && !this.isPaused) link.deliver(() => this.#request(link, prng.pick(this.ledgers)));
       this.begin();
     });
   }

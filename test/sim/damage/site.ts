@@ -105,7 +105,8 @@ export class Site {
   crash(node: SimNode, ending: Ending): void {
     if (ending === 'power') this.counters.powerCuts++;
     else this.counters.crashes++;
-    node.crash({ mode: ending === 'power' ? 'power' : 'process' });
+    if (ending === 'power') node.crash({ keep: this.prng.pick(['none', 'random'] as const) });
+    else node.crash({ mode: 'process' });
   }
 
   startAll(): void {
@@ -156,6 +157,8 @@ function nodeOptions(prng: Prng): SimNodeOptions {
       reserveBytes: 400_000,
       syncsMax: 4,
       ballastBytes: 65_536,
+      openLogsMax: prng.pick([1, 256, 256]),
+      unusedMs: 0,
       cacheBytes: prng.pick([0, 0, 65_536]),
     },
   };

@@ -59,6 +59,7 @@ export type Target = keyof typeof PLACES;
 export const TARGETS = Object.keys(PLACES) as Target[];
 /** These are absent for one startup. All other targets get the other kinds of faults. */
 export const ABSENT_TARGETS: readonly Target[] = ['folder', 'journal file'];
+export const JOURNAL_TARGETS = TARGETS.filter((target) => /journal|frame/.test(target));
 
 /** Returns null if the disk has no such place. */
 export function drawFault(prng: Prng, survey: Survey, uid: string, target: Target, kind: Kind): Fault | null {

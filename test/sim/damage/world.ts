@@ -5,31 +5,19 @@ import { TraceKind } from '../core/trace.ts';
 import type { SimNode } from '../node/sim-node.ts';
 import type { WorldResult } from '../world.ts';
 import { Apps } from './apps.ts';
-import type { Fault, Kind } from './faults.ts';
+import type { Fault } from './faults.ts';
 import { acceptsAppends, filesAreComplete, servesEverything } from './healing.ts';
 import { reportsLosses, servesIntactRecords } from './losses.ts';
 import { isRepairable, Plan } from './plan.ts';
 import { type Ending, SECOND_US, Site } from './site.ts';
 import { Survey } from './survey.ts';
-import { ABSENT_TARGETS, TARGETS, type Target } from './targets.ts';
+import { drawRounds, type Round, type RoundWishes } from './rounds.ts';
 
-const ROUNDS = 3;
 const BUSY_THINK_US = 16_000;
 const ENDINGS: readonly Ending[] = ['stop', 'kill', 'power', 'power', 'power'];
-const BLOCK_KINDS: readonly Kind[] = ['flip', 'zero', 'unreadable'];
 
-/**
- * - `repairable`: every log keeps a good copy of each entry, and a majority of known ends;
- * - `temporary`: files are absent or unreadable for one startup, and then return;
- * - `permanent`: records may be lost, so the run ends with this round.
- */
-type Severity = 'repairable' | 'temporary' | 'permanent';
-
-/** Narrows what a seed may choose. */
-export interface DamageWishes {
+export interface DamageWishes extends RoundWishes {
   readonly nodeCount?: number;
-  readonly kinds?: readonly Kind[];
-  readonly targets?: readonly Target[];
 }
 
 export class DamageWorld {
@@ -79,22 +67,22 @@ export class DamageWorld {
   async #work(): Promise<void> {
     const site = this.#site;
     await this.#install();
-    for (let round = 0; round < ROUNDS; round++) {
-      const isTemporary = site.prng.chance(0.3);
+    for (const round of drawRounds(site.prng, site.isSingle, site.journal !== null, this.#wishes)) {
       await this.#load();
-      const plan = this.#damage(isTemporary ? 'temporary' : 'repairable');
-      if (isTemporary) await this.#startOnceWith(plan);
+      await this.#interrupt(round);
+      const plan = this.#damage(round);
+      if (round.severity === 'temporary') await this.#startOnceWith(plan);
       await this.#restart(plan);
-      await this.#checkRecovery();
+      if (round.severity !== 'permanent') {
+        await this.#checkRecovery();
+        continue;
+      }
+      await this.#checkLosses(plan);
+      // The evidence of a loss must survive a restart.
+      await site.takeDown(site.nodes, site.prng.pick(ENDINGS));
+      await this.#restart(plan);
+      await this.#checkLosses(plan);
     }
-    await this.#load();
-    const plan = this.#damage('permanent');
-    await this.#restart(plan);
-    await this.#checkLosses(plan);
-    // The evidence of a loss must survive a restart.
-    await site.takeDown(site.nodes, site.prng.pick(ENDINGS));
-    await this.#restart(plan);
-    await this.#checkLosses(plan);
   }
 
   async #install(): Promise<void> {
@@ -111,7 +99,7 @@ export class DamageWorld {
     this.#apps.begin();
   }
 
-  /** Appends quickly while segments roll, perhaps lets one node fall behind, and takes nodes down. */
+  /** Appends quickly while segments roll, and perhaps lets one node fall behind. */
   async #load(): Promise<void> {
     const site = this.#site;
     const { prng, nodes } = site;
@@ -128,11 +116,15 @@ export class DamageWorld {
       site.counters.partitions++;
       await site.pass(prng.next(3 * SECOND_US));
     }
-    const downChance = prng.pick([0.3, 1, 1, 1]);
-    await site.takeDown(
-      nodes.filter(() => prng.chance(downChance)),
-      prng.pick(ENDINGS),
-    );
+  }
+
+  /** Takes all or some nodes down. The others are damaged while they run. */
+  async #interrupt({ needsCrash }: Round): Promise<void> {
+    const site = this.#site;
+    const { prng } = site;
+    const downChance = needsCrash ? 1 : prng.pick([0.3, 1]);
+    const nodes = site.nodes.filter(() => prng.chance(downChance));
+    await site.takeDown(nodes, prng.pick(ENDINGS.filter((ending) => !needsCrash || ending !== 'stop')));
     site.network.heal();
     this.#apps.thinkUs = SECOND_US / 2;
   }
@@ -144,7 +136,7 @@ export class DamageWorld {
     this.#site.counters.rolls++;
   }
 
-  #damage(severity: Severity): Plan {
+  #damage({ severity, kinds, targets }: Round): Plan {
     const { prng, nodes, isSingle, counters } = this.#site;
     const remaining = (node: SimNode) =>
       (this.#faults.get(node) ?? []).filter((one) => one.remains(node.disk));
@@ -155,7 +147,8 @@ export class DamageWorld {
     // A cluster may replace a replica before its files return.
     const staysRepairable = severity === 'repairable' || (severity === 'temporary' && !isSingle);
     plan.draw(prng, {
-      ...this.#drawTargets(severity === 'temporary'),
+      kinds,
+      targets,
       uids: prng.chance(0.5) ? this.#uids : [prng.pick(this.#uids)],
       attempts: nodes.length * prng.pick([1, 3, 8]),
       staysRepairable,
@@ -171,23 +164,6 @@ export class DamageWorld {
     this.#apps.allowsDataLoss = !staysRepairable;
     this.#apps.readsInBackground = prng.chance(0.5);
     return plan;
-  }
-
-  /** A round has few kinds of faults, because with all of them every replica would simply be replaced. */
-  #drawTargets(isTemporary: boolean): { kinds: readonly Kind[]; targets: readonly Target[] } {
-    const { prng } = this.#site;
-    const { kinds = BLOCK_KINDS, targets = TARGETS } = this.#wishes;
-    const some = <T>(items: readonly T[], most: number): T[] => prng.shuffle([...items]).slice(0, most);
-    const absent = targets.filter((target) => ABSENT_TARGETS.includes(target));
-    const present = targets.filter((target) => !absent.includes(target));
-    if (isTemporary && (prng.chance(0.6) || !kinds.includes('unreadable'))) {
-      return { kinds: ['absent'], targets: some(absent, prng.between(1, 2)) };
-    }
-    const often = present.filter((target) => (target === 'entry' || target === 'frame') && prng.chance(0.4));
-    return {
-      kinds: isTemporary ? ['unreadable'] : some(kinds, prng.between(1, 3)),
-      targets: [...often, ...some(present, prng.between(1, 4))],
-    };
   }
 
   /** The nodes run for a while, or fail to start. Then the faults end while the nodes are down. */
@@ -227,7 +203,12 @@ export class DamageWorld {
     const site = this.#site;
     const apps = this.#apps;
     for (const ledger of apps.ledgers) await acceptsAppends(site, apps, ledger);
-    if (!apps.readsInBackground) await filesAreComplete(site, this.#uids);
+    if (!apps.readsInBackground) {
+      // Only the scrubber can find the damage now, and idle logs may be closed.
+      apps.isPaused = site.prng.chance(0.5);
+      await filesAreComplete(site, this.#uids);
+      apps.isPaused = false;
+    }
     for (const node of site.nodes) {
       for (const ledger of apps.ledgers) await servesEverything(site, apps, node, ledger);
     }
