@@ -17,6 +17,7 @@
 import { assert } from '../wire/assert.ts';
 import { crc32 } from '../wire/checksum.ts';
 import type { BlockCache, CachedBlock } from './block-cache.ts';
+import { DiskError } from './disk.ts';
 import type { Disk } from './disk.ts';
 import { BLOCK_SIZE, MappedFile } from './mapped-file.ts';
 
@@ -155,6 +156,11 @@ export class OffsetIndex {
     for (let i = 0; i < entryCount; i++) this.append(position + i, offset, ms);
   }
 
+  /** Whether position and offset of entry i are guesses. Those of the first entry of a lost stretch are exact. */
+  isGuessed(i: number): boolean {
+    return this.#guesses.some(({ from, to }) => from < i && i < to);
+  }
+
   /** Keeps the first `count` entries; the file keeps its length. */
   truncate(count: number): void {
     assert(count >= 0 && count <= this.count, 'an index is only cut shorter');
@@ -228,7 +234,8 @@ export class OffsetIndex {
 
   /** The block was never sealed: the process ended between the end of the segment and the seal. */
   isUnsealed(block: number): boolean {
-    const view = this.#file.view(block);
+    const view = this.#readableView(block);
+    if (view === null) return false;
     const magic = view.getUint32(0);
     return (magic === INDEX_MAGIC || magic === 0) && view.getUint32(4) === 0 && view.getUint32(8) === 0;
   }
@@ -337,8 +344,19 @@ export class OffsetIndex {
     this.#addToCache(block);
   }
 
+  /** Null if the disk cannot read the block. The index is then rebuilt, like a corrupt one. */
+  #readableView(block: number): DataView | null {
+    try {
+      return this.#file.view(block);
+    } catch (error) {
+      if (error instanceof DiskError && error.code === 'EIO') return null;
+      throw error;
+    }
+  }
+
   #matchesSeal(block: number): boolean {
-    const view = this.#file.view(block);
+    const view = this.#readableView(block);
+    if (view === null) return false;
     const entryCount = this.#entriesIn(block);
     if (view.getUint32(0) !== INDEX_MAGIC) return false;
     if (view.getUint16(12) !== INDEX_VERSION) return false;

@@ -137,7 +137,6 @@ export class DirectReader {
         return isValid ? Buffer.from(batch) : null;
       });
     } catch (error) {
-      // The unreadable sector may be in a gap.
       if (error instanceof DiskError) return group.map(() => null);
       throw error;
     } finally {
@@ -161,7 +160,7 @@ export class DirectReader {
     return isCutShort ? this.#read(segment, Buffer.allocUnsafe(size), position) : bytes;
   }
 
-  /** Returns no bytes if the file is missing, so that the fallback reports it as damage. */
+  /** Returns no bytes if the file is missing or unreadable, so that the fallback reports it as damage. */
   async #read(segment: Segment, target: Buffer, position: number): Promise<Buffer> {
     segment.pin();
     try {
@@ -169,7 +168,7 @@ export class DirectReader {
       const reading = file?.read(target, 0, target.length, position);
       return target.subarray(0, await (reading ?? this.#readClosed(segment, target, position)));
     } catch (error) {
-      if (error instanceof DiskError && error.code === 'ENOENT') return target.subarray(0, 0);
+      if (error instanceof DiskError && ['ENOENT', 'EIO'].includes(error.code)) return target.subarray(0, 0);
       throw error;
     } finally {
       segment.unpin();

@@ -12,7 +12,8 @@ import type { Disk, DiskFile } from '../index/disk.ts';
 import type { OffsetIndex } from '../index/offset-index.ts';
 import { assert } from '../wire/assert.ts';
 import { encodeHead, SEGMENT_HEAD_SIZE, TEMPORARY_SUFFIX } from './head.ts';
-import { buildIndex, openStoredIndex } from './index-build.ts';
+import { buildAroundGaps, buildIndex, openStoredIndex } from './index-build.ts';
+import type { BuildOptions } from './index-build.ts';
 import { SegmentState } from './segment.ts';
 import type { Segment } from './segment.ts';
 
@@ -132,7 +133,7 @@ export class HandleCache {
         return index;
       }
     }
-    const index = await buildIndex({
+    const build: BuildOptions = {
       disk: this.#disk,
       segment,
       file,
@@ -143,10 +144,12 @@ export class HandleCache {
       damaged: (range) => segment.noteDamage(range),
       yieldTurn: this.#yieldTurn,
       blocks: this.blocks,
-    });
+    };
+    const guided = segment.indexDamaged ? await buildAroundGaps(build) : null;
+    const index = guided ?? (await buildIndex(build));
     segment.indexDamaged = false;
     segment.indexBuilt = true;
-    await this.#keep(segment, index);
+    if (guided === null) await this.#keep(segment, index);
     return index;
   }
 

@@ -4,13 +4,14 @@
 // Invariant: entry i belongs to index firstIndex + i, also across damage. Entries for lost headers point into the
 // damaged stretch, so that a read of them finds the damage and not another batch.
 import type { BlockCache } from '../index/block-cache.ts';
+import { unlinkIfThere } from '../index/disk.ts';
 import type { Disk, DiskFile } from '../index/disk.ts';
 import { IndexDamageError, OffsetIndex } from '../index/offset-index.ts';
 import { assert } from '../wire/assert.ts';
 import { appendTime, baseOffset, BatchFault, checkHeader } from '../wire/batch.ts';
 import { BATCH_HEADER_SIZE, NONE, U32_MAX } from '../wire/limits.ts';
 import type { DamageRange } from './damage.ts';
-import { endBefore, SEGMENT_HEAD_SIZE } from './head.ts';
+import { endBefore, SEGMENT_HEAD_SIZE, TEMPORARY_SUFFIX } from './head.ts';
 import type { LogEnd } from './head.ts';
 import { WINDOW_SIZE } from './scan.ts';
 import type { BatchVisitor } from './scan.ts';
@@ -35,6 +36,8 @@ export interface BuildOptions {
   /** The index needs no file yet, because its segment is the active one. */
   readonly isDeferred?: boolean;
   readonly blocks?: BlockCache | null;
+  /** The stored index, which separates several damaged stretches. The new index then gets the temporary `path`. */
+  readonly guide?: { readonly places: StoredPlaces; readonly path: string };
 }
 
 /** The append_time of the first batch, right behind the head; NONE when its header is bad or missing. */
@@ -52,7 +55,7 @@ export async function buildIndex(options: BuildOptions): Promise<OffsetIndex> {
   }
   const { indexPath, firstIndex, firstOffset, firstMs } = segment;
   const make = options.isDeferred === true ? OffsetIndex.deferred : OffsetIndex.create;
-  const index = await make(disk, indexPath, firstIndex, firstOffset, firstMs);
+  const index = await make(disk, options.guide?.path ?? indexPath, firstIndex, firstOffset, firstMs);
   index.cache = options.blocks ?? null;
   try {
     await walkDurable({
@@ -72,7 +75,7 @@ export async function buildIndex(options: BuildOptions): Promise<OffsetIndex> {
         return addLost(index, from, position, before, end);
       },
       damaged,
-      places: null,
+      places: options.guide?.places ?? null,
       betweenReads: roomAndTurn(index, yieldTurn),
     });
     assert(index.count === final.index - segment.firstIndex + 1, 'an index has an entry for each batch');
@@ -81,6 +84,25 @@ export async function buildIndex(options: BuildOptions): Promise<OffsetIndex> {
     throw error;
   }
   return index;
+}
+
+/**
+ * Builds an index that lasts only while it is open, for a sealed segment that has lost headers. The stored index stays,
+ * because only it can locate the intact batches between two gaps. Null if it has located none. Rejects with DiskError.
+ */
+export async function buildAroundGaps(options: BuildOptions): Promise<OffsetIndex | null> {
+  const { disk, segment } = options;
+  const guide = { places: new StoredPlaces(disk, segment), path: segment.path + TEMPORARY_SUFFIX };
+  try {
+    const index = await buildIndex({ ...options, guide, blocks: null });
+    if (guide.places.wasUsed) return index;
+    await index.close();
+    return null;
+  } finally {
+    await guide.places.close();
+    // The next opening of the log removes a file that is left.
+    await unlinkIfThere(disk, guide.path).catch(() => {});
+  }
 }
 
 /**
@@ -147,6 +169,8 @@ export class StoredPlaces {
   /** Null when there is no usable index. */
   #index: OffsetIndex | null = null;
   #opened = false;
+  /** Whether it has named a place. */
+  wasUsed = false;
 
   constructor(disk: Disk, segment: Segment) {
     this.#disk = disk;
@@ -158,7 +182,9 @@ export class StoredPlaces {
     if (!this.#opened) await this.#open();
     if (this.#index === null) return NONE;
     try {
-      return this.#index.positionAt(index - this.#segment.firstIndex);
+      const position = this.#index.positionAt(index - this.#segment.firstIndex);
+      this.wasUsed = true;
+      return position;
     } catch (error) {
       if (!(error instanceof IndexDamageError)) throw error;
       return NONE;

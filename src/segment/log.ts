@@ -16,11 +16,13 @@ import type { SegmentSummary } from './list.ts';
 import { BEGINNING, LogState } from './log-options.ts';
 import type { LogEvents, LogOptions, LogStart } from './log-options.ts';
 import { ColdError, Lookup } from './lookup.ts';
+import type { DamageSpan } from './lookup.ts';
 import { Reader } from './reader.ts';
 import type { StoredRange } from './reader.ts';
 import { recoverLog } from './recovery/recovery.ts';
 import type { RecoveredLog } from './recovery/recovery.ts';
-import { isRepairable, repairSegment } from './recovery/repair.ts';
+import { isRepairable, RangeRepairs } from './recovery/range-repair.ts';
+import type { SpanEntries } from './recovery/range-repair.ts';
 import { Scrubber } from './recovery/scrubber.ts';
 import type { ScrubResult } from './recovery/scrubber.ts';
 import type { BatchVisitor } from './scan.ts';
@@ -64,6 +66,7 @@ export class SegmentedLog {
     const parts = { options, tail: this.#tail, list: this.#list, handles, yieldTurn: options.yieldTurn ?? nextMicrotask };
     this.#flusher = new Flusher(parts, newest, recovered.end, recovered.commitIndex);
     if (recovered.endUnknown) this.#flusher.state = LogState.READ_ONLY;
+    if (recovered.endsInBadBlock === true) this.#tail.completeSegment();
     this.#lookup = new Lookup(this.#list, this.#tail, handles, this.#flusher);
     this.#reader = new Reader(this.#list, this.#tail, handles, this.#lookup);
     this.#scrubber = new Scrubber(this.#list, this.#reader);
@@ -126,7 +129,7 @@ export class SegmentedLog {
     return this.#options.directory;
   }
 
-  /** For a DirectReader only. */
+  /** For DirectReader and RangeRepairs only. */
   get parts(): LogParts {
     return { list: this.#list, tail: this.#tail, lookup: this.#lookup };
   }
@@ -417,13 +420,27 @@ export class SegmentedLog {
     return this.#list.segments.some((segment) => isRepairable(segment, range));
   }
 
+  get #repairs(): RangeRepairs {
+    return new RangeRepairs(this.#options.disk, this);
+  }
+
+  /** The entries that a repair of `range` must write; null when it cannot be repaired. Rejects with DiskError. */
+  spanToRepair(range: DamageRange): Promise<DamageSpan | null> {
+    return this.#repairs.spanOf(range);
+  }
+
+  /** Whether `repair` would write anything. Rejects with DiskError. */
+  wouldRepair(span: DamageSpan, entries: SpanEntries): Promise<boolean> {
+    return this.#repairs.wouldWrite(span, entries);
+  }
+
   /**
-   * Writes the entries of a damaged range again; false when `bytes` are not these entries. Nothing else may use the log
+   * Writes entries of a damaged span again; false when they do not fit or change nothing. Nothing else may use the log
    * meanwhile; close and open it afterwards. Rejects with DiskError.
    */
-  async repair(range: DamageRange, bytes: Buffer): Promise<boolean> {
-    const segment = this.#list.segments.find((one) => isRepairable(one, range));
-    return segment !== undefined && repairSegment(this.#options.disk, segment, range, bytes);
+  async repair(span: DamageSpan, entries: SpanEntries): Promise<boolean> {
+    await this.whenIdle();
+    return this.#repairs.write(span, entries);
   }
 
   /** Checks about `budgetBytes` of sealed segments, from where the last call stopped. Rejects with DiskError. */

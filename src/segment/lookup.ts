@@ -21,6 +21,7 @@ import type { SegmentList } from './list.ts';
 import { SegmentState } from './segment.ts';
 import type { Segment } from './segment.ts';
 import type { Tail } from './tail.ts';
+import { readAroundBadBlocks, UNREADABLE } from './unreadable.ts';
 
 /** The answer needs a segment that is not open: await `load`, then ask again. */
 export class ColdError extends Error {
@@ -172,7 +173,12 @@ export class Lookup {
     }
   }
 
-  #ask(segment: Segment, question: (offsets: OffsetIndex) => number): number {
+  /** Asks a question of the index of a segment. Throws ColdError. */
+  withOffsets<T>(segment: Segment, question: (offsets: OffsetIndex) => T): T {
+    return this.#ask(segment, question);
+  }
+
+  #ask<T>(segment: Segment, question: (offsets: OffsetIndex) => T): T {
     const { index } = segment;
     if (index === null || segment.busy !== null) throw new ColdError(() => this.load(segment));
     try {
@@ -259,13 +265,15 @@ class HeaderReader {
     for (let index = from; index <= this.#last && this.#isUncut(); ) {
       let range = rangeWith(this.damage, index);
       if (range === undefined) {
-        const size = await this.#file.read(header, 0, BATCH_HEADER_SIZE, this.#offsets.positionAt(index - this.#segment.firstIndex));
+        const position = this.#offsets.positionAt(index - this.#segment.firstIndex);
+        const { count: size, badBlocks } = await readAroundBadBlocks(this.#file, header, 0, BATCH_HEADER_SIZE, position);
         if (!this.#isUncut()) break;
         const fault = checkHeader(header, 0, size);
         if (fault === BatchFault.OK && batchIndex(header, 0) === index) return batchTerm(header, 0);
         // The index may be wrong, not the segment. And building it finds the end of a long stretch in a few reads.
         if (!this.#indexBuilt) throw new IndexDamageError(this.#segment.indexPath, 0);
-        range = damageAt(this.#segment, this.#offsets, index, fault === BatchFault.OK ? 'another batch' : faultName(fault));
+        const reason = badBlocks.length > 0 ? UNREADABLE : fault === BatchFault.OK ? 'another batch' : faultName(fault);
+        range = damageAt(this.#segment, this.#offsets, index, reason);
         this.#segment.noteDamage(range);
         this.damage.push(range);
       }
@@ -302,5 +310,32 @@ export function damageAt(segment: Segment, offsets: OffsetIndex, index: number, 
     firstOffset: offsets.offsetAt(i),
     lastOffset: next - 1,
     reason,
+  };
+}
+
+/** A damaged range, and the position after its last entry. */
+export interface DamageSpan extends DamageRange {
+  readonly endPosition: number;
+}
+
+/**
+ * Extends a range to all entries that touch the bytes [from, to), and then to entries whose positions are known and not
+ * guessed. Throws IndexDamageError.
+ */
+export function spanAround(segment: Segment, offsets: OffsetIndex, range: DamageRange, from: number, to: number): DamageSpan {
+  const { firstIndex, count, end } = segment;
+  let first = range.firstIndex - firstIndex;
+  let next = Math.min(range.lastIndex - firstIndex + 1, count);
+  while (first > 0 && (offsets.isGuessed(first) || offsets.positionAt(first) > from)) first--;
+  while (next < count && (offsets.isGuessed(next) || offsets.positionAt(next) < to)) next++;
+  return {
+    file: range.file,
+    position: offsets.positionAt(first),
+    endPosition: next < count ? offsets.positionAt(next) : end.position,
+    firstIndex: firstIndex + first,
+    lastIndex: firstIndex + next - 1,
+    firstOffset: offsets.offsetAt(first),
+    lastOffset: (next < count ? offsets.offsetAt(next) : end.nextOffset) - 1,
+    reason: range.reason,
   };
 }

@@ -11,11 +11,12 @@ import { DamageError } from './damage.ts';
 import type { DamageRange } from './damage.ts';
 import type { HandleCache } from './handles.ts';
 import type { SegmentList } from './list.ts';
-import { damageAt, gapBetween } from './lookup.ts';
+import { damageAt, gapBetween, spanAround } from './lookup.ts';
 import type { Lookup } from './lookup.ts';
 import { SegmentState } from './segment.ts';
 import type { Segment } from './segment.ts';
 import type { Tail } from './tail.ts';
+import { BLOCK_BYTES, readAroundBadBlocks, UNREADABLE } from './unreadable.ts';
 
 /** The result of a read from disk: whole verified batches in order. */
 export interface StoredRange {
@@ -109,10 +110,15 @@ export class Reader {
     const size = endOf(low) - start;
     const { cutCount } = this.#tail;
     const buffer = Buffer.allocUnsafeSlow(size);
-    const count = await segment.file!.read(buffer, 0, size, start);
+    const { count, badBlocks } = await readAroundBadBlocks(segment.file!, buffer, 0, size, start);
     // After a truncation other bytes may be there, which are not damage.
     if (this.#tail.cutCount !== cutCount) return null;
-    const range = await this.#verified(segment, offsets, index, buffer, count);
+    const [bad = Infinity] = badBlocks;
+    if (bad < endOf(first)) {
+      const range = damageAt(segment, offsets, index, UNREADABLE);
+      throw this.#damage(segment, segment.damage.includes(range) ? range : spanAround(segment, offsets, range, bad, bad + BLOCK_BYTES));
+    }
+    const range = await this.#verified(segment, offsets, index, buffer, Math.min(count, bad - start));
     const isFull = range?.bytes === size && segment.firstIndex + low < limitIndex;
     return isFull ? { ...range, isFull } : range;
   }

@@ -1,6 +1,7 @@
 // Reads the batches of a segment file in order and checks each: its header, its body if asked, and that it continues
 // the one before. It stops at the first bad batch. What that means is up to the caller: an unsynced group for
 // recovery, damage below the mark.
+import { DiskError } from '../index/disk.ts';
 import type { DiskFile } from '../index/disk.ts';
 import { assert } from '../wire/assert.ts';
 import {
@@ -9,6 +10,7 @@ import {
 import { BATCH_HEADER_SIZE, BATCH_SIZE_MAX } from '../wire/limits.ts';
 import { isNoted } from '../wire/streams/stream.ts';
 import type { LogEnd } from './head.ts';
+import { readAroundBadBlocks, touchesBlock, UNREADABLE } from './unreadable.ts';
 
 /**
  * Called for a valid batch: its header is at `at` in `buffer`, and it lies at `position` in the file. The bytes are valid
@@ -27,6 +29,8 @@ export interface ScanOptions {
   readonly visit: BatchVisitor | null;
   /** Runs before each read of the file, to yield the turn or to make room for the next batches. */
   readonly betweenReads: (() => Promise<void> | null) | null;
+  /** A bad block stops the scan with the fault UNREADABLE, which must not be taken for an end. By default the scan rejects. */
+  readonly reportsBadBlocks?: boolean;
 }
 
 /** '' when the header at `at` continues `end`, else what is wrong. The header itself must be valid. */
@@ -74,14 +78,15 @@ export class Scan {
     while (this.end.position < limit) {
       const { position } = this.end;
       if (!window.has(position, BATCH_HEADER_SIZE)) await window.load(position, BATCH_HEADER_SIZE, this.#lastSize);
-      this.fault = this.#headerFault(window.at(position));
+      this.fault = this.#isUnreadable(BATCH_HEADER_SIZE) ? UNREADABLE : this.#headerFault(window.at(position));
       if (this.fault !== '') return;
       const size = batchSize(window.bytes, window.at(position));
       if (this.#wantsBody(window.at(position))) {
         if (!window.has(position, size)) await window.load(position, size, size);
         const fault = checkBody(window.bytes, window.at(position), window.end - window.start);
-        if (fault !== BatchFault.OK) {
-          this.fault = faultName(fault);
+        const isUnreadable = this.#isUnreadable(size);
+        if (fault !== BatchFault.OK || isUnreadable) {
+          this.fault = isUnreadable ? UNREADABLE : faultName(fault);
           this.bodyOnly = true;
           return;
         }
@@ -97,6 +102,14 @@ export class Scan {
     const at = this.#window.at(this.end.position);
     advance(this.end, this.#window.bytes, at);
     return { buffer: this.#window.bytes, at };
+  }
+
+  /** Whether a bad block is among the next `size` bytes. Throws DiskError unless the caller handles bad blocks. */
+  #isUnreadable(size: number): boolean {
+    const { position } = this.end;
+    if (!touchesBlock(this.#window.badBlocks, position, position + size)) return false;
+    if (this.#options.reportsBadBlocks === true) return true;
+    throw new DiskError('EIO', 'read', this.#options.file.path);
   }
 
   #headerFault(at: number): string {
@@ -133,6 +146,8 @@ export class FileWindow {
   bytes: Buffer;
   start = 0;
   end = 0;
+  /** The blocks of the window that could not be read. Their bytes are zeros. */
+  badBlocks: readonly number[] = [];
   readonly #betweenReads: (() => Promise<void> | null) | null;
 
   constructor(file: DiskFile, limit: number, betweenReads: (() => Promise<void> | null) | null) {
@@ -163,8 +178,9 @@ export class FileWindow {
     if (wanted > this.bytes.length) this.bytes = Buffer.allocUnsafe(wanted);
     const pause = this.#betweenReads?.();
     if (pause) await pause;
-    const count = wanted === 0 ? 0 : await this.file.read(this.bytes, 0, wanted, position);
+    const read = wanted === 0 ? null : await readAroundBadBlocks(this.file, this.bytes, 0, wanted, position);
     this.start = position;
-    this.end = position + count;
+    this.end = position + (read?.count ?? 0);
+    this.badBlocks = read?.badBlocks ?? [];
   }
 }

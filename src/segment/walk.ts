@@ -4,7 +4,7 @@
 //
 // Invariant: every index in (start, final] is either visited once, or lies in exactly one reported range that lost its
 // header. A place counts as a continuation only if a sealed index names it, or if all headers from there lead exactly
-// to `final`.
+// to `final`, or to an unreadable block, which no record can imitate.
 import type { DiskFile } from '../index/disk.ts';
 import { appendTime, baseOffset, BATCH_MAGIC, BatchFault, batchIndex, batchTerm, checkHeader } from '../wire/batch.ts';
 import { writeU32 } from '../wire/bytes.ts';
@@ -14,6 +14,7 @@ import { LogEnd } from './head.ts';
 import type { StoredPlaces } from './index-build.ts';
 import { FileWindow, Scan, WINDOW_SIZE } from './scan.ts';
 import type { BatchVisitor } from './scan.ts';
+import { readAroundBadBlocks, UNREADABLE } from './unreadable.ts';
 
 export interface WalkOptions {
   readonly file: DiskFile;
@@ -56,6 +57,7 @@ export async function walkDurable(options: WalkOptions): Promise<void> {
       visit?.(buffer, at, position);
     },
     betweenReads: options.betweenReads,
+    reportsBadBlocks: true,
   });
   for (;;) {
     await scan.run();
@@ -102,7 +104,7 @@ async function indexedContinuation(options: WalkOptions, before: LogEnd, limit: 
   for (let index = before.index + 2; index <= final.index; index++) {
     const position = await places.placeOf(index);
     if (position <= before.position || position + BATCH_HEADER_SIZE > limit) return null;
-    await options.file.read(header, 0, BATCH_HEADER_SIZE, position);
+    await readAroundBadBlocks(options.file, header, 0, BATCH_HEADER_SIZE, position);
     const candidate = plausibleBefore(header, 0, position, before, final);
     if (candidate !== null && candidate.index === index - 1) return candidate;
   }
@@ -116,12 +118,25 @@ async function indexedContinuation(options: WalkOptions, before: LogEnd, limit: 
  */
 async function findContinuation(options: WalkOptions, before: LogEnd, limit: number): Promise<LogEnd | null> {
   if (limit < options.final.position) return null;
+  const window = new FileWindow(options.file, limit, options.betweenReads);
+  let from = before.position + 1;
+  for (let probes = 0; probes < PROBES_MAX; probes++) {
+    const candidate = await nextPlausible(window, from, before, options.final);
+    if (candidate === null) return null;
+    const { arrives, lastPosition } = await followChain(options, candidate);
+    if (arrives) return candidate;
+    // The later headers of that chain would fail in the same place.
+    from = Math.max(candidate.position, lastPosition) + 1;
+  }
+  return null;
+}
+
+/** The state before the first header at or after `from` that could lie between `before` and `final`; null when there is none. */
+export async function nextPlausible(window: FileWindow, from: number, before: LogEnd, final: LogEnd): Promise<LogEnd | null> {
+  const { limit } = window;
   const magic = Buffer.allocUnsafe(4);
   writeU32(magic, 0, BATCH_MAGIC);
-  const window = new FileWindow(options.file, limit, options.betweenReads);
-  let probes = 0;
-  let from = before.position + 1;
-  while (limit - from >= BATCH_HEADER_SIZE && probes < PROBES_MAX) {
+  while (limit - from >= BATCH_HEADER_SIZE) {
     if (!window.has(from, BATCH_HEADER_SIZE)) await window.load(from, WINDOW_SIZE, 0);
     const found = window.bytes.subarray(0, window.end - window.start).indexOf(magic, window.at(from));
     if (found < 0) {
@@ -134,11 +149,8 @@ async function findContinuation(options: WalkOptions, before: LogEnd, limit: num
       if (limit - from < BATCH_HEADER_SIZE) return null;
       continue;
     }
-    const candidate = plausibleBefore(window.bytes, window.at(from), from, before, options.final);
-    if (candidate !== null) {
-      probes++;
-      if (await arrives(options, candidate)) return candidate;
-    }
+    const candidate = plausibleBefore(window.bytes, window.at(from), from, before, final);
+    if (candidate !== null) return candidate;
     from++;
   }
   return null;
@@ -160,15 +172,21 @@ function plausibleBefore(buffer: Buffer, at: number, position: number, before: L
   return new LogEnd(position, index - 1, Math.max(1, before.term), offset, before.appendTime);
 }
 
-async function arrives(options: WalkOptions, candidate: LogEnd): Promise<boolean> {
+/** Whether the headers from `candidate` on prove a continuation, and where the last valid one of them is. */
+async function followChain(options: WalkOptions, candidate: LogEnd): Promise<{ arrives: boolean; lastPosition: number }> {
+  let lastPosition = 0;
   const probe = new Scan(candidate.copy(), {
     file: options.file,
     limit: options.final.position,
     bodiesFrom: Infinity,
     controlBodies: false,
-    visit: null,
+    visit: (_buffer, _at, position) => {
+      lastPosition = position;
+    },
     betweenReads: options.betweenReads,
+    reportsBadBlocks: true,
   });
   await probe.run();
-  return probe.fault === '' && probe.end.equals(options.final);
+  const arrives = probe.fault === '' ? probe.end.equals(options.final) : probe.fault === UNREADABLE && lastPosition > 0 && probe.end.index < options.final.index;
+  return { arrives, lastPosition };
 }

@@ -169,7 +169,7 @@ async function countOperations(): Promise<DiskOperation[]> {
 
 /** Calls whose failure nobody has to hear of: their effect is disposable, or tried again. */
 function mayBeSilent(operation: DiskOperation): boolean {
-  return operation.path.endsWith('.idx') || operation.path.endsWith('.tmp') || operation.call === 'close' || operation.call === 'exists';
+  return operation.path.endsWith('.idx') || operation.path.endsWith('.tmp') || ['close', 'exists', 'read'].includes(operation.call);
 }
 
 for (const code of ['EIO', 'ENOSPC']) {

@@ -1,6 +1,7 @@
 // Damaged entries put back in their place: only the very entries, only where they fit, synced.
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
+import type { DamageRange } from '../../src/segment/damage.ts';
 import { SegmentedLog } from '../../src/segment/log.ts';
 import { ColdError } from '../../src/segment/lookup.ts';
 import type { LogOptions } from '../../src/segment/log-options.ts';
@@ -59,6 +60,10 @@ class Rig {
   }
 }
 
+async function repair(log: SegmentedLog, range: DamageRange, prefix: Buffer, suffix = Buffer.alloc(0)): Promise<boolean> {
+  return log.repair((await log.spanToRepair(range))!, { prefix, suffix });
+}
+
 async function isWhole(log: SegmentedLog): Promise<void> {
   assert.equal(log.damage, []);
   const parts: Buffer[] = [];
@@ -99,7 +104,7 @@ for (const [what, places, segment, from, to] of [
     assert.equal([range!.firstIndex, range!.lastIndex], [from, to]);
     assert.ok(log.canRepair(range!));
     const bytes = Buffer.concat(Array.from({ length: to - from + 1 }, (_, i) => entry(from + i)));
-    assert.ok(await log.repair(range!, bytes));
+    assert.ok(await repair(log, range!, bytes));
     await isWhole(await rig.again(log));
   });
 }
@@ -110,7 +115,7 @@ test('a body that a read found damaged is put back', async () => {
   let failed = false;
   await log.read(3, 1, 3).catch(() => (failed = true));
   assert.ok(failed);
-  assert.ok(await log.repair(log.damage[0]!, entry(3)));
+  assert.ok(await repair(log, log.damage[0]!, entry(3)));
   await isWhole(await rig.again(log));
 });
 
@@ -121,7 +126,7 @@ test('an index that was built around damage does not outlive it', async () => {
   let failed = false;
   await log.read(2, 1, 3).catch(() => (failed = true));
   assert.ok(failed, 'the read has the index built again');
-  assert.ok(await log.repair(range!, Buffer.concat([entry(2), entry(3)])));
+  assert.ok(await repair(log, range!, Buffer.concat([entry(2), entry(3)])));
   await log.close();
   rig.disk = rig.disk.crash({ mode: 'process' });
   const again = await SegmentedLog.open(rig.options(), () => {}, 0);
@@ -141,7 +146,7 @@ test('other entries, other sizes and other places are refused, and nothing is wr
     [entry(3), 'another index'], [entry(2, 1, 7), 'another offset'], [entry(2, 1, 1, 499), 'shorter'], [entry(2, 1, 1, 501), 'longer'],
     [flipped, 'damaged'], [Buffer.concat([entry(2), entry(3)]), 'too many'], [Buffer.alloc(0), 'none'], [entry(2).subarray(0, -1), 'cut short'],
   ] as const) {
-    assert.not(await log.repair(range, wrong), what);
+    assert.not(await repair(log, range, wrong), what);
     assert.ok(rig.disk.contents(range.file).equals(before), what);
   }
   await log.close();
@@ -164,7 +169,7 @@ test('a disk that fails while bytes are put back is said to have', async () => {
   const log = await rig.damaged([HEAD + SIZE + 20]);
   rig.disk.failNext('sync', 'EIO', /seg$/);
   let code = '';
-  await log.repair(log.damage[0]!, entry(2)).catch((error: { code: string }) => (code = error.code));
+  await repair(log, log.damage[0]!, entry(2)).catch((error: { code: string }) => (code = error.code));
   assert.is(code, 'EIO');
   await log.close();
 });

@@ -244,7 +244,7 @@ test('an unsynced group behind the mark is no damage', async () => {
   assert.is(report.lastIndex, 17);
 });
 
-test('an unknown end is reported, and accepted only when asked: then the valid prefix is the log', async () => {
+test('an unknown end is reported, and accepted only when asked: then the log ends after its last valid batch', async () => {
   const { disk, model, places } = await filled();
   const file = places[16]!.file;
   disk.corrupt(file, 520);
@@ -256,13 +256,12 @@ test('an unknown end is reported, and accepted only when asked: then the valid p
   assert.is(report.damage[0]!.lastOffset, -1);
   assert.is((await openLog(disk.after({ mode: 'process' }))).state, LogState.READ_ONLY);
   const accepted = await acceptLoss(disk, 'log', LOG_UID, turn);
-  assert.is(accepted!.firstIndex, 16);
+  assert.is(accepted!.firstIndex, 18);
   assert.is(await acceptLoss(disk, 'log', LOG_UID, turn), null);
-  assert.equal((await verify(disk)).damage, []);
+  assert.equal((await verify(disk)).damage.map(({ firstIndex, lastIndex }) => [firstIndex, lastIndex]), [[16, 16]]);
   const log = await openLog(disk.crash({ keep: 'none' }), OPTIONS);
-  assert.is(log.state, LogState.OPEN);
-  model.truncate(16);
-  await expectHolds(log, model);
+  assert.equal([log.state, log.lastIndex, log.nextOffset], [LogState.OPEN, 17, model.nextOffset]);
+  assert.is((await log.read(17, 1, 17)).lastIndex, 17);
 });
 
 test.run();

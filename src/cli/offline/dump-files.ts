@@ -53,7 +53,7 @@ export async function dumpSegment(disk: Disk, name: string, emit: Emit): Promise
     const scan = new Scan(start, {
       file, limit: Math.max(size, start.position), bodiesFrom: 0, controlBodies: true,
       visit: (buffer, at, position) => lines.push(batchFields(buffer, at, position)),
-      betweenReads: () => flush(lines, emit, LINES_HELD_MAX),
+      betweenReads: () => flush(lines, emit, LINES_HELD_MAX), reportsBadBlocks: true,
     });
     await scan.run();
     await flush(lines, emit, 0);

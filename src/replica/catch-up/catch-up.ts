@@ -76,12 +76,17 @@ export class CatchUpPeer {
     }
     if (message.kind === CatchUpKind.Offer) this.#sink.receiveOffer(message);
     else if (message.kind === CatchUpKind.Part && message.session === NO_SESSION) this.#receiveLent(message);
-    else if (message.kind === CatchUpKind.Part) this.#sink.receivePart(message);
+    else if (message.kind === CatchUpKind.Part) this.#receivePart(message);
     else this.#source.receive(message);
   }
 
-  #receiveLent(part: Part): void {
+  /** Each of the two knows its own sessions. */
+  #receivePart(part: Part): void {
     this.#repairer.receive(part);
+    this.#sink.receivePart(part);
+  }
+
+  #receiveLent(part: Part): void {
     this.#lostStart.answered(part.at, { replicaId: part.from, nodeId: part.fromNode });
   }
 

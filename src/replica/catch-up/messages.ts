@@ -15,10 +15,13 @@
 //   PART  66  u64 session  u8 piece  u64 at  bytes
 //   DONE  67  u64 session  u64 index
 //   ASK   68  (nothing)         a replica with a damaged log asks for an offer
+//   BORROW 69 u64 session  u64 first_index  u64 last_index  u64 commit_index  u64 anchor_index  u64 anchor_term
 //
-// A damaged replica asks any other one for single ranges by WANT and PART with session 0.
+// A damaged replica asks any other one for a range by BORROW, and gets a PART, which is empty if the other has nothing
+// for it (lending.ts). WANT with session 0 asks for committed entries; releases before 0.9 repair ranges with it.
 //
-// Invariant: these messages are about committed entries only, so they change no promise.
+// Invariant: these messages are about committed entries, or entries that the receiver had before, so they change no
+// promise.
 import { beginMessage, CatchUpKind, endMessage, readMessage } from '../../raft/codec.ts';
 import type { Envelope, Index, Term } from '../../raft/types.ts';
 import type { Reader, Writer } from '../../wire/bytes.ts';
@@ -77,7 +80,20 @@ export interface Ask extends Envelope {
   readonly kind: typeof CatchUpKind.Ask;
 }
 
-export type CatchUpMessage = Offer | Want | Part | Done | Ask;
+export interface Borrow extends Envelope {
+  readonly kind: typeof CatchUpKind.Borrow;
+  /** Drawn by the borrower, so that it can ignore the responses to earlier requests. */
+  readonly session: number;
+  readonly firstIndex: Index;
+  readonly lastIndex: Index;
+  /** The borrower's own entries up to here are committed. */
+  readonly commitIndex: Index;
+  /** An entry of the borrower, at or after `lastIndex`, whose term it knows exactly. */
+  readonly anchorIndex: Index;
+  readonly anchorTerm: Term;
+}
+
+export type CatchUpMessage = Offer | Want | Part | Done | Ask | Borrow;
 
 export function encodeCatchUp(message: CatchUpMessage): Buffer {
   const w = beginMessage(message.kind, message, message.kind === CatchUpKind.Part ? 32 + message.bytes.length : 64);
@@ -104,6 +120,14 @@ export function encodeCatchUp(message: CatchUpMessage): Buffer {
     case CatchUpKind.Done:
       w.u64(message.session);
       w.u64(message.index);
+      break;
+    case CatchUpKind.Borrow:
+      w.u64(message.session);
+      w.u64(message.firstIndex);
+      w.u64(message.lastIndex);
+      w.u64(message.commitIndex);
+      w.u64(message.anchorIndex);
+      w.u64(message.anchorTerm);
       break;
   }
   return endMessage(w);
@@ -139,6 +163,8 @@ function readFields(r: Reader, kind: number, envelope: Envelope): CatchUpMessage
     }
     case CatchUpKind.Ask:
       return { ...envelope, kind };
+    case CatchUpKind.Borrow:
+      return readBorrow(r, envelope);
     default:
       return null;
   }
@@ -157,6 +183,17 @@ function readOffer(r: Reader, envelope: Envelope): Offer | null {
   if (firstIndex < 1 || snapshotIndex < firstIndex || snapshotTerm < 1 || termBefore > snapshotTerm) return null;
   const start = { firstIndex, firstOffset, termBefore, appendTimeBefore };
   return { ...envelope, kind: CatchUpKind.Offer, session, ...start, snapshotIndex, snapshotTerm, snapshotSize };
+}
+
+function readBorrow(r: Reader, envelope: Envelope): Borrow | null {
+  const session = r.u64('session');
+  const firstIndex = r.u64('first_index');
+  const lastIndex = r.u64('last_index');
+  const commitIndex = r.u64('commit_index');
+  const anchorIndex = r.u64('anchor_index');
+  const anchorTerm = r.u64('anchor_term');
+  if (firstIndex < 1 || lastIndex < firstIndex || anchorIndex < lastIndex) return null;
+  return { ...envelope, kind: CatchUpKind.Borrow, session, firstIndex, lastIndex, commitIndex, anchorIndex, anchorTerm };
 }
 
 function readPlace(r: Reader): Place | null {

@@ -1,34 +1,37 @@
-// Repairs a replica whose disk has lost bytes, in a group of several: fetches the entries of a damaged range from a
-// peer and writes them to their place. If that is not possible, it asks for a whole new copy (pull.ts).
+// Repairs a replica whose disk has lost bytes, in a group of several: fetches the entries of a damaged range from any
+// peers (borrower.ts) and writes them to their place. If that is not possible, it asks the leader for a whole new copy
+// (pull.ts).
 //
-// Invariants: only committed entries are fetched, so every peer has the same bytes; only the damaged range is written;
+// Invariants: only the entries that were there before are fetched (lending.ts); only the damaged range is written;
 // entries are checked before that, and the whole log again when it is opened.
+import { DiskError } from '../../index/disk.ts';
 import { CatchUpKind } from '../../raft/codec.ts';
-import type { Envelope, Index, NodeId, ReplicaId } from '../../raft/types.ts';
+import { messageOf } from '../../segment/damage.ts';
 import type { DamageRange } from '../../segment/damage.ts';
 import type { SegmentedLog } from '../../segment/log.ts';
-import { batchEnd, batchIndex, batchSize } from '../../wire/batch.ts';
+import type { DamageSpan } from '../../segment/lookup.ts';
+import type { SpanEntries } from '../../segment/recovery/range-repair.ts';
+import { Borrower } from './borrower.ts';
+import type { BorrowPorts } from './borrower.ts';
 import type { Other } from './lost-start.ts';
-import { encodeCatchUp, NO_SESSION, Piece } from './messages.ts';
+import { encodeCatchUp } from './messages.ts';
 import type { Part } from './messages.ts';
-import { Pull } from './pull.ts';
 import type { Replacement } from './staging.ts';
 
 /** How often damage is looked for. */
 const LOOK_EVERY_MS = 1_000;
 
-/** For a larger range the replica asks for a whole new copy. */
+/** For a larger range the replica asks for a whole new copy, if there is a leader. */
 const RANGE_SIZE_MAX = 16 * 1024 * 1024;
 
 /** So it does after this many failed attempts. */
 const ATTEMPTS_MAX = 3;
 
-export interface RepairPorts {
-  readonly log: SegmentedLog;
-  envelope(to: ReplicaId, toNode: NodeId): Envelope;
-  send(toNode: NodeId, message: Buffer): void;
-  /** Committed, and in the files. */
-  commitIndex(): Index;
+/** A leader that finds no successor in this many attempts fetches its ranges, and steps down to write them. */
+const HAND_OVERS_MAX = 3;
+
+export interface RepairPorts extends BorrowPorts {
+  leads(): boolean;
   /** The leader, if that is another replica. */
   leader(): Other | null;
   /** Hands leadership to another replica, because the files of a leader are not replaced. */
@@ -46,24 +49,26 @@ export class Repairer {
   /** It needs a whole new copy. */
   wantsAll = false;
   readonly #ports: RepairPorts;
-  readonly #pull = new Pull();
-  #asked: Other | null = null;
-  #at = 0;
+  readonly #borrower: Borrower;
   #lookAtMs = 0;
   /** The last look found damage and no leader, as the first one after a start does. The next is taken as soon as there is one. */
   #awaitsLeader = false;
   #busy = false;
   #attempts = 0;
+  #handOvers = 0;
+  /** The last disk error that was reported. */
+  #reported = '';
 
   /** `wantsAll`: even the undamaged entries here cannot be used. */
   constructor(ports: RepairPorts, wantsAll: boolean) {
     this.#ports = ports;
+    this.#borrower = new Borrower(ports);
     this.wantsAll = wantsAll;
     this.damaged = wantsAll || ports.log.damage.length > 0;
   }
 
   tick(nowMs: number): void {
-    this.#pull.tick(nowMs);
+    this.#borrower.tick(nowMs);
     const isDue = nowMs >= this.#lookAtMs || (this.#awaitsLeader && this.#ports.leader() !== null);
     if (!isDue || this.#busy) return;
     this.#lookAtMs = nowMs + LOOK_EVERY_MS;
@@ -72,12 +77,14 @@ export class Repairer {
     const leader = this.#ports.leader();
     this.#awaitsLeader = this.damaged && leader === null;
     if (!this.damaged) return;
-    if (leader === null) return this.#handOver(damage);
-    const ranges = damage.filter((range) => this.#ports.log.canRepair(range));
-    if (this.wantsAll || ranges.length === 0 || this.#attempts >= ATTEMPTS_MAX) return this.#askForAll(leader);
-    // Entries that are not known to be committed may still be replaced by others.
-    const known = ranges.filter(({ lastIndex }) => lastIndex <= this.#ports.commitIndex());
-    if (known.length > 0) void this.#repair(known, leader);
+    if (this.#ports.leads()) {
+      this.#handOver(damage);
+      // The other replicas may be damaged too, and need the entries of this one first.
+      if (++this.#handOvers <= HAND_OVERS_MAX) return;
+    }
+    const ranges = this.#repairable;
+    if (leader !== null && (this.wantsAll || ranges.length === 0 || this.#attempts >= ATTEMPTS_MAX)) return this.#askForAll(leader);
+    if (ranges.length > 0) void this.#repair(ranges);
   }
 
   /**
@@ -91,13 +98,11 @@ export class Repairer {
   }
 
   receive(part: Part): void {
-    const asked = this.#asked;
-    if (asked === null || part.piece !== Piece.ENTRIES || part.at !== this.#at) return;
-    if (part.from === asked.replicaId && part.fromNode === asked.nodeId) this.#pull.answer(part.bytes);
+    this.#borrower.receive(part);
   }
 
   end(): void {
-    this.#pull.end();
+    this.#borrower.end();
   }
 
   #askForAll(leader: Other): void {
@@ -106,81 +111,77 @@ export class Repairer {
     this.#ports.send(leader.nodeId, encodeCatchUp({ ...envelope, kind: CatchUpKind.Ask }));
   }
 
-  async #repair(ranges: readonly DamageRange[], from: Other): Promise<void> {
+  get #repairable(): DamageRange[] {
+    const { log } = this.#ports;
+    return log.damage.filter((range) => log.canRepair(range));
+  }
+
+  async #repair(ranges: readonly DamageRange[]): Promise<void> {
+    const { log, leads, leader, resign, install, report } = this.#ports;
+    const { generation } = log;
     this.#busy = true;
-    this.#asked = from;
-    const mended: Mended[] = [];
-    let size = 0;
-    for (const range of ranges) {
-      const bytes = await this.#fetch(range, from);
-      // The other ranges are repaired next time.
-      if (bytes === null || (size += bytes.length) > RANGE_SIZE_MAX) break;
-      mended.push({ range, bytes });
-    }
-    this.#asked = null;
-    // The install closes this replica, and this object with it.
-    if (mended.length > 0) await this.#ports.install(new Patch(mended, this.#ports.report));
-    else this.#attempts++;
+    const mended = await this.#fetch(ranges);
+    if (mended.length > 0) {
+      if (leads()) resign();
+      // The install closes this replica, and this object with it.
+      await install(new Patch(mended, generation, report));
+    } else if (leader() !== null) this.#attempts++;
     this.#busy = false;
   }
 
-  /** All entries of the range, or null. */
-  async #fetch(range: DamageRange, { replicaId, nodeId }: Other): Promise<Buffer | null> {
-    const { envelope, send } = this.#ports;
-    const parts: Buffer[] = [];
-    let size = 0;
-    for (let next = range.firstIndex; next <= range.lastIndex; ) {
-      this.#at = next;
-      const want = { kind: CatchUpKind.Want, session: NO_SESSION, piece: Piece.ENTRIES, at: next };
-      const bytes = await this.#pull.question(() => send(nodeId, encodeCatchUp({ ...envelope(replicaId, nodeId), ...want })));
-      const part = bytes === null ? null : upTo(bytes, next, range.lastIndex);
-      if (part === null || size + part.length > RANGE_SIZE_MAX) return null;
-      parts.push(part);
-      size += part.length;
-      next += countOf(part);
+  /** Fetches about RANGE_SIZE_MAX bytes at most. The other ranges are repaired next time. */
+  async #fetch(known: readonly DamageRange[]): Promise<Mended[]> {
+    const ranges = new Set(known);
+    const { log, leader, report } = this.#ports;
+    const mended: Mended[] = [];
+    let room = RANGE_SIZE_MAX;
+    this.#borrower.begin();
+    for (const range of ranges) {
+      if (room <= 0 || this.#borrower.isOver) break;
+      if (mended.some(({ span }) => span.firstIndex <= range.firstIndex && range.lastIndex <= span.lastIndex)) continue;
+      try {
+        const span = await log.spanToRepair(range);
+        if (span === null || (span.endPosition - span.position > RANGE_SIZE_MAX && leader() !== null)) continue;
+        const entries = await this.#borrower.fetch(span, room);
+        // The reads of a fetch may find more damage.
+        for (const found of this.#repairable) ranges.add(found);
+        if (!(await log.wouldRepair(span, entries))) continue;
+        mended.push({ span, entries });
+        room -= entries.prefix.length + entries.suffix.length;
+      } catch (error) {
+        if (!(error instanceof DiskError)) throw error;
+        if (!this.#borrower.isOver && error.message !== this.#reported) report(messageOf(error));
+        this.#reported = error.message;
+      }
     }
-    return Buffer.concat(parts);
+    return mended;
   }
-}
-
-/** The batches of `bytes`, which begins with entry `first`, that are not above `last`; null when there is none. */
-function upTo(bytes: Buffer, first: Index, last: Index): Buffer | null {
-  let at = 0;
-  let next = first;
-  while (next <= last) {
-    const end = batchEnd(bytes, at, bytes.length);
-    if (end < 0 || batchIndex(bytes, at) !== next) break;
-    at = end;
-    next++;
-  }
-  return next === first ? null : bytes.subarray(0, at);
-}
-
-function countOf(bytes: Buffer): number {
-  let count = 0;
-  for (let at = 0; at < bytes.length; at += batchSize(bytes, at)) count++;
-  return count;
 }
 
 interface Mended {
-  readonly range: DamageRange;
-  readonly bytes: Buffer;
+  readonly span: DamageSpan;
+  readonly entries: SpanEntries;
 }
 
 /** Entries that replace damaged ones. */
 class Patch implements Replacement {
   readonly kind = 'repair';
   readonly #mended: readonly Mended[];
+  /** That of the log before the entries were requested. After a truncation, other entries may belong in their place. */
+  readonly #generation: number;
   readonly #report: (what: string) => void;
 
-  constructor(mended: readonly Mended[], report: (what: string) => void) {
+  constructor(mended: readonly Mended[], generation: number, report: (what: string) => void) {
     this.#mended = mended;
+    this.#generation = generation;
     this.#report = report;
   }
 
   async replace(old: SegmentedLog): Promise<void> {
-    for (const { range, bytes } of this.#mended) {
-      if (!(await old.repair(range, bytes))) this.#report('entries came that do not fit the damaged place');
+    for (const { span, entries } of this.#mended) {
+      await old.whenIdle();
+      if (old.generation !== this.#generation) return;
+      if (!(await old.repair(span, entries))) this.#report('entries came that do not fit the damaged place');
     }
   }
 

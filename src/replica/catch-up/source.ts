@@ -11,8 +11,9 @@ import type { Envelope, Index, NodeId, ReplicaId } from '../../raft/types.ts';
 import { DamageError } from '../../segment/damage.ts';
 import type { SegmentedLog } from '../../segment/log.ts';
 import { batchIndex, batchSize } from '../../wire/batch.ts';
+import { entriesToLend } from './lending.ts';
 import { encodeCatchUp, NO_SESSION, Piece } from './messages.ts';
-import type { Ask, Done, Want } from './messages.ts';
+import type { Ask, Borrow, Done, Want } from './messages.ts';
 import type { CatchUpPace } from './pace.ts';
 import { PARTS_AHEAD, PATIENCE_MS, REPEAT_MS, SILENCE_MS } from './pull.ts';
 
@@ -104,7 +105,11 @@ export class CatchUpSource {
     void this.#open(session);
   }
 
-  receive(message: Want | Done | Ask): void {
+  receive(message: Want | Done | Ask | Borrow): void {
+    if (message.kind === CatchUpKind.Borrow) {
+      if (!this.#lending.has(message.from)) void this.#lendProven(message);
+      return;
+    }
     if (message.kind === CatchUpKind.Ask) {
       const { from: replicaId, fromNode: nodeId } = message;
       if (this.#ports.mayOffer(replicaId, nodeId) && !this.#sessions.has(replicaId)) this.begin({ replicaId, nodeId, match: 0 });
@@ -252,6 +257,15 @@ export class CatchUpSource {
     if (buffers === null) return;
     const part = { ...envelope(replicaId, fromNode), kind: CatchUpKind.Part, session: NO_SESSION, piece: want.piece, at, bytes: Buffer.concat(buffers) };
     send(fromNode, encodeCatchUp(part));
+  }
+
+  async #lendProven(borrow: Borrow): Promise<void> {
+    const { from: replicaId, fromNode, session, firstIndex: at } = borrow;
+    const { envelope, send } = this.#ports;
+    this.#lending.add(replicaId);
+    const bytes = await entriesToLend(this.#ports, borrow, PART_SIZE);
+    this.#lending.delete(replicaId);
+    send(fromNode, encodeCatchUp({ ...envelope(replicaId, fromNode), kind: CatchUpKind.Part, session, piece: Piece.ENTRIES, at, bytes }));
   }
 
   async #part(session: Session, piece: Piece, at: number): Promise<Buffer | null> {

@@ -53,6 +53,9 @@ export function catchUpPeer(
     {
       log, envelope, send, commitIndex: committedHere, install: catchUp.install,
       leader: () => leaderOf(loop),
+      leads: () => core.role === 'leader',
+      lenders: () => lendersOf(loop, replicaId),
+      drawSession: () => 1 + raft.random(SESSIONS),
       // To each in turn, because another one may be damaged too, and then does not take it.
       handOver: () => {
         const heirs = core.peers.filter(({ voter, alive }) => voter && alive);
@@ -100,6 +103,14 @@ function lostStartPorts(
       else transport.send(nodeId, encodeCatchUp({ ...envelope(replicaId, nodeId), kind: CatchUpKind.Ask }));
     },
   };
+}
+
+/** The leader comes first. A replica that is being added may not know a configuration that has it. */
+function lendersOf(loop: RaftLoop, self: ReplicaId): Other[] {
+  const leader = leaderOf(loop);
+  const { voters, learners } = loop.core.config.config;
+  const members = [...voters, ...learners].filter(({ replicaId }) => replicaId !== self && replicaId !== leader?.replicaId);
+  return leader === null ? members : [leader, ...members];
 }
 
 function leaderOf({ core }: RaftLoop): Other | null {

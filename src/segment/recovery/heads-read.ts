@@ -8,10 +8,11 @@ import { baseOffset } from '../../wire/batch.ts';
 import { BATCH_HEADER_SIZE, NONE } from '../../wire/limits.ts';
 import { DamageError } from '../damage.ts';
 import type { DamageRange } from '../damage.ts';
-import { decodeHead, endBefore, MARK_POSITIONS, SEGMENT_HEAD_SIZE, segmentFirstIndex, segmentName } from '../head.ts';
+import { decodeHead, endBefore, MARK_POSITIONS, needsJournal, SEGMENT_HEAD_SIZE, segmentFirstIndex, segmentName } from '../head.ts';
 import type { DecodedHead, LogEnd, SegmentHead } from '../head.ts';
 import { firstBatchMs } from '../index-build.ts';
 import { Segment, SegmentState } from '../segment.ts';
+import { readAroundBadBlocks, UNREADABLE } from '../unreadable.ts';
 import { rangeOf } from '../walk.ts';
 
 /** Segment files whose heads are read at once. */
@@ -81,10 +82,11 @@ async function readRaw(disk: Disk, directory: string, firstIndex: number): Promi
   const file = await disk.open(path, 'read');
   try {
     const bytes = Buffer.alloc(READ_SIZE);
-    const size = await file.read(bytes, 0, READ_SIZE, 0);
+    const { count: size, badBlocks } = await readAroundBadBlocks(file, bytes, 0, READ_SIZE, 0);
+    const decoded = decodeHead(bytes, size, firstIndex);
     const firstMs = firstBatchMs(bytes, size);
     const firstOffset = firstMs === NONE ? NONE : baseOffset(bytes, SEGMENT_HEAD_SIZE);
-    return { path, firstIndex, decoded: decodeHead(bytes, size, firstIndex), firstMs, firstOffset };
+    return { path, firstIndex, decoded: badBlocks.includes(0) ? { ...decoded, fault: UNREADABLE } : decoded, firstMs, firstOffset };
   } finally {
     await file.close();
   }
@@ -178,11 +180,14 @@ export function noSegment(directory: string): DamageRange {
   return { file: directory, position: 0, firstIndex: 1, lastIndex: NONE, firstOffset: 0, lastOffset: NONE, reason: NO_SEGMENT };
 }
 
-/** The newest segment's mark does not show its end (`showsEnd`); `end` is where its valid batches end. */
-export function unknownEnd(segment: Segment, end: LogEnd): DamageRange {
-  const cause = segment.tag.member === 0
-    ? 'both slots of the durable mark are bad'
-    : 'the write journal that it needs is missing or corrupt';
+/**
+ * The newest segment's mark does not show its end (`showsEnd`), or a bad block hides what follows the mark; `end` is
+ * where its valid batches end.
+ */
+export function unknownEnd({ segment, decoded }: ReadSegment, end: LogEnd): DamageRange {
+  const cause = decoded.mark === null ? 'both slots of the durable mark are bad'
+    : needsJournal(decoded.mark) ? 'the write journal that it needs is missing or corrupt'
+    : `${UNREADABLE} after the durable mark`;
   return {
     file: segment.path,
     position: MARK_POSITIONS[0],

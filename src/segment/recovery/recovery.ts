@@ -1,6 +1,7 @@
 // Opens a log and decides which of its bytes count. Below the durable mark all do: a bad byte there is damage, which
 // is reported and never truncated. At or above the mark the first bad batch ends the log, whatever follows it: it
-// belongs to a group whose sync never returned, and a power cut keeps any subset of such a group's sectors.
+// belongs to a group whose sync never returned, and a power cut keeps any subset of such a group's sectors. An
+// unreadable block there proves nothing, so it makes the end unknown.
 //
 // Invariant: when this resolves, every byte that the log will serve is synced, and so is the name of its file. After a
 // crash of the process alone, valid batches above the mark may be in the page cache only.
@@ -14,7 +15,7 @@ import type { DamageRange } from '../damage.ts';
 import { removeIfThere } from '../handles.ts';
 import type { HandleCache } from '../handles.ts';
 import {
-  endBefore, indexFirstIndex, indexName, MARK_SLOT_SIZE, needsJournal, showsEnd, TEMPORARY_SUFFIX,
+  endBefore, indexFirstIndex, indexName, MARK_SLOT_SIZE, needsJournal, SEGMENT_HEAD_SIZE, showsEnd, TEMPORARY_SUFFIX,
 } from '../head.ts';
 import type { LogEnd } from '../head.ts';
 import { listSegments, noSegment, readHeads, unknownEnd } from './heads-read.ts';
@@ -25,6 +26,7 @@ import { Scan } from '../scan.ts';
 import type { BatchVisitor } from '../scan.ts';
 import type { Segment } from '../segment.ts';
 import { storeAgain } from '../segment-writer.ts';
+import { blockStart, isBadBlock, UNREADABLE } from '../unreadable.ts';
 import { walkDurable } from '../walk.ts';
 import { replayLate } from '../write-journal/replay.ts';
 
@@ -45,8 +47,10 @@ export interface RecoveredLog {
   readonly commitIndex: number;
   /** Damage of heads, and missing files; damage of batches is noted in their segments. */
   readonly damage: DamageRange[];
-  /** The newest mark is bad, or needs a journal that is lost: it is unknown how much is missing behind `end`. */
+  /** The newest mark is bad, needs a journal that is lost, or precedes a bad block: it is unknown how much is missing behind `end`. */
   readonly endUnknown: boolean;
+  /** The log ends inside a bad block, to which nothing can be appended. */
+  readonly endsInBadBlock?: boolean;
   /** Bytes of an unsynced group that were truncated. */
   readonly cutBytes: number;
 }
@@ -60,23 +64,22 @@ export async function recoverLog(recovery: RecoveryOptions): Promise<RecoveredLo
   const read = await readReplayedHeads(recovery.options, firstIndexes, damage);
   const newest = read[read.length - 1]!;
   await visitSealed(recovery, read);
-  let cutBytes: number;
+  let ending: Ending;
   try {
-    cutBytes = await recoverNewest(recovery, newest);
+    ending = await recoverNewest(recovery, newest);
     await disk.syncDirectory(directory);
   } catch (error) {
     // The next try opens the files again, so these would stay open for ever.
     await newest.segment.dropFiles();
     throw error;
   }
-  if (!showsEnd(newest.decoded.mark)) damage.push(unknownEnd(newest.segment, newest.segment.end));
+  if (ending.endUnknown) damage.push(unknownEnd(newest, newest.segment.end));
   return {
     segments: read.map(({ segment }) => segment),
     end: newest.segment.end.copy(),
     commitIndex: Math.max(0, ...read.map(({ decoded }) => decoded.mark?.commitIndex ?? 0)),
     damage,
-    endUnknown: !showsEnd(newest.decoded.mark),
-    cutBytes,
+    ...ending,
   };
 }
 
@@ -141,15 +144,20 @@ async function visitSealed(recovery: RecoveryOptions, read: ReadSegment[]): Prom
   }
 }
 
-/** Recovers the newest segment; returns how many bytes were truncated. */
-async function recoverNewest(recovery: RecoveryOptions, read: ReadSegment): Promise<number> {
+type Ending = Pick<RecoveredLog, 'endUnknown' | 'endsInBadBlock' | 'cutBytes'>;
+
+/** Recovers the newest segment. */
+async function recoverNewest(recovery: RecoveryOptions, read: ReadSegment): Promise<Ending> {
   const { options, yieldTurn, terms } = recovery;
   const { segment, decoded } = read;
   const file = await options.disk.open(segment.path, 'write');
   segment.file = file;
   const size = await file.size();
   const header = termVisitor(terms);
-  if (segment.end.index >= segment.firstIndex || segment.firstMs !== NONE) {
+  let isHidden = false;
+  if (segment.end.index < segment.firstIndex && segment.firstMs === NONE) {
+    isHidden = size > SEGMENT_HEAD_SIZE && (await isBadBlock(file, SEGMENT_HEAD_SIZE));
+  } else {
     const { disk } = options;
     const final = segment.end;
     const lost = (end: LogEnd): void => terms.add(end.index, end.term);
@@ -158,7 +166,7 @@ async function recoverNewest(recovery: RecoveryOptions, read: ReadSegment): Prom
     segment.indexBuilt = true;
     const build = { disk, segment, file, final, visit, header, lost, damaged, yieldTurn };
     segment.index = await buildIndex({ ...build, isDeferred: true, blocks: recovery.handles.blocks });
-    await scanBehindMark(recovery, segment, file, segment.index, Math.max(size, final.position));
+    isHidden = (await scanBehindMark(recovery, segment, file, segment.index, Math.max(size, final.position))) === UNREADABLE;
   }
   if (segment.count === 0) {
     await segment.dropIndex();
@@ -166,7 +174,7 @@ async function recoverNewest(recovery: RecoveryOptions, read: ReadSegment): Prom
     segment.firstMs = NONE;
   }
   // The durable end is unknown, so nothing is truncated and no mark is written.
-  if (!showsEnd(decoded.mark)) return 0;
+  if (!showsEnd(decoded.mark) || isHidden) return { endUnknown: true, cutBytes: 0 };
   const cutBytes = Math.max(0, size - segment.end.position);
   if (cutBytes > 0) await file.truncate(segment.end.position);
   // An earlier sync of these bytes may have failed, and then another sync alone would do nothing. This is also done without
@@ -176,13 +184,15 @@ async function recoverNewest(recovery: RecoveryOptions, read: ReadSegment): Prom
   segment.synced.set(segment.end);
   // The slot that is written is the older one, or the one that was bad.
   segment.writeMark(Buffer.alloc(MARK_SLOT_SIZE), decoded.mark.commitIndex);
-  return cutBytes;
+  const { position } = segment.end;
+  const endsInBadBlock = cutBytes === 0 && position !== blockStart(position) && (await isBadBlock(file, position - 1));
+  return { endUnknown: false, endsInBadBlock, cutBytes };
 }
 
-/** Checks all batches from the mark on, or from the head without a mark, up to the first bad one. */
+/** Checks all batches from the mark on, or from the head without a mark, up to the first bad one. Returns its fault. */
 async function scanBehindMark(
   recovery: RecoveryOptions, segment: Segment, file: DiskFile, index: OffsetIndex, size: number,
-): Promise<void> {
+): Promise<string> {
   const visit = visitor(recovery);
   const header = termVisitor(recovery.terms);
   const scan = new Scan(segment.end, {
@@ -196,8 +206,10 @@ async function scanBehindMark(
       visit(buffer, at, position);
     },
     betweenReads: roomAndTurn(index, recovery.yieldTurn),
+    reportsBadBlocks: true,
   });
   await scan.run();
+  return scan.fault;
 }
 
 function visitor(recovery: RecoveryOptions): BatchVisitor {

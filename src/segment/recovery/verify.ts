@@ -17,6 +17,7 @@ import { buildIndex, openStoredIndex, StoredPlaces } from '../index-build.ts';
 import { Scan } from '../scan.ts';
 import type { BatchVisitor } from '../scan.ts';
 import type { Segment } from '../segment.ts';
+import { UNREADABLE } from '../unreadable.ts';
 import { walkDurable } from '../walk.ts';
 
 /** An index file that does not agree with its segment. No record is lost by that. */
@@ -119,7 +120,8 @@ class LogCheck {
     };
   }
 
-  async #checkSegment({ segment, decoded }: ReadSegment, newest: boolean): Promise<void> {
+  async #checkSegment(read: ReadSegment, newest: boolean): Promise<void> {
+    const { segment, decoded } = read;
     const { disk } = this.#options;
     const file = await disk.open(segment.path, 'read');
     const base = this.#doneBytes;
@@ -156,11 +158,9 @@ class LogCheck {
       this.#end = segment.end.copy();
       const size = await file.size();
       if (newest) {
-        if (!showsEnd(decoded.mark)) {
-          this.#damage.push(unknownEnd(segment, await this.#validEnd(file, segment.end, size)));
-        } else {
-          this.#unsyncedBytes = Math.max(0, size - (await this.#validEnd(file, segment.end, size)).position);
-        }
+        const { end, fault } = await this.#validEnd(file, segment.end, size);
+        if (!showsEnd(decoded.mark) || fault === UNREADABLE) this.#damage.push(unknownEnd(read, end));
+        else this.#unsyncedBytes = Math.max(0, size - end.position);
       } else {
         if (size > segment.end.position) this.#damage.push(behindEnd(segment.path, segment.end));
         await this.#checkIndex(segment, file, expected);
@@ -172,7 +172,7 @@ class LogCheck {
   }
 
   /** Where the valid batches behind the durable mark end. */
-  async #validEnd(file: DiskFile, from: LogEnd, size: number): Promise<LogEnd> {
+  async #validEnd(file: DiskFile, from: LogEnd, size: number): Promise<Pick<Scan, 'end' | 'fault'>> {
     const scan = new Scan(from.copy(), {
       file,
       limit: Math.max(size, from.position),
@@ -184,10 +184,11 @@ class LogCheck {
         this.#options.visit?.(buffer, at, position);
       },
       betweenReads: () => this.#turn(),
+      reportsBadBlocks: true,
     });
     await scan.run();
     this.#end = scan.end;
-    return scan.end;
+    return scan;
   }
 
   async #checkIndex(segment: Segment, file: DiskFile, expected: ExpectedIndex): Promise<void> {

@@ -178,9 +178,10 @@ test('reads that fail while entries are applied are made again, now and then', a
   await follower.start(true);
   let failed = 0;
   let failing = true;
-  follower.disk.fail(({ call, path }) => {
+  follower.disk.fail(({ call, path, length }) => {
     if (!failing || call !== 'read' || !path.endsWith('.seg')) return null;
-    assert.ok(++failed < 20, 'without a pause');
+    // Each failed read is followed by a few attempts with single blocks.
+    assert.ok(length <= 4096 || ++failed < 20, 'without a pause');
     return 'EIO';
   });
   await cluster.advance(5000);
