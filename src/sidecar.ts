@@ -237,11 +237,11 @@ function checkThreadPool(logger: Logger): number {
 
 /** Runs before the bucket is opened, because the takeover compares the local logs with it. */
 async function replayJournal(disk: OwnedDisk, { lease: { isShared } }: Lock, logger: Logger): Promise<JournalConfig> {
-  if (!(await hasWriteJournal(disk))) return { isShared, replayFailure: '' };
+  if (!(await hasWriteJournal(disk))) return { isShared, kept: null };
   await refuseNewer(disk);
   const { replayWriteJournal } = await import('./node/write-journal/startup-replay.ts');
-  const replayFailure = await replayWriteJournal(disk, (level, event, fields) => logger.log(level, event, fields));
-  return { isShared, replayFailure };
+  const kept = await replayWriteJournal(disk, (level, event, fields) => logger.log(level, event, fields));
+  return { isShared, kept };
 }
 
 async function finishStartup(running: RunningSidecar, logsCreated: Promise<unknown>): Promise<RunningSidecar> {

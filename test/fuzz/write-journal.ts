@@ -8,6 +8,8 @@ import {
   encodeCopyHead,
   encodeHeader,
   FRAME_HEAD_SIZE,
+  headerSize,
+  type Layout,
   PAGE_SIZE,
   sealFrame,
   WRITE_JOURNAL_PATHS,
@@ -19,7 +21,7 @@ import type { Target } from './fuzzer.ts';
 import type { Mutator } from './mutator.ts';
 
 const JOURNAL_ID = 77;
-const FILE_BYTES = 3 * PAGE_SIZE;
+const FILE_BYTES = 4 * PAGE_SIZE;
 const HEAD = { logUid: Buffer.alloc(16), firstIndex: 5, firstOffset: 9, termBefore: 1, appendTimeBefore: 0 };
 
 /** The head of a segment that is member 1. */
@@ -30,7 +32,7 @@ function joinedHead(): Buffer {
   return bytes;
 }
 
-function frameOf(mutator: Mutator, number: number): Buffer {
+function frameOf(mutator: Mutator, layout: Layout, number: number): Buffer {
   const batch = buildBatch([{ value: Buffer.from('value'), clientTime: 0 }]);
   const index = mutator.chance(0.9) ? HEAD.firstIndex + number - 1 : mutator.pick([0, 1, 2 ** 40]);
   stampBatch(batch, 0, index, 1, HEAD.firstOffset + number - 1, 0);
@@ -43,7 +45,7 @@ function frameOf(mutator: Mutator, number: number): Buffer {
   sealFrame(
     frame,
     FRAME_HEAD_SIZE + copies.length,
-    JOURNAL_ID,
+    layout,
     mutator.chance(0.9) ? number : mutator.pick([0, 1, 9]),
   );
   return frame;
@@ -53,14 +55,16 @@ export const writeJournal: Target = {
   name: 'write-journal',
   inputsInTest: 300,
   make(mutator) {
-    const header = Buffer.alloc(PAGE_SIZE);
+    const layout = { journalId: JOURNAL_ID, isPatterned: mutator.chance(0.5) };
+    const header = Buffer.alloc(headerSize(layout));
+    const rest = Buffer.alloc(2 * PAGE_SIZE - header.length);
     encodeHeader({
-      journalId: JOURNAL_ID,
+      ...layout,
       settledFrame: mutator.pick([0, 0, 2]),
       fileBytes: FILE_BYTES,
     }).copy(header);
-    const [a, b, c, d] = [1, 2, 3, 4].map((number) => frameOf(mutator, number));
-    const files = Buffer.concat([header, a!, b!, header, c!, d!]);
+    const [a, b, c, d] = [1, 2, 3, 4].map((number) => frameOf(mutator, layout, number));
+    const files = Buffer.concat([header, a!, b!, rest, header, c!, d!, rest]);
     return mutator.chance(0.3) ? mutator.spoil(files) : files;
   },
   async take(input) {
@@ -83,6 +87,7 @@ export const writeJournal: Target = {
     );
     for (const { position } of plan?.batches ?? [])
       assert.ok(position >= PAGE_SIZE, 'a copy overwrites the head');
-    if (contents.damage !== '') assert.is(plan?.marks ?? null, null, 'a damaged journal releases a segment');
+    if (contents.damage !== '' && !numbers.some((number) => number > contents.lastMissing))
+      assert.is(plan?.marks ?? null, null, 'a journal without a frame after its damage releases a segment');
   },
 };

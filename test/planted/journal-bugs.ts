@@ -18,10 +18,11 @@ export const journalBugs: readonly Patch[] = [
   skipped(`${FOLDER}/files.ts`, 'journal-frame-not-synced', 'await active.file.sync();'),
   {
     file: `${FOLDER}/replay.ts`,
-    find: 'await writeAndSync(file, plan.batches);',
-    replace: `if (MUT('replay-skips-segment-sync')) {
+    find: 'const isComplete = await writeAndSync(file, plan.batches);',
+    replace: `let isComplete = true;
+      if (MUT('replay-skips-segment-sync')) {
         for (const { position, bytes } of plan.batches) await file.write(bytes, 0, bytes.length, position);
-      } else if (!MUT('journal-not-replayed')) await writeAndSync(file, plan.batches);`,
+      } else if (!MUT('journal-not-replayed')) isComplete = await writeAndSync(file, plan.batches);`,
   },
   skipped(
     WRITER,
@@ -59,8 +60,9 @@ export const journalBugs: readonly Patch[] = [
   skipped(`${FOLDER}/member.ts`, 'failed-log-loses-copies', 'this.#journal.keepFor(this.segment.path);'),
   {
     file: 'src/node/write-journal/startup-replay.ts',
-    find: "if (failure === '') await",
-    replace: "if (failure === '' || MUT('failed-replay-removes-journal')) await",
+    find: "if (failure !== '') return",
+    replace: `if (MUT('failed-replay-removes-journal')) return removeWriteJournal(disk).then(() => null);
+      if (failure !== '') return`,
   },
   {
     file: 'src/segment/recovery/recovery.ts',
@@ -73,24 +75,24 @@ export const journalBugs: readonly Patch[] = [
   },
   {
     file: `${FOLDER}/contents.ts`,
-    find: 'gap <= first.gap)',
-    replace: "(gap <= first.gap && !MUT('corrupt-frame-ends-journal')))",
+    find: 'gap <= first.gap ||',
+    replace: "(gap <= first.gap && !MUT('corrupt-frame-ends-journal')) ||",
   },
   {
     file: `${FOLDER}/contents.ts`,
-    find: 'if (bytes === null) return `',
-    replace: "if (bytes === null) return MUT('missing-journal-file-ignored') ? '' : `",
+    find: 'if (image === null) return `',
+    replace: "if (image === null) return MUT('missing-journal-file-ignored') ? '' : `",
   },
   {
     file: `${FOLDER}/files.ts`,
-    find: 'await file.sync(); await writeZeros(file, HEADER_SIZE, spare.position);',
+    find: 'await file.sync(); await wipe(file, layout, headerSize(layout), spare.position);',
     replace: `if (!MUT('wiped-before-header')) await file.sync();
-      if (!MUT('journal-not-wiped')) await writeZeros(file, HEADER_SIZE, spare.position);`,
+      if (!MUT('journal-not-wiped')) await wipe(file, layout, headerSize(layout), spare.position);`,
   },
   {
     file: SETUP,
-    find: 'isVersionStored: () => isVersionStored(disk)',
-    replace: "isVersionStored: async () => MUT('journal-before-stored-version') || isVersionStored(disk)",
+    find: 'isVersionStored: (isPatterned) =>',
+    replace: "isVersionStored: async (isPatterned) => MUT('journal-before-stored-version') ||",
   },
   {
     file: 'src/node/backup/back-up.ts',

@@ -30,7 +30,7 @@ async function begin(limits = EAGER) {
   let nowMs = 0;
   const syncGate = new SyncGate(4);
   const ports = { disk, syncGate, defer: queueMicrotask, monotonicMs: () => nowMs, onStop: () => {} };
-  const permission = { obstacle: () => '', isVersionStored: async () => true };
+  const permission = { obstacle: () => '', isPatterned: () => true, isVersionStored: async () => true };
   const journal = new WriteJournal(
     { ...ports, ...permission, randomBytes: (size) => prng.bytes(size) },
     limits,
@@ -58,7 +58,7 @@ async function begin(limits = EAGER) {
 }
 
 async function expectAfterRestart(disk, model, directory = DIRECTORY) {
-  assert.is(await replayWriteJournal(disk, () => {}), '');
+  assert.is(await replayWriteJournal(disk, () => {}), null);
   const log = await openLog(disk, { directory });
   assert.equal([log.state, log.damage, log.lastIndex], [LogState.OPEN, [], model.lastIndex]);
   await expectHolds(log, model);
@@ -210,7 +210,7 @@ test('the journal stops after a failed sync, and starts again with new files', a
 
 test('the files refuse every call that would endanger a copy', async () => {
   const disk = new SimDisk();
-  const files = await JournalFiles.create(disk, 1, 16_384);
+  const files = await JournalFiles.create(disk, { journalId: 1, isPatterned: true }, 20_480);
   const append = (size) => files.append(Buffer.alloc(16_384), size, 0).then(() => 'stored', String);
   assert.match(await append(16_384), 'the frame fits');
   const inFlight = append(100);

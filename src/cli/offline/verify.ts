@@ -74,6 +74,8 @@ async function verify(disk: NodeDisk, values: OptionValues): Promise<ExitCode> {
     accepted.push(...given);
     checks.push(check);
   }
+  // The journal was kept for the losses that are accepted now.
+  if (acceptsLoss) await replayWriteJournal(disk, () => {});
   const open = findings.filter(({ settled }) => !settled).length;
   if (values['json'] === true) printJson({ ok: open === 0, dataDir: disk.root, findings, accepted, logs: checks.map(summary) });
   else await say(open === 0 ? 'every checksum and index entry holds' : `findings: ${open}`);
@@ -99,8 +101,8 @@ async function checkNodeFiles(disk: NodeDisk, acceptsLoss: boolean): Promise<Fin
     if (!(error instanceof IdentityError || error instanceof DiskError)) throw error;
     fault(messageOf(error));
   }
-  const replayFailure = acceptsLoss ? await replayWriteJournal(disk, () => {}) : '';
-  if (replayFailure !== '') fault(`the write journal could not be replayed: ${replayFailure}`);
+  const kept = acceptsLoss ? await replayWriteJournal(disk, () => {}) : null;
+  if (kept?.isStillNeeded === null) fault(`the write journal could not be replayed: ${kept.reason}`);
   const merged = await readJournal(disk);
   // The next start repairs one bad copy. Only records that are bad in both are lost.
   if (merged.incomplete) fault(`${JOURNAL_PATHS.join(' and ')}: the same records are bad in both; what they said of terms and votes is lost`);

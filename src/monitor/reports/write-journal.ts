@@ -64,6 +64,13 @@ export const WRITE_JOURNAL_REPORT: Report<WriteJournalFields> = {
   },
   warnings: [
     {
+      phrases: ['the write journal must keep its copies: '],
+      explanation:
+        "A log's folder is missing, or its end is unknown, so the journal of an earlier run may have its last " +
+        'records. Put the missing files back and restart the node, or accept the loss with `sidelog verify ' +
+        '--accept-loss`. The node removes the journal once the replica is replaced or the log is purged.',
+    },
+    {
       phrases: ['each log syncs its own file'],
       explanation:
         'The node has many busy logs, but cannot use its write journal. Records are as durable as before, and ' +

@@ -1,22 +1,18 @@
 // A node can crash after it has created a replica's directory and before it has created the first segment.
 // The replica then has no entries, and the server creates the segment when it next opens the log. Offline
 // commands must tell this state from that of a replica whose segments were lost.
-import { type Disk, readWholeFile } from '../../index/disk.ts';
+import type { Disk } from '../../index/disk.ts';
 import { isSnapshotName } from '../../replica/snapshot-store.ts';
 import { listSegments } from '../../segment/recovery/heads-read.ts';
-import { JOURNAL_PATHS } from '../../segment/raft-state/journal.ts';
+import { JOURNAL_PATHS, readCopy } from '../../segment/raft-state/journal.ts';
 import { type MergedState, mergeCopies } from '../../segment/raft-state/journal-format.ts';
 import { type FoundLog, LOGS, LogFiles } from './files.ts';
 import { findIdentity, IdentityError } from '../identity.ts';
 
-const JOURNAL_SIZE_MAX = 64 * 1024 * 1024;
-
 /** Reads both copies of the journal without changing them. Rejects with DiskError. */
 export async function readJournal(disk: Disk): Promise<MergedState> {
   const copies = [];
-  for (const path of JOURNAL_PATHS) {
-    copies.push((await disk.exists(path)) ? await readWholeFile(disk, path, JOURNAL_SIZE_MAX) : null);
-  }
+  for (const path of JOURNAL_PATHS) copies.push((await readCopy(disk, path)).bytes);
   return mergeCopies(copies[0]!, copies[1]!);
 }
 

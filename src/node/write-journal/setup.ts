@@ -1,9 +1,9 @@
 // Creates a node's write journal, and decides whether its files may exist.
 import type { Disk } from '../../index/disk.ts';
 import type { LogEvent } from '../../replica/context.ts';
-import { type JournalPorts, WriteJournal } from '../../segment/write-journal/journal.ts';
+import { type JournalPorts, type KeptJournal, WriteJournal } from '../../segment/write-journal/journal.ts';
 import { type JournalLimits, journalLimits } from '../../segment/write-journal/limits.ts';
-import { WRITE_JOURNAL_VERSION } from '../active-version.ts';
+import { DAMAGE_VERSION, WRITE_JOURNAL_VERSION } from '../active-version.ts';
 import { findIdentity, IdentityError, versionOf } from '../identity.ts';
 import type { MemoryBudget } from '../memory-budget.ts';
 import type { Space } from '../disk/space.ts';
@@ -12,11 +12,12 @@ export interface JournalConfig {
   /** Whether another host may mount the data directory. */
   readonly isShared: boolean;
   /** The result of `replayWriteJournal`. */
-  readonly replayFailure: string;
+  readonly kept: KeptJournal | null;
   readonly limits?: JournalLimits;
 }
 
-export interface JournalParts extends Omit<JournalPorts, 'obstacle' | 'isVersionStored' | 'onStop'> {
+export interface JournalParts
+  extends Omit<JournalPorts, 'obstacle' | 'isPatterned' | 'isVersionStored' | 'onStop'> {
   readonly space: Pick<Space, 'freeBytes' | 'reserveBytes'>;
   readonly memoryBudget: MemoryBudget;
   readonly activeVersion: () => number;
@@ -41,19 +42,26 @@ export function createWriteJournal(parts: JournalParts, config: JournalConfig | 
   };
   const onStop = (reason: string): void => logEvent('warn', 'write journal stopped', { reason });
   const journal = new WriteJournal(
-    { ...parts, obstacle, isVersionStored: () => isVersionStored(disk), onStop },
+    {
+      ...parts,
+      obstacle,
+      isPatterned: () => parts.activeVersion() >= DAMAGE_VERSION,
+      isVersionStored: (isPatterned) =>
+        isVersionStored(disk, isPatterned ? DAMAGE_VERSION : WRITE_JOURNAL_VERSION),
+      onStop,
+    },
     limits,
   );
-  if (config?.replayFailure) journal.keepUnreplayed(config.replayFailure);
+  if (config?.kept) journal.keepEarlier(config.kept);
   memoryBudget.addHolder('journal', journal);
   return journal;
 }
 
 /** A cluster node stores its version a moment after it learns it. Creating the files syncs the directory. */
-async function isVersionStored(disk: Disk): Promise<boolean> {
+async function isVersionStored(disk: Disk, version: number): Promise<boolean> {
   try {
     const identity = await findIdentity(disk);
-    return identity !== null && !identity.fresh && versionOf(identity) >= WRITE_JOURNAL_VERSION;
+    return identity !== null && !identity.fresh && versionOf(identity) >= version;
   } catch (error) {
     if (error instanceof IdentityError) return false;
     throw error;

@@ -1,23 +1,20 @@
 // Replays the write journal that a crash has left, before anything else reads the logs, and then removes it. The
 // journal does not name its segments, so the replay looks at the newest segment of every log.
 //
-// Invariant: the journal is removed only after every segment that names it was replayed, or was left with an unknown
-// end because the journal is damaged.
+// Invariant: the journal is removed only after every segment that names it was replayed, and no log may still need
+// it (needs.ts).
 import { type Disk, DiskError } from '../../index/disk.ts';
 import { SET_ASIDE } from '../../replica/catch-up/set-aside.ts';
-import { GENERATION } from '../../replica/catch-up/staging.ts';
 import type { LogEvent } from '../../replica/context.ts';
 import { messageOf } from '../../segment/damage.ts';
-import { segmentName } from '../../segment/head.ts';
-import { listSegments } from '../../segment/recovery/heads-read.ts';
 import { type JournalContents, readWriteJournal } from '../../segment/write-journal/contents.ts';
 import { removeWriteJournal } from '../../segment/write-journal/files.ts';
+import type { KeptJournal } from '../../segment/write-journal/journal.ts';
 import { replayInto } from '../../segment/write-journal/replay.ts';
 import { LOGS, TRASH } from '../logs/files.ts';
+import { logFoldersIn, newestSegments, whyNeeded } from './needs.ts';
 
 const LOGS_AT_ONCE = 16;
-/** Also matches the folders of logs that are being restored or were set aside. */
-const LOG_FOLDER = /[0-9a-f]{32}/;
 
 interface Totals {
   segments: number;
@@ -28,22 +25,32 @@ interface Totals {
 }
 
 /**
- * Resolves with '' if the directory has no journal afterwards. Otherwise it resolves with the reason, and the logs that
- * need the journal replay it when they are opened. The directory must be locked, and no log may be open.
+ * Resolves with null if the directory has no journal afterwards. Otherwise the logs that need the journal replay it
+ * when they are opened. The directory must be locked, and no log may be open.
  */
-export async function replayWriteJournal(disk: Disk, logEvent: LogEvent): Promise<string> {
+export async function replayWriteJournal(disk: Disk, logEvent: LogEvent): Promise<KeptJournal | null> {
   try {
     const contents = await readWriteJournal(disk);
-    if (contents === null) return '';
+    if (contents === null) return null;
     const { segments, bytes, unknownEnds, failure } = await replayAll(disk, contents);
     if (segments > 0) logEvent('info', 'write journal replayed', { logs: segments, bytes });
-    if (unknownEnds > 0)
+    if (contents.damage !== '' && segments + unknownEnds > 0)
       logEvent('error', 'write journal is corrupt', { reason: contents.damage, logs: unknownEnds });
-    if (failure === '') await removeWriteJournal(disk);
-    return failure;
+    if (failure !== '') return { reason: failure, isStillNeeded: null };
+    // A damaged journal may not know its own id.
+    const journalId = contents.lastMissing === Infinity ? null : contents.journalId;
+    const reason = await whyNeeded(disk, journalId);
+    if (reason !== '') return { reason, isStillNeeded: () => isStillNeeded(disk, journalId) };
+    await removeWriteJournal(disk);
+    return null;
   } catch (error) {
-    return reasonOf(error);
+    return { reason: reasonOf(error), isStillNeeded: null };
   }
+}
+
+/** The node is running, so one check can miss a folder that is moved at that moment. */
+async function isStillNeeded(disk: Disk, journalId: number | null): Promise<boolean> {
+  return (await whyNeeded(disk, journalId)) !== '' || (await whyNeeded(disk, journalId)) !== '';
 }
 
 async function replayAll(disk: Disk, contents: JournalContents): Promise<Totals> {
@@ -62,11 +69,11 @@ async function replayAll(disk: Disk, contents: JournalContents): Promise<Totals>
 
 /** A log whose sync has failed may have been deleted, replaced or set aside since. */
 async function logFolders(disk: Disk): Promise<string[]> {
-  const setAside = await foldersIn(disk, SET_ASIDE, LOG_FOLDER);
+  const setAside = await logFoldersIn(disk, SET_ASIDE);
   // The takeover of a bucket moves the folder of a log that it cannot read directly into `set-aside/`.
   const folders = [...setAside];
   for (const root of [LOGS, TRASH, ...setAside.map((folder) => `${folder}/${LOGS}`)]) {
-    for (const folder of await foldersIn(disk, root, LOG_FOLDER)) folders.push(folder);
+    for (const folder of await logFoldersIn(disk, root)) folders.push(folder);
   }
   return folders;
 }
@@ -77,28 +84,13 @@ async function replayLog(
   contents: JournalContents,
   totals: Totals,
 ): Promise<void> {
-  for (const generation of await foldersIn(disk, folder, GENERATION)) {
-    const newest = listSegments(await namesIn(disk, generation)).at(-1);
-    if (newest === undefined) continue;
-    const plan = await replayInto(disk, `${generation}/${segmentName(newest)}`, contents);
+  for (const path of await newestSegments(disk, folder)) {
+    const plan = await replayInto(disk, path, contents);
     if (plan?.marks === null) totals.unknownEnds++;
     if (plan === null || plan.batches.length === 0) continue;
     totals.segments++;
     for (const { bytes } of plan.batches) totals.bytes += bytes.length;
   }
-}
-
-async function foldersIn(disk: Disk, parent: string, pattern: RegExp): Promise<string[]> {
-  return (await namesIn(disk, parent))
-    .filter((name) => pattern.test(name))
-    .map((name) => `${parent}/${name}`);
-}
-
-function namesIn(disk: Disk, folder: string): Promise<string[]> {
-  return disk.list(folder).catch((error: unknown) => {
-    if (error instanceof DiskError && (error.code === 'ENOENT' || error.code === 'ENOTDIR')) return [];
-    throw error;
-  });
 }
 
 function reasonOf(error: unknown): string {

@@ -288,7 +288,7 @@ interface ReadCopy {
 }
 
 /** Reads a copy. An unreadable sector is filled with FF, so that its records are bad and the others count. */
-async function readCopy(disk: Disk, path: string): Promise<ReadCopy> {
+export async function readCopy(disk: Disk, path: string): Promise<ReadCopy> {
   let file: DiskFile;
   try {
     file = await disk.open(path, 'read');

@@ -1,8 +1,10 @@
 // Reads the write journal, which a running server may be writing, and changes nothing.
 //
-// Invariant: unless `damage` is set, every group that was acknowledged before the read began is either among the
-// copies or synced in its segment.
+// Invariant: every group that was acknowledged before the read began is among the copies, synced in its segment, or was
+// in a frame up to `lastMissing`.
 import { type Disk, DiskError } from '../../index/disk.ts';
+import { readAroundBadBlocks } from '../unreadable.ts';
+import { type FileImage, mayHideFrame, type StoredFrame } from './end.ts';
 import {
   type Copy,
   decodeCopy,
@@ -11,17 +13,16 @@ import {
   endOfCopy,
   FILE_BYTES_MAX,
   FRAME_HEAD_SIZE,
-  HEADER_SIZE,
+  HEADER_SIZE_MAX,
   type Header,
+  headerSize,
+  type Layout,
   PAGE_SIZE,
   roundUpToPage,
   WRITE_JOURNAL_PATHS,
 } from './format.ts';
 
-export interface StoredFrame {
-  readonly number: number;
-  readonly bytes: Buffer;
-}
+const NO_HEADER: Header = { journalId: 0, isPatterned: false, settledFrame: 0, fileBytes: 0 };
 
 export class JournalContents {
   /** 0 if no header is valid. */
@@ -30,13 +31,16 @@ export class JournalContents {
   readonly frames: readonly StoredFrame[];
   /** Why copies may be missing, or ''. */
   readonly damage: string;
+  /** The number of the last frame that may be missing: 0 if there is none, and Infinity if the journal's end is unknown. */
+  readonly lastMissing: number;
   /** For each member, pairs of an index into `frames` and a position in that frame. Objects would be far larger. */
   readonly #places = new Map<number, number[]>();
 
-  constructor(journalId: number, frames: readonly StoredFrame[], damage: string) {
+  constructor(journalId: number, frames: readonly StoredFrame[], damage: string, lastMissing: number) {
     this.journalId = journalId;
     this.frames = frames;
     this.damage = damage;
+    this.lastMissing = lastMissing;
     for (const [index, { bytes }] of frames.entries()) {
       for (let at = FRAME_HEAD_SIZE; at < bytes.length; at = endOfCopy(bytes, at)) {
         const { member } = decodeCopy(bytes, at);
@@ -45,6 +49,12 @@ export class JournalContents {
         this.#places.set(member, places);
       }
     }
+  }
+
+  /** Whether no missing frame can have had a later copy of the member than its last valid one. */
+  showsEndOf(member: number): boolean {
+    const index = this.#places.get(member)?.at(-2);
+    return this.lastMissing === 0 || (index !== undefined && this.frames[index]!.number > this.lastMissing);
   }
 
   /** Yields the copies in the order in which they were written. */
@@ -61,8 +71,10 @@ interface Pass {
   readonly frames: readonly StoredFrame[];
   /** Why a file cannot be used, or ''. */
   readonly fault: string;
-  /** The number of the first frame that is missing although a later one is valid, or Infinity. */
+  /** The number of the first frame that may have been acknowledged and is missing, or Infinity. */
   readonly gap: number;
+  readonly lastMissing: number;
+  readonly hasBadBlocks: boolean;
 }
 
 export async function hasWriteJournal(disk: Disk): Promise<boolean> {
@@ -74,66 +86,82 @@ export async function hasWriteJournal(disk: Disk): Promise<boolean> {
 export async function readWriteJournal(disk: Disk): Promise<JournalContents | null> {
   if (!(await hasWriteJournal(disk))) return null;
   const first = await readOnce(disk);
-  if (first.fault !== '' || first.gap === Infinity)
-    return new JournalContents(first.journalId, first.frames, first.fault);
+  if (first.fault !== '' || first.gap === Infinity) return contentsOf(first);
   // A server may have written the missing frame behind the reader. In that case a second pass gets further.
-  const { journalId, frames, fault, gap } = await readOnce(disk);
-  if (fault !== '' || gap <= first.gap)
-    return new JournalContents(journalId, frames, fault || `frame ${gap} is corrupt`);
-  return new JournalContents(
-    journalId,
-    frames.filter(({ number }) => number < gap),
-    '',
-  );
+  const second = await readOnce(disk);
+  const { journalId, frames, fault, gap } = second;
+  if (fault !== '' || gap <= first.gap || first.hasBadBlocks || second.hasBadBlocks)
+    return contentsOf(second);
+  const beforeGap = frames.filter(({ number }) => number < gap);
+  return new JournalContents(journalId, beforeGap, '', 0);
+}
+
+function contentsOf({ journalId, frames, fault, gap, lastMissing }: Pass): JournalContents {
+  const damage = fault || (gap === Infinity ? '' : `frame ${gap} is corrupt`);
+  return new JournalContents(journalId, frames, damage, fault === '' ? lastMissing : Infinity);
 }
 
 async function readOnce(disk: Disk): Promise<Pass> {
-  const files: (Buffer | null)[] = [];
+  const files: (FileImage | null)[] = [];
   for (const path of WRITE_JOURNAL_PATHS) files.push(await readIfThere(disk, path, FILE_BYTES_MAX));
   // The headers are read last, because a checkpoint writes its header before it wipes the frames.
   const headers: (Header | null)[] = [];
   for (const path of WRITE_JOURNAL_PATHS) {
-    const bytes = await readIfThere(disk, path, HEADER_SIZE);
-    headers.push(bytes && decodeHeader(bytes));
+    const image = await readIfThere(disk, path, HEADER_SIZE_MAX);
+    headers.push(image && decodeHeader(image.bytes));
   }
-  const journalId = headers.find((header) => header !== null)?.journalId ?? 0;
+  const first = headers.find((header) => header !== null) ?? NO_HEADER;
+  const { journalId } = first;
   const settledFrame = Math.max(
     ...headers.map((one) => (one?.journalId === journalId ? one.settledFrame : 0)),
   );
-  const frames = files
-    .flatMap((bytes) => (bytes === null ? [] : framesIn(bytes, journalId)))
+  const found = files.map((image) => (image === null ? [] : framesIn(image.bytes, first)));
+  const frames = found
+    .flat()
     .filter(({ number }) => number > settledFrame)
     .sort((a, b) => a.number - b.number);
-  const inOrderCount = frames.findIndex(({ number }, i) => number !== settledFrame + 1 + i);
-  const faults = WRITE_JOURNAL_PATHS.map((path, i) => faultOf(path, files[i]!, headers[i]!, journalId));
+  const gaps = frames
+    .map(({ number }, i) => ({ from: (frames[i - 1]?.number ?? settledFrame) + 1, to: number - 1 }))
+    .filter(({ from, to }) => from !== to + 1);
+  const nextFrame = (frames.at(-1)?.number ?? settledFrame) + 1;
+  if (files.some((image, i) => image !== null && mayHideFrame(image, found[i]!, first, nextFrame)))
+    gaps.push({ from: nextFrame, to: Infinity });
+  const faults = WRITE_JOURNAL_PATHS.map((path, i) => faultOf(path, files[i]!, headers[i]!, first));
   return {
     journalId,
     frames,
     fault: faults.find((fault) => fault !== '') ?? '',
-    gap: inOrderCount < 0 ? Infinity : settledFrame + 1 + inOrderCount,
+    gap: gaps[0]?.from ?? Infinity,
+    lastMissing: Math.max(0, ...gaps.map(({ from, to }) => Math.max(from, to))),
+    hasBadBlocks: files.some((image) => image !== null && image.badBlocks.length > 0),
   };
 }
 
-function faultOf(path: string, bytes: Buffer | null, header: Header | null, journalId: number): string {
-  if (bytes === null) return `${path} is missing`;
+/**
+ * A patterned file needs no header of its own. Without it, settled frames may count as missing, but no missing frame
+ * counts as settled.
+ */
+function faultOf(path: string, image: FileImage | null, own: Header | null, first: Header): string {
+  if (image === null) return `${path} is missing`;
+  const header = own ?? (first.isPatterned ? first : null);
   if (header === null) return `the header of ${path} is corrupt`;
-  if (header.journalId !== journalId) return `${path} belongs to another journal`;
-  return bytes.length < header.fileBytes ? `${path} is truncated` : '';
+  if (header.journalId !== first.journalId) return `${path} belongs to another journal`;
+  return image.bytes.length < header.fileBytes ? `${path} is truncated` : '';
 }
 
 /** Looks at every page, so that a corrupt frame does not hide the frames after it. */
-function framesIn(bytes: Buffer, journalId: number): StoredFrame[] {
+function framesIn(bytes: Buffer, layout: Layout): StoredFrame[] {
   const frames: StoredFrame[] = [];
-  for (let at = HEADER_SIZE; at < bytes.length; ) {
-    const frame = decodeFrame(bytes, at, journalId);
-    if (frame !== null) frames.push({ number: frame.number, bytes: bytes.subarray(at, at + frame.size) });
+  for (let at = headerSize(layout); at < bytes.length; ) {
+    const frame = decodeFrame(bytes, at, layout);
+    if (frame !== null) frames.push({ number: frame.number, at, bytes: bytes.subarray(at, at + frame.size) });
     at += frame === null ? PAGE_SIZE : roundUpToPage(frame.size);
   }
   return frames;
 }
 
 /** Reads the first `sizeMax` bytes of a file, or resolves with null if it does not exist. */
-async function readIfThere(disk: Disk, path: string, sizeMax: number): Promise<Buffer | null> {
+async function readIfThere(disk: Disk, path: string, sizeMax: number): Promise<FileImage | null> {
   const file = await disk.open(path, 'read').catch((error: unknown) => {
     if (error instanceof DiskError && error.code === 'ENOENT') return null;
     throw error;
@@ -141,7 +169,8 @@ async function readIfThere(disk: Disk, path: string, sizeMax: number): Promise<B
   if (file === null) return null;
   try {
     const bytes = Buffer.alloc(Math.min(await file.size(), sizeMax));
-    return bytes.subarray(0, await file.read(bytes, 0, bytes.length, 0));
+    const { count, badBlocks } = await readAroundBadBlocks(file, bytes, 0, bytes.length, 0);
+    return { bytes: bytes.subarray(0, count), badBlocks };
   } finally {
     await file.close();
   }

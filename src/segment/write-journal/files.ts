@@ -5,10 +5,18 @@
 import { type Disk, type DiskFile, unlinkIfThere, WRITE_NOW_SIZE_MAX } from '../../index/disk.ts';
 import { assert } from '../../wire/assert.ts';
 import { allOrThrow } from '../gates.ts';
-import { encodeHeader, HEADER_SIZE, roundUpToPage, sealFrame, WRITE_JOURNAL_PATHS } from './format.ts';
+import {
+  encodeHeader,
+  fillerOf,
+  headerSize,
+  type Layout,
+  roundUpToPage,
+  sealFrame,
+  WRITE_JOURNAL_PATHS,
+} from './format.ts';
 
 /** Larger writes would get larger pages in the page cache, and a sync stores whole pages. */
-const ZEROS_SIZE = 64 * 1024;
+const WIPE_SIZE = 64 * 1024;
 /** On a busy node, each wait for the thread pool costs a whole turn. */
 const WRITES_AT_ONCE = 16;
 
@@ -23,7 +31,7 @@ interface JournalFile {
 }
 
 export class JournalFiles {
-  readonly journalId: number;
+  readonly layout: Layout;
   readonly #fileBytes: number;
   #active: JournalFile;
   #spare: JournalFile;
@@ -31,22 +39,22 @@ export class JournalFiles {
   /** Stays true after a failed write or sync, which must never be retried. */
   #hasUnsyncedFrame = false;
 
-  private constructor(journalId: number, fileBytes: number, files: readonly DiskFile[]) {
-    this.journalId = journalId;
+  private constructor(layout: Layout, fileBytes: number, files: readonly DiskFile[]) {
+    this.layout = layout;
     this.#fileBytes = fileBytes;
-    this.#active = { file: files[0]!, position: HEADER_SIZE, lastFrame: 0, usedSinceMs: Infinity };
+    this.#active = { file: files[0]!, position: headerSize(layout), lastFrame: 0, usedSinceMs: Infinity };
     this.#spare = { ...this.#active, file: files[1]! };
   }
 
   /** Rejects with DiskError, and then tries to remove what it has created. It never replaces an existing file. */
-  static async create(disk: Disk, journalId: number, fileBytes: number): Promise<JournalFiles> {
-    const header = encodeHeader({ journalId, settledFrame: 0, fileBytes });
+  static async create(disk: Disk, layout: Layout, fileBytes: number): Promise<JournalFiles> {
+    const header = encodeHeader({ ...layout, settledFrame: 0, fileBytes });
     const files: DiskFile[] = [];
     try {
       for (const path of WRITE_JOURNAL_PATHS) {
         const file = await disk.open(path, 'create');
         files.push(file);
-        await writeZeros(file, 0, fileBytes);
+        await wipe(file, layout, 0, fileBytes);
         await file.write(header, 0, header.length, 0);
         await file.sync();
       }
@@ -58,7 +66,7 @@ export class JournalFiles {
       }
       throw error;
     }
-    return new JournalFiles(journalId, fileBytes, files);
+    return new JournalFiles(layout, fileBytes, files);
   }
 
   /** The bytes left in the active file. */
@@ -81,7 +89,7 @@ export class JournalFiles {
     this.#hasUnsyncedFrame = true;
     const active = this.#active;
     const { position } = active;
-    const paddedSize = sealFrame(frame, size, this.journalId, ++this.#frameCount);
+    const paddedSize = sealFrame(frame, size, this.layout, ++this.#frameCount);
     active.position += paddedSize;
     active.lastFrame = this.#frameCount;
     active.usedSinceMs = Math.min(active.usedSinceMs, nowMs);
@@ -94,7 +102,7 @@ export class JournalFiles {
 
   /** Makes the other file active. */
   swap(): void {
-    assert(this.#spare.position === HEADER_SIZE, 'the spare file is empty');
+    assert(this.#spare.position === headerSize(this.layout), 'the spare file is empty');
     assert(!this.#hasUnsyncedFrame, 'no frame is in flight');
     [this.#active, this.#spare] = [this.#spare, this.#active];
   }
@@ -102,18 +110,15 @@ export class JournalFiles {
   /** Empties the file that is not active. Its copies must be settled. Rejects with DiskError. */
   async retire(): Promise<void> {
     const spare = this.#spare;
-    if (spare.position === HEADER_SIZE) return;
+    const { layout } = this;
+    if (spare.position === headerSize(layout)) return;
     const { file, lastFrame } = spare;
-    const header = encodeHeader({
-      journalId: this.journalId,
-      settledFrame: lastFrame,
-      fileBytes: this.#fileBytes,
-    });
+    const header = encodeHeader({ ...layout, settledFrame: lastFrame, fileBytes: this.#fileBytes });
     await file.write(header, 0, header.length, 0);
     await file.sync();
-    await writeZeros(file, HEADER_SIZE, spare.position);
+    await wipe(file, layout, headerSize(layout), spare.position);
     await file.sync();
-    spare.position = HEADER_SIZE;
+    spare.position = headerSize(layout);
     spare.usedSinceMs = Infinity;
   }
 
@@ -129,12 +134,12 @@ export async function removeWriteJournal(disk: Disk): Promise<void> {
   await disk.syncDirectory('');
 }
 
-async function writeZeros(file: DiskFile, from: number, to: number): Promise<void> {
-  const zeros = Buffer.alloc(Math.min(ZEROS_SIZE, to - from));
+async function wipe(file: DiskFile, layout: Layout, from: number, to: number): Promise<void> {
+  const filler = Buffer.alloc(Math.min(WIPE_SIZE, to - from), fillerOf(layout));
   for (let at = from; at < to; ) {
     const writes: Promise<void>[] = [];
-    for (; at < to && writes.length < WRITES_AT_ONCE; at += zeros.length) {
-      writes.push(file.write(zeros, 0, Math.min(zeros.length, to - at), at));
+    for (; at < to && writes.length < WRITES_AT_ONCE; at += filler.length) {
+      writes.push(file.write(filler, 0, Math.min(filler.length, to - at), at));
     }
     await allOrThrow(writes);
   }

@@ -1,14 +1,17 @@
-// The bytes of the write journal (docs/storage-format.md §12). A file has a 4 KiB header and then frames, each of
+// The bytes of the write journal (docs/storage-format.md §12). A file has a header and then frames, each of
 // which begins at a multiple of 4 KiB, so that writing one never touches the page of an earlier one.
 //
-//   header slot   0 u32 magic "SLJH"   4 u32 crc (bytes 8..511)   8 u64 journal id   16 u64 settled frame
-//                24 u64 file size   32..511 zero                  in sectors 0 and 1
-//   frame         0 u32 magic "SLJF"   4 u32 crc (from byte 8 to its size)   8 u64 journal id   16 u64 number
+//   header slot   0 u32 magic "SLJP"   4 u32 crc (bytes 8..511)   8 u64 journal id   16 u64 settled frame
+//                24 u64 file size   32..511 zero                  at the start of pages 0 and 1
+//   frame         0 u32 crc (bytes 8..27)   4 u32 crc (from byte 8 to its size)   8 u64 journal id   16 u64 number
 //                24 u32 size   28 copies
 //   copy          0 u64 member   8 u64 commit index   16 u32 position in the segment   20 u32 size   24 batches
 //
+// Unused space holds a pattern that depends on the journal id. Below active version 8 it holds zeros, the slots have the
+// magic "SLJH" and are in sectors 0 and 1 of a single page, and a frame begins with the magic "SLJF".
+//
 // Invariant: the decoders accept any bytes. The journal id is random and never leaves the disk, so a record cannot
-// imitate a frame.
+// imitate a frame or the pattern.
 import { BatchFault, batchSize, checkHeader } from '../../wire/batch.ts';
 import { readU32, readU64, writeU32, writeU64 } from '../../wire/bytes.ts';
 import { crc32 } from '../../wire/checksum.ts';
@@ -18,12 +21,13 @@ import { SEGMENT_HEAD_SIZE } from '../head.ts';
 export const WRITE_JOURNAL_PATHS: readonly string[] = ['write-journal.a', 'write-journal.b'];
 export const FILE_BYTES_MAX = 16 * 1024 * 1024;
 export const PAGE_SIZE = 4096;
-export const HEADER_SIZE = PAGE_SIZE;
+export const HEADER_SIZE_MAX = 2 * PAGE_SIZE;
 export const FRAME_HEAD_SIZE = 28;
 export const COPY_HEAD_SIZE = 24;
 
-const HEADER_MAGIC = 0x534c_4a48;
-const FRAME_MAGIC = 0x534c_4a46;
+const HEADER_MAGIC = 0x534c_4a50;
+const ZEROED_HEADER_MAGIC = 0x534c_4a48;
+const ZEROED_FRAME_MAGIC = 0x534c_4a46;
 const SLOT_SIZE = 512;
 const AT_CRC = 4;
 const AT_JOURNAL_ID = 8;
@@ -33,8 +37,14 @@ const COPY_AT_COMMIT_INDEX = 8;
 const COPY_AT_POSITION = 16;
 const COPY_AT_SIZE = 20;
 
-export interface Header {
+/** What both files of one journal have in common. */
+export interface Layout {
   readonly journalId: number;
+  /** Whether unused space holds the pattern, and not zeros. */
+  readonly isPatterned: boolean;
+}
+
+export interface Header extends Layout {
   /** The segments have synced the copies of all frames up to this number. */
   readonly settledFrame: number;
   readonly fileBytes: number;
@@ -57,10 +67,23 @@ export function roundUpToPage(size: number): number {
   return Math.ceil(size / PAGE_SIZE) * PAGE_SIZE;
 }
 
+/** Where the first frame begins. */
+export function headerSize({ isPatterned }: Layout): number {
+  return isPatterned ? HEADER_SIZE_MAX : PAGE_SIZE;
+}
+
+/** The 8 bytes that repeat in unused space. No byte of the pattern is zero. */
+export function fillerOf({ journalId, isPatterned }: Layout): Buffer {
+  const filler = Buffer.alloc(8);
+  if (!isPatterned) return filler;
+  writeU64(filler, 0, journalId);
+  return Buffer.from(filler.map((byte) => byte ^ 0xa5 || 0x5a));
+}
+
 /** Returns both slots. They are equal, so that damage to one loses nothing. */
-export function encodeHeader({ journalId, settledFrame, fileBytes }: Header): Buffer {
-  const slot = Buffer.alloc(SLOT_SIZE);
-  writeU32(slot, 0, HEADER_MAGIC);
+export function encodeHeader({ journalId, isPatterned, settledFrame, fileBytes }: Header): Buffer {
+  const slot = Buffer.alloc(isPatterned ? PAGE_SIZE : SLOT_SIZE);
+  writeU32(slot, 0, isPatterned ? HEADER_MAGIC : ZEROED_HEADER_MAGIC);
   writeU64(slot, AT_JOURNAL_ID, journalId);
   writeU64(slot, AT_NUMBER, settledFrame);
   writeU64(slot, AT_SIZE, fileBytes);
@@ -70,19 +93,21 @@ export function encodeHeader({ journalId, settledFrame, fileBytes }: Header): Bu
 
 /** Returns the newer valid slot, or null if there is none. */
 export function decodeHeader(bytes: Buffer): Header | null {
-  const [a, b] = [decodeSlot(bytes, 0), decodeSlot(bytes, SLOT_SIZE)];
+  const [a, b] = [decodeSlot(bytes, 0), decodeSlot(bytes, SLOT_SIZE) ?? decodeSlot(bytes, PAGE_SIZE)];
   if (a === null || b === null) return a ?? b;
   return a.settledFrame > b.settledFrame ? a : b;
 }
 
 function decodeSlot(bytes: Buffer, at: number): Header | null {
-  if (at + SLOT_SIZE > bytes.length || readU32(bytes, at) !== HEADER_MAGIC) return null;
+  if (at + SLOT_SIZE > bytes.length) return null;
+  const isPatterned = readU32(bytes, at) === HEADER_MAGIC;
+  if (!isPatterned && readU32(bytes, at) !== ZEROED_HEADER_MAGIC) return null;
   if (readU32(bytes, at + AT_CRC) !== crc32(bytes, at + AT_JOURNAL_ID, at + SLOT_SIZE)) return null;
   const journalId = readU64(bytes, at + AT_JOURNAL_ID);
   const settledFrame = readU64(bytes, at + AT_NUMBER);
   const fileBytes = readU64(bytes, at + AT_SIZE);
   const isValid = journalId > 0 && [journalId, settledFrame, fileBytes].every(isInRange);
-  return isValid ? { journalId, settledFrame, fileBytes } : null;
+  return isValid ? { journalId, isPatterned, settledFrame, fileBytes } : null;
 }
 
 /** Writes the head of a copy. The caller puts `size` bytes of batches after it. */
@@ -101,26 +126,38 @@ export function encodeCopyHead(
 }
 
 /** Completes a frame whose copies end at `size`, and pads it with zeros. Returns the padded size. */
-export function sealFrame(frame: Buffer, size: number, journalId: number, number: number): number {
-  writeU32(frame, 0, FRAME_MAGIC);
-  writeU64(frame, AT_JOURNAL_ID, journalId);
+export function sealFrame(frame: Buffer, size: number, layout: Layout, number: number): number {
+  writeU64(frame, AT_JOURNAL_ID, layout.journalId);
   writeU64(frame, AT_NUMBER, number);
   writeU32(frame, AT_SIZE, size);
+  writeU32(frame, 0, frameCheck(frame, 0, layout));
   writeU32(frame, AT_CRC, crc32(frame, AT_JOURNAL_ID, size));
   const paddedSize = roundUpToPage(size);
   frame.fill(0, size, paddedSize);
   return paddedSize;
 }
 
-/** Returns the frame at `at`, or null unless it is a valid frame of that journal. */
-export function decodeFrame(bytes: Buffer, at: number, journalId: number): Frame | null {
-  if (at + FRAME_HEAD_SIZE > bytes.length || readU32(bytes, at) !== FRAME_MAGIC) return null;
-  if (readU64(bytes, at + AT_JOURNAL_ID) !== journalId) return null;
+/** The first 4 bytes of a frame. With a corrupt size, a complete frame could otherwise pass for a torn one. */
+function frameCheck(bytes: Buffer, at: number, { isPatterned }: Layout): number {
+  return isPatterned ? crc32(bytes, at + AT_JOURNAL_ID, at + FRAME_HEAD_SIZE) : ZEROED_FRAME_MAGIC;
+}
+
+/** Returns what the head at `at` declares, or null unless it is the head of a frame of that journal. */
+export function decodeFrameHead(bytes: Buffer, at: number, layout: Layout): Frame | null {
+  if (at + FRAME_HEAD_SIZE > bytes.length || readU64(bytes, at + AT_JOURNAL_ID) !== layout.journalId)
+    return null;
+  if (readU32(bytes, at) !== frameCheck(bytes, at, layout)) return null;
   const size = readU32(bytes, at + AT_SIZE);
   const number = readU64(bytes, at + AT_NUMBER);
-  if (size < FRAME_HEAD_SIZE || at + size > bytes.length || !isInRange(number)) return null;
-  if (readU32(bytes, at + AT_CRC) !== crc32(bytes, at + AT_JOURNAL_ID, at + size)) return null;
-  return hasValidCopies(bytes.subarray(at, at + size)) ? { number, size } : null;
+  return size >= FRAME_HEAD_SIZE && at + size <= bytes.length && isInRange(number) ? { number, size } : null;
+}
+
+/** Returns the frame at `at`, or null unless it is a valid frame of that journal. */
+export function decodeFrame(bytes: Buffer, at: number, layout: Layout): Frame | null {
+  const frame = decodeFrameHead(bytes, at, layout);
+  if (frame === null) return null;
+  if (readU32(bytes, at + AT_CRC) !== crc32(bytes, at + AT_JOURNAL_ID, at + frame.size)) return null;
+  return hasValidCopies(bytes.subarray(at, at + frame.size)) ? frame : null;
 }
 
 function hasValidCopies(frame: Buffer): boolean {

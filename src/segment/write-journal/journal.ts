@@ -26,15 +26,26 @@ export interface JournalPorts {
   readonly monotonicMs: () => number;
   /** Why the files must not be created now, or ''. */
   readonly obstacle: () => string;
-  /** Whether a release that would ignore the journal refuses the directory. Rejects with DiskError. */
-  readonly isVersionStored: () => Promise<boolean>;
+  /** Whether the active version allows the format with the pattern. */
+  readonly isPatterned: () => boolean;
+  /** Whether a release that would ignore a journal of that format refuses the directory. Rejects with DiskError. */
+  readonly isVersionStored: (isPatterned: boolean) => Promise<boolean>;
   readonly onStop: (reason: string) => void;
+}
+
+/** Why the files of an earlier run were not removed. */
+export interface KeptJournal {
+  readonly reason: string;
+  /** Resolves with whether a log may still need them, or rejects with DiskError. Null if their replay has failed. */
+  readonly isStillNeeded: (() => Promise<boolean>) | null;
 }
 
 /** A log writes nothing while it is settled, so a checkpoint holds up only a few logs at a time. */
 const SETTLES_AT_ONCE = 8;
 /** Checkpoint intervals between an error and the next attempt with new files. */
 const RETRY_INTERVALS = 6;
+/** Checkpoint intervals between two checks of whether retained files are still needed. */
+const RELEASE_INTERVALS = 2;
 
 interface Running {
   readonly files: JournalFiles;
@@ -68,6 +79,8 @@ export class WriteJournal {
   /** The latest creation or release of the files. */
   #fileChange: Promise<void> = Promise.resolve();
   #checkpoint: Promise<void> | null = null;
+  /** Set in the state `retained`, except while a check runs. */
+  #isStillNeeded: KeptJournal['isStillNeeded'] = null;
   #lastSync: Promise<unknown> = Promise.resolve();
 
   constructor(ports: JournalPorts, limits: JournalLimits) {
@@ -115,7 +128,7 @@ export class WriteJournal {
     if (this.#running === null || groupCount < this.limits.memberGroups) return null;
     assert(!this.#members.has(member), 'a log has one member number at a time');
     this.#members.add(member);
-    return { journalId: this.#running.files.journalId, member: ++this.#lastMember };
+    return { journalId: this.#running.files.layout.journalId, member: ++this.#lastMember };
   }
 
   release(member: JournalMember): void {
@@ -128,7 +141,10 @@ export class WriteJournal {
 
   /** For a group that it accepts. Resolves with whether the copy is durable. */
   copy({ journalId, member }: JournalTag, group: WriteGroup, commitIndex: number): Promise<boolean> {
-    assert(journalId === this.#running?.files.journalId, 'the mark names the journal that gets the copy');
+    assert(
+      journalId === this.#running?.files.layout.journalId,
+      'the mark names the journal that gets the copy',
+    );
     return this.#running.frames.add(member, group, commitIndex);
   }
 
@@ -137,23 +153,45 @@ export class WriteJournal {
     this.#keep(`the write journal must keep its copies until a restart: ${path} could not be synced`);
   }
 
-  /** The same for the files of an earlier run. */
-  keepUnreplayed(reason: string): void {
-    this.#keep(`the write journal must keep its copies until a restart: its replay failed: ${reason}`);
+  /** Leaves the files of an earlier run alone, and takes no groups meanwhile. */
+  keepEarlier({ reason, isStillNeeded }: KeptJournal): void {
+    this.#isStillNeeded = isStillNeeded;
+    if (isStillNeeded !== null) this.#keep(`the write journal must keep its copies: ${reason}`, 'retained');
+    else this.#keep(`the write journal must keep its copies until a restart: its replay failed: ${reason}`);
   }
 
-  #keep(problem: string): void {
+  #keep(problem: string, state: 'kept' | 'retained' = 'kept'): void {
     if (this.#state === 'kept') return;
-    this.#enter('kept');
+    this.#enter(state);
     this.#leftSinceMs = Math.min(this.#leftSinceMs, this.#ports.monotonicMs());
     this.#stopAndReport(problem);
   }
 
   /** Call at least once a second. */
   tick(): void {
+    // After `upgrade finalize`, new files replace those of the older format.
+    if (this.#running?.files.layout.isPatterned === false && this.#ports.isPatterned()) this.#releaseFiles();
     if (!this.#isIntervalOver) return;
     if (this.#running === null) this.#beginInterval();
     else if (!this.#running.frames.isInFlight) this.#beginCheckpoint(this.#running.files);
+    if (this.#isStillNeeded !== null && this.interval % RELEASE_INTERVALS === 0)
+      this.#fileChange = this.#removeUnlessNeeded(this.#isStillNeeded);
+  }
+
+  async #removeUnlessNeeded(isStillNeeded: () => Promise<boolean>): Promise<void> {
+    this.#isStillNeeded = null;
+    try {
+      if (!(await isStillNeeded())) {
+        await removeWriteJournal(this.#ports.disk);
+        this.#leftSinceMs = Infinity;
+        this.#problem = null;
+        this.isNeeded = false;
+        this.#enter('idle');
+      }
+    } catch (error) {
+      if (!(error instanceof DiskError)) throw error;
+    }
+    if (this.#state === 'retained') this.#isStillNeeded = isStillNeeded;
   }
 
   /** Call after the logs are closed. The files are removed unless a log needs them. Never rejects. */
@@ -197,10 +235,11 @@ export class WriteJournal {
 
   async #create(): Promise<void> {
     const { disk, defer, isVersionStored, randomBytes } = this.#ports;
-    if (!(await isVersionStored())) return;
+    const isPatterned = this.#ports.isPatterned();
+    if (!(await isVersionStored(isPatterned))) return;
     // 53 random bits, and never 0.
     const journalId = Number(randomBytes(8).readBigUInt64BE() >> 11n) || 1;
-    const files = await JournalFiles.create(disk, journalId, this.limits.fileBytes);
+    const files = await JournalFiles.create(disk, { journalId, isPatterned }, this.limits.fileBytes);
     const store = (frame: Buffer, size: number, groupCount: number): Promise<boolean> =>
       this.#store(files, frame, size, groupCount);
     this.#running = { files, frames: new FrameQueue(this.limits.frameBytes, store, defer) };

@@ -5,8 +5,9 @@
 // the head was read is therefore found, even if a checkpoint runs meanwhile.
 import { baseName, type Disk, type DiskFile, type DiskSpace, type Mapping } from '../../index/disk.ts';
 import { needsJournal, segmentFirstIndex } from '../head.ts';
+import { endOf, type Patch } from '../unreadable.ts';
 import { type JournalContents, readWriteJournal } from './contents.ts';
-import { endOf, type Patch, planReplay, readSegmentStart } from './replay.ts';
+import { planReplay, readSegmentStart } from './replay.ts';
 
 export class JournalOverlay implements Disk {
   readonly mapBackend: 'mmap' | 'mirror';

@@ -1,8 +1,9 @@
 // Replays the write journal into one segment. The segment's mark says which copies belong to it, so its path does
 // not matter, and a copy never reaches a segment that was truncated or replaced.
 //
-// Invariant: a mark stops naming the journal only after all copies are synced in the segment. If the journal is
-// damaged, the mark stays, and the log's end counts as unknown.
+// Invariant: a mark stops naming the journal only after all copies are synced in the segment. If a frame after
+// the last copy may be missing, the mark stays, and the log's end counts as unknown. Copies that are missing before the
+// last one leave ordinary damage below the new mark.
 import { baseName, type Disk, type DiskFile } from '../../index/disk.ts';
 import {
   type DurableMark,
@@ -14,18 +15,13 @@ import {
   segmentFirstIndex,
 } from '../head.ts';
 import { advance } from '../scan.ts';
+import { endOf, isIoError, type Patch, readAroundBadBlocks, writablePart } from '../unreadable.ts';
 import { type JournalContents, readWriteJournal } from './contents.ts';
 import { type Copy, lastBatchIn } from './format.ts';
 
-/** Bytes that belong at a position of a segment file. */
-export interface Patch {
-  readonly position: number;
-  readonly bytes: Buffer;
-}
-
 export interface ReplayPlan {
   readonly batches: readonly Patch[];
-  /** Both slots of the mark after the replay, or null if copies may be missing. */
+  /** Both slots of the mark after the replay, or null if the segment's end is unknown. */
   readonly marks: Patch | null;
 }
 
@@ -40,19 +36,19 @@ export interface SegmentStart {
 export async function readSegmentStart(file: DiskFile): Promise<SegmentStart> {
   const firstIndex = segmentFirstIndex(baseName(file.path));
   const head = Buffer.alloc(SEGMENT_HEAD_SIZE);
-  const size = await file.read(head, 0, head.length, 0);
+  const { count: size } = await readAroundBadBlocks(file, head, 0, head.length, 0);
   return { firstIndex, bytes: head.subarray(0, size), mark: decodeHead(head, size, firstIndex).mark };
 }
 
 /** Returns null unless the mark names this journal. */
 export function planReplay({ firstIndex, mark }: SegmentStart, contents: JournalContents): ReplayPlan | null {
-  const { journalId, damage } = contents;
+  const { journalId } = contents;
   if (mark === null || journalId === 0 || mark.tag.journalId !== journalId) return null;
   const { member } = mark.tag;
   const copies = member === 0 ? [] : [...contents.copiesOf(member)];
   const missing = copies.filter(({ position }) => position >= mark.end.position);
   const batches = joinAdjacent(missing);
-  if (member !== 0 && damage !== '') return { batches, marks: null };
+  if (member !== 0 && !contents.showsEndOf(member)) return { batches, marks: null };
 
   const end = mark.end.copy();
   const last = missing.at(-1);
@@ -82,10 +78,6 @@ function joinAdjacent(copies: readonly Copy[]): Patch[] {
   return patches;
 }
 
-export function endOf({ position, bytes }: Patch): number {
-  return position + bytes.length;
-}
-
 /**
  * Resolves with the plan that it has carried out, or with null if the segment does not name this journal. The copies
  * are written even if the file seems to have them, because the kernel does not store pages again after a failed
@@ -99,20 +91,33 @@ export async function replayInto(
 ): Promise<ReplayPlan | null> {
   const plan = planReplay(await withFile(await disk.open(path, 'read'), readSegmentStart), contents);
   if (plan === null) return null;
-  await withFile(await disk.open(path, 'write'), async (file) => {
-    await writeAndSync(file, plan.batches);
-    if (plan.marks !== null) await writeAndSync(file, [plan.marks]);
+  return withFile(await disk.open(path, 'write'), async (file) => {
+    const isComplete = await writeAndSync(file, plan.batches);
+    const isMarked = isComplete && plan.marks !== null && (await writeAndSync(file, [plan.marks]));
+    return isMarked ? plan : { ...plan, marks: null };
   });
-  return plan;
 }
 
 function withFile<T>(file: DiskFile, use: (file: DiskFile) => Promise<T>): Promise<T> {
   return use(file).finally(() => file.close());
 }
 
-async function writeAndSync(file: DiskFile, patches: readonly Patch[]): Promise<void> {
-  for (const { position, bytes } of patches) await file.write(bytes, 0, bytes.length, position);
+/** Resolves with false if a bad block has refused a part. */
+async function writeAndSync(file: DiskFile, patches: readonly Patch[]): Promise<boolean> {
+  const write = ({ position, bytes }: Patch): Promise<void> => file.write(bytes, 0, bytes.length, position);
+  let isComplete = true;
+  for (const patch of patches) {
+    try {
+      await write(patch);
+    } catch (error) {
+      const part = isIoError(error) ? await writablePart(file, patch) : patch;
+      if (part.bytes.length === patch.bytes.length) throw error;
+      if (part.bytes.length > 0) await write(part);
+      isComplete = false;
+    }
+  }
   if (patches.length > 0) await file.sync();
+  return isComplete;
 }
 
 /** For a segment that the replay at startup could not write, or whose log has failed since. Rejects with DiskError. */

@@ -47,8 +47,9 @@ export const STORAGE_EVENTS: EventTable = {
     remedy: 'check the disk and restart sidelog; do not delete the files of the journal',
   },
   'write journal is corrupt': {
-    message: 'The write journal is damaged, so the logs that used it may lack their latest records.',
-    effect: 'these logs refuse writes; a cluster replaces their replicas on this node',
+    message: 'The write journal is damaged, so the logs that used it may lack some of their latest records.',
+    effect:
+      'a log whose end is unknown refuses writes; a cluster repairs or replaces its replicas on this node',
     remedy: 'on a single node, restore a backup, or stop the node and run "sidelog verify --accept-loss"',
   },
   'disk works again': { message: 'The disk completes its operations again.' },

@@ -12,7 +12,7 @@ import { SimDisk } from '../../support/sim-disk.ts';
 import { demand } from '../core/failure.ts';
 import { GENERATION } from './log-driver.ts';
 import type { LogModel } from './model.ts';
-import { copiesOf, durableFrames, JOURNAL_FILES, markedEnd } from './parser.ts';
+import { copiesOf, durableFrames, JOURNAL_FILES, markedEnd, PAGE } from './parser.ts';
 
 const yieldTurn = (): Promise<void> => Promise.resolve();
 
@@ -83,28 +83,33 @@ async function corruptSegment(disk: SimDisk, models: readonly LogModel[], prng: 
   demand(lastIndex >= model.guarded, 'damage', problem);
 }
 
-/** Each log is complete, or says that its end is unknown. One bad slot of a header loses nothing. */
+/** Each log is complete, reports damage below its true end, or says that its end is unknown. One bad slot loses nothing. */
 async function corruptJournal(disk: SimDisk, models: readonly LogModel[], prng: Prng): Promise<void> {
-  // Corruption of the last frame cannot be told from a torn write.
-  const frames = durableFrames(disk.media).slice(0, -1);
+  const all = durableFrames(disk.media);
+  // Without the pattern, corruption of the last frame cannot be told from a torn write.
+  const isPatterned = all[0]?.bytes.toString('latin1', 0, 4) !== 'SLJF';
+  const frames = isPatterned ? all : all.slice(0, -1);
   if (frames.length === 0) return;
   const { path, at, bytes } = prng.pick(frames);
   const kind = prng.pick(['frame', 'frame', 'slot', 'header', 'file', 'files']);
   if (kind === 'frame') disk.corrupt(path, at + prng.next(bytes.length));
   if (kind === 'slot') disk.corrupt(path, prng.next(1024));
-  if (kind === 'header') for (const slot of [0, 512]) disk.corrupt(path, slot + prng.next(512));
+  if (kind === 'header')
+    for (const slot of [0, isPatterned ? PAGE : 512]) disk.corrupt(path, slot + prng.next(512));
   if (kind === 'file') disk.vanish(path);
   if (kind === 'files') for (const one of JOURNAL_FILES) disk.vanish(one);
-  await replay(disk);
+  await replay(disk, kind !== 'slot');
   for (const model of models) {
     const log = await open(disk, model);
-    if (kind === 'slot' || log.state !== LogState.READ_ONLY) await model.check(log, 'damage');
+    if (kind === 'frame' && log.state !== LogState.READ_ONLY) await model.checkAroundDamage(log);
+    else if (kind === 'slot' || log.state !== LogState.READ_ONLY) await model.check(log, 'damage');
   }
 }
 
-async function replay(disk: SimDisk): Promise<void> {
-  const failure = await replayWriteJournal(disk, () => {});
-  demand(failure === '', 'replay', () => `a replay on a working disk has failed: ${failure}`);
+async function replay(disk: SimDisk, isDamaged = false): Promise<void> {
+  const kept = await replayWriteJournal(disk, () => {});
+  const isAllowed = kept === null || (isDamaged && kept.isStillNeeded !== null);
+  demand(isAllowed, 'replay', () => `a replay on a working disk keeps the journal: ${kept!.reason}`);
 }
 
 async function open(disk: Disk, { uid }: LogModel): Promise<SegmentedLog> {

@@ -88,7 +88,7 @@ export class Machine {
     const logEvent = (_level: string, event: string, fields = {}): void =>
       this.#say(`${event} ${JSON.stringify(fields)}`);
     this.isReplaying = true;
-    const replayFailure = await replayWriteJournal(disk, logEvent);
+    const kept = await replayWriteJournal(disk, logEvent);
     this.isReplaying = false;
     const files = new LogFiles(disk);
     await files.prepare();
@@ -106,7 +106,7 @@ export class Machine {
       memoryBudget: new MemoryBudget(planMemory(null), defer),
       activeVersion: () => this.activeVersion,
     };
-    const writeJournal = createWriteJournal(parts, { isShared, replayFailure, limits });
+    const writeJournal = createWriteJournal(parts, { isShared, kept, limits });
     this.journals.push(writeJournal);
     const sleep = (us: number): Promise<void> => new Promise((resolve) => process.later(us, resolve));
     const shared = { ...ports, writeJournal };

@@ -50,6 +50,21 @@ export class LogModel {
     demand(isKnown, rule, () => `${uid} has an entry that was truncated or never appended`);
     return found;
   }
+
+  /** Throws a Violation unless the log has kept its end, and each entry is right or reported as damaged. */
+  async checkAroundDamage(log: SegmentedLog): Promise<void> {
+    const { uid, acked } = this;
+    demand(log.lastIndex >= acked, 'damage', () => `${uid} silently ends at ${log.lastIndex}, not ${acked}`);
+    for (let index = 1; index <= log.lastIndex; index++) {
+      const read = await log.read(index, 1, index).catch((error: unknown) => {
+        if (error instanceof DamageError && index < log.lastIndex) return null;
+        throw error instanceof DamageError ? new Violation('damage', error.message) : error;
+      });
+      const isRight = (entries: Buffer[]): boolean => entries[index - 1]?.equals(read!.buffers[0]!) === true;
+      const isKnown = read === null || [this.entries, ...this.earlier].some(isRight);
+      demand(isKnown, 'damage', () => `${uid} has a wrong entry ${index}`);
+    }
+  }
 }
 
 async function readEntries(log: SegmentedLog): Promise<Buffer[]> {

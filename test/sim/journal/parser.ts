@@ -36,11 +36,16 @@ export function durableFrames(media: SimMedia): DurableFrame[] {
     const file = media.file(path);
     if (file === null) return [];
     const bytes = durableBytes(file);
-    const headers = validSlots(bytes, [0, 512], 'SLJH');
+    const patterned = validSlots(bytes, [0, PAGE], 'SLJP');
+    const headers = patterned.length > 0 ? patterned : validSlots(bytes, [0, 512], 'SLJH');
     if (headers.length === 0) return [];
     settled = Math.max(settled, ...headers.map((slot) => Number(slot.readBigUInt64BE(16))));
     for (let at = PAGE; at + PAGE <= bytes.length; at += PAGE) {
-      if (bytes.toString('latin1', at, at + 4) !== 'SLJF') continue;
+      const hasHead =
+        patterned.length > 0
+          ? bytes.readUInt32BE(at) === crc32(bytes.subarray(at + 8, at + 28))
+          : bytes.toString('latin1', at, at + 4) === 'SLJF';
+      if (!hasHead) continue;
       const frame = bytes.subarray(at, at + Math.max(28, bytes.readUInt32BE(at + 24)));
       if (frame.readUInt32BE(4) !== crc32(frame.subarray(8))) continue;
       const number = Number(frame.readBigUInt64BE(16));

@@ -67,8 +67,8 @@ export class JournalUse {
   /** What a process does first. The kernel may have dropped the pages of a failed sync since the last one. */
   async replay(disk: SimDisk, logEvent: LogEvent): Promise<JournalConfig> {
     if (this.#prng.chance(0.5)) disk.evictFailedPages();
-    const replayFailure = await replayWriteJournal(disk, logEvent);
-    return { isShared: false, replayFailure, limits: this.#limits };
+    const kept = await replayWriteJournal(disk, logEvent);
+    return { isShared: false, kept, limits: this.#limits };
   }
 
   observe(node: Node | null | undefined, { call, path }: DiskOperation): void {

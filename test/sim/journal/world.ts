@@ -99,6 +99,12 @@ export class JournalWorld {
     await this.#pass(100_000);
     await this.#storeVersion(7);
     await this.#pass(200_000);
+    // A third of the runs keep the format without the pattern.
+    if (this.#prng.chance(1 / 3)) return;
+    this.#machine.activeVersion = 8;
+    await this.#pass(50_000);
+    await this.#storeVersion(8);
+    await this.#pass(200_000);
   }
 
   async #storeVersion(activeVersion: number): Promise<void> {
@@ -172,15 +178,18 @@ export class JournalWorld {
     await this.#restart();
     await this.#pass(SECOND_US / 2);
     const { state } = machine.journals.at(-1)!;
-    demand(state !== 'kept', 'replay', () => 'a startup without faults has kept the old journal');
+    const isKept = state === 'kept' || state === 'retained';
+    demand(!isKept, 'replay', () => 'a startup without faults has kept the old journal');
     const wasUsed = machine.journals.some(({ counts }) => counts.frames > 0);
     demand(this.#isShared || wasUsed, 'coverage', () => 'no process has used the journal');
     for (const driver of machine.drivers) driver.isPaused = true;
     await this.#pass(10 * CHECKPOINT_MS * 1000);
     for (const path of this.#journalFiles) {
-      const frameBytes = durableBytes(machine.disk.media.file(path)!).subarray(PAGE);
+      const frameBytes = durableBytes(machine.disk.media.file(path)!).subarray(
+        (this.#storedVersion >= 8 ? 2 : 1) * PAGE,
+      );
       demand(
-        !frameBytes.some((byte) => byte !== 0),
+        frameBytes.every((byte, at) => byte === frameBytes[at % 8]),
         'erasure',
         () => `${path} keeps copies while the node is idle`,
       );
