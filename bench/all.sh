@@ -35,5 +35,6 @@ run sqs-in-flight
 run kafka --rounds 3
 run bucket --rounds 1
 run memory
+run scrub
 run cluster --rounds 3 --case hung,cut
 exit $status

@@ -144,6 +144,16 @@ groups:
             Writes continue unless SidelogLogStopped fires too. Check the disk. A cluster repairs the
             replica; for a single node see docs/reference/recovery.md.
 
+      - alert: SidelogScrubOverdue
+        expr: sidelog_scrub_age_seconds > 8 * 86400
+        for: 30m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.instance }} has not checked all its data for over eight days"
+          description: >-
+            Writes continue, but corrupt data may stay unnoticed. Look for "scrub failed" in the node's
+            log, and check the disk. After a long downtime, wait for the current pass.
+
       - alert: SidelogErrors
         expr: |
           increase(sidelog_errors_total{code=~"DATA_LOSS|INTERNAL"}[15m]) > 0

@@ -36,6 +36,11 @@ export function isShortage(error: unknown): boolean {
   return error instanceof DiskError && SHORTAGE_CODES.has(error.code);
 }
 
+/** The disk could not read a file's bytes. The cause may be one bad block, or the whole volume. */
+export function isUnreadable(error: unknown): boolean {
+  return error instanceof DiskError && error.code === 'EIO' && error.call === 'read';
+}
+
 /** A 64 KiB (or other fixed-size) window of a file that is read and written as memory. */
 export interface Mapping {
   readonly bytes: Uint8Array;

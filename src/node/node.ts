@@ -51,6 +51,7 @@ import type { LogSlot } from './logs/opener.ts';
 import { Replicas } from './logs/replicas.ts';
 import type { ReplicaOwner } from './logs/replicas.ts';
 import { Scrub } from './disk/scrub.ts';
+import type { StoredScrub } from './disk/scrub.ts';
 import { BALLAST_BYTES, copyReserve, Space } from './disk/space.ts';
 import { createWriteJournal } from './write-journal/setup.ts';
 import type { JournalConfig } from './write-journal/setup.ts';
@@ -164,8 +165,8 @@ export class Node {
   readonly leaderWork: LeaderWork;
   readonly counters: Counters;
   readonly context: NodeContext;
+  readonly scrub: Scrub;
   readonly #owner: ReplicaOwner;
-  readonly #scrub: Scrub;
   readonly #inbox: PeerInbox;
   readonly #timeFile: TimeFile;
   readonly #logLimit: LogLimitWarnings;
@@ -185,7 +186,7 @@ export class Node {
   /** During a shutdown, the monotonic time at which leaders stop waiting for uncommitted entries. */
   #commitsUntilMs = Infinity;
 
-  private constructor(context: NodeContext, config: NodeConfig, clustering: Clustering | null) {
+  private constructor(context: NodeContext, config: NodeConfig, clustering: Clustering | null, storedScrub: StoredScrub | undefined) {
     this.context = context;
     this.counters = context.counters;
     const nowMs = context.clock.monotonicMs();
@@ -205,12 +206,12 @@ export class Node {
     this.directory = directory;
     this.#owner = directory;
     this.#logLimit = new LogLimitWarnings(directory, context);
-    this.#scrub = new Scrub(context, this.replicas, config.scrubBytes);
+    this.scrub = new Scrub(context, this.replicas, storedScrub, config.scrubBytes);
     this.leaderWork = new LeaderWork(() => this.replicas.slots(), this.replicas.opener);
     this.leaderWork.add(new Expiry(context, this.directory));
     if (this.cluster !== null) this.leaderWork.add(new AgeHandover(context, this.directory.activeVersion));
     const { clock, ages, disk, logEvent } = context;
-    this.#timeFile = new TimeFile(disk, () => ({ clock: clock.store(), ages: ages.store() }), logEvent);
+    this.#timeFile = new TimeFile(disk, () => ({ clock: clock.store(), ages: ages.store(), scrub: this.scrub.store() }), logEvent);
     this.#inbox = new PeerInbox(this.replicas, context.raft.watch);
   }
 
@@ -268,7 +269,7 @@ export class Node {
     clock.onSuspect = (movedMs) => sayClock(context, movedMs, true);
     clock.observe();
     clock.onSuspect = (movedMs) => sayClock(context, movedMs, false);
-    const node: Node = new Node(context, config, clustering);
+    const node: Node = new Node(context, config, clustering, kept?.scrub);
     await node.#begin(config);
     watchClocks(node);
     return node;
@@ -388,7 +389,7 @@ export class Node {
     this.context.memoryBudget.tick(nowMs);
     this.replicas.opener.tick(nowMs);
     this.replicas.trash.tick();
-    this.#scrub.tick(this.replicas.slots());
+    this.scrub.tick(nowMs);
   }
 
   /** A stalled disk must not pause clients whose requests can be passed on. `followedBytes` still limits these bytes. */
@@ -492,8 +493,7 @@ export class Node {
     await this.cluster?.standing.stop();
     await this.#tending;
     if (this.#reading !== null) await this.#reading;
-    await this.#scrub.close();
-    await this.replicas.stop(snapshotsUntilMs);
+    await Promise.all([this.scrub.close(), this.replicas.stop(snapshotsUntilMs)]);
     await this.context.writeJournal.close();
     await this.#timeFile.close();
     await this.context.journal.close();

@@ -3,12 +3,13 @@
 //
 // Invariant: when this resolves, every entry that is known to be committed is applied. A sole voter leads by then, in a
 // new term that is on disk, or the log says why it takes no records.
-import { baseName, parentPath } from '../index/disk.ts';
+import { baseName, DiskError, parentPath } from '../index/disk.ts';
 import type { Disk } from '../index/disk.ts';
 import type { Configuration } from '../raft/config.ts';
 import { NO_PEERS } from '../raft/driver/ports.ts';
-import { describeDamage } from '../segment/damage.ts';
+import { describeDamage, messageOf } from '../segment/damage.ts';
 import { listSegments } from '../segment/recovery/heads-read.ts';
+import { isHeadDamage, rewriteKnownHeads } from '../segment/recovery/heads-rewrite.ts';
 import { SegmentedLog } from '../segment/log.ts';
 import { LogState } from '../segment/log-options.ts';
 import type { Durability as SegmentDurability, LogOptions } from '../segment/log-options.ts';
@@ -46,7 +47,7 @@ const NO_SNAPSHOT: LoadedSnapshot = { state: null, damaged: [], unreadable: null
  */
 export async function openLog(
   context: ReplicaContext, descriptor: LogDescriptor, directory: string, reinstall: (replica: LogReplica, replacement: Replacement) => Promise<void>,
-  isEmpty = false,
+  isEmpty = false, mayRewriteHeads = true,
 ): Promise<OpenLog> {
   const folder = parentPath(directory);
   if (!isEmpty) await removeOtherGenerations(context.disk, folder, baseName(directory));
@@ -56,6 +57,7 @@ export async function openLog(
   const loaded = isEmpty ? NO_SNAPSHOT : await snapshots.load(uid);
   // The state of trimmed entries is only in the snapshot. A log opened without it would store an incomplete state.
   if (loaded.state === null && loaded.unreadable !== null && (await isTrimmed(context.disk, directory))) throw loaded.unreadable;
+  context.counters.damageFound += loaded.damaged.length;
   for (const damage of loaded.damaged) context.logEvent('error', 'snapshot damaged', { log: descriptor.name, damage });
   const { nodeId } = context.raft;
   const { replicaId } = descriptor;
@@ -67,6 +69,11 @@ export async function openLog(
   const mustSync = context.offsite?.holdsAcks === true;
   const isAlone = (): boolean => !mustSync && group?.core.isAlone === true && group.core.configCommitted;
   const log = await openSegments(context, descriptor, directory, scan, isAlone, isEmpty);
+  if (mayRewriteHeads && log.damage.some(isHeadDamage)) {
+    await log.close();
+    await rewriteHeads(context, descriptor, directory);
+    return openLog(context, descriptor, directory, reinstall, false, false);
+  }
   let upkeep: LogUpkeep | null = null;
   try {
     await writeFounding(log, scan, founding, descriptor.createdMs, isLost(context.journal, uid, replicaId));
@@ -93,6 +100,20 @@ export async function openLog(
   upkeep = new LogUpkeep(context, replica, snapshots);
   group.begin(replica);
   return { replica, group, upkeep };
+}
+
+/** A head that cannot be written stays damaged, and does not keep the log from opening. */
+async function rewriteHeads(context: ReplicaContext, { uid, name: log }: LogDescriptor, directory: string): Promise<void> {
+  const { disk, yieldTurn, counters, logEvent } = context;
+  try {
+    await rewriteKnownHeads({ disk, directory, logUid: Buffer.from(uid, 'hex'), yieldTurn }, (range) => {
+      counters.damageFound++;
+      logEvent('warn', 'segment head rewritten', { log, damage: describeDamage(range) });
+    });
+  } catch (error) {
+    if (!(error instanceof DiskError)) throw error;
+    logEvent('warn', 'log upkeep failed', { log, reason: messageOf(error) });
+  }
 }
 
 async function isTrimmed(disk: Disk, directory: string): Promise<boolean> {

@@ -3,7 +3,7 @@
 // the older one, so a damaged file loses nothing. Their bytes are in snapshot.ts.
 //
 // Invariant: `indexes` lists exactly the snapshots that are complete and synced, oldest first.
-import { DiskError, readWholeFile } from '../index/disk.ts';
+import { DiskError, readWholeFile, unlinkIfThere } from '../index/disk.ts';
 import type { Disk } from '../index/disk.ts';
 import { messageOf } from '../segment/damage.ts';
 import { StateError } from './control.ts';
@@ -46,6 +46,10 @@ export class SnapshotStore {
   readonly #directory: string;
   readonly #yieldTurn: () => Promise<void>;
   #indexes: number[] = [];
+  /** Corrupt or unreadable ones that are still on disk. They are removed only after a new one has been synced. */
+  #damaged: number[] = [];
+  /** One was damaged, and there are not yet two intact ones again. */
+  lacksOne = false;
   /** Bytes of the newest one. */
   newestBytes = 0;
   /** The log's start in the newest one. */
@@ -97,12 +101,27 @@ export class SnapshotStore {
         damaged.push(error instanceof DiskError ? messageOf(error) : `${path}: ${error.message}`);
         // A damaged file is kept under another name, so that it can be examined.
         if (error !== unreadable) await this.#disk.rename(path, `${path}.damaged`);
+        else this.#damaged.push(index);
         found.pop();
       }
     }
     this.#indexes = found.slice(-SNAPSHOTS_KEPT);
+    this.lacksOne = damaged.length > 0;
     this.newestStart = state?.logStart ?? 0;
     return { state, damaged, unreadable };
+  }
+
+  /** Stops counting on these snapshots, which are corrupt or unreadable. */
+  noteDamaged(indexes: readonly number[]): void {
+    if (indexes.includes(this.newestIndex)) this.newestStart = 0;
+    this.#indexes = this.#indexes.filter((index) => !indexes.includes(index));
+    this.#damaged = [...new Set([...this.#damaged, ...indexes])];
+    this.lacksOne = true;
+  }
+
+  /** Whether a snapshot of this index is new, or replaces a damaged one. */
+  isWanted(index: number): boolean {
+    return index > 0 && (index !== this.newestIndex || this.#damaged.some((damaged) => damaged <= index));
   }
 
   async #read(path: string, logUid: Buffer): Promise<ReplicaState> {
@@ -117,10 +136,10 @@ export class SnapshotStore {
 
   /**
    * Writes a snapshot of the state as it is at this call, in slices; entries may be applied meanwhile.
-   * Does nothing when there is one of this index. Rejects with DiskError; then nothing has changed.
+   * Does nothing unless it is wanted. Rejects with DiskError; then nothing has changed.
    */
   async write(state: ReplicaState): Promise<void> {
-    if (state.appliedIndex === 0 || state.appliedIndex === this.newestIndex) return;
+    if (!this.isWanted(state.appliedIndex)) return;
     const encoder = new SnapshotEncoder(state);
     const { logStart } = state;
     const path = this.#path(encoder.index);
@@ -133,10 +152,13 @@ export class SnapshotStore {
     }
     await this.#disk.rename(temporary, path);
     await this.#disk.syncDirectory(this.#directory);
-    this.#indexes.push(encoder.index);
+    if (encoder.index !== this.newestIndex) this.#indexes.push(encoder.index);
     this.newestBytes = encoder.size;
     this.newestStart = logStart;
     while (this.#indexes.length > SNAPSHOTS_KEPT) await this.#disk.unlink(this.#path(this.#indexes.shift()!));
+    for (const index of this.#damaged) if (index < encoder.index) await unlinkIfThere(this.#disk, this.#path(index));
+    this.#damaged = this.#damaged.filter((index) => index > encoder.index);
+    if (this.#indexes.length === SNAPSHOTS_KEPT && this.#damaged.length === 0) this.lacksOne = false;
   }
 
   async #writeFile(path: string, encoder: SnapshotEncoder): Promise<void> {

@@ -222,8 +222,22 @@ export class LogUpkeep {
     return this.#snapshotIsDue() || this.#lastTrimmableIndex() > 0;
   }
 
+  /** Replaces snapshots that are corrupt or unreadable with new ones from memory. */
+  replaceSnapshots(indexes: readonly number[]): void {
+    this.snapshots.noteDamaged(indexes);
+    this.#start();
+  }
+
+  /** A state that has skipped damaged entries must not replace a snapshot. */
+  #canReplaceSnapshot(): boolean {
+    const { condition, log, state: { appliedIndex } } = this.replica;
+    const isExact = condition.stateReads === 0 && log.state === LogState.OPEN && appliedIndex <= log.lastIndex;
+    return isExact && this.snapshots.isWanted(appliedIndex);
+  }
+
   #snapshotIsDue(): boolean {
     const { log, appendedBytes } = this.replica;
+    if (this.snapshots.lacksOne && this.#canReplaceSnapshot()) return true;
     if (log.rolledCount === this.#rolledSeen) return false;
     return appendedBytes - this.#snapshotBytes >= SNAPSHOT_WORTH * this.snapshots.newestBytes;
   }
@@ -241,6 +255,7 @@ export class LogUpkeep {
 
   async #work(): Promise<void> {
     if (this.#snapshotIsDue()) await this.snapshot();
+    if (this.snapshots.lacksOne) this.#proposeNoop();
     const last = this.#lastTrimmableIndex();
     if (last === 0) return;
     for (let i = 0; i < SNAPSHOTS_KEPT && this.snapshots.safeIndex < last; i++) {
@@ -271,7 +286,7 @@ export class LogUpkeep {
     const { descriptor, log, state } = this.replica;
     this.#rolledSeen = log.rolledCount;
     this.#snapshotBytes = this.replica.appendedBytes;
-    if (state.appliedIndex === this.snapshots.newestIndex) return;
+    if (!this.snapshots.isWanted(state.appliedIndex)) return;
     if (descriptor.settings.durability !== Durability.FSYNC) {
       await log.sync();
       // On a full disk the log is being truncated and has synced nothing.

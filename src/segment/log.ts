@@ -24,7 +24,7 @@ import type { RecoveredLog } from './recovery/recovery.ts';
 import { isRepairable, RangeRepairs } from './recovery/range-repair.ts';
 import type { SpanEntries } from './recovery/range-repair.ts';
 import { Scrubber } from './recovery/scrubber.ts';
-import type { ScrubResult } from './recovery/scrubber.ts';
+import type { ScrubCursor, ScrubResult } from './recovery/scrubber.ts';
 import type { BatchVisitor } from './scan.ts';
 import { Segment, SegmentState } from './segment.ts';
 import { SlabPool, Tail } from './tail.ts';
@@ -69,7 +69,7 @@ export class SegmentedLog {
     if (recovered.endsInBadBlock === true) this.#tail.completeSegment();
     this.#lookup = new Lookup(this.#list, this.#tail, handles, this.#flusher);
     this.#reader = new Reader(this.#list, this.#tail, handles, this.#lookup);
-    this.#scrubber = new Scrubber(this.#list, this.#reader);
+    this.#scrubber = new Scrubber({ options, list: this.#list, reader: this.#reader, flusher: this.#flusher, headDamage: recovered.damage });
     this.#truncator = new Truncator(this.#list, this.#tail, this.#lookup, this.#flusher);
     this.#trimmer = new Trimmer(options.disk, this.#list, handles);
     this.#damage = recovered.damage;
@@ -443,9 +443,9 @@ export class SegmentedLog {
     return this.#repairs.write(span, entries);
   }
 
-  /** Checks about `budgetBytes` of sealed segments, from where the last call stopped. Rejects with DiskError. */
-  scrub(budgetBytes: number): Promise<ScrubResult> {
-    return this.#scrubber.step(budgetBytes);
+  /** Checks about `budgetBytes` of the files from `cursor` on, and moves it. Rewrites damaged heads. Rejects with DiskError. */
+  scrub(cursor: ScrubCursor, budgetBytes: number): Promise<ScrubResult> {
+    return this.#scrubber.step(cursor, budgetBytes);
   }
 
   /** Writes and syncs queued batches, unless the log has failed, and closes its files. */

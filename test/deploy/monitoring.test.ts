@@ -63,6 +63,8 @@ const HOURS: [Course, ...string[]][] = [
   [{ 'sidelog_peer_path_broken{peer="n2"}': '0x55 1x5' }, 'PathBroken'],
   [{ sidelog_disk_free_bytes: '1e11-1e9x60' }, 'DiskFillsUp'],
   [{ sidelog_damage_found: '1x60' }, 'Damage'],
+  [{ sidelog_scrub_age: '604800+60x60' }],
+  [{ sidelog_scrub_age: '691200+60x60' }, 'ScrubOverdue'],
   [{ sidelog_position_lag: '0+100x60' }, 'ReaderFallsBehind'],
   [{ sidelog_position_lost: '3x60' }, 'ReaderLostRecords'],
   [slow('sidelog_fsync'), 'SlowDisk'],

@@ -2,6 +2,7 @@
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { DiskError } from '../../src/index/disk.ts';
+import { startCursor } from '../../src/segment/recovery/scrubber.ts';
 import { SimDisk } from '../support/sim-disk.ts';
 import { batchOf, createLog, Model, openLog, readAll } from './support.ts';
 
@@ -43,7 +44,7 @@ test('a check of a log ends with the log: what is moved away then is not taken f
   for (let turns = 0; turns < TURNS; turns++) {
     const { disk } = await filled();
     const log = await openLog(disk, OPTIONS);
-    const check = log.scrub(1 << 20);
+    const check = log.scrub(startCursor(log.lastIndex), 1 << 20);
     for (let i = 0; i < turns; i++) await Promise.resolve();
     await log.close();
     await disk.removeTree('log');

@@ -7,6 +7,7 @@ import { SegmentedLog } from '../../src/segment/log.ts';
 import { verifyLog } from '../../src/segment/recovery/verify.ts';
 import { crc32 } from '../../src/wire/checksum.ts';
 import { Prng } from '../support/prng.ts';
+import { startCursor } from '../../src/segment/recovery/scrubber.ts';
 import { SimDisk } from '../support/sim-disk.ts';
 import { testDisks } from '../support/disks.ts';
 import { batchOf, controlOf, createLog, expectHolds, LOG_UID, Model, openLog, optionsOn, randomBatch, readAll } from './support.ts';
@@ -193,7 +194,7 @@ for (const { name, make } of testDisks()) {
       model.entries.splice(0, log.firstIndex - 1);
       model.firstIndex = log.firstIndex;
       await expectHolds(log, model);
-      const scrubbed = await log.scrub(1 << 30);
+      const scrubbed = await log.scrub(startCursor(log.lastIndex), 1 << 30);
       assert.ok(scrubbed.bytes > 10_000);
       assert.equal(scrubbed.found, []);
       await log.close();
@@ -203,7 +204,7 @@ for (const { name, make } of testDisks()) {
   });
 }
 
-test('a scrub finds rot in sealed segments, says where, goes round, and keeps its budget', async () => {
+test('a scrub finds rot in sealed segments, says where, and keeps its budget', async () => {
   const disk = new SimDisk();
   const model = await filled(disk);
   const starts: number[] = [4096];
@@ -212,13 +213,14 @@ test('a scrub finds rot in sealed segments, says where, goes round, and keeps it
   disk.corrupt('log/00000000000000000001.seg', starts[6]! + 20);
   const log = await openLog(disk, OPTIONS);
   const places: string[] = [];
+  const cursor = startCursor(log.lastIndex);
   for (let step = 0; step < 200; step++) {
-    const { bytes, found, wrapped } = await log.scrub(3000);
-    assert.ok(bytes <= 3000 + 1000);
+    const { bytes, found, state } = await log.scrub(cursor, 3000);
+    assert.ok(bytes <= 3000 + 2 * 4096);
     for (const error of found) places.push(`${error.file} ${error.position} ${error.firstIndex}..${error.lastIndex}`);
-    if (wrapped) break;
+    if (state === 'finished') break;
   }
-  assert.equal(places, [
+  assert.equal(places.sort(), [
     `log/00000000000000000001.seg ${starts[4]} 5..5`,
     `log/00000000000000000001.seg ${starts[6]} 7..7`,
   ]);

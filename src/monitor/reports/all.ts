@@ -13,11 +13,13 @@ import { MEMORY_REPORT, type MemoryFields } from './memory.ts';
 import { POOL_REPORT, type PoolFields } from './pool.ts';
 import { PUSH_REPORT, type PushFields } from './pushes.ts';
 import { SCHEDULE_REPORT, type ScheduleFields, type ScheduleWork } from './schedules.ts';
+import { SCRUB_REPORT, type ScrubFields } from './scrub.ts';
 import { SENDER_REPORT, type SenderFields, type SenderWork } from './senders.ts';
 import { WRITE_JOURNAL_REPORT, type WriteJournalFields } from './write-journal.ts';
 
 export const REPORTS: readonly Report[] = [
   DISK_REPORT,
+  SCRUB_REPORT,
   WRITE_JOURNAL_REPORT,
   MEMORY_REPORT,
   KEY_INDEX_REPORT,
@@ -36,6 +38,7 @@ export const REPORTS: readonly Report[] = [
 
 /** The fields that the reports add to /status. */
 export type ReportFields = DiskFields &
+  ScrubFields &
   WriteJournalFields &
   MemoryFields &
   CompactionFields &

@@ -6,11 +6,12 @@
 //   logs/restore-<uid>   being restored from the trash under that uid: finished at the next start
 //
 // Invariant: a folder named by a uid is complete; nothing is removed because a file in it is damaged.
-import { DiskError, readWholeFile, replaceFile } from '../../index/disk.ts';
+import { DiskError, isUnreadable, parentPath, readWholeFile, replaceFile, unlinkIfThere } from '../../index/disk.ts';
 import type { Disk } from '../../index/disk.ts';
 import { CURRENT, FIRST_GENERATION, GENERATION } from '../../replica/catch-up/staging.ts';
 import { decodeDescriptor, encodeDescriptor, isIntactDescriptor } from '../../replica/settings.ts';
 import type { LogDescriptor } from '../../replica/settings.ts';
+import { SNAPSHOT_BYTES_MAX } from '../../replica/snapshot-store.ts';
 import { messageOf } from '../../segment/damage.ts';
 import { SharedSync } from '../../segment/gates.ts';
 import type { RaftStateRecord } from '../../segment/raft-state/journal-format.ts';
@@ -19,6 +20,7 @@ import { RestoreError } from './restore.ts';
 export const LOGS = 'logs';
 export const TRASH = 'trash';
 const DESCRIPTOR = 'log.json';
+const PROBE = 'probe.tmp';
 const TEMPORARY = 'tmp-';
 const RESTORING = 'restore-';
 const UID = /^[0-9a-f]{32}$/;
@@ -38,6 +40,8 @@ export interface FoundLog {
   readonly descriptor: LogDescriptor | string;
   /** Its log.json is missing or fails its checksum. Unlike an I/O error, that will not change on another attempt. */
   readonly isCorrupt?: boolean;
+  /** Reading its log.json has failed with EIO. */
+  readonly isUnreadable?: boolean;
 }
 
 export interface FoundFolders {
@@ -104,13 +108,36 @@ export class LogFiles {
       const descriptor = decodeDescriptor(bytes);
       return { folder, uid, descriptor, isCorrupt: typeof descriptor === 'string' && !isIntactDescriptor(bytes) };
     } catch (error) {
-      return { folder, uid, descriptor: messageOf(error), isCorrupt: isMissingOrOversized(error) };
+      return { folder, uid, descriptor: messageOf(error), isCorrupt: isMissingOrOversized(error), isUnreadable: isUnreadable(error) };
     }
   }
 
   /** Reads the log.json of a folder again. Never rejects. */
   reread({ folder, uid }: Pick<FoundLog, 'folder' | 'uid'>): Promise<FoundLog> {
     return this.#read(folder, uid);
+  }
+
+  /**
+   * Whether a file stays unreadable while its folder accepts a synced write. A detached volume also returns EIO, but
+   * accepts no write. Never rejects.
+   */
+  async hasBadBlock(path: string): Promise<boolean> {
+    const probe = `${parentPath(path)}/${PROBE}`;
+    try {
+      await unlinkIfThere(this.#disk, probe);
+      await writeNew(this.#disk, probe, Buffer.alloc(1));
+      await this.#disk.unlink(probe);
+      await readWholeFile(this.#disk, path, SNAPSHOT_BYTES_MAX);
+      return false;
+    } catch (error) {
+      return isUnreadable(error);
+    }
+  }
+
+  /** Reads an unreadable log.json again. If it has a bad block, it counts as corrupt. Never rejects. */
+  async examine(found: FoundLog): Promise<FoundLog> {
+    if (found.isUnreadable !== true) return found;
+    return (await this.hasBadBlock(`${found.folder}/${DESCRIPTOR}`)) ? { ...found, isCorrupt: true } : this.reread(found);
   }
 
   /**

@@ -147,7 +147,8 @@ export class Replicas {
     await this.#files.prepare();
     const { logs, restoring } = await this.#files.findLogs();
     const trash = await this.#files.findTrash();
-    for (const found of logs) await this.#startLog(found);
+    // Only a cluster can replace a replica whose log.json cannot be read.
+    for (const found of logs) await this.#startLog(owner.knowsNames ? await this.#files.examine(found) : found);
     for (const found of trash) if (this.trash.get(found.uid) === null) this.#startTrash(found);
     if (restoring.length > 0) await this.#files.syncRestoring();
     for (const found of restoring) await this.#resumeRestore(found);
@@ -500,12 +501,12 @@ export class Replicas {
   }
 
   /**
-   * Rewrites a log.json from memory if it has become corrupt since the startup. Rejects with DiskError, or with
-   * ProtocolError if the replica has ended.
+   * Rewrites a log.json from memory if it has become corrupt or unreadable since the startup. Rejects with DiskError, or
+   * with ProtocolError if the replica has ended.
    */
   async repairDescriptor(slot: LogSlot): Promise<void> {
-    const { isCorrupt } = await this.#files.reread({ folder: slot.directory, uid: slot.uid });
-    if (isCorrupt !== true) return;
+    const { isCorrupt, isUnreadable } = await this.#files.reread({ folder: slot.directory, uid: slot.uid });
+    if (isCorrupt !== true && isUnreadable !== true) return;
     await this.opener.change(slot, () => this.#files.writeDescriptor(slot.directory, slot.descriptor));
     this.#context.counters.damageFound++;
     this.#context.logEvent('warn', 'metadata file is corrupt', { path: `${slot.directory}/log.json` });

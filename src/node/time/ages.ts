@@ -14,6 +14,7 @@ import type { RecordAge } from '../../replica/modules/record-ages.ts';
 import { messageOf } from '../../segment/damage.ts';
 import { crc32 } from '../../wire/checksum.ts';
 import type { StreamProperties } from '../../wire/streams/stream.ts';
+import type { StoredScrub } from '../disk/scrub.ts';
 import type { StoredTime } from './clock.ts';
 
 /** Between two marks of a log lies at most this part (1/8) of its retention. Records may be kept that much too long. */
@@ -225,6 +226,8 @@ const STORE_EVERY_MS = 15_000;
 export interface TimeKept {
   readonly clock: StoredTime;
   readonly ages: StoredAges;
+  /** Releases up to 0.8 neither write nor read it. */
+  readonly scrub?: StoredScrub | undefined;
 }
 
 /** Stores what `take` returns, one write at a time. */
@@ -294,8 +297,8 @@ function decode(bytes: Buffer): TimeKept | null {
   const line = bytes.subarray(0, bytes.indexOf(0x0a) + 1);
   if (line.length === 0 || bytes.toString('latin1', line.length) !== trailerOf(line)) return null;
   // With this checksum it is what `encode` wrote.
-  const { format, clock, ages } = JSON.parse(line.toString('latin1')) as TimeKept & { format: number };
-  return format === FORMAT ? { clock, ages } : null;
+  const { format, ...kept } = JSON.parse(line.toString('latin1')) as TimeKept & { format: number };
+  return format === FORMAT ? kept : null;
 }
 
 function trailerOf(line: Buffer): string {

@@ -1,75 +1,245 @@
-// Reads the sealed segments of an open log again, so that damage is found while another replica still has a good copy.
-import { DamageError } from '../damage.ts';
+// Reads the segment files of a log again, so that damage is found while another replica still has a good copy. The
+// files of open and closed logs are scanned in the same way, without their indexes and caches.
+//
+// Invariant: a scan only raises a suspicion, because the files may change under it. Only the reader of the open log
+// reports damaged entries.
+import { type Disk, DiskError, isShortage } from '../../index/disk.ts';
+import { BatchFault, faultName } from '../../wire/batch.ts';
+import { NONE } from '../../wire/limits.ts';
+import { DamageError, type DamageRange } from '../damage.ts';
+import type { Flusher } from '../flusher.ts';
+import { decodeHead, endBefore, LogEnd, SEGMENT_HEAD_SIZE, showsEnd } from '../head.ts';
 import type { SegmentList } from '../list.ts';
+import { type LogOptions, LogState } from '../log-options.ts';
 import type { Reader } from '../reader.ts';
-import { SegmentState } from '../segment.ts';
+import { Scan } from '../scan.ts';
+import { type Segment, SegmentState } from '../segment.ts';
+import { listSegments, readHeads } from './heads-read.ts';
+import { isHeadDamage, nextHead, readHeadBlock } from './heads-rewrite.ts';
 
-/** Bytes per read of a scrub: large enough to be cheap, small enough not to delay other reads. */
-const READ_SIZE = 256 * 1024;
+/** Every read counts as at least this many bytes, because small reads cost more than their size suggests. */
+const READ_COST_MIN = 4096;
 
-export interface ScrubResult {
-  /** Bytes that were read and checked. */
-  readonly bytes: number;
-  readonly found: readonly DamageError[];
-  /** The last sealed segment was finished; the next step begins with the first again. */
-  readonly wrapped: boolean;
+/** How far the scrub of one log has come. It is plain data, and stays valid when the log is closed or opened. */
+export interface ScrubCursor {
+  /** The first index of the current segment, whose head has been checked, or 0 at the start. */
+  segment: number;
+  /** The end of the last checked batch. After a suspicion, its position is NONE for the rest of the segment. */
+  end: Pick<LogEnd, 'position' | 'index' | 'term' | 'nextOffset' | 'appendTime'>;
+  /** The log's last entry when the scrub began. The scrub ends there, however fast the log grows. */
+  readonly lastIndex: number;
 }
 
-/**
- * Checks sealed segments in steps; the caller sets the pace. Each step continues where the last one ended, and skips damage
- * that it reported.
- */
-export class Scrubber {
-  readonly #list: SegmentList;
-  readonly #reader: Reader;
-  /** Index that the next step begins with. */
-  #next = 0;
-  #step: Promise<unknown> = Promise.resolve();
-  #stopped = false;
+export interface ScrubResult {
+  /** The bytes that were read. */
+  bytes: number;
+  /** Damaged entries that the log did not know about. */
+  readonly found: DamageRange[];
+  /** The damaged heads that were rewritten. */
+  readonly rewritten: DamageRange[];
+  /** `suspect`: a closed log must be opened before the scrub can continue. */
+  state: 'unfinished' | 'finished' | 'suspect';
+}
 
-  constructor(list: SegmentList, reader: Reader) {
-    this.#list = list;
-    this.#reader = reader;
+export function startCursor(lastIndex: number): ScrubCursor {
+  return { segment: 0, end: new LogEnd(NONE, 0, 0, 0, 0), lastIndex };
+}
+
+/** Returns the segments of a closed log, or null if a head is damaged or the end is unknown. Rejects with DiskError. */
+export async function readIntactSegments(
+  disk: Disk,
+  directory: string,
+  logUid: Buffer,
+): Promise<Segment[] | null> {
+  const damage: DamageRange[] = [];
+  const firstIndexes = listSegments(await disk.list(directory));
+  const heads = await readHeads(disk, directory, logUid, firstIndexes, (range) => damage.push(range));
+  const isIntact = heads.every(({ decoded }) => showsEnd(decoded.mark) && !decoded.slotLost);
+  return isIntact && heads.length > 0 && damage.length === 0 ? heads.map(({ segment }) => segment) : null;
+}
+
+/** Checks about `budgetBytes` of a closed log, and changes no file. Rejects with DiskError on a shortage. */
+export async function scrubClosed(
+  disk: Disk,
+  segments: readonly Segment[],
+  cursor: ScrubCursor,
+  budgetBytes: number,
+): Promise<ScrubResult> {
+  const result: ScrubResult = { bytes: 0, found: [], rewritten: [], state: 'unfinished' };
+  for (let segment = segmentAt(segments, cursor); segment !== null; segment = segmentAt(segments, cursor)) {
+    if (segment.firstIndex !== cursor.segment) result.bytes += enter(segment, cursor);
+    else if (cursor.end.position === NONE) return { ...result, state: 'suspect' };
+    else if (result.bytes >= budgetBytes) return result;
+    else result.bytes += await scanBatches(disk, segment, cursor, budgetBytes - result.bytes);
+  }
+  return { ...result, state: 'finished' };
+}
+
+/** Returns the segment that the scrub continues in, or null if it has finished. */
+function segmentAt(segments: readonly Segment[], cursor: ScrubCursor): Segment | null {
+  const segment = segments.find(({ firstIndex, end }) => {
+    if (firstIndex !== cursor.segment) return firstIndex > cursor.segment;
+    return cursor.end.index < Math.min(end.index, cursor.lastIndex);
+  });
+  if (segment === undefined || segment.state === SegmentState.PLANNED) return null;
+  return segment.firstIndex <= cursor.lastIndex + 1 ? segment : null;
+}
+
+/** Moves the cursor to the first batch of a segment, and returns the bytes that it has passed. */
+function enter(segment: Segment, cursor: ScrubCursor): number {
+  cursor.segment = segment.firstIndex;
+  cursor.end = endBefore(segment);
+  return SEGMENT_HEAD_SIZE;
+}
+
+/** Moves the cursor over at least one batch, or raises a suspicion. Returns the bytes that it has read. */
+async function scanBatches(disk: Disk, segment: Segment, cursor: ScrubCursor, size: number): Promise<number> {
+  const { position, index, term, nextOffset, appendTime } = cursor.end;
+  const end = new LogEnd(position, index, term, nextOffset, appendTime);
+  const isValid = await scanFile(disk, segment, end, size).catch((error: unknown) => {
+    if (!(error instanceof DiskError) || isShortage(error)) throw error;
+    return false;
+  });
+  const bytes = Math.max(READ_COST_MIN, end.position - position);
+  if (!isValid) end.position = NONE;
+  cursor.end = end;
+  return bytes;
+}
+
+async function scanFile(disk: Disk, segment: Segment, end: LogEnd, size: number): Promise<boolean> {
+  const from = end.position;
+  const to = segment.end.position;
+  const file = await disk.open(segment.path, 'read');
+  try {
+    // The first batch may be larger than `size`.
+    for (let wanted = Math.max(size, READ_COST_MIN); ; wanted *= 2) {
+      const limit = Math.min(to, from + Math.ceil(wanted));
+      const options = { file, limit, bodiesFrom: 0, controlBodies: true, visit: null, betweenReads: null };
+      const scan = new Scan(end, options);
+      await scan.run();
+      const endsAtLimit = scan.fault === '' || (limit < to && scan.fault === faultName(BatchFault.SHORT));
+      if (!endsAtLimit || end.position > from || limit === to) return endsAtLimit && end.position > from;
+    }
+  } finally {
+    await file.close();
+  }
+}
+
+export interface ScrubberParts {
+  readonly options: LogOptions;
+  readonly list: SegmentList;
+  readonly reader: Reader;
+  readonly flusher: Flusher;
+  /** The damage of heads that the log was opened with. The fields of those segments may be guesses. */
+  readonly headDamage: readonly DamageRange[];
+}
+
+/** Checks an open log in steps, and rewrites damaged heads from memory. The caller sets the pace. */
+export class Scrubber {
+  readonly #parts: ScrubberParts;
+  #step: Promise<unknown> = Promise.resolve();
+  #isStopped = false;
+
+  constructor(parts: ScrubberParts) {
+    this.#parts = parts;
   }
 
-  /** Checks about `budgetBytes` bytes; one step at a time. Rejects with DiskError. */
-  step(budgetBytes: number): Promise<ScrubResult> {
-    const step = this.#check(budgetBytes);
+  /** Checks about `budgetBytes`. Steps must not overlap. Rejects with DiskError. */
+  step(cursor: ScrubCursor, budgetBytes: number): Promise<ScrubResult> {
+    const step = this.#check(cursor, budgetBytes);
     this.#step = step.catch(() => {});
     return step;
   }
 
-  /** Ends the present step. The files of a closed log may be moved, and a step would report that as damage. */
+  /** Ends the current step. The files of a closed log may be moved, and a step would report that as damage. */
   async stop(): Promise<void> {
-    this.#stopped = true;
+    this.#isStopped = true;
     await this.#step;
   }
 
-  async #check(budgetBytes: number): Promise<ScrubResult> {
-    const found: DamageError[] = [];
-    let bytes = 0;
-    while (bytes < budgetBytes && !this.#stopped) {
-      this.#next = Math.max(this.#next, this.#list.first.firstIndex);
-      const segment = this.#list.withIndex(this.#next);
-      if (segment.state !== SegmentState.SEALED) {
-        this.#next = 0;
-        return { bytes, found, wrapped: true };
-      }
-      try {
-        const range = await this.#reader.readStored(
-          this.#next,
-          Math.min(READ_SIZE, budgetBytes - bytes),
-          segment.end.index,
-        );
-        if (range === null) continue;
-        bytes += range.bytes;
-        this.#next = range.lastIndex + 1;
-      } catch (error) {
-        if (!(error instanceof DamageError)) throw error;
-        found.push(error);
-        this.#next = error.lastIndex + 1;
-      }
+  async #check(cursor: ScrubCursor, budgetBytes: number): Promise<ScrubResult> {
+    const { options, list } = this.#parts;
+    const result: ScrubResult = { bytes: 0, found: [], rewritten: [], state: 'unfinished' };
+    while (!this.#isStopped) {
+      const segment = segmentAt(list.segments, cursor);
+      const left = budgetBytes - result.bytes;
+      if (segment === null) return { ...result, state: 'finished' };
+      if (left <= 0) break;
+      if (segment.firstIndex !== cursor.segment) {
+        await this.#checkHead(segment, result);
+        result.bytes += enter(segment, cursor);
+      } else if (cursor.end.position === NONE) await this.#readEntries(segment, cursor, left, result);
+      else result.bytes += await scanBatches(options.disk, segment, cursor, left);
     }
-    return { bytes, found, wrapped: this.#stopped };
+    return result;
+  }
+
+  /** The reader tells damage from a truncation or a trim, and notes the exact range in the segment. */
+  async #readEntries(
+    segment: Segment,
+    cursor: ScrubCursor,
+    size: number,
+    result: ScrubResult,
+  ): Promise<void> {
+    const { reader, flusher } = this.#parts;
+    const lastIndex = Math.min(segment.end.index, flusher.durableIndex);
+    const knownCount = segment.damage.length;
+    result.bytes += READ_COST_MIN;
+    if (cursor.end.index >= lastIndex) {
+      // The rest of the file is being written or truncated.
+      cursor.end.index = segment.end.index;
+      return;
+    }
+    try {
+      const range = await reader.readStored(cursor.end.index + 1, size, lastIndex);
+      result.bytes += range?.bytes ?? 0;
+      cursor.end.index = range?.lastIndex ?? cursor.end.index;
+    } catch (error) {
+      if (!(error instanceof DamageError)) throw error;
+      cursor.end.index = Math.max(cursor.end.index + 1, error.lastIndex);
+    }
+    result.found.push(...segment.damage.slice(knownCount));
+  }
+
+  async #checkHead(segment: Segment, result: ScrubResult): Promise<void> {
+    const { options, headDamage } = this.#parts;
+    const { path: file, firstIndex, firstOffset, markSequence } = segment;
+    if (headDamage.some((range) => range.file === file && isHeadDamage(range))) return;
+    try {
+      const bytes = await readHeadBlock(options.disk, file);
+      const { head, fault, slotLost } = decodeHead(bytes, bytes.length, firstIndex);
+      // A slot that is written during the read may look torn.
+      const hasBadSlot = slotLost && segment.markSequence === markSequence;
+      if (head !== null && !(hasBadSlot && head.logUid.equals(options.logUid))) return;
+      if (!(await this.#rewriteHead(segment))) return;
+      const reason = bytes.length === 0 ? 'the head cannot be read' : fault || 'a slot of the mark is bad';
+      const noEntries = { firstIndex, lastIndex: firstIndex - 1, firstOffset, lastOffset: firstOffset - 1 };
+      result.rewritten.push({ file, position: 0, ...noEntries, reason });
+    } catch (error) {
+      // The segment was trimmed or truncated, or else the scan of its batches reports the missing file.
+      if (!(error instanceof DiskError) || error.code !== 'ENOENT') throw error;
+    }
+  }
+
+  async #rewriteHead(segment: Segment): Promise<boolean> {
+    const { options, list, flusher } = this.#parts;
+    const file = await options.disk.open(segment.path, 'write');
+    try {
+      const isStable = flusher.state === LogState.OPEN && segment.busy === null;
+      if (!isStable || !list.segments.includes(segment)) return false;
+      // While a truncation is pending, the file's entries above the durable index are not the committed ones.
+      const commitIndex = Math.min(flusher.commitIndex, flusher.durableIndex);
+      // The write is synchronous, so that it cannot overtake a mark of the log's writer.
+      file.writeNow(nextHead(segment, options.logUid, commitIndex), 0, SEGMENT_HEAD_SIZE, 0);
+      segment.markSequence += 2;
+      await file.sync().catch((error: DiskError) => {
+        // A failed sync may have dropped batches that the writer has not synced yet.
+        if (segment.state === SegmentState.ACTIVE) flusher.fail(error);
+        throw error;
+      });
+      return true;
+    } finally {
+      await file.close();
+    }
   }
 }

@@ -119,7 +119,7 @@ export const STORAGE_EVENTS: EventTable = {
     remedy: 'unless "sidelog cluster status" shows a repair, stop the node and run "sidelog verify"',
   },
   'metadata file is corrupt': {
-    message: 'A log.json or peers.json failed its checksum.',
+    message: 'A log.json or peers.json failed its checksum, or a log.json cannot be read.',
     effect: 'writes continue; the node rewrites the file',
     remedy: 'check the disk',
   },
@@ -164,12 +164,17 @@ export const STORAGE_EVENTS: EventTable = {
   },
   'snapshot damaged': {
     message: 'A snapshot is corrupt or unreadable.',
-    effect: 'writes continue if an older snapshot or the entries can replace it',
+    effect: 'writes continue if the state in memory, an older snapshot or the entries can replace it',
     remedy: 'check the disk; if the log has stopped, stop the node and run "sidelog verify"',
+  },
+  'segment head rewritten': {
+    message: 'The head of a segment was corrupt or unreadable, and the node has rewritten it.',
+    effect: 'writes continue; no record was lost',
+    remedy: 'check the disk',
   },
   'scrub failed': {
     message: 'The background check could not read a log.',
-    effect: 'writes continue; the background check of this log is incomplete',
+    effect: 'writes continue; the current pass of the background check does not count as complete',
     remedy: 'check the disk',
   },
   'key index is being rebuilt': {

@@ -5,6 +5,7 @@ import { FIRST_WATCH_KIND } from '../../../src/peers/watch.ts';
 import { JOURNAL_PATHS } from '../../../src/segment/raft-state/journal.ts';
 import { RECORD_SIZE } from '../../../src/segment/raft-state/journal-format.ts';
 import { MARK_POSITIONS } from '../../../src/segment/head.ts';
+import { startCursor } from '../../../src/segment/recovery/scrubber.ts';
 import { batchSize } from '../../../src/wire/batch.ts';
 import { BATCH_HEADER_SIZE } from '../../../src/wire/limits.ts';
 import { MessageKind } from '../../../src/raft/types.ts';
@@ -72,7 +73,8 @@ test('damaged headers in an old segment are put back from the leader, in their p
   const { cluster, leader, follower } = await filled();
   const before = segmentBytes(follower);
   await spoilAndStart(follower, 0, [HEAD + 2 * RECORD + 10, HEAD + 3 * RECORD + 10]);
-  assert.ok(follower.log.damage.length > 0);
+  await follower.log.scrub(startCursor(follower.log.durableIndex), Infinity);
+  assert.is(follower.log.damage.length, 2);
   assert.is(follower.group.core.serving, 'damaged');
   await cluster.until('the repair', () => follower.isOpen && follower.log.damage.length === 0, 60_000);
   assert.is(follower.world!.node.counters.repairs, 1);
@@ -153,19 +155,14 @@ test('a damaged replica votes and acks, and does not campaign', async () => {
   await cluster.stop();
 });
 
-test('where single entries cannot be put back, everything comes anew: a damaged head, a file that is gone', async () => {
-  for (const spoil of [
-    (member: Member, path: string): unknown => member.disk.corrupt(path, 20),
-    (member: Member, path: string): unknown => member.disk.unlink(path),
-  ]) {
-    const { cluster, follower } = await filled();
-    follower.crash({ keep: 'all' });
-    await spoil(follower, segments(follower)[1]!);
-    await follower.start(true);
-    await cluster.until('the install', () => follower.world!.node.counters.snapshotsInstalled === 1, 60_000);
-    await isWhole(cluster, follower);
-    await cluster.stop();
-  }
+test('where single entries cannot be put back, everything comes anew: a file that is gone', async () => {
+  const { cluster, follower } = await filled();
+  follower.crash({ keep: 'all' });
+  await follower.disk.unlink(segments(follower)[1]!);
+  await follower.start(true);
+  await cluster.until('the install', () => follower.world!.node.counters.snapshotsInstalled === 1, 60_000);
+  await isWhole(cluster, follower);
+  await cluster.stop();
 });
 
 test('reads that fail while entries are applied are made again, now and then', async () => {
