@@ -10,6 +10,7 @@ import { messageOf } from '../segment/damage.ts';
 import { SEGMENT_HEAD_SIZE } from '../segment/head.ts';
 import type { SegmentSummary } from '../segment/list.ts';
 import { LogState } from '../segment/log-options.ts';
+import { ErrorCode } from '../wire/errors.ts';
 import { Durability } from '../wire/ops.ts';
 import { isScheduleLog } from '../wire/schedules/schedule-log.ts';
 import { BUDGET_SEGMENTS, isAtBudget, passedOffset } from './budget.ts';
@@ -293,6 +294,8 @@ export class LogUpkeep {
       if (log.state === LogState.FULL) return;
     }
     if (log.state === LogState.FAILED) return;
+    // This state has skipped damaged entries, which may be readable at the next startup.
+    if (this.replica.condition.stateReads === ErrorCode.LOG_STOPPED) return;
     await this.snapshots.write(state);
     this.#context.counters.snapshotsWritten++;
   }

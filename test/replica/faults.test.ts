@@ -491,4 +491,18 @@ test('acked records are there once, in order, after power cuts at random moments
   assert.ok(acked.size > 100, `${acked.size} acked`);
 });
 
+test('a log with an unknown end stores no snapshot, so it is complete once its head can be read again', async () => {
+  const { world, client } = await ready();
+  await client.produce('default', records('a', 'b'));
+  const [path] = world.disk.media.files().find(([name]) => name.endsWith('.seg'))!;
+  world.disk.makeUnreadable(path, 0);
+  const damaged = await world.crash({ keep: 'all' });
+  assert.is((await (await damaged.connect()).produce('default', records('refused'))).code, 'LOG_STOPPED');
+  await damaged.node.replicas.slots()[0]!.upkeep!.snapshot();
+  damaged.disk.makeReadable();
+  const next = await (await damaged.crash({ keep: 'all' })).connect();
+  assert.is((await next.produce('default', records('c'))).code, 'OK');
+  assert.equal(valuesOf((await next.fetch('default', { value: 0 })).value.batches), ['0:a', '1:b', '2:c']);
+});
+
 test.run();
