@@ -9,6 +9,7 @@
 import { DiskError, isShortage, replaceFile } from '../../index/disk.ts';
 import type { Disk, DiskFile } from '../../index/disk.ts';
 import { assert } from '../../wire/assert.ts';
+import { isBadBlock, isIoError } from '../unreadable.ts';
 import { mergeCopies, RECORD_SIZE, replicaKey, writeRecord } from './journal-format.ts';
 import type { RaftStateRecord } from './journal-format.ts';
 
@@ -224,9 +225,18 @@ export class RaftStateJournal {
       await this.#rewrite(records, incomplete);
       this.#incomplete = incomplete;
     } else {
-      await this.#append(records, size);
+      await this.#append(records, size).catch(async (error: unknown) => {
+        if (!(await this.#hitBadBlock(error, size))) throw error;
+        await this.#rewrite(records, incomplete);
+      });
     }
     for (const record of records) this.#entries.set(replicaKey(record.logUid, record.replicaId), record);
+  }
+
+  /** A bad block refuses a partial write, but new files avoid it. */
+  async #hitBadBlock(error: unknown, size: number): Promise<boolean> {
+    const file = this.#files.find(({ path }) => isIoError(error) && error.call === 'write' && error.path === path);
+    return file !== undefined && ((await isBadBlock(file, this.#usedSize)) || isBadBlock(file, this.#usedSize + size - 1));
   }
 
   async #append(records: readonly RaftStateRecord[], size: number): Promise<void> {
