@@ -49,6 +49,7 @@ export const AREAS = {
       'test/disk/lock-lease',
       'test/faults/damage',
       'test/faults/full-disk',
+      'test/faults/remedies',
       'test/segment/faults',
       'test/segment/flip',
     ],

@@ -1,13 +1,11 @@
 // The write journal in the real program: busy logs, kill -9, the offline commands, and the replay.
-import { readdirSync, readFileSync, truncateSync } from 'node:fs';
-import { basename, join } from 'node:path';
+import { readdirSync } from 'node:fs';
+import { join } from 'node:path';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
-import { decodeHead, segmentFirstIndex } from '../../src/segment/head.ts';
-import { NodeDisk } from '../../src/segment/disk/node-disk.ts';
-import { readWriteJournal } from '../../src/segment/write-journal/contents.ts';
 import { endAll, run, type Server, serve, skipUnless, until } from '../support/sidecar.ts';
 import { BusyLogs, hasReplayed, journalMetric, untilJournalCounts } from './busy-logs.mjs';
+import { dropUnsynced, pauseIfOnlyJournaled } from './journaled.ts';
 
 const suiteTest = suite('crash/write-journal');
 suiteTest.after.each(endAll);
@@ -34,29 +32,6 @@ function journalFiles(dataDir: string): string[] {
   return readdirSync(dataDir).filter((name) => name.startsWith('write-journal'));
 }
 
-/** The paths and marks of the segments that use the journal. */
-function joinedSegments(dataDir: string) {
-  const names = readdirSync(dataDir, { recursive: true, encoding: 'utf8' });
-  const segments = names.filter((name) => name.endsWith('.seg')).map((name) => join(dataDir, name));
-  return segments.flatMap((path) => {
-    const bytes = readFileSync(path);
-    const { mark } = decodeHead(bytes, bytes.length, segmentFirstIndex(basename(path)));
-    return mark === null || mark.tag.member === 0 ? [] : [{ path, mark }];
-  });
-}
-
-/** A log may have synced itself since its last copy, so not every moment qualifies. */
-async function pauseIfOnlyJournaled({ pid, dataDir }: Server): Promise<boolean> {
-  process.kill(pid, 'SIGSTOP');
-  await until(() => readFileSync(`/proc/${pid}/stat`, 'latin1').includes(') T '));
-  const contents = (await readWriteJournal(new NodeDisk(dataDir, 'mirror')))!;
-  const isBehind = ({ mark }) =>
-    [...contents.copiesOf(mark.tag.member)].some(({ position }) => position >= mark.end.position);
-  if (joinedSegments(dataDir).some(isBehind)) return true;
-  process.kill(pid, 'SIGCONT');
-  return false;
-}
-
 async function checkReportsThenKill(server: Server): Promise<void> {
   await untilJournalCounts(server.address, 'write_groups_total', 100);
   await until(async () => {
@@ -76,9 +51,7 @@ test('after kill -9, verify, dump and a restart find the records that only the j
   await logs.create(first.port);
   assert.equal(journalFiles(dataDir), []);
   await Promise.all([logs.writeUntilKilled(first.port), checkReportsThenKill(first)]);
-  const segments = joinedSegments(dataDir);
-  // A power cut could remove these bytes.
-  for (const { path, mark } of segments) truncateSync(path, mark.end.position);
+  const segments = dropUnsynced(dataDir);
 
   await sidelog('verify', '--data-dir', dataDir);
   const [head, ...lines] = await dump(join(dataDir, 'write-journal.a'));

@@ -5,6 +5,7 @@ import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { WRITE_JOURNAL_VERSION } from '../../src/node/active-version.ts';
 import { BusyLogs, hasReplayed, journalMetric, untilJournalCounts } from '../crash/busy-logs.mjs';
+import { cutPowerUnderLoad } from '../crash/journaled.ts';
 import { endAll, run, type Server, serve, skipUnless, until } from '../support/sidecar.ts';
 import { hasTerminal, onTerminal } from '../support/terminal.ts';
 import { current, testEachRelease } from './release.ts';
@@ -70,6 +71,28 @@ testEachRelease(
     assert.is(await logs.countLost(restarted.port), 0);
   },
   ({ activeVersion }) => activeVersion === WRITE_JOURNAL_VERSION - 1,
+);
+
+testEachRelease(
+  test,
+  'the write journal that it leaves after a power cut is replayed completely, and a rollback can replay the next',
+  async ({ program }) => {
+    if (!skipUnless(process.platform === 'linux', 'the write journal needs Linux')) return;
+    const logs = new BusyLogs(32);
+    let server = await serve({ program });
+    const { dataDir } = server;
+    await logs.create(server.port);
+    for (const next of [current.program, program]) {
+      await cutPowerUnderLoad(server, logs);
+      await current.command(['verify', '--data-dir', dataDir]);
+      server = await serve({ program: next, dataDir });
+      await until(() => hasReplayed(server.output.stderr));
+      assert.not(hasJournal(server));
+      await logs.adopt(server.port);
+      assert.is(await logs.countLost(server.port), 0);
+    }
+  },
+  ({ activeVersion }) => activeVersion >= WRITE_JOURNAL_VERSION,
 );
 
 test.run();
