@@ -196,6 +196,7 @@ export const AREAS = {
       'test/cluster/network',
       'test/cluster/recover',
       'test/cluster/scrub',
+      'test/cluster/recover-replicas',
     ],
     simulations: ['worlds', 'links-3', 'links-5', 'operator', 'partial', 'planted-bugs'],
     steps: ['chaos', 'chaos-operator'],

@@ -65,6 +65,7 @@ export class Catalog {
       case 'purge': return logs.purge(this, command);
       case 'filesGone': return logs.filesGone(this, command);
       case 'undelete': return logs.undelete(this, command, index, timeMs);
+      case 'recoverLog': return logs.recoverLog(this, command, index, timeMs);
       case 'configured': return logs.configured(this, command);
       case 'renew': return logs.renew(this, command, index);
       case 'setMembers': return logs.setMembers(this, command, index);

@@ -75,6 +75,11 @@ export interface Commands {
   filesGone: { readonly replicas: readonly { readonly uid: Id; readonly replicaId: number }[] };
   /** Restores the log `uid` as `newUid`, from a replica that holds its seal. */
   undelete: { readonly uid: Id; readonly newUid: Id; readonly name: string; readonly replicaId: number; readonly logsMax: number };
+  /**
+   * Ends a log that cannot elect a leader, and continues it as `newUid` from that replica. With `replicaId` 0 the log
+   * is only deleted. Needs active version 8.
+   */
+  recoverLog: { readonly uid: Id; readonly newUid: Id; readonly replicaId: number };
   /** A replica has lost what it promised. Its node asks for a new one in its place. */
   renew: { readonly uid: Id; readonly replicaId: number };
   /** A new wish, computed from the one of `generation`. */
@@ -150,6 +155,7 @@ const READERS: { readonly [K in CommandKind]: (f: Fields) => Commands[K] } = {
   undelete: (f) => ({
     uid: f.id('uid'), newUid: f.id('newUid'), name: f.text('name'), replicaId: f.count('replicaId'), logsMax: f.count('logsMax'),
   }),
+  recoverLog: (f) => ({ uid: f.id('uid'), newUid: f.id('newUid'), replicaId: f.count('replicaId') }),
   renew: (f) => ({ uid: f.id('uid'), replicaId: f.count('replicaId') }),
   setMembers: (f) => ({ uid: f.id('uid'), generation: f.count('generation'), members: f.list('members', readWish), force: f.flag('force') }),
   configured: (f) => ({ uid: f.id('uid'), index: f.count('index'), voters: f.counts('voters') }),

@@ -8,6 +8,7 @@ import { KAFKA_GROUPS_LOG } from '../wire/hidden-logs.ts';
 import type { Catalog } from './catalog.ts';
 import { memberOn } from './members.ts';
 import { pickServers, serversOf } from './placement.ts';
+import type { RecoveryPlan } from './recovery.ts';
 import type { JudgedLog, JudgedReplica, ReplicaStatus, StatusSight } from './status.ts';
 import type { CatalogLog } from './types.ts';
 import { hasMajority } from './wishes.ts';
@@ -24,13 +25,20 @@ interface Diagnosis extends Finding {
 
 export const NO_FINDING: Finding = { problem: '', remedy: '' };
 export const MAKE_ROOM = 'free some space there, or trim or delete logs';
+export const RECOVER_CLUSTER = 'stop all nodes, and run sidelog recover on the one with the most data';
 
 const DELETED_NOTE =
   'it was deleted without its leader: until it expires it can be restored, perhaps without its last records';
 
-export function diagnose(catalog: Catalog, sight: StatusSight, judged: JudgedLog): Diagnosis {
+export function diagnose(
+  catalog: Catalog,
+  sight: StatusSight,
+  judged: JudgedLog,
+  plan: RecoveryPlan | null,
+): Diagnosis {
   if (judged.log.phase === 'deleted') return { ...NO_FINDING, note: DELETED_NOTE, stopsWrites: true };
-  const outage = outageOf(catalog, sight, judged);
+  const needsRecovery = plan !== null && !lacksMajority(judged.replicas);
+  const outage = needsRecovery ? lossOf(catalog, judged) : outageOf(catalog, sight, judged);
   const finding = outage ?? weaknessOf(catalog, sight, judged) ?? NO_FINDING;
   return { ...finding, note: lastingDamage(judged.replicas), stopsWrites: outage !== null };
 }
@@ -79,6 +87,22 @@ function outageOf(catalog: Catalog, sight: StatusSight, judged: JudgedLog): Find
   return null;
 }
 
+/** Explains why the replicas on the living nodes cannot elect a leader. */
+function lossOf(catalog: Catalog, { log, replicas }: JudgedLog): Finding {
+  const voters = replicas.filter(({ votes }) => votes);
+  const down = voters.filter(({ isAlive }) => !isAlive);
+  const missingCount = log.configured.voters.length - voters.length;
+  const causes = voters.flatMap((voter) => (voter.found === undefined ? [] : faultOf(voter).problem));
+  if (missingCount > 0) causes.push(`the files of ${missingCount} of its voters are gone`);
+  if (down.length > 0) causes.push(`${names(down)} down`);
+  const name = log.name.startsWith('$') ? `'${log.name}'` : log.name;
+  const command = log === catalog.own ? RECOVER_CLUSTER : `sidelog cluster recover ${name}`;
+  const isRepairable = voters.some((voter) => voter.fault === 'damaged' && !hasLastingDamage(voter));
+  const repair = isRepairable ? 'wait for the replicas to repair each other; if this stays: ' : '';
+  const first = down.length > 0 ? `bring ${names(down)} back; if that is impossible: ` : repair;
+  return { problem: `no leader can be elected: ${causes.join('; ')}`, remedy: first + command };
+}
+
 function wayBack(catalog: Catalog, sight: StatusSight, log: CatalogLog, down: JudgedReplica[]): string {
   const isCatalogUp = log !== catalog.own && hasMajority(sight.health, catalog.own);
   // No command can name the coordinator's log. It is replaced once its nodes are removed (plan.ts).
@@ -94,8 +118,11 @@ function wayBack(catalog: Catalog, sight: StatusSight, log: CatalogLog, down: Ju
  * Explains why a writable log tolerates fewer node failures than it should. Returns null if it is healthy.
  */
 function weaknessOf(catalog: Catalog, sight: StatusSight, judged: JudgedLog): Finding | null {
-  const { log, replicas, copies, copiesWished } = judged;
+  const { log, replicas, copiesWished } = judged;
   const voters = replicas.filter(({ votes }) => votes);
+  // Damage that cannot be repaired is a note, although such a replica is not counted as whole.
+  const lasting = voters.filter((voter) => hasLastingDamage(voter) && voter.isCurrent && !voter.disk);
+  const copies = judged.copies + lasting.length;
   const joins = 'start another server: it gets a replica as soon as it joins';
   if (voters.length > 1 && copiesWished === 1) {
     const remedy = 'the one that stays is read and repaired first';
@@ -115,8 +142,9 @@ function weaknessOf(catalog: Catalog, sight: StatusSight, judged: JudgedLog): Fi
     const problem = `${down.node} has been down for ${span(sight.silentMs(down.nodeId))}`;
     return { problem, remedy: replacement(catalog, sight, judged, down) };
   }
-  const faulty = needed.find(({ fault }) => fault !== '');
-  if (faulty !== undefined) return faultOf(faulty);
+  const faulty = needed.find((one) => (hasLastingDamage(one) ? one.disk !== undefined : one.fault !== ''));
+  if (faulty !== undefined)
+    return faultOf(hasLastingDamage(faulty) ? { ...faulty, fault: 'disk full' } : faulty);
   const lag = lagOf(needed);
   if (lag !== null) return lag;
   const servers = serversOf(catalog).length;
@@ -163,8 +191,8 @@ function lagOf(replicas: readonly JudgedReplica[]): Finding | null {
 }
 
 /** Whether the replica has damage that every voter shares, so that it cannot be repaired. */
-export function hasLastingDamage({ found, fault }: JudgedReplica): boolean {
-  return found?.kind === 'damaged' && fault !== 'damaged';
+export function hasLastingDamage({ isBeyondRepair }: JudgedReplica): boolean {
+  return isBeyondRepair === true;
 }
 
 function lastingDamage(replicas: readonly JudgedReplica[]): string {

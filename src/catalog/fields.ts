@@ -129,7 +129,7 @@ function readFormer(f: Fields): FormerMember {
 function readDeletion(f: Fields): Deletion {
   return {
     deletedMs: f.count('deletedMs'), keepMs: f.count('keepMs'), figures: f.oneOrNull('figures', readFigures),
-    sealedBy: f.counts('sealedBy'), restoredAs: f.idOrNull('restoredAs'),
+    sealedBy: f.counts('sealedBy'), restoredAs: f.idOrNull('restoredAs'), ...(f.has('isRecovered') && { isRecovered: true }),
   };
 }
 

@@ -217,9 +217,28 @@ export function undelete(catalog: Catalog, command: Commands['undelete'], index:
   return done(catalog.putLog(newLog({ uid: newUid, name, settings: deleted.settings, members, source: { uid, replicaId } }, 'founding', index, timeMs)));
 }
 
+/** One entry ends the old log and begins the new one, so no client can create another log under the name in between. */
+export function recoverLog(catalog: Catalog, { uid, newUid, replicaId }: Commands['recoverLog'], index: number, timeMs: number): Outcome {
+  // A retry, after the response was lost.
+  if (catalog.logs.has(newUid)) return done(catalog.logs.get(newUid));
+  const log = inUse(catalog, uid);
+  if (log === null) return notFound();
+  const source = holdersOf(log).find((holder) => holder.replicaId === replicaId);
+  if (replicaId !== 0 && (source === undefined || catalog.nodes.get(source.nodeId)?.standing === 'removed')) {
+    return refuse(ErrorCode.INVALID_ARGUMENT, { field: 'log', message: 'its replicas have changed: run the command again' });
+  }
+  const restoredAs = source === undefined ? null : newUid;
+  const deletion = { deletedMs: timeMs, keepMs: KEEP_MS_UNKNOWN, figures: null, sealedBy: [], restoredAs, isRecovered: true } as const;
+  putEnded(catalog, { ...log, phase: source === undefined ? 'gone' : 'deleted', deletion });
+  if (source === undefined) return done();
+  const { name, settings, createdMs } = log;
+  const members = firstMembers([{ nodeId: source.nodeId, votes: true, replicaId: 0 }]);
+  return done(catalog.putLog(newLog({ uid: newUid, name, settings, createdMs, members, source: { uid, replicaId } }, 'founding', index, timeMs)));
+}
+
 /** True when that replica holds all that was acked; of a log deleted by force nobody knows, so any may be chosen. */
 export function canRestore(log: CatalogLog | undefined, replicaId: number): boolean {
-  if (log?.phase !== 'deleted') return false;
+  if (log?.phase !== 'deleted' || log.deletion!.isRecovered) return false;
   const { sealedBy } = log.deletion!;
   return log.members.some((member) => member.replicaId === replicaId) && (sealedBy.length === 0 || sealedBy.includes(replicaId));
 }

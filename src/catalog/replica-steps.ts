@@ -29,6 +29,8 @@ export type ReplicaStep =
   | { readonly kind: 'leave'; readonly log: CatalogLog; readonly replicaId: number; readonly generation: number }
   /** The log is deleted: move it to the trash. */
   | { readonly kind: 'bury'; readonly log: CatalogLog; readonly replicaId: number }
+  /** The log was recovered: move it to `set-aside/`, or to the trash if the new log is restored from it. */
+  | { readonly kind: 'setAside'; readonly log: CatalogLog; readonly replicaId: number; readonly isSource: boolean }
   /** Nobody can get the log back: remove the files, also from the trash. */
   | { readonly kind: 'remove'; readonly log: CatalogLog; readonly replicaId: number }
   /** Propose this. */
@@ -70,7 +72,9 @@ export function replicaSteps(
       if (!hasFiles(log, local, replicaId) && !isSource(catalog, log, replicaId)) gone.push({ uid: log.uid, replicaId });
     }
     if (log.uid === catalog.logUid) continue;
-    const step = isOver ? endStep(log, local) : (leaveStep(log, local, former) ?? (mine === null ? null : memberStep(log, mine, local)));
+    // The source of a restore must reach the trash first.
+    if (log.phase === 'founding' && catalog.logs.has(log.source?.uid ?? '') && (find(log.source!.uid)?.state ?? 'trash') !== 'trash') continue;
+    const step = isOver ? endStep(catalog, log, local) : (leaveStep(log, local, former) ?? (mine === null ? null : memberStep(log, mine, local)));
     if (step !== null) steps.push(step);
   }
   if (gone.length > 0) steps.push({ kind: 'tell', command: { kind: 'filesGone', replicas: gone.slice(0, TOLD_MAX) } });
@@ -97,8 +101,12 @@ function isSource(catalog: Catalog, { deletion }: CatalogLog, replicaId: number)
   return restored?.phase === 'founding' && restored.source!.replicaId === replicaId;
 }
 
-function endStep(log: CatalogLog, local: LocalReplica | null): ReplicaStep | null {
+function endStep(catalog: Catalog, log: CatalogLog, local: LocalReplica | null): ReplicaStep | null {
   if (local === null) return null;
+  if (log.deletion?.isRecovered) {
+    const step = { kind: 'setAside', log, replicaId: local.replicaId, isSource: isSource(catalog, log, local.replicaId) } as const;
+    return step.isSource && local.state === 'trash' ? null : step;
+  }
   if (log.phase === 'gone') return { kind: 'remove', log, replicaId: local.replicaId };
   return local.state === 'trash' ? null : { kind: 'bury', log, replicaId: local.replicaId };
 }

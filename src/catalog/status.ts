@@ -8,6 +8,8 @@ import { diagnose } from './diagnosis.ts';
 import { holdersOf } from './members.ts';
 import { replicationShown } from './placement.ts';
 import type { Health } from './placement.ts';
+import { describeRecovery, planRecovery } from './recovery.ts';
+import type { ReplicaEnd } from './recovery.ts';
 import type { CatalogLog, Id } from './types.ts';
 import { isAlive } from './wishes.ts';
 
@@ -32,6 +34,8 @@ export interface ReplicaFault {
   /** A damaged replica still takes entries; a stopped one does not. */
   readonly kind: 'damaged' | 'stopped';
   readonly detail: string;
+  /** It is stopped because files or entries are missing or unreadable, and not because a write has failed. */
+  readonly isLost?: boolean;
   /** First and last index of each damaged stretch. */
   readonly ranges: readonly (readonly [number, number])[];
 }
@@ -49,6 +53,8 @@ export interface StatusSight {
   readonly reports: ReadonlyMap<Id, LogReport>;
   /** By the uid of the log. */
   readonly faults?: ReadonlyMap<Id, readonly ReplicaFault[]>;
+  /** By the uid of the log. */
+  readonly ends?: ReadonlyMap<Id, readonly ReplicaEnd[]>;
   /** By node. */
   readonly fullDisks?: ReadonlyMap<Id, FullDisk>;
   /** For how long a node has been silent, and after which silence it is replaced (`Planner`). */
@@ -69,6 +75,8 @@ export interface ReplicaStatus {
   readonly isCurrent: boolean;
   /** Why it is not whole even when it is current; '' = nothing is known. */
   readonly fault: '' | 'damaged' | 'stopped' | 'disk full';
+  /** Every voter shares its damage, so waiting does not help. */
+  readonly isBeyondRepair?: true;
 }
 
 export interface LogStatus {
@@ -89,6 +97,8 @@ export interface LogStatus {
   readonly remedy: string;
   /** What is worth knowing, and no reason to wait. */
   readonly note: string;
+  /** What `sidelog cluster recover` would do about lost or damaged replicas. Absent if the log needs no such recovery. */
+  readonly recovery?: string;
 }
 
 /** A replica with the facts from which its status follows. */
@@ -96,6 +106,7 @@ export interface JudgedReplica extends ReplicaStatus {
   readonly nodeId: Id;
   readonly found: ReplicaFault | undefined;
   readonly disk: FullDisk | undefined;
+  readonly end: ReplicaEnd | undefined;
 }
 
 /** A log before its state is put into words. */
@@ -118,17 +129,18 @@ export function statusOf(catalog: Catalog, sight: StatusSight): LogStatus[] {
 }
 
 function isListed({ phase, deletion }: CatalogLog): boolean {
-  return phase === 'deleted' ? deletion?.sealedBy.length === 0 : phase !== 'gone';
+  return phase === 'deleted' ? deletion?.sealedBy.length === 0 && !deletion.isRecovered : phase !== 'gone';
 }
 
 function logStatus(catalog: Catalog, sight: StatusSight, log: CatalogLog): LogStatus {
   const judged = judgeLog(catalog, sight, log);
   const { report, replicas, copies, copiesWished } = judged;
-  const { problem, remedy, note, stopsWrites } = diagnose(catalog, sight, judged);
+  const plan = planRecovery(judged);
+  const { problem, remedy, note, stopsWrites } = diagnose(catalog, sight, judged, plan);
   return {
     name: log.name,
     leader: report === undefined ? '' : nameOf(catalog, report.leader),
-    replicas: replicas.map(({ nodeId: _nodeId, found: _found, disk: _disk, ...shown }) => shown),
+    replicas: replicas.map(({ nodeId: _nodeId, found: _found, disk: _disk, end: _end, ...shown }) => shown),
     copies,
     copiesWished,
     isServed: log.phase === 'live' && !stopsWrites,
@@ -136,6 +148,7 @@ function logStatus(catalog: Catalog, sight: StatusSight, log: CatalogLog): LogSt
     problem,
     remedy,
     note,
+    ...(plan !== null && log !== catalog.own && { recovery: describeRecovery(plan) }),
   };
 }
 
@@ -151,7 +164,7 @@ export function judgeLog(catalog: Catalog, sight: StatusSight, log: CatalogLog):
     const isHeard = behind !== null && isAlive(sight.health, nodeId);
     const found = faults.find((fault) => fault.replicaId === replicaId);
     const disk = sight.fullDisks?.get(nodeId);
-    const isMendable = found !== undefined && (found.kind === 'stopped' || canRepair(found, voters, faults));
+    const isBeyondRepair = found?.kind === 'damaged' && !canRepair(found, voters, faults);
     return {
       node: nameOf(catalog, nodeId),
       votes: voters.includes(replicaId),
@@ -159,10 +172,12 @@ export function judgeLog(catalog: Catalog, sight: StatusSight, log: CatalogLog):
       behind,
       isRemoved: catalog.nodes.get(nodeId)?.standing === 'removed',
       isCurrent: isHeard && !(report?.lagging?.includes(replicaId) ?? behind > BEHIND_MAX),
-      fault: isMendable ? found.kind : disk === undefined ? '' : 'disk full',
+      fault: found?.kind ?? (disk === undefined ? '' : 'disk full'),
+      ...(isBeyondRepair && { isBeyondRepair }),
       nodeId,
       found,
       disk,
+      end: sight.ends?.get(log.uid)?.find((end) => end.replicaId === replicaId),
     };
   });
   const votersWished = log.members.filter(({ votes }) => votes).length;
@@ -184,8 +199,8 @@ export function isWhole({ votes, isCurrent, fault }: ReplicaStatus): boolean {
 }
 
 /** It has all records that can be had, even if its disk has no room for more. */
-export function hasRecords({ isCurrent, fault }: ReplicaStatus): boolean {
-  return isCurrent && (fault === '' || fault === 'disk full');
+export function hasRecords({ isCurrent, fault, isBeyondRepair }: ReplicaStatus): boolean {
+  return isCurrent && (fault === '' || fault === 'disk full' || isBeyondRepair === true);
 }
 
 function nameOf(catalog: Catalog, nodeId: Id): string {

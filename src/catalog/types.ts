@@ -73,6 +73,8 @@ export interface Deletion {
   readonly sealedBy: readonly number[];
   /** The log that is being restored, or was restored, from this one. */
   readonly restoredAs: Id | null;
+  /** `recoverLog` has ended it. Its replicas are set aside, and never removed. */
+  readonly isRecovered?: true;
 }
 
 /** What the leader of a log said of its committed configuration. The truth may be one change ahead. */

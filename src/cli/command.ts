@@ -53,6 +53,8 @@ export interface Command {
   readonly options: OptionSpecs;
   /** Least and most operands; none by default. */
   readonly arity?: readonly [number, number];
+  /** LOG may be one of the server's own logs, whose names begin with `$`. */
+  readonly acceptsHiddenLog?: boolean;
   /** It can raise the active version of a single node (version-notice.ts). */
   readonly mayRaiseVersion?: boolean;
   run(input: CommandInput): Promise<ExitCode>;

@@ -83,7 +83,8 @@ async function dispatch(args: readonly string[]): Promise<ExitCode> {
   const input = parseCommand(command, rest);
   // The title takes the place of the arguments, which every user of the host can read.
   if (input.values['token'] !== undefined) process.title = `sidelog ${command.name}`;
-  checkNames(command.operands ?? '', input.operands);
+  const isHidden = command.acceptsHiddenLog === true && input.operands[0]?.startsWith('$');
+  if (!isHidden) checkNames(command.operands ?? '', input.operands);
   try {
     if (command.mayRaiseVersion !== true) return await command.run(input);
     const { withVersionNotice } = await import('./version-notice.ts');

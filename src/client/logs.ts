@@ -5,7 +5,7 @@ import { NONE, U16_MAX } from '../wire/limits.ts';
 import {
   alterLogRequest, createLogRequest, createLogResponse, deleteLogRequest, describeLogRequest, describeLogResponse, emptyResponse,
   getPositionRequest, getPositionResponse, listLogsRequest, listLogsResponse, listPositionsRequest, listPositionsResponse,
-  putPositionRequest, putPositionResponse, transferLeaderRequest, transferLeaderResponse, trimRequest, trimResponse,
+  putPositionRequest, putPositionResponse, recoverLogRequest, recoverLogResponse, transferLeaderRequest, transferLeaderResponse, trimRequest, trimResponse,
 } from '../wire/messages.ts';
 import type { CreateLogRequest, LogInfo } from '../wire/messages.ts';
 import { Op, Role } from '../wire/ops.ts';
@@ -208,6 +208,18 @@ export class LogAdmin {
   async abandon(log: string): Promise<void> {
     await exchange(this.#context, { op: Op.ABANDON_LOG, request: deleteLogRequest, answer: emptyResponse, retry: 'certain' }, { log: checkName('log', log) });
     this.#context.pins.forget(log);
+  }
+
+  /**
+   * Continues a log whose replicas are too damaged to elect a leader, under a new `logUid`, which is empty if no replica
+   * was readable. Acknowledged records may be lost, as `effect` explains. Needs `admin`. The op is sidelog's own.
+   */
+  async recover(log: string): Promise<{ logUid: string; effect: string }> {
+    text(U16_MAX)('log', log);
+    const how = { op: Op.RECOVER_LOG, request: recoverLogRequest, answer: recoverLogResponse, retry: 'certain' as const };
+    const { logUid, effect } = await exchange(this.#context, how, { log });
+    this.#context.pins.forget(log);
+    return { logUid, effect };
   }
 
   /**

@@ -173,10 +173,10 @@ function missingSegments(directory: string, report: VerifyReport, { state }: Sta
 /**
  * Makes a log take records again when damage hides its end or its state. Returns what was given up, one line each; no
  * line when there was no such damage. A damaged replica of a log with others would vote as if it had never had what it
- * gives up; so it counts no more instead, and its node gets a new one from the others. Rejects with DiskError or
- * DamageError.
+ * gives up; so it counts no more instead, and its node gets a new one from the others. With `becomesOnlyVoter` it
+ * continues instead, because it gets a new log_uid. Rejects with DiskError or DamageError.
  */
-export async function acceptLossOf(found: FoundLog, disk: Disk, yieldTurn: () => Promise<void>): Promise<string[]> {
+export async function acceptLossOf(found: FoundLog, disk: Disk, yieldTurn: () => Promise<void>, becomesOnlyVoter = false): Promise<string[]> {
   const files = new LogFiles(disk);
   if (found.isCorrupt === true && (await files.correctDescriptor(found.folder))) {
     const corrected = `${found.folder}/log.json: one flipped bit was corrected; no record was lost`;
@@ -189,7 +189,7 @@ export async function acceptLossOf(found: FoundLog, disk: Disk, yieldTurn: () =>
   const { name } = found.descriptor;
   for (const file of await mendHeads(disk, directory, uid)) given.push(`${file}: its damaged head was written anew; no record was lost by it`);
   let rebuild = await stateAt(disk, directory, uid, name, yieldTurn);
-  if (!isOnlyVoter(found.descriptor, rebuild.state)) return [...given, ...(await giveUpReplica(found, disk, yieldTurn))];
+  if (!becomesOnlyVoter && !isOnlyVoter(found.descriptor, rebuild.state)) return [...given, ...(await giveUpReplica(found, disk, yieldTurn))];
   const endLost = await acceptLoss(disk, directory, uid, yieldTurn);
   if (endLost !== null) given.push(describeDamage(endLost));
   rebuild = await stateAt(disk, directory, uid, name, yieldTurn);

@@ -8,13 +8,17 @@ import { Catalog } from '../catalog/catalog.ts';
 import { NO_RECORD } from '../catalog/founding.ts';
 import { KEEP_MS_UNKNOWN } from '../catalog/log-rules.ts';
 import { ACTIVE_VERSION_MAX, CLUSTER_LOG } from '../catalog/types.ts';
+import { DiskError } from '../index/disk.ts';
 import type { Disk } from '../index/disk.ts';
 import type { LogDescriptor } from '../replica/settings.ts';
+import { DamageError } from '../segment/damage.ts';
 import { ownUid } from './cluster/belonging.ts';
 import { LogFiles, LOGS, TRASH } from './logs/files.ts';
+import type { FoundLog } from './logs/files.ts';
+import { RestoreError } from './logs/restore.ts';
 import { IdentityError, keepIdentity, readIdentity, versionField, versionOf } from './identity.ts';
 import type { NodeIdentity } from './identity.ts';
-import { stateAt } from './offline.ts';
+import { acceptLossOf, stateAt } from './offline.ts';
 import { FIRST_REPLICA } from './logs/replicas.ts';
 import { keepStanding } from './standing-note.ts';
 import { forgetLogs } from './logs/trash.ts';
@@ -69,7 +73,7 @@ export async function planRecovery({ disk, newId, nowMs, yieldTurn }: RecoverOpt
         // The next start leaves an unreadable one out, and says why. Others may be ready since a first attempt.
         if (typeof descriptor === 'string' || folder !== `${LOGS}/${uid}`) continue;
         if (isOver(uid)) await files.writeDescriptor(folder, { ...descriptor, deletedMs: nowMs });
-        else await takeOver(files, uid, descriptor, newId);
+        else await acceptLoss({ uid, folder, descriptor }, disk, yieldTurn).then(() => takeOver(files, uid, descriptor, newId));
       }
       for (const one of earlier) await files.writeDescriptor(`${TRASH}/${one.uid}`, { ...one, deletedMs: nowMs, trashKeepMs: KEEP_MS_UNKNOWN });
       await forgetLogs(disk, [catalogUid]);
@@ -98,6 +102,16 @@ export async function becomeRestored(
   const { founding, ...ids } = foundedAlone(newId);
   const origin = { ...ids, ...(ofCluster ? { founding } : {}), ...versionField(activeVersion) };
   await keepIdentity(disk, { ...origin, startCount: 0, fresh: false, starts: [] });
+}
+
+/**
+ * Ends a log whose end is unknown after its last valid entry, before it gets a new log_uid. A log that cannot be opened
+ * stays as it is, and the next startup reports it.
+ */
+export async function acceptLoss(found: FoundLog, disk: Disk, yieldTurn: () => Promise<void>): Promise<void> {
+  await acceptLossOf(found, disk, yieldTurn, true).catch((error: unknown) => {
+    if (!(error instanceof DamageError || error instanceof RestoreError || error instanceof DiskError)) throw error;
+  });
 }
 
 /** Makes the folder of `uid` the only replica of a log with a new log_uid; the next start finishes that. Rejects with DiskError. */

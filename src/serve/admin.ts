@@ -1,6 +1,7 @@
 // Requests about logs as a whole (CREATE_LOG, ALTER_LOG, DELETE_LOG, DESCRIBE_LOG, LIST_LOGS) and about nodes. The work
 // itself is done by the directory (node/directory.ts).
 import { DiskError, isShortage } from '../index/disk.ts';
+import { DAMAGE_VERSION } from '../node/active-version.ts';
 import type { DeletedLog, LogFacts, Place } from '../node/directory.ts';
 import { RoomFor } from '../replica/context.ts';
 import { notWhileCompacted } from '../replica/modules/compaction/compaction.ts';
@@ -12,8 +13,8 @@ import type { Reader, Writer } from '../wire/bytes.ts';
 import { ErrorCode, ProtocolError } from '../wire/errors.ts';
 import {
   alterLogRequest, createLogRequest, createLogResponse, deleteLogRequest, describeClusterRequest, describeClusterResponse,
-  describeLogRequest, describeLogResponse, listLogsRequest, listLogsResponse, logInfo, removeNodeRequest, transferLeaderRequest,
-  transferLeaderResponse, upgradeClusterRequest,
+  describeLogRequest, describeLogResponse, listLogsRequest, listLogsResponse, logInfo, recoverLogRequest, recoverLogResponse,
+  removeNodeRequest, transferLeaderRequest, transferLeaderResponse, upgradeClusterRequest,
 } from '../wire/messages.ts';
 import type { LogInfo } from '../wire/messages.ts';
 import { COMPACTION_VERSION } from '../wire/operations/compaction.ts';
@@ -32,7 +33,7 @@ import { lacksVersion } from './version.ts';
 export const ADMIN: Handlers = {
   [Op.DESCRIBE_CLUSTER]: describeCluster, [Op.CREATE_LOG]: createLog, [Op.ALTER_LOG]: alterLog, [Op.DELETE_LOG]: deleteLog,
   [Op.DESCRIBE_LOG]: describeLog, [Op.LIST_LOGS]: listLogs, [Op.TRANSFER_LEADER]: transferLeader, [Op.REMOVE_NODE]: removeNode,
-  [Op.UPGRADE_CLUSTER]: upgradeCluster, [Op.ABANDON_LOG]: abandonLog,
+  [Op.UPGRADE_CLUSTER]: upgradeCluster, [Op.ABANDON_LOG]: abandonLog, [Op.RECOVER_LOG]: recoverLog,
 };
 
 /** What this node reports about its cluster. */
@@ -267,6 +268,22 @@ function abandonLog(service: NodeService, client: Client, id: number, payload: R
     return client.fail(id, Op.ABANDON_LOG, ErrorCode.INVALID_ARGUMENT, { field: 'log', message: 'a living node has a copy of it' });
   }
   work(service, client, Op.ABANDON_LOG, id, () => directory.delete(place, true));
+}
+
+function recoverLog(service: NodeService, client: Client, id: number, payload: Reader): void {
+  const { log } = recoverLogRequest.read(payload);
+  // A hidden log belongs to the cluster.
+  if (!service.allow(client, Op.RECOVER_LOG, id, log.startsWith('$') ? '' : log, 'admin')) return;
+  const { cluster, activeVersion } = service.parts.directory;
+  if (cluster === null) {
+    const message = 'a single node has no other replica to recover from: see "sidelog verify --accept-loss"';
+    return client.fail(id, Op.RECOVER_LOG, ErrorCode.INVALID_ARGUMENT, { field: 'log', message });
+  }
+  work(service, client, Op.RECOVER_LOG, id, async () => {
+    await activeVersion.require({ version: DAMAGE_VERSION, what: 'the recovery of lost replicas', mayRaise: false });
+    const recovered = await cluster.recover(log);
+    return (w) => recoverLogResponse.write(w, recovered);
+  });
 }
 
 function removeNode(service: NodeService, client: Client, id: number, payload: Reader): void {

@@ -189,6 +189,11 @@ export const transferLeaderResponse = answer({ leader: str, term: u64 });
 
 export const removeNodeRequest = layout({ node: str, flags: flags(REMOVE_NODE_FORCE) });
 
+/** The name may be that of a hidden log. */
+export const recoverLogRequest = layout({ log: str });
+/** `logUid` is in hex, and empty if the log was deleted. */
+export const recoverLogResponse = answer({ logUid: str, effect: str });
+
 export const upgradeClusterRequest = layout({ version: u16 });
 
 // Writes (docs/protocol.md §9). The server reads PRODUCE through produce-view.ts, without allocation; a test compares the two.

@@ -147,6 +147,8 @@ const OPS = {
   /** Private: `sidelog upgrade finalize`. */
   UPGRADE_CLUSTER: { code: 0x74, kind: REQUEST, feature: 0, route: 'here', effect: 'change' },
   ABANDON_LOG: { code: 0x75, kind: REQUEST, feature: 0, route: 'here', effect: 'change' },
+  /** Private: `sidelog cluster recover`. */
+  RECOVER_LOG: { code: 0x5e, kind: REQUEST, feature: 0, route: 'here', effect: 'change' },
   /** Private: a node asks a log's leader about its forwards (features/forwards/messages.ts). */
   DESCRIBE_FORWARDS: { code: 0x76, kind: UNKNOWN, feature: 0, route: 'leader-state', effect: 'none' },
   CHANGE_FORWARD: { code: 0x77, kind: UNKNOWN, feature: 0, route: 'leader', effect: 'change' },

@@ -155,7 +155,7 @@ test('damage in the only replica is a note, and keeps no new server unready', as
   };
   Object.defineProperty(log, 'damage', { value: [found] });
   const { copies, problem, note } = await logAt(story, first, 'single');
-  assert.equal([copies, problem], [1, '']);
+  assert.equal([copies, problem], [0, '']);
   assert.match(note, /no replica can repair: offsets 0 to 0/);
   fresh.start();
   await story.until(() => isReady(fresh), 20);

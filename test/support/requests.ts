@@ -13,7 +13,7 @@ import * as jobs from '../../src/wire/groups/jobs.ts';
 import { BATCH_HEADER_SIZE, NONE } from '../../src/wire/limits.ts';
 import {
   alterLogRequest, createLogRequest, deleteLogRequest, describeClusterRequest, describeLogRequest, fenceRequest, fetchRequest, findOffsetRequest,
-  getPositionRequest, initProducerRequest, listPositionsRequest, produceRequest, putPositionRequest, removeNodeRequest,
+  getPositionRequest, initProducerRequest, listPositionsRequest, produceRequest, putPositionRequest, recoverLogRequest, removeNodeRequest,
   subscribeRequest, transferLeaderRequest, trimRequest, upgradeClusterRequest,
 } from '../../src/wire/messages.ts';
 import * as keys from '../../src/wire/keys.ts';
@@ -125,6 +125,7 @@ export const REQUESTS: Readonly<Partial<Record<keyof typeof Op, Case>>> = {
   LIST_CRONS: ask('any', cron.listCronsRequest, { flags: 0, name: '', after: '' }),
   DELETE_CRON: ask('admin', cron.namedCronRequest, { name: 'c' }),
   DELETE_GROUP: ask('admin', groups.deleteGroupRequest, { group }),
+  RECOVER_LOG: ask('admin', recoverLogRequest, {}),
   ABANDON_LOG: ask('admin', deleteLogRequest, {}),
   DELETE_LOG: ask('admin', deleteLogRequest, {}),
 };

@@ -1,5 +1,7 @@
 // `sidelog cluster …`, `members` and `keyring …`: the few things that a cluster does not do by itself.
 import { names } from '../../catalog/diagnosis.ts';
+import type { LogStatus } from '../../catalog/status.ts';
+import { CLUSTER_LOG } from '../../catalog/types.ts';
 import type { MemberView } from '../../wiring/gossiping.ts';
 import { KEYRING_PATH } from '../../http/handler.ts';
 import type { RingReport } from '../../membership/gossip.ts';
@@ -7,7 +9,7 @@ import { clusterRemoveCommand } from './remove.ts';
 import { clusterStatusCommand } from './status.ts';
 import { fetchCluster } from './page.ts';
 import { CliError, Exit } from '../command.ts';
-import type { Command, ExitCode } from '../command.ts';
+import type { Command, ExitCode, OptionValues } from '../command.ts';
 import { CONNECTION_OPTIONS, connectOptions, withClient } from '../connection.ts';
 import { abandonCommand } from '../offline/abandon.ts';
 import { counted, JSON_OPTION, printResult } from '../output/output.ts';
@@ -16,6 +18,7 @@ import { printJson, writeStdout } from '../output/stdout.ts';
 import { formatTable } from '../output/terminal.ts';
 
 const WATCH_MS = 1_000;
+const NO_MAJORITY = 'the cluster itself has no majority: bring a node back, or see sidelog recover';
 
 const transferCommand: Command = {
   name: 'cluster transfer', operands: 'LOG [NODE]', arity: [1, 2],
@@ -71,25 +74,32 @@ A prefix of an id is enough. Exits 1 if a node does not have the change yet.`,
 };
 
 const recoverCommand: Command = {
-  name: 'cluster recover', operands: 'LOG', arity: [1, 1],
+  name: 'cluster recover', operands: 'LOG', arity: [1, 1], acceptsHiddenLog: true,
   summary: 'recover a log that has permanently lost most of its replicas',
   options: {
-    'accept-loss': { type: 'boolean', help: 'perform the recovery; without this flag the command only lists the missing nodes' },
+    'accept-loss': { type: 'boolean', help: 'perform the recovery; without this flag the command only shows what it would do' },
     ...JSON_OPTION,
     ...CONNECTION_OPTIONS,
   },
-  details: `Removes the log's unreachable nodes from the cluster, and continues from a remaining replica
-under a new log_uid. Acknowledged records that only those nodes had are lost. A log without
-an in-sync replica is deleted. If the cluster itself has no majority, see sidelog recover.`,
+  details: `Continues the log from a remaining replica, under a new log_uid. Acknowledged records that this
+replica lacks are lost. If most of the log's nodes are unreachable, they are removed from the cluster.
+If replicas are lost or damaged on living nodes, no node is removed: the log continues from the replica
+with the newest records, and the others are kept in set-aside/ of their data directories.
+A log without a readable replica is deleted. If the cluster itself has no majority, see sidelog recover.`,
   async run({ values, operands: [name] }) {
     const { logs, catalogLeader, doubt } = await fetchCluster(connectOptions(values));
     if (doubt) throw new CliError(`ask another node: ${doubt}`);
-    const voters = logs.find((log) => log.name === name && !log.isDeleted)?.replicas.filter(({ votes }) => votes) ?? [];
+    const log = logs.find((one) => one.name === name && !one.isDeleted);
+    if (log?.recovery !== undefined || (name!.startsWith('$') && log?.isServed === false)) {
+      if (catalogLeader === '' && name !== CLUSTER_LOG) throw new CliError(NO_MAJORITY);
+      return replaceReplicas(log, values);
+    }
+    const voters = log?.replicas.filter(({ votes }) => votes) ?? [];
     const silent = voters.filter(({ isAlive }) => !isAlive);
     // The name of one that is out already may be that of a new, healthy node.
     const removed = silent.filter(({ isRemoved }) => !isRemoved).map(({ node }) => node);
-    if (silent.length * 2 < Math.max(1, voters.length)) throw new CliError(voters.length === 0 ? `there is no log "${name}"` : `log "${name}" has a majority of its copies, so nothing has to be given up`);
-    if (catalogLeader === '') throw new CliError('the cluster itself has no majority: bring a node back, or see sidelog recover');
+    if (silent.length * 2 < Math.max(1, voters.length)) throw new CliError(voters.length === 0 ? `there is no log "${name}"` : `log "${name}" has a majority of its copies, so nothing has to be given up${log!.problem && `; ${log!.problem}: ${log!.remedy}`}`);
+    if (catalogLeader === '') throw new CliError(NO_MAJORITY);
     const isLost = silent.length === voters.length;
     const effect = isLost ? `no copy of log "${name}" is left, so it is deleted; "sidelog log list --deleted" then shows what can be restored` : `they are taken out of the cluster, and what only they have of log "${name}" is lost`;
     if (values['accept-loss'] !== true) throw new CliError(`nothing was changed. If ${names(silent)} will never come back, add --accept-loss: ${effect}`);
@@ -110,6 +120,18 @@ an in-sync replica is deleted. If the cluster itself has no majority, see sidelo
     return Exit.ok;
   },
 };
+
+/** Recovers a log whose replicas are lost or damaged on living nodes. */
+async function replaceReplicas({ name, problem, remedy, recovery }: LogStatus, values: OptionValues): Promise<ExitCode> {
+  if (values['accept-loss'] !== true || recovery === undefined) {
+    const outcome = recovery === undefined ? '' : ` --accept-loss\nThen ${recovery}.`;
+    throw new CliError(`nothing was changed. Log "${name}": ${problem}.\nRemedy: ${remedy}${outcome}`);
+  }
+  const { logUid, effect } = await withClient(values, (client) => client.logs.recover(name));
+  const result = logUid === '' ? { log: name, deleted: true, effect } : { log: name, logUid, removed: [], effect };
+  printResult(values, result, `Log "${name}": ${effect}.`);
+  return Exit.ok;
+}
 
 export const clusterCommands: readonly Command[] = [
   clusterStatusCommand,

@@ -13,8 +13,9 @@ import { backUp } from '../../node/backup/back-up.ts';
 import { tryCopy } from '../../node/backup/copy-logs.ts';
 import type { CopiedLog } from '../../node/backup/copy-logs.ts';
 import { LogFiles, LOGS } from '../../node/logs/files.ts';
+import type { FoundLog } from '../../node/logs/files.ts';
 import { IdentityError, NewerDirectoryError, readIdentity, versionOf } from '../../node/identity.ts';
-import { becomeRestored } from '../../node/recover.ts';
+import { acceptLoss, becomeRestored } from '../../node/recover.ts';
 import { messageOf } from '../../segment/damage.ts';
 import { NodeDisk } from '../../segment/disk/node-disk.ts';
 import { makeDurableDirectory } from '../../start/durable-directory.ts';
@@ -121,17 +122,25 @@ async function restore({ values, operands: [folder] }: CommandInput): Promise<Ex
     const there = await new LogFiles(source).look();
     for (const { log, logUid, lastIndex } of logs) {
       const found = there.find(({ uid }) => uid === logUid);
-      const copy = found && (await tryCopy({ source, target, yieldTurn, sleep }, found, faults, 1));
-      if (copy?.state.appliedIndex !== lastIndex) faults.push(`log "${log}" does not end where ${MANIFEST} says`);
+      const copy = found && (await tryCopy({ source, target, yieldTurn, sleep }, undeleted(found), faults, 1));
+      // The manifest of a damaged replica that was set aside has no end.
+      if (!copy || copy.state.appliedIndex !== (lastIndex ?? copy.state.appliedIndex)) faults.push(`log "${log}" does not end where ${MANIFEST} says`);
       if (copy) restored.push(log);
       hasModules ||= copy?.state.modules.isEmpty === false;
     }
     if (faults.length > 0 && values['accept-loss'] !== true) throw new CliError(`nothing was restored: ${faults[0]}; take another backup, or the rest of this one with --accept-loss`);
+    if (faults.length > 0) for (const found of await new LogFiles(target).look()) await acceptLoss(found, target, yieldTurn);
     await becomeRestored(target, ofCluster, newId, activeVersion ?? (hasModules ? ACTIVE_VERSION_MAX : 1));
   });
   const done = `Restored ${counted(restored.length, 'log')} as of ${time} into ${dataDirOf(values)}.`;
   printResult(values, { restored, time, faults }, done, ...faults.map(missing));
   return Exit.ok;
+}
+
+/** A replica may have been set aside from the trash. */
+function undeleted(found: FoundLog): FoundLog {
+  const { descriptor } = found;
+  return typeof descriptor === 'string' ? found : { ...found, descriptor: { ...descriptor, deletedMs: undefined } };
 }
 
 async function restoreFromBucket(input: CommandInput): Promise<ExitCode> {

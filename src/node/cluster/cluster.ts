@@ -1,6 +1,7 @@
 // A node's part in its cluster: its replica of the catalog, the directory that clients ask, and the work that follows from
 // both. Made by the node (node.ts) when there may be others.
 import type { Command } from '../../catalog/commands.ts';
+import { RECOVER_CLUSTER } from '../../catalog/diagnosis.ts';
 import { Fields, readNodeFacts } from '../../catalog/fields.ts';
 import { OWN_SETTINGS } from '../../catalog/log-rules.ts';
 import { faultOfBuild } from '../../catalog/node-rules.ts';
@@ -57,6 +58,7 @@ const BEGIN_MS = 30_000;
 /** Less than a joining node waits for its answer, so that it hears why there is none. */
 const ADMIT_MS = 5_000;
 const SAY_TOO_OLD_EVERY_MS = 60_000;
+const CATALOG_LOST = `its replica of ${CLUSTER_LOG} is lost, and it waits for a new one. If most nodes report this: ${RECOVER_CLUSTER}`;
 
 export interface ClusterOptions {
   readonly context: NodeContext;
@@ -113,7 +115,7 @@ export class Cluster {
     this.paths = new Paths(parts);
     this.evacuation = new Evacuation(parts, this.paths);
     this.#diskReadiness = new DiskReadiness(parts);
-    this.#facts = new ClusterFacts(context, this.own, peers, this.leads, () => this.status());
+    this.#facts = new ClusterFacts(context, this.own, peers, this.leads, () => this.status(), () => survey(parts, this.#inspector));
     this.directory = new ClusterDirectory(context, replicas, this.own, this.#facts, trashKeepMs);
     this.#leader = new CatalogLeader({ context, own: this.own, peers, logsMax, plan });
     this.#keeper = new Keeper({ ...parts, trashKeepMs });
@@ -351,7 +353,7 @@ export class Cluster {
   /** The verdict on the whole cluster; resolves within about a second. */
   async status(): Promise<ClusterStatus> {
     const found = await survey(this.#parts, this.#inspector);
-    const doubt = this.standing.writeRefusal || this.#parts.peers.doubt;
+    const doubt = this.standing.writeRefusal || this.#parts.peers.doubt || (this.own.isLost && !this.isReady ? CATALOG_LOST : '');
     return clusterStatus(this.#parts, this.#facts, found, doubt);
   }
 

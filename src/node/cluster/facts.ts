@@ -2,7 +2,9 @@
 // a log and who leads it; leads are passed on, and nodes removed.
 import { isOnlyVoter, votingNodes } from '../../catalog/members.ts';
 import { replicationShown } from '../../catalog/placement.ts';
+import { describeRecovery, planRecovery } from '../../catalog/recovery.ts';
 import { remainders } from '../../catalog/safety.ts';
+import { judgeLog } from '../../catalog/status.ts';
 import type { CatalogLog, CatalogNode, Id } from '../../catalog/types.ts';
 import { CallError } from '../../peers/calls.ts';
 import { Topic } from '../../peers/topics.ts';
@@ -16,10 +18,12 @@ import type { Leads } from './leads.ts';
 import type { OwnCatalog } from './own-catalog.ts';
 import type { ClusterPeers } from './ports.ts';
 import type { ClusterStatus } from './report.ts';
+import type { Survey } from './survey.ts';
 
 const TRANSFER_MS = 5_000;
 const TELL_MS = 3_000;
 const REMOVE_MS = 25_000;
+const RECOVER_MS = 25_000;
 /** The stop of a node is followed by elections, which a removal waits for before it is refused. */
 const SETTLE_MS = 3_000;
 const SETTLE_STEP_MS = 250;
@@ -49,6 +53,7 @@ export class ClusterFacts {
   readonly #peers: ClusterPeers;
   readonly #leads: Leads;
   readonly #status: () => Promise<ClusterStatus>;
+  readonly #survey: () => Promise<Survey>;
 
   constructor(
     context: NodeContext,
@@ -56,8 +61,10 @@ export class ClusterFacts {
     peers: ClusterPeers,
     leads: Leads,
     status: () => Promise<ClusterStatus>,
+    survey: () => Promise<Survey>,
   ) {
     this.#status = status;
+    this.#survey = survey;
     this.#leads = leads;
     this.#context = context;
     this.#own = own;
@@ -196,6 +203,29 @@ export class ClusterFacts {
     await this.#own.ask({ ask: 'remove', node, force, acceptOneCopy }, deadlineMs);
     // A log that it has ended can change nothing any more.
     if (!force) await this.#own.until((catalog) => ![...catalog.logs.values()].some((log) => votesOf(log).some((voter) => voter === nodeId)), deadlineMs);
+  }
+
+  /**
+   * Continues a log that cannot elect a leader from its best replica. Resolves when the new log accepts records, with
+   * an empty `logUid` if no replica was readable. Rejects with ProtocolError.
+   */
+  async recover(name: string): Promise<{ logUid: Id; effect: string }> {
+    const { clock, randomBytes } = this.#context;
+    const deadlineMs = clock.monotonicMs() + RECOVER_MS;
+    await this.#own.refresh(deadlineMs);
+    const { catalog, sight } = await this.#survey();
+    const log = catalog.named(name);
+    if (log === null || log === catalog.own) throw new ProtocolError(ErrorCode.LOG_NOT_FOUND);
+    const plan = planRecovery(judgeLog(catalog, sight, log));
+    if (plan === null) {
+      const message = 'the log can elect a leader, or a replica has not reported its state: see sidelog cluster status';
+      throw new ProtocolError(ErrorCode.INVALID_ARGUMENT, { field: 'log', message });
+    }
+    const newUid = randomBytes(16).toString('hex');
+    const command = { kind: 'recoverLog', uid: log.uid, newUid, replicaId: plan.source?.end.replicaId ?? 0 } as const;
+    await this.#own.ask({ ask: 'command', command }, deadlineMs);
+    if (plan.source !== null) await this.#own.until(({ logs }) => logs.get(newUid)?.phase === 'live', deadlineMs);
+    return { logUid: plan.source === null ? '' : newUid, effect: describeRecovery(plan) };
   }
 
   /** The catalog knows who votes and who is alive, but not which replicas are whole. */

@@ -108,7 +108,8 @@ export class Filling {
       const log = catalog.logs.get(uid);
       if (log === undefined || !sight.reports.has(uid)) continue;
       const own = judgeLog(catalog, sight, log).replicas.find(({ nodeId }) => nodeId === self);
-      if (own?.fault === 'damaged') return `its replica of ${log.name} is being repaired`;
+      if (own?.fault === 'damaged' && !hasLastingDamage(own))
+        return `its replica of ${log.name} is being repaired`;
     }
     return null;
   }

@@ -4,6 +4,7 @@
 //
 // Invariant: the previous release reads `logs` and `silences`, and reports no other fields.
 import { memberOn } from '../../catalog/members.ts';
+import type { ReplicaEnd } from '../../catalog/recovery.ts';
 import type { FullDisk, ReplicaFault } from '../../catalog/status.ts';
 import type { CatalogLog, Id } from '../../catalog/types.ts';
 import type { RaftNode } from '../../raft/node.ts';
@@ -50,6 +51,7 @@ export interface NodeReport {
   /** Null unless the reporting node leads the catalog. */
   readonly silences: Silences | null;
   readonly faults?: readonly ReplicaFault[];
+  readonly ends?: readonly ReplicaEnd[];
   readonly disk?: FullDisk | null;
   /** Describes a stalled or failed disk, or is '' if the disk works. */
   readonly diskProblem?: string;
@@ -145,6 +147,7 @@ export class Inspector {
       logs: replicas.slots().flatMap((slot) => this.#led(slot) ?? []),
       silences: silences(),
       faults: this.#faults(),
+      ends: replicas.slots().flatMap((slot) => endOf(slot) ?? []),
       disk: full ? { reason, isExhausted } : null,
       diskProblem: context.diskHealth.problem,
       notReady: notReady(),
@@ -199,7 +202,7 @@ export class Inspector {
       );
       const replicaId =
         slot?.descriptor.replicaId ?? (voter ?? memberOn(log, context.raft.nodeId))?.replicaId;
-      if (log.phase !== 'live' || replicaId === undefined) return [];
+      if ((log.phase !== 'live' && log.phase !== 'deleting') || replicaId === undefined) return [];
       const finding = ofDisk ?? (slot === null ? this.#absence(log, replicaId) : this.#faultOf(slot));
       return finding === null ? [] : [{ uid: log.uid, replicaId, ...finding }];
     });
@@ -216,8 +219,8 @@ export class Inspector {
   #absence({ uid }: CatalogLog, replicaId: number): Finding | null {
     const { replicas } = this.#options;
     const unread = replicas.whyUnread(uid);
-    if (unread !== '') return stopped(unread);
-    return replicas.hasLost(uid, replicaId) ? stopped('its files are gone') : null;
+    if (unread !== '') return lost(unread);
+    return replicas.hasLost(uid, replicaId) ? lost('its files are gone') : null;
   }
 
   /** Returns the known damage in one of this node's replicas, or null. */
@@ -234,11 +237,26 @@ function stopped(detail: string): Finding {
   return { kind: 'stopped', detail, ranges: [] };
 }
 
+function lost(detail: string): Finding {
+  return { ...stopped(detail), isLost: true };
+}
+
+/** Returns null for a replica that is closed or knows a leader, which keeps the report of a healthy node small. */
+function endOf({ uid, replica, descriptor: { replicaId } }: LogSlot): ReplicaEnd | null {
+  if (replica === null) return null;
+  const { isInTouch, core } = replica.group;
+  if (isInTouch && core.serving !== 'stopped' && core.serving !== 'lost') return null;
+  const { lastTerm: term, lastIndex: index, nextOffset } = replica.log;
+  return { uid, replicaId, term, index, nextOffset };
+}
+
 function stopOf({ failure, replica }: LogSlot): Finding | null {
-  if (failure !== '') return stopped(failure);
-  if (isLost(replica)) return stopped('it has lost entries that it had acknowledged');
+  if (failure !== '') return lost(failure);
+  if (isLost(replica)) return lost('it has lost entries that it had acknowledged');
   if (replica?.group.core.serving !== 'stopped') return null;
   const { writes, message } = replica.condition;
-  if (writes === ErrorCode.LOG_STOPPED) return stopped(message);
-  return stopped(replica.group.failure || 'it has stopped after a failure');
+  const { failure: cause } = replica.group;
+  const detail = writes === ErrorCode.LOG_STOPPED ? message : cause || 'it has stopped after a failure';
+  // Without a failure since it was opened, its files are the cause, and a restart does not help.
+  return cause === '' ? lost(detail) : stopped(detail);
 }

@@ -197,7 +197,7 @@ export class Keeper {
   }
 
   async #carryOut(step: ReplicaStep): Promise<void> {
-    const { replicas } = this.#options;
+    const { replicas, own } = this.#options;
     if (step.kind === 'tell') return this.#tell(step.command);
     const { log } = step;
     const slot = replicas.get(log.uid);
@@ -210,7 +210,7 @@ export class Keeper {
         await replicas.make(descriptorOf(log, step.replicaId, []));
         break;
       case 'restore':
-        await replicas.restore(log.source!.uid, descriptorOf(log, step.replicaId, undefined)).catch((error: unknown) => {
+        await replicas.restore(log.source!.uid, descriptorOf(log, step.replicaId, undefined), own.catalog.logs.get(log.source!.uid)?.deletion?.isRecovered).catch((error: unknown) => {
           if (!(error instanceof ProtocolError) || error.status !== ErrorCode.LOG_NOT_FOUND) throw error;
           // Its room was needed. Another node may still have it.
           return this.#tell({ kind: 'withdraw', uid: log.uid, anew: null });
@@ -223,6 +223,9 @@ export class Keeper {
         // The proof may take long. Asked for without a pause, it would keep other steps from beginning.
         if (!(await (slot === null ? this.giveUpCorrupt(log) : this.giveUp(log, slot, step.generation)))) throw new ProtocolError(ErrorCode.TIMEOUT, { message: 'the replica here still counts' });
         break;
+      case 'setAside':
+        await this.#setAside(log, step.replicaId, step.isSource);
+        break;
       case 'bury':
       case 'remove':
         if (slot !== null) await replicas.retire(slot, { code: ErrorCode.LOG_NOT_FOUND, message: 'the log was deleted' });
@@ -230,6 +233,17 @@ export class Keeper {
         if (step.kind === 'remove') await replicas.trash.discard(log.uid);
         break;
     }
+  }
+
+  /** Ends this node's replica of a recovered log, and keeps its files. */
+  async #setAside(log: CatalogLog, replicaId: number, isSource: boolean): Promise<void> {
+    const { replicas } = this.#options;
+    // The trash may have an earlier replica with more records, which the next one would overwrite.
+    await replicas.trash.setAside(log.uid);
+    const slot = replicas.get(log.uid);
+    if (slot !== null) await replicas.retire(slot, { code: ErrorCode.NOT_LEADER, message: 'the log is being recovered' });
+    else if (replicas.hasCorrupt(log.uid)) await replicas.retireCorrupt(descriptorOf(log, replicaId, []));
+    await (isSource ? replicas.trash.protect(log.uid) : replicas.trash.setAside(log.uid));
   }
 
   /** Ends a replica that left the wishes with that generation, if it is proved that it does not count; else false. */

@@ -47,10 +47,19 @@ const isFault = shape({
   ranges: listOf(numbers),
 });
 
+const isEnd = shape({
+  uid: isText,
+  replicaId: isNumber,
+  term: isNumber,
+  index: isNumber,
+  nextOffset: isNumber,
+});
+
 const isReport = shape({
   logs: listOf(isLedLog),
   silences: optional(mapOf(shape({ silentMs: isNumber, patienceMs: optional(isNumber) }))),
   faults: optional(listOf(isFault)),
+  ends: optional(listOf(isEnd)),
   disk: optional(shape({ reason: isText })),
   diskProblem: optional(isText),
   notReady: optional(isText),

@@ -3,6 +3,7 @@
 // faults of its local replicas.
 import type { Catalog } from '../../catalog/catalog.ts';
 import { holdersOf } from '../../catalog/members.ts';
+import type { ReplicaEnd } from '../../catalog/recovery.ts';
 import type { FullDisk, LogReport, ReplicaFault, StatusSight } from '../../catalog/status.ts';
 import type { Id } from '../../catalog/types.ts';
 import { CallError } from '../../peers/calls.ts';
@@ -47,7 +48,9 @@ export async function survey({ own, peers, context }: ClusterParts, inspector: I
     if (answer && answer.disk === undefined && peer.freeBytes === 0) fullDisks.set(peer.nodeId, NO_ROOM);
   }
   const faults = new Map<Id, ReplicaFault[]>();
+  const ends = new Map<Id, ReplicaEnd[]>();
   for (const [from, answer] of answers) {
+    for (const end of answer.ends ?? []) ends.set(end.uid, [...(ends.get(end.uid) ?? []), end]);
     if (answer.disk) fullDisks.set(from, answer.disk);
     for (const fault of answer.faults ?? []) faults.set(fault.uid, [...(faults.get(fault.uid) ?? []), fault]);
   }
@@ -56,7 +59,12 @@ export async function survey({ own, peers, context }: ClusterParts, inspector: I
   const silences = [...answers.values()].find((answer) => answer.silences !== null)?.silences ?? {};
   const silentMs = (id: Id): number => silences[id]?.silentMs ?? 0;
   const patienceMs = (id: Id): number => silences[id]?.patienceMs ?? Infinity;
-  return { catalog, answers, figures, sight: { health, reports, faults, fullDisks, silentMs, patienceMs } };
+  return {
+    catalog,
+    answers,
+    figures,
+    sight: { health, reports, faults, ends, fullDisks, silentMs, patienceMs },
+  };
 }
 
 /** Resolves with null if the node does not respond in time or its response is not a valid report. */

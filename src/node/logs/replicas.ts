@@ -343,9 +343,9 @@ export class Replicas {
    * Makes the log `wish` from the files of a deleted one, which leaves the trash. This replica is its only voter, however
    * many the deleted log had. A restore that failed before goes on with the log_uid of that attempt, because some files
    * may name it already. Rejects with DiskError, or with ProtocolError: LOG_NOT_FOUND, LOG_STOPPED, INTERNAL (then
-   * nothing was changed).
+   * nothing was changed). With `acceptsLoss`, damaged files are restored too, and the log ends after their last valid entry.
    */
-  restore(trashUid: string, wish: LogDescriptor): Promise<LogSlot> {
+  restore(trashUid: string, wish: LogDescriptor, acceptsLoss = false): Promise<LogSlot> {
     return this.#add(trashUid, wish.name, async () => {
       await this.trash.finishBurying(trashUid);
       const buried = this.trash.take(trashUid);
@@ -353,7 +353,7 @@ export class Replicas {
       let { becomes } = buried;
       try {
         const again = becomes !== null;
-        if (!again) await this.#checkTrash(trashUid);
+        if (!again) await (acceptsLoss ? this.#acceptLoss(buried.descriptor) : this.#checkTrash(trashUid));
         becomes = { ...(becomes ?? { ...wish, formerUid: trashUid, undeletedAs: wish.uid }), name: wish.name };
         if (buried.descriptor.hasCrons) becomes = { ...becomes, hasCrons: true };
         if (buried.descriptor.isCompacted) becomes = { ...becomes, isCompacted: true };
@@ -365,6 +365,14 @@ export class Replicas {
         throw error;
       }
     });
+  }
+
+  async #acceptLoss(descriptor: LogDescriptor): Promise<void> {
+    const { uid, name } = descriptor;
+    const { disk, yieldTurn, logEvent } = this.#context;
+    const { acceptLossOf } = await import('../offline.ts');
+    const losses = await acceptLossOf({ folder: `${TRASH}/${uid}`, uid, descriptor }, disk, yieldTurn, true);
+    for (const damage of losses) logEvent('error', 'damage found', { log: name, damage });
   }
 
   /** Checks that the files can be relabeled, before anything is changed. */

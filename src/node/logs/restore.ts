@@ -18,14 +18,15 @@ export class RestoreError extends Error {
   override name = 'RestoreError';
 }
 
-/** Rejects with RestoreError if `relabel` would, without changing anything; also with DiskError. */
+/** Rejects with RestoreError if a head is damaged or belongs to another log, without changing anything; also with DiskError. */
 export async function checkRelabel(disk: Disk, directory: string, from: Buffer): Promise<void> {
   for (const name of await disk.list(directory)) {
     const firstIndex = segmentFirstIndex(name);
     if (firstIndex <= 0) continue;
     const file = await disk.open(`${directory}/${name}`, 'read');
     try {
-      await readHead(file, firstIndex, from, from);
+      const fault = await readHead(file, firstIndex, from, from);
+      if (typeof fault === 'string') throw new RestoreError(fault);
     } finally {
       await file.close();
     }
@@ -49,6 +50,8 @@ async function relabelSegment(disk: Disk, path: string, firstIndex: number, from
   try {
     // A head that has the new uid already is written again, because it may not have been synced.
     const bytes = await readHead(file, firstIndex, from, to);
+    // A damaged head names no log, and is handled when the log is opened.
+    if (typeof bytes === 'string') return;
     relabelHead(bytes, to);
     await file.write(bytes, 0, SECTOR_SIZE, 0);
     await file.sync();
@@ -57,11 +60,12 @@ async function relabelSegment(disk: Disk, path: string, firstIndex: number, from
   }
 }
 
-async function readHead(file: DiskFile, firstIndex: number, from: Buffer, to: Buffer): Promise<Buffer> {
+/** Resolves with the head's bytes, or with a message if it is damaged. */
+async function readHead(file: DiskFile, firstIndex: number, from: Buffer, to: Buffer): Promise<Buffer | string> {
   const bytes = Buffer.alloc(SEGMENT_HEAD_SIZE);
   const size = await file.read(bytes, 0, SEGMENT_HEAD_SIZE, 0);
   const { head, fault } = decodeHead(bytes, size, firstIndex);
-  if (head === null) throw new RestoreError(`${file.path}: ${fault}`);
+  if (head === null) return `${file.path}: ${fault}`;
   const { logUid } = head;
   if (!logUid.equals(from) && !logUid.equals(to)) {
     throw new RestoreError(`${file.path} belongs to log ${logUid.toString('hex')}`);

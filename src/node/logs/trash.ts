@@ -5,10 +5,11 @@
 // being restored or removed is not listed.
 import { DiskError, isShortage } from '../../index/disk.ts';
 import type { Disk } from '../../index/disk.ts';
+import { setAsideLog } from '../../replica/catch-up/set-aside.ts';
 import type { LogDescriptor } from '../../replica/settings.ts';
 import { RaftStateJournal } from '../../segment/raft-state/journal.ts';
 import type { NodeContext } from '../context.ts';
-import { LogFiles } from './files.ts';
+import { LogFiles, TRASH } from './files.ts';
 import { keepMsOf } from './scratch-logs.ts';
 
 interface Buried {
@@ -142,6 +143,31 @@ export class Trash {
       this.removals++;
     });
     await this.#removing;
+  }
+
+  /** Keeps a log until the next startup, even if its room is needed. Rejects with DiskError. */
+  async protect(uid: string): Promise<void> {
+    await this.finishBurying(uid);
+    const entry = this.#entries.get(uid);
+    if (entry !== undefined) this.hold(entry.descriptor, entry.becomes);
+  }
+
+  /** Moves a log to `set-aside/`, if it is here. Rejects with DiskError. */
+  async setAside(uid: string): Promise<void> {
+    await this.protect(uid);
+    const entry = this.#entries.get(uid);
+    if (entry === undefined) return;
+    const { disk, clock, logEvent } = this.#context;
+    const { name } = entry.descriptor;
+    await endReplica(this.#context.journal, uid, entry.descriptor.replicaId);
+    const reason = 'the log was recovered without this replica';
+    // An earlier attempt may have moved it and failed only at a sync.
+    if (await disk.exists(`${TRASH}/${uid}`)) {
+      const folder = await setAsideLog(disk, `${TRASH}/${uid}`, { log: name, uid, reason }, clock.nowMs());
+      logEvent('warn', 'replica set aside', { log: name, reason: `${reason}, whose files are in ${folder}` });
+    }
+    // Only the entries in the journal and in time.json are left.
+    await this.discard(uid);
   }
 
   #removeOldest(mayGo: (entry: LogDescriptor) => boolean): void {

@@ -26,10 +26,15 @@ export interface SetAsideNote {
   readonly lastOffset: number;
 }
 
-interface SetAside extends SetAsideNote {
-  /** Relative to the data directory. */
-  readonly folder: string;
+/** The note of a complete log that was set aside. Its extent is unknown, because it may be damaged. */
+export interface WholeLogNote {
+  readonly log: string;
+  readonly uid: string;
+  readonly reason: string;
 }
+
+/** `folder` is relative to the data directory. */
+type SetAside = (SetAsideNote | WholeLogNote) & { readonly folder: string };
 
 /**
  * Returns the first index up to `toIndex` at which the two logs have different terms, or 0 if they agree
@@ -85,7 +90,14 @@ async function ifReadable(log: SegmentedLog, question: () => number): Promise<nu
   }
 }
 
-export function explainSetAside({ uid, firstOffset, lastOffset }: SetAsideNote): string {
+export function explainSetAside(note: SetAsideNote | WholeLogNote): string {
+  if ('reason' in note) {
+    return (
+      `${note.reason}. Its files are kept in ${SET_ASIDE}/${note.uid}-* of the data directory until you delete ` +
+      'them: "sidelog restore --accept-loss" makes them readable'
+    );
+  }
+  const { uid, firstOffset, lastOffset } = note;
   const what =
     lastOffset < firstOffset ? 'entries without records' : `offsets ${firstOffset} to ${lastOffset}`;
   return (
@@ -128,6 +140,31 @@ export async function keepIfNoted(disk: Disk, folder: string, generation: string
   return true;
 }
 
+/**
+ * Moves the folder of a closed log to `set-aside/` without reading it, and resolves with the backup's folder. Safe to
+ * repeat after a crash, because the log is moved last. Rejects with DiskError.
+ */
+export async function setAsideLog(
+  disk: Disk,
+  from: string,
+  note: WholeLogNote,
+  nowMs: number,
+): Promise<string> {
+  const folder = `logs/${note.uid}`;
+  const root = await freeFolder(disk, folder);
+  const to = `${root}/${folder}`;
+  for (const path of [SET_ASIDE, root, parentPath(to)]) await ensureFolder(disk, path);
+  const logs = [{ log: note.log, logUid: note.uid }];
+  const manifest = { format: 1, time: new Date(nowMs).toISOString(), ofCluster: false, logs, faults: [] };
+  await replaceFile(disk, `${root}/${MANIFEST}`, Buffer.from(`${JSON.stringify(manifest)}\n`));
+  await replaceFile(disk, `${root}/${NOTE}`, Buffer.from(`${JSON.stringify(note)}\n`));
+  await disk.removeTree(to);
+  await disk.rename(from, to);
+  await disk.syncDirectory(parentPath(to));
+  await disk.syncDirectory(parentPath(from));
+  return root;
+}
+
 /** The first folder for this log that holds no generation. */
 async function freeFolder(disk: Disk, folder: string): Promise<string> {
   for (let number = 1; ; number++) {
@@ -160,11 +197,12 @@ export async function listSetAside(disk: Disk): Promise<SetAside[]> {
   return found;
 }
 
-async function readNote(disk: Disk, folder: string): Promise<SetAsideNote | null> {
+async function readNote(disk: Disk, folder: string): Promise<SetAsideNote | WholeLogNote | null> {
   try {
     const text = (await readWholeFile(disk, `${folder}/${NOTE}`, FILE_SIZE_MAX)).toString();
-    const { log, uid, firstOffset, lastOffset } = JSON.parse(text) as SetAsideNote;
+    const { log, uid, firstOffset, lastOffset, reason } = JSON.parse(text) as SetAsideNote & WholeLogNote;
     const isIntact = typeof log === 'string' && typeof uid === 'string';
+    if (isIntact && typeof reason === 'string') return { log, uid, reason };
     const hasOffsets = Number.isSafeInteger(firstOffset) && Number.isSafeInteger(lastOffset);
     return isIntact && hasOffsets ? { log, uid, firstOffset, lastOffset } : null;
   } catch {

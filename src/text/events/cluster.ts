@@ -140,9 +140,9 @@ export const CLUSTER_EVENTS: EventTable = {
     remedy: 'see "A host was rolled back" in docs/reference/recovery.md',
   },
   'replica set aside': {
-    message: 'A diverged replica was moved to set-aside/.',
+    message: 'A replica that has diverged, or whose log was recovered, was moved to set-aside/.',
     effect: 'writes continue, without the records that were set aside',
-    remedy: 'see "A host was rolled back" in docs/reference/recovery.md',
+    remedy: 'read it with "sidelog restore", as docs/reference/recovery.md explains',
   },
   'recovered with loss': {
     message: 'This is the first startup after "sidelog recover".',

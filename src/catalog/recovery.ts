@@ -1,0 +1,70 @@
+// Decides whether a log can elect a leader with the replicas that are left, and otherwise from which replica
+// `sidelog cluster recover` continues it.
+//
+// Invariant: a log is recovered only after every voter on a living node has reported its end or its loss, because a
+// silent replica may have the most records.
+import type { JudgedLog, JudgedReplica } from './status.ts';
+import type { Id } from './types.ts';
+
+/** The last readable entry of a replica that knows no leader. */
+export interface ReplicaEnd {
+  readonly uid: Id;
+  readonly replicaId: number;
+  readonly term: number;
+  readonly index: number;
+  readonly nextOffset: number;
+}
+
+export interface RecoveryPlan {
+  /** The replica that has the newest entries, or null if no replica is readable. */
+  readonly source: EndedReplica | null;
+}
+
+type EndedReplica = JudgedReplica & { readonly end: ReplicaEnd };
+
+/** Returns null if the log needs no recovery, or if that is not known yet. */
+export function planRecovery({ log, report, replicas }: JudgedLog): RecoveryPlan | null {
+  if (report !== undefined || (log.phase !== 'live' && log.phase !== 'deleting')) return null;
+  // This count includes voters whose files are gone, which `replicas` omits.
+  const voterCount = log.configured.voters.length;
+  const living = replicas.filter(({ isAlive, isRemoved }) => isAlive && !isRemoved);
+  const voters = living.filter(({ votes }) => votes);
+  // The removal of the missing nodes is enough if nothing else is wrong.
+  const downCount = replicas.filter(({ votes }) => votes).length - voters.length;
+  if (downCount * 2 >= voterCount && voters.every(({ found }) => found === undefined)) return null;
+  const usable = voters.filter(({ found }) => found?.isLost !== true);
+  // A replica that has stopped after a failed write continues after a restart.
+  if (!usable.every(hasEnd) || usable.some(({ found }) => found?.kind === 'stopped')) return null;
+  const canWin = (candidate: EndedReplica): boolean =>
+    (candidate.found === undefined || voterCount === 1) &&
+    usable.filter((voter) => compareEnds(voter, candidate) <= 0).length * 2 > voterCount;
+  if (usable.some(canWin)) return null;
+  const [source = null] = living
+    .filter(hasEnd)
+    .sort((a, b) => compareEnds(b, a) || faultCount(a) - faultCount(b));
+  return source === null && voterCount === 1 ? null : { source };
+}
+
+/** Tells the operator what the recovery does. */
+export function describeRecovery({ source }: RecoveryPlan): string {
+  if (source === null)
+    return 'no replica is readable, so the log is deleted, and its files are kept in set-aside/';
+  const damage = source.found?.kind === 'damaged' ? ` (${source.found.detail})` : '';
+  return (
+    `the log continues under a new log_uid at offset ${source.end.nextOffset}, from the replica on ${source.node}${damage}. ` +
+    'Later records are lost, even if they were acknowledged. The other replicas are kept in set-aside/'
+  );
+}
+
+function hasEnd(replica: JudgedReplica): replica is EndedReplica {
+  return replica.end !== undefined;
+}
+
+/** Orders replicas as an election does. Only the greatest is certain to have every committed entry of the others. */
+function compareEnds({ end: a }: EndedReplica, { end: b }: EndedReplica): number {
+  return a.term - b.term || a.index - b.index;
+}
+
+function faultCount({ found }: JudgedReplica): number {
+  return found === undefined ? 0 : 1 + found.ranges.length;
+}

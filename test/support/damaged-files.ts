@@ -1,0 +1,65 @@
+// Damages the files of a stopped server, and reads the logs that a server has set aside.
+import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import * as assert from 'uvu/assert';
+import type { Client } from '../../src/client/client.ts';
+import { BATCH_HEADER_SIZE } from '../../src/wire/limits.ts';
+import { withClient } from './clients.ts';
+import { run, serve, temporaryFolder } from './sidecar.ts';
+
+const HEAD_SIZE = 4096;
+
+export function folderOf(dataDir: string, log: string): string {
+  const folders = readdirSync(join(dataDir, 'logs')).map((uid) => join(dataDir, 'logs', uid));
+  return folders.find((folder) => readFileSync(join(folder, 'log.json'), 'utf8').includes(`"${log}"`))!;
+}
+
+/** Oldest first. */
+export function segmentsOf(dataDir: string, log: string): string[] {
+  const folder = folderOf(dataDir, log);
+  const names = readdirSync(folder, { recursive: true, encoding: 'utf8' });
+  return names.flatMap((name) => (name.endsWith('.seg') ? join(folder, name) : [])).sort();
+}
+
+export function zeroHead(segment: string): void {
+  writeFileSync(segment, readFileSync(segment).fill(0, 0, HEAD_SIZE));
+}
+
+/** Makes the end of the log unknown. */
+export function loseEnd(dataDir: string, log: string): void {
+  zeroHead(segmentsOf(dataDir, log).at(-1)!);
+}
+
+/** Flips a bit in the batch whose only record begins with `text`. */
+export function damageBatch(dataDir: string, log: string, text: string, part: 'header' | 'body'): void {
+  const segment = segmentsOf(dataDir, log).find((path) => readFileSync(path).includes(text))!;
+  const bytes = readFileSync(segment);
+  bytes[bytes.indexOf(text) - (part === 'header' ? BATCH_HEADER_SIZE / 2 : 0)]! ^= 4;
+  writeFileSync(segment, bytes);
+}
+
+/** Reads from an offset to the end of the log. */
+export async function valuesOf(client: Client, log: string, from = 0): Promise<string[]> {
+  const { committedEnd } = await client.logs.describe(log);
+  const values: string[] = [];
+  while (from + values.length < committedEnd) {
+    const { records } = await client.fetch(log, { from: { offset: from + values.length } });
+    values.push(...records.map(({ value }) => String(value)));
+  }
+  return values;
+}
+
+/** Restores a log from `set-aside/` as the manual describes, and returns its records. */
+export async function valuesSetAside(dataDir: string, log: string): Promise<string[]> {
+  const folders = readdirSync(join(dataDir, 'set-aside')).map((name) => join(dataDir, 'set-aside', name));
+  const logIn = (folder: string): string =>
+    JSON.parse(readFileSync(join(folder, 'set-aside.json'), 'utf8')).log;
+  const rescued = join(temporaryFolder(), 'rescued');
+  const folder = folders.find((one) => logIn(one) === log)!;
+  const { code, stderr } = await run(['restore', folder, '--data-dir', rescued, '--accept-loss']);
+  assert.is(code, 0, stderr);
+  const server = await serve({ dataDir: rescued });
+  const values = await withClient({ address: server.address }, (client) => valuesOf(client, log));
+  await server.end();
+  return values;
+}
