@@ -79,7 +79,7 @@ export async function openLog(
     await writeFounding(log, scan, founding, descriptor.createdMs, isLost(context.journal, uid, replicaId));
     await scan.applyCommitted(log);
     await reopenUndeleted(context.journal, descriptor, log, scan);
-    if (scan.alone) scan.rebuild.reach(endForReaders(log));
+    if (scan.alone) scan.rebuild.reach(endForReaders(log, state));
     const stopped = whyStopped(context, descriptor, log, scan);
     group = await openGroup(context, descriptor, log, scan, stopped, {
       disk: context.disk,
@@ -217,10 +217,11 @@ function segmentDurability(settings: LogSettings): SegmentDurability {
  * The end of the log for readers. If it is not known how much the log held, it is one record further: a log that simply
  * ended would hide the loss.
  */
-function endForReaders(log: SegmentedLog): KnownEnd {
+function endForReaders(log: SegmentedLog, state: ReplicaState): KnownEnd {
   const { lastIndex, lastTerm, lastAppendTime, nextOffset } = log;
-  const missing = log.state === LogState.READ_ONLY ? 1 : 0;
-  return { lastIndex: lastIndex + missing, lastTerm, lastAppendTime, nextOffset: nextOffset + missing };
+  if (log.state !== LogState.READ_ONLY) return { lastIndex, lastTerm, lastAppendTime, nextOffset };
+  // A snapshot may reach further than the entries that are left.
+  return { lastIndex: Math.max(lastIndex, state.appliedIndex) + 1, lastTerm, lastAppendTime, nextOffset: Math.max(nextOffset, state.nextOffset) + 1 };
 }
 
 /** Whether the state may lack acked entries. That matters only for a sole voter; otherwise other replicas have them. */

@@ -59,6 +59,15 @@ for (const log of [LOG, CLUSTER_LOG]) {
   });
 }
 
+test('a replica whose only segment is unreadable from its first block to its last is replaced', async () => {
+  const cluster = await written(3);
+  const node = cluster.story.nodes[1]!;
+  await restart(cluster.story, node, () => {
+    for (const block of [0, 1]) node.disk.makeUnreadable(pathsOf(node, cluster.uid, /\.seg$/)[0]!, block);
+  });
+  await assertRecovers(cluster, node);
+});
+
 test('a trimmed replica whose snapshots are unreadable at startup is replaced', async () => {
   const { story, uid } = await written(3, { large: true });
   const node = story.nodes[1]!;

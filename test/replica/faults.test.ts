@@ -505,4 +505,19 @@ test('a log with an unknown end stores no snapshot, so it is complete once its h
   assert.equal(valuesOf((await next.fetch('default', { value: 0 })).value.batches), ['0:a', '1:b', '2:c']);
 });
 
+test('an unknown end is reported although a snapshot is ahead of the log, and no later offset is out of range', async () => {
+  const { world, client } = await ready();
+  await client.produce('default', records('a'));
+  const [path] = world.disk.media.files().find(([name]) => name.endsWith('.seg'))!;
+  const end = world.node.replicas.slots()[0]!.replica!.log.sizeBytes;
+  // The snapshot of the shutdown includes the entry that begins the second term.
+  const second = await world.restart();
+  await (await second.connect()).fetch('default', { value: 0 });
+  await second.stop();
+  for (const position of [520, 1030, end + 20]) second.disk.corrupt(path, position);
+  const reader = await (await second.crash({ keep: 'all' })).connect();
+  assert.is((await reader.fetch('default', { value: 1 })).code, 'DATA_LOSS');
+  assert.is((await reader.fetch('default', { value: 9 })).code, 'LOG_STOPPED');
+});
+
 test.run();

@@ -171,6 +171,17 @@ test('a bad block after the mark makes the end unknown, and truncates nothing', 
   await expectHolds(await openLog(disk), model);
 });
 
+test('a log with an unknown end syncs the batches that it will serve', async () => {
+  const live = new SimDisk();
+  const written = await createLog(live, { durability: { mode: 'memory' } });
+  new Model().append(written, batchOf('only in the page cache'));
+  await written.whenIdle();
+  const disk = live.crash({ mode: 'process' });
+  for (const position of [520, 1030]) disk.corrupt(`${DIRECTORY}/00000000000000000001.seg`, position);
+  assert.is((await openLog(disk)).lastIndex, 1);
+  assert.is((await openLog(disk.crash({ keep: 'none' }))).lastIndex, 1);
+});
+
 test('accepting the loss after a bad block makes the log writable, and keeps the earlier entries', async () => {
   const { disk, model, path } = await withLaggingMark();
   disk.makeUnreadable(path, 3);

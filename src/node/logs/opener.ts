@@ -6,7 +6,7 @@
 // Invariants: `slot.replica` is set exactly while requests may be given to it, and a waiting task is run or failed
 // exactly once. Everything that changes a slot (opening, closing, altering, retiring) runs under `slot.changing`, one
 // at a time. Only an idle log is closed while the node runs.
-import { baseName, DiskError, isShortage, isUnreadable } from '../../index/disk.ts';
+import { DiskError, isShortage, isUnreadable } from '../../index/disk.ts';
 import type { RaftNode } from '../../raft/node.ts';
 import { FIRST_GENERATION } from '../../replica/catch-up/staging.ts';
 import type { Replacement } from '../../replica/catch-up/staging.ts';
@@ -17,7 +17,6 @@ import { lostBelow, readerLags } from '../../replica/read.ts';
 import type { ReaderLag } from '../../replica/read.ts';
 import type { LogReplica } from '../../replica/replica.ts';
 import type { LogDescriptor, LogFigures } from '../../replica/settings.ts';
-import { isSnapshotName } from '../../replica/snapshot-store.ts';
 import { propertiesOf } from '../../replica/streams.ts';
 import { readSummary } from '../../replica/summary.ts';
 import type { LogSummary } from '../../replica/summary.ts';
@@ -304,7 +303,7 @@ export class LogOpener {
         await new Promise<void>((resolve) => this.#context.defer(resolve));
       }
     } catch (error) {
-      return this.#openingFailed(slot, error, await this.#isBadSnapshot(error));
+      return this.#openingFailed(slot, error, await this.#isBadBlock(slot, error));
     } finally {
       this.#opening--;
     }
@@ -364,19 +363,19 @@ export class LogOpener {
     logEvent('error', 'damage found', { log: replica.descriptor.name, damage });
   }
 
-  /** Whether the opening has failed because of a bad block in a snapshot, and not because of the whole volume. */
-  async #isBadSnapshot(error: unknown): Promise<boolean> {
+  /** Whether the opening has failed because of a bad block in a file of the log, and not because of the whole volume. */
+  async #isBadBlock({ directory }: LogSlot, error: unknown): Promise<boolean> {
     if (!(error instanceof DiskError) || !isUnreadable(error)) return false;
-    return isSnapshotName(baseName(error.path)) && this.#files.hasBadBlock(error.path);
+    return error.path.startsWith(`${directory}/`) && this.#files.hasBadBlock(error.path);
   }
 
   /** Fails the tasks of a log that cannot be opened. Other logs are served as before. */
-  #openingFailed(slot: LogSlot, error: unknown, isBadSnapshot: boolean): void {
+  #openingFailed(slot: LogSlot, error: unknown, isBadBlock: boolean): void {
     const reason = messageOf(error);
     this.#context.logEvent('error', 'log cannot be opened', { log: slot.name, reason });
     // A shortage passes, so the next request tries again.
     if (isShortage(error)) return slot.failTasks(ErrorCode.OVERLOADED, reason);
-    slot.isCorrupt = isBadSnapshot || error instanceof DamageError || error instanceof RestoreError;
+    slot.isCorrupt = isBadBlock || error instanceof DamageError || error instanceof RestoreError;
     slot.failure = `the log cannot be opened: ${reason}; ${slot.isCorrupt ? CORRUPT_REMEDY : 'check the disk and restart sidelog'}`;
     // The next attempt of a client is passed on to another replica.
     slot.failTasks(slot.descriptor.voters === undefined ? ErrorCode.LOG_STOPPED : ErrorCode.OVERLOADED, slot.failure);

@@ -45,7 +45,7 @@ export function catchUpPeer(
     },
     {
       envelope, send, stage: catchUp.stage,
-      install: (staging) => catchUp.install(keepingLost(staging, options, loop, name)),
+      install: (staging) => catchUp.install(keepingLost(staging, options, loop, port, name)),
       commitIndex,
       mayInstall: () => core.role !== 'leader' && core.serving !== 'lost' && core.serving !== 'stopped',
       report: (what) => report('catching up has failed', what),
@@ -70,12 +70,13 @@ export function catchUpPeer(
 }
 
 /** An install that keeps the old files if they hold committed entries which the new ones lack. */
-function keepingLost(staging: Staging, options: RaftGroupOptions, { core }: RaftLoop, name: () => string): Replacement {
+function keepingLost(staging: Staging, options: RaftGroupOptions, { core }: RaftLoop, port: RaftLogPort, name: () => string): Replacement {
   return {
     kind: staging.kind,
     discard: () => staging.discard(),
     async replace(old) {
-      const lost = await staging.noteLost(old, name(), core.commitIndex, core.divergedIndex);
+      // If damage has prevented a truncation, the files still have the uncommitted entries that the core has replaced.
+      const lost = await staging.noteLost(old, name(), port.ready ? core.commitIndex : core.reportedIndex, core.divergedIndex);
       await staging.replace(old);
       if (lost !== null) options.report('replica set aside', explainSetAside(lost), 'error');
     },

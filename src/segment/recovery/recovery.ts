@@ -173,8 +173,11 @@ async function recoverNewest(recovery: RecoveryOptions, read: ReadSegment): Prom
     await removeIfThere(options.disk, segment.indexPath);
     segment.firstMs = NONE;
   }
-  // The durable end is unknown, so nothing is truncated and no mark is written.
-  if (!showsEnd(decoded.mark) || isHidden) return { endUnknown: true, cutBytes: 0 };
+  // The durable end is unknown, so nothing is truncated and no mark is written. The valid batches are served, though.
+  if (!showsEnd(decoded.mark) || isHidden) {
+    await file.sync();
+    return { endUnknown: true, cutBytes: 0 };
+  }
   const cutBytes = Math.max(0, size - segment.end.position);
   if (cutBytes > 0) await file.truncate(segment.end.position);
   // An earlier sync of these bytes may have failed, and then another sync alone would do nothing. This is also done without

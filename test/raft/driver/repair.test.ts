@@ -392,6 +392,7 @@ test('a tail whose headers are lost is not cut by guess: its replica catches up 
   await cluster.converge();
   assert.equal(await former.entries(), await cluster.leader!.entries());
   assert.equal(former.log.damage, []);
+  assert.not(await former.disk.exists('set-aside'), 'its tail was never committed');
   await cluster.stop();
 });
 
