@@ -30,6 +30,7 @@ import { Overlay } from './overlay.ts';
 import { PendingRing } from './pending.ts';
 import type { PendingVisitor } from './pending.ts';
 import { LogReaders } from './read.ts';
+import { mayBecomeReadable, STILL_TRYING } from './read-errors.ts';
 import type { LogDescriptor, LogFigures } from './settings.ts';
 import type { ReplicaState } from './state.ts';
 import { admitsBatch } from './tombstone-room.ts';
@@ -525,6 +526,7 @@ export class LogReplica implements GroupEvents, PendingVisitor<Session> {
       // Other replicas have them, and DATA_LOSS would tell a reader to go on without.
       const message = `offsets ${range.logStart} to ${committedEnd - 1} are damaged on this node, which asks another one for them`;
       if (!this.group.core.isSoleVoter) return { code: ErrorCode.OVERLOADED, options: { retryAfterMs: 500, message } };
+      if (mayBecomeReadable(this, error)) return { code: ErrorCode.INTERNAL, options: { message: STILL_TRYING } };
       return { code: ErrorCode.DATA_LOSS, options: { range, message: 'these records are damaged on disk: "sidelog verify" says where, with the server stopped' } };
     }
     const message = error instanceof Error ? error.message : String(error);

@@ -54,7 +54,7 @@ export function describeDamage(range: DamageRange): string {
   const offsets =
     noEntry ? 'no records'
     : range.lastOffset >= range.firstOffset ? `offsets ${range.firstOffset}..${range.lastOffset}`
-    : range.lastOffset < 0 ? `offsets from ${range.firstOffset}`
+    : range.lastOffset < 0 && (range.lastIndex < 0 || range.firstOffset > 0) ? `offsets from ${range.firstOffset}`
     : 'no records';
   return `${range.file} at byte ${range.position}: ${range.reason} (${offsets}, indexes ${range.firstIndex}..${range.lastIndex})`;
 }

@@ -52,11 +52,14 @@ export async function buildIndex(options: BuildOptions): Promise<OffsetIndex> {
   if (segment.firstMs === NONE) {
     // The first batch is damaged, and with it the base of all times. So it is guessed, with room for later ones.
     segment.firstMs = Math.max(segment.appendTimeBefore, final.appendTime - Math.floor(U32_MAX / 2));
+    segment.isFirstMsGuessed = true;
   }
   const { indexPath, firstIndex, firstOffset, firstMs } = segment;
   const make = options.isDeferred === true ? OffsetIndex.deferred : OffsetIndex.create;
   const index = await make(disk, options.guide?.path ?? indexPath, firstIndex, firstOffset, firstMs);
   index.cache = options.blocks ?? null;
+  // An index with guesses is never sealed. The next opening may read the first batch, and would use another base.
+  if (segment.isFirstMsGuessed) index.appendGuesses(0, SEGMENT_HEAD_SIZE, firstOffset, firstMs);
   try {
     await walkDurable({
       file,

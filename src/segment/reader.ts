@@ -7,7 +7,8 @@ import { DiskError } from '../index/disk.ts';
 import { IndexDamageError } from '../index/offset-index.ts';
 import type { OffsetIndex } from '../index/offset-index.ts';
 import { BatchFault, batchIndex, batchSize, checkBody, checkHeader, faultName } from '../wire/batch.ts';
-import { DamageError } from './damage.ts';
+import { BATCH_HEADER_SIZE } from '../wire/limits.ts';
+import { DamageError, rangeWith } from './damage.ts';
 import type { DamageRange } from './damage.ts';
 import type { HandleCache } from './handles.ts';
 import type { SegmentList } from './list.ts';
@@ -135,7 +136,7 @@ export class Reader {
       next++;
     }
     if (next > index) return { buffers: [at === buffer.length ? buffer : buffer.subarray(0, at)], bytes: at, lastIndex: next - 1 };
-    if (!segment.indexBuilt) {
+    if (!segment.indexBuilt || (await isReadableAgain(segment, offsets, index))) {
       // The index may be wrong, not the segment. So it is built again before damage is reported.
       await this.#lookup.rebuild(segment);
       return null;
@@ -154,6 +155,17 @@ export class Reader {
     segment.noteDamage(range);
     return new DamageError(range);
   }
+}
+
+/** Whether the index has guesses for a range whose first header can be read again. That range is then forgotten. */
+async function isReadableAgain(segment: Segment, offsets: OffsetIndex, index: number): Promise<boolean> {
+  const range = rangeWith(segment.damage, index);
+  if (range?.reason !== UNREADABLE || segment.file === null || !offsets.isGuessed(range.firstIndex + 1 - segment.firstIndex)) return false;
+  const header = Buffer.alloc(BATCH_HEADER_SIZE);
+  const { count } = await readAroundBadBlocks(segment.file, header, 0, header.length, range.position);
+  if (checkHeader(header, 0, count) !== BatchFault.OK || batchIndex(header, 0) !== range.firstIndex) return false;
+  segment.damage = segment.damage.filter((other) => other !== range);
+  return true;
 }
 
 function nothing(index: number): StoredRange {

@@ -29,6 +29,8 @@ export class Segment {
   state: SegmentState = SegmentState.PLANNED;
   /** append_time of its first batch, the base of its index; NONE while it has none. */
   firstMs = NONE;
+  /** The first batch was damaged when `firstMs` was needed. */
+  isFirstMsGuessed = false;
   /** After the last batch that the file holds. */
   readonly end: LogEnd;
   /** After the last batch that a sync covered. */

@@ -4,7 +4,7 @@
 //
 // Invariant: every index in (start, final] is either visited once, or lies in exactly one reported range that lost its
 // header. A place counts as a continuation only if a sealed index names it, or if all headers from there lead exactly
-// to `final`, or to an unreadable block, which no record can imitate.
+// to `final`, or to an unreadable block. A record could imitate the latter only if it had a bad block and a lost header.
 import type { DiskFile } from '../index/disk.ts';
 import { appendTime, baseOffset, BATCH_MAGIC, BatchFault, batchIndex, batchTerm, checkHeader } from '../wire/batch.ts';
 import { writeU32 } from '../wire/bytes.ts';
@@ -187,6 +187,8 @@ async function followChain(options: WalkOptions, candidate: LogEnd): Promise<{ a
     reportsBadBlocks: true,
   });
   await probe.run();
-  const arrives = probe.fault === '' ? probe.end.equals(options.final) : probe.fault === UNREADABLE && lastPosition > 0 && probe.end.index < options.final.index;
-  return { arrives, lastPosition };
+  const { end, fault } = probe;
+  const { final } = options;
+  const isBeforeFinal = end.index < final.index && end.term <= final.term && end.nextOffset <= final.nextOffset && end.appendTime <= final.appendTime;
+  return { arrives: fault === '' ? end.equals(final) : fault === UNREADABLE && lastPosition > 0 && isBeforeFinal, lastPosition };
 }

@@ -20,10 +20,17 @@ const BATCH = 20;
 const BLOCK = 4096;
 const value = (offset) => `record ${offset};`.padEnd(1000, '.');
 
+interface Fixture {
+  dataDir: string;
+  names: string[];
+  backup?: string;
+  count?: number;
+}
+
 /** A killed server with the log `orders` in three segments, a snapshot before its last batches, and a backup. */
-let plain;
+let plain: Fixture;
 /** A server that lost its power while its busy logs used the write journal. */
-let busy;
+let busy: Fixture;
 
 async function sidelog(...args) {
   const { code, stdout, stderr } = await run(args);

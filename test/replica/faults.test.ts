@@ -520,4 +520,19 @@ test('an unknown end is reported although a snapshot is ahead of the log, and no
   assert.is((await reader.fetch('default', { value: 9 })).code, 'LOG_STOPPED');
 });
 
+test('the only replica reports unreadable records as lost only after a minute, because readers skip lost ones', async () => {
+  const { world, client } = await ready({ cacheBytes: 0 });
+  for (let count = 0; count < 4; count++) await client.produce('default', sized(5000));
+  const next = await world.restart();
+  const reader = await next.connect();
+  await reader.fetch('default', { value: 3 });
+  next.disk.makeUnreadable(next.disk.media.files().find(([name]) => name.endsWith('.seg'))![0], 1);
+  const codes = [];
+  for (let count = 0; count < 3; count++) {
+    codes.push((await reader.fetch('default', { value: 0 })).code);
+    await next.advance(40_000);
+  }
+  assert.equal(codes, ['INTERNAL', 'INTERNAL', 'DATA_LOSS']);
+});
+
 test.run();

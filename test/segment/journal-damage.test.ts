@@ -179,6 +179,13 @@ test('a block that is readable at the second attempt does not hide a later hole'
   assert.is((await outcomes(disk, logs))[1], 'unknown');
 });
 
+test('a hole that only read errors cause is given up only on a disk that stores writes', async () => {
+  const { disk, logs, frames } = await afterPowerCut();
+  disk.makeUnreadable(FILE, frames.at(-5).at / BLOCK);
+  disk.onOperation = ({ call }) => call === 'sync' && disk.makeReadable();
+  assert.equal(await outcomes(disk, logs), COMPLETE);
+});
+
 test('a lost header loses nothing', async () => {
   for (const blocks of [[0], [1], [0, 1]]) {
     const { disk, logs } = await afterPowerCut();

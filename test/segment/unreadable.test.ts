@@ -7,8 +7,9 @@ import { JOURNAL_PATHS, RaftStateJournal } from '../../src/segment/raft-state/jo
 import { acceptLoss } from '../../src/segment/recovery/repair.ts';
 import { verifyLog } from '../../src/segment/recovery/verify.ts';
 import { UNREADABLE } from '../../src/segment/unreadable.ts';
+import { buildBatch } from '../../src/wire/batch.ts';
 import { SimDisk } from '../support/sim-disk.ts';
-import { batchOf, createLog, DIRECTORY, expectHolds, LOG_UID, Model, openLog } from './support.ts';
+import { batchOf, controlOf, createLog, DIRECTORY, expectHolds, LOG_UID, Model, openLog } from './support.ts';
 
 const test = suite('segment/unreadable');
 const BLOCK = 4096;
@@ -23,14 +24,15 @@ async function filled() {
   const disk = new SimDisk();
   const log = await createLog(disk, OPTIONS);
   const model = new Model();
-  for (let count = 0; count < 72; count++) {
+  for (let count = 0; count < 66; count++) {
     model.append(log, batchOf(`entry ${count}`, 1, count % 24 === 11 ? 9000 : 500));
     await log.whenIdle();
   }
   await log.close();
-  const [sealed, active] = (await disk.list(DIRECTORY))
+  const [sealed, active, ...more] = (await disk.list(DIRECTORY))
     .filter((name) => name.endsWith('.seg'))
     .map((name) => `${DIRECTORY}/${name}`);
+  assert.equal(more, []);
   return { disk, model, log, sealed, active };
 }
 
@@ -129,6 +131,22 @@ test('the entries before and after one that has no good copy are repaired', asyn
   assert.equal(await lostEntries(await openLog(disk, OPTIONS), model), [3]);
 });
 
+test('entries before the first record can be repaired, as all entries of the catalog are', async () => {
+  const disk = new SimDisk();
+  const model = new Model();
+  const written = await createLog(disk);
+  for (const tag of ['a', 'b', 'c']) model.append(written, controlOf(tag));
+  await written.close();
+  disk.corrupt(`${DIRECTORY}/00000000000000000001.seg`, BLOCK + model.at(1).length + 20);
+  const log = await openLog(disk);
+  assert.ok(log.canRepair(log.damage[0]));
+  assert.ok(
+    await log.repair(await log.spanToRepair(log.damage[0]), { prefix: model.at(2), suffix: NOTHING }),
+  );
+  await log.close();
+  await expectHolds(await openLog(disk), model);
+});
+
 test('a read that fails once is no damage', async () => {
   const { disk, model } = await filled();
   const log = await openLog(disk, OPTIONS);
@@ -208,6 +226,124 @@ test('a log that ends inside a bad block continues in a new segment', async () =
   model.append(log, batchOf('next'));
   await log.whenIdle();
   assert.equal([log.state, log.durableIndex], [LogState.OPEN, model.lastIndex]);
+});
+
+/** The block fails only until the heads have been read, which is when a file is first opened again. */
+function failWhileReadingHeads(disk, path, block) {
+  disk.makeUnreadable(path, block);
+  disk.onOperation = (operation) =>
+    operation.call === 'close' && operation.path === path && disk.makeReadable();
+}
+
+test('a first batch that is unreadable for a moment is not truncated', async () => {
+  const live = new SimDisk();
+  const log = await createLog(live);
+  const model = new Model();
+  model.append(log, batchOf('only entry'));
+  await log.whenIdle();
+  const disk = live.crash({ keep: 'none' });
+  failWhileReadingHeads(disk, `${DIRECTORY}/00000000000000000001.seg`, 1);
+  assert.equal(await lostEntries(await openLog(disk), model), []);
+});
+
+test('a first batch that is unreadable for a moment does not shift the times of its index', async () => {
+  const disk = new SimDisk();
+  const model = new Model();
+  const written = await createLog(disk, OPTIONS);
+  for (let count = 0; count < 80; count++) {
+    model.append(written, batchOf('entry', 1, 600), 1, 5_000_000 + 1000 * count);
+    await written.whenIdle();
+  }
+  await written.close();
+  failWhileReadingHeads(disk, `${DIRECTORY}/00000000000000000001.seg`, 1);
+  for (let openings = 0; openings < 2; openings++) {
+    const log = await openLog(disk, OPTIONS);
+    assert.is(await log.ask(() => log.firstIndexAtTime(5_020_000)), 21);
+    await log.close();
+  }
+});
+
+test('entries that were unreadable at the opening are served once the block can be read', async () => {
+  const { disk, model, active } = await filled();
+  disk.makeUnreadable(active, Math.floor(disk.contents(active).indexOf(model.at(50)) / BLOCK));
+  const log = await openLog(disk, OPTIONS);
+  assert.ok(log.damage[0].lastIndex > log.damage[0].firstIndex);
+  disk.makeReadable();
+  assert.equal(await lostEntries(log, model), []);
+});
+
+test('a bad last block of a log with an unknown end is not repaired again and again', async () => {
+  const { disk, model, path } = await withLaggingMark();
+  disk.makeUnreadable(path, 2);
+  const log = await openLog(disk);
+  await log.read(2, 1, 2).catch(() => {});
+  const span = await log.spanToRepair(log.damage.find((range) => log.canRepair(range)));
+  const prefix = between(model, span.firstIndex, span.lastIndex);
+  assert.not(await log.wouldRepair(span, { prefix, suffix: NOTHING }));
+});
+
+test('a crash at any step of a repair leaves no new damage', async () => {
+  const { disk: original, model, sealed } = await filled();
+  original.makeUnreadable(sealed, Math.floor(original.contents(sealed).length / BLOCK));
+  for (let step = 1, isDone = false; !isDone; step++) {
+    const disk = original.after({ mode: 'process' });
+    const log = await openLog(disk, OPTIONS);
+    await lostEntries(log, model);
+    const span = await log.spanToRepair(log.damage[0]);
+    const entries = { prefix: between(model, span.firstIndex, span.lastIndex), suffix: NOTHING };
+    isDone =
+      (await Promise.race([disk.haltAt(disk.operationCount + step), log.repair(span, entries)])) === true;
+    const { damage } = await verify(disk.crash({ mode: 'process', keep: 'none' }));
+    assert.equal([step, damage.filter(({ reason }) => reason !== UNREADABLE)], [step, []]);
+  }
+});
+
+for (const what of ['a bad block follows the mark', 'the head is lost']) {
+  test(`an interrupted acceptance of a loss keeps the batches after a gap: ${what}`, async () => {
+    const live = new SimDisk();
+    const written = await createLog(live, { durability: { mode: 'memory' } });
+    const model = new Model();
+    for (let count = 0; count < 20; count++) model.append(written, batchOf(`entry ${count}`, 1, 1000));
+    await written.whenIdle();
+    const original = live.crash({ keep: 'all' });
+    const path = `${DIRECTORY}/00000000000000000001.seg`;
+    if (what.includes('mark')) original.makeUnreadable(path, 2);
+    else for (const block of [0, 2]) original.zeroBlock(path, block);
+    for (let step = 1, isDone = false; !isDone; step++) {
+      const disk = original.after({ mode: 'process' });
+      const accepted = acceptLoss(disk, DIRECTORY, LOG_UID, yieldTurn).then(() => true);
+      isDone = (await Promise.race([disk.haltAt(step), accepted])) === true;
+      const restarted = disk.crash({ mode: 'process', keep: 'none' });
+      await (await openLog(restarted)).close();
+      await acceptLoss(restarted, DIRECTORY, LOG_UID, yieldTurn);
+      assert.equal([step, (await openLog(restarted)).lastIndex], [step, 20]);
+    }
+  });
+}
+
+test('batches inside a record are not accepted if they lead beyond the end of the log', async () => {
+  const disk = new SimDisk();
+  const model = new Model();
+  const written = await createLog(disk, { segmentBytes: 1 << 20 });
+  // The copy of another log, whose entries begin at plausible values and have more records.
+  const other = new Model();
+  const source = await createLog();
+  for (const count of [1, 1, 1, 1, 1, 50])
+    other.append(source, batchOf('other', count, count === 1 ? 10 : 0));
+  const copy = Buffer.concat(other.entries.slice(4));
+  model.append(written, batchOf('first'));
+  model.append(written, batchOf('second', 1, 5000));
+  // The copy ends where block 4 begins.
+  const value = Buffer.alloc(5 * BLOCK, 0xee);
+  const valueAt = written.sizeBytes + buildBatch([{ value }]).indexOf(value);
+  copy.copy(value, 4 * BLOCK - valueAt - copy.length);
+  model.append(written, buildBatch([{ value }]));
+  for (let count = 0; count < 9; count++) model.append(written, batchOf('later'));
+  await written.close();
+  const path = `${DIRECTORY}/00000000000000000001.seg`;
+  disk.corrupt(path, disk.contents(path).indexOf(model.at(3)) + 20);
+  disk.makeUnreadable(path, 4);
+  assert.equal(await lostEntries(await openLog(disk), model), [3]);
 });
 
 test('an unreadable index is rebuilt', async () => {

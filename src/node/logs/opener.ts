@@ -65,6 +65,8 @@ export class LogSlot {
   isEmpty = false;
   /** It cannot be opened because files are corrupt or missing, so only a new replica can take its place. */
   isCorrupt = false;
+  /** Repairs in a row whose writes have failed. */
+  failedRepairs = 0;
   /** Monotonic milliseconds of the last use. The log that was unused for longest is closed first. */
   lastUsedMs = 0;
   /** Monotonic milliseconds when it was last opened for its age limit; null = never. */
@@ -164,6 +166,9 @@ const FILE_FAULTS = [DiskError, DamageError, StateError, RestoreError];
 const SNAPSHOTS_AT_ONCE = 16;
 /** Bytes of a replicated log up to which it is closed without a snapshot. */
 const REPLAYED_SIZE_MAX = 64 * 1024;
+
+/** After so many failed repairs a replica asks for a full copy, whose new files avoid the bad place. */
+const FAILED_REPAIRS_MAX = 3;
 
 /** How long a log waits for another to be closed when all open ones are in use. */
 const ROOM_PATIENCE_MS = 1_000;
@@ -308,6 +313,7 @@ export class LogOpener {
       this.#opening--;
     }
     this.#countDamage(opened.replica);
+    if (slot.failedRepairs >= FAILED_REPAIRS_MAX && opened.replica.log.damage.length > 0) opened.group.wantCopy();
     opened.replica.seen = slot.seen;
     slot.replica = opened.replica;
     slot.upkeep = opened.upkeep;
@@ -427,7 +433,9 @@ export class LogOpener {
       await replacement.replace(replica.log);
       if (replacement.kind === 'repair') this.#context.counters.repairs++;
       else this.#context.counters.snapshotsInstalled++;
+      slot.failedRepairs = 0;
     } catch (error) {
+      if (replacement.kind === 'repair') slot.failedRepairs++;
       // Whether the old or the new files count now, CURRENT names them.
       this.#closedBadly(slot, error);
       await replacement.discard();

@@ -3,7 +3,7 @@
 //
 // Invariant: the journal is removed only after every segment that names it was replayed, and no log may still need
 // it (needs.ts).
-import { type Disk, DiskError } from '../../index/disk.ts';
+import { type Disk, DiskError, replaceFile } from '../../index/disk.ts';
 import { SET_ASIDE } from '../../replica/catch-up/set-aside.ts';
 import type { LogEvent } from '../../replica/context.ts';
 import { messageOf } from '../../segment/damage.ts';
@@ -15,6 +15,7 @@ import { LOGS, TRASH } from '../logs/files.ts';
 import { logFoldersIn, newestSegments, whyNeeded } from './needs.ts';
 
 const LOGS_AT_ONCE = 16;
+const PROBE = 'probe.tmp';
 
 interface Totals {
   segments: number;
@@ -30,7 +31,7 @@ interface Totals {
  */
 export async function replayWriteJournal(disk: Disk, logEvent: LogEvent): Promise<KeptJournal | null> {
   try {
-    const contents = await readWriteJournal(disk);
+    const contents = await readOnWorkingDisk(disk);
     if (contents === null) return null;
     const { segments, bytes, unknownEnds, failure } = await replayAll(disk, contents);
     if (segments > 0) logEvent('info', 'write journal replayed', { logs: segments, bytes });
@@ -46,6 +47,15 @@ export async function replayWriteJournal(disk: Disk, logEvent: LogEvent): Promis
   } catch (error) {
     return { reason: reasonOf(error), isStillNeeded: null };
   }
+}
+
+/** A hole is given up only if it is still unreadable after the volume has stored a write. Rejects with DiskError. */
+async function readOnWorkingDisk(disk: Disk): Promise<JournalContents | null> {
+  const contents = await readWriteJournal(disk);
+  if (contents?.isUnreadable !== true) return contents;
+  await replaceFile(disk, PROBE, Buffer.alloc(1));
+  await disk.unlink(PROBE);
+  return readWriteJournal(disk);
 }
 
 /** The node is running, so one check can miss a folder that is moved at that moment. */

@@ -9,7 +9,7 @@ import { TrimmedError } from '../../segment/reader.ts';
 import type { SpanEntries } from '../../segment/recovery/range-repair.ts';
 import { batchEnd, batchIndex, batchTerm } from '../../wire/batch.ts';
 import type { Other } from './lost-start.ts';
-import { type Borrow, encodeCatchUp, type Part } from './messages.ts';
+import { type Borrow, encodeCatchUp, NO_SESSION, type Part, Piece } from './messages.ts';
 import { Pull } from './pull.ts';
 
 export interface BorrowPorts {
@@ -18,6 +18,8 @@ export interface BorrowPorts {
   send(toNode: NodeId, message: Buffer): void;
   /** Committed, and in the files. */
   commitIndex(): Index;
+  /** The leader, if that is another replica. */
+  leader(): Other | null;
   /** The other replicas. */
   lenders(): readonly Other[];
   /** 1 … 2^31 − 1. */
@@ -36,6 +38,8 @@ interface Request {
   readonly firstIndex: Index;
   /** The lenders that have not refused. The first one is asked next. */
   waiting: Other[];
+  /** The leader, once it was also asked as a peer of release 0.8. */
+  olderPeer: Other | null;
 }
 
 export class Borrower {
@@ -85,9 +89,12 @@ export class Borrower {
 
   receive(part: Part): void {
     const request = this.#request;
-    if (request?.session !== part.session || request.firstIndex !== part.at) return;
+    if (request?.firstIndex !== part.at) return;
     const isSender = ({ replicaId, nodeId }: Other): boolean =>
       replicaId === part.from && nodeId === part.fromNode;
+    const isOlderReply =
+      part.session === NO_SESSION && request.olderPeer !== null && isSender(request.olderPeer);
+    if (part.session !== request.session && !isOlderReply) return;
     const sender = request.waiting.find(isSender);
     if (sender === undefined) return;
     request.waiting = request.waiting.filter((other) => other !== sender);
@@ -140,7 +147,12 @@ export class Borrower {
   /** Asks the lenders in turn: the next one after a refusal, and after a short silence. */
   async #borrow(firstIndex: Index, lastIndex: Index, proof: Proof): Promise<Buffer> {
     const { envelope, send, drawSession } = this.#ports;
-    const request: Request = { session: drawSession(), firstIndex, waiting: [...this.#lenders] };
+    const request: Request = {
+      session: drawSession(),
+      firstIndex,
+      waiting: [...this.#lenders],
+      olderPeer: null,
+    };
     const fields = { kind: CatchUpKind.Borrow, session: request.session, firstIndex, lastIndex, ...proof };
     this.#request = request;
     this.#ask = () => {
@@ -148,10 +160,28 @@ export class Borrower {
       request.waiting.push(lender);
       send(lender.nodeId, encodeCatchUp({ ...envelope(lender.replicaId, lender.nodeId), ...fields }));
     };
-    const bytes = await this.#pull.question(this.#ask);
+    const bytes = await this.#pull.question(() => {
+      this.#ask();
+      if (this.#pull.silentMs > 0 && lastIndex <= proof.commitIndex) this.#askAsOlderPeer(request);
+    });
     this.#request = null;
     if (bytes === null) this.#lenders = this.#lenders.filter((other) => !request.waiting.includes(other));
     return bytes ?? Buffer.alloc(0);
+  }
+
+  /** Release 0.8 ignores BORROW. As the leader, it sends committed entries in response to WANT. */
+  #askAsOlderPeer(request: Request): void {
+    const { leader, envelope, send } = this.#ports;
+    const peer = leader();
+    if (peer === null) return;
+    request.olderPeer = peer;
+    const want = {
+      kind: CatchUpKind.Want,
+      session: NO_SESSION,
+      piece: Piece.ENTRIES,
+      at: request.firstIndex,
+    };
+    send(peer.nodeId, encodeCatchUp({ ...envelope(peer.replicaId, peer.nodeId), ...want }));
   }
 }
 

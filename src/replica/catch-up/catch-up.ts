@@ -75,19 +75,14 @@ export class CatchUpPeer {
       return;
     }
     if (message.kind === CatchUpKind.Offer) this.#sink.receiveOffer(message);
-    else if (message.kind === CatchUpKind.Part && message.session === NO_SESSION) this.#receiveLent(message);
     else if (message.kind === CatchUpKind.Part) this.#receivePart(message);
     else this.#source.receive(message);
   }
 
-  /** Each of the two knows its own sessions. */
   #receivePart(part: Part): void {
     this.#repairer.receive(part);
-    this.#sink.receivePart(part);
-  }
-
-  #receiveLent(part: Part): void {
-    this.#lostStart.answered(part.at, { replicaId: part.from, nodeId: part.fromNode });
+    if (part.session !== NO_SESSION) this.#sink.receivePart(part);
+    else this.#lostStart.answered(part.at, { replicaId: part.from, nodeId: part.fromNode });
   }
 
   tick(nowMs: number): void {

@@ -30,10 +30,11 @@ const ATTEMPTS_MAX = 3;
 /** A leader that finds no successor in this many attempts fetches its ranges, and steps down to write them. */
 const HAND_OVERS_MAX = 3;
 
+/** A replica that wants a whole copy repairs its ranges after this many looks without a leader. */
+const LOOKS_FOR_LEADER_MAX = 3;
+
 export interface RepairPorts extends BorrowPorts {
   leads(): boolean;
-  /** The leader, if that is another replica. */
-  leader(): Other | null;
   /** Hands leadership to another replica, because the files of a leader are not replaced. */
   handOver(): void;
   /** Steps down, when no other replica can get all entries of this one. */
@@ -56,6 +57,7 @@ export class Repairer {
   #busy = false;
   #attempts = 0;
   #handOvers = 0;
+  #looksForLeader = 0;
   /** The last disk error that was reported. */
   #reported = '';
 
@@ -84,6 +86,8 @@ export class Repairer {
     }
     const ranges = this.#repairable;
     if (leader !== null && (this.wantsAll || ranges.length === 0 || this.#attempts >= ATTEMPTS_MAX)) return this.#askForAll(leader);
+    // A repair reopens the log, which would then never wait long enough to hear a leader.
+    if (this.wantsAll && ++this.#looksForLeader <= LOOKS_FOR_LEADER_MAX) return;
     if (ranges.length > 0) void this.#repair(ranges);
   }
 

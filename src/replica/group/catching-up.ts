@@ -22,7 +22,9 @@ export function catchUpPeer(
   const { core } = loop;
   const commitIndex = (): Index => core.commitIndex;
   // While a truncation is under way, the files may hold other entries after it than the committed ones.
-  const committedHere = (): Index => (core.divergedIndex > 0 ? 0 : core.reportedIndex);
+  // The core of a replica that opens stopped counts its whole log as committed, so only its mark can tell.
+  const knownMax = options.stopped === '' ? Infinity : log.commitIndex;
+  const committedHere = (): Index => (core.divergedIndex > 0 ? 0 : Math.min(core.reportedIndex, knownMax));
   const { clusterId, logUid, nodeId, replicaId } = raft.identity;
   const envelope = (to: ReplicaId, toNode: NodeId): Envelope => {
     // The term on disk (I3). This replica may be closed for an install, and the one opened after it may have a newer

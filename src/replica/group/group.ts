@@ -340,6 +340,11 @@ export class RaftGroup implements LoopSink, LogEvents, WatchedGroup {
     return this.office === 'leading' ? this.#loop.input((core) => core.transferLeadership(target)) : 'not_leader';
   }
 
+  /** Asks the leader for a full copy. */
+  wantCopy(): void {
+    this.#catchUp.wantAll();
+  }
+
   /** Steps down without waiting for an heir to catch up. */
   resign(): void {
     this.#loop.input((core) => core.resign());

@@ -25,6 +25,8 @@ export interface ReadSegment {
   readonly decoded: DecodedHead;
   /** The head is damaged, but every field of it is known from the segment before. */
   readonly headKnown: boolean;
+  /** The block with the first batch could not be read, so a missing `firstMs` does not mean that there is none. */
+  readonly isFirstUnreadable: boolean;
 }
 
 /** First indexes of the segment files among `names`, in order. */
@@ -62,7 +64,7 @@ export async function readHeads(
     }
     segment.state = i === raw.length - 1 ? SegmentState.ACTIVE : SegmentState.SEALED;
     const known = head.decoded.head === null && (head.firstIndex === 1 || read[i - 1]?.decoded.mark?.end.index === head.firstIndex - 1);
-    read.push({ segment, decoded: head.decoded, headKnown: known });
+    read.push({ segment, decoded: head.decoded, headKnown: known, isFirstUnreadable: head.isFirstUnreadable });
     if (i > 0) await fit(disk, read[i - 1]!, segment, damaged);
   }
   return read;
@@ -75,6 +77,7 @@ interface RawHead {
   readonly firstMs: number;
   /** base_offset of the first batch; NONE when its header is bad. */
   readonly firstOffset: number;
+  readonly isFirstUnreadable: boolean;
 }
 
 async function readRaw(disk: Disk, directory: string, firstIndex: number): Promise<RawHead> {
@@ -84,9 +87,10 @@ async function readRaw(disk: Disk, directory: string, firstIndex: number): Promi
     const bytes = Buffer.alloc(READ_SIZE);
     const { count: size, badBlocks } = await readAroundBadBlocks(file, bytes, 0, READ_SIZE, 0);
     const decoded = decodeHead(bytes, size, firstIndex);
+    const isFirstUnreadable = badBlocks.includes(SEGMENT_HEAD_SIZE);
     const firstMs = firstBatchMs(bytes, size);
     const firstOffset = firstMs === NONE ? NONE : baseOffset(bytes, SEGMENT_HEAD_SIZE);
-    return { path, firstIndex, decoded: badBlocks.includes(0) ? { ...decoded, fault: UNREADABLE } : decoded, firstMs, firstOffset };
+    return { path, firstIndex, decoded: badBlocks.includes(0) ? { ...decoded, fault: UNREADABLE } : decoded, firstMs, firstOffset, isFirstUnreadable };
   } finally {
     await file.close();
   }

@@ -5,7 +5,7 @@
 import type { Disk, DiskFile } from '../../index/disk.ts';
 import { assert } from '../../wire/assert.ts';
 import * as batch from '../../wire/batch.ts';
-import { BATCH_HEADER_SIZE, NONE } from '../../wire/limits.ts';
+import { BATCH_HEADER_SIZE } from '../../wire/limits.ts';
 import type { DamageRange } from '../damage.ts';
 import { SEGMENT_HEAD_SIZE } from '../head.ts';
 import type { SegmentedLog } from '../log.ts';
@@ -40,8 +40,8 @@ interface Run {
 
 /** Whether the range lies among the batches of `segment`, not in its head or in a missing file. */
 export function isRepairable(segment: Segment, range: DamageRange): boolean {
-  const { file, position, firstIndex, lastIndex, lastOffset } = range;
-  if (file !== segment.path || position < SEGMENT_HEAD_SIZE || lastOffset === NONE) return false;
+  const { file, position, firstIndex, lastIndex, firstOffset, lastOffset } = range;
+  if (file !== segment.path || position < SEGMENT_HEAD_SIZE || lastOffset < firstOffset - 1) return false;
   return segment.firstIndex <= firstIndex && firstIndex <= lastIndex && lastIndex <= segment.end.index;
 }
 
@@ -127,7 +127,7 @@ async function planRepair(
     const padding = Buffer.alloc(mustPad ? blockEnd(end) - end : 0);
     const patch = await writablePart(file, { ...placed, bytes: Buffer.concat([placed.bytes, padding]) });
     // A complete repair is also written if the file reads well again, because its sectors may be weak.
-    const isComplete = placed.position === span.position && end === span.endPosition;
+    const isComplete = patch.position === span.position && endOf(patch) >= span.endPosition;
     if (patch.bytes.length > 0 && (isComplete || !(await hasBytes(file, patch)))) patches.push(patch);
   }
   return patches;

@@ -15,7 +15,7 @@ import type { DamageRange } from '../damage.ts';
 import { removeIfThere } from '../handles.ts';
 import type { HandleCache } from '../handles.ts';
 import {
-  endBefore, indexFirstIndex, indexName, MARK_SLOT_SIZE, needsJournal, SEGMENT_HEAD_SIZE, showsEnd, TEMPORARY_SUFFIX,
+  endBefore, indexFirstIndex, indexName, MARK_SLOT_SIZE, needsJournal, showsEnd, TEMPORARY_SUFFIX,
 } from '../head.ts';
 import type { LogEnd } from '../head.ts';
 import { listSegments, noSegment, readHeads, unknownEnd } from './heads-read.ts';
@@ -155,9 +155,7 @@ async function recoverNewest(recovery: RecoveryOptions, read: ReadSegment): Prom
   const size = await file.size();
   const header = termVisitor(terms);
   let isHidden = false;
-  if (segment.end.index < segment.firstIndex && segment.firstMs === NONE) {
-    isHidden = size > SEGMENT_HEAD_SIZE && (await isBadBlock(file, SEGMENT_HEAD_SIZE));
-  } else {
+  if (segment.end.index >= segment.firstIndex || segment.firstMs !== NONE || read.isFirstUnreadable) {
     const { disk } = options;
     const final = segment.end;
     const lost = (end: LogEnd): void => terms.add(end.index, end.term);

@@ -1,9 +1,10 @@
 // Repairs for operators, offline: mendHeads writes damaged heads again, acceptLoss gives up what cannot be recovered.
-import type { Disk, DiskFile } from '../../index/disk.ts';
+import type { Disk } from '../../index/disk.ts';
 import type { DamageRange } from '../damage.ts';
 import { encodeHead, MARK_POSITIONS, MARK_SLOT_SIZE, needsJournal, SEGMENT_HEAD_SIZE, showsEnd } from '../head.ts';
 import type { SegmentHead } from '../head.ts';
 import { listSegments, readHeads, unknownEnd } from './heads-read.ts';
+import { nextHead } from './heads-rewrite.ts';
 import { clearBadBlocks, endsAtBadBlock, lastValidEnd } from './last-end.ts';
 import type { Segment } from '../segment.ts';
 import { replayLate } from '../write-journal/replay.ts';
@@ -13,7 +14,7 @@ const HEAD_REST = MARK_POSITIONS[1] + MARK_SLOT_SIZE;
 
 /**
  * Decides where a log ends whose end is unknown, because its newest mark does not show it: after the last valid batch of
- * the newest segment. Bad blocks after the mark are cleared, the rest is truncated, and acknowledged records in it are lost. So this is done only when an operator
+ * the newest segment. The rest is truncated, and acknowledged records in it are lost. So this is done only when an operator
  * asks for it, with the data directory locked. It writes a new mark, and a new head if that is damaged too. Resolves with
  * the range given up, or null when the end was known. Rejects with DiskError, and with DamageError when not even the
  * segments can be recognized. Damage within a log needs no such decision: it stays unreadable, and the log continues after it.
@@ -29,17 +30,20 @@ export async function acceptLoss(
   try {
     if (showsEnd(newest.decoded.mark) && !(await endsAtBadBlock(file, segment.end, yieldTurn))) return null;
     // The write journal may have copies for the blocks that are writable again.
-    if ((await clearBadBlocks(file, segment.end.position)) && needsJournal(newest.decoded.mark)) await replayLate(disk, segment.path);
+    if (needsJournal(newest.decoded.mark) && (await clearBadBlocks(file, segment.end.position))) await replayLate(disk, segment.path);
     const end = await lastValidEnd(file, segment.end, yieldTurn);
-    await file.truncate(end.position);
-    if (newest.decoded.head === null) await writeNewHead(file, segment, logUid);
     await file.sync();
     segment.file = file;
     segment.end.set(end);
     segment.synced.set(end);
     const givenUp = unknownEnd(newest, end);
     segment.leaveJournal();
-    segment.writeBothMarks(Buffer.alloc(MARK_SLOT_SIZE), 0);
+    // The marks come first. If the command is interrupted, no gap before `end` can then pass for a torn write.
+    if (newest.decoded.head === null) await file.write(nextHead(segment, logUid, 0), 0, SEGMENT_HEAD_SIZE, 0);
+    else segment.writeBothMarks(Buffer.alloc(MARK_SLOT_SIZE), 0);
+    await file.sync();
+    await clearBadBlocks(file, end.position);
+    await file.truncate(end.position);
     await file.sync();
     return givenUp;
   } finally {
@@ -74,10 +78,4 @@ export async function mendHeads(disk: Disk, directory: string, logUid: Buffer): 
 
 function headOf({ firstIndex, firstOffset, termBefore, appendTimeBefore }: Segment): Omit<SegmentHead, 'logUid'> {
   return { firstIndex, firstOffset, termBefore, appendTimeBefore };
-}
-
-/** Writes a new head from what is known of the old one. */
-async function writeNewHead(file: DiskFile, segment: Segment, logUid: Buffer): Promise<void> {
-  const bytes = encodeHead({ ...headOf(segment), logUid });
-  await file.write(bytes, 0, bytes.length, 0);
 }

@@ -17,7 +17,7 @@ import { buildIndex, openStoredIndex, StoredPlaces } from '../index-build.ts';
 import { Scan } from '../scan.ts';
 import type { BatchVisitor } from '../scan.ts';
 import type { Segment } from '../segment.ts';
-import { UNREADABLE } from '../unreadable.ts';
+import { blockEnd, readAroundBadBlocks, UNREADABLE } from '../unreadable.ts';
 import { walkDurable } from '../walk.ts';
 
 /** An index file that does not agree with its segment. No record is lost by that. */
@@ -162,7 +162,7 @@ class LogCheck {
         if (!showsEnd(decoded.mark) || fault === UNREADABLE) this.#damage.push(unknownEnd(read, end));
         else this.#unsyncedBytes = Math.max(0, size - end.position);
       } else {
-        if (size > segment.end.position) this.#damage.push(behindEnd(segment.path, segment.end));
+        if (size > segment.end.position && !(await isPadding(file, segment.end.position, size))) this.#damage.push(behindEnd(segment.path, segment.end));
         await this.#checkIndex(segment, file, expected);
       }
     } finally {
@@ -203,6 +203,14 @@ class LogCheck {
     this.#options.progress?.(Math.min(this.#doneBytes, this.#totalBytes), this.#totalBytes);
     return this.#options.yieldTurn();
   }
+}
+
+/** A repair of a bad last block pads it with zeros, which remain if a crash follows. */
+async function isPadding(file: DiskFile, end: number, size: number): Promise<boolean> {
+  if (size !== blockEnd(end)) return false;
+  const bytes = Buffer.alloc(size - end);
+  await readAroundBadBlocks(file, bytes, 0, bytes.length, end);
+  return bytes.every((byte) => byte === 0);
 }
 
 function behindEnd(file: string, end: LogEnd): DamageRange {

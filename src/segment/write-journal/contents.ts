@@ -33,6 +33,8 @@ export class JournalContents {
   readonly damage: string;
   /** The number of the last frame that may be missing: 0 if there is none, and Infinity if the journal's end is unknown. */
   readonly lastMissing: number;
+  /** Whether the damage may be due to read errors. */
+  isUnreadable = false;
   /** For each member, pairs of an index into `frames` and a position in that frame. Objects would be far larger. */
   readonly #places = new Map<number, number[]>();
 
@@ -96,9 +98,11 @@ export async function readWriteJournal(disk: Disk): Promise<JournalContents | nu
   return new JournalContents(journalId, beforeGap, '', 0);
 }
 
-function contentsOf({ journalId, frames, fault, gap, lastMissing }: Pass): JournalContents {
+function contentsOf({ journalId, frames, fault, gap, lastMissing, hasBadBlocks }: Pass): JournalContents {
   const damage = fault || (gap === Infinity ? '' : `frame ${gap} is corrupt`);
-  return new JournalContents(journalId, frames, damage, fault === '' ? lastMissing : Infinity);
+  const contents = new JournalContents(journalId, frames, damage, fault === '' ? lastMissing : Infinity);
+  contents.isUnreadable = hasBadBlocks && damage !== '';
+  return contents;
 }
 
 async function readOnce(disk: Disk): Promise<Pass> {

@@ -3,8 +3,9 @@ import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { CatchUpKind } from '../../../src/raft/codec.ts';
 import { entriesToLend } from '../../../src/replica/catch-up/lending.ts';
+import { ControlType } from '../../../src/replica/control.ts';
 import { batchIndex } from '../../../src/wire/batch.ts';
-import { sized } from '../../replica/support.ts';
+import { records, sized } from '../../replica/support.ts';
 import { batchOf, createLog, Model, split } from '../../segment/support.ts';
 import { Cluster, LOG, UID } from './cluster.ts';
 
@@ -139,6 +140,58 @@ test('a damaged leader whose followers cannot take over repairs itself', async (
   await cluster.until('both replicas', () => first.isOpen && first.log.damage.length === 0, 120_000);
   await cluster.converge();
   assert.equal((await first.entries()).slice(0, entries.length), entries);
+  await cluster.stop();
+});
+
+test('a replica with an unknown end does not lend its uncommitted tail as if it were committed', async () => {
+  const { cluster, leader: former } = await Cluster.led({ cacheBytes: 0 });
+  const append = async (member, value) => {
+    (await member.connect()).sendProduce(LOG, records(value));
+    await cluster.settle();
+  };
+  cluster.isolate(former.number);
+  // The new leader also begins with a no-op, so both histories have entries of the same sizes.
+  former.replica.propose({ type: ControlType.NOOP });
+  await append(former, 'never committed');
+  former.crash({ keep: 'all' });
+  for (const position of [520, 1030]) former.disk.corrupt(segmentOf(former), position);
+  const leader = await cluster.elect();
+  await append(leader, 'truly committed');
+  await append(leader, 'later');
+  await cluster.advance(1000);
+  const victim = cluster.running.find((member) => member !== leader);
+  for (const member of [leader, victim]) member.crash({ keep: 'all' });
+  victim.disk.corrupt(segmentOf(victim), victim.disk.contents(segmentOf(victim)).indexOf('truly'));
+  cluster.heal();
+  for (const member of [former, victim]) await member.start(true);
+  await cluster.advance(10_000);
+  assert.is(victim.disk.contents(segmentOf(victim)).indexOf('never committed'), -1);
+  await leader.start(true);
+  await cluster.until('the repair', () => victim.isOpen && victim.log.damage.length === 0, 30_000);
+  await cluster.elect();
+  await cluster.advance(1000);
+  assert.equal(await victim.values(), ['0:truly committed', '1:later']);
+  await cluster.stop();
+});
+
+test('a range is repaired from a leader that does not know BORROW', async () => {
+  const { cluster, entries } = await filled();
+  cluster.onBytes = (kind) => kind !== CatchUpKind.Borrow;
+  await damageAll(cluster, 'zeroBlock', [[3], [], []]);
+  await expectRepaired(cluster, entries);
+});
+
+test('a replica whose repairs cannot be written gets a full copy', async () => {
+  const { cluster } = await filled();
+  await damageAll(cluster, 'zeroBlock', [[3], [], []]);
+  const [member] = cluster.members;
+  const damaged = segmentOf(member);
+  member.disk.fail(({ call, path, position }) =>
+    call === 'write' && path === damaged && position < 4 * BLOCK ? 'EIO' : null,
+  );
+  await cluster.until('the copy', () => member.world.node.counters.snapshotsInstalled === 1, 30_000);
+  await cluster.converge();
+  assert.is((await member.values()).length, COUNT);
   await cluster.stop();
 });
 
