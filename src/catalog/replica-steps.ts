@@ -120,6 +120,8 @@ function leaveStep(log: CatalogLog, local: LocalReplica | null, former: CatalogL
 function memberStep(log: CatalogLog, mine: Member, local: LocalReplica | null): ReplicaStep | null {
   const { replicaId, nodeId } = mine;
   if (local !== null && local.state !== 'trash') {
+    // A folder that was absent for a while may return after the catalog has forgotten its replica.
+    if (local.replicaId < replicaId) return { kind: 'leave', log, replicaId: local.replicaId, generation: log.generation };
     if (local.replicaId !== replicaId) return null;
     if (local.state === 'lost') return isOnlyVoter(log, nodeId) ? onlyCopyStep(log) : { kind: 'tell', command: { kind: 'renew', uid: log.uid, replicaId } };
     return isSame(local.settings, log.settings) ? null : { kind: 'alter', log };

@@ -12,6 +12,7 @@ import { Op } from '../../src/wire/ops.ts';
 import type { SimNode } from '../sim/node/sim-node.ts';
 import { partOf, replicaOn, Story } from '../sim/story.ts';
 import type { SimDisk } from '../support/sim-disk.ts';
+import type { SimFolderNode } from '../support/sim-media.ts';
 
 const test = suite('cluster/lost-files');
 
@@ -105,6 +106,21 @@ test('a successor that loses its folder and its votes is not made again under th
   await story.pass(20);
   assert.is(story.cluster.unfinished(), '');
   assert.ok(replicaOn(node, LOG)!.descriptor.replicaId > replicaId);
+});
+
+test('a folder that returns after its replica was replaced does not block the next replica', async () => {
+  const { story, uid, node } = await written();
+  const returning = node.disk.media.find(`logs/${uid}`);
+  await restartAfter(story, node, uid, loseFolder);
+  await story.pass(20);
+  const { replicaId } = replicaOn(node, LOG)!.descriptor;
+  await restartAfter(story, node, uid, ({ disk: { media } }) => {
+    media.change([{ folder: media.find('logs') as SimFolderNode, name: uid, node: returning }]);
+  });
+  await story.pass(30);
+  assert.is(story.cluster.unfinished(), '');
+  assert.ok(replicaOn(node, LOG)!.descriptor.replicaId > replicaId);
+  assert.is((await story.read(node, LOG)).length, VALUES.length);
 });
 
 for (const whole of [0, 1, 2]) {
