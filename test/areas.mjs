@@ -196,6 +196,7 @@ export const AREAS = {
       'test/cluster/network',
       'test/cluster/recover',
       'test/cluster/scrub',
+      'test/cluster/recover-crashes',
       'test/cluster/recover-replicas',
     ],
     simulations: ['worlds', 'links-3', 'links-5', 'operator', 'partial', 'planted-bugs'],
@@ -487,6 +488,7 @@ export const AREAS = {
       'test/features/bucket/away',
       'test/features/bucket/serve',
       'test/features/bucket/standby-process',
+      'test/features/bucket/unknown-end',
       'test/features/bucket/version',
     ],
     long: [

@@ -21,6 +21,7 @@ import { NO_SEGMENT } from '../segment/recovery/heads-read.ts';
 import { RaftStateJournal } from '../segment/raft-state/journal.ts';
 import type { RaftStateRecord } from '../segment/raft-state/journal-format.ts';
 import { SegmentedLog } from '../segment/log.ts';
+import { LogState } from '../segment/log-options.ts';
 import type { LogOptions } from '../segment/log-options.ts';
 import { acceptLoss, mendHeads } from '../segment/recovery/repair.ts';
 import { verifyLog } from '../segment/recovery/verify.ts';
@@ -229,10 +230,14 @@ export interface Rebuilt {
   /** As of the last entry of the log. */
   readonly state: ReplicaState;
   readonly lastIndex: number;
+  /** After the last entry of the log. The state may be ahead of it. */
+  readonly nextOffset: number;
   /** Why the state is not what the entries would make of it; '' when it is. */
   readonly fault: string;
   /** The newest snapshot is of an entry that the log does not have. */
   readonly aheadOfLog: boolean;
+  /** Acknowledged entries may have followed `lastIndex`. */
+  readonly isEndUnknown: boolean;
 }
 
 /** Rebuilds the state at the log's end from snapshots and entries, as a node does at its start. */
@@ -245,13 +250,14 @@ export async function stateAt(disk: Disk, directory: string, uid: Buffer, name: 
     (buffer, at) => rebuild.visit(buffer, at),
     state.appliedIndex,
   );
-  const { lastIndex } = log;
+  const { lastIndex, nextOffset } = log;
   const aheadOfLog = state.appliedIndex > lastIndex;
   rebuild.reach(log);
   const { fault } = rebuild;
   if (fault !== '') state.logStart = Math.max(state.logStart, log.firstOffset);
+  const isEndUnknown = log.state === LogState.READ_ONLY;
   await log.close();
-  return { state, lastIndex, fault, aheadOfLog };
+  return { state, lastIndex, nextOffset, fault, aheadOfLog, isEndUnknown };
 }
 
 /** Creates the empty first segment of a log, as the server does when it opens a new log. */

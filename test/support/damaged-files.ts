@@ -3,11 +3,10 @@ import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import * as assert from 'uvu/assert';
 import type { Client } from '../../src/client/client.ts';
+import { MARK_POSITIONS, MARK_SLOT_SIZE, SEGMENT_HEAD_SIZE } from '../../src/segment/head.ts';
 import { BATCH_HEADER_SIZE } from '../../src/wire/limits.ts';
 import { withClient } from './clients.ts';
 import { run, serve, temporaryFolder } from './sidecar.ts';
-
-const HEAD_SIZE = 4096;
 
 export function folderOf(dataDir: string, log: string): string {
   const folders = readdirSync(join(dataDir, 'logs')).map((uid) => join(dataDir, 'logs', uid));
@@ -22,12 +21,20 @@ export function segmentsOf(dataDir: string, log: string): string[] {
 }
 
 export function zeroHead(segment: string): void {
-  writeFileSync(segment, readFileSync(segment).fill(0, 0, HEAD_SIZE));
+  writeFileSync(segment, readFileSync(segment).fill(0, 0, SEGMENT_HEAD_SIZE));
 }
 
 /** Makes the end of the log unknown. */
 export function loseEnd(dataDir: string, log: string): void {
   zeroHead(segmentsOf(dataDir, log).at(-1)!);
+}
+
+/** Makes the end of the log unknown, but leaves the rest of the head intact. */
+export function loseMark(dataDir: string, log: string): void {
+  const segment = segmentsOf(dataDir, log).at(-1)!;
+  const bytes = readFileSync(segment);
+  for (const position of MARK_POSITIONS) bytes.fill(0, position, position + MARK_SLOT_SIZE);
+  writeFileSync(segment, bytes);
 }
 
 /** Flips a bit in the batch whose only record begins with `text`. */

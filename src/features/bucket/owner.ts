@@ -8,7 +8,7 @@ import type { Offsite } from '../../replica/offsite.ts';
 import { ProtocolError } from '../../wire/errors.ts';
 import { BucketError, DivergedError, EndedError, FencedError, OwnerActiveError } from './errors.ts';
 import { releaseKey } from './format/objects.ts';
-import { type Inventory, takeInventory } from './local/inventory.ts';
+import { hasUnknownEnd, type Inventory, takeInventory } from './local/inventory.ts';
 import type { NoteFile } from './local/note.ts';
 import type { BucketOptions, BucketPorts } from './ports.ts';
 import type { Chain } from './read/chain.ts';
@@ -275,6 +275,7 @@ export class BucketOwner {
     await removeMarker(this.#ports.disk);
     await settleTime(this.#ports, isFilled ? (chain.base?.time ?? null) : null, chain.ledger);
     await this.#track(isFilled ? await takeFilled(this.#ports) : local.inventory);
+    if (!isFilled) this.#reportUnknownEnds(local, chain);
     const running = this.#own(chain, local.note);
     // Startup waits for the backlog to be uploaded, unless the node acknowledges from its disk and the bucket
     // already records that mode.
@@ -290,6 +291,18 @@ export class BucketOwner {
       directory: isFilled ? 'filled' : 'kept',
     });
     void this.#untilEnded(this.#run(running));
+  }
+
+  #reportUnknownEnds({ inventory }: LocalDirectory, { ledger }: Chain): void {
+    for (const { descriptor, readableEnd } of inventory.logs.filter(hasUnknownEnd)) {
+      const storedEnd = ledger.logs.get(descriptor.uid)?.end.nextOffset ?? 0;
+      this.#ports.logEvent('error', 'log is not uploaded', {
+        log: descriptor.name,
+        reason:
+          `its end is unknown: it is readable up to offset ${readableEnd}, the bucket has it up to offset ` +
+          `${storedEnd}, and later records may have been acknowledged`,
+      });
+    }
   }
 
   #mayStartAlone({ note }: LocalDirectory): boolean {
@@ -333,6 +346,7 @@ export class BucketOwner {
       const chain = await this.#resume(takeover, () => this.#tracker.captureAll());
       if (chain === null)
         throw new FencedError('another node has written to the bucket while it was out of reach');
+      this.#reportUnknownEnds(local, chain);
       return this.#run(this.#own(chain, local.note));
     };
     void this.#untilEnded(connect());

@@ -80,7 +80,7 @@ async function replayAll(disk: Disk, contents: JournalContents): Promise<Totals>
 /** A log whose sync has failed may have been deleted, replaced or set aside since. */
 async function logFolders(disk: Disk): Promise<string[]> {
   const setAside = await logFoldersIn(disk, SET_ASIDE);
-  // The takeover of a bucket moves the folder of a log that it cannot read directly into `set-aside/`.
+  // Release 0.8 moves the folder of a log that it cannot read directly into `set-aside/`.
   const folders = [...setAside];
   for (const root of [LOGS, TRASH, ...setAside.map((folder) => `${folder}/${LOGS}`)]) {
     for (const folder of await logFoldersIn(disk, root)) folders.push(folder);

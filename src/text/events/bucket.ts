@@ -62,6 +62,12 @@ export const BUCKET_EVENTS: EventTable = {
     message: 'The node stopped before replacing missing objects.',
     remedy: 'restart it with this data directory',
   },
+  'log is not uploaded': {
+    message: 'The end of a log is unknown, and its acknowledgments did not wait for the bucket.',
+    effect: 'that log is read-only, and the bucket is not compacted; other logs continue',
+    remedy:
+      'stop the node, run "sidelog verify --accept-loss", and start it: the log continues from the longer copy',
+  },
   'log set aside': {
     message: 'A local log is damaged or differs from the bucket.',
     remedy: 'recover its records with "sidelog restore"',

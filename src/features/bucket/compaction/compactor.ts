@@ -107,7 +107,8 @@ export class BucketCompactor {
   /** When the next base is due, in monotonic milliseconds. */
   get dueAtMs(): number {
     const { ledger, limits, tracker } = this.#parts;
-    if (this.#isBusy || this.time === null) return Infinity;
+    // A base needs the files of every log.
+    if (this.#isBusy || this.time === null || tracker.withholdsLogs) return Infinity;
     const isLong = ledger.number - (this.base?.number ?? 0) >= limits.basePacks;
     const isWanted = this.#isWanted || this.missingObjects > 0;
     if (isWanted || isLong || this.#newBytes >= limits.baseBytes) return this.#retryAtMs;
@@ -200,7 +201,7 @@ export class BucketCompactor {
     while (this.#isBusy) await this.#jobEnded.wait();
     const { tracker } = this.#parts;
     const isCovered = this.#isCovered && this.missingObjects === 0;
-    if (isCovered || tracker.hasEnded || this.time === null) return;
+    if (isCovered || tracker.hasEnded || tracker.withholdsLogs || this.time === null) return;
     this.#isWanted = true;
     this.#retryAtMs = -Infinity;
     const ended = this.#jobEnded.wait();

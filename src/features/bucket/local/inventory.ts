@@ -21,6 +21,8 @@ export interface LocalLog extends EntryRange {
 export interface EntryRange {
   readonly firstIndex: number;
   readonly endIndex: number;
+  /** Set if the end of the log is unknown: the offset after its last readable record. */
+  readonly readableEnd?: number;
 }
 
 export interface Inventory {
@@ -30,6 +32,10 @@ export interface Inventory {
 }
 
 type Ports = Pick<BucketPorts, 'disk' | 'yieldTurn'>;
+
+export function hasUnknownEnd({ readableEnd }: EntryRange): boolean {
+  return readableEnd !== undefined;
+}
 
 /** Rejects with DiskError. */
 export async function takeInventory(ports: Ports): Promise<Inventory> {
@@ -60,13 +66,14 @@ export async function findRange(
     const directory = await new LogFiles(disk).generationFolder(folder);
     const [firstIndex] = listSegments(await disk.list(directory));
     if (firstIndex === undefined) return { firstIndex: 1, endIndex: 0 };
-    const { lastIndex, fault, aheadOfLog } = await stateAt(
+    const { lastIndex, nextOffset, fault, aheadOfLog, isEndUnknown } = await stateAt(
       disk,
       directory,
       Buffer.from(uid, 'hex'),
       '',
       yieldTurn,
     );
+    if (isEndUnknown) return { firstIndex, endIndex: lastIndex, readableEnd: nextOffset };
     return aheadOfLog ? 'entries below a snapshot are missing' : fault || { firstIndex, endIndex: lastIndex };
   } catch (error) {
     const isUnreadable = error instanceof DiskError && ['EIO', 'ENOENT'].includes(error.code);

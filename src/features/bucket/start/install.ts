@@ -5,12 +5,12 @@
 import { type Disk, isShortage, unlinkIfThere } from '../../../index/disk.ts';
 import { type FoundLog, LogFiles, LOGS } from '../../../node/logs/files.ts';
 import { findIdentity, keepIdentity, versionField } from '../../../node/identity.ts';
-import { keepIfNoted, SET_ASIDE, writeNote } from '../../../replica/catch-up/set-aside.ts';
+import { keepIfNoted, SET_ASIDE, setAsideLog, writeNote } from '../../../replica/catch-up/set-aside.ts';
 import { JOURNAL_PATHS } from '../../../segment/raft-state/journal.ts';
 import { LocalReadError } from '../errors.ts';
 import type { LogPoint } from '../format/contents.ts';
 import type { Ledger } from '../ledger.ts';
-import { findRange } from '../local/inventory.ts';
+import { findRange, hasUnknownEnd } from '../local/inventory.ts';
 import { holdsPoint, LogReader } from '../local/log-reader.ts';
 import { type BucketPorts, newId } from '../ports.ts';
 import { type Fill, INCOMING, incomingFolder } from '../read/fill.ts';
@@ -87,7 +87,8 @@ async function removeOrSetAside(
   const log = typeof descriptor === 'string' ? uid : descriptor.name;
   if (range === null || typeof descriptor === 'string') {
     if (reused !== null) await fill.takeReused(uid, 'copy');
-    await moveAside(ports, found);
+    const reason = 'the log was damaged, and was replaced from the bucket';
+    await setAsideLog(disk, folder, { log, uid, reason }, ports.clock.wallMs());
   } else {
     const directory = await new LogFiles(disk).generationFolder(folder);
     const returning = { ...range, reader: new LogReader(disk, uid), directory, descriptor };
@@ -103,7 +104,8 @@ async function removeOrSetAside(
     reason: 'it is damaged or has entries that the bucket lacks',
     effect:
       'the node goes on without such entries; with --bucket-ack disk they may have been acked, else they never were',
-    remedy: 'read them with "sidelog restore FOLDER --data-dir copy", and then delete the folder',
+    remedy:
+      'read them with "sidelog restore FOLDER --data-dir copy", with --accept-loss if they are damaged, and then delete the folder',
   });
 }
 
@@ -143,7 +145,8 @@ async function readRange(
   found: FoundLog,
 ): Promise<{ start: LogPoint; end: LogPoint } | null> {
   const range = await findRange(ports, found);
-  if (typeof range === 'string' || found.folder !== `${LOGS}/${found.uid}`) return null;
+  if (typeof range === 'string' || hasUnknownEnd(range) || found.folder !== `${LOGS}/${found.uid}`)
+    return null;
   try {
     const reader = new LogReader(ports.disk, found.uid);
     return { start: await reader.seek(range.firstIndex - 1), end: await reader.seek(range.endIndex) };
@@ -151,16 +154,6 @@ async function readRange(
     if (error instanceof LocalReadError) return null;
     throw error;
   }
-}
-
-/** Sets a damaged log's folder aside without changing its contents. */
-async function moveAside(ports: BucketPorts, { folder, uid }: FoundLog): Promise<void> {
-  const { disk } = ports;
-  if (!(await disk.exists(SET_ASIDE))) await disk.makeDirectory(SET_ASIDE);
-  await disk.syncDirectory('');
-  await disk.rename(folder, `${SET_ASIDE}/${uid}-damaged-${newId(ports).slice(0, 8)}`);
-  await disk.syncDirectory(SET_ASIDE);
-  await disk.syncDirectory(LOGS);
 }
 
 async function remove(disk: Disk, folder: string): Promise<void> {

@@ -5,7 +5,7 @@ import { ACTIVE_VERSION_MAX } from '../../../node/active-version.ts';
 import { HOW_TO_LEAVE } from '../../../node/bucket-note.ts';
 import { BucketError } from '../errors.ts';
 import type { Ledger } from '../ledger.ts';
-import type { Inventory, LocalLog } from '../local/inventory.ts';
+import { hasUnknownEnd, type Inventory, type LocalLog } from '../local/inventory.ts';
 import { holdsPoint, LogReader } from '../local/log-reader.ts';
 import type { NoteFile } from '../local/note.ts';
 
@@ -38,10 +38,10 @@ export function refuseMismatch({ note, clusterId, inventory }: LocalDirectory, l
         'start that node again, or give another prefix',
     );
   }
-  if (ledger.node === null && inventory.faults.length > 0) {
-    throw new BucketError(
-      `the data directory cannot be uploaded (${inventory.faults[0]}): see "sidelog verify"`,
-    );
+  const unended = inventory.logs.find(hasUnknownEnd)?.descriptor.name;
+  const fault = inventory.faults[0] ?? (unended && `the end of log ${unended} is unknown`);
+  if (ledger.node === null && fault !== undefined) {
+    throw new BucketError(`the data directory cannot be uploaded (${fault}): see "sidelog verify"`);
   }
   refuseNewerVersion(ledger);
 }
@@ -60,6 +60,9 @@ export function refuseNewerVersion({ node }: Ledger): void {
  * term. So the writer of the last consistent cut must be listed in `bucket.json`, and each log's last
  * uploaded entry must have the same checksum locally. `bucket.json` also distinguishes an old copy of the
  * directory, which never had some log, from a directory in which that log was deleted.
+ *
+ * A log with an unknown end is downloaded if every acknowledgment waited for the bucket. Otherwise either side may
+ * lack acknowledged records, so the directory is kept, and that log is left out of uploads until an operator decides.
  */
 export async function isLastWriter(
   local: LocalDirectory,
@@ -71,7 +74,8 @@ export async function isLastWriter(
   if (node === null) return clusterId !== null;
   if (note.current === null || inventory.faults.length > 0) return false;
   if (!note.current.authors.includes(node.author) || note.current.changedAt < node.changedAt) return false;
-  for (const { descriptor, firstIndex, endIndex } of logs) {
+  if (node.ack === 'bucket' && inventory.logs.some(hasUnknownEnd)) return false;
+  for (const { descriptor, firstIndex, endIndex } of logs.filter((log) => !hasUnknownEnd(log))) {
     const end = ledger.logs.get(descriptor.uid)?.end;
     if (end === undefined || end.index + 1 < firstIndex) continue;
     if (endIndex < end.index || !(await holdsPoint(new LogReader(disk, descriptor.uid), end))) return false;

@@ -111,7 +111,8 @@ export class Shipper {
     try {
       const hasWritten = await shipCut(writer, cut, {
         nodeId: this.#parts.nodeId,
-        ack: options.ack,
+        // The bucket may lack acknowledged records of a log that is left out.
+        ack: tracker.withholdsLogs ? 'disk' : options.ack,
         activeVersion: activeVersion(),
         objectSize: options.limits.objectSize,
         isForced: base?.needsPack === true || this.#isForced,

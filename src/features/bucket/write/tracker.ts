@@ -2,13 +2,14 @@
 // sends no requests: the shipper captures a consistent cut from it, and reports back once that cut is in the
 // bucket.
 //
-// Invariant: every log that differs from the bucket is either dirty or in the cut that is being uploaded.
+// Invariant: every log that differs from the bucket is either dirty or in the cut that is being uploaded, unless
+// its end is unknown. The bucket's copy of such a log never changes, except that it can be deleted.
 import type { LocalEntries, Offsite, OffsiteLog, OffsiteWatcher } from '../../../replica/offsite.ts';
 import type { LogDescriptor } from '../../../replica/settings.ts';
 import { assert } from '../../../wire/assert.ts';
 import { ErrorCode, ProtocolError } from '../../../wire/errors.ts';
 import { needsErasure } from '../compaction/base-plan.ts';
-import type { LocalLog } from '../local/inventory.ts';
+import { hasUnknownEnd, type LocalLog } from '../local/inventory.ts';
 import { LogReader } from '../local/log-reader.ts';
 import type { BucketOptions, BucketPorts } from '../ports.ts';
 import type { Traffic } from '../requests.ts';
@@ -54,6 +55,8 @@ export class Tracker implements Offsite {
   readonly #ports: BucketPorts;
   readonly #traffic: Traffic;
   readonly #unreachableAfterMs: number;
+  /** The uids of the logs whose ends are unknown. */
+  readonly #withheld = new Set<string>();
   #dirty = new Set<string>();
   #waiters: Waiters | null = null;
   /**
@@ -77,10 +80,16 @@ export class Tracker implements Offsite {
 
   /** Registers the logs that are on disk at startup. */
   add(logs: readonly LocalLog[]): void {
+    for (const { descriptor } of logs.filter(hasUnknownEnd)) this.#withheld.add(descriptor.uid);
     for (const { descriptor, firstIndex, endIndex } of logs) {
       this.changed(descriptor.uid, descriptor);
       Object.assign(this.logs.get(descriptor.uid)!, { firstIndex, endIndex });
     }
+  }
+
+  /** Whether some log is left out of uploads, because its end is unknown. */
+  get withholdsLogs(): boolean {
+    return this.#withheld.size > 0;
   }
 
   get isDirty(): boolean {
@@ -93,7 +102,7 @@ export class Tracker implements Offsite {
 
   /** The uids of logs whose last changes the bucket may lack. */
   get unshipped(): string[] {
-    return [...new Set([...(this.#underWay?.cut.uids ?? []), ...this.#dirty])];
+    return [...new Set([...(this.#underWay?.cut.uids ?? []), ...this.#dirty, ...this.#withheld])];
   }
 
   /** How long the oldest pending change or `confirm` call has waited for the bucket. */
@@ -118,6 +127,7 @@ export class Tracker implements Offsite {
     const log = this.logs.get(uid);
     if (descriptor === null) {
       this.logs.delete(uid);
+      this.#withheld.delete(uid);
       this.noteGarbage();
     } else if (log === undefined) {
       this.logs.set(uid, new TrackedLog(this, descriptor, new LogReader(this.#ports.disk, uid)));
@@ -143,6 +153,7 @@ export class Tracker implements Offsite {
   }
 
   markDirty(uid: string): void {
+    if (this.#withheld.has(uid)) return;
     this.#dirty.add(uid);
     this.#noteWork();
   }
@@ -164,7 +175,7 @@ export class Tracker implements Offsite {
 
   /** Captures every log whose end is known, whether or not it is dirty. */
   captureAll(): CapturedLog[] {
-    return [...this.logs.values()].flatMap((log) => log.capture() ?? []);
+    return [...this.logs].flatMap(([uid, log]) => (this.#withheld.has(uid) ? [] : (log.capture() ?? [])));
   }
 
   /** Captures all pending changes as a consistent cut. The caller must then call `shipped` or `giveBack`. */
