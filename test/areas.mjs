@@ -43,7 +43,7 @@ export const AREAS = {
   }),
   storage: onRecordPath({
     sources: ['src/segment/', 'src/index/', 'src/node/write-journal/'],
-    tests: ['test/segment/', 'test/index/', 'test/disk/', 'test/crash/', 'test/sim/journal/'],
+    tests: ['test/segment/', 'test/index/', 'test/disk/', 'test/crash/', 'test/sim/journal/', 'test/sim/damage/'],
     slow: [
       'test/disk/lock',
       'test/disk/lock-lease',
@@ -54,7 +54,7 @@ export const AREAS = {
       'test/segment/flip',
     ],
     long: ['test/crash/power-cut', 'test/deploy/power-cut'],
-    simulations: ['worlds', 'journal', 'planted-bugs'],
+    simulations: ['worlds', 'journal', 'damage', 'planted-bugs'],
     steps: ['crash', 'node-26'],
   }),
   raft: onRecordPath({
@@ -62,7 +62,7 @@ export const AREAS = {
     tests: ['test/raft/'],
     slow: ['test/raft/driver/catch-up', 'test/raft/driver/catch-up-flow', 'test/raft/driver/repair'],
     long: ['test/raft/driver/soak'],
-    simulations: ['worlds', 'links-3', 'links-5', 'partial', 'planted-bugs'],
+    simulations: ['worlds', 'links-3', 'links-5', 'partial', 'damage', 'planted-bugs'],
   }),
   replica: onRecordPath({
     // Without its slash, the second entry also covers the subfolders that belong to features.

@@ -46,7 +46,7 @@ export async function filesAreComplete(site: Site, uids: readonly string[]): Pro
     await site.until('repair', () => {
       restartAfterFailedWrites(site);
       const why = site.isSingle ? '' : site.cluster.unfinished();
-      const gaps = site.nodes.map((node) => whyIncomplete(node, uid, committed));
+      const gaps = site.nodes.map((node) => whyIncomplete(site, node, uid, committed));
       const first = gaps.find((gap) => gap !== '') ?? why;
       return first && `${first}${describeReplicas(site, uid)}`;
     });
@@ -67,11 +67,14 @@ function restartAfterFailedWrites(site: Site): void {
   }
 }
 
-function whyIncomplete({ name, disk }: SimNode, uid: string, committed: number): string {
+function whyIncomplete({ isSingle }: Site, { name, disk }: SimNode, uid: string, committed: number): string {
   const { segments } = readableLayout(disk.media, uid);
   if (segments.length === 0) return `${name} has no segment of ${uid}`;
   for (const [i, { path, firstIndex, hasValidHead, slots, entries }] of segments.entries()) {
-    if (!hasValidHead || slots.length === 0) return `${name} has a damaged head in ${path}`;
+    // After a trim, only another replica knows the entry that the oldest head describes.
+    const isBeyondRepair = isSingle && i === 0 && firstIndex > 1;
+    if ((!hasValidHead || slots.length === 0) && !isBeyondRepair)
+      return `${name} has a damaged head in ${path}`;
     const next = firstIndex + entries.length;
     const end = entries.at(-1)?.end ?? 0;
     const isShort = next < (segments[i + 1]?.firstIndex ?? committed + 1);

@@ -1,6 +1,7 @@
 // Finds where a disk stores the entries of a log: in its segments, and in the frames of the write journal. It follows
 // docs/storage-format.md, and does not use the server's recovery.
 import { crc32 } from 'node:zlib';
+import { isConfigBatch } from '../../../src/replica/group/log-port.ts';
 import * as batch from '../../../src/wire/batch.ts';
 import { BLOCK_SIZE, type SimFileNode, type SimMedia } from '../../support/sim-media.ts';
 import { copiesOf, type DurableFrame, durableBytes } from '../journal/parser.ts';
@@ -16,6 +17,7 @@ export interface Entry {
   readonly checksum: number;
   readonly firstOffset: number;
   readonly count: number;
+  readonly isConfiguration: boolean;
   /** Its segment, and its range there. */
   readonly path: string;
   readonly start: number;
@@ -107,6 +109,7 @@ function parseSegment(
   frameAt: (at: number) => DurableFrame | undefined,
 ): Segment {
   const firstIndex = Number(path.slice(-24, -4));
+  const uid = Buffer.from(path.split('/')[1]!, 'hex');
   const entries: Entry[] = [];
   for (let start = HEAD_SIZE; start < bytes.length; ) {
     const end = batch.batchEnd(bytes, start, bytes.length);
@@ -119,6 +122,7 @@ function parseSegment(
       checksum: bytes.readUInt32BE(start + batch.AT_HEADER_CRC),
       firstOffset: batch.baseOffset(bytes, start),
       count: batch.batchCount(bytes, start),
+      isConfiguration: isConfigBatch(bytes, start, uid),
       path,
       start,
       end,

@@ -14,7 +14,7 @@ const DENIALS: readonly number[] = [ErrorCode.OFFSET_OUT_OF_RANGE, ErrorCode.LOG
 export async function reportsLosses(apps: Apps, node: SimNode, ledger: Ledger): Promise<void> {
   const { name, end } = ledger;
   let isAfterLoss = false;
-  for (let offset = ledger.trimAsked; offset < end; ) {
+  for (let offset = await startOf(apps, node, ledger); offset < end; ) {
     const outcome = await apps.read(node, ledger, offset);
     if (outcome === null) return;
     if (!outcome.ok && outcome.code === ErrorCode.DATA_LOSS) {
@@ -33,7 +33,14 @@ export async function reportsLosses(apps: Apps, node: SimNode, ledger: Ledger): 
   }
 }
 
-/** A single node serves the records before its first damaged entry. With a known end, it also serves those after the last. */
+/** A log with an unknown end may end before its last trim. Its last offset must then report the loss. */
+async function startOf(apps: Apps, node: SimNode, ledger: Ledger): Promise<number> {
+  const outcome = await apps.read(node, ledger, ledger.trimAsked);
+  const isBeyondEnd = outcome?.ok === false && outcome.code === ErrorCode.OFFSET_OUT_OF_RANGE;
+  return isBeyondEnd ? Math.max(0, outcome.error.detail.range!.committedEnd - 1) : ledger.trimAsked;
+}
+
+/** A single node serves the records before its first damaged entry, and with a known end those after the last. */
 export async function servesIntactRecords(
   site: Site,
   apps: Apps,

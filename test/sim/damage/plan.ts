@@ -62,12 +62,12 @@ export class Plan {
   }
 }
 
-/** Whether a majority knows its ends, and has a good copy of each entry that may be committed. */
+/** Whether a majority knows its ends, and some replica has a good copy of each entry that may be committed. */
 export function isRepairable(forecasts: readonly Forecast[]): boolean {
   const known = forecasts.filter(({ knowsEnd }) => knowsEnd);
   const isMajority = (some: readonly Forecast[]): boolean => 2 * some.length > forecasts.length;
   const isSafe = (entry: Entry): boolean =>
-    known.some((other) => hasGoodCopy(other, entry)) ||
+    forecasts.some((other) => hasGoodCopy(other, entry)) ||
     isMajority(known.filter((other) => lacks(other, entry)));
   return isMajority(known) && known.every(({ damaged }) => [...damaged].every(isSafe));
 }
@@ -78,7 +78,13 @@ function copyOf({ entries }: Forecast, { index, term }: Entry): Entry | undefine
 
 function hasGoodCopy(forecast: Forecast, entry: Entry): boolean {
   const copy = copyOf(forecast, entry);
-  return copy !== undefined && !forecast.damaged.has(copy);
+  if (copy === undefined || !forecast.opens || forecast.damaged.has(copy)) return false;
+  if (forecast.knowsEnd) return true;
+  // Without a known end, a replica finds neither its journal's copies nor the entries after a gap.
+  const isAfterGap = [...forecast.damaged].some(
+    ({ path, index }) => path === copy.path && index < copy.index,
+  );
+  return copy.frame === undefined && !isAfterGap;
 }
 
 /** A replica that has trimmed an entry does not count. */

@@ -27,12 +27,12 @@ export interface RoundWishes {
 
 const BLOCK_KINDS: readonly Kind[] = ['flip', 'zero', 'unreadable'];
 
-/** A single node can repair little, so its runs are shorter. */
+/** A single node can repair little, so more of its faults are temporary. */
 export function drawRounds(prng: Prng, isSingle: boolean, hasJournal: boolean, wishes: RoundWishes): Round[] {
   const { kinds = BLOCK_KINDS, targets = TARGETS } = wishes;
   const usable = targets.filter((target) => hasJournal || !JOURNAL_TARGETS.includes(target));
-  const severities = Array.from({ length: isSingle ? prng.between(1, 2) : 3 }, (): Severity => {
-    return prng.chance(isSingle ? 0.5 : 0.2) ? 'temporary' : 'repairable';
+  const severities = Array.from({ length: prng.between(1, 3) }, (): Severity => {
+    return prng.chance(isSingle ? 0.4 : 0.2) ? 'temporary' : 'repairable';
   });
   return [...severities, 'permanent' as const].map((severity) => drawRound(prng, severity, kinds, usable));
 }
@@ -45,8 +45,8 @@ function drawRound(prng: Prng, severity: Severity, kinds: readonly Kind[], usabl
   const fitting = usable.filter((target) => ABSENT_TARGETS.includes(target) === isAbsence);
   const ofJournal = fitting.filter((target) => JOURNAL_TARGETS.includes(target));
   const entries = fitting.filter((target) => target === 'entry' && prng.chance(0.6));
-  const isAboutJournal = ofJournal.length > 0 && prng.chance(0.35);
-  const targets = isAboutJournal ? some(ofJournal, 2) : [...entries, ...some(fitting, isAbsence ? 2 : 4)];
+  const isAboutJournal = ofJournal.length > 0 && prng.chance(severity === 'permanent' ? 0.5 : 0.35);
+  const targets = isAboutJournal ? some(ofJournal, 2) : [...entries, ...some(fitting, isAbsence ? 2 : 6)];
   return {
     severity,
     kinds: isTemporary ? ['unreadable'] : some(kinds, 3),

@@ -1,6 +1,6 @@
 // The nodes of a damage simulation, under a supervisor that restarts them, and the means to wait for them.
 import { Prng } from '../../support/prng.ts';
-import type { DiskOperation } from '../../support/sim-disk.ts';
+import type { DiskOperation, SectorChooser } from '../../support/sim-disk.ts';
 import { BLOCK_SIZE } from '../../support/sim-media.ts';
 import { Cluster } from '../cluster.ts';
 import { Violation } from '../core/failure.ts';
@@ -26,7 +26,8 @@ const NETWORK = {
   reorderChance: 0,
 };
 
-export type Ending = 'stop' | 'kill' | 'power';
+/** Of the unsynced sectors, `power` keeps none, and `tear` keeps half. */
+export type Ending = 'stop' | 'kill' | 'power' | 'tear';
 
 export class Site {
   readonly scheduler = new Scheduler();
@@ -103,10 +104,13 @@ export class Site {
   }
 
   crash(node: SimNode, ending: Ending): void {
-    if (ending === 'power') this.counters.powerCuts++;
-    else this.counters.crashes++;
-    if (ending === 'power') node.crash({ keep: this.prng.pick(['none', 'random'] as const) });
-    else node.crash({ mode: 'process' });
+    const { counters, prng } = this;
+    if (ending === 'power' || ending === 'tear') counters.powerCuts++;
+    else counters.crashes++;
+    const keep: SectorChooser = (_path, _sector, versions) =>
+      prng.chance(0.5) ? prng.between(1, versions) : 0;
+    if (ending === 'tear') node.crash({ keep, names: 'random' });
+    else node.crash(ending === 'power' ? { keep: 'none' } : { mode: 'process' });
   }
 
   startAll(): void {

@@ -23,13 +23,20 @@ export const FRAME_SIZE_MAX = 3 * BLOCK_SIZE;
 export interface Forecast {
   /** Whether the replica can still be opened and read. */
   readonly opens: boolean;
-  /** Whether it also still knows where its log ends, and how it has voted. */
+  /** Whether it also still knows where its log ends and how it has voted, and can repair itself without a leader. */
   readonly knowsEnd: boolean;
   /** The faults include one that the storage format does not promise to detect or to start with. */
   readonly isExcluded: boolean;
   readonly entries: readonly Entry[];
   /** The entries without a good copy on this disk. */
   readonly damaged: ReadonlySet<Entry>;
+}
+
+export interface Setting {
+  readonly isSingle: boolean;
+  readonly uids: readonly string[];
+  /** Only this log is ever trimmed, and so needs its snapshots. */
+  readonly trimmedUid: string;
 }
 
 export class Survey {
@@ -39,16 +46,15 @@ export class Survey {
   /** By the uid of the log. */
   readonly layouts = new Map<string, Layout>();
   readonly isRunning: boolean;
-  readonly #trimmedUid: string;
+  readonly #setting: Setting;
 
-  /** Only the log `trimmedUid` is ever trimmed, and so needs its snapshots. */
-  constructor(node: SimNode, uids: readonly string[], trimmedUid: string) {
+  constructor(node: SimNode, setting: Setting) {
     this.node = node;
     this.media = node.disk.media;
     this.frames = durableFrames(this.media);
     this.isRunning = node.process !== null;
-    this.#trimmedUid = trimmedUid;
-    for (const uid of uids) this.layouts.set(uid, durableLayout(this.media, uid, this.frames));
+    this.#setting = setting;
+    for (const uid of setting.uids) this.layouts.set(uid, durableLayout(this.media, uid, this.frames));
   }
 
   /** Where the next frame of a journal file would begin. */
@@ -79,6 +85,7 @@ export class Survey {
     const knowsEnd =
       opens &&
       slots.length > 0 &&
+      !this.#needsLeader(uid, faults, damaged) &&
       !touched(unreadable(faults), active.path, markedEnd) &&
       !RAFT_STATE_FILES.every((path) => touched(faults, path)) &&
       this.#journalShowsEnd(active, faults, holes);
@@ -90,7 +97,7 @@ export class Survey {
     const { folder, generations, segments, snapshots } = this.layouts.get(uid)!;
     if (touched(faults, `${folder}/log.json`)) return false;
     if (generations > 1 && faults.some(({ path }) => path.startsWith(folder))) return false;
-    const needsSnapshot = uid === this.#trimmedUid && snapshots.length > 0;
+    const needsSnapshot = uid === this.#setting.trimmedUid && snapshots.length > 0;
     if (needsSnapshot && snapshots.every((path) => touched(faults, path))) return false;
     // The values of a damaged head come from the previous segment's mark, or from the first batch.
     return segments.every((segment, i) => {
@@ -98,6 +105,23 @@ export class Survey {
       if (!isHeadDamaged(segment, faults) || (first !== undefined && !damaged.has(first))) return true;
       return i > 0 && intactSlots(segments[i - 1]!, faults).length > 0;
     });
+  }
+
+  /** Only a leader can help a replica that has lost its list of peers, or the oldest head of a trimmed log. */
+  #needsLeader(uid: string, faults: readonly Fault[], damaged: ReadonlySet<Entry>): boolean {
+    if (this.#setting.isSingle) return false;
+    const layout = this.layouts.get(uid)!;
+    const mayBeTrimmed = this.isRunning && uid === this.#setting.trimmedUid;
+    const oldest = layout.segments.filter(({ firstIndex }, i) => mayBeTrimmed || (i === 0 && firstIndex > 1));
+    if (oldest.some((segment) => isHeadDamaged(segment, faults))) return true;
+    const configuration = entriesOf(layout).findLast(({ isConfiguration }) => isConfiguration);
+    if (configuration === undefined) return false;
+    const { index, path } = configuration;
+    const hasIt = (snapshot: string) => Number(snapshot.slice(-20)) >= index && !touched(faults, snapshot);
+    if (layout.snapshots.some(hasIt)) return false;
+    // Recovery may miss the entries between two damaged ones.
+    const nearby = [...damaged].filter((entry) => entry.path === path);
+    return nearby.some((entry) => entry.index <= index) && nearby.some((entry) => entry.index >= index);
   }
 
   #journalShowsEnd(active: Segment, faults: readonly Fault[], holes: readonly DurableFrame[]): boolean {

@@ -44,6 +44,7 @@ const PLACES = {
       [0, BLOCK_SIZE].map((start) => ({ path, start, end: start + SLOT_SIZE })),
     ),
   frame: frames,
+  'recent frame': (survey) => frames(survey).slice(-4, -1),
   'last frame': (survey) => frames(survey).slice(-1),
   'next frame': (survey) =>
     JOURNAL_FILES.map((path) => {
@@ -63,12 +64,11 @@ export const JOURNAL_TARGETS = TARGETS.filter((target) => /journal|frame/.test(t
 
 /** Returns null if the disk has no such place. */
 export function drawFault(prng: Prng, survey: Survey, uid: string, target: Target, kind: Kind): Fault | null {
-  const places: Place[] = PLACES[target](survey, survey.layouts.get(uid)!);
+  const all: Place[] = PLACES[target](survey, survey.layouts.get(uid)!);
+  const places = all.filter(({ path }) => survey.media.find(path) !== null);
   if (places.length === 0) return null;
   const { path, start = 0, end = Infinity } = prng.pick(places);
-  const found = survey.media.find(path);
-  if (found === null) return null;
   if (ABSENT_TARGETS.includes(target)) return survey.isRunning ? null : new Fault('absent', target, path, 0);
-  const limit = Math.min(end, found.kind === 'file' ? found.size : 0);
+  const limit = Math.min(end, survey.media.file(path)!.size);
   return start < limit ? new Fault(kind, target, path, prng.between(start, limit - 1)) : null;
 }

@@ -2,6 +2,7 @@
 // a good copy, and so whether the nodes must repair everything or only report the loss.
 import { replicaOf } from '../cluster.ts';
 import { TraceKind } from '../core/trace.ts';
+import { JOURNAL_FILES } from '../journal/parser.ts';
 import type { SimNode } from '../node/sim-node.ts';
 import type { WorldResult } from '../world.ts';
 import { Apps } from './apps.ts';
@@ -14,7 +15,7 @@ import { Survey } from './survey.ts';
 import { drawRounds, type Round, type RoundWishes } from './rounds.ts';
 
 const BUSY_THINK_US = 16_000;
-const ENDINGS: readonly Ending[] = ['stop', 'kill', 'power', 'power', 'power'];
+const ENDINGS: readonly Ending[] = ['stop', 'kill', 'power', 'power', 'tear', 'tear'];
 
 export interface DamageWishes extends RoundWishes {
   readonly nodeCount?: number;
@@ -122,11 +123,23 @@ export class DamageWorld {
   async #interrupt({ needsCrash }: Round): Promise<void> {
     const site = this.#site;
     const { prng } = site;
+    if (needsCrash && prng.chance(0.5)) await this.#untilFrameIsUnsynced();
     const downChance = needsCrash ? 1 : prng.pick([0.3, 1]);
     const nodes = site.nodes.filter(() => prng.chance(downChance));
     await site.takeDown(nodes, prng.pick(ENDINGS.filter((ending) => !needsCrash || ending !== 'stop')));
     site.network.heal();
     this.#apps.thinkUs = SECOND_US / 2;
+  }
+
+  /** A power cut at this moment may tear the frame. */
+  async #untilFrameIsUnsynced(): Promise<void> {
+    const site = this.#site;
+    let isSyncing = false;
+    site.onOperation = (_node, { call, path }) => {
+      isSyncing ||= call === 'sync' && JOURNAL_FILES.includes(path);
+    };
+    await site.pass(SECOND_US / 4, () => isSyncing);
+    site.onOperation = null;
   }
 
   #perhapsRoll(node: SimNode, uid: string): void {
@@ -142,7 +155,8 @@ export class DamageWorld {
       (this.#faults.get(node) ?? []).filter((one) => one.remains(node.disk));
     for (const node of nodes) this.#faults.set(node, remaining(node));
     const earlier = new Map(this.#faults);
-    const surveys = nodes.map((node) => new Survey(node, this.#uids, this.#apps.trimmedLedger.uid));
+    const setting = { isSingle, uids: this.#uids, trimmedUid: this.#apps.trimmedLedger.uid };
+    const surveys = nodes.map((node) => new Survey(node, setting));
     const plan = new Plan(surveys, ({ node }) => earlier.get(node)!);
     // A cluster may replace a replica before its files return.
     const staysRepairable = severity === 'repairable' || (severity === 'temporary' && !isSingle);
@@ -150,7 +164,7 @@ export class DamageWorld {
       kinds,
       targets,
       uids: prng.chance(0.5) ? this.#uids : [prng.pick(this.#uids)],
-      attempts: nodes.length * prng.pick([1, 3, 8]),
+      attempts: nodes.length * prng.pick(staysRepairable ? [2, 6, 16] : [1, 3, 8]),
       staysRepairable,
     });
     this.#round = `after ${severity} damage:\n  ${plan}`;
@@ -174,7 +188,11 @@ export class DamageWorld {
     for (const ledger of site.isSingle ? this.#apps.ledgers : []) {
       await reportsLosses(this.#apps, site.nodes[0]!, ledger);
     }
-    await site.takeDown(site.nodes, site.prng.pick(ENDINGS));
+    // A node without a journal creates another one. The operator shuts it down, which removes that one again.
+    const lacksJournal = (faults: readonly Fault[]) =>
+      JOURNAL_FILES.every((path) => faults.some((fault) => fault.kind === 'absent' && fault.touches(path)));
+    const mustStop = [...plan.added.values()].some(lacksJournal);
+    await site.takeDown(site.nodes, mustStop ? 'stop' : site.prng.pick(ENDINGS));
     for (const [{ node }, faults] of plan.added) for (const fault of faults) fault.undo(node.disk);
     site.say('the temporary faults end');
     this.#apps.allowsDataLoss = false;

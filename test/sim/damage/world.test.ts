@@ -1,0 +1,31 @@
+// A few runs of the damage simulation. `npm run sim -- --damage` runs more.
+import { suite } from 'uvu';
+import * as assert from 'uvu/assert';
+import { Counters } from '../counters.ts';
+import { type DamageWishes, DamageWorld } from './world.ts';
+
+const test = suite('sim/damage');
+const FIRST_SEED = Number(process.env['SEED'] ?? 1);
+
+async function run(count: number, wishes: DamageWishes): Promise<Counters> {
+  const totals = new Counters();
+  for (let seed = FIRST_SEED; seed < FIRST_SEED + count; seed++) {
+    const { violation, counters } = await new DamageWorld(seed, null, wishes).run();
+    assert.is(violation?.message, undefined, `seed ${seed}`);
+    totals.addAll(counters);
+  }
+  assert.ok(totals.bitRot > 0, 'no file was damaged');
+  assert.ok(totals.recordsRead > 0, 'no record was read');
+  return totals;
+}
+
+test('a single node repairs or reports the damage to its files', async () => {
+  const { journalFrames } = await run(4, { nodeCount: 1 });
+  assert.ok(journalFrames > 0, 'the write journal was not used');
+});
+
+test('three replicas that are damaged at once repair each other', async () => {
+  await run(1, { nodeCount: 3, targets: ['entry', 'last entry'] });
+});
+
+test.run();
