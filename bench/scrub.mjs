@@ -13,12 +13,10 @@ const { values, wanted, processes, rounds } = begin('scrub', ['idle', 'append'],
   logs: 1,
 });
 const { connect } = createRequire(import.meta.url)(product);
-/** A batch of 100 records with 100 bytes each. */
-const BATCH_BYTES = 10_500;
 /** The scrubber begins 10 s after startup. */
 const STARTUP_MS = 12_000;
 /** After a pause, the scrubber's first step catches up. That step is not measured. */
-const SWITCH_MS = 2_000;
+const SWITCH_MS = 3_000;
 const SIDES = [
   { label: 'scrubber on', isPaused: false },
   { label: 'scrubber paused', isPaused: true },
@@ -37,7 +35,7 @@ const load = (shape, more) =>
 
 async function fill() {
   const bytes = values.quick ? 1e8 : values.gigabytes * 1e9;
-  await load(PRODUCE.B1, { log: 'default', total: Math.ceil(bytes / BATCH_BYTES), warmMs: 0 });
+  await load(PRODUCE.P4, { log: 'default', total: Math.ceil(bytes / PRODUCE.P4.valueSize), warmMs: 0 });
   const client = await connect(`127.0.0.1:${server.port}`);
   for (let i = 1; i < values.logs; i++) {
     await client.logs.create(`log-${i}`);
@@ -64,7 +62,7 @@ server = await processes.serve([outfile, folder]);
 await delay(STARTUP_MS);
 
 if (wanted.includes('idle')) {
-  const seconds = values.quick ? 2 : 15;
+  const seconds = values.quick ? 2 : 16;
   const results = await inTurns(SIDES, { rounds }, async (side) => {
     const { cpuSeconds } = await measure(side, () => delay(seconds * 1000));
     return { percent: (100 * cpuSeconds) / seconds };

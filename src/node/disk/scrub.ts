@@ -19,6 +19,8 @@ const TURN_BYTES_MAX = 4 * 1024 * 1024;
 const TURNS_PER_SECOND = 8;
 /** The pause after startup, between two passes, and between two scrubs of one log. */
 const PAUSE_MS = 10_000;
+/** The least time between two steps. Each step must open files again, so longer steps use less CPU time per byte. */
+const STEP_MS = 2_000;
 /** After a delay, the scrubber catches up for at most this time. */
 const CATCH_UP_MS = 5_000;
 
@@ -42,6 +44,7 @@ export class Scrub {
   readonly #context: NodeContext;
   readonly #replicas: Replicas;
   readonly #rate: number;
+  readonly #turnCostMin: number;
   /** Null between two passes. */
   #pass: PassProgress | null = null;
   /** The logs that this pass has not finished, in the order of their next turns. */
@@ -67,6 +70,7 @@ export class Scrub {
     this.#context = context;
     this.#replicas = replicas;
     this.#rate = rate;
+    this.#turnCostMin = rate / TURNS_PER_SECOND;
     this.#stored = stored?.pass ?? null;
     this.#sinceMs = stored?.sinceMs ?? context.clock.passedMs();
     this.#hasCompleted = stored?.hasCompleted ?? false;
@@ -92,7 +96,7 @@ export class Scrub {
 
   /** Begins the next step unless one is running. Call it about once a second. */
   tick(nowMs: number): void {
-    if (this.#step !== null || this.#rate === 0) return;
+    if (this.#step !== null || this.#rate === 0 || nowMs - this.#steppedMs < STEP_MS) return;
     const seconds = Math.min(nowMs - this.#steppedMs, CATCH_UP_MS) / 1000;
     this.#steppedMs = nowMs;
     if (nowMs < this.#pausedUntilMs) return;
@@ -123,10 +127,10 @@ export class Scrub {
     const allowance = this.#rate * seconds;
     const repeatedBytes = await this.#repeat(allowance / 2, nowMs);
     const credit = Math.max(allowance - repeatedBytes, allowance / 2, (pass.bytes / PASS_SECONDS) * seconds);
-    this.#pendingCredit = Math.min(this.#pendingCredit, 0) + credit;
+    this.#pendingCredit = Math.min(this.#pendingCredit, this.#turnCostMin) + credit;
     // The iterator also visits the entries that are added again.
     for (const [uid, scrub] of this.#pending) {
-      if (this.#pendingCredit <= 0 || this.#isClosed) return;
+      if (this.#pendingCredit < this.#turnCostMin || this.#isClosed) return;
       const { sizeBytes } = scrub;
       this.#pendingCredit -= await this.#giveTurn(scrub, this.#pendingCredit, this.#pending.size);
       pass.bytes += scrub.sizeBytes - sizeBytes;
@@ -147,10 +151,10 @@ export class Scrub {
 
   /** Gives turns to the logs that the pass does not wait for. Returns the bytes that they cost. */
   async #repeat(allowance: number, nowMs: number): Promise<number> {
-    const credit = Math.min(this.#repeatedCredit, 0) + allowance;
+    const credit = Math.min(this.#repeatedCredit, this.#turnCostMin) + allowance;
     this.#repeatedCredit = credit;
     for (const [uid, turn] of this.#repeated) {
-      if (this.#repeatedCredit <= 0 || this.#isClosed) break;
+      if (this.#repeatedCredit < this.#turnCostMin || this.#isClosed) break;
       if (turn.fromMs > nowMs) continue;
       this.#repeatedCredit -= await this.#giveTurn(turn.scrub, this.#repeatedCredit, this.#repeated.size);
       this.#repeated.delete(uid);
@@ -163,9 +167,8 @@ export class Scrub {
   /** Returns what the turn has cost. The `logCount` logs of a queue share its credit. */
   async #giveTurn(scrub: LogScrub, credit: number, logCount: number): Promise<number> {
     const share = Math.max(credit / logCount, Math.min(credit, this.#rate / 2));
-    const costMin = this.#rate / TURNS_PER_SECOND;
-    const bytes = await scrub.takeTurn(Math.ceil(Math.min(Math.max(share, costMin), TURN_BYTES_MAX)));
-    return Math.max(bytes, costMin);
+    const bytes = await scrub.takeTurn(Math.ceil(Math.min(share, TURN_BYTES_MAX)));
+    return Math.max(bytes, this.#turnCostMin);
   }
 
   #repeatLater(slot: LogSlot, nowMs: number): void {

@@ -69,10 +69,15 @@ export async function scrubClosed(
   for (let segment = segmentAt(segments, cursor); segment !== null; segment = segmentAt(segments, cursor)) {
     if (segment.firstIndex !== cursor.segment) result.bytes += enter(segment, cursor);
     else if (cursor.end.position === NONE) return { ...result, state: 'suspect' };
-    else if (result.bytes >= budgetBytes) return result;
+    else if (isSpent(result, budgetBytes)) return result;
     else result.bytes += await scanBatches(disk, segment, cursor, budgetBytes - result.bytes);
   }
   return { ...result, state: 'finished' };
+}
+
+/** A scan ends at a batch boundary, a little short of its budget. The remainder is not worth opening the file again. */
+function isSpent({ bytes }: ScrubResult, budgetBytes: number): boolean {
+  return bytes >= 0.75 * budgetBytes;
 }
 
 /** Returns the segment that the scrub continues in, or null if it has finished. */
@@ -164,7 +169,7 @@ export class Scrubber {
       const segment = segmentAt(list.segments, cursor);
       const left = budgetBytes - result.bytes;
       if (segment === null) return { ...result, state: 'finished' };
-      if (left <= 0) break;
+      if (isSpent(result, budgetBytes)) break;
       if (segment.firstIndex !== cursor.segment) {
         await this.#checkHead(segment, result);
         result.bytes += enter(segment, cursor);
