@@ -43,7 +43,14 @@ export const AREAS = {
   }),
   storage: onRecordPath({
     sources: ['src/segment/', 'src/index/', 'src/node/write-journal/'],
-    tests: ['test/segment/', 'test/index/', 'test/disk/', 'test/crash/', 'test/sim/journal/', 'test/sim/damage/'],
+    tests: [
+      'test/segment/',
+      'test/index/',
+      'test/disk/',
+      'test/crash/',
+      'test/sim/journal/',
+      'test/sim/damage/',
+    ],
     slow: [
       'test/disk/lock',
       'test/disk/lock-lease',
@@ -178,6 +185,7 @@ export const AREAS = {
       'test/cluster/trash',
       'test/cluster/verdict',
       'test/cluster/versions',
+      'test/cluster/scrub',
       'test/cluster/who-is-who',
     ],
     long: [
@@ -195,12 +203,16 @@ export const AREAS = {
       'test/cluster/members',
       'test/cluster/network',
       'test/cluster/recover',
-      'test/cluster/scrub',
       'test/cluster/recover-crashes',
       'test/cluster/recover-replicas',
     ],
     simulations: ['worlds', 'links-3', 'links-5', 'operator', 'partial', 'planted-bugs'],
     steps: ['chaos', 'chaos-operator'],
+  },
+  damage: {
+    sources: ['src/segment/', 'src/replica/catch-up/', 'src/node/disk/scrub', 'src/node/write-journal/'],
+    tests: ['test/damage/'],
+    long: ['test/damage/rounds'],
   },
   node: {
     sources: ['src/node/'],
