@@ -223,6 +223,7 @@ export function recoverLog(catalog: Catalog, { uid, newUid, replicaId }: Command
   if (catalog.logs.has(newUid)) return done(catalog.logs.get(newUid));
   const log = inUse(catalog, uid);
   if (log === null) return notFound();
+  if (log.phase === 'deleting') return deleteLog(catalog, { uid, force: true, keepMs: KEEP_MS_UNKNOWN }, timeMs);
   const source = holdersOf(log).find((holder) => holder.replicaId === replicaId);
   if (replicaId !== 0 && (source === undefined || catalog.nodes.get(source.nodeId)?.standing === 'removed')) {
     return refuse(ErrorCode.INVALID_ARGUMENT, { field: 'log', message: 'its replicas have changed: run the command again' });

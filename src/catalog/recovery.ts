@@ -18,6 +18,8 @@ export interface ReplicaEnd {
 export interface RecoveryPlan {
   /** The replica that has the newest entries, or null if no replica is readable. */
   readonly source: EndedReplica | null;
+  /** The log waits for a leader to delete it, so nothing is continued. */
+  readonly isDeleting?: true;
 }
 
 type EndedReplica = JudgedReplica & { readonly end: ReplicaEnd };
@@ -39,6 +41,7 @@ export function planRecovery({ log, report, replicas }: JudgedLog): RecoveryPlan
     (candidate.found === undefined || voterCount === 1) &&
     usable.filter((voter) => compareEnds(voter, candidate) <= 0).length * 2 > voterCount;
   if (usable.some(canWin)) return null;
+  if (log.phase === 'deleting') return { source: null, isDeleting: true };
   const [source = null] = living
     .filter(hasEnd)
     .sort((a, b) => compareEnds(b, a) || faultCount(a) - faultCount(b));
@@ -46,13 +49,19 @@ export function planRecovery({ log, report, replicas }: JudgedLog): RecoveryPlan
 }
 
 /** Tells the operator what the recovery does. */
-export function describeRecovery({ source }: RecoveryPlan): string {
+export function describeRecovery({ source, isDeleting }: RecoveryPlan): string {
+  if (isDeleting) return 'the log is being deleted, so its deletion is completed';
   if (source === null)
     return 'no replica is readable, so the log is deleted, and its files are kept in set-aside/';
-  const damage = source.found?.kind === 'damaged' ? ` (${source.found.detail})` : '';
+  const { found } = source;
+  const damage = found?.kind === 'damaged' ? ` (${found.detail})` : '';
+  const state =
+    found === undefined || found.ranges.length === 0
+      ? ''
+      : '. This replica has damaged entries, so later changes to producers, positions, the fence and trims may be lost';
   return (
     `the log continues under a new log_uid at offset ${source.end.nextOffset}, from the replica on ${source.node}${damage}. ` +
-    'Later records are lost, even if they were acknowledged. The other replicas are kept in set-aside/'
+    `Later records are lost, even if they were acknowledged. The other replicas are kept in set-aside/${state}`
   );
 }
 

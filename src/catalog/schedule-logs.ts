@@ -68,6 +68,9 @@ export function followTarget(catalog: Catalog, health: Health, log: CatalogLog):
  */
 function wasAbandoned(catalog: Catalog, target: string): boolean {
   return [...catalog.logs.values()].some(
-    ({ name, deletion }) => name === target && deletion?.sealedBy.length === 0,
+    ({ name, deletion }) =>
+      name === target &&
+      deletion?.sealedBy.length === 0 &&
+      !(deletion.isRecovered && deletion.restoredAs !== null),
   );
 }

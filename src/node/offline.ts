@@ -5,7 +5,7 @@
 // Invariant: nothing is removed. A file that is in the way (a damaged snapshot, or one of lost entries) is renamed.
 import { Catalog } from '../catalog/catalog.ts';
 import { CLUSTER_LOG } from '../catalog/types.ts';
-import { DiskError, readWholeFile } from '../index/disk.ts';
+import { DiskError, isUnreadable, readWholeFile } from '../index/disk.ts';
 import type { Disk } from '../index/disk.ts';
 import { decodeConfiguration, isSoleVoter } from '../raft/config.ts';
 import { StateError } from '../replica/control.ts';
@@ -16,8 +16,9 @@ import { ReplicaState, StateRebuild } from '../replica/state.ts';
 import { describeDamage, messageOf } from '../segment/damage.ts';
 import type { DamageRange } from '../segment/damage.ts';
 import { SyncGate } from '../segment/gates.ts';
-import { segmentName } from '../segment/head.ts';
-import { NO_SEGMENT } from '../segment/recovery/heads-read.ts';
+import { segmentFirstIndex, segmentName } from '../segment/head.ts';
+import { listSegments, NO_SEGMENT } from '../segment/recovery/heads-read.ts';
+import { clearBadHead } from '../segment/recovery/last-end.ts';
 import { RaftStateJournal } from '../segment/raft-state/journal.ts';
 import type { RaftStateRecord } from '../segment/raft-state/journal-format.ts';
 import { SegmentedLog } from '../segment/log.ts';
@@ -188,6 +189,7 @@ export async function acceptLossOf(found: FoundLog, disk: Disk, yieldTurn: () =>
   const given: string[] = [];
   const uid = Buffer.from(found.uid, 'hex');
   const { name } = found.descriptor;
+  given.push(...(await giveUpUnreadable(disk, directory)));
   for (const file of await mendHeads(disk, directory, uid)) given.push(`${file}: its damaged head was written anew; no record was lost by it`);
   let rebuild = await stateAt(disk, directory, uid, name, yieldTurn);
   if (!becomesOnlyVoter && !isOnlyVoter(found.descriptor, rebuild.state)) return [...given, ...(await giveUpReplica(found, disk, yieldTurn))];
@@ -203,6 +205,24 @@ export async function acceptLossOf(found: FoundLog, disk: Disk, yieldTurn: () =>
   given.push(`${directory}: ${rebuild.fault}: what they and all later entries said of producers, positions, fence and trims is forgotten`);
   await new SnapshotStore(disk, directory, yieldTurn).write(rebuild.state);
   return given;
+}
+
+/** Turns bad blocks in snapshots and heads into ordinary corruption, which no later step fails on. */
+async function giveUpUnreadable(disk: Disk, directory: string): Promise<string[]> {
+  const given: string[] = [];
+  for (const name of await disk.list(directory)) {
+    const path = `${directory}/${name}`;
+    if (isSnapshotName(name) && (await isUnreadableFile(disk, path)) && (await new LogFiles(disk).hasBadBlock(path))) {
+      await disk.rename(path, `${path}.damaged`);
+      given.push(`${path}: this snapshot is unreadable, and was renamed`);
+    } else if (segmentFirstIndex(name) > 0) await clearBadHead(disk, path);
+  }
+  if (given.length > 0) await disk.syncDirectory(directory);
+  return given;
+}
+
+function isUnreadableFile(disk: Disk, path: string): Promise<boolean> {
+  return readWholeFile(disk, path, SNAPSHOT_BYTES_MAX).then(() => false, isUnreadable);
 }
 
 /** Whether no other replica of the log has a vote, as far as its own entries say. */
@@ -243,6 +263,8 @@ export interface Rebuilt {
 /** Rebuilds the state at the log's end from snapshots and entries, as a node does at its start. */
 export async function stateAt(disk: Disk, directory: string, uid: Buffer, name: string, yieldTurn: () => Promise<void>): Promise<Rebuilt> {
   const loaded = await new SnapshotStore(disk, directory, yieldTurn).load(uid);
+  // The state of trimmed entries is only in the snapshot, which may be readable later.
+  if (loaded.state === null && loaded.unreadable !== null && (listSegments(await disk.list(directory))[0] ?? 1) > 1) throw loaded.unreadable;
   const rebuild = rebuildFrom(loaded.state ?? new ReplicaState(uid), name);
   const { state } = rebuild;
   const log = await SegmentedLog.open(

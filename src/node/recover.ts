@@ -35,8 +35,8 @@ export interface Recovery {
   readonly others: readonly string[];
   /** Replicas that were being replaced here, and may go further than their successors. They become deleted logs, for a week. */
   readonly earlier: readonly LogDescriptor[];
-  /** Does it. Rejects with DiskError; it can be repeated. */
-  carryOut(): Promise<void>;
+  /** Does it, and returns what damage has cost, one line each. Rejects with DiskError; it can be repeated. */
+  carryOut(): Promise<string[]>;
 }
 
 export interface RecoverOptions {
@@ -69,11 +69,15 @@ export async function planRecovery({ disk, newId, nowMs, yieldTurn }: RecoverOpt
       // If this fails, the journal stays, and the next startup tries again.
       await replayWriteJournal(disk, () => {});
       await keepIdentity(disk, { ...identity, ...version, isRecovering: true });
+      const given: string[] = [];
       for (const { uid, folder, descriptor } of found) {
         // The next start leaves an unreadable one out, and says why. Others may be ready since a first attempt.
         if (typeof descriptor === 'string' || folder !== `${LOGS}/${uid}`) continue;
         if (isOver(uid)) await files.writeDescriptor(folder, { ...descriptor, deletedMs: nowMs });
-        else await acceptLoss({ uid, folder, descriptor }, disk, yieldTurn).then(() => takeOver(files, uid, descriptor, newId));
+        else {
+          given.push(...(await acceptLoss({ uid, folder, descriptor }, disk, yieldTurn)));
+          await takeOver(files, uid, descriptor, newId);
+        }
       }
       for (const one of earlier) await files.writeDescriptor(`${TRASH}/${one.uid}`, { ...one, deletedMs: nowMs, trashKeepMs: KEEP_MS_UNKNOWN });
       await forgetLogs(disk, [catalogUid]);
@@ -82,6 +86,7 @@ export async function planRecovery({ disk, newId, nowMs, yieldTurn }: RecoverOpt
       const formerNodeIds = [...(identity.formerNodeIds ?? []), identity.nodeId].slice(-FORMER_IDS_MAX);
       const recovered = { ...kept, ...version, ...foundedAlone(newId), formerNodeIds };
       await keepIdentity(disk, { ...recovered, recoveredAfterStart: identity.startCount });
+      return given;
     },
   };
 }
@@ -108,9 +113,10 @@ export async function becomeRestored(
  * Ends a log whose end is unknown after its last valid entry, before it gets a new log_uid. A log that cannot be opened
  * stays as it is, and the next startup reports it.
  */
-export async function acceptLoss(found: FoundLog, disk: Disk, yieldTurn: () => Promise<void>): Promise<void> {
-  await acceptLossOf(found, disk, yieldTurn, true).catch((error: unknown) => {
+export function acceptLoss(found: FoundLog, disk: Disk, yieldTurn: () => Promise<void>): Promise<string[]> {
+  return acceptLossOf(found, disk, yieldTurn, true).catch((error: unknown) => {
     if (!(error instanceof DamageError || error instanceof RestoreError || error instanceof DiskError)) throw error;
+    return [];
   });
 }
 

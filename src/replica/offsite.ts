@@ -30,6 +30,8 @@ export interface Offsite {
 export interface LocalEntries {
   readonly firstIndex: number;
   readonly durableIndex: number;
+  /** The log is read-only, because acknowledged entries may follow `durableIndex`. */
+  readonly isEndUnknown: boolean;
   sync(): Promise<void>;
 }
 

@@ -71,6 +71,8 @@ export interface LogDescriptor {
   readonly isCompacted?: true | undefined;
   /** Set on the source and the dead-letter log of a forward to a compacted log in this cluster. Never cleared. */
   readonly feedsCompacted?: true | undefined;
+  /** A recovery continues the log from this replica, so the trash must keep it even if its room is needed. */
+  readonly isRecoverySource?: true | undefined;
 }
 
 /** What is wrong with settings that were asked for: the field's name in the protocol, and its limit if it has one. */
@@ -235,7 +237,8 @@ function descriptorOf(value: unknown): LogDescriptor | string {
   const crons = json['hasCrons'] === true ? ({ hasCrons: true } as const) : {};
   const compacted = json['isCompacted'] === true ? ({ isCompacted: true } as const) : {};
   const feeds = json['feedsCompacted'] === true ? ({ feedsCompacted: true } as const) : {};
-  const marks = { ...crons, ...compacted, ...feeds };
+  const source = json['isRecoverySource'] === true ? ({ isRecoverySource: true } as const) : {};
+  const marks = { ...crons, ...compacted, ...feeds, ...source };
   return { uid, name, createdMs, replicaId, ...founders, settings: { ...checked, ...topic }, ...history, ...marks };
 }
 

@@ -139,6 +139,10 @@ export class SegmentedLog {
     return this.#flusher.state;
   }
 
+  get isEndUnknown(): boolean {
+    return this.state === LogState.READ_ONLY;
+  }
+
   /** Why `state` is FAILED. */
   get failure(): DiskError | null {
     return this.#flusher.error;

@@ -101,10 +101,11 @@ export class Lookup {
     }
     const segment = this.#list.withIndex(index);
     const next = this.#list.after(segment);
-    if (next !== null && index === next.firstIndex - 1) return next.termBefore;
+    // No entry has term 0, so that is the term of a damaged head, and the entries must be read.
+    if (next !== null && index === next.firstIndex - 1 && next.termBefore !== 0) return next.termBefore;
     const termAfter = next !== null ? next.termBefore : terms.firstIndex <= lastIndex ? terms.at(terms.firstIndex) : lastTerm;
     // Terms never go down, so with equal terms at both ends all in between are the same.
-    if (segment.termBefore === termAfter) return termAfter;
+    if (segment.termBefore === termAfter && termAfter !== 0) return termAfter;
     if (next !== null && index > segment.end.index) throw new DamageError(gapBetween(segment, next));
     if (segment.terms === null) throw new ColdError(() => this.#loadTerms(segment));
     const hidden = rangeWith(segment.terms.hidden, index);

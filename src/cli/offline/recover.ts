@@ -29,7 +29,7 @@ node are lost. Each log gets a new log_uid, so that clients notice.`,
       const file = (values['audit-log'] as string | undefined) ?? (process.env[environmentName('auditLog')] || join(disk.root, 'audit.log'));
       // First, so that it never happens without a trace.
       audit(file, { dataDir: disk.root, kept, lost });
-      await carryOut();
+      for (const line of await carryOut()) process.stderr.write(`sidelog: ${line}\n`);
       process.stderr.write(`sidelog: LOSS ACCEPTED, and noted in ${file}: what only the other nodes had is gone. Start them only with empty directories\n`);
     }
     if (others.length > 0) {

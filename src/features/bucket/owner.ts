@@ -476,8 +476,9 @@ export class BucketOwner {
  */
 async function takeFilled(ports: BucketPorts): Promise<Inventory> {
   const inventory = await takeInventory(ports);
-  if (inventory.faults.length === 0) return inventory;
-  throw new BucketError(`a log that came from it cannot be read (${inventory.faults[0]})`);
+  const fault = inventory.faults[0] ?? (inventory.logs.some(hasUnknownEnd) ? 'its end is unknown' : null);
+  if (fault === null) return inventory;
+  throw new BucketError(`a log that came from it cannot be read (${fault})`);
 }
 
 function unlessEnded(error: unknown): void {

@@ -5,7 +5,7 @@
 // can still go wrong (a trim before the files are open, a tail that a new leader replaces) fails the check.
 //
 // Invariant: nothing is written to the source.
-import type { Disk, DiskFile } from '../../index/disk.ts';
+import { baseName, type Disk, type DiskFile, isUnreadable } from '../../index/disk.ts';
 import { LogFiles, LOGS } from '../logs/files.ts';
 import { beginLog, checkLog, stateAt } from '../offline.ts';
 import { CRONS } from '../../replica/modules/schedules/crons.ts';
@@ -14,7 +14,8 @@ import type { LogDescriptor } from '../../replica/settings.ts';
 import { isSnapshotName } from '../../replica/snapshot-store.ts';
 import type { ReplicaState } from '../../replica/state.ts';
 import { describeDamage } from '../../segment/damage.ts';
-import { SEGMENT_HEAD_SIZE, segmentFirstIndex } from '../../segment/head.ts';
+import { decodeHead, MARK_POSITIONS, MARK_SLOT_SIZE, SEGMENT_HEAD_SIZE, segmentFirstIndex } from '../../segment/head.ts';
+import { BLOCK_BYTES, readAroundBadBlocks } from '../../segment/unreadable.ts';
 
 const CHUNK_SIZE = 1024 * 1024;
 
@@ -81,19 +82,30 @@ export async function verifyCopy(
   return { state, fault: report?.damage.map(describeDamage)[0] ?? faults[0] ?? '' };
 }
 
-/** Closes `to`. */
+/** Closes `to`. Bad blocks become zeros, which the check of the copy reports as damage. */
 async function copyFile(from: DiskFile, to: DiskFile): Promise<void> {
   const chunk = Buffer.allocUnsafe(CHUNK_SIZE);
+  const firstIndex = segmentFirstIndex(baseName(from.path));
+  let markedEnd = Infinity;
+  let badEnd = 0;
   try {
     for (let at = 0; ; ) {
-      const count = await from.read(chunk, 0, at === 0 ? SEGMENT_HEAD_SIZE : CHUNK_SIZE, at);
+      const length = at === 0 ? SEGMENT_HEAD_SIZE : CHUNK_SIZE;
+      const { count, badBlocks } = await readAroundBadBlocks(from, chunk, 0, length, at);
       if (count === 0) break;
+      if (at === 0) markedEnd = decodeHead(chunk, count, firstIndex).mark?.end.position ?? Infinity;
+      for (const block of badBlocks) badEnd = Math.min(block + BLOCK_BYTES, at + count);
       await to.write(chunk, 0, count, at);
       // The end was reached: what comes now is later than the call.
       if (at > 0 && count < CHUNK_SIZE) break;
       at += count;
     }
+    // Zeros after the mark would pass for a torn write. Without a mark, the end of the copy is unknown, too.
+    if (badEnd > markedEnd) await to.write(chunk.fill(0), 0, 2 * MARK_SLOT_SIZE, MARK_POSITIONS[0]);
     await to.sync();
+  } catch (error) {
+    // The check reports an incomplete snapshot, and uses the other one.
+    if (firstIndex > 0 || !isUnreadable(error)) throw error;
   } finally {
     await to.close();
   }

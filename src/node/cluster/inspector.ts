@@ -209,7 +209,12 @@ export class Inspector {
   }
 
   #faultOf(slot: LogSlot): Finding | null {
-    return stopOf(slot) ?? this.damageOf(slot);
+    const stop = stopOf(slot);
+    const damage = stop === null || stop.isLost === true ? this.damageOf(slot) : null;
+    // A recovery may continue from a lost replica, and prefers one whose entries are intact.
+    const ranges =
+      damage?.ranges.filter(([first, last]) => first <= last && last < Number.MAX_SAFE_INTEGER) ?? [];
+    return stop === null ? damage : { ...stop, ranges };
   }
 
   /**
@@ -219,7 +224,7 @@ export class Inspector {
   #absence({ uid }: CatalogLog, replicaId: number): Finding | null {
     const { replicas } = this.#options;
     const unread = replicas.whyUnread(uid);
-    if (unread !== '') return lost(unread);
+    if (unread !== '') return replicas.hasCorrupt(uid) ? lost(unread) : stopped(unread);
     return replicas.hasLost(uid, replicaId) ? lost('its files are gone') : null;
   }
 
@@ -250,8 +255,9 @@ function endOf({ uid, replica, descriptor: { replicaId } }: LogSlot): ReplicaEnd
   return { uid, replicaId, term, index, nextOffset };
 }
 
-function stopOf({ failure, replica }: LogSlot): Finding | null {
-  if (failure !== '') return lost(failure);
+function stopOf({ failure, isCorrupt, replica }: LogSlot): Finding | null {
+  // After an error of the disk, a restart may open the replica.
+  if (failure !== '') return isCorrupt ? lost(failure) : stopped(failure);
   if (isLost(replica)) return lost('it has lost entries that it had acknowledged');
   if (replica?.group.core.serving !== 'stopped') return null;
   const { writes, message } = replica.condition;

@@ -241,9 +241,10 @@ export class Keeper {
     // The trash may have an earlier replica with more records, which the next one would overwrite.
     await replicas.trash.setAside(log.uid);
     const slot = replicas.get(log.uid);
+    if (slot !== null && isSource) await replicas.mark(slot, 'isRecoverySource');
     if (slot !== null) await replicas.retire(slot, { code: ErrorCode.NOT_LEADER, message: 'the log is being recovered' });
     else if (replicas.hasCorrupt(log.uid)) await replicas.retireCorrupt(descriptorOf(log, replicaId, []));
-    await (isSource ? replicas.trash.protect(log.uid) : replicas.trash.setAside(log.uid));
+    if (!isSource) await replicas.trash.setAside(log.uid);
   }
 
   /** Ends a replica that left the wishes with that generation, if it is proved that it does not count; else false. */

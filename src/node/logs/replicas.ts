@@ -4,7 +4,7 @@
 // Invariants: each folder in `logs/` is in one state; changes of one replica run one after another; whatever was
 // answered is on disk.
 import { isDeepStrictEqual } from 'node:util';
-import { DiskError, isShortage } from '../../index/disk.ts';
+import { DiskError, isShortage, isUnreadable } from '../../index/disk.ts';
 import { segmentAgeMsMax } from '../../replica/settings.ts';
 import type { LogDescriptor, LogSettings } from '../../replica/settings.ts';
 import { ErrorCode, ProtocolError } from '../../wire/errors.ts';
@@ -401,8 +401,8 @@ export class Replicas {
     try {
       await this.#finishRestore(folder, descriptor);
     } catch (error) {
-      if (!(error instanceof RestoreError)) throw error;
-      return this.#leaveOut(uid, folder, error.message);
+      if (!(error instanceof RestoreError) && !isUnreadable(error)) throw error;
+      return this.#leaveOut(uid, folder, (error as Error).message);
     }
     await this.#startLog({ folder: `${LOGS}/${uid}`, uid, descriptor });
   }
@@ -431,7 +431,7 @@ export class Replicas {
   }
 
   /** Durably sets a flag of the descriptor. Rejects with DiskError, or with ProtocolError if the replica has ended. */
-  async mark(slot: LogSlot, flag: 'hasCrons' | 'isCompacted' | 'feedsCompacted'): Promise<void> {
+  async mark(slot: LogSlot, flag: 'hasCrons' | 'isCompacted' | 'feedsCompacted' | 'isRecoverySource'): Promise<void> {
     if (slot.descriptor[flag]) return;
     await this.opener.change(slot, async () => {
       if (slot.descriptor[flag]) return;

@@ -52,7 +52,7 @@ export class Trash {
   }
 
   add(descriptor: LogDescriptor): void {
-    this.#entries.set(descriptor.uid, { descriptor, isHeld: false, becomes: null });
+    this.#entries.set(descriptor.uid, { descriptor, isHeld: descriptor.isRecoverySource === true, becomes: null });
   }
 
   /** Takes a log back that could not be restored. */
@@ -145,18 +145,13 @@ export class Trash {
     await this.#removing;
   }
 
-  /** Keeps a log until the next startup, even if its room is needed. Rejects with DiskError. */
-  async protect(uid: string): Promise<void> {
-    await this.finishBurying(uid);
-    const entry = this.#entries.get(uid);
-    if (entry !== undefined) this.hold(entry.descriptor, entry.becomes);
-  }
-
   /** Moves a log to `set-aside/`, if it is here. Rejects with DiskError. */
   async setAside(uid: string): Promise<void> {
-    await this.protect(uid);
+    await this.finishBurying(uid);
     const entry = this.#entries.get(uid);
     if (entry === undefined) return;
+    // A full disk must not remove it meanwhile.
+    this.hold(entry.descriptor, entry.becomes);
     const { disk, clock, logEvent } = this.#context;
     const { name } = entry.descriptor;
     await endReplica(this.#context.journal, uid, entry.descriptor.replicaId);

@@ -1,9 +1,9 @@
 // Finds the last valid batch of a segment whose end is unknown, so that accepting the loss discards no intact record.
 // Only an operator's command uses it: without a mark, nothing proves that a batch after a gap belongs to the log.
-import type { DiskFile } from '../../index/disk.ts';
+import type { Disk, DiskFile } from '../../index/disk.ts';
 import { LogEnd } from '../head.ts';
 import { FileWindow, Scan, WINDOW_SIZE } from '../scan.ts';
-import { BLOCK_BYTES, blockStart, readAroundBadBlocks, UNREADABLE } from '../unreadable.ts';
+import { BLOCK_BYTES, blockStart, isBadBlock, readAroundBadBlocks, UNREADABLE } from '../unreadable.ts';
 import { nextPlausible } from '../walk.ts';
 
 const NO_LIMIT = new LogEnd(Infinity, Infinity, Infinity, Infinity, Infinity);
@@ -64,4 +64,16 @@ export async function clearBadBlocks(file: DiskFile, position: number): Promise<
     }
   }
   return hasCleared;
+}
+
+/** Overwrites the head of a segment with zeros if it is a bad block. Rejects with DiskError. */
+export async function clearBadHead(disk: Disk, path: string): Promise<void> {
+  const file = await disk.open(path, 'write');
+  try {
+    if (!(await isBadBlock(file, 0))) return;
+    await file.write(Buffer.alloc(BLOCK_BYTES), 0, BLOCK_BYTES, 0);
+    await file.sync();
+  } finally {
+    await file.close();
+  }
 }

@@ -6,6 +6,7 @@ import { FENCE_SIZE } from '../../../src/features/bucket/format/objects.ts';
 import { BUCKET_LIMITS } from '../../../src/features/bucket/ports.ts';
 import { DEFAULT_SETTINGS } from '../../../src/wire/session/logs.ts';
 import { append, read, roll, trim, valuesOf } from '../../sim/bucket/calls.ts';
+import type { Host } from '../../sim/bucket/host.ts';
 import { OPENINGS } from '../../sim/bucket/openings.ts';
 import { ROLLOUT_OPENINGS } from '../../sim/bucket/rollouts/openings.ts';
 import { OWNERSHIP_SCENARIOS } from '../../sim/bucket/rollouts/ownership-scenarios.ts';
@@ -176,6 +177,38 @@ test('any flipped bit in an object that is needed ends a start by its name, and 
     bytes[at]! ^= bit;
   }
   await story.finish(append(owner, LOG, 'goes on'));
+});
+
+const newestSegment = ({ disk }: Host): string =>
+  disk.media.files().findLast(([path]) => path.endsWith('.seg'))![0];
+
+test('a log whose head was unreadable only during the startup is uploaded again', async () => {
+  const story = new Story(SEED);
+  const host = story.newHost();
+  await story.finish(append(await story.start(host, 'disk'), LOG, 'before'));
+  await story.finish(host.stop(10_000));
+  host.disk.makeUnreadable(newestSegment(host), 0);
+  const life = await story.start(host, 'disk');
+  host.disk.makeReadable();
+  await story.finish(append(life, LOG, 'after'));
+  await story.finish(host.stop(10_000));
+  assert.equal(await story.finish(valuesOf(await story.start(), LOG)), ['before', 'after']);
+});
+
+test('a log whose end becomes unknown after the startup does not hold up the other logs', async () => {
+  const story = new Story(SEED);
+  const host = story.newHost();
+  await story.finish(append(await story.start(host), LOG, 'kept'));
+  await story.finish(host.stop(10_000));
+  const life = await story.start(host);
+  const path = newestSegment(host);
+  host.disk.corrupt(path, host.disk.contents(path).indexOf('kept'));
+  for (const position of [520, 1030]) host.disk.corrupt(path, position);
+  assert.is(await failureOf(story, append(life, LOG, 'refused')), 'LOG_STOPPED');
+  await story.finish(life.logs.create('other', DEFAULT_SETTINGS));
+  await story.finish(append(life, 'other', 'acknowledged'));
+  await story.finish(host.stop(10_000));
+  assert.equal(await story.finish(valuesOf(await story.start(host), LOG)), ['kept']);
 });
 
 test.run();

@@ -112,7 +112,7 @@ export class Shipper {
       const hasWritten = await shipCut(writer, cut, {
         nodeId: this.#parts.nodeId,
         // The bucket may lack acknowledged records of a log that is left out.
-        ack: tracker.withholdsLogs ? 'disk' : options.ack,
+        ack: tracker.withholdsAcked ? 'disk' : options.ack,
         activeVersion: activeVersion(),
         objectSize: options.limits.objectSize,
         isForced: base?.needsPack === true || this.#isForced,

@@ -55,8 +55,8 @@ export class Tracker implements Offsite {
   readonly #ports: BucketPorts;
   readonly #traffic: Traffic;
   readonly #unreachableAfterMs: number;
-  /** The uids of the logs whose ends are unknown. */
-  readonly #withheld = new Set<string>();
+  /** The uids of the logs whose ends are unknown, each with whether the bucket may lack its acknowledged records. */
+  readonly #withheld = new Map<string, boolean>();
   #dirty = new Set<string>();
   #waiters: Waiters | null = null;
   /**
@@ -80,7 +80,7 @@ export class Tracker implements Offsite {
 
   /** Registers the logs that are on disk at startup. */
   add(logs: readonly LocalLog[]): void {
-    for (const { descriptor } of logs.filter(hasUnknownEnd)) this.#withheld.add(descriptor.uid);
+    for (const { descriptor } of logs.filter(hasUnknownEnd)) this.#withheld.set(descriptor.uid, true);
     for (const { descriptor, firstIndex, endIndex } of logs) {
       this.changed(descriptor.uid, descriptor);
       Object.assign(this.logs.get(descriptor.uid)!, { firstIndex, endIndex });
@@ -90,6 +90,11 @@ export class Tracker implements Offsite {
   /** Whether some log is left out of uploads, because its end is unknown. */
   get withholdsLogs(): boolean {
     return this.#withheld.size > 0;
+  }
+
+  /** Whether the bucket may lack acknowledged records of such a log. */
+  get withholdsAcked(): boolean {
+    return [...this.#withheld.values()].includes(true);
   }
 
   get isDirty(): boolean {
@@ -102,7 +107,7 @@ export class Tracker implements Offsite {
 
   /** The uids of logs whose last changes the bucket may lack. */
   get unshipped(): string[] {
-    return [...new Set([...(this.#underWay?.cut.uids ?? []), ...this.#dirty, ...this.#withheld])];
+    return [...new Set([...(this.#underWay?.cut.uids ?? []), ...this.#dirty, ...this.#withheld.keys()])];
   }
 
   /** How long the oldest pending change or `confirm` call has waited for the bucket. */
@@ -146,6 +151,11 @@ export class Tracker implements Offsite {
 
   async open(uid: string, entries: LocalEntries): Promise<OffsiteLog> {
     const log = this.logs.get(uid)!;
+    // A read error may have ended or begun since the startup.
+    if (entries.isEndUnknown) {
+      this.#withheld.set(uid, this.#withheld.get(uid) ?? !this.holdsAcks);
+      this.#dirty.delete(uid);
+    } else if (this.#withheld.delete(uid)) this.markDirty(uid);
     log.opened(entries);
     // Everything on disk counts as committed once the log is open, so it must be in the bucket first.
     if (this.holdsAcks && log.storedIndex < entries.durableIndex) await this.confirm();
