@@ -164,11 +164,15 @@ for (const intact of [0, 1])
       encodeMark(changed, MARK_POSITIONS[sequence % 2]!, sequence, end, 0, 1, { journalId: 1, member: 1 });
       for (const [at, byte] of changed.entries()) node.disk.corrupt(path!, at, byte ^ head[at]!);
       if (number !== intact) node.disk.corrupt(path!, node.disk.contents(path!).indexOf('1.......') - 40);
-      // The replicas cannot repair each other.
-      node.start();
-      node.disk.fail(({ call, path: file }) => (call === 'write' && file === path ? 'EIO' : null));
     }
-    await story.pass(8);
+    // The intact replica cannot lend its entries, so the others stay damaged.
+    const source = story.nodes[intact]!;
+    await start(story, [source]);
+    source.disk.fail(({ call, path }) => (call === 'read' && path.includes(uid) ? 'EMFILE' : null));
+    await start(
+      story,
+      story.nodes.filter((node) => node !== source),
+    );
     assert.match((await statusOf(story)).recovery, `from the replica on n${intact + 1}.`);
   });
 
