@@ -1,4 +1,5 @@
 // Runs each remedy that docs/reference/recovery.md gives for a single node, and counts the records that it leaves.
+// The remedies for clusters and buckets have their own tests, which TESTS_OF_ROWS names.
 import { cpSync, readdirSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { suite } from 'uvu';
@@ -212,6 +213,37 @@ test('node.json is corrupt: the copy in a backup replaces it', async () => {
   assert.is((await run(['verify', '--data-dir', dataDir])).code, 1);
   cpSync(join(plain.backup, 'node.json.copy'), join(dataDir, 'node.json'));
   assert.equal(await afterStartup(dataDir, plain), left(RECORDS));
+});
+
+/** For each row of the manual's table: how it begins, and the test that runs its remedy. */
+const TESTS_OF_ROWS = [
+  ['An index, a snapshot', 'faults/remedies', 'need no remedy'],
+  ['Records, on any number', 'raft/driver/borrowing', 'all replicas are damaged'],
+  ['A minority of replicas', 'cluster/lost-files', 'a follower has lost'],
+  ['The oldest segments', 'cluster/lost-files', 'the oldest segment comes back'],
+  ['Most replicas are lost', 'cluster/recover-replicas', 'a log continues from its one intact replica'],
+  ['Most replicas of `$cluster`', 'cluster/recover-replicas', 'if the ends of $cluster are unknown'],
+  ["A member's `node.json`", 'cluster/corrupt-metadata', 'a member with a corrupt node.json'],
+  ['Records', 'faults/remedies', 'records are corrupt'],
+  ['Entries after the newest snapshot', 'faults/remedies', 'entries after the newest snapshot'],
+  ['The end is unknown', 'faults/remedies', 'the end is unknown'],
+  ['The write journal', 'faults/remedies', 'of the write journal is corrupt'],
+  ['A segment, a log', 'faults/remedies', 'is missing at one startup'],
+  ['`log.json`', 'faults/remedies', 'log.json is corrupt'],
+  ['`node.json`', 'faults/remedies', 'node.json is corrupt'],
+  ['An unknown end', 'features/bucket/unknown-end', 'the remedy keeps the local records'],
+  ['Records that the bucket has', 'features/bucket/unknown-end', 'after its folder is moved away'],
+];
+
+test('every row of the table has a test', () => {
+  const [section] = readFileSync('docs/reference/recovery.md', 'utf8').split('## The scrubber');
+  const rows = [...section.matchAll(/^\| ([^*|][^|]*) \|/gm)].map((match) => match[1]).slice(1);
+  assert.is(rows.length, TESTS_OF_ROWS.length);
+  for (const [number, [start, file, title]] of TESTS_OF_ROWS.entries()) {
+    assert.ok(rows[number].startsWith(start), rows[number]);
+    const titles = readFileSync(`test/${file}.test.ts`, 'utf8').match(/^ *test\(.*$/gm);
+    assert.match(titles.join('\n'), title);
+  }
 });
 
 const hasJournal = () => skipUnless(busy !== undefined, 'the write journal needs Linux');
