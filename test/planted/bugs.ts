@@ -4,6 +4,7 @@ import { backupBugs } from './backup-bugs.ts';
 import { bucketBugs } from './bucket-bugs.ts';
 import { compactionBugs } from './compaction-bugs.ts';
 import { corruptionBugs } from './corruption-bugs.ts';
+import { damageBugs } from './damage-bugs.ts';
 import { fairBugs } from './fair-bugs.ts';
 import { forwardBugs } from './forward-bugs.ts';
 import { groupBugs } from './group-bugs.ts';
@@ -26,6 +27,7 @@ export const bugs: readonly Patch[] = [
   ...partialBugs,
   ...corruptionBugs,
   ...journalBugs,
+  ...damageBugs,
   ...groupBugs,
   ...fairBugs,
   ...queueBugs,

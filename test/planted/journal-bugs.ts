@@ -90,6 +90,12 @@ export const journalBugs: readonly Patch[] = [
       if (!MUT('journal-not-wiped')) await wipe(file, layout, headerSize(layout), spare.position);`,
   },
   {
+    file: `${FOLDER}/end.ts`,
+    find: 'const end = at + (head === null ?',
+    replace: `if (MUT('torn-frame-is-damage') && head !== null) return true;
+      const end = at + (head === null ?`,
+  },
+  {
     file: SETUP,
     find: 'isVersionStored: (isPatterned) =>',
     replace: "isVersionStored: async (isPatterned) => MUT('journal-before-stored-version') ||",

@@ -3,6 +3,7 @@
 import { BUCKET_MUTANTS } from './bucket/mutants.ts';
 import { ROLLOUT_MUTANTS } from './bucket/rollouts/mutants.ts';
 import { COMPACTION_MUTANTS } from './compaction/mutants.ts';
+import { CLUSTER_DAMAGE_MUTANTS, SINGLE_DAMAGE_MUTANTS } from './damage/mutants.ts';
 import { FAIR_MUTANTS } from './fair/mutants.ts';
 import { JOURNAL_MUTANTS } from './journal/mutants.ts';
 import { KAFKA_MUTANTS } from './kafka/mutants.ts';
@@ -154,6 +155,8 @@ export const MUTANTS: readonly Mutant[] = [
   among('mix', 'earlier-result-not-voided', 'a job whose last result was not stored shows the result of an earlier attempt'),
   among('mix', 'result-forgotten-with-outcome', 'a result disappears within its retention when later failures displace the outcome'),
   ...JOURNAL_MUTANTS.map(([name, what]) => ({ ...among('journal', name, what), nodes: 1 as const })),
+  ...SINGLE_DAMAGE_MUTANTS.map(([name, what]) => ({ ...among('damage', name, what), nodes: 1 as const, seedStep: 2 })),
+  ...CLUSTER_DAMAGE_MUTANTS.map(([name, what]) => among('damage', name, what)),
   ...PARTIAL_MUTANTS.map(([name, what]) => among('partial', name, what)),
   ...FAIR_MUTANTS.map(([name, what]) => among('fair', name, what)),
   ...KEY_STREAM_MUTANTS.map(([name, what]) => among('key-streams', name, what)),

@@ -23,4 +23,5 @@ export const JOURNAL_MUTANTS: readonly (readonly [name: string, what: string])[]
   ['journal-before-stored-version', 'the journal starts before node.json has active version 7'],
   ['backup-ignores-journal', 'a backup after a power cut lacks the records that only the journal has'],
   ['journal-on-shared-disk', 'the journal is used on a shared file system'],
+  ['torn-frame-is-damage', 'a torn frame makes the ends of all members unknown'],
 ];
