@@ -70,8 +70,8 @@ export const bucketBugs: readonly Patch[] = [
   at('features/bucket/start/takeover.ts', 'await renewUids(takeover', "if (!MUT('uids-kept-after-disk')) $"),
   at(
     'features/bucket/write/shipper.ts',
-    "ack: tracker.withholdsLogs ? 'disk' : options.ack,",
-    "ack: MUT('kind-of-ack-not-recorded') ? 'bucket' : tracker.withholdsLogs ? 'disk' : options.ack,",
+    "ack: tracker.withholdsAcked ? 'disk' : options.ack,",
+    "ack: MUT('kind-of-ack-not-recorded') ? 'bucket' : tracker.withholdsAcked ? 'disk' : options.ack,",
   ),
   at(
     'features/bucket/start/standing.ts',
