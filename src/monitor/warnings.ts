@@ -94,6 +94,12 @@ export const WARNINGS: readonly Warning[] = [
     explanation: "A handshake between nodes failed. Check the node's secret, certificate and version.",
   },
   {
+    phrases: ['no leader can be elected'],
+    explanation:
+      'Too many replicas are lost or damaged. Put missing files back and restart their nodes, or run ' +
+      '`sidelog cluster recover LOG`, which shows what a recovery would keep.',
+  },
+  {
     phrases: ['no leader is known'],
     explanation:
       "The log is electing a leader. If this takes more than a few seconds, read its nodes' server logs.",

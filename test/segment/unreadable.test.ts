@@ -2,6 +2,8 @@
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { DamageError } from '../../src/segment/damage.ts';
+import { readTermRuns } from '../../src/replica/group/log-port.ts';
+import { SegmentedLog } from '../../src/segment/log.ts';
 import { LogState } from '../../src/segment/log-options.ts';
 import { JOURNAL_PATHS, RaftStateJournal } from '../../src/segment/raft-state/journal.ts';
 import { acceptLoss } from '../../src/segment/recovery/repair.ts';
@@ -9,7 +11,17 @@ import { verifyLog } from '../../src/segment/recovery/verify.ts';
 import { UNREADABLE } from '../../src/segment/unreadable.ts';
 import { buildBatch } from '../../src/wire/batch.ts';
 import { SimDisk } from '../support/sim-disk.ts';
-import { batchOf, controlOf, createLog, DIRECTORY, expectHolds, LOG_UID, Model, openLog } from './support.ts';
+import {
+  batchOf,
+  controlOf,
+  createLog,
+  DIRECTORY,
+  expectHolds,
+  LOG_UID,
+  Model,
+  openLog,
+  optionsOn,
+} from './support.ts';
 
 const test = suite('segment/unreadable');
 const BLOCK = 4096;
@@ -104,6 +116,21 @@ for (const [which, damage] of [
     }
   });
 }
+
+test('a segment that has lost its mark and the next head keeps its terms, and the entries after a gap', async () => {
+  for (const isAtEnd of [false, true]) {
+    const { disk, model, sealed, active } = await filled();
+    const block = isAtEnd ? Math.floor((disk.contents(sealed).length - 300) / BLOCK) : 2;
+    const expected = entriesIn(disk, model, sealed, [block]);
+    disk.zeroBlock(sealed, block);
+    disk.zeroBlock(sealed, 0);
+    disk.corrupt(active, 300);
+    disk.vanish(sealed.replace('.seg', '.idx'));
+    const log = await SegmentedLog.open(optionsOn(disk, OPTIONS), () => {}, 0);
+    assert.equal(await readTermRuns(log, log.lastIndex), [{ fromIndex: 1, term: 1 }]);
+    assert.equal(await lostEntries(log, model), expected);
+  }
+});
 
 test('the entries after the last of several gaps stay readable without an index', async () => {
   const disk = new SimDisk();
