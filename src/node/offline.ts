@@ -108,7 +108,9 @@ export async function checkLog(found: FoundLog, options: OfflineOptions): Promis
     if (restoring) return { ...identity, report };
     // Only the fault matters here, so term and time may be 0.
     rebuild.reach({ lastTerm: 0, lastAppendTime: 0, ...report });
-    if (rebuild.fault !== '') faults.push(`${directory}: ${rebuild.fault}: the log takes no records until that is accepted (--accept-loss)`);
+    const hasPeers = typeof descriptor !== 'string' && !isOnlyVoter(descriptor, rebuild.state);
+    const remedy = hasPeers ? 'start the node, and the other replicas repair or replace this one' : 'the log takes no records until that is accepted (--accept-loss)';
+    if (rebuild.fault !== '') faults.push(`${directory}: ${rebuild.fault}: ${remedy}`);
     return { ...identity, report: { ...report, damage: [...report.damage, ...missingSegments(directory, report, rebuild)] } };
   } catch (error) {
     // A log that cannot be read is a finding, and the other logs are still checked.
@@ -198,7 +200,7 @@ export async function acceptLossOf(found: FoundLog, disk: Disk, yieldTurn: () =>
   rebuild = await stateAt(disk, directory, uid, name, yieldTurn);
   if (rebuild.aheadOfLog) {
     await putSnapshotsAside(disk, directory, rebuild.lastIndex);
-    given.push(`${directory}: the log ends before its newest snapshot: producers, positions and fence are those of an older one`);
+    given.push(`${directory}: the log ends before its newest snapshot: its last entries are lost and their offsets will be reused; producers, positions and fence are those of an older snapshot`);
     rebuild = await stateAt(disk, directory, uid, name, yieldTurn);
   }
   if (rebuild.fault === '') return given;

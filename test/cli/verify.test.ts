@@ -198,6 +198,16 @@ test('--accept-loss goes on with a log whose state is damaged and in no snapshot
   assert.is(consumed.stdout.split('\n').length, RECORDS + 3, 'no record was in what is damaged');
 });
 
+test('--accept-loss does not call a directory with damaged records intact', async () => {
+  const dataDir = copy();
+  const [oldest] = files(dataDir, '.seg');
+  const batches = (await dumped(oldest)).filter(({ kind }) => kind === 'batch');
+  flip(oldest, batches.at(-1).position + 20);
+  const { code, stdout } = await run(['verify', '--data-dir', dataDir, '--accept-loss']);
+  assert.is(code, 0);
+  assert.match(stdout, /DAMAGE.*\nthe loss is accepted; the damaged ranges above stay unreadable/s);
+});
+
 test('--accept-loss goes on with a log that lost entries which its snapshot has seen', async () => {
   const dataDir = copy();
   const newest = files(dataDir, '.seg').at(-1)!;

@@ -236,7 +236,7 @@ const TESTS_OF_ROWS = [
 ];
 
 test('every row of the table has a test', () => {
-  const [section] = readFileSync('docs/reference/recovery.md', 'utf8').split('## The scrubber');
+  const [section] = readFileSync('docs/reference/recovery.md', 'utf8').split('## Restore one segment');
   const rows = [...section.matchAll(/^\| ([^*|][^|]*) \|/gm)].map((match) => match[1]).slice(1);
   assert.is(rows.length, TESTS_OF_ROWS.length);
   for (const [number, [start, file, title]] of TESTS_OF_ROWS.entries()) {

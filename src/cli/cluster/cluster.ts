@@ -129,7 +129,8 @@ async function replaceReplicas({ name, problem, remedy, recovery }: LogStatus, v
   }
   const { logUid, effect } = await withClient(values, (client) => client.logs.recover(name));
   const result = logUid === '' ? { log: name, deleted: true, effect } : { log: name, logUid, removed: [], effect };
-  printResult(values, result, `Log "${name}": ${effect}.`);
+  const advice = logUid === '' ? [] : ['Restart its clients, because offsets may be reused.'];
+  printResult(values, result, `Log "${name}": ${effect}.`, ...advice);
   return Exit.ok;
 }
 

@@ -78,8 +78,14 @@ async function verify(disk: NodeDisk, values: OptionValues): Promise<ExitCode> {
   if (acceptsLoss) await replayWriteJournal(disk, () => {});
   const open = findings.filter(({ settled }) => !settled).length;
   if (values['json'] === true) printJson({ ok: open === 0, dataDir: disk.root, findings, accepted, logs: checks.map(summary) });
-  else await say(open === 0 ? 'every checksum and index entry holds' : `findings: ${open}`);
+  else await say(open === 0 ? verdictOf(findings) : `findings: ${open}`);
   return open === 0 ? Exit.ok : Exit.failed;
+}
+
+/** The last line, if every finding is settled. */
+function verdictOf(findings: readonly Finding[]): string {
+  if (!findings.some(({ kind }) => kind === 'damage')) return 'every checksum and index entry holds';
+  return 'the loss is accepted; the damaged ranges above stay unreadable until they are trimmed or repaired';
 }
 
 /** A log whose segments cannot be recognized is left to the check, which reports it. */

@@ -431,8 +431,10 @@ export class LogOpener {
       slot.noteLast(replica);
       replica.end(ErrorCode.LEADERSHIP_LOST, ErrorCode.OVERLOADED);
       await replacement.replace(replica.log);
-      if (replacement.kind === 'repair') this.#context.counters.repairs++;
-      else this.#context.counters.snapshotsInstalled++;
+      if (replacement.kind === 'repair') {
+        this.#context.counters.repairs++;
+        this.#context.logEvent('info', 'damage repaired', { log: replica.descriptor.name });
+      } else this.#context.counters.snapshotsInstalled++;
       slot.failedRepairs = 0;
     } catch (error) {
       if (replacement.kind === 'repair') slot.failedRepairs++;

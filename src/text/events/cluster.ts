@@ -142,7 +142,7 @@ export const CLUSTER_EVENTS: EventTable = {
   'replica set aside': {
     message: 'A replica that has diverged, or whose log was recovered, was moved to set-aside/.',
     effect: 'writes continue, without the records that were set aside',
-    remedy: 'read it with "sidelog restore", as docs/reference/recovery.md explains',
+    remedy: 'read it with "sidelog restore --accept-loss", as docs/reference/recovery.md explains',
   },
   'recovered with loss': {
     message: 'This is the first startup after "sidelog recover".',

@@ -162,6 +162,9 @@ export const STORAGE_EVENTS: EventTable = {
     effect: 'damaged records are never served; "sidelog status" shows whether writes continue',
     remedy: 'other replicas repair it; without them, stop the node and run "sidelog verify"',
   },
+  'damage repaired': {
+    message: 'A damaged range was replaced with the copy of another replica.',
+  },
   'snapshot damaged': {
     message: 'A snapshot is corrupt or unreadable.',
     effect: 'writes continue if the state in memory, an older snapshot or the entries can replace it',
