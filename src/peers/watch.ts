@@ -34,6 +34,8 @@ interface Led {
   answeredRound: number;
   /** When the peer last agreed. */
   heardMs: number;
+  /** When the peer last answered, even to disagree. */
+  answeredMs: number;
   /** The peer did not agree, so the next frame names the groups. */
   differs: boolean;
 }
@@ -77,7 +79,7 @@ export class PeerWatch implements IdleWatch {
   idleAt(nodeId: NodeId, sleeper: IdleGroup): void {
     let led = this.#led.get(nodeId);
     if (led === undefined) {
-      led = { set: new SleepSet(), round: 0, answeredRound: 0, heardMs: -Infinity, differs: false };
+      led = { set: new SleepSet(), round: 0, answeredRound: 0, heardMs: -Infinity, answeredMs: -Infinity, differs: false };
       this.#led.set(nodeId, led);
     }
     led.set.add({ ...sleeper, sinceMs: this.#nowMs });
@@ -116,7 +118,7 @@ export class PeerWatch implements IdleWatch {
     this.#tickedMs = monotonicMs;
     for (const [nodeId, led] of this.#led) {
       if (led.set.count === 0) continue;
-      this.#wakeSilent(nodeId, led);
+      this.#wakeSilent(nodeId, led, led.answeredMs);
       if (led.set.count > 0 && isBeat) this.#speak(nodeId, led);
     }
     for (const [nodeId, followed] of this.#followed) {
@@ -174,6 +176,7 @@ export class PeerWatch implements IdleWatch {
     // Over a slow network several rounds are under way. Each counts once, and none after a later one.
     if (led === undefined || round <= led.answeredRound || round > led.round) return;
     led.answeredRound = round;
+    led.answeredMs = this.#nowMs;
     if (kind === WatchKind.DigestAck) {
       if (message.agrees) led.heardMs = this.#nowMs;
       else led.differs = true;
@@ -183,13 +186,17 @@ export class PeerWatch implements IdleWatch {
     }
   }
 
-  #wakeSilent(nodeId: NodeId, { set, heardMs }: { readonly set: SleepSet; readonly heardMs: number }): void {
+  /**
+   * Wakes the groups that the peer has not confirmed in time. Its silence counts from its last answer, because a leader
+   * would otherwise step down whenever a difference takes long to resolve on a slow network.
+   */
+  #wakeSilent(nodeId: NodeId, { set, heardMs }: Led | Followed, answeredMs = heardMs): void {
     const nowMs = this.#nowMs;
     const { electionMinMs } = this.#options.settings;
     if (set.count === 0 || nowMs - heardMs < electionMinMs) return;
     for (const { sinceMs, group } of set.all()) {
-      const silentMs = nowMs - Math.max(sinceMs, heardMs);
-      if (silentMs >= electionMinMs) group.peerSilent(nodeId, silentMs);
+      if (nowMs - Math.max(sinceMs, heardMs) < electionMinMs) continue;
+      group.peerSilent(nodeId, nowMs - Math.max(sinceMs, answeredMs));
     }
   }
 

@@ -123,6 +123,18 @@ test('the same group in another term is not the same', () => {
   assert.not.ok(rig.silent.some((one) => one[1] === '1'));
 });
 
+test('a peer that keeps disagreeing does not count as silent when the groups wake up', () => {
+  const rig = new Rig();
+  rig.both(1);
+  rig.run(1000);
+  const silences = [];
+  const group = { peerSilent: (_nodeId, elapsedMs) => silences.push(elapsedMs), peerReset: () => {} };
+  rig.leader.idleAt(FOLLOWER, { logUid: uid(2), leader: 1, follower: 2, term: 1, group });
+  rig.passes = (message) => decodeWatch(message).kind !== WatchKind.NamesAck;
+  rig.run(2 * RAFT_DEFAULTS.electionMinMs);
+  assert.ok(silences[0] < RAFT_DEFAULTS.electionMinMs, `${silences[0]} ms`);
+});
+
 test('an answer to an earlier digest says nothing about now', () => {
   const rig = new Rig();
   rig.both(1);
