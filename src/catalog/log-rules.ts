@@ -234,7 +234,8 @@ export function recoverLog(catalog: Catalog, { uid, newUid, replicaId }: Command
   if (source === undefined) return done();
   const { name, settings, createdMs } = log;
   const members = firstMembers([{ nodeId: source.nodeId, votes: true, replicaId: 0 }]);
-  return done(catalog.putLog(newLog({ uid: newUid, name, settings, createdMs, members, source: { uid, replicaId } }, 'founding', index, timeMs)));
+  const successor = { uid: newUid, name, settings, createdMs, members, source: { uid, replicaId } };
+  return done(catalog.putLog(newLog(successor, 'founding', index, timeMs)));
 }
 
 /** True when that replica holds all that was acked; of a log deleted by force nobody knows, so any may be chosen. */

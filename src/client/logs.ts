@@ -5,7 +5,8 @@ import { NONE, U16_MAX } from '../wire/limits.ts';
 import {
   alterLogRequest, createLogRequest, createLogResponse, deleteLogRequest, describeLogRequest, describeLogResponse, emptyResponse,
   getPositionRequest, getPositionResponse, listLogsRequest, listLogsResponse, listPositionsRequest, listPositionsResponse,
-  putPositionRequest, putPositionResponse, recoverLogRequest, recoverLogResponse, transferLeaderRequest, transferLeaderResponse, trimRequest, trimResponse,
+  putPositionRequest, putPositionResponse, recoverLogRequest, recoverLogResponse,
+  transferLeaderRequest, transferLeaderResponse, trimRequest, trimResponse,
 } from '../wire/messages.ts';
 import type { CreateLogRequest, LogInfo } from '../wire/messages.ts';
 import { Op, Role } from '../wire/ops.ts';

@@ -36,9 +36,13 @@ export function isShortage(error: unknown): boolean {
   return error instanceof DiskError && SHORTAGE_CODES.has(error.code);
 }
 
+export function isIoError(error: unknown): error is DiskError {
+  return error instanceof DiskError && error.code === 'EIO';
+}
+
 /** The disk could not read a file's bytes. The cause may be one bad block, or the whole volume. */
 export function isUnreadable(error: unknown): boolean {
-  return error instanceof DiskError && error.code === 'EIO' && error.call === 'read';
+  return isIoError(error) && error.call === 'read';
 }
 
 /** A 64 KiB (or other fixed-size) window of a file that is read and written as memory. */

@@ -17,7 +17,7 @@
 import { assert } from '../wire/assert.ts';
 import { crc32 } from '../wire/checksum.ts';
 import type { BlockCache, CachedBlock } from './block-cache.ts';
-import { DiskError } from './disk.ts';
+import { isIoError } from './disk.ts';
 import type { Disk } from './disk.ts';
 import { BLOCK_SIZE, MappedFile } from './mapped-file.ts';
 
@@ -349,7 +349,7 @@ export class OffsetIndex {
     try {
       return this.#file.view(block);
     } catch (error) {
-      if (error instanceof DiskError && error.code === 'EIO') return null;
+      if (isIoError(error)) return null;
       throw error;
     }
   }

@@ -13,16 +13,15 @@ import { decodeSnapshotInSlices } from '../replica/snapshot.ts';
 import { isSnapshotName, SNAPSHOT_BYTES_MAX, snapshotIndex, SnapshotStore } from '../replica/snapshot-store.ts';
 import type { LogDescriptor } from '../replica/settings.ts';
 import { ReplicaState, StateRebuild } from '../replica/state.ts';
-import { describeDamage, messageOf } from '../segment/damage.ts';
+import { DamageError, describeDamage, messageOf } from '../segment/damage.ts';
 import type { DamageRange } from '../segment/damage.ts';
 import { SyncGate } from '../segment/gates.ts';
 import { segmentFirstIndex, segmentName } from '../segment/head.ts';
-import { listSegments, NO_SEGMENT } from '../segment/recovery/heads-read.ts';
+import { isTrimmed, NO_SEGMENT } from '../segment/recovery/heads-read.ts';
 import { clearBadHead } from '../segment/recovery/last-end.ts';
 import { RaftStateJournal } from '../segment/raft-state/journal.ts';
 import type { RaftStateRecord } from '../segment/raft-state/journal-format.ts';
 import { SegmentedLog } from '../segment/log.ts';
-import { LogState } from '../segment/log-options.ts';
 import type { LogOptions } from '../segment/log-options.ts';
 import { acceptLoss, mendHeads } from '../segment/recovery/repair.ts';
 import { verifyLog } from '../segment/recovery/verify.ts';
@@ -109,7 +108,9 @@ export async function checkLog(found: FoundLog, options: OfflineOptions): Promis
     // Only the fault matters here, so term and time may be 0.
     rebuild.reach({ lastTerm: 0, lastAppendTime: 0, ...report });
     const hasPeers = typeof descriptor !== 'string' && !isOnlyVoter(descriptor, rebuild.state);
-    const remedy = hasPeers ? 'start the node, and the other replicas repair or replace this one' : 'the log takes no records until that is accepted (--accept-loss)';
+    const remedy = hasPeers
+      ? 'start the node, and the other replicas repair or replace this one'
+      : 'the log takes no records until that is accepted (--accept-loss)';
     if (rebuild.fault !== '') faults.push(`${directory}: ${rebuild.fault}: ${remedy}`);
     return { ...identity, report: { ...report, damage: [...report.damage, ...missingSegments(directory, report, rebuild)] } };
   } catch (error) {
@@ -200,13 +201,26 @@ export async function acceptLossOf(found: FoundLog, disk: Disk, yieldTurn: () =>
   rebuild = await stateAt(disk, directory, uid, name, yieldTurn);
   if (rebuild.aheadOfLog) {
     await putSnapshotsAside(disk, directory, rebuild.lastIndex);
-    given.push(`${directory}: the log ends before its newest snapshot: its last entries are lost and their offsets will be reused; producers, positions and fence are those of an older snapshot`);
+    given.push(
+      `${directory}: the log ends before its newest snapshot: its last entries are lost and their offsets will be ` +
+        'reused; producers, positions and fence are those of an older snapshot',
+    );
     rebuild = await stateAt(disk, directory, uid, name, yieldTurn);
   }
   if (rebuild.fault === '') return given;
   given.push(`${directory}: ${rebuild.fault}: what they and all later entries said of producers, positions, fence and trims is forgotten`);
   await new SnapshotStore(disk, directory, yieldTurn).write(rebuild.state);
   return given;
+}
+
+/** Like `acceptLossOf`, but leaves a log that cannot be opened as it is. The next check or startup reports that log. */
+export async function tryAcceptLossOf(...args: Parameters<typeof acceptLossOf>): Promise<string[]> {
+  try {
+    return await acceptLossOf(...args);
+  } catch (error) {
+    if (error instanceof DamageError || error instanceof RestoreError || error instanceof DiskError) return [];
+    throw error;
+  }
 }
 
 /** Turns bad blocks in snapshots and heads into ordinary corruption, which no later step fails on. */
@@ -266,7 +280,7 @@ export interface Rebuilt {
 export async function stateAt(disk: Disk, directory: string, uid: Buffer, name: string, yieldTurn: () => Promise<void>): Promise<Rebuilt> {
   const loaded = await new SnapshotStore(disk, directory, yieldTurn).load(uid);
   // The state of trimmed entries is only in the snapshot, which may be readable later.
-  if (loaded.state === null && loaded.unreadable !== null && (listSegments(await disk.list(directory))[0] ?? 1) > 1) throw loaded.unreadable;
+  if (loaded.state === null && loaded.unreadable !== null && (await isTrimmed(disk, directory))) throw loaded.unreadable;
   const rebuild = rebuildFrom(loaded.state ?? new ReplicaState(uid), name);
   const { state } = rebuild;
   const log = await SegmentedLog.open(
@@ -279,7 +293,7 @@ export async function stateAt(disk: Disk, directory: string, uid: Buffer, name: 
   rebuild.reach(log);
   const { fault } = rebuild;
   if (fault !== '') state.logStart = Math.max(state.logStart, log.firstOffset);
-  const isEndUnknown = log.state === LogState.READ_ONLY;
+  const { isEndUnknown } = log;
   await log.close();
   return { state, lastIndex, nextOffset, fault, aheadOfLog, isEndUnknown };
 }

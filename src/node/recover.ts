@@ -8,17 +8,14 @@ import { Catalog } from '../catalog/catalog.ts';
 import { NO_RECORD } from '../catalog/founding.ts';
 import { KEEP_MS_UNKNOWN } from '../catalog/log-rules.ts';
 import { ACTIVE_VERSION_MAX, CLUSTER_LOG } from '../catalog/types.ts';
-import { DiskError } from '../index/disk.ts';
 import type { Disk } from '../index/disk.ts';
 import type { LogDescriptor } from '../replica/settings.ts';
-import { DamageError } from '../segment/damage.ts';
 import { ownUid } from './cluster/belonging.ts';
 import { LogFiles, LOGS, TRASH } from './logs/files.ts';
 import type { FoundLog } from './logs/files.ts';
-import { RestoreError } from './logs/restore.ts';
 import { IdentityError, keepIdentity, readIdentity, versionField, versionOf } from './identity.ts';
 import type { NodeIdentity } from './identity.ts';
-import { acceptLossOf, stateAt } from './offline.ts';
+import { stateAt, tryAcceptLossOf } from './offline.ts';
 import { FIRST_REPLICA } from './logs/replicas.ts';
 import { keepStanding } from './standing-note.ts';
 import { forgetLogs } from './logs/trash.ts';
@@ -114,10 +111,7 @@ export async function becomeRestored(
  * stays as it is, and the next startup reports it.
  */
 export function acceptLoss(found: FoundLog, disk: Disk, yieldTurn: () => Promise<void>): Promise<string[]> {
-  return acceptLossOf(found, disk, yieldTurn, true).catch((error: unknown) => {
-    if (!(error instanceof DamageError || error instanceof RestoreError || error instanceof DiskError)) throw error;
-    return [];
-  });
+  return tryAcceptLossOf(found, disk, yieldTurn, true);
 }
 
 /** Makes the folder of `uid` the only replica of a log with a new log_uid; the next start finishes that. Rejects with DiskError. */

@@ -4,14 +4,12 @@
 // Invariant: when this resolves, every entry that is known to be committed is applied. A sole voter leads by then, in a
 // new term that is on disk, or the log says why it takes no records.
 import { baseName, DiskError, parentPath } from '../index/disk.ts';
-import type { Disk } from '../index/disk.ts';
 import type { Configuration } from '../raft/config.ts';
 import { NO_PEERS } from '../raft/driver/ports.ts';
 import { describeDamage, messageOf } from '../segment/damage.ts';
-import { listSegments } from '../segment/recovery/heads-read.ts';
+import { isTrimmed, listSegments } from '../segment/recovery/heads-read.ts';
 import { isHeadDamage, rewriteKnownHeads } from '../segment/recovery/heads-rewrite.ts';
 import { SegmentedLog } from '../segment/log.ts';
-import { LogState } from '../segment/log-options.ts';
 import type { Durability as SegmentDurability, LogOptions } from '../segment/log-options.ts';
 import { Durability } from '../wire/ops.ts';
 import { removeOtherGenerations, Staging } from './catch-up/staging.ts';
@@ -116,10 +114,6 @@ async function rewriteHeads(context: ReplicaContext, { uid, name: log }: LogDesc
   }
 }
 
-async function isTrimmed(disk: Disk, directory: string): Promise<boolean> {
-  return (listSegments(await disk.list(directory))[0] ?? 1) > 1;
-}
-
 function stagingOptions(context: ReplicaContext, descriptor: LogDescriptor, directory: string): StagingOptions {
   const logUid = Buffer.from(descriptor.uid, 'hex');
   return {
@@ -219,14 +213,19 @@ function segmentDurability(settings: LogSettings): SegmentDurability {
  */
 function endForReaders(log: SegmentedLog, state: ReplicaState): KnownEnd {
   const { lastIndex, lastTerm, lastAppendTime, nextOffset } = log;
-  if (log.state !== LogState.READ_ONLY) return { lastIndex, lastTerm, lastAppendTime, nextOffset };
+  if (!log.isEndUnknown) return { lastIndex, lastTerm, lastAppendTime, nextOffset };
   // A snapshot may reach further than the entries that are left.
-  return { lastIndex: Math.max(lastIndex, state.appliedIndex) + 1, lastTerm, lastAppendTime, nextOffset: Math.max(nextOffset, state.nextOffset) + 1 };
+  return {
+    lastIndex: Math.max(lastIndex, state.appliedIndex) + 1,
+    lastTerm,
+    lastAppendTime,
+    nextOffset: Math.max(nextOffset, state.nextOffset) + 1,
+  };
 }
 
 /** Whether the state may lack acked entries. That matters only for a sole voter; otherwise other replicas have them. */
 function lags(log: SegmentedLog, { alone, rebuild }: RaftScan): boolean {
-  return alone && (log.state === LogState.READ_ONLY || rebuild.fault !== '');
+  return alone && (log.isEndUnknown || rebuild.fault !== '');
 }
 
 /** Why the log can be read only; '' when it takes records. */
@@ -236,7 +235,7 @@ function whyStopped(context: ReplicaContext, descriptor: LogDescriptor, log: Seg
   for (const damage of log.damage) {
     context.logEvent('error', 'damage found', { log: descriptor.name, damage: describeDamage(damage) });
   }
-  if (log.state === LogState.READ_ONLY) return `how much of the log was durable is not known; ${repair}`;
+  if (log.isEndUnknown) return `how much of the log was durable is not known; ${repair}`;
   if (scan.fault !== '') return `${scan.fault}; ${repair}`;
   // Other replicas have the damaged entries.
   if (scan.alone && rebuild.fault !== '') return `${rebuild.fault}; ${repair}`;

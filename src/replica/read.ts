@@ -7,7 +7,6 @@
 import { DamageError } from '../segment/damage.ts';
 import type { DamageRange } from '../segment/damage.ts';
 import type { SegmentedLog } from '../segment/log.ts';
-import { LogState } from '../segment/log-options.ts';
 import { assert } from '../wire/assert.ts';
 import { baseOffset, batchCount, batchSize, isControl } from '../wire/batch.ts';
 import { ErrorCode, ProtocolError } from '../wire/errors.ts';
@@ -74,7 +73,7 @@ export function lostBelow(replica: LogReplica): number {
 /** 0, OFFSET_OUT_OF_RANGE, DATA_LOSS, LOG_STOPPED or LOG_CHANGED for a read from `offset` on. */
 export function judgeStart(replica: LogReplica, offset: number, prevTerm: number): ErrorCode | 0 {
   // A consumer would reset its position, although the offset may exist.
-  if (offset > replica.committedEnd && replica.log.state === LogState.READ_ONLY && replica.group.core.isSoleVoter) return ErrorCode.LOG_STOPPED;
+  if (offset > replica.committedEnd && replica.log.isEndUnknown && replica.group.core.isSoleVoter) return ErrorCode.LOG_STOPPED;
   if (offset < replica.logStart || offset > replica.committedEnd) return ErrorCode.OFFSET_OUT_OF_RANGE;
   const readable = lostBelow(replica);
   if (offset < readable) return ErrorCode.DATA_LOSS;

@@ -117,7 +117,8 @@ export class Reader {
     const [bad = Infinity] = badBlocks;
     if (bad < endOf(first)) {
       const range = damageAt(segment, offsets, index, UNREADABLE);
-      throw this.#damage(segment, segment.damage.includes(range) ? range : spanAround(segment, offsets, range, bad, bad + BLOCK_BYTES));
+      if (segment.damage.includes(range)) throw this.#damage(segment, range);
+      throw this.#damage(segment, spanAround(segment, offsets, range, bad, bad + BLOCK_BYTES));
     }
     const range = await this.#verified(segment, offsets, index, buffer, Math.min(count, bad - start));
     const isFull = range?.bytes === size && segment.firstIndex + low < limitIndex;
@@ -160,7 +161,8 @@ export class Reader {
 /** Whether the index has guesses for a range whose first header can be read again. That range is then forgotten. */
 async function isReadableAgain(segment: Segment, offsets: OffsetIndex, index: number): Promise<boolean> {
   const range = rangeWith(segment.damage, index);
-  if (range?.reason !== UNREADABLE || segment.file === null || !offsets.isGuessed(range.firstIndex + 1 - segment.firstIndex)) return false;
+  if (range?.reason !== UNREADABLE || segment.file === null) return false;
+  if (!offsets.isGuessed(range.firstIndex + 1 - segment.firstIndex)) return false;
   const header = Buffer.alloc(BATCH_HEADER_SIZE);
   const { count } = await readAroundBadBlocks(segment.file, header, 0, header.length, range.position);
   if (checkHeader(header, 0, count) !== BatchFault.OK || batchIndex(header, 0) !== range.firstIndex) return false;

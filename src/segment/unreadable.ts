@@ -3,7 +3,7 @@
 //
 // Invariant: a block counts as bad only if it fails repeatedly while another block of its file can be read. A volume
 // that fails as a whole therefore causes a DiskError, and no report of damage.
-import { DiskError, type DiskFile } from '../index/disk.ts';
+import { type DiskFile, isIoError } from '../index/disk.ts';
 
 export const BLOCK_BYTES = 4096;
 /** The `reason` of damage that a bad block causes. */
@@ -24,10 +24,6 @@ export function blockStart(position: number): number {
 
 export function blockEnd(position: number): number {
   return blockStart(position + BLOCK_BYTES - 1);
-}
-
-export function isIoError(error: unknown): error is DiskError {
-  return error instanceof DiskError && error.code === 'EIO';
 }
 
 /** Whether the bytes [from, to) touch one of the blocks. */

@@ -73,7 +73,7 @@ export async function walkDurable(options: WalkOptions): Promise<void> {
     const before = end.copy();
     const limit = Math.min(fileSize, final.position);
     const resume = scan.fault === '' ? null : ((await indexedContinuation(options, before, limit)) ?? (await findContinuation(options, before, limit)));
-    const after = resume ?? (isTermLost(final) ? new LogEnd(final.position, final.index, Math.max(1, before.term), final.nextOffset, before.appendTime) : final);
+    const after = resume ?? withKnownTerm(final, before);
     const fault = scan.fault !== '' ? scan.fault : 'the file ends before its durable end';
     options.damaged(rangeOf(options.path, before, after, fault));
     const pause = options.lost?.(before.index + 1, before.position, before, after);
@@ -86,6 +86,12 @@ export async function walkDurable(options: WalkOptions): Promise<void> {
 /** If a segment has lost its mark and the next one its head, term and time of its end are unknown, and 0. */
 function isTermLost({ index, term }: LogEnd): boolean {
   return index > 0 && term === 0;
+}
+
+/** `final`, with the term and the time of `before` if its own are lost. */
+function withKnownTerm(final: LogEnd, before: LogEnd): LogEnd {
+  if (!isTermLost(final)) return final;
+  return new LogEnd(final.position, final.index, Math.max(1, before.term), final.nextOffset, before.appendTime);
 }
 
 /** The range between two states of a log. */
@@ -170,7 +176,8 @@ function plausibleBefore(buffer: Buffer, at: number, position: number, before: L
   const term = batchTerm(buffer, at);
   const offset = baseOffset(buffer, at);
   const time = appendTime(buffer, at);
-  if (index > final.index || term < before.term || (!isTermLost(final) && (term > final.term || time > final.appendTime))) return null;
+  if (index > final.index || term < before.term) return null;
+  if (!isTermLost(final) && (term > final.term || time > final.appendTime)) return null;
   if (offset < before.nextOffset || offset > final.nextOffset) return null;
   if (time < before.appendTime) return null;
   // The lost entries have at least the term before them, and no entry has term 0.
@@ -195,6 +202,9 @@ async function followChain(options: WalkOptions, candidate: LogEnd): Promise<{ a
   const { end, fault } = probe;
   const final = options.final.copy();
   if (isTermLost(final)) [final.term, final.appendTime] = [end.term, end.appendTime];
-  const isBeforeFinal = end.index < final.index && end.term <= final.term && end.nextOffset <= final.nextOffset && end.appendTime <= final.appendTime;
-  return { arrives: fault === '' ? end.equals(final) : fault === UNREADABLE && lastPosition > 0 && isBeforeFinal, lastPosition };
+  const isBeforeFinal =
+    end.index < final.index && end.term <= final.term &&
+    end.nextOffset <= final.nextOffset && end.appendTime <= final.appendTime;
+  const arrives = fault === '' ? end.equals(final) : fault === UNREADABLE && lastPosition > 0 && isBeforeFinal;
+  return { arrives, lastPosition };
 }

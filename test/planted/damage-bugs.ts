@@ -15,11 +15,7 @@ const unreadableBlocks: readonly Patch[] = [
     find: 'if (!(await hasReadableBlock(',
     replace: "if (MUT('bad-block-is-no-damage') || !(await hasReadableBlock(",
   },
-  neverTrue(
-    'src/index/offset-index.ts',
-    'unreadable-index-not-rebuilt',
-    "error instanceof DiskError && error.code === 'EIO'",
-  ),
+  neverTrue('src/index/offset-index.ts', 'unreadable-index-not-rebuilt', 'isIoError(error)'),
 ];
 
 const borrowing: readonly Patch[] = [

@@ -98,7 +98,11 @@ A log without a readable replica is deleted. If the cluster itself has no majori
     const silent = voters.filter(({ isAlive }) => !isAlive);
     // The name of one that is out already may be that of a new, healthy node.
     const removed = silent.filter(({ isRemoved }) => !isRemoved).map(({ node }) => node);
-    if (silent.length * 2 < Math.max(1, voters.length)) throw new CliError(voters.length === 0 ? `there is no log "${name}"` : `log "${name}" has a majority of its copies, so nothing has to be given up${log!.problem && `; ${log!.problem}: ${log!.remedy}`}`);
+    if (log === undefined || voters.length === 0) throw new CliError(`there is no log "${name}"`);
+    if (silent.length * 2 < voters.length) {
+      const advice = log.problem && `; ${log.problem}: ${log.remedy}`;
+      throw new CliError(`log "${name}" has a majority of its copies, so nothing has to be given up${advice}`);
+    }
     if (catalogLeader === '') throw new CliError(NO_MAJORITY);
     const isLost = silent.length === voters.length;
     const effect = isLost ? `no copy of log "${name}" is left, so it is deleted; "sidelog log list --deleted" then shows what can be restored` : `they are taken out of the cluster, and what only they have of log "${name}" is lost`;

@@ -124,7 +124,8 @@ async function restore({ values, operands: [folder] }: CommandInput): Promise<Ex
       const found = there.find(({ uid }) => uid === logUid);
       const copy = found && (await tryCopy({ source, target, yieldTurn, sleep }, undeleted(found), faults, 1));
       // The manifest of a damaged replica that was set aside has no end.
-      if (!copy || copy.state.appliedIndex !== (lastIndex ?? copy.state.appliedIndex)) faults.push(`log "${log}" does not end where ${MANIFEST} says`);
+      const isComplete = copy && copy.state.appliedIndex === (lastIndex ?? copy.state.appliedIndex);
+      if (!isComplete) faults.push(`log "${log}" does not end where ${MANIFEST} says`);
       if (copy) restored.push(log);
       hasModules ||= copy?.state.modules.isEmpty === false;
     }

@@ -2,11 +2,11 @@
 // finding is one line with file, position and offsets; the exit code tells whether there was any.
 import { DiskError } from '../../index/disk.ts';
 import { IdentityError, readIdentity } from '../../node/identity.ts';
-import { acceptLossOf, checkLog, excuseUnbegun, findLogs, findMissing, giveUpMissing } from '../../node/offline.ts';
+import { checkLog, excuseUnbegun, findLogs, findMissing, giveUpMissing, tryAcceptLossOf } from '../../node/offline.ts';
 import type { LogCheck } from '../../node/offline.ts';
 import { readJournal } from '../../node/logs/unbegun.ts';
 import { replayWriteJournal } from '../../node/write-journal/startup-replay.ts';
-import { DamageError, describeDamage, messageOf } from '../../segment/damage.ts';
+import { describeDamage, messageOf } from '../../segment/damage.ts';
 import { JOURNAL_PATHS } from '../../segment/raft-state/journal.ts';
 import type { NodeDisk } from '../../segment/disk/node-disk.ts';
 import { JournalOverlay } from '../../segment/write-journal/overlay.ts';
@@ -59,7 +59,7 @@ async function verify(disk: NodeDisk, values: OptionValues): Promise<ExitCode> {
   for (const found of await findLogs(disk)) {
     // Nobody reads the rest, and without it the result is unknown. Repairs are still done.
     if (isStdoutGone() && !mends) return Exit.failed;
-    const given = acceptsLoss ? await accept(found, disk) : [];
+    const given = acceptsLoss ? await tryAcceptLossOf(found, disk, yieldTurn) : [];
     const checked = await checkLog(found, {
       disk: replayed, yieldTurn, repairIndex: values['repair-index'] === true,
       progress: (log, done, total) => progress.update(`bytes of ${log} checked`, done, done, total === 0 ? 1 : done / total),
@@ -86,16 +86,6 @@ async function verify(disk: NodeDisk, values: OptionValues): Promise<ExitCode> {
 function verdictOf(findings: readonly Finding[]): string {
   if (!findings.some(({ kind }) => kind === 'damage')) return 'every checksum and index entry holds';
   return 'the loss is accepted; the damaged ranges above stay unreadable until they are trimmed or repaired';
-}
-
-/** A log whose segments cannot be recognized is left to the check, which reports it. */
-async function accept(found: Parameters<typeof acceptLossOf>[0], disk: NodeDisk): Promise<string[]> {
-  try {
-    return await acceptLossOf(found, disk, yieldTurn);
-  } catch (error) {
-    if (error instanceof DamageError || error instanceof DiskError || (error as Error).name === 'RestoreError') return [];
-    throw error;
-  }
 }
 
 async function checkNodeFiles(disk: NodeDisk, acceptsLoss: boolean): Promise<Finding[]> {

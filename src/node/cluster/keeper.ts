@@ -197,7 +197,7 @@ export class Keeper {
   }
 
   async #carryOut(step: ReplicaStep): Promise<void> {
-    const { replicas, own } = this.#options;
+    const { replicas } = this.#options;
     if (step.kind === 'tell') return this.#tell(step.command);
     const { log } = step;
     const slot = replicas.get(log.uid);
@@ -210,7 +210,7 @@ export class Keeper {
         await replicas.make(descriptorOf(log, step.replicaId, []));
         break;
       case 'restore':
-        await replicas.restore(log.source!.uid, descriptorOf(log, step.replicaId, undefined), own.catalog.logs.get(log.source!.uid)?.deletion?.isRecovered).catch((error: unknown) => {
+        await this.#restore(log, step.replicaId).catch((error: unknown) => {
           if (!(error instanceof ProtocolError) || error.status !== ErrorCode.LOG_NOT_FOUND) throw error;
           // Its room was needed. Another node may still have it.
           return this.#tell({ kind: 'withdraw', uid: log.uid, anew: null });
@@ -233,6 +233,13 @@ export class Keeper {
         if (step.kind === 'remove') await replicas.trash.discard(log.uid);
         break;
     }
+  }
+
+  #restore(log: CatalogLog, replicaId: number): Promise<LogSlot> {
+    const { replicas, own } = this.#options;
+    const { uid } = log.source!;
+    const acceptsLoss = own.catalog.logs.get(uid)?.deletion?.isRecovered;
+    return replicas.restore(uid, descriptorOf(log, replicaId, undefined), acceptsLoss);
   }
 
   /** Ends this node's replica of a recovered log, and keeps its files. */

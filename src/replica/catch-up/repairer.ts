@@ -124,25 +124,25 @@ export class Repairer {
     const { log, leads, leader, resign, install, report } = this.#ports;
     const { generation } = log;
     this.#busy = true;
-    const mended = await this.#fetch(ranges);
-    if (mended.length > 0) {
+    const fetched = await this.#fetch(ranges);
+    if (fetched.length > 0) {
       if (leads()) resign();
       // The install closes this replica, and this object with it.
-      await install(new Patch(mended, generation, report));
+      await install(new Patch(fetched, generation, report));
     } else if (leader() !== null) this.#attempts++;
     this.#busy = false;
   }
 
   /** Fetches about RANGE_SIZE_MAX bytes at most. The other ranges are repaired next time. */
-  async #fetch(known: readonly DamageRange[]): Promise<Mended[]> {
+  async #fetch(known: readonly DamageRange[]): Promise<FetchedSpan[]> {
     const ranges = new Set(known);
     const { log, leader, report } = this.#ports;
-    const mended: Mended[] = [];
+    const fetched: FetchedSpan[] = [];
     let room = RANGE_SIZE_MAX;
     this.#borrower.begin();
     for (const range of ranges) {
       if (room <= 0 || this.#borrower.isOver) break;
-      if (mended.some(({ span }) => span.firstIndex <= range.firstIndex && range.lastIndex <= span.lastIndex)) continue;
+      if (fetched.some(({ span }) => span.firstIndex <= range.firstIndex && range.lastIndex <= span.lastIndex)) continue;
       try {
         const span = await log.spanToRepair(range);
         if (span === null || (span.endPosition - span.position > RANGE_SIZE_MAX && leader() !== null)) continue;
@@ -150,7 +150,7 @@ export class Repairer {
         // The reads of a fetch may find more damage.
         for (const found of this.#repairable) ranges.add(found);
         if (!(await log.wouldRepair(span, entries))) continue;
-        mended.push({ span, entries });
+        fetched.push({ span, entries });
         room -= entries.prefix.length + entries.suffix.length;
       } catch (error) {
         if (!(error instanceof DiskError)) throw error;
@@ -158,11 +158,11 @@ export class Repairer {
         this.#reported = error.message;
       }
     }
-    return mended;
+    return fetched;
   }
 }
 
-interface Mended {
+interface FetchedSpan {
   readonly span: DamageSpan;
   readonly entries: SpanEntries;
 }
@@ -170,19 +170,19 @@ interface Mended {
 /** Entries that replace damaged ones. */
 class Patch implements Replacement {
   readonly kind = 'repair';
-  readonly #mended: readonly Mended[];
+  readonly #fetched: readonly FetchedSpan[];
   /** That of the log before the entries were requested. After a truncation, other entries may belong in their place. */
   readonly #generation: number;
   readonly #report: (what: string) => void;
 
-  constructor(mended: readonly Mended[], generation: number, report: (what: string) => void) {
-    this.#mended = mended;
+  constructor(fetched: readonly FetchedSpan[], generation: number, report: (what: string) => void) {
+    this.#fetched = fetched;
     this.#generation = generation;
     this.#report = report;
   }
 
   async replace(old: SegmentedLog): Promise<void> {
-    for (const { span, entries } of this.#mended) {
+    for (const { span, entries } of this.#fetched) {
       await old.whenIdle();
       if (old.generation !== this.#generation) return;
       if (!(await old.repair(span, entries))) this.#report('entries came that do not fit the damaged place');

@@ -6,10 +6,10 @@
 // Invariants: a put resolves only when both copies are synced; .a is synced before .b is written (mergeCopies
 // relies on it); `get` returns no state that is not stored yet or that damage
 // has made uncertain.
-import { DiskError, isShortage, replaceFile } from '../../index/disk.ts';
+import { DiskError, isIoError, isShortage, replaceFile } from '../../index/disk.ts';
 import type { Disk, DiskFile } from '../../index/disk.ts';
 import { assert } from '../../wire/assert.ts';
-import { isBadBlock, isIoError } from '../unreadable.ts';
+import { isBadBlock } from '../unreadable.ts';
 import { mergeCopies, RECORD_SIZE, replicaKey, writeRecord } from './journal-format.ts';
 import type { RaftStateRecord } from './journal-format.ts';
 

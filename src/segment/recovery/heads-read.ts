@@ -34,6 +34,11 @@ export function listSegments(names: readonly string[]): number[] {
   return names.map(segmentFirstIndex).filter((first) => first !== NONE).sort((a, b) => a - b);
 }
 
+/** Whether the segment with the log's first entry is gone. Rejects with DiskError. */
+export async function isTrimmed(disk: Disk, directory: string): Promise<boolean> {
+  return (listSegments(await disk.list(directory))[0] ?? 1) > 1;
+}
+
 /**
  * The segments of the log in `directory` as their heads describe them; the last one's end is that of its
  * mark, if it has one. Rejects with DiskError, and with DamageError when a file belongs to another log
@@ -86,11 +91,12 @@ async function readRaw(disk: Disk, directory: string, firstIndex: number): Promi
   try {
     const bytes = Buffer.alloc(READ_SIZE);
     const { count: size, badBlocks } = await readAroundBadBlocks(file, bytes, 0, READ_SIZE, 0);
-    const decoded = decodeHead(bytes, size, firstIndex);
+    const head = decodeHead(bytes, size, firstIndex);
+    const decoded = badBlocks.includes(0) ? { ...head, fault: UNREADABLE } : head;
     const isFirstUnreadable = badBlocks.includes(SEGMENT_HEAD_SIZE);
     const firstMs = firstBatchMs(bytes, size);
     const firstOffset = firstMs === NONE ? NONE : baseOffset(bytes, SEGMENT_HEAD_SIZE);
-    return { path, firstIndex, decoded: badBlocks.includes(0) ? { ...decoded, fault: UNREADABLE } : decoded, firstMs, firstOffset, isFirstUnreadable };
+    return { path, firstIndex, decoded, firstMs, firstOffset, isFirstUnreadable };
   } finally {
     await file.close();
   }

@@ -9,7 +9,6 @@ import { BATCH_HEADER_SIZE } from '../../wire/limits.ts';
 import type { DamageRange } from '../damage.ts';
 import { SEGMENT_HEAD_SIZE } from '../head.ts';
 import type { SegmentedLog } from '../log.ts';
-import { LogState } from '../log-options.ts';
 import { type DamageSpan, spanAround } from '../lookup.ts';
 import { type Segment, SegmentState } from '../segment.ts';
 import {
@@ -95,7 +94,7 @@ export class RangeRepairs {
 
   /** Acknowledged entries may follow an unknown end. */
   #endsFile(segment: Segment, span: DamageSpan): boolean {
-    const isEndKnown = segment.state === SegmentState.SEALED || this.#log.state !== LogState.READ_ONLY;
+    const isEndKnown = segment.state === SegmentState.SEALED || !this.#log.isEndUnknown;
     return isEndKnown && span.endPosition === segment.end.position;
   }
 

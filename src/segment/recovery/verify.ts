@@ -162,7 +162,8 @@ class LogCheck {
         if (!showsEnd(decoded.mark) || fault === UNREADABLE) this.#damage.push(unknownEnd(read, end));
         else this.#unsyncedBytes = Math.max(0, size - end.position);
       } else {
-        if (size > segment.end.position && !(await isPadding(file, segment.end.position, size))) this.#damage.push(behindEnd(segment.path, segment.end));
+        const hasExcess = size > segment.end.position && !(await isPadding(file, segment.end.position, size));
+        if (hasExcess) this.#damage.push(behindEnd(segment.path, segment.end));
         await this.#checkIndex(segment, file, expected);
       }
     } finally {

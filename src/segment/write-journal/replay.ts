@@ -4,7 +4,7 @@
 // Invariant: a mark stops naming the journal only after all copies are synced in the segment. If a frame after
 // the last copy may be missing, the mark stays, and the log's end counts as unknown. Copies that are missing before the
 // last one leave ordinary damage below the new mark.
-import { baseName, type Disk, type DiskFile } from '../../index/disk.ts';
+import { baseName, type Disk, type DiskFile, isIoError } from '../../index/disk.ts';
 import {
   type DurableMark,
   decodeHead,
@@ -15,7 +15,7 @@ import {
   segmentFirstIndex,
 } from '../head.ts';
 import { advance } from '../scan.ts';
-import { endOf, isIoError, type Patch, readAroundBadBlocks, writablePart } from '../unreadable.ts';
+import { endOf, type Patch, readAroundBadBlocks, writablePart } from '../unreadable.ts';
 import { type JournalContents, readWriteJournal } from './contents.ts';
 import { type Copy, lastBatchIn } from './format.ts';
 

@@ -155,7 +155,7 @@ test('a damaged replica votes and acks, and does not campaign', async () => {
   await cluster.stop();
 });
 
-test('where single entries cannot be put back, everything comes anew: a file that is gone', async () => {
+test('a missing segment file cannot be repaired in place, so the replica gets a full copy', async () => {
   const { cluster, follower } = await filled();
   follower.crash({ keep: 'all' });
   await follower.disk.unlink(segments(follower)[1]!);
