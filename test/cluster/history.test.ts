@@ -27,8 +27,8 @@ async function whyUnready({ address }) {
 
 const becomesUnready = (node, reason) => until(async () => reason.test(await whyUnready(node)), PATIENCE_MS);
 
-async function assertAcksNothing(node) {
-  const outcome = await connect({ address: node.address, connectTimeoutMs: 1000 })
+function tryToProduce(node) {
+  return connect({ address: node.address, connectTimeoutMs: 1000 })
     .then((client) =>
       client.produce('default', [{ value: 'x' }], { timeoutMs: 1000 }).finally(() => client.close()),
     )
@@ -36,7 +36,15 @@ async function assertAcksNothing(node) {
       () => 'acked',
       (error) => error.message,
     );
-  assert.match(outcome, /takes no writes|cannot take this request/, outcome);
+}
+
+async function assertAcksNothing(node) {
+  // On a busy machine, an attempt can time out before the node has given its reason.
+  await until(async () => {
+    const outcome = await tryToProduce(node);
+    assert.is.not(outcome, 'acked');
+    return /takes no writes|cannot take this request/.test(outcome);
+  }, PATIENCE_MS);
   assert.is((await post(node)).status, 503);
 }
 
