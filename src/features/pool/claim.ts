@@ -32,6 +32,8 @@ export class Claim {
   /** The keys of the markers that this claim knows about, newest last. */
   readonly #keys: string[];
   #renewing: Promise<void> = Promise.resolve();
+  /** Whether an earlier attempt created the newest marker, which can then be as old as a whole outage. */
+  #mayLookStale = false;
 
   /**
    * `seen` describes the existing markers. `onLost` is called if another process creates the next marker
@@ -97,12 +99,13 @@ export class Claim {
 
   async #keep(): Promise<void> {
     const { signal } = this.#ended;
-    for (let pauseMs = RENEW_MS; ; ) {
+    const renewalMs = (): number => (this.#mayLookStale ? RETRY_MS : RENEW_MS);
+    for (let pauseMs = renewalMs(); ; ) {
       await this.#ports.sleep(pauseMs, signal);
       if (signal.aborted) return;
       try {
         if (!(await this.#createNext())) return this.#onLost();
-        pauseMs = RENEW_MS;
+        pauseMs = renewalMs();
         await this.#deleteOlder().catch(ignoreStoreError);
       } catch (error) {
         ignoreStoreError(error);
@@ -116,7 +119,8 @@ export class Claim {
     const { store } = this.#ports;
     const key = markerKey(this.instance, this.#number + 1);
     const bytes = markerBytes(this.#holder);
-    if ((await store.create(key, bytes)) === 'exists') {
+    this.#mayLookStale = (await store.create(key, bytes)) === 'exists';
+    if (this.#mayLookStale) {
       // The marker may be this claim's own, from a create whose response was lost.
       const found = await store.get(key);
       if (found === null || !bytes.equals(found)) return false;

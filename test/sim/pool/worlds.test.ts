@@ -13,4 +13,8 @@ test('every acked record arrives, and only fences are left', async () => {
   }
 });
 
+test('an instance stays alive if the response to its last marker before an outage is lost', async () => {
+  assert.is(await runWorld(2362801855), null);
+});
+
 test.run();
