@@ -164,7 +164,9 @@ async function isReadableAgain(segment: Segment, offsets: OffsetIndex, index: nu
   if (range?.reason !== UNREADABLE || segment.file === null) return false;
   if (!offsets.isGuessed(range.firstIndex + 1 - segment.firstIndex)) return false;
   const header = Buffer.alloc(BATCH_HEADER_SIZE);
-  const { count } = await readAroundBadBlocks(segment.file, header, 0, header.length, range.position);
+  const { count, badBlocks } = await readAroundBadBlocks(segment.file, header, 0, header.length, range.position);
+  // A header usually ends in zeros, so its checksum can match although that end is unreadable.
+  if (badBlocks.length > 0) return false;
   if (checkHeader(header, 0, count) !== BatchFault.OK || batchIndex(header, 0) !== range.firstIndex) return false;
   segment.damage = segment.damage.filter((other) => other !== range);
   return true;

@@ -117,6 +117,29 @@ for (const [which, damage] of [
   });
 }
 
+test('wherever a bad block begins in an entry, reads report the damage and a repair removes it', async () => {
+  // A header ends in zeros, so it has a valid checksum although its last bytes are unreadable.
+  for (let shift = 0; shift < 130; shift += 5) {
+    const disk = new SimDisk();
+    const model = new Model();
+    const written = await createLog(disk, OPTIONS);
+    for (let i = 0; i < 100; i++) model.append(written, batchOf(`entry ${i}`, 1, i === 0 ? 40 + shift : 40));
+    await written.close();
+    const path = `${DIRECTORY}/${(await disk.list(DIRECTORY)).find((name) => name.endsWith('.seg'))}`;
+    const expected = entriesIn(disk, model, path, [2]);
+    disk.makeUnreadable(path, 2);
+    let scanCount = 0;
+    const countScan = async () => assert.ok(++scanCount < 100, `with the shift ${shift}, a read never ends`);
+    const log = await openLog(disk, { ...OPTIONS, yieldTurn: countScan });
+    assert.equal(await lostEntries(log, model), expected);
+    const span = await log.spanToRepair(log.damage[0]);
+    const prefix = between(model, span.firstIndex, span.lastIndex);
+    assert.ok(await log.repair(span, { prefix, suffix: NOTHING }));
+    await log.close();
+    await expectHolds(await openLog(disk, OPTIONS), model);
+  }
+});
+
 test('a segment that has lost its mark and the next head keeps its terms, and the entries after a gap', async () => {
   for (const isAtEnd of [false, true]) {
     const { disk, model, sealed, active } = await filled();
