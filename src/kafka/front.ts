@@ -34,6 +34,8 @@ export interface KafkaOptions {
   readonly maxFrame: number;
   /** Whether CreateTopics creates one partition when a client asks for more. */
   readonly ignoresPartitions: boolean;
+  /** The assignor of a member under KIP-848 that names none. The default is `range`. */
+  readonly assignor?: 'range' | 'uniform';
   /** Shared with the binary protocol. Each log at whose end a connection waits counts once. */
   readonly waitingReads: WaitingReads;
   /** The number of logs to which the group members of one identity may subscribe together. */

@@ -37,6 +37,8 @@ export const PARTIAL_FAILURES_VERSION = 6;
 export const WRITE_JOURNAL_VERSION = 7;
 /** From this version on, the write journal fills its unused sectors with a pattern, so that zeros count as damage. */
 export const DAMAGE_VERSION = 8;
+/** From this version on, Kafka's brokers have ids, its commits keep their metadata, and its groups are stored in parts. */
+export const KAFKA_CLUSTER_VERSION = 8;
 
 export interface VersionNeed {
   readonly version: number;

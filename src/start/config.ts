@@ -76,6 +76,10 @@ export interface Settings {
   linkListen: Address | null;
   linkSecretFile: string | null;
   kafka: boolean;
+  kafkaDefaults: boolean;
+  kafkaBrokers: 'self' | 'cluster';
+  kafkaAssignor: 'range' | 'uniform';
+  kafkaOffsetsRetention: number;
   kafkaAdvertise: Address | null;
   kafkaIgnorePartitions: boolean;
   /**
@@ -126,7 +130,14 @@ export const FALSE_WORDS = ['false', '0', 'no', 'off'];
  * Durations after which data is deleted. They require a unit, because a plain number that was meant as days
  * would be read as milliseconds.
  */
-const NEEDS_UNIT: ReadonlySet<keyof Settings> = new Set(['trashAfter', 'deadServerAfter'] as const);
+const NEEDS_UNIT: ReadonlySet<keyof Settings> = new Set(['trashAfter', 'deadServerAfter', 'kafkaOffsetsRetention'] as const);
+/** The defaults that `--kafka-defaults` selects. */
+const KAFKA_DEFAULTS: Partial<Record<keyof Settings, unknown>> = {
+  kafka: true,
+  kafkaBrokers: 'cluster',
+  kafkaAssignor: 'uniform',
+  kafkaOffsetsRetention: '7d',
+};
 const IGNORE: Warn = () => undefined;
 
 export const SETTINGS: readonly Setting[] = [
@@ -167,6 +178,22 @@ export const SETTINGS: readonly Setting[] = [
   { key: 'linkListen', kind: 'address', fallback: null, hint: 'HOST:PORT', help: 'a plaintext port that serves only signed links, for browsers' },
   { key: 'linkSecretFile', kind: 'path', fallback: null, hint: 'FILE', help: 'secrets that sign links, one per line, each followed by the logs it covers' },
   { key: 'kafka', kind: 'flag', fallback: false, help: "also serve Kafka's clients on --listen; each log is a topic" },
+  {
+    key: 'kafkaDefaults', kind: 'flag', fallback: false,
+    help: "--kafka with Kafka's own defaults: brokers cluster, assignor uniform, offsets retention 7d",
+  },
+  {
+    key: 'kafkaBrokers', kind: 'choice', fallback: 'self', choices: ['self', 'cluster'],
+    help: "show Kafka's clients only this node, or every node that has this setting",
+  },
+  {
+    key: 'kafkaAssignor', kind: 'choice', fallback: 'range', choices: ['range', 'uniform'],
+    help: 'assignor for Kafka consumers with group.protocol=consumer that name none',
+  },
+  {
+    key: 'kafkaOffsetsRetention', kind: 'duration', fallback: '0s', min: 0, hint: 'TIME',
+    help: 'delete the offsets of a Kafka group that has been unused for this long; 0s keeps them',
+  },
   {
     key: 'kafkaAdvertise', kind: 'address', fallback: null, hint: 'HOST:PORT',
     help: "where Kafka's clients reach this node (default: the TLS server name or the address of their connection)",
@@ -315,12 +342,16 @@ export function settingsOf(options: Record<string, unknown>, warn: Warn = IGNORE
 /** Later sources override earlier ones. */
 function withDefaults(sources: readonly GivenSettings[], warn: Warn): Settings {
   const given: GivenSettings = new Map(sources.flatMap((source) => [...source]));
+  const preset = given.get('kafkaDefaults');
+  const hasPreset = preset !== undefined && check(settingNamed('kafkaDefaults', preset.source).setting, preset, IGNORE);
+  const defaults = hasPreset ? KAFKA_DEFAULTS : {};
   const settings: Record<string, unknown> = {
     forward: givenTargets(sources, FORWARD_SYNTAX), forwardOption: [], push: givenTargets(sources, PUSH_SYNTAX), pushOption: [],
   };
   for (const setting of SETTINGS) {
-    const { key, fallback } = setting;
+    const { key } = setting;
     if (hasOwnSyntax(key)) continue;
+    const fallback = defaults[key] ?? setting.fallback;
     const isUnset = fallback === null && !given.has(key);
     settings[key] = isUnset ? null : check(setting, given.get(key) ?? { raw: fallback, source: key }, warn);
   }

@@ -33,6 +33,7 @@ export class KafkaPort {
       maxBatch: settings.maxBatch,
       maxFrame: settings.maxFrame,
       ignoresPartitions: settings.kafkaIgnorePartitions,
+      assignor: settings.kafkaAssignor,
       waitingReads,
       subscriptionsPerClientMax: settings.clientSubscriptions ?? Infinity,
       awaitsCommits: (settings.drain ?? 0) > 0,
