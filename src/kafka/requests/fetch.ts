@@ -31,6 +31,7 @@ import {
 } from '../protocol/schema.ts';
 import { encodeBatches } from '../records/encode.ts';
 import { logOfPartition } from '../topics/partitions.ts';
+import { isUnreadable } from '../topics/reachability.ts';
 import { arrangeLike, type KafkaCall, kafkaApi, mapLimited } from './api.ts';
 import { PageReader, type Reading, type Wanted } from './fetch-pages.ts';
 
@@ -145,7 +146,11 @@ async function fetch(
 function findLog(caller: KafkaCaller, topic: string | null, index: number): Pick<Wanted, 'log' | 'refusal'> {
   if (topic === null) return { log: '', refusal: new KafkaError(KafkaCode.UNKNOWN_TOPIC_ID) };
   try {
-    return { log: logOfPartition(caller, topic, index), refusal: null };
+    const log = logOfPartition(caller, topic, index);
+    // The read would wait for a leader, and delay the records of the other partitions.
+    if (isUnreadable(caller.front.service.parts.directory, log) && caller.may('consume', log))
+      throw new KafkaError(KafkaCode.NOT_LEADER_OR_FOLLOWER);
+    return { log, refusal: null };
   } catch (refusal) {
     return { log: index === 0 ? topic : partitionName(topic, index), refusal };
   }

@@ -37,6 +37,7 @@ import {
   partitionOf,
   requireTopic,
 } from '../topics/partitions.ts';
+import { isUnreadable } from '../topics/reachability.ts';
 import { BROKER_ID, type KafkaCall, kafkaApi, mapLimited } from './api.ts';
 
 const request = struct({
@@ -63,6 +64,12 @@ const OFFLINE = {
   inSyncReplicas: [],
   offlineReplicas: [BROKER_ID],
 };
+
+/**
+ * Below this version, a partition whose nodes are down has no leader, but no error either. Kafkajs, which uses version
+ * 6, rejects a whole response for one partition's error, and could not use the other partitions and topics.
+ */
+const PARTITION_ERROR_VERSION = 7;
 
 const emptyForNull: Schema<string | null> = {
   read: string.read,
@@ -150,7 +157,12 @@ async function metadata(
       if (isForAll && logsOfTopic(directory, name).includes(null)) {
         if (await caller.front.offlineTopics.isBeingDeleted(caller, name)) return null;
       }
-      return { error: KafkaCode.NONE, name, id: topicIdOf(name), partitions: partitionsOf(caller, name) };
+      return {
+        error: KafkaCode.NONE,
+        name,
+        id: topicIdOf(name),
+        partitions: partitionsOf(caller, name, version),
+      };
     } catch (error) {
       const isUnfinishedOrDeleted = typeof ref === 'string' && (partitionCountOf(directory, ref) ?? 0) === 0;
       if (isForAll && isUnfinishedOrDeleted) return null;
@@ -165,10 +177,14 @@ async function metadata(
 }
 
 /** @throws KafkaError while the topic is being created, so that no client sees only some of its partitions */
-function partitionsOf({ front }: KafkaCaller, name: string): ValueOf<typeof partition>[] {
+function partitionsOf({ front }: KafkaCaller, name: string, version: number): ValueOf<typeof partition>[] {
   const logs = logsOfTopic(front.service.parts.directory, name);
   if (logs.length === 0) throw new KafkaError(KafkaCode.LEADER_NOT_AVAILABLE);
-  return logs.map((log, index) => (log === null ? { index, ...OFFLINE } : { index }));
+  return logs.map((log, index) => {
+    if (log === null) return { index, ...OFFLINE };
+    if (!isUnreadable(front.service.parts.directory, log)) return { index };
+    return { index, ...OFFLINE, ...(version < PARTITION_ERROR_VERSION && { error: KafkaCode.NONE }) };
+  });
 }
 
 /** @throws KafkaError for an id that no topic has, or whose topic the client may not see */

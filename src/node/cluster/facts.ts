@@ -95,9 +95,27 @@ export class ClusterFacts {
 
   /** Whether this node has had no contact with a majority of the catalog's voters for five seconds. */
   get isCutOff(): boolean {
-    const voters = votingNodes(this.#own.catalog.own);
-    const apart = voters.filter((nodeId) => (this.#peers.whyApart?.(nodeId) ?? '') !== '');
-    return apart.length > 0 && apart.length * 2 >= voters.length;
+    return this.isCutOffFrom(this.#own.catalog.logUid);
+  }
+
+  /** Like `isCutOff`, for the voters of any log. */
+  isCutOffFrom(uid: Id): boolean {
+    return this.#lacksMajority(uid, (nodeId) => this.#isApart(nodeId));
+  }
+
+  /** Like `isCutOffFrom`, but a voter that other nodes report as alive still counts, and a removed one does not. */
+  hasLostMajority(uid: Id): boolean {
+    const isRemoved = (nodeId: Id): boolean => this.#own.catalog.nodes.get(nodeId)?.standing === 'removed';
+    return this.#lacksMajority(uid, (nodeId) => (this.#isApart(nodeId) || isRemoved(nodeId)) && !this.#peers.isAlive(nodeId));
+  }
+
+  #lacksMajority(uid: Id, isMissing: (nodeId: Id) => boolean): boolean {
+    const voters = votingNodes(this.#own.catalog.logs.get(uid));
+    return voters.length > 0 && voters.filter(isMissing).length * 2 >= voters.length;
+  }
+
+  #isApart(nodeId: Id): boolean {
+    return (this.#peers.whyApart?.(nodeId) ?? '') !== '';
   }
 
   /** Where clients reach a node; undefined when it is unknown. */

@@ -47,9 +47,10 @@ export class KafkaConnection implements Host {
   async call<Request, Response>(
     api: KafkaApi<Request, Response>,
     request: NoInfer<Request>,
+    version?: number,
   ): Promise<Response | null> {
     if (!this.isOpen) return null;
-    const header = { correlationId: ++this.#correlationId, clientId: this.name };
+    const header = { correlationId: ++this.#correlationId, clientId: this.name, version };
     const bytes = encodeRequest(api, request, header);
     this.#afterDelay(() => this.#socket.write(bytes));
     const frame = await new Promise<Buffer | null>((resolve) => this.#waiting.push(resolve));

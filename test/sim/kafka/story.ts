@@ -18,7 +18,7 @@ export class KafkaStory extends Story {
   readonly #version = new HeldVersion();
   #logCount = 0;
 
-  constructor(config: Partial<SimNodeOptions['config']> = {}, nodeCount: 1 | 3 = 3) {
+  constructor(config: Partial<SimNodeOptions['config']> = {}, nodeCount: 1 | 3 | 5 = 3) {
     super(nodeCount, config, { isSingle: nodeCount === 1 });
   }
 
