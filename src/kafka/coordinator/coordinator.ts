@@ -54,6 +54,8 @@ export class Coordinator {
   readonly #groups = new Map<string, { readonly group: Group; size: number }>();
   /** The expiry of each issued id, by `issuedKeyOf`. */
   readonly #issued = new Map<string, number>();
+  /** Increases with every stamp, so that two commits in one millisecond have an order. */
+  #stampedMs = 0;
 
   get isEmpty(): boolean {
     return this.#groups.size === 0 && this.#issued.size === 0 && this.unstored.size === 0;
@@ -147,7 +149,8 @@ export class Coordinator {
         this.#requireTopics(origin, request, context);
         return group.heartbeat(identity, request, context);
       case 'stamp': {
-        const stampedAt = { term, ms: Math.floor(context.nowMs) };
+        this.#stampedMs = Math.max(this.#stampedMs + 1, Math.floor(context.nowMs));
+        const stampedAt = { term, ms: this.#stampedMs };
         return { stamp, stampedAt, ...judgeCommits(group, identity, request, context) };
       }
       case 'fence':

@@ -5,7 +5,7 @@
 import { assert } from '../../wire/assert.ts';
 import type { TopicPartition } from '../../wire/partitions.ts';
 import { KafkaCode, KafkaError, KafkaRefusal } from '../protocol/errors.ts';
-import type { CallResponse, DescribedGroup, Sender } from './messages.ts';
+import { type CallResponse, type DescribedGroup, IGNORED_COMMIT, type Sender } from './messages.ts';
 import { type Holding, HoldingState, type MemberRecord } from './records.ts';
 
 /** The sizes of a member, a string and a partition in a group's record, without their texts. */
@@ -72,6 +72,7 @@ export abstract class Group<M extends Member = Member> {
 
   /** Removes the members that are late, or whose topics have changed under them. */
   advance(context: GroupContext): void {
+    if (this.#checkedVersion === null) this.#refuseOlderCommits();
     const isChanged = this.#checkedVersion !== context.version;
     this.#checkedVersion = context.version;
     const removed = [...this.members.values()].filter(
@@ -95,7 +96,8 @@ export abstract class Group<M extends Member = Member> {
 
   /**
    * Kafka refuses every commit that a rebalance has overtaken, and the next reader then repeats records. Here such a
-   * commit is accepted unless the partition has since gone to another member.
+   * commit is accepted unless the partition has since gone to another member, or the member has committed it in a
+   * later generation.
    */
   judgeCommit(member: M, generation: number, partition: TopicPartition): Verdict {
     assert(this.#has(member), 'only a current member may commit');
@@ -106,8 +108,10 @@ export abstract class Group<M extends Member = Member> {
       holding === undefined
         ? generation === current && ![...this.members.values()].some(({ holdings }) => holdings.has(key))
         : holding.since <= generation && generation <= current;
+    if (isAllowed && holding !== undefined) holding.since = generation;
     if (isAllowed) return { code: KafkaCode.NONE, logUid: holding?.logUid ?? '' };
-    return { code: this.staleCommitCode(generation === current), logUid: '' };
+    const isIgnored = holding === undefined && generation === current;
+    return { code: this.staleCommitCode(generation === current), logUid: isIgnored ? IGNORED_COMMIT : '' };
   }
 
   /** Returns the sender's member, and extends its session. @throws KafkaError */
@@ -210,6 +214,13 @@ export abstract class Group<M extends Member = Member> {
         if (state === HoldingState.FORMER && (assigned.has(key) || !topics.has(topic)))
           member.holdings.delete(key);
     }
+  }
+
+  /** A commit does not store the group, so a new coordinator assumes that every member has committed in its generation. */
+  #refuseOlderCommits(): void {
+    for (const member of this.members.values())
+      for (const holding of member.holdings.values())
+        holding.since = Math.max(holding.since, this.generationOf(member));
   }
 
   #has(member: M): boolean {

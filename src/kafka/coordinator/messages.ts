@@ -82,6 +82,12 @@ const reconcileResponse = struct({
   assigned: nullableArray(struct(partitionFields)),
 });
 
+/**
+ * The `logUid` of a verdict whose commit succeeds without being stored. The verdict still has an error code, so a node
+ * of release 0.8 refuses the commit.
+ */
+export const IGNORED_COMMIT = 'ignored';
+
 const stampResponse = struct({
   stamp: int64,
   stampedAt: struct({ term: int64, ms: int64 }),

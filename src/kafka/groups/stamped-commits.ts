@@ -3,7 +3,7 @@
 import { ErrorCode, hasCode, ProtocolError } from '../../wire/errors.ts';
 import type { TopicPartition } from '../../wire/partitions.ts';
 import type { KafkaCaller } from '../connection/caller.ts';
-import type { Sender } from '../coordinator/messages.ts';
+import { IGNORED_COMMIT, type Sender } from '../coordinator/messages.ts';
 import { KAFKA_COMMIT, KAFKA_LEASE, LeaseAction } from '../leader/operations.ts';
 import { STAMP_USE_MS } from '../leader/stamps.ts';
 import { type KafkaCode, KafkaError } from '../protocol/errors.ts';
@@ -101,7 +101,7 @@ export class StampedCommits {
     const stamped = sessionMs > 0 ? { stamp, stampedAt } : { stamp };
     await mapLimited(caller, [...ready.entries()], async ([i, { commit, tableId }]) => {
       const { code, logUid } = verdicts[i]!;
-      if (code !== 0) outcomes.set(commit, new KafkaError(code as KafkaCode));
+      if (code !== 0) outcomes.set(commit, logUid === IGNORED_COMMIT ? null : new KafkaError(code as KafkaCode));
       if (code !== 0 || caller.front.nowMs >= run.dueMs) return;
       // A client that has given up on this connection may have committed a later offset on another one.
       if (caller.hasPeerEnded || caller.isClosed) return;

@@ -117,7 +117,7 @@ test('the next coordinator continues a group at each step of a rebalance', () =>
   h.failOver();
   h.pass(SESSION_MS - 1);
   assert.equal(
-    [b.sync(), a.heartbeat(), a.commit('orders:0', 1), a.commit('orders:3', 1)],
+    [b.sync(), a.heartbeat(), a.commit('orders:0'), a.commit('orders:3', 1)],
     [HIGH, 0, 0, ILLEGAL_GENERATION],
   );
   assert.not(a.join());
