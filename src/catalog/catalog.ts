@@ -6,6 +6,7 @@
 // to at most one log, and no uid or replica id is used twice (I14).
 import { StateError } from '../replica/control.ts';
 import { unreachable } from '../wire/assert.ts';
+import { setBroker } from './broker-rules.ts';
 import { decodeCommand, outdated } from './commands.ts';
 import type { Command, Outcome } from './commands.ts';
 import { FieldProblem, Fields, readLog, readNode } from './fields.ts';
@@ -51,6 +52,7 @@ export class Catalog {
       case 'found': return nodes.found(this, command, index, timeMs);
       case 'addNode': return nodes.addNode(this, command, index);
       case 'setNode': return nodes.setNode(this, command, index);
+      case 'setBroker': return setBroker(this, command);
       case 'replaceNode': return nodes.replaceNode(this, command);
       case 'removeNode': return nodes.removeNode(this, command, index);
       case 'forgetNode': return nodes.forgetNode(this, command);

@@ -44,6 +44,8 @@ export interface Commands {
   addNode: { readonly node: NodeFacts; readonly replaces: Id | null };
   /** What a node says of itself at each start, and when it leaves. */
   setNode: { readonly node: NodeFacts; readonly isLeaving: boolean };
+  /** Registers a node's address for Kafka's clients, or withdraws it with null. Needs active version 8. */
+  setBroker: { readonly nodeId: Id; readonly address: string | null };
   /** A node was dead for long, or is back. `generation` is the one that the sender saw. */
   replaceNode: { readonly nodeId: Id; readonly generation: number; readonly isReplaced: boolean };
   /**
@@ -139,6 +141,7 @@ const READERS: { readonly [K in CommandKind]: (f: Fields) => Commands[K] } = {
   adopt: (f) => ({ nodeId: f.id('nodeId'), logs: f.list('logs', readAdopted), isLast: f.flag('isLast') }),
   addNode: (f) => ({ node: f.one('node', readNodeFacts), replaces: f.idOrNull('replaces') }),
   setNode: (f) => ({ node: f.one('node', readNodeFacts), isLeaving: f.flag('isLeaving') }),
+  setBroker: (f) => ({ nodeId: f.id('nodeId'), address: f.textOrNull('address') }),
   replaceNode: (f) => ({ nodeId: f.id('nodeId'), generation: f.count('generation'), isReplaced: f.flag('isReplaced') }),
   removeNode: (f) => ({ nodeId: f.id('nodeId'), dead: f.ids('dead'), force: f.flag('force'), acceptOneCopy: f.flag('acceptOneCopy') }),
   forgetNode: (f) => ({ nodeId: f.id('nodeId') }),

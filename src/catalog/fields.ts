@@ -2,7 +2,7 @@
 // and in one order, so unknown fields stay out and equal states have equal bytes.
 import type { LogFigures, LogSettings } from '../replica/settings.ts';
 import type { TopicFields } from '../wire/partitions.ts';
-import type { CatalogLog, CatalogNode, Deletion, FormerMember, Id, Member, NodeFacts } from './types.ts';
+import type { CatalogBroker, CatalogLog, CatalogNode, Deletion, FormerMember, Id, Member, NodeFacts } from './types.ts';
 
 /** A field is missing or has another type than it should. */
 export class FieldProblem extends Error {
@@ -61,6 +61,10 @@ export class Fields {
     return this.#json[name] === null ? null : this.one(name, read);
   }
 
+  textOrNull(name: string): string | null {
+    return this.#json[name] === null ? null : this.text(name);
+  }
+
   idOrNull(name: string): Id | null {
     return this.#json[name] === null ? null : this.id(name);
   }
@@ -94,7 +98,14 @@ export function readNodeFacts(f: Fields): NodeFacts {
 }
 
 export function readNode(f: Fields): CatalogNode {
-  return { ...readNodeFacts(f), standing: f.oneOf('standing', 'member', 'leaving', 'replaced', 'removed'), generation: f.count('generation') };
+  return {
+    ...readNodeFacts(f), standing: f.oneOf('standing', 'member', 'leaving', 'replaced', 'removed'), generation: f.count('generation'),
+    ...(f.has('broker') && { broker: f.one('broker', readBroker) }),
+  };
+}
+
+function readBroker(f: Fields): CatalogBroker {
+  return { id: f.count('id'), address: f.textOrNull('address') };
 }
 
 export function readSettings(f: Fields): LogSettings {

@@ -67,7 +67,8 @@ export function setNode(catalog: Catalog, { node, isLeaving }: Commands['setNode
   if (holder !== null && holder.nodeId !== node.nodeId) return isCalledSo(node.name);
   // One that has to wait stays a member, and asks again.
   const leaves = isLeaving && otherLeaver(catalog, node) === undefined;
-  catalog.nodes.set(node.nodeId, { ...node, standing: leaves ? 'leaving' : 'member', generation: index });
+  const { broker } = known;
+  catalog.nodes.set(node.nodeId, { ...node, standing: leaves ? 'leaving' : 'member', generation: index, ...(broker && { broker }) });
   return done();
 }
 

@@ -36,10 +36,18 @@ export interface CatalogNode {
   readonly standing: NodeStanding;
   /** Index of the catalog entry in which it last spoke for itself. */
   readonly generation: number;
+  /** Missing unless the node has ever run with `--kafka-brokers cluster`. */
+  readonly broker?: CatalogBroker;
+}
+
+export interface CatalogBroker {
+  readonly id: number;
+  /** `host:port` for Kafka's clients, or null while the node runs without that setting. */
+  readonly address: string | null;
 }
 
 /** What a node says of itself. */
-export type NodeFacts = Omit<CatalogNode, 'standing' | 'generation'>;
+export type NodeFacts = Omit<CatalogNode, 'standing' | 'generation' | 'broker'>;
 
 /** A wished replica of a log. */
 export interface Member {

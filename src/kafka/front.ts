@@ -1,5 +1,4 @@
 // What all Kafka connections of a node share: limits, memory, group members, statistics and the server's log.
-// The node presents itself as the only broker, and as the leader of every partition.
 import { Budget } from '../memory-gate/budget.ts';
 import { MemoryGate } from '../memory-gate/gate.ts';
 import type { NodeService } from '../serve/service.ts';

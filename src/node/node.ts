@@ -85,6 +85,8 @@ export interface NodeConfig {
   readonly clusterId: Buffer;
   /** Where clients reach this node. */
   readonly address: string;
+  /** Set with `--kafka-brokers cluster`. A null address stands for the one above. */
+  readonly kafkaBroker?: { readonly address: string | null } | null;
   readonly zone: string;
   readonly version: string;
   readonly maxBatchBytes: number;
@@ -201,6 +203,7 @@ export class Node {
       context, replicas: this.replicas, peers: clustering.peers, self: () => factsOf(config),
       joined: config.joined ?? null, past: config.past ?? { starts: [] }, logsMax: config.logsMax, trashKeepMs,
       plan: config.plan,
+      brokerAddress: () => (config.kafkaBroker ? (config.kafkaBroker.address ?? config.address) : null),
     });
     const directory = local ?? this.cluster!.directory;
     this.directory = directory;

@@ -11,8 +11,12 @@ import { SettingError, type Settings } from './config.ts';
  */
 export function checkAddresses(settings: Settings, takesPeers: boolean, logger: Logger): void {
   const advertised = takesPeers && settings.advertise !== null ? [formatAddress(settings.advertise)] : [];
+  const { kafkaBrokers, kafkaAdvertise } = settings;
+  const registered =
+    kafkaBrokers === 'cluster' && kafkaAdvertise !== null ? [formatAddress(kafkaAdvertise)] : [];
   for (const [flag, addresses] of [
     ['--advertise', advertised],
+    ['--kafka-advertise', registered],
     ['--join', settings.join],
   ] as const) {
     for (const address of addresses) {

@@ -1,5 +1,6 @@
 // Connects Kafka's protocol to the listener. It is loaded only with `--kafka`.
 import type { Access } from '../access/access.ts';
+import { addressingOf, isRemote, type NodeAddresses } from '../kafka/connection/addressing.ts';
 import { KafkaSession } from '../kafka/connection/session.ts';
 import { KafkaFront } from '../kafka/front.ts';
 import { KERNEL_MEMORY } from '../kafka/records/kernels/kernel.ts';
@@ -24,10 +25,16 @@ export interface KafkaParts {
 export class KafkaPort {
   readonly front: KafkaFront;
   readonly #parts: KafkaParts;
+  readonly #addresses: NodeAddresses;
+  #hasWarnedOfOneBroker = false;
 
   constructor(parts: KafkaParts) {
     const { settings, service, waitingReads, onRequest } = parts;
+    const { listen, advertise, kafkaAdvertise, kafkaBrokers } = settings;
+    const isBroker = kafkaBrokers === 'cluster' && service.parts.directory.cluster !== null;
+    const brokerHost = isBroker ? (kafkaAdvertise ?? advertise ?? listen).host : null;
     this.#parts = parts;
+    this.#addresses = { listen, kafkaAdvertise, brokerHost };
     this.front = new KafkaFront({
       service,
       maxBatch: settings.maxBatch,
@@ -48,7 +55,7 @@ export class KafkaPort {
     const { identity, authRequired, authenticate, refusal } = access.enter(host, transport);
     const session = new KafkaSession(this.front, host, {
       address: host.peer,
-      broker: settings.kafkaAdvertise ?? host.dialedAddress ?? settings.listen,
+      ...addressingOf(this.#addresses, host),
       identity,
       needsToken: authRequired,
       authenticate: (token) => authenticate('token', token),
@@ -56,6 +63,16 @@ export class KafkaPort {
     });
     // Kafka's clients retry after a closed connection, at another address if they have one.
     if (refuse !== 0) session.goAway(ErrorCode.SHUTTING_DOWN, '');
+    else this.#warnOfOneBroker(host.peer);
     return session;
+  }
+
+  #warnOfOneBroker(peer: string): void {
+    const { settings, service } = this.#parts;
+    const { directory, context } = service.parts;
+    if (this.#hasWarnedOfOneBroker || settings.kafkaBrokers === 'cluster' || !isRemote(peer)) return;
+    if (directory.cluster === null || directory.cluster.describe().nodes.length < 2) return;
+    this.#hasWarnedOfOneBroker = true;
+    context.logEvent('warn', 'kafka client sees one broker', { peer });
   }
 }

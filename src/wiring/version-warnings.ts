@@ -1,7 +1,12 @@
 // Warns at startup about settings that the active version disables. Forwards and pushes are not listed here,
 // because each of them logs why it cannot run.
 import { setTimeout as sleep } from 'node:timers/promises';
-import { type ActiveVersion, PARTIAL_FAILURES_VERSION, TASKS_VERSION } from '../node/active-version.ts';
+import {
+  type ActiveVersion,
+  KAFKA_CLUSTER_VERSION,
+  PARTIAL_FAILURES_VERSION,
+  TASKS_VERSION,
+} from '../node/active-version.ts';
 import type { Settings } from '../start/config.ts';
 import type { Logger } from '../text/logger.ts';
 import { ErrorCode, hasCode, ProtocolError } from '../wire/errors.ts';
@@ -28,6 +33,12 @@ const VERSIONED_SETTINGS: readonly VersionedSetting[] = [
     version: PARTIAL_FAILURES_VERSION,
     what: "writing or joining a group through Kafka's protocol",
     isGiven: ({ kafka }) => kafka,
+  },
+  {
+    flag: '--kafka-brokers',
+    version: KAFKA_CLUSTER_VERSION,
+    what: "showing the other nodes to Kafka's clients",
+    isGiven: ({ kafkaBrokers }) => kafkaBrokers === 'cluster',
   },
 ];
 

@@ -23,6 +23,8 @@ export interface KafkaEntry {
   readonly address: string;
   /** The address of this node for this client. */
   readonly broker: Address;
+  /** Whether the client is told about the other brokers. */
+  readonly mayReachCluster?: boolean;
   readonly identity: Identity;
   /** Whether the client must send a token before any other request. */
   readonly needsToken: boolean;

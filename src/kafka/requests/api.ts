@@ -6,8 +6,6 @@ import type { KafkaCaller } from '../connection/caller.ts';
 import { KafkaCode, KafkaError } from '../protocol/errors.ts';
 import type { Schema, Topics } from '../protocol/schema.ts';
 
-/** Every node presents itself under this id. */
-export const BROKER_ID = 0;
 /** The number of logs on which one request works at a time. */
 const CONCURRENCY = 8;
 /** The work on this many topics or partitions of a request never waits for a later turn. */

@@ -7,6 +7,7 @@ import { NONE, TIMEOUT_MS_DEFAULT } from '../../wire/limits.ts';
 import { partitionName } from '../../wire/partitions.ts';
 import type { KafkaCaller } from '../connection/caller.ts';
 import type { LogEnd } from '../connection/watches.ts';
+import type { Deliveries } from '../groups/deliveries.ts';
 import { KafkaCode, KafkaError } from '../protocol/errors.ts';
 import {
   array,
@@ -30,6 +31,7 @@ import {
   type ValueOf,
 } from '../protocol/schema.ts';
 import { encodeBatches } from '../records/encode.ts';
+import { seesCluster } from '../topics/brokers.ts';
 import { logOfPartition } from '../topics/partitions.ts';
 import { isUnreadable } from '../topics/reachability.ts';
 import { arrangeLike, type KafkaCall, kafkaApi, mapLimited } from './api.ts';
@@ -103,6 +105,8 @@ async function fetch(
 ): Promise<ValueOf<typeof response>> {
   if (given.sessionId) return { error: KafkaCode.FETCH_SESSION_ID_NOT_FOUND, topics: [] };
   const { front, responseMemory, places } = caller;
+  // A client that knows other brokers commits through its coordinator, also after this node has stopped.
+  const deliveries = front.deliveries === null || seesCluster(caller) ? null : front.deliveries;
   const deadlineMs = front.nowMs + (given.minBytes > 0 ? Math.min(given.maxWaitMs, TIMEOUT_MS_DEFAULT) : 0);
   const wanted = given.topics.flatMap(({ name, partitions }) => {
     const topic = version < TOPIC_ID_VERSION ? name : front.topicIds.nameOf(name);
@@ -118,16 +122,16 @@ async function fetch(
     const readings = await mapLimited(caller, wanted, (one) => reader.read(one));
     if (caller.isClosed) return { topics: [] };
     const mayWait = front.nowMs < deadlineMs && !caller.isHurried;
-    if (mayWait && front.deliveries?.isPaused) return { wait: caller.alarms.waitUntil(deadlineMs) };
+    if (mayWait && deliveries?.isPaused) return { wait: caller.alarms.waitUntil(deadlineMs) };
     const ends = mayWait && reader.size < given.minBytes ? endsOf(readings) : null;
     if (!responseMemory.reserve(ends === null ? reader.size : 0))
       return { wait: responseMemory.waitForRoom() };
     if (ends !== null) return { wait: waitForMore(caller, ends, reader.size > 0, deadlineMs) };
-    if (!front.deliveries?.isPaused) caller.readAhead.served(readings, sizeMax);
+    if (!deliveries?.isPaused) caller.readAhead.served(readings, sizeMax);
     return {
       topics: arrangeLike(
         given.topics,
-        readings.map((reading) => toResponse(caller, reading)),
+        readings.map((reading) => toResponse(caller, reading, deliveries)),
       ),
     };
   };
@@ -176,12 +180,16 @@ async function waitForMore(
   if (front.nowMs < deadlineMs) await watches.waitForRecords(ends, deadlineMs);
 }
 
-function toResponse(caller: KafkaCaller, reading: Reading): ValueOf<typeof partitionResponse> {
+function toResponse(
+  caller: KafkaCaller,
+  reading: Reading,
+  deliveries: Deliveries | null,
+): ValueOf<typeof partitionResponse> {
   const { log, index, offset } = reading.wanted;
   try {
     if (reading.page === null) throw reading.error;
     const { batches, size, end, logStart, nextOffset, converted } = reading.page;
-    const { deliveries, nowMs } = caller.front;
+    const { nowMs } = caller.front;
     const records = deliveries?.isPaused
       ? NO_BYTES
       : (converted?.records ?? encodeBatches(batches, reading.page.offset, size));

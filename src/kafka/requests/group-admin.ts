@@ -24,6 +24,7 @@ import {
   topicsOf,
   type ValueOf,
 } from '../protocol/schema.ts';
+import { BrokerView } from '../topics/brokers.ts';
 import { arrangeLike, kafkaApi, mapLimited } from './api.ts';
 import { GROUP_BUSY, instanceId } from './membership.ts';
 import { commitOffsets } from './offset-commit.ts';
@@ -51,6 +52,9 @@ export const LIST_GROUPS = kafkaApi({
   }),
   isListing: true,
   async serve({ caller }, { states, types }) {
+    const { coordinator, self } = new BrokerView(caller);
+    // Clients ask every broker, and concatenate the lists.
+    if (coordinator !== self) return { error: KafkaCode.NONE, groups: [] };
     try {
       const [hasState, hasType] = [filterOf(states), filterOf(types)];
       const groups = (await new GroupLookup(caller, null).list())

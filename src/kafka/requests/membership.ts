@@ -46,7 +46,8 @@ import {
 } from '../protocol/schema.ts';
 import { randomId } from '../random-id.ts';
 import { NO_TRANSACTIONS } from '../records/decode.ts';
-import { BROKER_ID, type KafkaCall, kafkaApi, mapLimited } from './api.ts';
+import { BrokerView } from '../topics/brokers.ts';
+import { type KafkaCall, kafkaApi, mapLimited } from './api.ts';
 
 /** Clients retry a group request after this code, without looking for another coordinator. */
 export const GROUP_BUSY = KafkaCode.COORDINATOR_LOAD_IN_PROGRESS;
@@ -95,7 +96,7 @@ export const FIND_COORDINATOR = kafkaApi({
   serve({ caller }, { keyType, keys = [] }) {
     const found =
       keyType === GROUP_KEY
-        ? { error: KafkaCode.NONE, message: null, id: BROKER_ID, ...caller.entry.broker }
+        ? { error: KafkaCode.NONE, message: null, ...new BrokerView(caller).coordinator }
         : {
             error: caller.refuse(KafkaCode.TRANSACTIONAL_ID_AUTHORIZATION_FAILED, NO_TRANSACTIONS),
             message: NO_TRANSACTIONS,

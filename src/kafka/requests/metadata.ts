@@ -1,5 +1,4 @@
-// Metadata and DescribeCluster. This node is the only broker and leads every topic, because it passes requests on to
-// each log's leader.
+// Metadata and DescribeCluster. topics/brokers.ts decides which nodes a client sees.
 import { ErrorCode, hasCode } from '../../wire/errors.ts';
 import { isNameText } from '../../wire/layout.ts';
 import { DEFAULT_SETTINGS } from '../../wire/session/logs.ts';
@@ -29,6 +28,7 @@ import {
   throttleTime,
   type ValueOf,
 } from '../protocol/schema.ts';
+import { type Broker, BrokerView } from '../topics/brokers.ts';
 import { topicIdOf } from '../topics/ids.ts';
 import {
   listTopics,
@@ -38,7 +38,7 @@ import {
   requireTopic,
 } from '../topics/partitions.ts';
 import { isUnreadable } from '../topics/reachability.ts';
-import { BROKER_ID, type KafkaCall, kafkaApi, mapLimited } from './api.ts';
+import { type KafkaCall, kafkaApi, mapLimited } from './api.ts';
 
 const request = struct({
   /** Null asks for all topics. In version 0, an empty list does. */
@@ -51,19 +51,12 @@ const request = struct({
 const partition = struct({
   error: preset(int16, KafkaCode.NONE),
   index: preset(int32, 0),
-  leader: preset(int32, BROKER_ID),
+  leader: int32,
   leaderEpoch: since(7, leaderEpoch),
-  replicas: preset(array(int32), [BROKER_ID]),
-  inSyncReplicas: preset(array(int32), [BROKER_ID]),
+  replicas: array(int32),
+  inSyncReplicas: array(int32),
   offlineReplicas: since(5, preset(array(int32), [])),
 });
-
-const OFFLINE = {
-  error: KafkaCode.LEADER_NOT_AVAILABLE,
-  leader: -1,
-  inSyncReplicas: [],
-  offlineReplicas: [BROKER_ID],
-};
 
 /**
  * Below this version, a partition whose nodes are down has no leader, but no error either. Kafkajs, which uses version
@@ -92,7 +85,7 @@ const response = struct({
   throttleTime: since(3, throttleTime),
   brokers: array(struct({ ...brokerFields, rack: since(1, rack) })),
   clusterId: since(2, nullableString),
-  controllerId: since(1, preset(int32, BROKER_ID)),
+  controllerId: since(1, int32),
   topics: array(topic),
   operations: inVersions(8, 10, authorizedOperations),
 });
@@ -119,27 +112,29 @@ export const DESCRIBE_CLUSTER = kafkaApi({
     error: preset(int16, KafkaCode.NONE),
     message: preset(nullableString, null),
     clusterId: string,
-    controllerId: preset(int32, BROKER_ID),
+    controllerId: int32,
     brokers: array(struct({ ...brokerFields, rack })),
     operations: authorizedOperations,
   }),
-  serve: ({ caller }) => clusterOf(caller),
+  serve: ({ caller }) => clusterOf(caller, new BrokerView(caller)),
 });
 
-function clusterOf({
-  entry,
-  front,
-}: KafkaCaller): Pick<ValueOf<typeof response>, 'brokers'> & { clusterId: string } {
+function clusterOf(
+  { front }: KafkaCaller,
+  view: BrokerView,
+): { brokers: readonly Broker[]; controllerId: number; clusterId: string } {
   return {
-    brokers: [{ id: BROKER_ID, ...entry.broker }],
+    brokers: view.listed,
+    controllerId: view.controller.id,
     clusterId: front.service.parts.cluster.clusterId.toString('base64url'),
   };
 }
 
 async function metadata(
-  { caller, version }: KafkaCall,
+  call: KafkaCall,
   { topics, allowsCreation }: ValueOf<typeof request>,
 ): Promise<ValueOf<typeof response>> {
+  const { caller, version } = call;
   const isForAll = topics === null || (version === 0 && topics.length === 0);
   const refs = isForAll ? visibleTopics(caller) : [...new Set(topics)];
   const { directory } = caller.front.service.parts;
@@ -157,33 +152,47 @@ async function metadata(
       if (isForAll && logsOfTopic(directory, name).includes(null)) {
         if (await caller.front.offlineTopics.isBeingDeleted(caller, name)) return null;
       }
-      return {
-        error: KafkaCode.NONE,
-        name,
-        id: topicIdOf(name),
-        partitions: partitionsOf(caller, name, version),
-      };
+      return { error: KafkaCode.NONE, name, id: topicIdOf(name), logs: logsOf(caller, name) };
     } catch (error) {
       const isUnfinishedOrDeleted = typeof ref === 'string' && (partitionCountOf(directory, ref) ?? 0) === 0;
       if (isForAll && isUnfinishedOrDeleted) return null;
       return {
         error: caller.report(error, KafkaCode.LEADER_NOT_AVAILABLE).code,
         ...asGiven(ref),
-        partitions: [],
+        logs: [],
       };
     }
   });
-  return { ...clusterOf(caller), topics: described.filter((one) => one !== null) };
+  const view = new BrokerView(caller);
+  const found = described.filter((one) => one !== null);
+  return {
+    ...clusterOf(caller, view),
+    topics: found.map((one) => ({ ...one, partitions: partitionsOf(call, view, one.logs) })),
+  };
 }
 
 /** @throws KafkaError while the topic is being created, so that no client sees only some of its partitions */
-function partitionsOf({ front }: KafkaCaller, name: string, version: number): ValueOf<typeof partition>[] {
+function logsOf({ front }: KafkaCaller, name: string): (string | null)[] {
   const logs = logsOfTopic(front.service.parts.directory, name);
   if (logs.length === 0) throw new KafkaError(KafkaCode.LEADER_NOT_AVAILABLE);
+  return logs;
+}
+
+/** Every partition shows one replica, because tools such as Terraform replace a topic whose number has changed. */
+function partitionsOf(
+  { caller, version }: KafkaCall,
+  view: BrokerView,
+  logs: readonly (string | null)[],
+): ValueOf<typeof partition>[] {
   return logs.map((log, index) => {
-    if (log === null) return { index, ...OFFLINE };
-    if (!isUnreadable(front.service.parts.directory, log)) return { index };
-    return { index, ...OFFLINE, ...(version < PARTITION_ERROR_VERSION && { error: KafkaCode.NONE }) };
+    if (log !== null && !isUnreadable(caller.front.service.parts.directory, log)) {
+      const leader = view.leaderOf(log).id;
+      return { index, leader, replicas: [leader], inSyncReplicas: [leader] };
+    }
+    const hasError = log === null || version >= PARTITION_ERROR_VERSION;
+    const error = hasError ? KafkaCode.LEADER_NOT_AVAILABLE : KafkaCode.NONE;
+    const replicas = [view.self.id];
+    return { index, error, leader: -1, replicas, inSyncReplicas: [], offlineReplicas: replicas };
   });
 }
 

@@ -20,6 +20,7 @@ import {
   throttleTime,
   topicsOf,
 } from '../protocol/schema.ts';
+import { BrokerView } from '../topics/brokers.ts';
 import { confirmedLogOfPartition, logsOfTopic } from '../topics/partitions.ts';
 import { kafkaApi, mapPartitions, requireAdmin } from './api.ts';
 import { visibleTopics } from './metadata.ts';
@@ -104,9 +105,12 @@ export const DESCRIBE_LOG_DIRS = kafkaApi({
       topics?.map(({ name, partitions }) => [name, new Set(partitions)]) ??
         visibleTopics(caller).map((name) => [name, null]),
     );
+    const view = new BrokerView(caller);
     const known = [...asked].map(([name, indexes]) => {
       const all = logsOfTopic(directory, name).flatMap((log, index) => (log === null ? [] : { log, index }));
-      return { name, partitions: all.filter(({ index }) => indexes?.has(index) ?? true) };
+      // Clients ask every broker, and add up the sizes.
+      const led = all.filter(({ log }) => view.leaderOf(log) === view.self);
+      return { name, partitions: led.filter(({ index }) => indexes?.has(index) ?? true) };
     });
     const sizes = await mapPartitions(caller, known, async (name, { log, index }) => {
       try {

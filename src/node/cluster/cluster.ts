@@ -24,6 +24,7 @@ import { logLimitNote } from '../logs/log-limit.ts';
 import { FIRST_REPLICA } from '../logs/replicas.ts';
 import type { Replicas } from '../logs/replicas.ts';
 import { ownUid } from './belonging.ts';
+import { BrokerEntry } from './broker-entry.ts';
 import { CatalogLeader } from './catalog-leader.ts';
 import { ClusterDirectory } from './directory.ts';
 import { DiskReadiness } from './disk-readiness.ts';
@@ -66,6 +67,8 @@ export interface ClusterOptions {
   readonly peers: ClusterPeers;
   /** What this node says of itself. */
   readonly self: () => NodeFacts;
+  /** Where Kafka's clients reach this node, or null if the other nodes must not list it. */
+  readonly brokerAddress: () => string | null;
   /** What the cluster told it when it joined; null = it founds one. */
   readonly joined: { readonly replicaId: number; readonly nodes: readonly PeerNode[] } | null;
   readonly past: NodePast;
@@ -93,6 +96,7 @@ export class Cluster {
   readonly #readiness: Readiness;
   readonly #diskReadiness: DiskReadiness;
   readonly #selfEntry: SelfEntry;
+  readonly #brokerEntry: BrokerEntry;
   readonly #settingsWatch: SettingsWatch;
   readonly #majorityWatch: MajorityWatch;
   readonly #renewal: Renewal;
@@ -137,6 +141,7 @@ export class Cluster {
       withholds: (log) => this.#withholds(log),
     });
     this.#selfEntry = new SelfEntry(parts, options.self);
+    this.#brokerEntry = new BrokerEntry(parts, options.brokerAddress);
     this.#filling = new Filling(parts, this.#inspector);
     this.#readiness = new Readiness(parts, this.#filling);
     this.#settingsWatch = new SettingsWatch(parts, settings);
@@ -292,6 +297,7 @@ export class Cluster {
     this.#settingsWatch.tick(nowMs);
     this.#majorityWatch.tick(nowMs);
     if (this.isReady && !this.#leaves) this.#selfEntry.tick();
+    if (this.isReady) this.#brokerEntry.tick(nowMs);
     if (this.#kept?.nodes.some(({ nodeId, start }) => start !== this.#options.peers.startOf(nodeId)) === true) this.#keep(this.#kept.index, this.#kept.nodes);
   }
 

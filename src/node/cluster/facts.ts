@@ -39,6 +39,15 @@ export interface NodeFigures {
   readonly version: string;
 }
 
+/** A member that runs with `--kafka-brokers cluster`. */
+export interface BrokerNode {
+  readonly name: string;
+  readonly id: number;
+  readonly address: string;
+  readonly isSelf: boolean;
+  readonly isAlive: boolean;
+}
+
 export interface LogRoles {
   /** Name of the node; '' = none is known here. */
   readonly leader: string;
@@ -84,6 +93,24 @@ export class ClusterFacts {
     return { term: Math.max(1, replica?.group.term ?? 1), catalogLeader: this.#nameOf(leaderNode), nodes };
   }
 
+  /** In the order in which the nodes joined. */
+  brokers(): BrokerNode[] {
+    return [...this.#own.catalog.nodes.values()].flatMap(({ nodeId, name, standing, broker }) => {
+      if (broker === undefined || broker.address === null || standing === 'removed') return [];
+      const isSelf = nodeId === this.#context.raft.nodeId;
+      return { name, id: broker.id, address: broker.address, isSelf, isAlive: this.#isAlive(nodeId) };
+    });
+  }
+
+  /** Whether most of the catalog's voters are alive now. */
+  get hasLivingMajority(): boolean {
+    return !this.#lacksMajority(this.#own.catalog.logUid, (nodeId) => !this.#isAlive(nodeId));
+  }
+
+  #isAlive(nodeId: Id): boolean {
+    return nodeId === this.#context.raft.nodeId || this.#peers.isAlive(nodeId);
+  }
+
   #stateOf({ nodeId, standing }: CatalogNode): NodeState {
     if (standing === 'leaving') return NodeState.LEFT;
     return nodeId === this.#context.raft.nodeId ? NodeState.ALIVE : this.#peers.stateOf(nodeId);
@@ -106,7 +133,7 @@ export class ClusterFacts {
   /** Like `isCutOffFrom`, but a voter that other nodes report as alive still counts, and a removed one does not. */
   hasLostMajority(uid: Id): boolean {
     const isRemoved = (nodeId: Id): boolean => this.#own.catalog.nodes.get(nodeId)?.standing === 'removed';
-    return this.#lacksMajority(uid, (nodeId) => (this.#isApart(nodeId) || isRemoved(nodeId)) && !this.#peers.isAlive(nodeId));
+    return this.#lacksMajority(uid, (nodeId) => (this.#isApart(nodeId) || isRemoved(nodeId)) && !this.#isAlive(nodeId));
   }
 
   #lacksMajority(uid: Id, isMissing: (nodeId: Id) => boolean): boolean {
@@ -143,7 +170,7 @@ export class ClusterFacts {
   }
 
   hasLivingVoter(uid: Id): boolean {
-    return votingNodes(this.#own.catalog.logs.get(uid)).some((nodeId) => nodeId === this.#context.raft.nodeId || this.#peers.isAlive(nodeId));
+    return votingNodes(this.#own.catalog.logs.get(uid)).some((nodeId) => this.#isAlive(nodeId));
   }
 
   /** Resolves when the other nodes' replicas of a log have its settings, or have not said so in time. */

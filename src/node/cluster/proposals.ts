@@ -39,6 +39,7 @@ export class Proposals {
 function faultOf(bytes: Buffer): string {
   try {
     const command = decodeCommand(bytes);
+    if (command.kind === 'setBroker' && command.address !== null) return faultOfAddress(command.address);
     if (command.kind !== 'addNode' && command.kind !== 'setNode') return '';
     const { name, address } = command.node;
     const fault = faultOfAddress(address);

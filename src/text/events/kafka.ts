@@ -17,6 +17,12 @@ export const KAFKA_EVENTS: EventTable = {
       'clients move to another bootstrap server; this node accepts them again when it reaches the majority',
     remedy: 'check the other nodes and the network between them',
   },
+  'kafka client sees one broker': {
+    message:
+      'A Kafka client has connected from another host, and this cluster node lists only itself as a broker.',
+    effect: 'writes continue, but such a client may stall when this node fails; this is logged only once',
+    remedy: 'if the clients can reach every node, start all nodes with --kafka-brokers cluster',
+  },
   'kafka config ignored': {
     message: 'A Kafka client has set a topic config that has no effect here.',
     effect: 'the topic works without this config, and DescribeConfigs shows the real values',
