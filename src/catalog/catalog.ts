@@ -4,6 +4,7 @@
 //
 // Invariants: the same commands, with the same indexes and times, give the same `encode()` on every node. A name belongs
 // to at most one log, and no uid or replica id is used twice (I14).
+import { KAFKA_GROUPS_LOG } from '../wire/hidden-logs.ts';
 import { StateError } from '../replica/control.ts';
 import { unreachable } from '../wire/assert.ts';
 import { setBroker } from './broker-rules.ts';
@@ -83,6 +84,14 @@ export class Catalog {
   /** How many names are taken, that of `$cluster` left out. */
   get namesTaken(): number {
     return this.#names.size - 1;
+  }
+
+  /**
+   * How many of the taken names do not count toward --max-logs. The leader adds them to the limit in its command, so
+   * that the nodes of every release reach the same result.
+   */
+  get exemptNames(): number {
+    return Number(this.#names.has(KAFKA_GROUPS_LOG));
   }
 
   /** How many replicas each node is to hold, `$cluster` left out. Nodes without any are not in it. */

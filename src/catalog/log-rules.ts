@@ -61,7 +61,7 @@ function faultOfNew(catalog: Catalog, uid: Id, name: string, logsMax: number): O
   if (holder !== null && holder.askedAs === uid) return done(holder);
   if (holder !== null) return refuse(ErrorCode.LOG_EXISTS, { logUid: Buffer.from(holder.uid, 'hex') });
   if (catalog.logs.has(uid)) return refuse(ErrorCode.INVALID_ARGUMENT, { field: 'log_uid', message: 'there was a log with this uid' });
-  if (catalog.namesTaken >= logsMax) return refuse(ErrorCode.INVALID_ARGUMENT, tooManyLogs(logsMax));
+  if (catalog.namesTaken >= logsMax) return refuse(ErrorCode.INVALID_ARGUMENT, tooManyLogs(logsMax - catalog.exemptNames));
   return null;
 }
 

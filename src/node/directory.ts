@@ -8,7 +8,7 @@ import type { LogDescriptor, LogSettings, SettingsChange } from '../replica/sett
 import { ErrorCode, ProtocolError } from '../wire/errors.ts';
 import type { ErrorOptions, LeaderHint } from '../wire/errors.ts';
 import { tooManyLogs } from '../wire/log-rules.ts';
-import { logsMaxFor } from '../wire/hidden-logs.ts';
+import { KAFKA_GROUPS_LOG, logsMaxFor } from '../wire/hidden-logs.ts';
 import { LocalVersion } from './active-version.ts';
 import type { ActiveVersion } from './active-version.ts';
 import type { ClusterFacts } from './cluster/facts.ts';
@@ -40,7 +40,7 @@ export interface Directory {
   readonly cluster: ClusterFacts | null;
   /** Which kinds of entries the logs may be given. */
   readonly activeVersion: ActiveVersion;
-  /** How many logs there are; negative = this node does not know its cluster yet. */
+  /** How many logs count toward --max-logs; negative = this node does not know its cluster yet. */
   readonly size: number;
   /** Changes whenever `find` may return something else, so that callers know when to ask again. */
   readonly version: number;
@@ -102,7 +102,7 @@ export class LocalDirectory implements Directory, ReplicaOwner {
   }
 
   get size(): number {
-    return this.#places.size;
+    return this.#places.size - Number(this.#places.has(KAFKA_GROUPS_LOG));
   }
 
   find(name: string): LocalPlace | null {
@@ -203,7 +203,8 @@ export class LocalDirectory implements Directory, ReplicaOwner {
 
   /** Counts a log that is being made once, even if it is served already. */
   #namesTaken(): number {
-    return this.size + [...this.#creating.keys()].filter((name) => !this.#places.has(name)).length;
+    const isAdded = (name: string): boolean => name !== KAFKA_GROUPS_LOG && !this.#places.has(name);
+    return this.size + [...this.#creating.keys()].filter(isAdded).length;
   }
 
   alter({ here }: LocalPlace, change: SettingsChange): Promise<void> {

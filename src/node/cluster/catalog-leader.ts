@@ -116,8 +116,7 @@ export class CatalogLeader {
   }
 
   #decide(request: CatalogRequest): Command | Outcome {
-    const { own, logsMax } = this.#options;
-    const { catalog } = own;
+    const { catalog } = this.#options.own;
     switch (request.ask) {
       case 'read':
         return { ok: true, log: null };
@@ -127,7 +126,7 @@ export class CatalogLeader {
         const { uid, name, settings } = request;
         const members = placeBesideTarget(catalog, name) ?? placeLog(catalog, this.#health(), settings);
         if (members.length === 0) return refuse(ErrorCode.NO_LEADER, { message: 'no server is there for it' });
-        return { kind: 'createLog', uid, name, settings, members, logsMax: logsMaxFor(name, logsMax) };
+        return { kind: 'createLog', uid, name, settings, members, logsMax: this.#namesMaxFor(name) };
       }
       case 'undelete':
         return this.#restore(catalog, request);
@@ -143,12 +142,17 @@ export class CatalogLeader {
     }
   }
 
+  #namesMaxFor(name: string): number {
+    const { own, logsMax } = this.#options;
+    return logsMaxFor(name, logsMax) + own.catalog.exemptNames;
+  }
+
   #restore(catalog: Catalog, { uid, newUid, name }: Extract<CatalogRequest, { ask: 'undelete' }>): Command | Outcome {
     const health = this.#health();
     const sources = sourcesOf(catalog.logs.get(uid));
     if (sources.length === 0) return refuse(ErrorCode.LOG_NOT_FOUND);
     const holder = sources.find(({ nodeId }) => health.get(nodeId)?.isAlive === true && takesReplicas(catalog.nodes.get(nodeId)));
     if (holder === undefined) return refuse(ErrorCode.NO_LEADER, { message: 'no node that has all of it is alive and stays' });
-    return { kind: 'undelete', uid, newUid, name, replicaId: holder.replicaId, logsMax: logsMaxFor(name, this.#options.logsMax) };
+    return { kind: 'undelete', uid, newUid, name, replicaId: holder.replicaId, logsMax: this.#namesMaxFor(name) };
   }
 }

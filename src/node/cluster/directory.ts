@@ -64,7 +64,8 @@ export class ClusterDirectory implements Directory, ReplicaOwner {
   }
 
   get size(): number {
-    return this.#own.catalog.namesTaken;
+    const { catalog } = this.#own;
+    return catalog.namesTaken - catalog.exemptNames;
   }
 
   find(name: string): Place | null {
