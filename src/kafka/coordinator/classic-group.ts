@@ -9,6 +9,7 @@ import {
   ABSENT_LEADER,
   decodeAssignment,
   encodeAssignment,
+  LEADER_TOPICS_ASSIGNORS,
   needsOwnAssignor,
   PROTOCOL_TYPE,
 } from '../groups/consumer-protocol.ts';
@@ -230,7 +231,7 @@ export class ClassicGroup extends Group<ClassicMember> {
     this.#startDeadline(context.nowMs);
     const protocol = electProtocol(members);
     this.#protocol = protocol ?? members[0]!.protocols[0]!.name;
-    if (protocol === null || !isShared(members, context)) {
+    if (protocol === null || missesTopics(protocol, members) || !isShared(members, context)) {
       this.#leader = NO_LEADER;
       this.#assignRanges(members, context);
     } else if (!this.members.has(this.#leader)) {
@@ -420,6 +421,12 @@ function electProtocol(members: readonly ClassicMember[]): string | null {
   const favorites = offers.map((offer) => [...offer].find((name) => common.includes(name)));
   const votesOf = (name: string): number => favorites.filter((favorite) => favorite === name).length;
   return common.sort((a, b) => votesOf(b) - votesOf(a))[0] ?? null;
+}
+
+/** Whether the clients' assignor would leave some partitions without a reader. */
+function missesTopics(protocol: string, members: readonly Member[]): boolean {
+  if (!LEADER_TOPICS_ASSIGNORS.includes(protocol)) return false;
+  return new Set(members.map(({ topics }) => topics.toSorted().join())).size > 1;
 }
 
 /** Whether every member may consume the topics of all members. */

@@ -22,6 +22,8 @@ export const PROTOCOL_TYPE = 'consumer';
 export const ABSENT_LEADER = 'sidelog';
 /** Kafka Streams and Faust are consumers too, but fail on an assignment that their own assignor has not computed. */
 const OWN_ASSIGNORS = ['stream', 'faust'];
+/** These assignors of kafkajs and NestJS deal the leader's topics to all members, whatever those subscribe to. */
+export const LEADER_TOPICS_ASSIGNORS = ['RoundRobinAssigner', 'NestReplyPartitionAssigner'];
 
 const userData = preset(bytes, NO_BYTES);
 export const subscriptionSchema = struct({ version: int16, topics: array(string), userData });

@@ -279,4 +279,17 @@ test('members, their metadata, their assignments and all groups together are lim
   assert.is(join('last', request), GROUP_MAX_SIZE_REACHED);
 });
 
+test("the coordinator assigns instead of kafkajs's assignors only if the members have different topics", () => {
+  for (const name of ['RoundRobinAssigner', 'NestReplyPartitionAssigner']) {
+    const protocols = [{ name, metadata: Buffer.alloc(1) }];
+    const [, a, b] = joinTwo({ protocols }, { protocols, topics: ['audit'] });
+    assert.equal([a.sync({ a: LOW, b: HIGH }), b.sync()], [ALL, 'audit:0']);
+    const [, c] = joinTwo(
+      { protocols, topics: ['orders', 'audit'] },
+      { protocols, topics: ['audit', 'orders'] },
+    );
+    assert.is(c.joined!.leader, 'a');
+  }
+});
+
 test.run();
