@@ -13,6 +13,7 @@ import {
   needsOwnAssignor,
   PROTOCOL_TYPE,
 } from '../groups/consumer-protocol.ts';
+import { issueTimeOf } from '../groups/member-ids.ts';
 import { KafkaCode, KafkaError, KafkaRefusal } from '../protocol/errors.ts';
 import { encodeMessage, NO_BYTES } from '../protocol/schema.ts';
 import {
@@ -110,6 +111,10 @@ export class ClassicGroup extends Group<ClassicMember> {
     if (!isRepeated) {
       if (known?.hasSynced) this.#requireHeld(known, request.owned, context);
       const former = known ?? this.findPredecessor(identity, request.instanceId, context);
+      // A static member may have given up on this request, and joined through another node. If it has not,
+      // it retries with a new id.
+      if (former !== undefined && issueTimeOf(former.memberId) > issueTimeOf(request.memberId))
+        throw new KafkaError(KafkaCode.COORDINATOR_LOAD_IN_PROGRESS);
       this.#enter(identity, request, former, context);
     }
     const member = this.members.get(request.memberId)!;

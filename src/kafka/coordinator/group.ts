@@ -121,7 +121,8 @@ export abstract class Group<M extends Member = Member> {
       member.seenMs = nowMs;
       return member;
     }
-    const isReplaced = instanceId !== null && this.findInstance(instanceId) !== undefined;
+    // After its own session timeout, librdkafka can send a request without its id.
+    const isReplaced = memberId !== '' && this.findInstance(instanceId) !== undefined;
     throw new KafkaError(isReplaced ? KafkaCode.FENCED_INSTANCE_ID : KafkaCode.UNKNOWN_MEMBER_ID);
   }
 

@@ -111,12 +111,6 @@ export function subscriptionsMaxOf({ front: { options, service } }: KafkaCaller)
   return options.subscriptionsPerClientMax * (service.parts.directory.cluster?.describe().nodes.length ?? 1);
 }
 
-/** Ids sort by age, so that most assignors leave a topic with one partition to the oldest member. */
-export function newMemberId({ front }: KafkaCaller): string {
-  const { clock, randomBytes } = front.service.parts.context;
-  return Math.floor(clock.nowMs()).toString(16).padStart(12, '0') + randomBytes(10).toString('hex');
-}
-
 /** Every call can be repeated, whatever the outcome of the previous attempt. */
 async function sendCall(
   caller: KafkaCaller,

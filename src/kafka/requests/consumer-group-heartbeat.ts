@@ -7,10 +7,10 @@ import { byTopic, partitionsIn } from '../groups/consumer-protocol.ts';
 import {
   callCoordinator,
   confirmCoordinator,
-  newMemberId,
   requireConsume,
   subscriptionsMaxOf,
 } from '../groups/coordinator-calls.ts';
+import { newMemberId } from '../groups/member-ids.ts';
 import { positionNameOf } from '../groups/names.ts';
 import { KafkaCode, KafkaRefusal } from '../protocol/errors.ts';
 import {

@@ -12,7 +12,6 @@ import {
 import {
   callCoordinator,
   hasCoordinator,
-  newMemberId,
   requireConsume,
   subscriptionsMaxOf,
 } from '../groups/coordinator-calls.ts';
@@ -24,6 +23,7 @@ import {
   usesLeases,
   waitForLeases,
 } from '../leases/leased-join.ts';
+import { newMemberId } from '../groups/member-ids.ts';
 import { positionNameOf } from '../groups/names.ts';
 import { KafkaCode, KafkaError, KafkaRefusal } from '../protocol/errors.ts';
 import {

@@ -292,4 +292,24 @@ test("the coordinator assigns instead of kafkajs's assignors only if the members
   }
 });
 
+test('a static member that has dropped its id is not fenced', () => {
+  const [h] = stableTwo({ instanceId: 'pod-0' });
+  assert.is(new ClassicClient(h, '', { instanceId: 'pod-0' }).heartbeat(), UNKNOWN_MEMBER_ID);
+});
+
+test("a static member's delayed JoinGroup does not fence the member that has joined since", () => {
+  const h = new Harness();
+  const [delayed, current] = ['019000000001ff', '01900000000200'].map(
+    (id) => new ClassicClient(h, id, { instanceId: 'pod-0', isNew: true }),
+  );
+  assert.equal([current.join(), current.sync({ [current.id]: ALL })], [true, ALL]);
+  assert.equal(
+    [codeOf(() => delayed.join()), current.heartbeat()],
+    [KafkaCode.COORDINATOR_LOAD_IN_PROGRESS, 0],
+  );
+  // A node whose clock is behind delays a restarted member by one session at most.
+  h.pass(SESSION_MS);
+  assert.ok(delayed.join());
+});
+
 test.run();
