@@ -1,6 +1,8 @@
 // What the coordinator needs to know about its node: the time, the topics and the permissions.
 import type { LogReplica } from '../../replica/replica.ts';
+import { mayConsumeSomeLog } from '../../serve/permissions/policy.ts';
 import type { NodeService } from '../../serve/service.ts';
+import type { Identity } from '../../wire/session/ports.ts';
 import { findLogOfPartition, partitionCountOf } from '../topics/partitions.ts';
 import type { CoordinatorContext } from './coordinator.ts';
 
@@ -12,6 +14,9 @@ const GROUP_SIZE_MAX = MIB;
 /** All groups together may use a quarter of the node's buffers, within these bounds. */
 const MEMORY_BYTES_MIN = 8 * MIB;
 const MEMORY_BYTES_MAX = 128 * MIB;
+
+/** Only an identity's name decides whether it may consume. */
+const identityOf = (name: string): Identity => ({ name, mechanism: 'local', admin: false });
 
 export function contextOf({ parts, clockMs }: NodeService, replica: LogReplica): CoordinatorContext {
   const { directory, policy, context } = parts;
@@ -30,7 +35,7 @@ export function contextOf({ parts, clockMs }: NodeService, replica: LogReplica):
     partitionCountOf: (topic) => partitionCountOf(directory, topic) ?? 0,
     logUidOf: ({ topic, index }) =>
       directory.find(findLogOfPartition(directory, topic, index) ?? '')?.log.uid ?? '',
-    // Only an identity's name decides whether it may consume.
-    mayConsume: (name, topic) => policy.allows({ name, mechanism: 'local', admin: false }, 'consume', topic),
+    mayConsume: (name, topic) => policy.allows(identityOf(name), 'consume', topic),
+    mayConsumeSomeTopic: (name) => mayConsumeSomeLog(policy, identityOf(name)),
   };
 }

@@ -16,6 +16,7 @@ import {
   decodeMessage,
 } from './messages.ts';
 import { classicRecord, consumerRecord, GroupKind, recordHead } from './records.ts';
+import { faultOfGrowth, type GroupLimits } from './room.ts';
 
 /** The number of member ids that were issued and not used yet. The oldest one is forgotten first. */
 const ISSUED_MAX = 10_000;
@@ -30,14 +31,10 @@ const NO_GROUP: DescribedGroup = {
   members: [],
 };
 
-export interface CoordinatorContext extends Omit<GroupContext, 'requireRoom'> {
+export interface CoordinatorContext extends Omit<GroupContext, 'requireRoom'>, GroupLimits {
   /** The stamp for a commit. It increases whenever a group is stored. */
   readonly stamp: number;
   readonly term: number;
-  readonly membersPerGroupMax: number;
-  /** The limits on the size of one group's record, and on the sum of all. */
-  readonly groupSizeMax: number;
-  readonly totalSizeMax: number;
 }
 
 /** Who makes a call, and for which group. */
@@ -97,14 +94,16 @@ export class Coordinator {
   tick(context: CoordinatorContext): void {
     for (const [key, untilMs] of this.#issued) if (context.nowMs >= untilMs) this.#issued.delete(key);
     for (const [name, { group }] of this.#groups)
-      this.#change(name, group, context, () => group.advance(this.#groupContextOf(name, context)));
+      this.#change(name, group, context, () =>
+        group.advance(this.#groupContextOf({ group: name, identity: '' }, context)),
+      );
   }
 
   /** Returns null if the caller must wait for a new revision, and then call again. @throws KafkaError */
   call(origin: Origin, call: Call, context: CoordinatorContext): CallResponse<CallName> | null {
     if (call.name === 'list') return this.#list(origin.identity, context);
     if (call.name === 'readers') return this.#readers(origin.identity, call.request.topic, context);
-    const groupContext = this.#groupContextOf(origin.group, context);
+    const groupContext = this.#groupContextOf(origin, context);
     const known = this.#groups.get(origin.group)?.group;
     if (known !== undefined) this.#change(origin.group, known, context, () => known.advance(groupContext));
     const group =
@@ -209,18 +208,28 @@ export class Coordinator {
     this.totalSize += size;
   }
 
-  #groupContextOf(name: string, context: CoordinatorContext): GroupContext {
+  #groupContextOf({ group: name, identity }: Origin, context: CoordinatorContext): GroupContext {
     const requireRoom = (memberCount: number, size: number): void => {
-      const fault = faultOfGrowth(
-        context,
+      const fault = faultOfGrowth(context, {
         memberCount,
-        GROUP_SIZE + size,
-        this.#groups.get(name)?.size ?? 0,
-        this.totalSize,
-      );
+        size: GROUP_SIZE + size,
+        formerSize: this.#groups.get(name)?.size ?? 0,
+        totalSize: this.totalSize,
+        sizeOfIdentity: () => this.#sizeOfIdentity(identity, context),
+      });
       if (fault !== null) throw new KafkaRefusal(KafkaCode.GROUP_MAX_SIZE_REACHED, fault);
     };
     return { ...context, requireRoom };
+  }
+
+  /** The size that the groups would have without the members of other identities. */
+  #sizeOfIdentity(identity: string, context: CoordinatorContext): number {
+    let size = 0;
+    for (const { group } of this.#groups.values()) {
+      const own = [...group.members.values()].filter((member) => member.identity === identity);
+      if (own.length > 0) size += GROUP_SIZE + group.sizeWith(own, context);
+    }
+    return size;
   }
 
   /** Checks the permission and the quota for the topics that a member asks for. A member without any counts as one. */
@@ -246,22 +255,6 @@ export class Coordinator {
     const message = 'group members subscribe to more topics than --client-subscriptions allows';
     throw new KafkaRefusal(KafkaCode.GROUP_MAX_SIZE_REACHED, message);
   }
-}
-
-/** Returns why a group must not change to this number of members and this size, or null. */
-function faultOfGrowth(
-  { membersPerGroupMax, groupSizeMax, totalSizeMax }: CoordinatorContext,
-  memberCount: number,
-  size: number,
-  formerSize: number,
-  totalSize: number,
-): string | null {
-  if (memberCount > membersPerGroupMax) return `a group must have at most ${membersPerGroupMax} members`;
-  if (size <= formerSize) return null;
-  if (size > groupSizeMax)
-    return `the members, topics and assignments of a group must fit ${groupSizeMax} bytes: split the group`;
-  if (totalSize + size - formerSize <= totalSizeMax) return null;
-  return 'the members of all groups have used up their memory: stop some of them, or raise --memory-budget';
 }
 
 /** Group names and the names of identities have no line feeds. */

@@ -16,13 +16,14 @@ const HOLDING_SIZE = 48;
 /** The time, and what the coordinator's node knows about topics and permissions. */
 export interface GroupContext {
   readonly nowMs: number;
-  /** Changes whenever one of the next three methods may return something else. */
+  /** Changes whenever one of the next four methods may return something else. */
   readonly version: number;
   /** Returns 0 for an unknown topic. */
   partitionCountOf(topic: string): number;
   /** Returns '' if the partition has no log. */
   logUidOf(partition: TopicPartition): string;
   mayConsume(identity: string, topic: string): boolean;
+  mayConsumeSomeTopic(identity: string): boolean;
   /** Throws KafkaError unless the group may grow to this many members, and this size of its record. */
   requireRoom(memberCount: number, size: number): void;
 }
@@ -244,5 +245,6 @@ function checkTopics(member: Member, context: GroupContext): boolean {
     holding.logUid ||= logUid;
     if (logUid !== '' && logUid !== holding.logUid && holding.state !== HoldingState.FORMER) return false;
   }
+  if (member.topics.length === 0) return context.mayConsumeSomeTopic(member.identity);
   return member.topics.every((topic) => context.mayConsume(member.identity, topic));
 }

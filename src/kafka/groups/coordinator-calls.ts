@@ -1,7 +1,7 @@
 // How a node reaches the coordinator (coordinator/) on behalf of a client. The node keeps nothing about the members,
 // so a client may send each request to another node.
 import { hasVersion } from '../../node/active-version.ts';
-import { SERVER_IDENTITY } from '../../serve/permissions/policy.ts';
+import { mayConsumeSomeLog, SERVER_IDENTITY } from '../../serve/permissions/policy.ts';
 import { lacksVersion } from '../../serve/version.ts';
 import { ErrorCode, hasCode, ProtocolError } from '../../wire/errors.ts';
 import { KAFKA_GROUPS_LOG } from '../../wire/hidden-logs.ts';
@@ -93,15 +93,17 @@ export async function askCoordinator<Name extends 'describe' | 'list' | 'fence'>
 
 /** Checks the permission to join with these topics, and audits a refusal. Rejects with KafkaRefusal. */
 export async function requireConsume(caller: KafkaCaller, topics: readonly string[]): Promise<void> {
-  const denied = topics.find((topic) => !caller.may('consume', topic));
-  if (denied === undefined) return;
   const { identity, front, alarms } = caller;
-  front.service.parts.judged(identity, Op.KAFKA_LEASE, denied, false);
+  const denied = topics.find((topic) => !caller.may('consume', topic));
+  // Even a member without topics can delay its group's rebalances.
+  if (topics.length > 0 ? denied === undefined : mayConsumeSomeLog(front.service.parts.policy, identity))
+    return;
+  front.service.parts.judged(identity, Op.KAFKA_LEASE, denied ?? '', false);
   front.service.parts.context.counters.error(ErrorCode.FORBIDDEN);
   await alarms.waitUntil(front.nowMs + REFUSAL_DELAY_MS);
   throw new KafkaRefusal(
     KafkaCode.GROUP_AUTHORIZATION_FAILED,
-    `"${identity.name}" needs consume for ${denied}`,
+    `"${identity.name}" needs consume for ${denied ?? 'at least one topic'}`,
   );
 }
 

@@ -105,7 +105,7 @@ async function heartbeat(
   checkHeartbeat(fields);
   const memberId = fields.memberId || newMemberId(caller);
   const topics = fields.topics && [...new Set(fields.topics)].filter(isNameText);
-  await requireConsume(caller, topics ?? []);
+  if (topics !== null) await requireConsume(caller, topics);
   const named = fields.owned?.map(({ id, partitions }) => ({
     name: front.topicIds.nameOf(id) ?? '',
     partitions,

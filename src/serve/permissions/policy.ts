@@ -13,6 +13,12 @@ export interface Policy {
   readonly version: number;
   /** `log` is '' when no log is concerned. */
   allows(identity: Identity, action: Action, log: string): boolean;
+  /** Whether the identity may consume any log at all. A policy that treats all logs alike can omit this. */
+  allowsSomeConsume?(identity: Identity): boolean;
+}
+
+export function mayConsumeSomeLog(policy: Policy, identity: Identity): boolean {
+  return policy.allowsSomeConsume?.(identity) ?? policy.allows(identity, 'consume', '');
 }
 
 export const OPEN_POLICY: Policy = {
@@ -35,6 +41,7 @@ export function withServer(policy: Policy, directory: LogFinder): Policy {
     allows: (identity, action, log) =>
       identity.isServer === true ||
       (!isHiddenLog(log) && policy.allows(identity, action, permissionNameOf(directory, log))),
+    allowsSomeConsume: (identity) => identity.isServer === true || mayConsumeSomeLog(policy, identity),
   };
 }
 
@@ -49,6 +56,10 @@ export class FilePolicy implements Policy {
 
   allows({ name }: Identity, action: Action, log: string): boolean {
     return this.#rules.find(name, action, log) !== null;
+  }
+
+  allowsSomeConsume({ name }: Identity): boolean {
+    return this.#rules.of(name).some(({ grant }) => grant === 'consume');
   }
 
   /** Returns whether somebody of this name lost a right. */

@@ -47,6 +47,7 @@ export class Harness {
       partitionCountOf: (topic) => this.#counts[topic] ?? 0,
       logUidOf: ({ topic }) => (topic in this.#counts ? (this.#uids[topic] ?? 'first') : ''),
       mayConsume: (identity, topic) => this.#grants[identity]?.includes(topic) ?? true,
+      mayConsumeSomeTopic: (identity) => this.#grants[identity]?.length !== 0,
     };
   }
 
