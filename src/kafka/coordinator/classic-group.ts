@@ -15,7 +15,7 @@ import {
 } from '../groups/consumer-protocol.ts';
 import { issueTimeOf } from '../groups/member-ids.ts';
 import { KafkaCode, KafkaError, KafkaRefusal } from '../protocol/errors.ts';
-import { encodeMessage, NO_BYTES } from '../protocol/schema.ts';
+import { NO_BYTES } from '../protocol/schema.ts';
 import {
   assignedOf,
   fromRecord,
@@ -28,7 +28,14 @@ import {
 } from './group.ts';
 import type { CallRequest, CallResponse, DescribedGroup, Sender } from './messages.ts';
 import { assignRanges } from './ranges.ts';
-import { type ClassicRecord, classicRecord, GroupKind, HoldingState, recordHead } from './records.ts';
+import {
+  type ClassicRecord,
+  classicMember,
+  classicRecord,
+  encodeSections,
+  GroupKind,
+  HoldingState,
+} from './records.ts';
 
 /** The size of a protocol in a group's record, without its name and metadata. */
 const PROTOCOL_SIZE = 6;
@@ -179,7 +186,7 @@ export class ClassicGroup extends Group<ClassicMember> {
     };
   }
 
-  encode(logUid: string): Buffer {
+  encode(logUid: string): Buffer[] {
     const record = {
       generation: this.generation,
       assignedGeneration: this.#assignedGeneration,
@@ -189,8 +196,7 @@ export class ClassicGroup extends Group<ClassicMember> {
       leader: this.#leader,
       members: [...this.members.values()].map(toRecord),
     };
-    const head = encodeMessage(recordHead, { kind: GroupKind.CLASSIC, logUid });
-    return Buffer.concat([head, encodeMessage(classicRecord, record)]);
+    return encodeSections({ kind: GroupKind.CLASSIC, logUid }, classicRecord, classicMember, record);
   }
 
   protected generationOf(): number {

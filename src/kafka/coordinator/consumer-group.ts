@@ -7,7 +7,7 @@ import { assert } from '../../wire/assert.ts';
 import type { TopicPartition } from '../../wire/partitions.ts';
 import { PROTOCOL_TYPE } from '../groups/consumer-protocol.ts';
 import { KafkaCode, KafkaError } from '../protocol/errors.ts';
-import { encodeMessage, NO_BYTES } from '../protocol/schema.ts';
+import { NO_BYTES } from '../protocol/schema.ts';
 import {
   assignedOf,
   fromRecord,
@@ -20,7 +20,14 @@ import {
 } from './group.ts';
 import type { CallRequest, CallResponse, DescribedGroup } from './messages.ts';
 import { assignRanges } from './ranges.ts';
-import { type ConsumerRecord, consumerRecord, GroupKind, HoldingState, recordHead } from './records.ts';
+import {
+  type ConsumerRecord,
+  consumerMember,
+  consumerRecord,
+  encodeSections,
+  GroupKind,
+  HoldingState,
+} from './records.ts';
 
 /** The epochs with which a member joins, leaves, and leaves for a restart under the same `group.instance.id`. */
 export const Epoch = { JOIN: 0, LEAVE: -1, RESTART: -2 } as const;
@@ -100,10 +107,9 @@ export class ConsumerGroup extends Group<ConsumerMember> {
     return { type: 'consumer', state, protocolType: PROTOCOL_TYPE, protocol: 'range', generation, members };
   }
 
-  encode(logUid: string): Buffer {
+  encode(logUid: string): Buffer[] {
     const record = { generation: this.generation, members: [...this.members.values()].map(toRecord) };
-    const head = encodeMessage(recordHead, { kind: GroupKind.CONSUMER, logUid });
-    return Buffer.concat([head, encodeMessage(consumerRecord, record)]);
+    return encodeSections({ kind: GroupKind.CONSUMER, logUid }, consumerRecord, consumerMember, record);
   }
 
   protected generationOf({ epoch }: ConsumerMember): number {

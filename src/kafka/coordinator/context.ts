@@ -1,16 +1,18 @@
 // What the coordinator needs to know about its node: the time, the topics and the permissions.
+import { KAFKA_CLUSTER_VERSION } from '../../node/active-version.ts';
 import type { LogReplica } from '../../replica/replica.ts';
 import { mayConsumeSomeLog } from '../../serve/permissions/policy.ts';
 import type { NodeService } from '../../serve/service.ts';
+import { lacksVersion } from '../../serve/version.ts';
 import type { Identity } from '../../wire/session/ports.ts';
 import { findLogOfPartition, partitionCountOf } from '../topics/partitions.ts';
 import type { CoordinatorContext } from './coordinator.ts';
+import { GROUP_SIZE_MAX } from './room.ts';
 
 const MIB = 1024 * 1024;
 /** The objects of a group take about this many times the size of its record. */
 export const MEMORY_PER_RECORD_BYTE = 4;
 const MEMBERS_PER_GROUP_MAX = 1_000;
-const GROUP_SIZE_MAX = MIB;
 /** All groups together may use a quarter of the node's buffers, within these bounds. */
 const MEMORY_BYTES_MIN = 8 * MIB;
 const MEMORY_BYTES_MAX = 128 * MIB;
@@ -18,7 +20,12 @@ const MEMORY_BYTES_MAX = 128 * MIB;
 /** Only an identity's name decides whether it may consume. */
 const identityOf = (name: string): Identity => ({ name, mechanism: 'local', admin: false });
 
-export function contextOf({ parts, clockMs }: NodeService, replica: LogReplica): CoordinatorContext {
+export function mayDivideGroups(service: NodeService): boolean {
+  return !lacksVersion(service, KAFKA_CLUSTER_VERSION);
+}
+
+export function contextOf(service: NodeService, replica: LogReplica): CoordinatorContext {
+  const { parts, clockMs } = service;
   const { directory, policy, context } = parts;
   const memoryBytes = Math.min(
     MEMORY_BYTES_MAX,
@@ -30,7 +37,7 @@ export function contextOf({ parts, clockMs }: NodeService, replica: LogReplica):
     stamp: replica.overlay.nextOffset,
     term: replica.group.term,
     membersPerGroupMax: MEMBERS_PER_GROUP_MAX,
-    groupSizeMax: Math.min(GROUP_SIZE_MAX, context.maxBatchBytes),
+    groupSizeMax: Math.min(GROUP_SIZE_MAX, mayDivideGroups(service) ? Infinity : context.maxBatchBytes),
     totalSizeMax: memoryBytes / MEMORY_PER_RECORD_BYTE,
     partitionCountOf: (topic) => partitionCountOf(directory, topic) ?? 0,
     logUidOf: ({ topic, index }) =>

@@ -86,8 +86,8 @@ export class Coordinator {
     else this.#put(name, ConsumerGroup.restore(decodeMessage(consumerRecord, rest), context.nowMs), context);
   }
 
-  /** Returns the group's record, or null if it has no members. */
-  encode(name: string, logUid: string): Buffer | null {
+  /** Returns the sections of the group's record, or null if it has no members. */
+  encode(name: string, logUid: string): Buffer[] | null {
     return this.#groups.get(name)?.group.encode(logUid) ?? null;
   }
 

@@ -144,7 +144,8 @@ export abstract class Group<M extends Member = Member> {
 
   /** Returns the members as they are, whoever asks. */
   abstract describe(): DescribedGroup;
-  abstract encode(logUid: string): Buffer;
+  /** Returns the sections of the group's record. */
+  abstract encode(logUid: string): Buffer[];
 
   protected abstract generationOf(member: M): number;
   protected abstract staleCommitCode(isCurrentGeneration: boolean): KafkaCode;

@@ -3,9 +3,12 @@ import {
   array,
   boolean,
   bytes,
+  encodeMessage,
   int8,
+  int16,
   int32,
   int64,
+  type Schema,
   string,
   struct,
   type ValueOf,
@@ -42,10 +45,21 @@ const memberFields = {
 };
 export type MemberRecord = ValueOf<ReturnType<typeof struct<typeof memberFields>>>;
 
-export const GroupKind = { CLASSIC: 0, CONSUMER: 1 } as const;
+export const GroupKind = { CLASSIC: 0, CONSUMER: 1, PART_LIST: 2 } as const;
 
-/** `kind` says which of the next two layouts follows. */
+/** Stands for a record that is stored in parts (parts.ts). `digest` is that record's SHA-256, in base64. */
+export const partList = struct({ kind: int8, digest: string, slots: array(int16) });
+
+/** `kind` says which of the layouts below follows. */
 export const recordHead = struct({ kind: int8, logUid: string });
+
+export const classicMember = struct({
+  ...memberFields,
+  protocols,
+  assignment: bytes,
+  /** The JoinGroup request to which the current generation is the response. */
+  ticket: int64,
+});
 
 export const classicRecord = struct({
   generation: int32,
@@ -56,20 +70,26 @@ export const classicRecord = struct({
   protocol: string,
   /** The id of the member that assigns the partitions, or '' if the coordinator does. */
   leader: string,
-  members: array(
-    struct({
-      ...memberFields,
-      protocols,
-      assignment: bytes,
-      /** The JoinGroup request to which the current generation is the response. */
-      ticket: int64,
-    }),
-  ),
+  members: array(classicMember),
 });
 export type ClassicRecord = ValueOf<typeof classicRecord>;
 
-export const consumerRecord = struct({
-  generation: int32,
-  members: array(struct({ ...memberFields, epoch: int32, previousEpoch: int32 })),
-});
+const consumerFields = { ...memberFields, epoch: int32, previousEpoch: int32 };
+export const consumerMember = struct(consumerFields);
+export const consumerRecord = struct({ generation: int32, members: array(consumerMember) });
 export type ConsumerRecord = ValueOf<typeof consumerRecord>;
+
+/** Encodes a record as one section for the group and one for each member. Its last field must be `members`. */
+export function encodeSections<M, R extends { members: readonly M[] }>(
+  head: ValueOf<typeof recordHead>,
+  recordSchema: Schema<R>,
+  memberSchema: Schema<M>,
+  record: NoInfer<R>,
+): Buffer[] {
+  const fields = encodeMessage(recordSchema, { ...record, members: [] });
+  fields.writeInt32BE(record.members.length, fields.length - 4);
+  return [
+    Buffer.concat([encodeMessage(recordHead, head), fields]),
+    ...record.members.map((member) => encodeMessage(memberSchema, member)),
+  ];
+}

@@ -9,10 +9,10 @@ import type { NodeService } from '../../serve/service.ts';
 import { assert } from '../../wire/assert.ts';
 import { ErrorCode, ProtocolError } from '../../wire/errors.ts';
 import { KafkaError } from '../protocol/errors.ts';
-import { contextOf } from './context.ts';
+import { contextOf, mayDivideGroups } from './context.ts';
 import { Coordinator, type CoordinatorContext, type Origin } from './coordinator.ts';
 import type { Call, CallName, CallResponse } from './messages.ts';
-import { appendGroup, readGroups } from './store.ts';
+import { GroupStore } from './store.ts';
 
 /**
  * A rebalance can take minutes, so a waiting call returns after this time, or a third of the session timeout. The
@@ -34,6 +34,7 @@ export class CoordinatorTask implements LeaderTask {
   readonly coordinator = new Coordinator();
   readonly #service: NodeService;
   readonly #replica: LogReplica;
+  readonly #store: GroupStore;
   readonly #term: number;
   readonly #onStop: () => void;
   readonly #waiters = new Set<Waiter>();
@@ -48,6 +49,7 @@ export class CoordinatorTask implements LeaderTask {
   constructor(service: NodeService, replica: LogReplica, onStop: () => void) {
     this.#service = service;
     this.#replica = replica;
+    this.#store = new GroupStore(replica);
     this.#term = replica.group.term;
     this.#onStop = onStop;
   }
@@ -114,13 +116,12 @@ export class CoordinatorTask implements LeaderTask {
     const replica = this.#replica;
     const load = async (): Promise<void> => {
       await replica.modules.confirmed(this.#service.deadline());
-      const records = new Map<string, Buffer>();
-      await readGroups(replica, (group, record) =>
-        record === null ? records.delete(group) : records.set(group, record),
-      );
+      const records = await this.#store.read();
       const context = this.#context;
-      for (const [group, record] of records)
-        this.coordinator.load(group, record, replica.descriptor.uid, context);
+      for (const [group, record] of records) {
+        if (record === null) this.coordinator.unstored.add(group);
+        else this.coordinator.load(group, record, replica.descriptor.uid, context);
+      }
       this.#isLoaded = true;
     };
     this.#loading ??= load().finally(() => {
@@ -137,8 +138,9 @@ export class CoordinatorTask implements LeaderTask {
       const replica = this.#replica;
       this.#nextWrite = null;
       this.#requireLeading();
+      const mayDivide = mayDivideGroups(this.#service);
       for (const group of coordinator.unstored)
-        if (appendGroup(replica, group, coordinator.encode(group, replica.descriptor.uid)))
+        if (this.#store.append(group, coordinator.encode(group, replica.descriptor.uid), mayDivide))
           coordinator.unstored.delete(group);
       const unstored = new Set(coordinator.unstored);
       await replica.modules.confirmed(this.#service.deadline());

@@ -259,7 +259,7 @@ test('members, their metadata, their assignments and all groups together are lim
     [join('a', withBytes(9_500, 'one')), join('a', withBytes(8_000, 'one'))],
     [GROUP_MAX_SIZE_REACHED, 0],
   );
-  assert.ok(h.coordinator.encode('one', 'uid')!.length <= h.coordinator.totalSize);
+  assert.ok(Buffer.concat(h.coordinator.encode('one', 'uid')!).length <= h.coordinator.totalSize);
   assert.is(join('a', withBytes(8_000, 'two')), GROUP_MAX_SIZE_REACHED);
   const leader = new ClassicClient(h, 'a');
   leader.join();

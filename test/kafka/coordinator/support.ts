@@ -34,7 +34,7 @@ export class Harness {
   #counts: Record<string, number> = { orders: 4, audit: 1 };
   #uids: Record<string, string> = {};
   #grants: Record<string, readonly string[]> = {};
-  readonly #records = new Map<string, Buffer | null>();
+  readonly #records = new Map<string, Buffer[] | null>();
 
   get context(): CoordinatorContext {
     return {
@@ -90,7 +90,7 @@ export class Harness {
   failOver(logUid = 'uid'): void {
     this.coordinator = new Coordinator();
     for (const [name, record] of this.#records)
-      if (record !== null) this.coordinator.load(name, record, logUid, this.context);
+      if (record !== null) this.coordinator.load(name, Buffer.concat(record), logUid, this.context);
   }
 
   /** Returns the code for a commit in one partition. */
