@@ -27,7 +27,10 @@ import {
   encodeSections,
   GroupKind,
   HoldingState,
+  memberWithAssignor,
+  recordWithAssignors,
 } from './records.ts';
+import { assignUniformly } from './uniform.ts';
 
 /** The epochs with which a member joins, leaves, and leaves for a restart under the same `group.instance.id`. */
 export const Epoch = { JOIN: 0, LEAVE: -1, RESTART: -2 } as const;
@@ -37,9 +40,13 @@ const HEARTBEAT_MS = 2_000;
 /** The interval for a member that waits for a partition. */
 const WAITING_HEARTBEAT_MS = 200;
 
-type Heartbeat = CallRequest<'reconcile'>;
+type Heartbeat = CallRequest<'reconcileWithAssignor'>;
+type AssignorChoice = Pick<Heartbeat, 'assignor' | 'defaultAssignor'>;
 
-interface ConsumerMember extends Member {
+/** Below active version 8, no member has an assignor. */
+export const NO_ASSIGNOR: AssignorChoice = { assignor: null, defaultAssignor: null };
+
+interface ConsumerMember extends Member, AssignorChoice {
   epoch: number;
   /** A member whose response was lost still has this epoch. */
   previousEpoch: number;
@@ -59,12 +66,21 @@ export class ConsumerGroup extends Group<ConsumerMember> {
       const isRevoking = member.holdings.some(({ state }) => state === HoldingState.REVOKING);
       const revokeByMs = isRevoking ? nowMs + member.rebalanceMs : Infinity;
       group.members.set(member.memberId, {
+        ...NO_ASSIGNOR,
         ...fromRecord(member, nowMs),
         hasAcknowledged: false,
         revokeByMs,
       });
     }
     return group;
+  }
+
+  /** The majority of the members that name an assignor decides, or else that of the nodes' defaults. */
+  get #assignor(): 'range' | 'uniform' {
+    const members = [...this.members.values()];
+    const named = members.flatMap(({ assignor }) => assignor ?? []);
+    const votes = named.length > 0 ? named : members.map(({ defaultAssignor }) => defaultAssignor);
+    return 2 * votes.filter((vote) => vote === 'uniform').length > votes.length ? 'uniform' : 'range';
   }
 
   heartbeat(identity: string, request: Heartbeat, context: GroupContext): CallResponse<'reconcile'> {
@@ -104,12 +120,22 @@ export class ConsumerGroup extends Group<ConsumerMember> {
     );
     const state = isStable ? 'Stable' : 'Reconciling';
     const { generation } = this;
-    return { type: 'consumer', state, protocolType: PROTOCOL_TYPE, protocol: 'range', generation, members };
+    return {
+      type: 'consumer',
+      state,
+      protocolType: PROTOCOL_TYPE,
+      protocol: this.#assignor,
+      generation,
+      members,
+    };
   }
 
   encode(logUid: string): Buffer[] {
     const record = { generation: this.generation, members: [...this.members.values()].map(toRecord) };
-    return encodeSections({ kind: GroupKind.CONSUMER, logUid }, consumerRecord, consumerMember, record);
+    if (record.members.every(({ defaultAssignor }) => defaultAssignor === null))
+      return encodeSections({ kind: GroupKind.CONSUMER, logUid }, consumerRecord, consumerMember, record);
+    const head = { kind: GroupKind.CONSUMER_WITH_ASSIGNORS, logUid };
+    return encodeSections(head, recordWithAssignors, memberWithAssignor, record);
   }
 
   protected generationOf({ epoch }: ConsumerMember): number {
@@ -129,13 +155,13 @@ export class ConsumerGroup extends Group<ConsumerMember> {
   }
 
   protected membersChanged(context: GroupContext): void {
-    this.#targets = assignRanges(this.members.values(), context.partitionCountOf);
+    this.#targets = this.#computeTargets(context);
     this.generation++;
     this.revision++;
   }
 
   protected topicsChanged(context: GroupContext): void {
-    const targets = assignRanges(this.members.values(), context.partitionCountOf);
+    const targets = this.#computeTargets(context);
     if (JSON.stringify([...targets]) !== JSON.stringify([...this.#targets])) this.membersChanged(context);
   }
 
@@ -148,6 +174,14 @@ export class ConsumerGroup extends Group<ConsumerMember> {
     const key = keyOf(partition);
     assert(this.#isFree(key), 'the previous reader has given the partition up');
     super.grant(member, partition, epoch, context);
+  }
+
+  #computeTargets({ partitionCountOf }: GroupContext): Map<string, TopicPartition[]> {
+    if (this.#assignor === 'range') return assignRanges(this.members.values(), partitionCountOf);
+    // A member has no target after a change of the coordinator, or when it replaces a static member.
+    const previousOf = (member: Member): TopicPartition[] =>
+      this.#targets.get(member.memberId) ?? assignedOf(member);
+    return assignUniformly(this.members.values(), partitionCountOf, previousOf);
   }
 
   /** A static member that restarts keeps its partitions until its session ends. */
@@ -176,7 +210,11 @@ export class ConsumerGroup extends Group<ConsumerMember> {
     const topics = request.topics?.toSorted() ?? former!.topics;
     const isSubscribed = topics === former?.topics || topics.join() === former?.topics.join();
     const rebalanceMs = request.rebalanceMs < 0 ? former!.rebalanceMs : request.rebalanceMs;
-    if (!isJoin && isSubscribed) return Object.assign(former!, { rebalanceMs });
+    const kept = isJoin ? NO_ASSIGNOR : former!;
+    const assignor = request.assignor ?? kept.assignor;
+    const defaultAssignor = kept.defaultAssignor ?? request.defaultAssignor;
+    const hasSameAssignor = assignor === kept.assignor && defaultAssignor === kept.defaultAssignor;
+    if (!isJoin && isSubscribed && hasSameAssignor) return Object.assign(former!, { rebalanceMs });
     const { memberId, instanceId, clientId, clientHost } = request;
     const member: ConsumerMember = {
       ...{
@@ -188,6 +226,8 @@ export class ConsumerGroup extends Group<ConsumerMember> {
       },
       ...former,
       ...{ memberId, clientId, clientHost, identity, topics, rebalanceMs, sessionMs: CONSUMER_SESSION_MS },
+      assignor,
+      defaultAssignor,
       seenMs: context.nowMs,
       hasAcknowledged: false,
     };

@@ -5,7 +5,7 @@ import { assert } from '../../wire/assert.ts';
 import { KafkaCode, KafkaError, KafkaRefusal } from '../protocol/errors.ts';
 import { MessageReader, NO_BYTES } from '../protocol/schema.ts';
 import { ClassicGroup } from './classic-group.ts';
-import { ConsumerGroup, Epoch } from './consumer-group.ts';
+import { ConsumerGroup, Epoch, NO_ASSIGNOR } from './consumer-group.ts';
 import type { Group, GroupContext } from './group.ts';
 import {
   type Call,
@@ -15,7 +15,7 @@ import {
   type DescribedGroup,
   decodeMessage,
 } from './messages.ts';
-import { classicRecord, consumerRecord, GroupKind, recordHead } from './records.ts';
+import { classicRecord, consumerRecord, GroupKind, recordHead, recordWithAssignors } from './records.ts';
 import { faultOfGrowth, type GroupLimits } from './room.ts';
 
 /** The number of member ids that were issued and not used yet. The oldest one is forgotten first. */
@@ -81,9 +81,7 @@ export class Coordinator {
     const head = recordHead.read(r);
     const rest = r.take(r.remaining);
     if (head.logUid !== logUid) this.unstored.add(name);
-    else if (head.kind === GroupKind.CLASSIC)
-      this.#put(name, ClassicGroup.restore(decodeMessage(classicRecord, rest), context.nowMs), context);
-    else this.#put(name, ConsumerGroup.restore(decodeMessage(consumerRecord, rest), context.nowMs), context);
+    else this.#put(name, restoreGroup(head.kind, rest, context.nowMs), context);
   }
 
   /** Returns the sections of the group's record, or null if it has no members. */
@@ -108,7 +106,9 @@ export class Coordinator {
     if (known !== undefined) this.#change(origin.group, known, context, () => known.advance(groupContext));
     const group =
       this.#groups.get(origin.group)?.group ??
-      (call.name === 'reconcile' ? new ConsumerGroup() : new ClassicGroup());
+      (call.name === 'reconcile' || call.name === 'reconcileWithAssignor'
+        ? new ConsumerGroup()
+        : new ClassicGroup());
     const run = (): CallResponse<CallName> | null => this.#run(origin, group, call, groupContext, context);
     return this.#change(origin.group, group, context, run);
   }
@@ -143,10 +143,11 @@ export class Coordinator {
         group.leave(identity, request, context);
         return {};
       case 'reconcile':
+      case 'reconcileWithAssignor':
         if (!(group instanceof ConsumerGroup))
           throw mixedProtocols(request.generation === Epoch.JOIN ? KafkaCode.GROUP_ID_NOT_FOUND : null);
         this.#requireTopics(origin, request, context);
-        return group.heartbeat(identity, request, context);
+        return group.heartbeat(identity, { ...NO_ASSIGNOR, ...request }, context);
       case 'stamp': {
         this.#stampedMs = Math.max(this.#stampedMs + 1, Math.floor(context.nowMs));
         const stampedAt = { term, ms: this.#stampedMs };
@@ -255,6 +256,12 @@ export class Coordinator {
     const message = 'group members subscribe to more topics than --client-subscriptions allows';
     throw new KafkaRefusal(KafkaCode.GROUP_MAX_SIZE_REACHED, message);
   }
+}
+
+function restoreGroup(kind: number, record: Buffer, nowMs: number): Group {
+  if (kind === GroupKind.CLASSIC) return ClassicGroup.restore(decodeMessage(classicRecord, record), nowMs);
+  if (kind === GroupKind.CONSUMER) return ConsumerGroup.restore(decodeMessage(consumerRecord, record), nowMs);
+  return ConsumerGroup.restore(decodeMessage(recordWithAssignors, record), nowMs);
 }
 
 /** Group names and the names of identities have no line feeds. */

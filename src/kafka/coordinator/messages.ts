@@ -66,14 +66,17 @@ const syncRequest = struct({
 });
 
 /** A ConsumerGroupHeartbeat. Null and −1 mean that a field has not changed. */
-const reconcileRequest = struct({
+const reconcileFields = {
   ...profileFields,
   generation: int32,
   rebalanceMs: int32,
   topics: nullableArray(string),
   owned: nullableArray(struct(partitionFields)),
   subscriptionsMax,
-});
+};
+
+/** The assignor that a member has named, and the default of the node through which it has joined. */
+export const assignorFields = { assignor: nullableString, defaultAssignor: nullableString };
 
 const reconcileResponse = struct({
   generation: int32,
@@ -137,7 +140,12 @@ export const CALLS = {
   heartbeat: { request: struct(senderFields), response: nothing },
   /** An empty `memberId` names the static member with that `instanceId`. */
   leave: { request: struct({ memberId: string, instanceId: nullableString }), response: nothing },
-  reconcile: { request: reconcileRequest, response: reconcileResponse },
+  reconcile: { request: struct(reconcileFields), response: reconcileResponse },
+  /** Replaces `reconcile` from active version 8 on. */
+  reconcileWithAssignor: {
+    request: struct({ ...reconcileFields, ...assignorFields }),
+    response: reconcileResponse,
+  },
   /** Decides whether the sender may commit in these partitions. A generation below 0 stands for a non-member. */
   stamp: { request: struct({ ...senderFields, partitions }), response: stampResponse },
   /** The current stamp, and the topics in which a member may have a predecessor. No client sees the response. */

@@ -13,7 +13,7 @@ import {
   struct,
   type ValueOf,
 } from '../protocol/schema.ts';
-import { partitionFields, profileFields, protocols } from './messages.ts';
+import { assignorFields, partitionFields, profileFields, protocols } from './messages.ts';
 
 /** How a member relates to a partition that it was assigned, and that no other member has been assigned since. */
 export const HoldingState = {
@@ -45,7 +45,7 @@ const memberFields = {
 };
 export type MemberRecord = ValueOf<ReturnType<typeof struct<typeof memberFields>>>;
 
-export const GroupKind = { CLASSIC: 0, CONSUMER: 1, PART_LIST: 2 } as const;
+export const GroupKind = { CLASSIC: 0, CONSUMER: 1, PART_LIST: 2, CONSUMER_WITH_ASSIGNORS: 3 } as const;
 
 /** Stands for a record that is stored in parts (parts.ts). `digest` is that record's SHA-256, in base64. */
 export const partList = struct({ kind: int8, digest: string, slots: array(int16) });
@@ -78,6 +78,9 @@ const consumerFields = { ...memberFields, epoch: int32, previousEpoch: int32 };
 export const consumerMember = struct(consumerFields);
 export const consumerRecord = struct({ generation: int32, members: array(consumerMember) });
 export type ConsumerRecord = ValueOf<typeof consumerRecord>;
+
+export const memberWithAssignor = struct({ ...consumerFields, ...assignorFields });
+export const recordWithAssignors = struct({ generation: int32, members: array(memberWithAssignor) });
 
 /** Encodes a record as one section for the group and one for each member. Its last field must be `members`. */
 export function encodeSections<M, R extends { members: readonly M[] }>(

@@ -1,5 +1,7 @@
 // ConsumerGroupHeartbeat, the only request with which a member takes part in a group under KIP-848. It is also listed
 // below active version 7, because librdkafka waits silently for a broker that does not list it.
+import { KAFKA_CLUSTER_VERSION } from '../../node/active-version.ts';
+import { lacksVersion } from '../../serve/version.ts';
 import { isNameText } from '../../wire/layout.ts';
 import type { KafkaCaller } from '../connection/caller.ts';
 import { CONSUMER_SESSION_MS, Epoch } from '../coordinator/consumer-group.ts';
@@ -33,7 +35,6 @@ import { topicIdOf } from '../topics/ids.ts';
 import { kafkaApi } from './api.ts';
 import { checkIds, GROUP_BUSY, instanceId } from './membership.ts';
 
-/** Kafka's default is `uniform`. Both get ranges here. */
 const ASSIGNORS = ['range', 'uniform'];
 
 const unchanged = preset(nullableString, null);
@@ -111,9 +112,12 @@ async function heartbeat(
     partitions,
   }));
   front.commits.noteMember(caller, CONSUMER_SESSION_MS);
-  const result = await callCoordinator(caller, group, 'reconcile', {
+  const call = lacksVersion(front.service, KAFKA_CLUSTER_VERSION) ? 'reconcile' : 'reconcileWithAssignor';
+  const result = await callCoordinator(caller, group, call, {
     ...{ memberId, instanceId, clientId, clientHost, generation, rebalanceMs, topics },
     owned: named === undefined ? null : partitionsIn(named),
+    assignor: fields.assignor ?? null,
+    defaultAssignor: front.options.assignor ?? 'range',
     subscriptionsMax: subscriptionsMaxOf(caller),
   });
   const assigned = result.assigned && byTopic(result.assigned);

@@ -14,6 +14,8 @@ const [LOW, HIGH] = ['orders:0 orders:1', 'orders:2 orders:3'];
 class Client {
   readonly id: string;
   epoch: number = Epoch.JOIN;
+  /** Null stands for a node below active version 8. */
+  defaultAssignor: string | null = null;
   readonly #harness: Harness;
   readonly #instanceId: string | null;
 
@@ -24,10 +26,17 @@ class Client {
   }
 
   /** Reports the partitions that the client reads, unless that is null. Returns the assignment, if one is sent. */
-  beat(owned: string | null = null, changes: Partial<CallRequest<'reconcile'>> = {}): string | null {
+  beat(
+    owned: string | null = null,
+    changes: Partial<CallRequest<'reconcileWithAssignor'>> = {},
+  ): string | null {
     const first =
       this.epoch === Epoch.JOIN ? { topics: ['orders'], rebalanceMs: REBALANCE_MS, owned: [] } : {};
-    const { generation, assigned } = this.#harness.call('reconcile', {
+    const { defaultAssignor } = this;
+    const call = defaultAssignor === null ? 'reconcile' : 'reconcileWithAssignor';
+    const { generation, assigned } = this.#harness.call(call, {
+      assignor: null,
+      defaultAssignor,
       ...{
         memberId: this.id,
         instanceId: this.#instanceId,
@@ -139,6 +148,28 @@ test('the members of a group use one protocol, which can change once they have a
     codeOf(() => new Client(h, 'c').beat()),
     KafkaCode.GROUP_ID_NOT_FOUND,
   );
+});
+
+test("a member's assignor outranks the default, and the next coordinator keeps it and moves no partition", () => {
+  const h = new Harness();
+  h.setTopic('orders', 1);
+  const topics = ['audit', 'orders'];
+  const [a, b] = ['a', 'b'].map((id) => Object.assign(new Client(h, id), { defaultAssignor: 'range' }));
+  assert.equal([a.beat(null, { topics }), b.beat(null, { topics })], ['audit:0 orders:0', '']);
+  b.beat('', { assignor: 'uniform' });
+  assert.equal([a.beat(), a.beat('audit:0'), b.beat()], ['audit:0', null, 'orders:0']);
+  h.failOver();
+  assert.equal([b.beat(), a.beat(), h.call('describe', {})!.protocol], ['orders:0', 'audit:0', 'uniform']);
+});
+
+test("a group has the record of version 7 until its members' nodes send their default assignor", () => {
+  const h = new Harness();
+  const a = new Client(h, 'a');
+  const state = () => [h.call('describe', {})!.protocol, h.coordinator.encode('g', 'uid')![0]![0]];
+  a.beat();
+  assert.equal(state(), ['range', 1]);
+  a.defaultAssignor = 'uniform';
+  assert.equal([a.beat(), state()], [ALL, ['uniform', 3]]);
 });
 
 test.run();
