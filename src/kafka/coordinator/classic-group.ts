@@ -161,14 +161,8 @@ export class ClassicGroup extends Group<ClassicMember> {
 
   heartbeat(identity: string, sender: Sender, context: GroupContext): void {
     this.#touchCurrent(identity, sender, context.nowMs);
-    if (
-      this.#mayBeOutdated &&
-      this.#state === 'Stable' &&
-      this.#leader === NO_LEADER &&
-      !this.#hasRanges(context)
-    )
-      this.membersChanged(context);
-    this.#mayBeOutdated = false;
+    if (this.#mayBeOutdated && this.#state === 'Stable' && this.#leader === NO_LEADER)
+      this.#checkRanges(context);
     if (this.#state === 'PreparingRebalance') throw new KafkaError(KafkaCode.REBALANCE_IN_PROGRESS);
   }
 
@@ -367,8 +361,10 @@ export class ClassicGroup extends Group<ClassicMember> {
     const withheld = new Set<string>();
     for (const { memberId, holdings, waiting } of members) {
       const range = new Set(ranges.get(memberId)!.map(keyOf));
-      for (const key of waiting!.owned.map(keyOf))
-        if (holdings.has(key) !== range.has(key)) withheld.add(key);
+      const owned = new Set(waiting!.owned.map(keyOf));
+      for (const key of owned) if (holdings.has(key) !== range.has(key)) withheld.add(key);
+      for (const key of ranges.get(memberId)!.filter(context.isOffline).map(keyOf))
+        if (!owned.has(key)) withheld.add(key);
     }
     const shares = new Map<string, Share>();
     for (const [memberId, range] of ranges) {
@@ -379,11 +375,18 @@ export class ClassicGroup extends Group<ClassicMember> {
     this.#mayBeOutdated = withheld.size > 0;
   }
 
-  #hasRanges(context: GroupContext): boolean {
+  /** Begins a rebalance unless the members have their ranges, apart from the partitions that are still offline. */
+  #checkRanges(context: GroupContext): void {
     const ranges = assignRanges(this.members.values(), context.partitionCountOf);
-    return [...this.members.values()].every(({ memberId, assignment }) =>
-      assignment.equals(encodeAssignment(ranges.get(memberId)!)),
-    );
+    this.#mayBeOutdated = false;
+    for (const { memberId, assignment, holdings } of this.members.values()) {
+      const range = ranges.get(memberId)!;
+      const due = range.filter(
+        (one) => holdings.get(keyOf(one))?.state === HoldingState.ASSIGNED || !context.isOffline(one),
+      );
+      if (due.length < range.length) this.#mayBeOutdated = true;
+      if (!assignment.equals(encodeAssignment(due))) this.membersChanged(context);
+    }
   }
 
   #adopt(shares: ReadonlyMap<string, Share>, context: GroupContext): void {

@@ -245,11 +245,13 @@ export class ConsumerGroup extends Group<ConsumerMember> {
         return false;
       this.#endRevocation(member);
     }
-    const target = this.#targets.get(member.memberId)!;
-    const wanted = new Set(target.map(keyOf));
-    const unwanted = assignedOf(member).filter((partition) => !wanted.has(keyOf(partition)));
     // A member that joins reads nothing, so it need not confirm a revocation.
     const isReading = owned?.length !== 0 || member.epoch > 0;
+    const isReadable = (partition: TopicPartition): boolean =>
+      (isReading && stateOf(partition) === HoldingState.ASSIGNED) || !context.isOffline(partition);
+    const target = this.#targets.get(member.memberId)!.filter(isReadable);
+    const wanted = new Set(target.map(keyOf));
+    const unwanted = assignedOf(member).filter((partition) => !wanted.has(keyOf(partition)));
     for (const partition of unwanted)
       member.holdings.get(keyOf(partition))!.state = isReading ? HoldingState.REVOKING : HoldingState.FORMER;
     if (unwanted.length > 0 && isReading) {

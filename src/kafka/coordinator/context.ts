@@ -6,6 +6,7 @@ import type { NodeService } from '../../serve/service.ts';
 import { lacksVersion } from '../../serve/version.ts';
 import type { Identity } from '../../wire/session/ports.ts';
 import { findLogOfPartition, partitionCountOf } from '../topics/partitions.ts';
+import { isUnreachable } from '../topics/reachability.ts';
 import type { CoordinatorContext } from './coordinator.ts';
 import { GROUP_SIZE_MAX } from './room.ts';
 
@@ -42,6 +43,10 @@ export function contextOf(service: NodeService, replica: LogReplica): Coordinato
     partitionCountOf: (topic) => partitionCountOf(directory, topic) ?? 0,
     logUidOf: ({ topic, index }) =>
       directory.find(findLogOfPartition(directory, topic, index) ?? '')?.log.uid ?? '',
+    isOffline({ topic, index }) {
+      const log = findLogOfPartition(directory, topic, index);
+      return log === null || isUnreachable(directory, log);
+    },
     mayConsume: (name, topic) => policy.allows(identityOf(name), 'consume', topic),
     mayConsumeSomeTopic: (name) => mayConsumeSomeLog(policy, identityOf(name)),
   };

@@ -24,6 +24,8 @@ export interface GroupContext {
   logUidOf(partition: TopicPartition): string;
   mayConsume(identity: string, topic: string): boolean;
   mayConsumeSomeTopic(identity: string): boolean;
+  /** A client that cannot fetch the offset of one new partition starts none, so such a partition is withheld. */
+  isOffline(partition: TopicPartition): boolean;
   /** Throws KafkaError unless the group may grow to this many members, and this size of its record. */
   requireRoom(memberCount: number, size: number): void;
 }

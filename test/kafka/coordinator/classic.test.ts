@@ -312,4 +312,16 @@ test("a static member's delayed JoinGroup does not fence the member that has joi
   assert.ok(delayed.join());
 });
 
+test('its own ranges leave an offline partition out, and the coordinator rebalances only when it is back', () => {
+  const h = new Harness();
+  h.grant('limited', 'orders');
+  h.offline = ['orders:2'];
+  const [, a, b] = joinTwo({ topics: ['orders', 'audit'] }, { identity: 'limited' }, h);
+  assert.equal([b.sync(), b.heartbeat()], ['orders:3', 0]);
+  h.offline.push('orders:3');
+  assert.is(a.heartbeat(), 0);
+  h.offline = [];
+  assert.equal([a.heartbeat(), a.join(), b.join(), b.sync()], [REBALANCE_IN_PROGRESS, false, true, HIGH]);
+});
+
 test.run();

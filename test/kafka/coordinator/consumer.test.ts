@@ -172,4 +172,15 @@ test("a group has the record of version 7 until its members' nodes send their de
   assert.equal([a.beat(), state()], [ALL, ['uniform', 3]]);
 });
 
+test('an offline partition stays with its reader, and gets no new one until it is back', () => {
+  const [h, a, b] = revoking('pod-0');
+  h.offline = ['orders:0', 'orders:2'];
+  assert.equal([a.beat(LOW), b.beat()], [null, 'orders:3']);
+  a.beat(null, { generation: Epoch.RESTART });
+  const restarted = new Client(h, 'c', 'pod-0');
+  assert.is(restarted.beat(), 'orders:1');
+  h.offline = [];
+  assert.equal([restarted.beat(), b.beat()], [LOW, 'orders:3 orders:2']);
+});
+
 test.run();

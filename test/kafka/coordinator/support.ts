@@ -30,6 +30,8 @@ export class Harness {
   coordinator = new Coordinator();
   nowMs = 0;
   limits = { groupSizeMax: 1 << 20, totalSizeMax: 1 << 24 };
+  /** The partitions that are offline, as `show` writes them. */
+  offline: string[] = [];
   #version = 0;
   #counts: Record<string, number> = { orders: 4, audit: 1 };
   #uids: Record<string, string> = {};
@@ -46,6 +48,7 @@ export class Harness {
       membersPerGroupMax: MEMBERS_MAX,
       partitionCountOf: (topic) => this.#counts[topic] ?? 0,
       logUidOf: ({ topic }) => (topic in this.#counts ? (this.#uids[topic] ?? 'first') : ''),
+      isOffline: (partition) => this.offline.includes(show([partition])),
       mayConsume: (identity, topic) => this.#grants[identity]?.includes(topic) ?? true,
       mayConsumeSomeTopic: (identity) => this.#grants[identity]?.length !== 0,
     };
