@@ -118,7 +118,7 @@ export class AppendLanes {
         break;
       }
       const bundle = takeBundle(lane.queue);
-      const isOldest = lane.inFlight === 0 && this.#followsNoFailure(lane.key, bundle[0]!.batch);
+      const isOldest = lane.inFlight === 0 && this.#isOldest(lane.key, bundle[0]!.batch);
       lane.exclusive = isDirect ? null : bundle;
       lane.inFlight++;
       void this.#run(lane, bundle, isOldest);
@@ -161,6 +161,12 @@ export class AppendLanes {
   #failQueue({ key, queue }: AppendLane): void {
     for (const { batch, resolve } of queue.splice(0))
       resolve(this.#reviewed(key, batch, failedOutcome(behindFailure()), false));
+  }
+
+  /** A client that knows several brokers may have earlier batches on another connection, except when it retries. */
+  #isOldest(key: string, batch: SequencePlace): boolean {
+    if (this.#caller.entry.mayReachCluster) return this.#failures.beginsRetries(key, batch);
+    return this.#followsNoFailure(key, batch);
   }
 
   #followsNoFailure(key: string, batch: SequencePlace): boolean {

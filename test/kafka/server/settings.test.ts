@@ -43,10 +43,28 @@ test('settings that cannot work are refused with the reason', () => {
   const cases: [Record<string, unknown>, RegExp][] = [
     [{ 'kafka-advertise': 'a:1' }, /--kafka-advertise needs --kafka/],
     [{ 'kafka-ignore-partitions': true }, /--kafka-ignore-partitions needs --kafka/],
+    [{ 'kafka-brokers': 'cluster' }, /--kafka-brokers needs --kafka/],
+    [{ 'kafka-assignor': 'uniform' }, /--kafka-assignor needs --kafka/],
+    [{ 'kafka-offsets-retention': '1d' }, /--kafka-offsets-retention needs --kafka/],
+    [{ 'kafka-defaults': true, kafka: false }, /--kafka-defaults needs --kafka/],
+    [{ kafka: true, 'kafka-brokers': 'all' }, /self.*cluster/],
+    [{ kafka: true, 'kafka-offsets-retention': '7' }, /unit/],
     [{ kafka: true, 'kafka-advertise': 'a:0' }, /port other than 0/],
     [{ kafka: true, 'bucket-pool': 's3://acme/spools' }, /a pool stays at 3/],
   ];
   for (const [flags, text] of cases) assert.throws(() => loadSettings(flags, {}), text);
+});
+
+test('--kafka-defaults changes four defaults, and a given setting overrides it', () => {
+  const load = (flags: Record<string, unknown>, env = {}): unknown[] => {
+    const { kafka, kafkaBrokers, kafkaAssignor, kafkaOffsetsRetention } = loadSettings(flags, env);
+    return [kafka, kafkaBrokers, kafkaAssignor, kafkaOffsetsRetention];
+  };
+  assert.equal(load({ kafka: true }), [true, 'self', 'range', 0]);
+  assert.equal(load({ 'kafka-defaults': true }), [true, 'cluster', 'uniform', 7 * 86_400_000]);
+  assert.equal(load({}, { SIDELOG_KAFKA_DEFAULTS: 'false' }), [false, 'self', 'range', 0]);
+  const flags = { 'kafka-defaults': true, 'kafka-offsets-retention': '0s' };
+  assert.equal(load(flags, { SIDELOG_KAFKA_BROKERS: 'self' }), [true, 'self', 'uniform', 0]);
 });
 
 test('--kafka-advertise is the address in Metadata, also on the Unix socket', async () => {

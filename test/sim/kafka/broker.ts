@@ -15,6 +15,8 @@ type Listener = (socket: SimSocket, createSession: (host: Connection) => KafkaSe
 export class Broker {
   readonly process: SimProcess;
   readonly front: KafkaFront;
+  /** Whether new connections see the other brokers. */
+  showsCluster = false;
   readonly #listener: Listener;
 
   /** Batches are split into parts of at most `partBytes`. */
@@ -37,6 +39,7 @@ export class Broker {
     const entry = {
       address: '',
       broker: { host: this.process.name, port: 8400 },
+      mayReachCluster: this.showsCluster,
       identity: ADMIN,
       needsToken: false,
       authenticate: () => null,
@@ -71,6 +74,7 @@ export function startBroker(node: SimNode, partBytes: number): Broker {
   const broker = new Broker(node.process!, node.service!, partBytes, (socket, createSession) =>
     node.accept(socket, createSession),
   );
+  broker.showsCluster = node.kafkaBroker !== null && node.node!.cluster !== null;
   node.onStop = () => broker.front.stop();
   return broker;
 }

@@ -37,6 +37,7 @@ export interface Plan {
   readonly sessionMs: number;
   readonly upgrade: (typeof UPGRADES)[number];
   readonly protocol: GroupProtocol;
+  readonly brokers: 'self' | 'cluster';
 }
 
 export function drawPlan(seed: number, prng: Prng): Plan {
@@ -58,5 +59,6 @@ export function drawPlan(seed: number, prng: Prng): Plan {
     protocol: prng.pick<GroupProtocol>(
       upgrade === 'at the start' ? ['classic', 'ranges', 'heartbeat'] : ['classic', 'ranges'],
     ),
+    brokers: upgrade === 'at the start' && prng.chance(0.5) ? 'cluster' : 'self',
   };
 }

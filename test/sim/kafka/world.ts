@@ -60,6 +60,8 @@ export class KafkaWorld implements ClientWorld {
     this.#plan = plan;
     this.#site = new Installation(stage, 'n', plan.nodeCount, without, { raft: RAFT });
     // The fifth node runs without `--kafka`, but may lead a log.
+    if (plan.brokers === 'cluster')
+      for (const node of this.#site.nodes.slice(0, 4)) node.kafkaBroker = { address: null };
     this.#site.onUp = (node) => {
       if (plan.upgrade !== 'at the start') this.#version.hold(node.node!.directory.activeVersion);
       delayCommits(stage, node, () => this.isFaulty && this.hasCoordinator);

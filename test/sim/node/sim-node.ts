@@ -116,6 +116,8 @@ export class SimNode {
   readonly #scheduler: Scheduler;
   readonly #trace: Trace;
   readonly #prng: Prng;
+  /** Stands for `--kafka-brokers cluster`, from the next startup on. */
+  kafkaBroker: { readonly address: string | null } | null = null;
   readonly #options: SimNodeOptions;
   readonly #events: SimNodeEvents;
   readonly #world: NodePeers | null;
@@ -304,6 +306,7 @@ export class SimNode {
       clusterId: Buffer.from(clusterId, 'hex'),
       incarnation: startCount,
       address: addressOf(this),
+      kafkaBroker: this.kafkaBroker,
       zone: '',
       version: 'sim',
       createDefault: fresh,

@@ -1,0 +1,138 @@
+// Simulated nodes with `--kafka-brokers cluster`.
+import { suite } from 'uvu';
+import * as assert from 'uvu/assert';
+import { Catalog } from '../../../src/catalog/catalog.ts';
+import { encodeCommand } from '../../../src/catalog/commands.ts';
+import { KafkaCode } from '../../../src/kafka/protocol/errors.ts';
+import { LIST_GROUPS } from '../../../src/kafka/requests/group-admin.ts';
+import { FIND_COORDINATOR, JOIN_GROUP } from '../../../src/kafka/requests/membership.ts';
+import { DESCRIBE_CLUSTER, METADATA } from '../../../src/kafka/requests/metadata.ts';
+import { PRODUCE } from '../../../src/kafka/requests/produce.ts';
+import { DESCRIBE_LOG_DIRS } from '../../../src/kafka/requests/storage.ts';
+import { KAFKA_GROUPS_LOG } from '../../../src/wire/hidden-logs.ts';
+import type { KafkaConnection } from '../../sim/kafka/connection.ts';
+import { joinRequest } from '../../sim/kafka/group-requests.ts';
+import { KafkaStory } from '../../sim/kafka/story.ts';
+import type { SimNode } from '../../sim/node/sim-node.ts';
+import { kill, partOf } from '../../sim/story.ts';
+import { encodeBatch } from '../support/batches.ts';
+import { produceRequest } from '../support/client.ts';
+
+const test = suite('kafka/topics/brokers');
+const RETRY = KafkaCode.NOT_LEADER_OR_FOLLOWER;
+let story: KafkaStory;
+let log: string;
+
+test.before.each(async () => {
+  story = new KafkaStory();
+  for (const node of story.nodes) node.kafkaBroker = { address: null };
+  await story.start();
+  log = await story.newLog();
+});
+
+/** Returns the id of each broker by its host, and the host of the log's leader. */
+async function viewFrom(node: SimNode): Promise<{ ids: Record<string, number>; leader: string }> {
+  const { brokers, topics } = await story.ask(node, METADATA, { topics: [log], allowsCreation: false });
+  const ids = Object.fromEntries(brokers.map(({ host, id }) => [host, id]));
+  return { ids, leader: brokers.find(({ id }) => id === topics[0].partitions[0].leader).host };
+}
+
+async function restart(node: SimNode, kafkaBroker: SimNode['kafkaBroker']): Promise<void> {
+  kill(node);
+  node.kafkaBroker = kafkaBroker;
+  await story.start();
+  await story.pass(2);
+}
+
+async function send(connection: KafkaConnection, sequence: number): Promise<number> {
+  const batch = encodeBatch([`s${sequence}`], { producerId: 7, epoch: 0, sequence });
+  return (await story.finish(connection.call(PRODUCE, produceRequest(log, batch)))).topics[0].partitions[0]
+    .error;
+}
+
+test('all nodes show the same brokers, the same controller and the real leader', async () => {
+  const { ids } = await viewFrom(story.nodes[0]);
+  assert.equal(Object.values(ids).sort(), [1, 2, 3]);
+  for (const leader of story.nodes) {
+    await story.transfer(log, leader);
+    await story.pass(0.5);
+    for (const node of story.nodes) assert.equal(await viewFrom(node), { ids, leader: leader.name });
+    const { brokers, controllerId } = await story.ask(leader, DESCRIBE_CLUSTER, {});
+    assert.equal([brokers.length, controllerId], [3, ids[story.leaderOf('$cluster').name]]);
+  }
+});
+
+test('only the coordinator lists a group, and only the leader reports the size of a partition', async () => {
+  const join = joinRequest({ memberId: '', sessionMs: 30_000, topics: [log], owned: [] });
+  await story.ask(story.nodes[0], JOIN_GROUP, { ...join, instanceId: 'a' });
+  await story.until(() => story.cluster.unfinished() === '');
+  const [, coordinator] = story.followersOf(KAFKA_GROUPS_LOG);
+  await story.moveCoordinator(coordinator);
+  await story.pass(0.5);
+  for (const node of story.nodes) {
+    assert.is(
+      (await story.ask(node, FIND_COORDINATOR, { key: join.group, keyType: 0 })).host,
+      coordinator.name,
+    );
+    assert.is((await story.ask(node, LIST_GROUPS, {})).groups.length, Number(node === coordinator));
+    const { dirs } = await story.ask(node, DESCRIBE_LOG_DIRS, { topics: [{ name: log, partitions: [0] }] });
+    assert.is(dirs[0].topics.length, Number(node === story.leaderOf(log)));
+  }
+});
+
+test('the majority omits a silent node, and that node still lists the others', async () => {
+  const [silent, [other]] = [story.leaderOf(log), story.followersOf(log)];
+  const { ids } = await viewFrom(other);
+  const { [silent.name]: _id, ...remaining } = ids;
+  story.cutOff(silent);
+  await story.pass(4);
+  assert.equal(await viewFrom(other), { ids: remaining, leader: story.leaderOf(log).name });
+  assert.equal((await viewFrom(silent)).ids, ids);
+});
+
+test('a node keeps its id when it drops the setting and returns with another address', async () => {
+  const [first, , last] = story.nodes;
+  const { n3: id, ...others } = (await viewFrom(first)).ids;
+  await restart(last, null);
+  await story.transfer(log, last);
+  assert.equal((await viewFrom(first)).ids, others);
+  assert.equal(await viewFrom(last), { ids: { n3: 0 }, leader: 'n3' });
+  await restart(last, { address: 'moved.example:9092' });
+  assert.equal((await viewFrom(first)).ids, { ...others, 'moved.example': id });
+});
+
+test("a broker survives a snapshot and a change of its node's entry, but not the node's removal", async () => {
+  const [first, , last] = story.nodes;
+  const copy = Catalog.decode(story.cluster.catalog.encode());
+  const node = story.cluster.catalog.nodeNamed(last.name);
+  copy.apply(encodeCommand({ kind: 'setNode', node: { ...node, zone: 'b' }, isLeaving: false }), 1_000, 0);
+  assert.equal(copy.nodeNamed(last.name).broker, { id: node.broker.id, address: 'n3:8400' });
+  assert.equal(Catalog.decode(copy.encode()).encode(), copy.encode());
+  kill(last);
+  await story.pass(5);
+  const { cluster } = partOf(first).directory;
+  await story.finish(cluster.remove(last.name, true));
+  assert.equal(
+    cluster
+      .brokers()
+      .map(({ name }) => name)
+      .sort(),
+    ['n1', 'n2'],
+  );
+});
+
+test("a producer's second batch cannot overtake its first one through another broker", async () => {
+  const [former, next] = story.nodes.map((node) => story.dial(node));
+  assert.equal([await send(next, 1), await send(former, 0), await send(next, 1)], [RETRY, 0, 0]);
+  assert.equal(await story.read(story.leaderOf(log), log), ['0:s0', '1:s1']);
+});
+
+test('a producer that the log does not know continues with its first retry', async () => {
+  const connection = story.dial(story.nodes[0]);
+  const codes = [];
+  // The batch 3 stands for one whose retry went to another broker before the log was recreated.
+  for (const sequence of [3, 8, 9, 8, 9]) codes.push(await send(connection, sequence));
+  assert.equal(codes, [RETRY, RETRY, RETRY, 0, 0]);
+});
+
+test.run();
