@@ -6,6 +6,7 @@ import type { Identity } from '../../wire/session/ports.ts';
 import type { KafkaFront } from '../front.ts';
 import { KafkaCode, type KafkaError, KafkaRefusal, toKafkaError } from '../protocol/errors.ts';
 import type { Alarms } from './alarms.ts';
+import { FetchOrder } from './fetch-order.ts';
 import { AppendLanes } from './lanes.ts';
 import type { MemoryShare } from './memory.ts';
 import { ReadAhead } from './read-ahead.ts';
@@ -52,6 +53,7 @@ export class KafkaCaller {
   readonly lanes = new AppendLanes(this);
   readonly watches = new LogWatches(this);
   readonly readAhead = new ReadAhead(this);
+  readonly fetchOrder = new FetchOrder();
   readonly places: ReadPlaces;
   identity: Identity;
   needsToken: boolean;

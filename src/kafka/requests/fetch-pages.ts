@@ -1,6 +1,6 @@
 // Reads the logs of one Fetch until their pages together reach a limit.
 //
-// Invariant: a page that was read ahead takes its room in the order of the request. Otherwise it could always be
+// Invariant: a page that was read ahead takes its room in the order of the reads. Otherwise it could always be
 // faster than the other logs, and starve them.
 import { ErrorCode, hasCode } from '../../wire/errors.ts';
 import { From } from '../../wire/ops.ts';
@@ -43,7 +43,8 @@ export class PageReader {
   readonly #selector: BatchSelector;
   /** The reads that have begun since the latest one of a page that was read ahead, including that one. */
   readonly #recent: Promise<unknown>[] = [];
-  #latestPrepared: Turn = null;
+  /** The latest read for which all later ones wait. */
+  #latestAwaited: Turn = null;
 
   constructor(caller: KafkaCaller, sizeMax: number) {
     this.#caller = caller;
@@ -54,15 +55,16 @@ export class PageReader {
     return this.#selector.size;
   }
 
-  read(wanted: Wanted): Promise<Reading> {
+  /** With `hasPriority`, no later read takes room before this one, even if this log is on a slower node or disk. */
+  read(wanted: Wanted, hasPriority: boolean): Promise<Reading> {
     const isPrepared = this.#caller.readAhead.has(wanted);
-    const turn = isPrepared ? Promise.all(this.#recent.splice(0)) : this.#latestPrepared;
+    const turn = isPrepared ? Promise.all(this.#recent.splice(0)) : this.#latestAwaited;
     const reading = this.#readPage(wanted, isPrepared, turn).then(
       (page) => ({ wanted, page }),
       (error: unknown) => ({ wanted, page: null, error }),
     );
     this.#recent.push(reading);
-    if (isPrepared) this.#latestPrepared = reading;
+    if (isPrepared || hasPriority) this.#latestAwaited = reading;
     return reading;
   }
 

@@ -104,7 +104,7 @@ async function fetch(
   given: ValueOf<typeof request>,
 ): Promise<ValueOf<typeof response>> {
   if (given.sessionId) return { error: KafkaCode.FETCH_SESSION_ID_NOT_FOUND, topics: [] };
-  const { front, responseMemory, places } = caller;
+  const { front, responseMemory, places, fetchOrder } = caller;
   // A client that knows other brokers commits through its coordinator, also after this node has stopped.
   const deliveries = front.deliveries === null || seesCluster(caller) ? null : front.deliveries;
   const deadlineMs = front.nowMs + (given.minBytes > 0 ? Math.min(given.maxWaitMs, TIMEOUT_MS_DEFAULT) : 0);
@@ -113,13 +113,16 @@ async function fetch(
     return partitions.map((one) => ({ ...findLog(caller, topic, one.index), ...one }));
   });
   places.keepOnly(wanted.map(({ log }) => log));
+  const order = fetchOrder.arrange(wanted);
 
   /** Returns the response, or the wait after which the logs have to be read again. */
   const attempt = async (): Promise<ValueOf<typeof response> | { readonly wait: Promise<unknown> }> => {
     const roomBytes = responseMemory.reservedBytes || BUDGET_SHARE * front.gates.responses.budget.capacity;
     const sizeMax = Math.min(given.maxBytes, FETCH_BYTES_MAX, Math.floor(roomBytes));
     const reader = new PageReader(caller, sizeMax);
-    const readings = await mapLimited(caller, wanted, (one) => reader.read(one));
+    const readings = await mapLimited(caller, order, (at) =>
+      reader.read(wanted[at]!, at === order[0] && fetchOrder.wasLeftOut(wanted[at]!)),
+    );
     if (caller.isClosed) return { topics: [] };
     const mayWait = front.nowMs < deadlineMs && !caller.isHurried;
     if (mayWait && deliveries?.isPaused) return { wait: caller.alarms.waitUntil(deadlineMs) };
@@ -128,12 +131,11 @@ async function fetch(
       return { wait: responseMemory.waitForRoom() };
     if (ends !== null) return { wait: waitForMore(caller, ends, reader.size > 0, deadlineMs) };
     if (!deliveries?.isPaused) caller.readAhead.served(readings, sizeMax);
-    return {
-      topics: arrangeLike(
-        given.topics,
-        readings.map((reading) => toResponse(caller, reading, deliveries)),
-      ),
-    };
+    fetchOrder.served(readings, sizeMax);
+    const results = new Array<ValueOf<typeof partitionResponse>>(wanted.length);
+    for (const [i, reading] of readings.entries())
+      results[order[i]!] = toResponse(caller, reading, deliveries);
+    return { topics: arrangeLike(given.topics, results) };
   };
 
   for (;;) {
