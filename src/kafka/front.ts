@@ -6,6 +6,7 @@ import type { WaitingReads } from '../wire/session/open-requests.ts';
 import { NewProducers } from './connection/new-producers.ts';
 import { WorkPace } from './connection/pace.ts';
 import { PageCache } from './connection/page-cache.ts';
+import { ProcessPauses } from './connection/pauses.ts';
 import type { CoordinatorService } from './coordinator/service.ts';
 import { Deliveries } from './groups/deliveries.ts';
 import { Members } from './leases/members.ts';
@@ -65,12 +66,13 @@ export class KafkaFront {
   readonly deliveries: Deliveries | null;
   readonly newProducers = new NewProducers();
   readonly positionIndex = new PositionIndex();
+  readonly pauses = new ProcessPauses();
   readonly notices: Notices;
   readonly topicIds: TopicIds;
   readonly offlineTopics: OfflineTopics;
   /** Retries the request of each connection that waits for its quota, in the order in which they began to wait. */
   readonly throttled = new Set<() => void>();
-  /** While this is set, the node closes every connection. Clients never leave a broker that still responds. */
+  /** Whether the node cannot reach a majority of its cluster. See connection/cut-off.ts. */
   isCutOff = false;
   connectionCount = 0;
   readonly requestCounts = new Map<string, number>();
@@ -117,6 +119,7 @@ export class KafkaFront {
 
   tick(nowMs: number): void {
     for (const gate of Object.values(this.gates)) gate.tick(nowMs);
+    this.pauses.tick(nowMs);
     this.pageCache.tick(nowMs);
     this.members.tick(nowMs);
     this.positionIndex.tick(nowMs);

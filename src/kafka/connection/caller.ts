@@ -65,6 +65,8 @@ export class KafkaCaller {
   /** Set when the client has closed its side of the connection. */
   hasPeerEnded = false;
   isClosed = false;
+  /** When the latest request was read from the socket. */
+  receivedMs = 0;
   #clientId = '';
   #logs: Logs | null = null;
 

@@ -72,6 +72,7 @@ export class KafkaSession implements MemoryUser {
   readonly #input = { isWaitingForPeer: false, bytesMoved: 0 };
   readonly #sinceMs: number;
   #activeMs: number;
+  #receivedMs = 0;
   #receivedBytes = 0;
   /** The charges of the request that is being received, and of the responses that are not written yet. */
   #frameBytes = 0;
@@ -134,9 +135,9 @@ export class KafkaSession implements MemoryUser {
   }
 
   receive(chunk: Buffer, nowMs: number): void {
-    if (this.#front.isCutOff) this.#close();
     if (this.#caller.isEnding) return;
     this.#activeMs = nowMs;
+    this.#receivedMs = nowMs;
     this.#receivedBytes += chunk.length;
     this.#frames.push(chunk);
     this.#advance();
@@ -184,7 +185,7 @@ export class KafkaSession implements MemoryUser {
     this.#input.isWaitingForPeer = hostReads && this.#frameBytes > 0;
     this.#input.bytesMoved = this.#receivedBytes - (this.#receivedBytes % PROGRESS_SIZE);
     if (!hostReads) this.#activeMs = nowMs;
-    if (nowMs >= this.#closeAtMs || this.#front.isCutOff) this.#close();
+    if (nowMs >= this.#closeAtMs) this.#close();
   }
 
   turnEnd(): void {
@@ -305,6 +306,7 @@ export class KafkaSession implements MemoryUser {
       complete([]);
     };
     this.#isBusy = true;
+    this.#caller.receivedMs = this.#receivedMs;
     serveRequest(this.#caller, frame, allowNext).then(complete, fail);
   }
 

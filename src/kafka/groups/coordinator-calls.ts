@@ -8,6 +8,7 @@ import { KAFKA_GROUPS_LOG } from '../../wire/hidden-logs.ts';
 import type { ResponseOf } from '../../wire/operation.ts';
 import { Op } from '../../wire/ops.ts';
 import type { KafkaCaller } from '../connection/caller.ts';
+import { requireWithinReach } from '../connection/cut-off.ts';
 import { createGroupsLog } from '../coordinator/log.ts';
 import {
   CALLS,
@@ -27,6 +28,8 @@ const RETRY_MS = 10_000;
 const RETRY_PAUSE_MS = 50;
 /** Some frameworks join again at once after a refusal. */
 export const REFUSAL_DELAY_MS = 500;
+/** A late call of these kinds could fence or remove a restarted member, or overwrite a later commit. */
+const HARMFUL_WHEN_LATE: ReadonlySet<CallName> = new Set(['join', 'reconcile', 'leave', 'stamp'] as const);
 
 /** Whether this node knows that groups have a coordinator. Below that version, they use leases (member.ts). */
 export function hasCoordinator({ front }: KafkaCaller): boolean {
@@ -86,6 +89,7 @@ export async function askCoordinator<Name extends 'describe' | 'list' | 'fence'>
   name: Name,
 ): Promise<CallResponse<Name> | null> {
   const { directory } = caller.front.service.parts;
+  requireWithinReach(caller, KAFKA_GROUPS_LOG);
   if (directory.find(KAFKA_GROUPS_LOG) === null) await directory.refresh();
   if (directory.find(KAFKA_GROUPS_LOG) === null) return null;
   return callCoordinator(caller, group, name, {} as CallRequest<Name>);
@@ -113,6 +117,13 @@ export function subscriptionsMaxOf({ front: { options, service } }: KafkaCaller)
   return options.subscriptionsPerClientMax * (service.parts.directory.cluster?.describe().nodes.length ?? 1);
 }
 
+/** Whether the client may have continued through another node while this one was paused. */
+function mayBeAbandoned({ front, receivedMs }: KafkaCaller): boolean {
+  const { cluster } = front.service.parts.directory;
+  if (cluster === null || !front.pauses.mayHaveDelayed(receivedMs, front.nowMs)) return false;
+  return cluster.describe().nodes.length > 1;
+}
+
 /** Every call can be repeated, whatever the outcome of the previous attempt. */
 async function sendCall(
   caller: KafkaCaller,
@@ -124,6 +135,11 @@ async function sendCall(
   const { service } = front;
   const fields = { log: KAFKA_GROUPS_LOG, group, identity: identity.name, call, body };
   for (const untilMs = front.nowMs + RETRY_MS; ; await alarms.waitUntil(front.nowMs + RETRY_PAUSE_MS)) {
+    requireWithinReach(caller, KAFKA_GROUPS_LOG);
+    if (HARMFUL_WHEN_LATE.has(call) && mayBeAbandoned(caller))
+      throw new ProtocolError(ErrorCode.TIMEOUT, {
+        message: 'the request has waited while this node was paused',
+      });
     const logs = service.open(SERVER_IDENTITY);
     try {
       if (service.find(KAFKA_GROUPS_LOG, null) === null) await createGroupsLog(service);

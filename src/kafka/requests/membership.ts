@@ -1,7 +1,9 @@
 // FindCoordinator, and the classic group protocol: JoinGroup, SyncGroup, Heartbeat and LeaveGroup. This node passes
 // them to the coordinator. Below active version 7, it serves them itself, with leases (groups/leased-join.ts).
+import { KAFKA_GROUPS_LOG } from '../../wire/hidden-logs.ts';
 import { isNameText } from '../../wire/layout.ts';
 import type { KafkaCaller } from '../connection/caller.ts';
+import { isBeyondReach } from '../connection/cut-off.ts';
 import type { CallResponse } from '../coordinator/messages.ts';
 import {
   ABSENT_LEADER,
@@ -93,7 +95,11 @@ export const FIND_COORDINATOR = kafkaApi({
     ),
   }),
   isListing: true,
-  serve({ caller }, { keyType, keys = [] }) {
+  async serve({ caller }, { keyType, keys = [] }) {
+    if (isBeyondReach(caller.front, KAFKA_GROUPS_LOG)) {
+      caller.end();
+      return null;
+    }
     const found =
       keyType === GROUP_KEY
         ? { error: KafkaCode.NONE, message: null, ...new BrokerView(caller).coordinator }

@@ -3,6 +3,7 @@ import { ErrorCode, hasCode } from '../../wire/errors.ts';
 import { isNameText } from '../../wire/layout.ts';
 import { DEFAULT_SETTINGS } from '../../wire/session/logs.ts';
 import type { KafkaCaller } from '../connection/caller.ts';
+import { cutOffError, isBeyondReach } from '../connection/cut-off.ts';
 import { FatalRequestError, KafkaCode, KafkaError, KafkaRefusal } from '../protocol/errors.ts';
 import {
   array,
@@ -133,15 +134,20 @@ function clusterOf(
 async function metadata(
   call: KafkaCall,
   { topics, allowsCreation }: ValueOf<typeof request>,
-): Promise<ValueOf<typeof response>> {
+): Promise<ValueOf<typeof response> | null> {
   const { caller, version } = call;
   const isForAll = topics === null || (version === 0 && topics.length === 0);
   const refs = isForAll ? visibleTopics(caller) : [...new Set(topics)];
+  if (caller.front.isCutOff && needsOtherNode(caller, isForAll ? [] : refs)) {
+    caller.end();
+    return null;
+  }
   const { directory } = caller.front.service.parts;
   let refreshed: Promise<void> | null = null;
   const described = await mapLimited(caller, refs, async (ref) => {
     try {
       const name = topicNameOf(caller, ref);
+      if (isForAll && isBeyondReach(caller.front, name)) throw cutOffError();
       // A node whose catalog is behind, as after a restart, would show fewer partitions than the client has seen.
       if (directory.find(name)?.log.settings.partitionCount !== undefined && caller.may('describe', name)) {
         refreshed ??= directory.refresh();
@@ -169,6 +175,17 @@ async function metadata(
     ...clusterOf(caller, view),
     topics: found.map((one) => ({ ...one, partitions: partitionsOf(call, view, one.logs) })),
   };
+}
+
+/**
+ * Whether a node that is cut off must close the connection without a response, which would bind the client to this
+ * node. A request that names no topic gets a response if the client has any use for this node.
+ */
+function needsOtherNode(caller: KafkaCaller, refs: readonly TopicRef[]): boolean {
+  const { front } = caller;
+  if (refs.length === 0) return visibleTopics(caller).every((name) => isBeyondReach(front, name));
+  const names = refs.map((ref) => (typeof ref === 'string' ? ref : front.topicIds.nameOf(ref.id)));
+  return names.some((name) => name === null || !caller.may('describe', name) || isBeyondReach(front, name));
 }
 
 /** @throws KafkaError while the topic is being created, so that no client sees only some of its partitions */

@@ -9,6 +9,7 @@ import { ErrorCode, ProtocolError } from '../../wire/errors.ts';
 import { isNameText } from '../../wire/layout.ts';
 import { describeHead, describeOffline, PARTITIONS_MAX, type TopicPartition } from '../../wire/partitions.ts';
 import type { KafkaCaller } from '../connection/caller.ts';
+import { requireWithinReach } from '../connection/cut-off.ts';
 import { KafkaCode, KafkaError, KafkaRefusal } from '../protocol/errors.ts';
 
 /** Returns null if this node knows no such topic, and 0 while the topic is being created. */
@@ -47,9 +48,13 @@ export function listTopics(directory: Pick<Directory, 'list'>): string[] {
   return directory.list('').flatMap(({ log }) => (partitionOfLog(log) === null ? log.name : []));
 }
 
-/** @throws KafkaError if no topic can have this name, or if a partition's log has it */
+/**
+ * @throws KafkaError if no topic can have this name or a partition's log has it, and a transient ProtocolError if this
+ * node is cut off from the topic
+ */
 export function requireTopic(caller: KafkaCaller, topic: string): void {
   if (!isNameText(topic)) throw new KafkaError(KafkaCode.UNKNOWN_TOPIC_OR_PARTITION);
+  if (caller.front.isCutOff && caller.may('describe', topic)) requireWithinReach(caller, topic);
   const log = caller.front.service.find(topic, null)?.log;
   const owner = log === undefined ? undefined : partitionOfLog(log)?.topic;
   if (owner === undefined || !caller.may('describe', topic)) return;
@@ -65,6 +70,7 @@ export function requireTopic(caller: KafkaCaller, topic: string): void {
 export function logOfPartition(caller: KafkaCaller, topic: string, index: number): string {
   const { directory } = caller.front.service.parts;
   const log = findLogOfPartition(directory, topic, index);
+  if (caller.front.isCutOff && caller.may('describe', topic)) requireWithinReach(caller, log ?? topic);
   if (log === topic) return log;
   if (!isNameText(topic)) throw new KafkaError(KafkaCode.UNKNOWN_TOPIC_OR_PARTITION);
   const mayDescribe = caller.may('describe', topic);

@@ -12,9 +12,8 @@ export const KAFKA_EVENTS: EventTable = {
   },
   'kafka clients sent away': {
     message:
-      "This node cannot reach a majority of its cluster, so it closes the connections of Kafka's clients.",
-    effect:
-      'clients move to another bootstrap server; this node accepts them again when it reaches the majority',
+      'This node cannot reach a majority of its cluster, so it closes each Kafka connection that needs the other nodes.',
+    effect: 'those clients move to another node; writes continue in logs whose only replica is on this node',
     remedy: 'check the other nodes and the network between them',
   },
   'kafka client sees one broker': {

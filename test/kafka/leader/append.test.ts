@@ -4,7 +4,6 @@ import * as assert from 'uvu/assert';
 import { KAFKA_APPEND } from '../../../src/kafka/leader/operations.ts';
 import { KafkaCode } from '../../../src/kafka/protocol/errors.ts';
 import { convertBatch } from '../../../src/kafka/records/decode.ts';
-import { API_VERSIONS } from '../../../src/kafka/requests/api-versions.ts';
 import { PRODUCE } from '../../../src/kafka/requests/produce.ts';
 import { KAFKA_PRODUCERS } from '../../../src/replica/modules/kafka/kafka-producers.ts';
 import { batchCount, buildBatch } from '../../../src/wire/batch.ts';
@@ -185,21 +184,6 @@ test("Produce's timeout ends the wait for a majority with error 7, and the retry
   await story.pass(10);
   assert.is((await produce(log, encodeBatch(['a'], PRODUCER))).offset, 0);
   assert.equal(await valuesIn(log), ['a']);
-});
-
-test('a node that is cut off from the majority closes its connections until it is in contact again', async () => {
-  const [apart, other] = story.nodes;
-  const connections = [story.dial(apart!), story.dial(other!)];
-  const isServed = async (): Promise<boolean> =>
-    (await story.finish(story.dial(apart!).call(API_VERSIONS, {}))) !== null;
-  story.cutOff(apart!);
-  await story.pass(4);
-  assert.ok(connections.every(({ isOpen }) => isOpen));
-  await story.pass(3);
-  assert.equal([...connections.map(({ isOpen }) => isOpen), await isServed()], [false, true, false]);
-  story.network.heal();
-  await story.pass(10);
-  assert.ok(await isServed());
 });
 
 test('a gap behind a failed batch gets error 6 on that connection, until the batch is retried', async () => {
