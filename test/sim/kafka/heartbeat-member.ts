@@ -9,6 +9,8 @@ import type { ClientWorld, KafkaLink } from './link.ts';
 import { BUSY_CODES, type Member, type MemberOptions, type Reader, topicsOf } from './member.ts';
 
 const { NONE, UNKNOWN_MEMBER_ID, FENCED_MEMBER_EPOCH, STALE_MEMBER_EPOCH } = KafkaCode;
+/** With these subscriptions, a group is large enough to be stored in parts. */
+const ABSENT_TOPICS = Array.from({ length: 22 }, (_, i) => `absent-${i}`.padEnd(200, '-'));
 
 export class HeartbeatMember implements Member {
   membership: Membership;
@@ -17,6 +19,8 @@ export class HeartbeatMember implements Member {
   readonly #link: KafkaLink;
   readonly #reader: Reader;
   readonly #options: MemberOptions;
+  readonly #assignor: string | null;
+  readonly #absentTopics: readonly string[];
   #skipsFirstTopic = false;
   /** The topics and the logs that the coordinator has certainly received. Both are null after a failure. */
   #sentTopics: string | null = null;
@@ -27,9 +31,12 @@ export class HeartbeatMember implements Member {
     this.#link = link;
     this.#reader = reader;
     this.#options = options;
+    const number = link.prng.next32();
+    this.#assignor = number % 3 === 0 ? 'uniform' : null;
+    this.#absentTopics = number % 2 === 0 ? ABSENT_TOPICS : [];
     this.membership = {
       group: options.group ?? GROUP,
-      memberId: `${link.name}-${link.prng.next32()}`,
+      memberId: `${link.name}-${number}`,
       generation: 0,
     };
   }
@@ -47,7 +54,8 @@ export class HeartbeatMember implements Member {
     }));
     const request = {
       ...this.#request(this.membership.generation),
-      topics: topics.join() === this.#sentTopics ? null : topics,
+      topics: topics.join() === this.#sentTopics ? null : [...topics, ...this.#absentTopics],
+      assignor: this.#assignor,
       owned: reader.owned.join() === this.#sentOwned ? null : owned,
     };
     [this.#sentTopics, this.#sentOwned] = [null, null];
