@@ -8,6 +8,7 @@
 //   FENCE          u64 token
 //   TRIM           u64 offset            (first record that is kept)
 //   POSITIONS      u16 n  n × { str name  u64 offset | NONE = delete }
+//                  with the type 11 if an update has details: each update then ends as commit-details.ts says
 //   SEAL           id16 log_uid          (the log was deleted: no record follows)
 //   STREAM         a note of wire/streams/stream.ts: what HTTP sets in a log without a record
 //   BUFFER         u64 budget_bytes  u8 drop_read
@@ -25,8 +26,9 @@ import type { Codec } from '../wire/bytes.ts';
 import { ID_SIZE, LIST_LENGTH_MAX } from '../wire/limits.ts';
 import { bufferRules, streamNote } from '../wire/streams/stream.ts';
 import type { BufferRules, StreamNote } from '../wire/streams/stream.ts';
+import { type CommitDetails, readWithDetails, writeDetails } from './commit-details.ts';
 
-/** Append only: the numbers are in every log on disk. */
+/** Append only: the numbers are in every log on disk. DETAILED_POSITIONS has 11. */
 export const ControlType = {
   /** Never on disk: an unknown entry that may be ignored decodes to this. */
   IGNORED: 0,
@@ -44,6 +46,9 @@ export const ControlType = {
 } as const;
 export type ControlType = (typeof ControlType)[keyof typeof ControlType];
 
+/** The type on disk of a POSITIONS entry with details. It decodes to POSITIONS. */
+const DETAILED_POSITIONS = 11;
+
 const FLAG_IGNORABLE = 1;
 
 /** Where the log_uid of CONFIG and SEAL stands in their body. */
@@ -53,6 +58,8 @@ export interface PositionUpdate {
   readonly name: string;
   /** The next offset to read, or NONE to delete the position. */
   readonly offset: number;
+  /** An update without details clears those of the position. */
+  readonly details?: CommitDetails;
 }
 
 /** A change of a state module, in that module's encoding. */
@@ -92,7 +99,8 @@ export type Control =
 /** The body of a control batch; `buildControlBatch` of wire/batch.ts puts the header before it. */
 export function encodeControl(control: Control): Buffer {
   const w = new Writer();
-  w.u8(control.type);
+  const hasDetails = control.type === ControlType.POSITIONS && control.updates.some(({ details }) => details !== undefined);
+  w.u8(hasDetails ? DETAILED_POSITIONS : control.type);
   w.u8(0);
   switch (control.type) {
     case ControlType.NOOP:
@@ -115,7 +123,7 @@ export function encodeControl(control: Control): Buffer {
       w.u64(control.offset);
       break;
     case ControlType.POSITIONS:
-      writeUpdates(w, control.updates);
+      writeUpdates(w, control.updates, hasDetails);
       break;
     case ControlType.STREAM:
       streamNote.write(w, control.note);
@@ -177,7 +185,8 @@ function readFields(r: Reader, type: number): Control | null {
     case ControlType.TRIM:
       return { type, offset: r.u64('offset') };
     case ControlType.POSITIONS:
-      return { type, updates: readUpdates(r) };
+    case DETAILED_POSITIONS:
+      return { type: ControlType.POSITIONS, updates: readUpdates(r, type === DETAILED_POSITIONS) };
     case ControlType.STREAM:
       return { type, note: streamNote.read(r) };
     case ControlType.BUFFER:
@@ -198,19 +207,23 @@ export function isConfigOf(buffer: Buffer, start: number, end: number, logUid: B
   return end < at + ID_SIZE || logUid.compare(buffer, at, at + ID_SIZE) === 0;
 }
 
-function writeUpdates(w: Writer, updates: readonly PositionUpdate[]): void {
+function writeUpdates(w: Writer, updates: readonly PositionUpdate[], hasDetails: boolean): void {
   assert(updates.length <= LIST_LENGTH_MAX, 'one entry carries at most 65,535 position updates');
   w.u16(updates.length);
   for (const update of updates) {
     w.str(update.name);
     w.u64(update.offset);
+    if (hasDetails) writeDetails(w, update.details);
   }
 }
 
-function readUpdates(r: Reader): PositionUpdate[] {
+function readUpdates(r: Reader, hasDetails: boolean): PositionUpdate[] {
   const count = r.u16('count');
   const updates: PositionUpdate[] = [];
-  for (let i = 0; i < count; i++) updates.push({ name: r.str('name'), offset: r.u64OrNone('offset') });
+  for (let i = 0; i < count; i++) {
+    const update = { name: r.str('name'), offset: r.u64OrNone('offset') };
+    updates.push(hasDetails ? readWithDetails(r, update) : update);
+  }
   return updates;
 }
 

@@ -5,6 +5,7 @@
 // is a snapshot.
 import { assert } from '../wire/assert.ts';
 import { NONE } from '../wire/limits.ts';
+import { type CommitDetails, detailsSizeOf, metadataSizeOf } from './commit-details.ts';
 import type { PositionUpdate } from './control.ts';
 import type { ReplicaState } from './state.ts';
 
@@ -12,15 +13,18 @@ export interface Position {
   readonly name: string;
   /** The next offset to read. */
   readonly offset: number;
-  /** Unix milliseconds: append_time of the entry that set it. */
+  /** Unix milliseconds: append_time of the entry that set it, or the time of the commit in `details`. */
   readonly updatedMs: number;
+  readonly details?: CommitDetails;
 }
 
 export class PositionTable {
   /** Positions kept at most. */
   readonly limit: number;
-  /** Sum over the table, for the size of a snapshot. */
+  /** Sums over the table, for the size of a snapshot. */
   nameBytes = 0;
+  metadataBytes = 0;
+  detailsCount = 0;
   readonly #byName = new Map<string, Position>();
 
   constructor(limit: number) {
@@ -58,8 +62,9 @@ export class PositionTable {
 
   /** Sets or deletes; the caller has checked the limit. */
   apply(updates: readonly PositionUpdate[], updatedMs: number): void {
-    for (const { name, offset } of updates) {
+    for (const { name, offset, details } of updates) {
       if (offset === NONE) this.#delete(name);
+      else if (details !== undefined) this.set({ name, offset, updatedMs: details.committedMs, details });
       else this.set({ name, offset, updatedMs });
     }
     assert(this.size <= this.limit, 'positions stay within their limit');
@@ -67,10 +72,18 @@ export class PositionTable {
 
   set(position: Position): void {
     if (!this.#byName.has(position.name)) this.nameBytes += Buffer.byteLength(position.name);
+    this.#countDetails(position.name, position.details);
     this.#byName.set(position.name, position);
   }
 
+  #countDetails(name: string, details: CommitDetails | undefined): void {
+    const former = this.#byName.get(name)?.details;
+    this.metadataBytes += metadataSizeOf(details) - metadataSizeOf(former);
+    this.detailsCount += Number(details !== undefined) - Number(former !== undefined);
+  }
+
   #delete(name: string): void {
+    this.#countDetails(name, undefined);
     if (this.#byName.delete(name)) this.nameBytes -= Buffer.byteLength(name);
   }
 }
@@ -78,6 +91,7 @@ export class PositionTable {
 interface TailPosition {
   /** NONE = deleted. */
   readonly offset: number;
+  readonly details: CommitDetails | undefined;
   /** The entry that says so. */
   readonly index: number;
 }
@@ -90,10 +104,13 @@ interface TailPosition {
 export class OverlayPositions {
   readonly #state: ReplicaState;
   readonly #tail = new Map<string, TailPosition>();
-  readonly #staged = new Map<string, number>();
+  readonly #staged = new Map<string, PositionUpdate>();
   /** Positions as of the last entry, and how many more the staged updates make. */
   #tailSize = 0;
   #stagedDelta = 0;
+  /** The same for the bytes of metadata. */
+  #tailMetadataBytes = 0;
+  #stagedMetadataDelta = 0;
   #bytes = 0;
 
   constructor(state: ReplicaState) {
@@ -103,12 +120,18 @@ export class OverlayPositions {
   reset(): void {
     this.#tail.clear();
     this.#tailSize = this.#state.positions.size;
+    this.#tailMetadataBytes = this.#state.positions.metadataBytes;
     this.dropStaged();
   }
 
   /** Positions once the staged updates are in the log. */
   get size(): number {
     return this.#tailSize + this.#stagedDelta;
+  }
+
+  /** Bytes of all metadata once the staged updates are in the log. */
+  get metadataBytes(): number {
+    return this.#tailMetadataBytes + this.#stagedMetadataDelta;
   }
 
   /** Positions that the tail has touched. */
@@ -120,7 +143,7 @@ export class OverlayPositions {
     return this.#staged.size;
   }
 
-  /** Bytes of the staged updates in an entry. */
+  /** Bytes of the staged updates in an entry, at most. */
   get stagedBytes(): number {
     return this.#bytes;
   }
@@ -128,35 +151,44 @@ export class OverlayPositions {
   /** The offset that all positions have reached, whether the updates under way commit or not; Infinity without any. */
   get lowest(): number {
     const { positions } = this.#state;
-    const offsets = [...positions.values(), ...this.#tail.values()].map(({ offset }) => offset).concat([...this.#staged.values()]);
+    const offsets = [...positions.values(), ...this.#tail.values(), ...this.#staged.values()].map(({ offset }) => offset);
     return offsets.reduce((lowest, offset) => (offset === NONE ? lowest : Math.min(lowest, offset)), Infinity);
   }
 
   /** The offset of a position, NONE when there is none of that name. */
   get(name: string): number {
-    return this.#staged.get(name) ?? this.#noted(name);
+    return this.#staged.get(name)?.offset ?? this.#noted(name);
+  }
+
+  detailsOf(name: string): CommitDetails | undefined {
+    const staged = this.#staged.get(name);
+    return staged === undefined ? this.#notedDetails(name) : staged.details;
   }
 
   /** Takes an update that was judged; it goes into the next entry that `takeStaged` makes. */
-  stage(name: string, offset: number): void {
+  stage(name: string, offset: number, details?: CommitDetails): void {
+    assert(offset !== NONE || details === undefined, 'a deleted position has no details');
+    this.#stagedMetadataDelta += metadataSizeOf(details) - metadataSizeOf(this.detailsOf(name));
     this.#stagedDelta += change(this.get(name), offset);
-    if (!this.#staged.has(name)) this.#bytes += 2 + Buffer.byteLength(name) + 8;
-    this.#staged.set(name, offset);
+    const former = this.#staged.get(name);
+    if (former === undefined) this.#bytes += 2 + Buffer.byteLength(name) + 8 + detailsSizeOf(details);
+    else this.#bytes += detailsSizeOf(details) - detailsSizeOf(former.details);
+    this.#staged.set(name, details === undefined ? { name, offset } : { name, offset, details });
   }
 
   /** Returns the staged updates and forgets them. The caller proposes them before the next judgment. */
   takeStaged(): PositionUpdate[] {
-    const updates: PositionUpdate[] = [];
-    for (const [name, offset] of this.#staged) updates.push({ name, offset });
+    const updates = [...this.#staged.values()];
     this.dropStaged();
     return updates;
   }
 
   /** Notes a POSITIONS entry of the tail. */
   note(updates: readonly PositionUpdate[], index: number): void {
-    for (const { name, offset } of updates) {
+    for (const { name, offset, details } of updates) {
       this.#tailSize += change(this.#noted(name), offset);
-      this.#tail.set(name, { offset, index });
+      this.#tailMetadataBytes += metadataSizeOf(details) - metadataSizeOf(this.#notedDetails(name));
+      this.#tail.set(name, { offset, details, index });
     }
   }
 
@@ -171,9 +203,14 @@ export class OverlayPositions {
     return this.#tail.get(name)?.offset ?? this.#state.positions.get(name)?.offset ?? NONE;
   }
 
+  #notedDetails(name: string): CommitDetails | undefined {
+    return (this.#tail.get(name) ?? this.#state.positions.get(name))?.details;
+  }
+
   dropStaged(): void {
     this.#staged.clear();
     this.#stagedDelta = 0;
+    this.#stagedMetadataDelta = 0;
     this.#bytes = 0;
   }
 }

@@ -7,7 +7,7 @@
 // The same state gives the same bytes on every replica: producers in order of use, positions by name, then a digest.
 //
 //   head      0 u32 magic "SLSN"  4 u16 version 1  6 u16 flags (1 has a machine, 2 sealed, 4 has a stream,
-//             8 has modules)  8 id16 log_uid
+//             8 has modules, 16 has commit details)  8 id16 log_uid
 //             u64 index  u64 term  u64 append_time  u64 next_offset  u64 log_start  u64 fence
 //             u32 producers_max  u32 positions_max  u32 window
 //             u64 config_index  u8 has_config  bytes config
@@ -17,7 +17,7 @@
 //   producer  u64 id  str name  u16 epoch  u64 first_seq  u64 next_seq  u64 used_index
 //             u16 n  n × { u16 epoch  u32 body_crc  u32 count  u64 base_offset  u64 append_time }
 //             (the batches next_seq − n … next_seq − 1)
-//   position  str name  u64 offset  u64 updated
+//   position  str name  u64 offset  u64 updated   (with flag 16, then as commit-details.ts says)
 //   machine   bytes image               (of the log's own state machine, with flag 1)
 //   end       32 bytes SHA-256 of all before it
 //
@@ -26,6 +26,7 @@ import { sha256 } from '@noble/hashes/sha2.js';
 import { assert } from '../wire/assert.ts';
 import { Reader, Writer } from '../wire/bytes.ts';
 import { ID_SIZE } from '../wire/limits.ts';
+import { DETAILS_FIXED_SIZE, readWithDetails, writeDetails } from './commit-details.ts';
 import { StateError } from './control.ts';
 import type { Position } from './positions.ts';
 import { BatchWindow, Producer } from './producers.ts';
@@ -45,6 +46,7 @@ export class SnapshotEncoder {
   readonly size: number;
   readonly #image: Buffer | null;
   readonly #state: ReplicaState;
+  readonly #hasDetails: boolean;
   readonly #hash = sha256.create();
   readonly #w = new Writer(SNAPSHOT_SLICE_SIZE * 2);
   #producers: Producer[];
@@ -63,6 +65,7 @@ export class SnapshotEncoder {
     this.size = snapshotSize(state, this.#image, modules);
     this.#producers = state.producers.beginCapture(saveProducer);
     this.#positions = state.positions.list();
+    this.#hasDetails = state.positions.detailsCount > 0;
     writeHead(this.#w, state, modules);
   }
 
@@ -73,7 +76,7 @@ export class SnapshotEncoder {
     while (w.length < sliceSize && this.#producersDone < this.#producers.length) this.#writeNextProducer();
     if (this.#producersDone === this.#producers.length) {
       while (w.length < sliceSize && this.#positionsDone < this.#positions.length) {
-        writePosition(w, this.#positions[this.#positionsDone]!);
+        writePosition(w, this.#positions[this.#positionsDone]!, this.#hasDetails);
         this.#positionsDone += 1;
       }
     }
@@ -160,7 +163,7 @@ function* checkDigest(bytes: Buffer): Generator<void, void, void> {
 }
 
 function* readState(r: Reader, logUid: Buffer, limits: StateLimits): Generator<void, ReplicaState, void> {
-  const { state, producerCount, positionCount, hasMachine } = readHead(r, logUid, limits);
+  const { state, producerCount, positionCount, hasMachine, hasDetails } = readHead(r, logUid, limits);
   if (producerCount > limits.producersMax) throw bad('it has more producers than fit');
   if (positionCount > limits.positionsMax) throw bad('it has more positions than fit');
   let sliceEnd = SNAPSHOT_SLICE_SIZE;
@@ -171,7 +174,7 @@ function* readState(r: Reader, logUid: Buffer, limits: StateLimits): Generator<v
     yield;
   }
   for (let i = 0; i < positionCount; i++) {
-    state.positions.set(readPosition(r));
+    state.positions.set(readPosition(r, hasDetails));
     if (r.position < sliceEnd) continue;
     sliceEnd = r.position + SNAPSHOT_SLICE_SIZE;
     yield;
@@ -195,6 +198,7 @@ const FLAG_MACHINE = 1;
 const FLAG_SEALED = 2;
 const FLAG_STREAM = 4;
 const FLAG_MODULES = 8;
+const FLAG_DETAILS = 16;
 
 const DIGEST_SIZE = 32;
 const HEAD_FIXED_SIZE = 4 + 2 + 2 + ID_SIZE + 6 * 8 + 3 * 4 + 8 + 1 + 4 + 4 + 4;
@@ -216,11 +220,13 @@ export function snapshotSize(
   const producerBytes = producers.size * PRODUCER_FIXED_SIZE + producers.nameBytes;
   const windowBytes = producers.batchCount * WINDOW_ENTRY_SIZE;
   const positionBytes = positions.size * POSITION_FIXED_SIZE + positions.nameBytes;
+  const { detailsCount, metadataBytes } = positions;
+  const detailBytes = detailsCount === 0 ? 0 : positions.size + detailsCount * DETAILS_FIXED_SIZE + metadataBytes;
   const configBytes = state.configuration?.length ?? 0;
   const streamBytes = state.stream.isEmpty ? 0 : state.stream.size;
   const imageBytes = image === null ? 0 : 4 + image.length;
   const headBytes = HEAD_FIXED_SIZE + configBytes + streamBytes + modules.length;
-  return headBytes + producerBytes + windowBytes + positionBytes + imageBytes + DIGEST_SIZE;
+  return headBytes + producerBytes + windowBytes + positionBytes + detailBytes + imageBytes + DIGEST_SIZE;
 }
 
 /** Writes all that comes before the tables. */
@@ -229,7 +235,8 @@ function writeHead(w: Writer, state: ReplicaState, modules: Buffer): void {
   w.u16(VERSION);
   const hasMachine = state.machine !== null || state.image !== null;
   const sections = (state.stream.isEmpty ? 0 : FLAG_STREAM) | (modules.length === 0 ? 0 : FLAG_MODULES);
-  w.u16((hasMachine ? FLAG_MACHINE : 0) | (state.isSealed ? FLAG_SEALED : 0) | sections);
+  const details = state.positions.detailsCount === 0 ? 0 : FLAG_DETAILS;
+  w.u16((hasMachine ? FLAG_MACHINE : 0) | (state.isSealed ? FLAG_SEALED : 0) | sections | details);
   w.id16(state.logUid);
   w.u64(state.appliedIndex);
   w.u64(state.appliedTerm);
@@ -255,6 +262,7 @@ export interface Head {
   readonly producerCount: number;
   readonly positionCount: number;
   readonly hasMachine: boolean;
+  readonly hasDetails: boolean;
 }
 
 /** Reads the head; the caller's log and limits must be the snapshot's. */
@@ -263,7 +271,7 @@ export function readHead(r: Reader, logUid: Buffer, limits: StateLimits): Head {
   const version = r.u16('version');
   if (version !== VERSION) throw bad(`it has version ${version}, this program reads ${VERSION}`);
   const flags = r.u16('flags');
-  const known = FLAG_MACHINE | FLAG_SEALED | FLAG_STREAM | FLAG_MODULES;
+  const known = FLAG_MACHINE | FLAG_SEALED | FLAG_STREAM | FLAG_MODULES | FLAG_DETAILS;
   if ((flags & ~known) !== 0) throw bad('it has flags of a newer version');
   if (!r.id16('log_uid').equals(logUid)) throw bad('it belongs to another log');
   const state = new ReplicaState(logUid, limits);
@@ -284,7 +292,8 @@ export function readHead(r: Reader, logUid: Buffer, limits: StateLimits): Head {
   state.configuration = hasConfig ? Buffer.from(config) : null;
   if ((flags & FLAG_STREAM) !== 0) state.stream.read(r);
   if ((flags & FLAG_MODULES) !== 0) state.modules.read(r);
-  return { state, producerCount: r.u32('producers'), positionCount: r.u32('positions'), hasMachine: (flags & FLAG_MACHINE) !== 0 };
+  const hasDetails = (flags & FLAG_DETAILS) !== 0;
+  return { state, producerCount: r.u32('producers'), positionCount: r.u32('positions'), hasMachine: (flags & FLAG_MACHINE) !== 0, hasDetails };
 }
 
 export function writeProducer(w: Writer, producer: Producer): void {
@@ -324,14 +333,16 @@ export function readProducer(r: Reader, windowLimit: number): Producer {
   return new Producer(id, name, epoch, firstSeq, usedIndex, window);
 }
 
-function writePosition(w: Writer, position: Position): void {
+function writePosition(w: Writer, position: Position, hasDetails: boolean): void {
   w.str(position.name);
   w.u64(position.offset);
   w.u64(position.updatedMs);
+  if (hasDetails) writeDetails(w, position.details);
 }
 
-function readPosition(r: Reader): Position {
-  return { name: r.str('name'), offset: r.u64('offset'), updatedMs: r.u64('updated') };
+function readPosition(r: Reader, hasDetails: boolean): Position {
+  const position = { name: r.str('name'), offset: r.u64('offset'), updatedMs: r.u64('updated') };
+  return hasDetails ? readWithDetails(r, position) : position;
 }
 
 /** The error for a snapshot that cannot be used. */

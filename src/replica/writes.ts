@@ -4,6 +4,7 @@
 // Each write is judged (judge.ts) and becomes a control entry. The position updates of one turn are judged one by one
 // and go into one entry at the end of the turn; other answers that rest on them wait for that entry. Invariant: nothing
 // is proposed while `condition.writes` is not 0, and every staged update is proposed or answered with an error.
+import { assert } from '../wire/assert.ts';
 import type { ReplicaId } from '../raft/types.ts';
 import { LogState } from '../segment/log-options.ts';
 import { CONDITIONAL_PRODUCER } from '../wire/batch.ts';
@@ -17,6 +18,7 @@ import { Durability, Op } from '../wire/ops.ts';
 import type { Session } from '../wire/session/ports.ts';
 import { appendStreamResponse, noteOf, Outcome } from '../wire/streams/stream.ts';
 import type { AlterBufferRequest, AppendStreamRequest } from '../wire/streams/stream.ts';
+import { type CommitDetails, metadataSizeOf } from './commit-details.ts';
 import { RoomFor } from './context.ts';
 import { ControlType } from './control.ts';
 import { judgeFence, judgeInitProducer, judgePutPosition, judgeTrim, Judgment, refusalOptions } from './judge.ts';
@@ -180,13 +182,13 @@ export class LogWrites {
     replica.propose({ type: ControlType.TRIM, offset });
   }
 
-  putPosition(session: Session, id: number, name: string, offset: number, expected: number, deadlineMs: number): void {
+  putPosition(session: Session, id: number, name: string, offset: number, expected: number, deadlineMs: number, details?: CommitDetails): void {
     const replica = this.#replica;
     const { overlay, verdict } = replica;
     if (this.#refusedByGroup(session, id, Op.PUT_POSITION)) return;
     // Where it lets records go it is as good as a trim, and a full disk needs it most.
     const makesRoom = overlay.stream.rules.dropRead && (offset === NONE || offset > overlay.positions.get(name));
-    const hasRoom = makesRoom || replica.context.space.admits(RoomFor.SMALL_STATE, SMALL_ENTRY_SIZE);
+    const hasRoom = makesRoom || replica.context.space.admits(RoomFor.SMALL_STATE, SMALL_ENTRY_SIZE + metadataSizeOf(details));
     const code = judgePutPosition(overlay, verdict, name, offset, expected, hasRoom);
     if (code !== Judgment.ACCEPT) {
       if (verdict.flushFirst) {
@@ -195,11 +197,26 @@ export class LogWrites {
       }
       return replica.refuse(session, id, Op.PUT_POSITION, deadlineMs, code);
     }
-    // The entry must stay within the largest batch that replicas take.
-    const size = overlay.positions.stagedBytes + ENTRY_OVERHEAD_SIZE + SMALL_ENTRY_SIZE;
-    if (size > replica.context.maxBatchBytes) this.flushPositions();
-    overlay.positions.stage(name, offset);
+    this.#stagePosition(name, offset, details);
     this.#staged.push({ session, id, deadlineMs, offset });
+  }
+
+  /** Changes or deletes an existing position without a request to answer. Returns false if the disk has no room. */
+  maintainPosition(name: string, offset: number, details?: CommitDetails): boolean {
+    const { condition, context, overlay } = this.#replica;
+    assert(condition.writes === 0 && overlay.positions.get(name) !== NONE, 'a leader maintains an existing position');
+    const hasRoom = context.space.admits(RoomFor.MAINTENANCE, SMALL_ENTRY_SIZE + metadataSizeOf(details));
+    if (hasRoom) this.#stagePosition(name, offset, details);
+    return hasRoom;
+  }
+
+  #stagePosition(name: string, offset: number, details: CommitDetails | undefined): void {
+    const replica = this.#replica;
+    const { overlay } = replica;
+    // The entry must stay within the largest batch that replicas take.
+    const size = overlay.positions.stagedBytes + ENTRY_OVERHEAD_SIZE + SMALL_ENTRY_SIZE + metadataSizeOf(details);
+    if (size > replica.context.maxBatchBytes) this.flushPositions();
+    overlay.positions.stage(name, offset, details);
     if (this.#flushDeferred) return;
     this.#flushDeferred = true;
     replica.context.defer(this.#flush);
@@ -209,7 +226,7 @@ export class LogWrites {
   flushPositions(): void {
     const replica = this.#replica;
     const { pending } = replica;
-    if (this.#staged.length === 0) return;
+    if (this.#staged.length === 0 && replica.overlay.positions.stagedCount === 0) return;
     // The group may have stopped taking proposals since they were judged.
     if (replica.condition.writes !== 0) return this.dropStaged();
     const staged = this.#staged;

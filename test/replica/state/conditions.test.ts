@@ -228,7 +228,7 @@ test('staged updates say how many bytes they will take', () => {
   leader.put('abc', 1);
   leader.put('abc', 2);
   leader.put('de', NONE);
-  assert.is(leader.overlay.positions.stagedBytes, 13 + 12);
+  assert.is(leader.overlay.positions.stagedBytes, 14 + 13);
   leader.flush();
   assert.is(leader.overlay.positions.stagedBytes, 0);
 });
