@@ -5,10 +5,10 @@ import type { TopicPartition } from '../../wire/partitions.ts';
 import type { KafkaCaller } from '../connection/caller.ts';
 import type { CallResponse, DescribedGroup } from '../coordinator/messages.ts';
 import { NO_BYTES } from '../protocol/schema.ts';
-import { mapLimited } from '../requests/api.ts';
 import { partitionOf } from '../topics/partitions.ts';
 import { PROTOCOL_TYPE } from './consumer-protocol.ts';
 import { askCoordinator, hasCoordinator } from './coordinator-calls.ts';
+import { fanOut } from './fan-out.ts';
 import { findPositionName } from './names.ts';
 import { type SurveyedGroup, surveyGroups, unlessGone } from './survey.ts';
 
@@ -77,7 +77,7 @@ export class GroupLookup {
     const position = findPositionName(name) ?? '';
     if (!this.#hasCoordinator)
       return ((await this.#surveyed()).get(position)?.logs ?? []).map((topic) => ({ topic, index: 0 }));
-    const found = await mapLimited(caller, await positionIndex.logsOf(caller, position), async (log) => {
+    const found = await fanOut(caller, await positionIndex.logsOf(caller, position), async (log) => {
       const offset = await unlessGone(caller.logs.position({ log }, position), NONE);
       return offset === NONE ? [] : (partitionOf(service.parts.directory, log) ?? []);
     });

@@ -10,10 +10,13 @@ import type { KafkaCaller } from '../connection/caller.ts';
 import { mapLimited } from '../requests/api.ts';
 import { requireKnownLogs } from '../requests/metadata.ts';
 import { partitionOf } from '../topics/partitions.ts';
+import { fanOut } from './fan-out.ts';
 import { FINDINGS_MAX, unlessGone } from './survey.ts';
 
 /** A position that was created in another way can be missing for this long after a build has ended. */
 const KEEP_MS = 5_000;
+/** The number of logs that a build visits at a time. A visit can open a log, and list thousands of positions. */
+const BUILD_CONCURRENCY = 32;
 
 class Snapshot {
   /** The logs whose positions could not be listed, or did not fit. They are visited for every group. */
@@ -40,7 +43,7 @@ class Snapshot {
     const logs = service.open(SERVER_IDENTITY);
     const { directory } = service.parts;
     const names = directory.list('').map(({ log }) => log.name);
-    await mapLimited(caller, names, async (log) => {
+    const visit = async (log: string): Promise<void> => {
       if (isHiddenLog(log) || partitionOf(directory, log) === null) return;
       try {
         for (const { name } of await logs.positions({ log })) this.add(name, log);
@@ -48,7 +51,8 @@ class Snapshot {
         if (!(error instanceof ProtocolError)) throw error;
         if (!hasCode(error, ErrorCode.LOG_NOT_FOUND)) this.unknownLogs.add(log);
       }
-    });
+    };
+    await fanOut(caller, names, visit, BUILD_CONCURRENCY);
     logs.end();
     this.expiresMs = service.clockMs + KEEP_MS;
   }

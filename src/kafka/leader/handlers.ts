@@ -11,6 +11,7 @@ import type { ResponseOf } from '../../wire/operation.ts';
 import { CoordinatorService } from '../coordinator/service.ts';
 import { randomId } from '../random-id.ts';
 import { appendBatches } from './append.ts';
+import { newDetails, setUnusedSince } from './details.ts';
 import { LeaseTable } from '../leases/leases.ts';
 import {
   type AppendRequest,
@@ -88,8 +89,13 @@ async function changeLease(
   const isRead = fields.action === LeaseAction.READ;
   if (!isRead && !leases.acquire(fields, fields.action === LeaseAction.ACQUIRE_AFTER_HOLDER, nowMs))
     return response(false);
-  if (fields.stamp !== undefined) stamps.advance(fields.group, fields.stamp, nowMs);
-  const result = isRead ? { ...response(false), tableId: stamps.id } : response(true);
+  if (fields.stamp !== undefined) {
+    stamps.advance(fields.group, fields.stamp, nowMs);
+    // A read has a stamp only if a member subscribes to the topic.
+    setUnusedSince(replica, fields.group, NONE);
+  }
+  const metadata = replica.overlay.positions.detailsOf(fields.group)?.metadata || undefined;
+  const result = isRead ? { ...response(false), tableId: stamps.id, metadata } : response(true);
   // The log's next reader must find the last commit of the previous one.
   replica.writes.flushPositions();
   await replica.modules.confirmed(deadlineMs);
@@ -105,7 +111,7 @@ async function commit(
   const position = replica.overlay.positions.get(fields.group);
   const nowMs = service.clockMs;
   const { leases, stamps } = tablesOf(service, replica);
-  const { group, token, stamp, stampedAt } = fields;
+  const { group, offset, metadata, token, stamp, stampedAt } = fields;
   if (
     !leases.mayCommit(fields, position, nowMs) ||
     (stamp !== undefined && !stamps.accept(group, token, stamp, nowMs, stampedAt))
@@ -116,7 +122,17 @@ async function commit(
     const message = `${replica.name} deletes the records that were read, so a commit must not be beyond its end`;
     throw new ProtocolError(ErrorCode.INVALID_ARGUMENT, { message });
   }
-  replica.writes.putPosition(client.session, id, fields.group, fields.offset, NONE, deadlineMs);
+  const { limit } = replica.state.positions;
+  if (position === NONE && offset !== NONE && replica.overlay.positions.size >= limit) {
+    // The refusal depends on positions that may not be committed yet.
+    replica.writes.flushPositions();
+    await replica.modules.confirmed(deadlineMs);
+    const message = `a partition must have offsets of at most ${limit} groups: delete unused groups, or set --kafka-offsets-retention`;
+    throw new ProtocolError(ErrorCode.INVALID_ARGUMENT, { message });
+  }
+  const details =
+    metadata === undefined || offset === NONE ? undefined : newDetails(replica, group, metadata);
+  replica.writes.putPosition(client.session, id, group, offset, NONE, deadlineMs, details);
 }
 
 async function listGroups(

@@ -1,13 +1,16 @@
 // The private ops with which a node that serves Kafka's clients reaches a log's leader. A client connection cannot
 // send them.
-import { PARTIAL_FAILURES_VERSION } from '../../node/active-version.ts';
+import { KAFKA_CLUSTER_VERSION, PARTIAL_FAILURES_VERSION } from '../../node/active-version.ts';
 import { KAFKA_TOPIC_MARK } from '../../replica/modules/kafka/kafka-topic.ts';
-import type { Values } from '../../wire/layout.ts';
+import { Reader } from '../../wire/bytes.ts';
+import type { Layout, Values } from '../../wire/layout.ts';
 import {
   answer,
+  answerWithTail,
   bytes,
   id16,
   layout,
+  layoutWithTail,
   list,
   listOf,
   marker,
@@ -29,6 +32,7 @@ import { Op } from '../../wire/ops.ts';
 export const KAFKA_VERSION = needs(PARTIAL_FAILURES_VERSION, "writing through Kafka's protocol");
 const GROUPS_VERSION = needs(PARTIAL_FAILURES_VERSION, 'a Kafka consumer group');
 export const COORDINATOR_VERSION = needs(7, "the coordinator of Kafka's consumer groups");
+const METADATA_VERSION = needs(KAFKA_CLUSTER_VERSION, 'commit metadata');
 
 const convertedBatch = struct({
   /** NONE if the producer is not idempotent. The next three fields are then unused. */
@@ -103,6 +107,26 @@ export const LeaseAction = {
 export type LeaseAction = (typeof LeaseAction)[keyof typeof LeaseAction];
 
 const stampTlv = tlv(3, true, u64);
+const NO_TAIL = Buffer.alloc(0);
+
+/** A commit's metadata does not fit into a TLV, so it follows them as an optional `str`, from active version 8 on. */
+function withMetadata<T>(
+  head: Layout<T & { tail: Buffer }>,
+): Layout<Omit<T, 'tail'> & { metadata?: string | undefined }> {
+  return {
+    write(w, value, grease) {
+      head.write(w, { ...(value as T), tail: NO_TAIL }, grease);
+      if (value.metadata !== undefined) w.str(value.metadata);
+    },
+    read(r) {
+      const value = head.read(r);
+      return {
+        ...value,
+        metadata: value.tail.length === 0 ? undefined : new Reader(value.tail).str('metadata'),
+      };
+    },
+  };
+}
 
 export const KAFKA_LEASE = logOperation({
   op: Op.KAFKA_LEASE,
@@ -111,10 +135,13 @@ export const KAFKA_LEASE = logOperation({
     { logUid: logUidTlv, stamp: stampTlv },
   ),
   /** `isHeld` is 0 if the leader knows no current holder, as after an election. */
-  response: answer(
-    { isGranted: u8, isHeld: u8, logUid: id16, position: u64OrNone },
-    /** After READ: the id of the log's StampTable. */
-    { tableId: tlv(1, false, u64) },
+  response: withMetadata(
+    answerWithTail(
+      { isGranted: u8, isHeld: u8, logUid: id16, position: u64OrNone },
+      /** After READ: the id of the log's StampTable. */
+      { tableId: tlv(1, false, u64) },
+      'tail',
+    ),
   ),
   permission: 'consume',
   // A leader that has served READ knows the version, and so grants no more leases.
@@ -125,17 +152,24 @@ export const KAFKA_LEASE = logOperation({
 
 /**
  * Stores a position, or deletes it if `offset` is NONE. Fails with FENCED unless the lease allows that. A commit with
- * the coordinator's `stamp` has no member, and its `token` is the id of the log's StampTable.
+ * the coordinator's `stamp` has no member, and its `token` is the id of the log's StampTable. With `metadata`, even
+ * an empty one, the position gets details (replica/commit-details.ts).
  */
 export const KAFKA_COMMIT = logOperation({
   op: Op.KAFKA_COMMIT,
-  request: layout(
-    { ...claimFields, offset: u64OrNone },
-    { logUid: logUidTlv, stamp: stampTlv, stampedAt: tlv(4, true, struct({ term: u64, ms: u64 })) },
+  request: withMetadata(
+    layoutWithTail(
+      { ...claimFields, offset: u64OrNone },
+      { logUid: logUidTlv, stamp: stampTlv, stampedAt: tlv(4, true, struct({ term: u64, ms: u64 })) },
+      'tail',
+    ),
   ),
   response: putPositionResponse,
   permission: 'consume',
-  version: ({ stamp }) => (stamp === undefined ? GROUPS_VERSION : COORDINATOR_VERSION),
+  version: ({ stamp, metadata }) => {
+    if (metadata !== undefined) return METADATA_VERSION;
+    return stamp === undefined ? GROUPS_VERSION : COORDINATOR_VERSION;
+  },
   retry: 'certain',
   audit: null,
 });

@@ -1,11 +1,17 @@
 // OffsetCommit. A committed offset is the log's position with the group's name.
+import { KAFKA_CLUSTER_VERSION } from '../../node/active-version.ts';
+import { METADATA_SIZE_MAX } from '../../replica/commit-details.ts';
+import { lacksVersion } from '../../serve/version.ts';
 import { ErrorCode, hasCode } from '../../wire/errors.ts';
 import { NONE } from '../../wire/limits.ts';
 import type { KafkaCaller } from '../connection/caller.ts';
-import { hasCoordinator } from '../groups/coordinator-calls.ts';
+import { CommitRun, type OffsetCommit } from '../groups/commit-run.ts';
+import { hasCoordinator, within } from '../groups/coordinator-calls.ts';
+import { fanOut } from '../groups/fan-out.ts';
 import { requireLeasedMember, usesLeases } from '../leases/leased-join.ts';
 import { positionNameOf } from '../groups/names.ts';
-import { NON_MEMBER, type OffsetCommit } from '../groups/stamped-commits.ts';
+import { PartitionFinder } from '../groups/partition-finder.ts';
+import { NON_MEMBER } from '../groups/stamped-commits.ts';
 import { NO_CLAIM } from '../groups/subscription.ts';
 import { KAFKA_COMMIT } from '../leader/operations.ts';
 import { KafkaCode, KafkaError } from '../protocol/errors.ts';
@@ -23,12 +29,10 @@ import {
   topicsOf,
   type ValueOf,
 } from '../protocol/schema.ts';
-import { confirmedLogOfPartition } from '../topics/partitions.ts';
-import { arrangeLike, kafkaApi, mapLimited } from './api.ts';
+import { arrangeLike, kafkaApi } from './api.ts';
 import { EARLIEST } from './list-offsets.ts';
 import { GROUP_BUSY, instanceId, memberFields } from './membership.ts';
 
-/** A position has no metadata. Some clients always send some, so it is dropped instead of refused. */
 export const metadata = preset(nullableString, '');
 
 const commitRequest = struct({
@@ -50,7 +54,12 @@ export const OFFSET_COMMIT = kafkaApi({
   }),
   async serve({ caller }, request) {
     const asked = request.topics.flatMap(({ name, partitions }) =>
-      partitions.map(({ index, offset }) => ({ topic: name, index, offset })),
+      partitions.map(({ index, offset, metadata }) => ({
+        topic: name,
+        index,
+        offset,
+        metadata: metadata ?? '',
+      })),
     );
     const codes = await commitOffsets(caller, request, asked);
     return {
@@ -74,45 +83,60 @@ export async function commitOffsets(
   asked: readonly Omit<OffsetCommit, 'log'>[],
 ): Promise<KafkaCode[]> {
   const { generation, memberId, instanceId = null } = committer;
-  const codeOf = (error: unknown, log = ''): KafkaCode =>
-    error === null ? KafkaCode.NONE : caller.report(error, GROUP_BUSY, log).code;
+  const codeOf = (error: unknown, log = ''): KafkaCode => caller.report(error, GROUP_BUSY, log).code;
+  const codes: KafkaCode[] = [];
   try {
     const group = positionNameOf(committer.group);
     const isLeased = generation < 0 ? !hasCoordinator(caller) : await usesLeases(caller, committer);
-    const results = await mapLimited(caller, asked, async (one): Promise<OffsetCommit | KafkaCode> => {
+    const sender = generation < 0 ? NON_MEMBER : { generation, memberId, instanceId };
+    const run = isLeased ? null : new CommitRun(caller, group, sender);
+    const finder = new PartitionFinder(caller);
+    const committing = fanOut(caller, [...asked.entries()], async ([i, one]) => {
+      if (codes[i] !== undefined) return;
       try {
-        const commit = await resolve(caller, one);
-        if (!isLeased) return commit;
-        await commitWithLease(caller, committer, group, commit);
-        caller.front.noteCommit(group, commit.log, commit.offset);
-        return KafkaCode.NONE;
+        const commit = await resolve(caller, one, await finder.logOf(one.topic, one.index));
+        if (run === null) {
+          await commitWithLease(caller, committer, group, commit);
+          caller.front.noteCommit(group, commit.log, commit.offset);
+        } else await run.commit(commit);
+        codes[i] ??= KafkaCode.NONE;
       } catch (error) {
-        return codeOf(error, one.topic);
+        codes[i] ??= codeOf(error, one.topic);
       }
     });
-    const commits = results.filter((result) => typeof result !== 'number');
-    const sender = generation < 0 ? NON_MEMBER : { generation, memberId, instanceId };
-    const outcomes =
-      commits.length === 0 ? [] : await caller.front.commits.commit(caller, group, sender, commits);
-    let next = 0;
-    return results.map((result) =>
-      typeof result === 'number' ? result : codeOf(outcomes[next++], result.log),
-    );
+    await (run === null ? committing : within(caller, run.dueMs, committing));
   } catch (error) {
-    return new Array<KafkaCode>(asked.length).fill(codeOf(error, asked[0]?.topic));
+    // After a timeout, the partitions that have finished keep their codes.
+    const code = codeOf(error, asked[0]?.topic);
+    for (const i of asked.keys()) codes[i] ??= code;
   }
+  return codes;
 }
 
 async function resolve(
   caller: KafkaCaller,
-  { topic, index, offset }: Omit<OffsetCommit, 'log'>,
+  asked: Omit<OffsetCommit, 'log'>,
+  log: string,
 ): Promise<OffsetCommit> {
-  const log = await confirmedLogOfPartition(caller, topic, index);
+  const { topic, index, offset } = asked;
   if (offset > Number.MAX_SAFE_INTEGER) throw new KafkaError(KafkaCode.OFFSET_OUT_OF_RANGE);
-  if (offset === EARLIEST)
-    return { topic, index, log, offset: (await caller.logs.confirmedState({ log })).logStart };
+  const commit = { topic, index, log, metadata: storableMetadata(caller, log, asked.metadata ?? '') };
+  if (offset === EARLIEST) return { ...commit, offset: (await caller.logs.confirmedState({ log })).logStart };
   // Any other negative offset means that the group has none.
-  return { topic, index, log, offset: Math.max(NONE, offset) };
+  return { ...commit, offset: Math.max(NONE, offset) };
+}
+
+/** Returns undefined if the active version stores no metadata. Some clients always send some, so it is never refused. */
+function storableMetadata(caller: KafkaCaller, log: string, text: string): string | undefined {
+  const { service, notices } = caller.front;
+  if (lacksVersion(service, KAFKA_CLUSTER_VERSION)) {
+    const reason = `commit metadata needs active version ${KAFKA_CLUSTER_VERSION}: run "sidelog upgrade finalize"`;
+    if (text !== '') notices.droppedMetadata(reason, caller, log);
+    return undefined;
+  }
+  if (Buffer.byteLength(text) <= METADATA_SIZE_MAX) return text;
+  notices.droppedMetadata(`commit metadata must have at most ${METADATA_SIZE_MAX} bytes`, caller, log);
+  return '';
 }
 
 /** A client that has no lease on the log may commit while nobody else has one. */
@@ -120,13 +144,13 @@ async function commitWithLease(
   caller: KafkaCaller,
   committer: Committer,
   group: string,
-  { log, offset }: OffsetCommit,
+  { log, offset, metadata }: OffsetCommit,
 ): Promise<void> {
   const isMember = committer.generation >= 0;
   const subscription = isMember ? requireLeasedMember(caller, committer).subscriptions.get(log) : undefined;
   if (subscription !== undefined) return subscription.commit(caller.logs, offset);
   try {
-    await caller.logs.invoke(KAFKA_COMMIT, { ...NO_CLAIM, log, group, offset });
+    await caller.logs.invoke(KAFKA_COMMIT, { ...NO_CLAIM, log, group, offset, metadata });
   } catch (error) {
     if (!hasCode(error, ErrorCode.FENCED)) throw error;
     throw new KafkaError(isMember ? KafkaCode.ILLEGAL_GENERATION : KafkaCode.UNKNOWN_MEMBER_ID);

@@ -1,11 +1,16 @@
 // OffsetFetch: the committed offsets of groups, in the given topics or in all of them.
+import { KAFKA_CLUSTER_VERSION } from '../../node/active-version.ts';
+import { lacksVersion } from '../../serve/version.ts';
 import { ErrorCode, hasCode } from '../../wire/errors.ts';
 import { NONE } from '../../wire/limits.ts';
 import type { KafkaCaller } from '../connection/caller.ts';
 import type { CallResponse } from '../coordinator/messages.ts';
 import { byTopic } from '../groups/consumer-protocol.ts';
 import { askCoordinator, hasCoordinator, within } from '../groups/coordinator-calls.ts';
+import { fanOut } from '../groups/fan-out.ts';
 import { positionNameOf } from '../groups/names.ts';
+import { PartitionFinder } from '../groups/partition-finder.ts';
+import type { CommittedOffset } from '../groups/stamped-commits.ts';
 import { FINDINGS_MAX } from '../groups/survey.ts';
 import { KafkaCode, KafkaError, KafkaRefusal } from '../protocol/errors.ts';
 import {
@@ -28,8 +33,8 @@ import {
   until,
   type ValueOf,
 } from '../protocol/schema.ts';
-import { confirmedLogOfPartition, partitionOf } from '../topics/partitions.ts';
-import { type KafkaCall, kafkaApi, mapLimited, mapPartitions } from './api.ts';
+import { partitionOf } from '../topics/partitions.ts';
+import { arrangeLike, type KafkaCall, kafkaApi, mapLimited } from './api.ts';
 import { GROUP_BUSY } from './membership.ts';
 import { requireKnownLogs } from './metadata.ts';
 import { metadata } from './offset-commit.ts';
@@ -37,6 +42,11 @@ import { metadata } from './offset-commit.ts';
 /** From these versions on, a group has an error of its own, and a request has several groups. */
 const GROUP_ERROR_VERSION = 2;
 const BATCH_VERSION = 8;
+/** A request can name one partition many times, so the limit per log does not bound a response. */
+const RESPONSE_METADATA_SIZE_MAX = 16 * 1024 * 1024;
+/** Clients expect these codes only for the whole group. Some would take the offset −1 for "never committed". */
+const GROUP_CODES: readonly number[] = [GROUP_BUSY, KafkaCode.INVALID_GROUP_ID, KafkaCode.POLICY_VIOLATION];
+const NO_OFFSET: CommittedOffset = { offset: NONE };
 
 /** Null asks for all topics in which the group has an offset. */
 const askedTopics = nullableArray(struct({ name: string, partitions: array(int32) }));
@@ -92,15 +102,18 @@ interface GroupOffsets {
 /** The groups of one request. */
 class OffsetFetchRun {
   readonly #caller: KafkaCaller;
+  readonly #finder: PartitionFinder;
   readonly #version: number;
   readonly #dueMs: number;
   /** The number of topics that the request has not named itself. */
   #foundCount = 0;
+  #metadataSize = 0;
   /** By group. The partitions of a group share one call to the coordinator. */
   readonly #fences = new Map<string, Promise<CallResponse<'fence'> | null>>();
 
   constructor({ caller, version }: KafkaCall) {
     this.#caller = caller;
+    this.#finder = new PartitionFinder(caller);
     this.#version = version;
     this.#dueMs = caller.front.commits.dueMsOf(caller);
   }
@@ -112,18 +125,18 @@ class OffsetFetchRun {
     } catch (error) {
       return { topics: [], error: this.#caller.report(error, GROUP_BUSY).code };
     }
-    const topics = await mapPartitions(this.#caller, asked, async (topic, index) => {
+    const all = asked.flatMap(({ name, partitions }) => partitions.map((index) => ({ topic: name, index })));
+    const results = await fanOut(this.#caller, all, async ({ topic, index }) => {
       try {
-        const offset = await this.#positionOf(positionNameOf(group), topic, index, named !== null);
-        return { index, offset, error: KafkaCode.NONE };
+        const found = await this.#positionOf(positionNameOf(group), topic, index, named !== null);
+        this.#countMetadata(found);
+        return { index, ...found, error: KafkaCode.NONE };
       } catch (error) {
         return { index, offset: NONE, error: this.#caller.report(error, GROUP_BUSY, topic).code };
       }
     });
-    // Clients expect these codes only for the whole group. Some would take the offset −1 for "never committed".
-    const groupError = topics
-      .flatMap(({ partitions }) => partitions)
-      .find(({ error }) => error === GROUP_BUSY || error === KafkaCode.INVALID_GROUP_ID);
+    const topics = arrangeLike(asked, results);
+    const groupError = results.find(({ error }) => GROUP_CODES.includes(error));
     if (groupError !== undefined && this.#version >= GROUP_ERROR_VERSION)
       return { topics: [], error: groupError.error };
     if (named !== null) return { topics, error: KafkaCode.NONE };
@@ -134,6 +147,13 @@ class OffsetFetchRun {
       }))
       .filter(({ partitions }) => partitions.length > 0);
     return { topics: found, error: KafkaCode.NONE };
+  }
+
+  #countMetadata(found: CommittedOffset): void {
+    this.#metadataSize += Buffer.byteLength(found.metadata ?? '');
+    if (this.#metadataSize <= RESPONSE_METADATA_SIZE_MAX) return;
+    const message = `a request must ask for at most ${RESPONSE_METADATA_SIZE_MAX} bytes of commit metadata`;
+    throw new KafkaRefusal(KafkaCode.POLICY_VIOLATION, message);
   }
 
   async #topicsOf(group: string): Promise<Topics<number>> {
@@ -153,24 +173,37 @@ class OffsetFetchRun {
    * As in Kafka, a partition that does not exist has no offset and causes no error. A consumer names its partitions,
    * and must not begin to read one while a member from before the upgrade still has its lease.
    */
-  async #positionOf(group: string, topic: string, index: number, isNamed: boolean): Promise<number> {
+  async #positionOf(group: string, topic: string, index: number, isNamed: boolean): Promise<CommittedOffset> {
     const caller = this.#caller;
     try {
-      const log = await confirmedLogOfPartition(caller, topic, index);
+      const log = await this.#finder.logOf(topic, index);
       caller.places.forget(log);
-      if (!isNamed || !hasCoordinator(caller)) return await caller.logs.position({ log }, group);
+      if (!isNamed || !hasCoordinator(caller)) return await this.#readUnfenced(group, log);
       if (caller.front.nowMs >= this.#dueMs) throw new KafkaError(GROUP_BUSY);
       return await within(caller, this.#dueMs, this.#readFenced(group, topic, log));
     } catch (error) {
-      if (error instanceof KafkaError && error.code === KafkaCode.UNKNOWN_TOPIC_OR_PARTITION) return NONE;
+      if (error instanceof KafkaError && error.code === KafkaCode.UNKNOWN_TOPIC_OR_PARTITION)
+        return NO_OFFSET;
       if (hasCode(error, ErrorCode.POSITION_NOT_FOUND) || hasCode(error, ErrorCode.LOG_NOT_FOUND))
-        return NONE;
+        return NO_OFFSET;
       throw error;
     }
   }
 
+  async #readUnfenced(group: string, log: string): Promise<CommittedOffset> {
+    const { front, logs } = this.#caller;
+    try {
+      if (!lacksVersion(front.service, KAFKA_CLUSTER_VERSION))
+        return await front.commits.read(this.#caller, group, log);
+    } catch (error) {
+      // A log that accepts no writes still shows its offsets to a monitor.
+      if (!hasCode(error, ErrorCode.LOG_STOPPED) && !hasCode(error, ErrorCode.STORAGE_FULL)) throw error;
+    }
+    return { offset: await logs.position({ log }, group) };
+  }
+
   /** The asker may be the partition's next reader, which a delayed commit of the previous one must not overtake. */
-  async #readFenced(group: string, topic: string, log: string): Promise<number> {
+  async #readFenced(group: string, topic: string, log: string): Promise<CommittedOffset> {
     const caller = this.#caller;
     if (!this.#fences.has(group)) this.#fences.set(group, askCoordinator(caller, group, 'fence'));
     const fence = await this.#fences.get(group);

@@ -101,7 +101,7 @@ test('the requests about all groups share one visit of each log', async () => {
   const request = service.request.bind(service);
   let visitCount = 0;
   service.request = (session, op, ...rest) => {
-    if (op === Op.GET_POSITION || op === Op.LIST_POSITIONS) visitCount++;
+    if (op === Op.GET_POSITION || op === Op.KAFKA_LEASE || op === Op.LIST_POSITIONS) visitCount++;
     request(session, op, ...rest);
   };
   for (const [i, name] of names.entries()) assert.is(await allOffsets(node, client, name), `${name}:${i}`);

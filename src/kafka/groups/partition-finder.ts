@@ -1,0 +1,24 @@
+// Finds the logs of the partitions that one request names. A topic may be newer than this node's catalog, so the
+// request's unknown partitions share one refresh of it.
+import type { KafkaCaller } from '../connection/caller.ts';
+import { logOfPartition, partitionCountOf } from '../topics/partitions.ts';
+
+export class PartitionFinder {
+  readonly #caller: KafkaCaller;
+  #refresh: Promise<void> | null = null;
+
+  constructor(caller: KafkaCaller) {
+    this.#caller = caller;
+  }
+
+  /** Rejects with KafkaError or ProtocolError. */
+  async logOf(topic: string, index: number): Promise<string> {
+    const caller = this.#caller;
+    const { directory } = caller.front.service.parts;
+    if (index >= (partitionCountOf(directory, topic) ?? 0) && caller.may('describe', topic)) {
+      this.#refresh ??= directory.refresh();
+      await this.#refresh;
+    }
+    return logOfPartition(caller, topic, index);
+  }
+}
