@@ -212,7 +212,7 @@ async function bringUp(
   const features = attachFeatures(node, service, (ms, task) => void setTimeout(task, ms).unref());
   if (seat !== undefined) service.addHandlers(seat.handlers);
   const forwards = await attachForwards(node, service, configuredForwards);
-  const kafkaModule = settings.kafka ? await import('./wiring/kafka.ts') : null;
+  const kafkaModule = await loadKafka(settings, service);
   running = new RunningSidecar({
     settings: { ...settings, listen }, logger, trust, access, probes, links, peers, gossip, lock, watch,
     disk: nodeDisk, identity, turn, threadPool, config, node, service, room, features, forwards, pushes, bucket, seat,
@@ -224,6 +224,15 @@ async function bringUp(
   reportEarlierSegmentSize(settings.segmentBytes, node.directory, logger);
   if (identity.fresh) await settleIdentity(disk, identity);
   return finishStartup(running, Promise.all([forwards.begin(), pushes?.begin({ service, turn, logger, node: config })]));
+}
+
+/** A node without `--kafka` can still lead logs with committed offsets, so their retention does not depend on it. */
+async function loadKafka(settings: Settings, service: NodeService): Promise<typeof import('./wiring/kafka.ts') | null> {
+  if (settings.kafkaOffsetsRetention > 0) {
+    const { OffsetRetention } = await import('./kafka/leader/retention.ts');
+    service.parts.leaderWork.add(new OffsetRetention(service, settings.kafkaOffsetsRetention));
+  }
+  return settings.kafka ? await import('./wiring/kafka.ts') : null;
 }
 
 function checkThreadPool(logger: Logger): number {
