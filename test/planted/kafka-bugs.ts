@@ -107,6 +107,17 @@ export const kafkaBugs: readonly Patch[] = [
   },
   {
     file: GROUP,
+    find: `holding.since = generation;`,
+    replace: `holding.since = MUT('kafka-older-generation-stored') ? holding.since : generation;`,
+  },
+  {
+    file: 'src/kafka/leader/details.ts',
+    find: `unusedSinceMs: NONE, metadata }`,
+    replace: `unusedSinceMs: NONE,
+      metadata: (MUT('kafka-metadata-not-replaced') && positions.detailsOf(group)?.metadata) || metadata }`,
+  },
+  {
+    file: GROUP,
     find: `if (isAllowed) return`,
     replace: `if (MUT('kafka-former-reader-refused') ? isAllowed && holding?.state === HoldingState.ASSIGNED
       : isAllowed || MUT('kafka-commit-ignores-holder')) return`,

@@ -1,6 +1,7 @@
 // The offset commits of one consumer group, and the rules for its positions. Members only read forward, so a position
 // that moves back shows that a stale member has stored it.
 import { demand } from '../core/failure.ts';
+import { metadataOf } from './group-requests.ts';
 
 export interface Commit {
   readonly client: string;
@@ -19,6 +20,7 @@ export interface Commit {
 }
 
 export class CommitHistory {
+  hasBegunWithLeases = false;
   readonly #commits: Commit[] = [];
   /**
    * The commits that a member has abandoned before it sent another in the same generation. As in Kafka, such a commit
@@ -62,6 +64,16 @@ export class CommitHistory {
     );
   }
 
+  /** Checks that metadata belongs to its offset. A node may omit it until it has learned of the upgrade. */
+  checkMetadata(log: string, position: number, metadata: string): void {
+    const mayBeEmpty = position < 0 || this.hasBegunWithLeases;
+    demand(
+      metadata === '' ? mayBeEmpty : metadata === metadataOf(position),
+      'commit metadata',
+      () => `the position ${position} in ${log} has the metadata "${metadata}"`,
+    );
+  }
+
   /**
    * Checks that no member commits after another one has taken its log. Without a coordinator, a new leader knows no
    * leases, and may grant the log to either of them.
@@ -84,10 +96,10 @@ export class CommitHistory {
     }
   }
 
-  /** Under a coordinator, only an unacknowledged commit of the same member may replace a later one. */
+  /** Under a coordinator, only an unacknowledged commit of the same member may replace a later one of its generation. */
   #offsetsAfter(stored: Commit): number[] {
-    const mayFollow = ({ memberId, ackedMs }: Commit): boolean =>
-      memberId === stored.memberId && ackedMs === Infinity;
+    const mayFollow = ({ memberId, generation, ackedMs }: Commit): boolean =>
+      memberId === stored.memberId && generation >= stored.generation && ackedMs === Infinity;
     return this.#commits.flatMap((commit) =>
       commit.log === stored.log && commit.isStamped && mayFollow(commit) ? commit.offset : [],
     );

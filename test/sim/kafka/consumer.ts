@@ -46,6 +46,7 @@ export class Consumer implements Reader {
   constructor(world: ClientWorld, options: ConsumerOptions) {
     this.#world = world;
     this.#options = options;
+    options.commits.hasBegunWithLeases ||= !world.hasCoordinator;
     this.#link = new KafkaLink(world, options.name);
     this.#member = this.#newMember();
   }
@@ -68,6 +69,7 @@ export class Consumer implements Reader {
     // Without faults, rare commits make each handover depend on the commit before it.
     if (!this.#world.isFaulty && prng.chance(0.8)) return;
     for (const owned of this.#owned.values()) await this.#commit(owned);
+    for (const log of this.owned) if (prng.chance(0.3)) await this.#repeatOlderGeneration(log);
   }
 
   async leave(): Promise<void> {
@@ -106,6 +108,21 @@ export class Consumer implements Reader {
 
   loseAll(): void {
     this.#owned.clear();
+  }
+
+  /** Repeats a commit that the member has since replaced in a later generation. It must not move the position. */
+  async #repeatOlderGeneration(log: string): Promise<void> {
+    const { membership } = this.#member;
+    const own = this.#options.commits
+      .acknowledged(log)
+      .filter(({ isStamped, memberId }) => isStamped && memberId === membership.memberId);
+    const older = own.findLast(({ generation }) => generation < membership.generation);
+    if (older === undefined || own.at(-1)!.generation !== membership.generation) return;
+    this.#link.note('commit from an older generation', log);
+    await this.#link.call(
+      OFFSET_COMMIT,
+      commitRequest({ ...membership, generation: older.generation }, log, older.offset),
+    );
   }
 
   #newMember(): Member {
@@ -180,6 +197,7 @@ export class Consumer implements Reader {
     if (result?.error !== KafkaCode.NONE) return null;
     if (latest !== undefined && !this.#world.mayLosePosition(log, latest.sentMs))
       commits.checkRead(latest, result.offset);
+    commits.checkMetadata(log, result.offset, result.metadata ?? '');
     return Math.max(0, result.offset);
   }
 

@@ -63,11 +63,13 @@ export function assignedTopics(assignment: Buffer): string[] {
   return assignmentSchema.read(new MessageReader(assignment)).topics.map(({ name }) => name);
 }
 
+export const metadataOf = (offset: number): string => `at ${offset}`;
+
 export function commitRequest(
   member: Membership,
   log: string,
   offset: number,
 ): RequestOf<typeof OFFSET_COMMIT> {
   const { topic: name, index } = partitionOf(log);
-  return { ...member, topics: [{ name, partitions: [{ index, offset }] }] };
+  return { ...member, topics: [{ name, partitions: [{ index, offset, metadata: metadataOf(offset) }] }] };
 }

@@ -20,6 +20,8 @@ export const KAFKA_MUTANTS: readonly (readonly [name: string, what: string])[] =
   ['kafka-stamp-outlives-leader', 'a new leader accepts a commit that was stamped before its term'],
   ['kafka-read-does-not-fence', 'a delayed commit is stored after the next reader has read the position'],
   ['kafka-commit-ignores-holder', 'a member may commit in a partition that has gone to another'],
+  ['kafka-older-generation-stored', "a member's delayed commit replaces its commit from a later generation"],
+  ['kafka-metadata-not-replaced', 'a commit keeps the metadata of the previous one'],
   ['kafka-former-reader-refused', 'a member may not commit in a partition that it is giving up'],
   ['kafka-groups-not-loaded', 'a new coordinator forgets the members'],
   ['kafka-revocation-not-awaited', 'under KIP-848, a partition moves before its reader has given it up'],
