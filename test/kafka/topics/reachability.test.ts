@@ -64,11 +64,8 @@ test('a log is reachable throughout an election', async () => {
 });
 
 test('a log without a majority is unreachable, and only the node with its last replica reads it', async () => {
-  const catalogVoters = votersOf('$cluster');
-  const isSpare = (node: SimNode): boolean => catalogVoters.length === 5 || !catalogVoters.includes(node);
-  let log = await story.newLog({ replication: 3 });
-  while (!votersOf(log).some(isSpare)) log = await story.newLog({ replication: 3 });
-  const [survivor, ...lost] = votersOf(log).sort((a, b) => Number(isSpare(a)) - Number(isSpare(b)));
+  const log = await story.newLog({ replication: 3 });
+  const [survivor, ...lost] = votersOf(log);
   const other = story.nodes.find((node) => !votersOf(log).includes(node))!;
   await story.produce(survivor, log, 'a');
   await story.read(survivor, log);
@@ -78,6 +75,9 @@ test('a log without a majority is unreachable, and only the node with its last r
   assert.equal(await fetchAtOnce(other, log), [NOT_LEADER_OR_FOLLOWER]);
   assert.equal(await errorAndLeader(other, log), [LEADER_NOT_AVAILABLE, -1]);
   assert.equal(await fetchAtOnce(survivor, log), [true]);
+  const startUs = story.scheduler.nowUs;
+  await story.ask(survivor, FETCH, fetchRequest({ [log]: 1 }));
+  assert.ok(story.scheduler.nowUs - startUs < 100_000, "a Fetch at the log's end was delayed");
   assert.equal(await errorAndLeader(survivor, log), [0, 0]);
 });
 
