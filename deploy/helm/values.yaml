@@ -48,6 +48,12 @@ external:
   annotations: {}
   loadBalancerSourceRanges: []
 
+# Serves Kafka's clients on port 8400 with --kafka-defaults, so that every pod is a broker (docs/guides/kafka.md).
+kafka:
+  enabled: false
+  # HOST:PORT at which these clients reach a pod, where $(POD) is its name. Default: its DNS name inside Kubernetes.
+  advertise: ""
+
 # Port 9400 with /metrics, in plaintext for whoever reaches a pod. It shows the names of logs and readers, and no record.
 metrics:
   enabled: false

@@ -32,6 +32,15 @@
     {{- if (.Values.links).existingSecret }}
     - --link-listen=[::]:8401
     {{- end }}
+    {{- if (.Values.kafka).enabled }}
+    {{- if (.Values.bucket).pool }}{{ fail "kafka.enabled: a pool cannot serve Kafka's clients" }}{{ end }}
+    - --kafka-defaults
+    {{- with .Values.kafka.advertise }}
+    - {{ print "--kafka-advertise=" . | quote }}
+    {{- end }}
+    {{- else if (.Values.kafka).advertise }}
+    {{- fail "kafka.advertise: also set kafka.enabled" }}
+    {{- end }}
   env:
     - { name: POD, valueFrom: { fieldRef: { fieldPath: metadata.name } } }
     # Not flags, so that the commands of `kubectl exec` have them too.
