@@ -2,7 +2,6 @@
 //
 // Invariants: every leader is a listed broker. A leader is only a hint: every node serves every request, so an outdated
 // one costs a hop.
-import { CLUSTER_LOG } from '../../catalog/types.ts';
 import type { BrokerNode } from '../../node/cluster/facts.ts';
 import type { Directory } from '../../node/directory.ts';
 import { type Address, parseAddress } from '../../text/units.ts';
@@ -53,7 +52,8 @@ export class BrokerView {
   }
 
   get controller(): Broker {
-    return this.leaderOf(CLUSTER_LOG);
+    if (this.#living.size === 0) return this.self;
+    return this.#living.get(this.#directory.cluster!.describe().catalogLeader) ?? this.self;
   }
 
   get coordinator(): Broker {
