@@ -31,6 +31,15 @@ fetch_kafka_jars() {
   timeout 600 mvn -B -q -f "$pom" dependency:copy-dependencies -DoutputDirectory="$jars" && cp "$pom" "$jars/fetched"
 }
 
+# The last Java client that does not return to its bootstrap addresses by default.
+fetch_kafka_java3() {
+  local jars=$cache/kafka/java3 version=3.9.1
+  [[ $(cat "$jars/fetched" 2> /dev/null) == "$version" ]] && return
+  rm -rf "$jars"
+  timeout 600 mvn -B -q dependency:copy -Dartifact="org.apache.kafka:kafka-clients:$version" \
+    -DoutputDirectory="$jars" && echo "$version" > "$jars/fetched"
+}
+
 # Kafka Streams and Connect's file connectors, for test/external/kafka/pipelines/.
 fetch_kafka_apps() {
   local jars=$cache/kafka/apps pom=test/external/kafka/pipelines/apps.pom.xml

@@ -6,6 +6,7 @@ import { mkdirSync, writeFileSync } from 'node:fs';
 import { createServer } from 'node:net';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
+import { afterPatience } from '../../support/patience.mjs';
 import { CLASS_PATH, QUICK_JVM } from './programs.mjs';
 
 const STARTUP_TIMEOUT_MS = 180_000;
@@ -15,6 +16,8 @@ const LOGGING = [
   '-Dorg.slf4j.simpleLogger.defaultLogLevel=warn',
   '-Dorg.slf4j.simpleLogger.log.kafka.server.KafkaRaftServer=info',
 ];
+
+export const newClusterId = () => randomBytes(16).toString('base64url');
 
 /** Returns `count` different loopback ports that are free now. */
 export async function freePorts(count) {
@@ -45,15 +48,15 @@ function defaultProperties(folder, port, controllerPort) {
 /** Resolves when the broker reports that it has started, and rejects if it exits first. */
 function started(child, output) {
   return new Promise((resolve, reject) => {
-    const timer = setTimeout(() => child.kill('SIGKILL'), STARTUP_TIMEOUT_MS);
+    const cancelTimeout = afterPatience(STARTUP_TIMEOUT_MS, () => child.kill('SIGKILL'));
     const fail = (reason) => {
-      clearTimeout(timer);
+      cancelTimeout();
       reject(new Error(`the Kafka broker did not start (${reason}):\n${output()}`));
     };
     child.once('error', fail).once('close', (code, signal) => fail(signal ?? `status ${code}`));
     child.stderr.on('data', () => {
       if (!output().includes('Kafka Server started')) return;
-      clearTimeout(timer);
+      cancelTimeout();
       resolve();
     });
   });
@@ -66,7 +69,13 @@ function started(child, output) {
  * `jvmOptions` favor a quick startup, so a benchmark must pass its own. The caller removes `folder`.
  * Returns `{ address, port, pid, output, stop }`, where `output()` gives the end of the broker's log.
  */
-export async function startBroker({ folder, properties = {}, ports, jvmOptions = QUICK_JVM }) {
+export async function startBroker({
+  folder,
+  properties = {},
+  ports,
+  jvmOptions = QUICK_JVM,
+  clusterId = newClusterId(),
+}) {
   const [port, controllerPort] = ports ?? (await freePorts(2));
   const file = join(folder, 'server.properties');
   const settings = Object.entries({ ...defaultProperties(folder, port, controllerPort), ...properties });
@@ -74,7 +83,7 @@ export async function startBroker({ folder, properties = {}, ports, jvmOptions =
   writeFileSync(file, settings.map(([name, value]) => `${name}=${value}\n`).join(''));
 
   const java = [...LOGGING, '-cp', CLASS_PATH];
-  const format = ['format', `--cluster-id=${randomBytes(16).toString('base64url')}`, '--config', file];
+  const format = ['format', `--cluster-id=${clusterId}`, '--config', file];
   await promisify(execFile)('java', [...QUICK_JVM, ...java, 'kafka.tools.StorageTool', ...format]);
 
   const child = spawn('java', [...jvmOptions, ...java, 'kafka.Kafka', file], {

@@ -1,5 +1,6 @@
 // The tested clients: how each driver starts, and which features the client and its driver have.
 import { execFile } from 'node:child_process';
+import { readdirSync } from 'node:fs';
 import { delimiter, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
@@ -7,22 +8,31 @@ import { home } from '../../support/script-processes.mjs';
 import { Driver } from './drivers/driver.mjs';
 import { KcatDriver } from './drivers/kcat.mjs';
 import { RawDriver } from './drivers/raw.mjs';
-import { CLASS_PATH, PYTHON, QUICK_JVM, QUIX_PYTHON } from './programs.mjs';
+import { APP_JARS, CLASS_PATH, JARS, JAVA3_JARS, PYTHON, QUICK_JVM, QUIX_PYTHON } from './programs.mjs';
 
 const run = promisify(execFile);
 const driverPath = (path) => fileURLToPath(new URL(`drivers/${path}`, import.meta.url));
 const GO_DRIVER = join(home, 'go-driver');
+const STREAMS_JARS = [CLASS_PATH, join(APP_JARS, '*')];
 
 const buildGo = () => run('go', ['build', '-buildvcs=false', '-o', GO_DRIVER], { cwd: driverPath('go') });
-const buildJava = () =>
-  run('javac', ['-proc:none', '-cp', CLASS_PATH, '-d', home, driverPath('java/Driver.java')]);
-const javaArguments = [
-  ...QUICK_JVM,
-  '-Dorg.slf4j.simpleLogger.defaultLogLevel=error',
-  '-cp',
-  CLASS_PATH + delimiter + home,
-];
-const startJava = () => new Driver('java', [...javaArguments, 'Driver']);
+const buildJava = () => compileJava([CLASS_PATH], 'Driver');
+
+function compileJava(jars, mainClass) {
+  const paths = ['-cp', jars.join(delimiter), '-sourcepath', driverPath('java'), '-d', home];
+  return run('javac', ['-proc:none', ...paths, driverPath(`java/${mainClass}.java`)]);
+}
+
+function startJava(jars = [CLASS_PATH], mainClass = 'Driver') {
+  const logLevel = '-Dorg.slf4j.simpleLogger.defaultLogLevel=error';
+  return new Driver('java', [...QUICK_JVM, logLevel, '-cp', [...jars, home].join(delimiter), mainClass]);
+}
+
+/** The class path omits the newer client, so that a missing download cannot go unnoticed. */
+function startJava3() {
+  const libraries = readdirSync(JARS).filter((name) => /^(jackson|slf4j)-/.test(name));
+  return startJava([join(JAVA3_JARS, '*'), ...libraries.map((name) => join(JARS, name))]);
+}
 
 /**
  * The features that scenarios can require:
@@ -39,7 +49,9 @@ const startJava = () => new Driver('java', [...javaArguments, 'Driver']);
  * - `kip-848`: it has `group.protocol=consumer`.
  * - `resume`: the driver can pause a producer after its first record.
  * - `rewind`: it resets a group by committing -2.
+ * - `own-topics`: its assignor considers only the topics of the group's leader.
  * - `state`: it keeps state in a compacted topic.
+ * - `windows`: it emits the final results of windows.
  */
 export const CLIENTS = {
   raw: { isInGate: true, start: () => new RawDriver(), features: 'raw' },
@@ -47,7 +59,7 @@ export const CLIENTS = {
   kafkajs: {
     isInGate: true,
     start: () => new Driver(process.execPath, [driverPath('kafkajs.mjs')]),
-    features: 'basic fields offsets admin commit resume rewind',
+    features: 'basic fields offsets admin commit resume rewind own-topics',
   },
   'confluent-kafka': {
     isInGate: true,
@@ -76,6 +88,13 @@ export const CLIENTS = {
     concurrency: 4,
     features: 'basic codecs fields null-headers offsets admin cooperative commit missing-topics kip-848',
   },
+  // Only the checks in cluster/ use this client.
+  'java-3.9': { build: buildJava, start: startJava3, features: '' },
   quix: { start: () => new Driver(QUIX_PYTHON, [driverPath('python/with_quix.py')]), features: 'state' },
+  streams: {
+    build: () => compileJava(STREAMS_JARS, 'WindowDriver'),
+    start: () => startJava(STREAMS_JARS, 'WindowDriver'),
+    features: 'windows',
+  },
   tools: { build: buildJava, start: startJava, features: 'tools' },
 };

@@ -10,7 +10,13 @@ export const LONG_SESSION_MS = 200_000;
 
 const DEFAULTS = {
   produce: { codec: 'none', idempotent: false, batchSize: 1_000_000, transactionalId: '', resumeOn: '' },
-  consume: { sessionMs: LONG_SESSION_MS, cooperative: false, protocol: 'classic', commitOn: '' },
+  consume: {
+    sessionMs: LONG_SESSION_MS,
+    cooperative: false,
+    protocol: 'classic',
+    assignor: '',
+    commitOn: '',
+  },
   createTopic: { partitions: 1, configs: {} },
 };
 

@@ -13,6 +13,8 @@ export const QUIX_PYTHON = join(KAFKA_CACHE, 'quix/bin/python');
 export const JARS = join(KAFKA_CACHE, 'jars');
 /** The folder with Kafka Streams and Connect's file connectors. */
 export const APP_JARS = join(KAFKA_CACHE, 'apps');
+/** The folder with the Java client 3.9. */
+export const JAVA3_JARS = join(KAFKA_CACHE, 'java3');
 export const CLASS_PATH = join(JARS, '*');
 
 /** JVM options for short runs, where the startup time matters more than the peak speed. */

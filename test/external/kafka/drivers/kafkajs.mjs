@@ -6,7 +6,9 @@ import { loadKafkajs } from '../programs.mjs';
 const { Kafka, CompressionTypes, ConfigResourceTypes, Partitioners, logLevel } = loadKafkajs();
 const EARLIEST = -2;
 const LATEST = -1;
+const LONG_TIMEOUTS = { connectionTimeout: 30_000, authenticationTimeout: 30_000 };
 
+const producers = new Map();
 const signals = new Map();
 function signal(name) {
   if (!signals.has(name)) {
@@ -17,12 +19,11 @@ function signal(name) {
   return signals.get(name);
 }
 
-function kafkaOf({ address, clientId, ca, user, password }) {
+function kafkaOf({ address, clientId, ca, user, password }, timeouts = LONG_TIMEOUTS) {
   const security = ca && {
     ssl: { ca: readFileSync(ca) },
     sasl: { mechanism: 'plain', username: user, password },
   };
-  const timeouts = { connectionTimeout: 30_000, authenticationTimeout: 30_000 };
   return new Kafka({ brokers: [address], clientId, logLevel: logLevel.NOTHING, ...timeouts, ...security });
 }
 
@@ -58,14 +59,19 @@ function messageOf({ key, value, headers, time }) {
   return { key, value, headers: byName, timestamp: time };
 }
 
+/** Resolves with the error after which kafkajs does not restart the consumer. */
+function finalCrashOf(consumer) {
+  return new Promise((resolve) => {
+    consumer.on(consumer.events.CRASH, ({ payload }) => payload.restart || resolve(payload.error));
+  });
+}
+
 /** Runs a group member until `until` resolves. Rejects if kafkajs gives up. */
 function runMember(request, eachMessage, until, afterStart = () => {}) {
   const { group, topics, sessionMs } = request;
   const options = { groupId: group, sessionTimeout: sessionMs, heartbeatInterval: 300, maxWaitTimeInMs: 300 };
   return using(kafkaOf(request).consumer({ ...options, allowAutoTopicCreation: false }), async (consumer) => {
-    const crash = new Promise((resolve) => {
-      consumer.on(consumer.events.CRASH, ({ payload }) => payload.restart || resolve(payload.error));
-    });
+    const crash = finalCrashOf(consumer);
     await consumer.subscribe({ topics, fromBeginning: request.fromBeginning ?? true });
     const running = consumer.run({ autoCommit: false, eachMessage: (one) => eachMessage(one, consumer) });
     afterStart(consumer);
@@ -137,6 +143,25 @@ const operations = {
     };
     return runMember(request, eachMessage, signal(request.stopOn).promise, reportRestarts);
   },
+
+  async openProducer(request) {
+    const producer = kafkaOf(request, {}).producer();
+    await producer.connect();
+    producers.set(request.topic, producer);
+  },
+
+  async send({ topic, key, value }) {
+    const [{ partition }] = await producers.get(topic).send({ topic, messages: [{ key, value }] });
+    return partition;
+  },
+
+  follow: (request, emit) =>
+    using(kafkaOf(request, {}).consumer({ groupId: request.group }), async (consumer) => {
+      const crash = finalCrashOf(consumer);
+      await consumer.subscribe({ topics: request.topics, fromBeginning: true });
+      await consumer.run({ eachMessage: ({ topic, message }) => emit({ record: recordOf(topic, message) }) });
+      throw await crash;
+    }),
 
   offset: admin(async (client, { topic, time }) => {
     if (time >= 0) return Number((await client.fetchTopicOffsetsByTimestamp(topic, time))[0].offset);

@@ -12,6 +12,7 @@ const Decoder = loadKafkajs('src/protocol/decoder');
 const crc32c = loadKafkajs('src/protocol/recordBatch/crc32C');
 
 const GZIP = 1;
+const MEMBER_ID_REQUIRED = 79;
 /** The key and the version of each request. */
 const Api = {
   PRODUCE: [0, 7],
@@ -21,8 +22,9 @@ const Api = {
   OFFSET_COMMIT: [8, 2],
   OFFSET_FETCH: [9, 1],
   FIND_COORDINATOR: [10, 0],
-  JOIN_GROUP: [11, 4],
+  JOIN_GROUP: [11, 5],
   HEARTBEAT: [12, 0],
+  STATIC_HEARTBEAT: [12, 3],
   SYNC_GROUP: [14, 0],
   DESCRIBE_GROUPS: [15, 0],
   SASL_HANDSHAKE: [17, 1],
@@ -121,13 +123,31 @@ async function joinGroup(request) {
     .writeString(group)
     .writeInt32(sessionMs)
     .writeInt32(30_000)
-    .writeString(memberId);
+    .writeString(memberId)
+    .writeString(request.instanceId ?? null);
   body.writeString(protocolType).writeInt32(1).writeString('range').writeBytes(subscription.buffer);
   const response = await exchange(request, Api.JOIN_GROUP, body);
   response.forward(4);
   const [error, generation] = [response.readInt16(), response.readInt32()];
   const [, , givenId] = Array.from({ length: 3 }, () => response.readString());
   return { error, generation, memberId: givenId };
+}
+
+async function joinWithId(request) {
+  const first = await joinGroup(request);
+  const { error, ...member } =
+    first.error === MEMBER_ID_REQUIRED ? await joinGroup({ ...request, memberId: first.memberId }) : first;
+  assert.equal(error, 0);
+  return member;
+}
+
+async function syncGroup(request) {
+  const assignments = (request.owners ?? []).map((memberId, partition) => {
+    const assignment = onePartition(new Encoder().writeInt16(0), { ...request, partition }).writeBytes(null);
+    return new Encoder().writeString(memberId).writeBytes(assignment.buffer);
+  });
+  const response = await exchange(request, Api.SYNC_GROUP, memberOf(request).writeArray(assignments));
+  assert.equal(response.readInt16(), 0);
 }
 
 export class RawDriver {
@@ -157,11 +177,19 @@ export class RawDriver {
 
   /** Joins as the only member. Returns the fields with which that member commits. */
   async becomeMember(request) {
-    const { memberId } = await joinGroup(request);
-    const { error, generation } = await joinGroup({ ...request, memberId });
-    assert.equal(error, 0);
-    await exchange(request, Api.SYNC_GROUP, memberOf({ ...request, generation, memberId }).writeInt32(0));
-    return { generation, memberId };
+    const member = await joinWithId(request);
+    await syncGroup({ ...request, ...member });
+    return member;
+  }
+
+  /** Resolves with the fields of the member when the rebalance has ended. */
+  joinWithId(request) {
+    return joinWithId(request);
+  }
+
+  /** `owners` has a member id for each partition of the topic. */
+  sync(request) {
+    return syncGroup(request);
   }
 
   /** Returns the error code, or `offset N`. `cut` removes bytes from the end of the batch. */
@@ -184,8 +212,8 @@ export class RawDriver {
     const body = new Encoder()
       .writeInt32(1)
       .writeString(request.topic)
-      .writeInt32(1)
-      .writeInt16(1)
+      .writeInt32(request.partitions)
+      .writeInt16(request.replicas ?? 1)
       .writeInt32(0);
     const configs = Object.entries(request.configs).map(([name, value]) =>
       new Encoder().writeString(name).writeString(value),
@@ -215,12 +243,16 @@ export class RawDriver {
 
   /** Returns -1 if the group has no position, and after an error. */
   async position(request) {
+    return (await this.committed(request)).offset;
+  }
+
+  async committed(request) {
     const response = await exchange(
       request,
       Api.OFFSET_FETCH,
       onePartition(new Encoder().writeString(request.group), request),
     );
-    return Number(skipToPartition(response).readInt64());
+    return { offset: Number(skipToPartition(response).readInt64()), metadata: response.readString() };
   }
 
   async describeGroup(request) {
@@ -230,10 +262,17 @@ export class RawDriver {
     const members = response.readArray(() => {
       const [memberId, clientId] = Array.from({ length: 3 }, () => response.readString());
       response.readBytes();
-      response.readBytes();
-      return { memberId, clientId };
+      return { memberId, clientId, assignment: response.readBytes() };
     });
     return { state, members };
+  }
+
+  /** Returns null after an error. */
+  async coordinatorAddress(request) {
+    const response = await exchange(request, Api.FIND_COORDINATOR, new Encoder().writeString(request.group));
+    if (response.readInt16() !== 0) return null;
+    response.forward(4);
+    return `${response.readString()}:${response.readInt32()}`;
   }
 
   // The remaining operations return the error code.
@@ -255,12 +294,22 @@ export class RawDriver {
   async commitAt(request) {
     const body = onePartition(memberOf(request).writeInt64(-1), request)
       .writeInt64(request.offset)
-      .writeString('');
+      .writeString(request.metadata ?? '');
     return skipToPartition(await exchange(request, Api.OFFSET_COMMIT, body)).readInt16();
   }
 
   async heartbeat(request) {
     return (await exchange(request, Api.HEARTBEAT, memberOf(request))).readInt16();
+  }
+
+  async staticHeartbeat(request) {
+    const response = await exchange(
+      request,
+      Api.STATIC_HEARTBEAT,
+      memberOf(request).writeString(request.instanceId),
+    );
+    response.forward(4);
+    return response.readInt16();
   }
 
   async join(request) {

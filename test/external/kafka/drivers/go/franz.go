@@ -44,12 +44,17 @@ func (d franzDriver) run(r *request) (any, error) {
 	}
 }
 
-func (franzDriver) options(r *request) []kgo.Opt {
-	options := []kgo.Opt{kgo.SeedBrokers(r.Address), kgo.ClientID(r.ClientID), kgo.MetadataMinAge(250 * time.Millisecond)}
-	add := func(more ...kgo.Opt) { options = append(options, more...) }
-	if r.CA != "" {
-		add(kgo.DialTLSConfig(r.tlsConfig()), kgo.SASL(plain.Auth{User: r.User, Pass: r.Password}.AsMechanism()))
+func (franzDriver) connection(r *request) []kgo.Opt {
+	options := []kgo.Opt{kgo.SeedBrokers(r.Address), kgo.ClientID(r.ClientID)}
+	if r.CA == "" {
+		return options
 	}
+	return append(options, kgo.DialTLSConfig(r.tlsConfig()), kgo.SASL(plain.Auth{User: r.User, Pass: r.Password}.AsMechanism()))
+}
+
+func (d franzDriver) options(r *request) []kgo.Opt {
+	options := append(d.connection(r), kgo.MetadataMinAge(250*time.Millisecond))
+	add := func(more ...kgo.Opt) { options = append(options, more...) }
 	switch r.Op {
 	case "produce":
 		add(kgo.ProducerBatchCompression(franzCodecs[r.Codec]), kgo.ProducerBatchMaxBytes(int32(r.BatchSize)))
@@ -125,4 +130,25 @@ func (d franzDriver) consume(r *request, client *kgo.Client) error {
 		})
 	}
 	return nil
+}
+
+func (d franzDriver) openProducer(r *request) (sender, error) {
+	client, err := kgo.NewClient(d.connection(r)...)
+	return func(key, value string) (int32, error) {
+		record := &kgo.Record{Topic: r.Topic, Key: []byte(key), Value: []byte(value)}
+		err := client.ProduceSync(context.Background(), record).FirstErr()
+		return record.Partition, err
+	}, err
+}
+
+func (d franzDriver) follow(r *request) error {
+	client, err := kgo.NewClient(append(d.connection(r), kgo.ConsumerGroup(r.Group), kgo.ConsumeTopics(r.Topics...))...)
+	if err != nil {
+		return err
+	}
+	for {
+		client.PollFetches(context.Background()).EachRecord(func(one *kgo.Record) {
+			r.send("event", object{"record": d.convert(one)})
+		})
+	}
 }

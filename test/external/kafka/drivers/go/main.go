@@ -25,7 +25,7 @@ type request struct {
 	Partitions                                int32
 	Op, Address, ClientID, CA, User, Password string
 	Topic, Group, Codec, TransactionalID      string
-	Name, StopOn, CommitOn                    string
+	Name, StopOn, CommitOn, Key, Value        string
 	Idempotent, Cooperative                   bool
 	Topics                                    []string
 	Records                                   []record
@@ -34,8 +34,13 @@ type request struct {
 
 type object = map[string]any
 
+// A sender produces one record, and returns its partition.
+type sender func(key, value string) (int32, error)
+
 type driver interface {
 	run(r *request) (any, error)
+	openProducer(r *request) (sender, error)
+	follow(r *request) error
 	// code returns Kafka's error code, or nil.
 	code(err error) any
 }
@@ -47,6 +52,7 @@ type latch struct {
 
 var (
 	signals    sync.Map
+	senders    sync.Map
 	outputLock sync.Mutex
 )
 
@@ -92,6 +98,22 @@ func decode(data []byte) *string {
 	return new(string(data))
 }
 
+func dispatch(client driver, r *request) (any, error) {
+	switch r.Op {
+	case "openProducer":
+		send, err := client.openProducer(r)
+		senders.Store(r.Topic, send)
+		return nil, err
+	case "send":
+		send, _ := senders.Load(r.Topic)
+		return send.(sender)(r.Key, r.Value)
+	case "follow":
+		return nil, client.follow(r)
+	default:
+		return client.run(r)
+	}
+}
+
 func main() {
 	client := map[string]driver{"franz-go": franzDriver{}, "sarama": saramaDriver{}}[os.Args[1]]
 	input := json.NewDecoder(os.Stdin)
@@ -104,7 +126,7 @@ func main() {
 			if r.Op == "signal" {
 				signal(r.Name).set()
 				r.send("result", nil)
-			} else if result, err := client.run(r); err != nil {
+			} else if result, err := dispatch(client, r); err != nil {
 				r.send("error", object{"code": client.code(err), "message": err.Error()})
 			} else {
 				r.send("result", result)

@@ -21,13 +21,18 @@ func (d saramaDriver) code(err error) any {
 	return nil
 }
 
-func (saramaDriver) config(r *request) *sarama.Config {
+func (saramaDriver) connection(r *request) *sarama.Config {
 	config := sarama.NewConfig()
 	config.ClientID = r.ClientID
 	if r.CA != "" {
 		config.Net.TLS.Enable, config.Net.TLS.Config = true, r.tlsConfig()
 		config.Net.SASL.Enable, config.Net.SASL.User, config.Net.SASL.Password = true, r.User, r.Password
 	}
+	return config
+}
+
+func (d saramaDriver) config(r *request) *sarama.Config {
+	config := d.connection(r)
 	config.Metadata.AllowAutoTopicCreation = r.Op == "produce"
 	switch r.Op {
 	case "produce":
@@ -61,7 +66,7 @@ func (d saramaDriver) run(r *request) (any, error) {
 	case "read":
 		return d.read(r, client)
 	case "consume":
-		return nil, d.consume(r, client)
+		return nil, d.consume(r, client, saramaMember{r})
 	case "offset":
 		return client.GetOffset(r.Topic, 0, r.Time)
 	}
@@ -137,7 +142,7 @@ func (m saramaMember) ConsumeClaim(session sarama.ConsumerGroupSession, claim sa
 	return nil
 }
 
-func (saramaDriver) consume(r *request, client sarama.Client) error {
+func (saramaDriver) consume(r *request, client sarama.Client, member sarama.ConsumerGroupHandler) error {
 	group, err := sarama.NewConsumerGroupFromClient(r.Group, client)
 	if err != nil {
 		return err
@@ -145,12 +150,46 @@ func (saramaDriver) consume(r *request, client sarama.Client) error {
 	defer group.Close()
 	// Consume returns at every rebalance, and after a transient error.
 	for stop := signal(r.StopOn); stop.Err() == nil; time.Sleep(100 * time.Millisecond) {
-		err := group.Consume(stop, r.Topics, saramaMember{r})
+		err := group.Consume(stop, r.Topics, member)
 		if errors.Is(err, sarama.ErrGroupAuthorizationFailed) || errors.Is(err, sarama.ErrInvalidGroupId) {
 			return err
 		}
 	}
 	return nil
+}
+
+func (d saramaDriver) openProducer(r *request) (sender, error) {
+	config := d.connection(r)
+	// A synchronous producer requires this setting.
+	config.Producer.Return.Successes = true
+	producer, err := sarama.NewSyncProducer([]string{r.Address}, config)
+	return func(key, value string) (int32, error) {
+		message := &sarama.ProducerMessage{Topic: r.Topic, Key: sarama.StringEncoder(key), Value: sarama.StringEncoder(value)}
+		partition, _, err := producer.SendMessage(message)
+		return partition, err
+	}, err
+}
+
+// A saramaFollower leaves its commits to the library.
+type saramaFollower struct{ saramaMember }
+
+func (m saramaFollower) ConsumeClaim(session sarama.ConsumerGroupSession, claim sarama.ConsumerGroupClaim) error {
+	for message := range claim.Messages() {
+		m.send("event", object{"record": saramaDriver{}.convert(message)})
+		session.MarkMessage(message, "")
+	}
+	return nil
+}
+
+func (d saramaDriver) follow(r *request) error {
+	config := d.connection(r)
+	config.Consumer.Offsets.Initial = sarama.OffsetOldest
+	client, err := sarama.NewClient([]string{r.Address}, config)
+	if err != nil {
+		return err
+	}
+	defer client.Close()
+	return d.consume(r, client, saramaFollower{saramaMember{r}})
 }
 
 func (saramaDriver) administer(r *request, admin sarama.ClusterAdmin) (any, error) {

@@ -7,6 +7,7 @@ import java.io.*;
 import java.time.Duration;
 import java.util.*;
 import java.util.concurrent.*;
+import java.util.function.Function;
 import org.apache.kafka.clients.admin.*;
 import org.apache.kafka.clients.consumer.*;
 import org.apache.kafka.clients.producer.*;
@@ -21,6 +22,7 @@ public class Driver {
   static final ObjectMapper JSON = new ObjectMapper();
   static final PrintStream OUT = new PrintStream(new FileOutputStream(FileDescriptor.out), true, UTF_8);
   static final Map<String, CountDownLatch> SIGNALS = new ConcurrentHashMap<>();
+  static final Map<String, Producer<String, String>> PRODUCERS = new ConcurrentHashMap<>();
   static final Duration POLL = Duration.ofMillis(100);
 
   final JsonNode request;
@@ -36,8 +38,12 @@ public class Driver {
   }
 
   public static void main(String[] args) throws IOException {
+    serve(Driver::new);
+  }
+
+  static void serve(Function<JsonNode, Driver> create) throws IOException {
     var input = new BufferedReader(new InputStreamReader(System.in, UTF_8));
-    for (String line; (line = input.readLine()) != null; ) new Thread(new Driver(JSON.readTree(line))::respond).start();
+    for (String line; (line = input.readLine()) != null; ) new Thread(create.apply(JSON.readTree(line))::respond).start();
     Runtime.getRuntime().halt(0);
   }
 
@@ -72,6 +78,9 @@ public class Driver {
     switch (text("op")) {
       case "signal" -> signal("name").countDown();
       case "consume" -> consume();
+      case "follow" -> follow();
+      case "openProducer" -> PRODUCERS.put(topic, new KafkaProducer<>(config(), new StringSerializer(), new StringSerializer()));
+      case "send" -> { return sendRecord(); }
       case "produce" -> { return produce(); }
       case "read" -> { return read(); }
       case "tool" -> { return runTool(); }
@@ -139,6 +148,7 @@ public class Driver {
     config.putAll(Map.of("group.id", group, "group.protocol", text("protocol"), "enable.auto.commit", false));
     config.putAll(Map.of("auto.offset.reset", "earliest", "allow.auto.create.topics", false));
     config.putAll(Map.of("metadata.max.age.ms", 1000, "max.poll.records", 1));
+    if (!text("assignor").isEmpty()) config.put("group.remote.assignor", text("assignor"));
     if (text("protocol").equals("classic")) {
       var assignor = request.get("cooperative").asBoolean() ? CooperativeStickyAssignor.class : RangeAssignor.class;
       config.putAll(Map.of("session.timeout.ms", text("sessionMs"), "heartbeat.interval.ms", 300));
@@ -164,6 +174,19 @@ public class Driver {
         }
         offsets.clear();
       }
+    }
+  }
+
+  int sendRecord() throws Exception {
+    return PRODUCERS.get(topic).send(new ProducerRecord<>(topic, text("key"), text("value"))).get().partition();
+  }
+
+  void follow() {
+    var config = config();
+    config.putAll(Map.of("group.id", group, "auto.offset.reset", "earliest"));
+    try (var consumer = new KafkaConsumer<>(config, new StringDeserializer(), new StringDeserializer())) {
+      consumer.subscribe(texts("topics"));
+      while (true) consumer.poll(POLL).forEach(record -> send("event", Map.of("record", convert(record))));
     }
   }
 

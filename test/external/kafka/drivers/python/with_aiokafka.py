@@ -1,13 +1,17 @@
 """The driver for aiokafka. Each request has its own event loop."""
 
 import asyncio
-from contextlib import asynccontextmanager
+from contextlib import AsyncExitStack, asynccontextmanager
+from threading import Thread
 
 from aiokafka import AIOKafkaConsumer, AIOKafkaProducer, TopicPartition
 from aiokafka.coordinator.assignors.range import RangePartitionAssignor
 from aiokafka.errors import KafkaError
 from aiokafka.helpers import create_ssl_context
 from dispatch import encode, record_of, serve, signal
+
+producers = {}
+open_clients = AsyncExitStack()
 
 
 @asynccontextmanager
@@ -93,10 +97,30 @@ async def consume(request):
                     request.emit(committed=False)
 
 
-serve(
-    {
-        one.__name__: lambda request, one=one: asyncio.run(one(request))
-        for one in [produce, read, offset, consume]
-    },
-    lambda error: getattr(error, "errno", None),
-)
+def open_producer(request):
+    """The producer outlives the request, so its event loop runs in another thread."""
+    loop = asyncio.new_event_loop()
+    Thread(target=loop.run_forever, daemon=True).start()
+    starting = open_clients.enter_async_context(started(AIOKafkaProducer, request))
+    producers[request.topic] = asyncio.run_coroutine_threadsafe(starting, loop).result(), loop
+
+
+def send(request):
+    producer, loop = producers[request.topic]
+    sending = producer.send_and_wait(request.topic, encode(request.value), encode(request.key))
+    return asyncio.run_coroutine_threadsafe(sending, loop).result().partition
+
+
+async def follow(request):
+    options = {"group_id": request.group, "auto_offset_reset": "earliest"}
+    async with started(AIOKafkaConsumer, request, *request.topics, **options) as consumer:
+        async for message in consumer:
+            request.emit(record=convert(message))
+
+
+OPERATIONS = {"openProducer": open_producer, "send": send} | {
+    one.__name__: lambda request, one=one: asyncio.run(one(request))
+    for one in [produce, read, offset, consume, follow]
+}
+
+serve(OPERATIONS, lambda error: getattr(error, "errno", None))

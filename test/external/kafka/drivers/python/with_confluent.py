@@ -1,6 +1,8 @@
 """The driver for confluent-kafka, which wraps librdkafka."""
 
+from concurrent.futures import Future
 from contextlib import closing
+from threading import Thread
 
 from confluent_kafka import (
     Consumer,
@@ -16,6 +18,8 @@ from dispatch import encode, record_of, serve, signal
 TIMEOUT_S = 60
 # A consumer reports these errors and continues.
 TRANSIENT_CODES = {KafkaError.UNKNOWN_TOPIC_OR_PART, KafkaError._UNKNOWN_TOPIC, KafkaError._UNKNOWN_PARTITION}
+
+producers = {}
 
 
 def config_of(request, **more):
@@ -95,6 +99,8 @@ def consume(request):
         topic_metadata_refresh_interval_ms=1000,
         metadata_max_age_ms=60_000,
     )
+    if request.assignor:
+        config["group.remote.assignor"] = request.assignor
     if request.protocol == "classic":
         config |= {"session.timeout.ms": request.sessionMs, "heartbeat.interval.ms": 300}
         config["partition.assignment.strategy"] = "cooperative-sticky" if request.cooperative else "range"
@@ -111,6 +117,36 @@ def consume(request):
                 request.emit(committed=not consumer.commit(offsets=offsets, asynchronous=False)[0].error)
             except KafkaException:
                 request.emit(committed=False)
+
+
+def open_producer(request):
+    producer = producers[request.topic] = Producer(config_of(request))
+
+    def deliver_reports():
+        while True:
+            producer.poll(1)
+
+    Thread(target=deliver_reports, daemon=True).start()
+
+
+def send(request):
+    report = Future()
+    producers[request.topic].produce(
+        request.topic, request.value, request.key, on_delivery=lambda *outcome: report.set_result(outcome)
+    )
+    error, message = report.result()
+    if error:
+        raise KafkaException(error)
+    return message.partition()
+
+
+def follow(request):
+    config = config_of(request, group_id=request.group, auto_offset_reset="earliest")
+    with closing(Consumer(config | request.settings)) as consumer:
+        consumer.subscribe(request.topics)
+        while True:
+            if record := poll(consumer):
+                request.emit(record=record)
 
 
 def admin(call, convert=lambda result: None):
@@ -153,6 +189,9 @@ OPERATIONS = {
     "produce": produce,
     "read": read,
     "consume": consume,
+    "openProducer": open_producer,
+    "send": send,
+    "follow": follow,
     "offset": admin(list_offsets, lambda found: found.offset),
     "createTopic": admin(
         lambda client, r: client.create_topics([NewTopic(r.topic, r.partitions, 1, config=r.configs)])
