@@ -23,4 +23,8 @@ export const DIFFERENCES = {
   'a timestamp that is a day ahead': 'offset 0',
   'a reused sequence with other records': 45,
   'a commit of -2, read back': 0,
+  'commit metadata of 4,097 bytes': { error: 0, offset: 1, metadata: '' },
+  "a commit for another member's partition": { error: 0, position: 0, heartbeat: 0 },
+  "a static member's heartbeat with an empty member id": 25,
+  'two kafkajs members with different topics': [['a'], ['b']],
 };

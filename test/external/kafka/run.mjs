@@ -12,6 +12,7 @@ import { RECORD_SCENARIOS } from './scenarios/records.mjs';
 import { RECREATION_SCENARIOS } from './scenarios/recreation.mjs';
 import { STATE_SCENARIOS } from './scenarios/state.mjs';
 import { TOOL_SCENARIOS } from './scenarios/tools.mjs';
+import { WINDOW_SCENARIOS } from './scenarios/windows.mjs';
 import { startKafka, startSidelog } from './servers.mjs';
 
 const SCENARIOS = {
@@ -20,6 +21,7 @@ const SCENARIOS = {
   ...RECORD_SCENARIOS,
   ...RECREATION_SCENARIOS,
   ...STATE_SCENARIOS,
+  ...WINDOW_SCENARIOS,
   ...RAW_SCENARIOS,
   ...TOOL_SCENARIOS,
 };

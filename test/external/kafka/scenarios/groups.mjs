@@ -1,6 +1,7 @@
 // Consumer groups.
 import assert from 'node:assert/strict';
-import { LONG_SESSION_MS, outcomeOf } from '../context.mjs';
+import { LONG_SESSION_MS, outcomeOf, range } from '../context.mjs';
+import { loadKafkajs } from '../programs.mjs';
 import { startNode } from '../servers.mjs';
 
 /** The shortest session timeout that Kafka allows by default. */
@@ -94,6 +95,41 @@ async function restartServer(t, options) {
     `restarts: ${member.restarts}`,
   );
   return member.values.join('');
+}
+
+/** Three members read three topics of one partition. Ranges would give all of them to one member. */
+async function shareUniformly(t) {
+  const topics = range(0, 3).map((i) => `${t.topic}-${i}`);
+  for (const topic of topics) await t.setup.createTopic({ topic });
+  const members = topics.map(() => t.client.join({ topics, protocol: 'consumer', assignor: 'uniform' }));
+  let round = 0;
+  await t.until('each member reads one topic', async () => {
+    const values = topics.map((topic) => `${topic} ${round}`);
+    round++;
+    for (const [i, topic] of topics.entries()) await t.setup.produce([values[i]], { topic });
+    const readers = () => values.map((value) => members.find((member) => member.values.includes(value)));
+    await t.until('the group reads every topic', () => readers().every(Boolean));
+    return new Set(readers()).size === members.length;
+  });
+}
+
+/** Returns what each member reads. A member whose assignment lacks its topic will never read it. */
+async function subscribeDifferently(t) {
+  const { MemberAssignment } = loadKafkajs().AssignerProtocol;
+  const topicOf = (name) => `${t.topic}-${name}`;
+  const members = new Map();
+  for (const name of ['a', 'b']) {
+    await t.setup.createTopic({ topic: topicOf(name) });
+    members.set(name, t.client.join({ clientId: name, topics: [topicOf(name)] }));
+    await t.untilMembers(members.size);
+  }
+  for (const { clientId, assignment } of (await t.setup.call('describeGroup')).members) {
+    const topic = topicOf(clientId);
+    await t.setup.produce([clientId], { topic });
+    if (MemberAssignment.decode(assignment)?.assignment[topic])
+      await members.get(clientId).receives(clientId);
+  }
+  return [...members.values()].map(({ values }) => values);
 }
 
 function scenariosOfAssignor(assignor) {
@@ -193,6 +229,14 @@ export const GROUP_SCENARIOS = {
     needs: 'kip-848',
     expected: 'ok',
     run: (t) => outcomeOfMember(t, { protocol: 'consumer' }),
+  },
+
+  'the assignor uniform gives every member a topic, KIP-848': { needs: 'kip-848', run: shareUniformly },
+
+  'two kafkajs members with different topics': {
+    needs: 'own-topics',
+    expected: [['a'], []],
+    run: subscribeDifferently,
   },
 
   'failover after a close, KIP-848': {

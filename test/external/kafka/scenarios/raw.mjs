@@ -23,12 +23,12 @@ function request(expected, op, fields) {
   return withGroup(expected, (t) => t.client.call(op, fields));
 }
 
-function withGroup(expected, run) {
+function withGroup(expected, run, partitions = 1) {
   return {
     needs: 'raw',
     expected,
     async run(t) {
-      await t.setup.createTopic();
+      await t.setup.createTopic({ partitions });
       await t.setup.produce(['a']);
       // Kafka loads its coordinator when a client first looks for it.
       await t.setup.call('findCoordinator');
@@ -41,6 +41,56 @@ function withGroup(expected, run) {
   };
 }
 
+/** Commits once with each metadata. The result has the last error code, and what the group has stored. */
+function commitsWith(expected, ...all) {
+  return withGroup(expected, async ({ client }) => {
+    let error;
+    for (const metadata of all) error = await client.call('commitAt', { offset: 1, metadata });
+    return { error, ...(await client.call('committed')) };
+  });
+}
+
+function staticHeartbeatFrom(expected, memberId) {
+  return withGroup(expected, async ({ client }) => {
+    const instanceId = 'pod-0';
+    const { generation } = await client.call('becomeMember', { instanceId });
+    return client.call('staticHeartbeat', { generation, memberId, instanceId });
+  });
+}
+
+/** A second member joins, and gets partition 0. Returns the first member's fields in both generations. */
+async function rebalance(t) {
+  const { client } = t;
+  const before = await client.call('joinWithId');
+  await client.call('sync', { ...before, owners: [before.memberId] });
+  const rejoin = async () => {
+    await t.until('the rebalance has begun', async () => (await client.call('heartbeat', before)) !== 0);
+    return client.call('joinWithId', before);
+  };
+  const [second, after] = await Promise.all([client.call('joinWithId'), rejoin()]);
+  await client.call('sync', { ...after, owners: [second.memberId, after.memberId] });
+  await client.call('sync', second);
+  return { before, after };
+}
+
+async function commitForOtherMember(t) {
+  const { after } = await rebalance(t);
+  return {
+    error: await t.client.call('commitAt', { ...after, offset: 1 }),
+    position: await t.client.call('position'),
+    heartbeat: await t.client.call('heartbeat', after),
+  };
+}
+
+/** Commits 5 in the current generation, and then 3 in the chosen one. Returns the position. */
+async function commitLower(t, generation) {
+  const member = await rebalance(t);
+  await t.client.call('commitAt', { ...member.after, partition: 1, offset: 5 });
+  await t.client.call('commitAt', { ...member[generation], partition: 1, offset: 3 });
+  return t.client.call('position', { partition: 1 });
+}
+
+const LONGEST_METADATA = 'm'.repeat(4096);
 const at = (epoch, sequence, value = 'a') => ({ producerId: 4711, epoch, sequence, values: [value] });
 const stranger = { generation: 1, memberId: 'stranger' };
 
@@ -105,6 +155,29 @@ export const RAW_SCENARIOS = {
     await setup.createTopic(other);
     return client.call('commitAt', { ...(await client.call('becomeMember')), ...other, offset: 0 });
   }),
+  'commit metadata': commitsWith({ error: 0, offset: 1, metadata: 'größe' }, 'first', 'größe'),
+  'a commit without metadata after one with it': commitsWith(
+    { error: 0, offset: 1, metadata: '' },
+    'first',
+    '',
+  ),
+  'commit metadata of 4,096 bytes': commitsWith(
+    { error: 0, offset: 1, metadata: LONGEST_METADATA },
+    LONGEST_METADATA,
+  ),
+  'commit metadata of 4,097 bytes': commitsWith(
+    { error: 12, offset: 0, metadata: '' },
+    `${LONGEST_METADATA}m`,
+  ),
+  "a commit for another member's partition": withGroup(
+    { error: 0, position: 1, heartbeat: 0 },
+    commitForOtherMember,
+    2,
+  ),
+  'a delayed commit from an older generation': withGroup(5, (t) => commitLower(t, 'before'), 2),
+  'a lower commit in the same generation': withGroup(3, (t) => commitLower(t, 'after'), 2),
+  "a static member's heartbeat with an empty member id": staticHeartbeatFrom(82, ''),
+  "a static member's heartbeat with another member id": staticHeartbeatFrom(82, 'rival'),
   'a commit beyond the end': request(0, 'commitAt', { offset: 100 }),
   'a commit for a missing topic': request(3, 'commitAt', { offset: 0, topic: 'missing' }),
   'a commit from an unknown member': request(25, 'commitAt', { offset: 1, ...stranger }),
