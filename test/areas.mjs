@@ -99,7 +99,15 @@ export const AREAS = {
     long: ['test/kafka/requests/layouts', 'test/memory/kafka', 'test/sim/kafka-cuts'],
     needs: ['go', 'javac', 'mvn', 'kcat', 'kafka_long'],
     simulations: ['kafka', 'mix', 'planted-bugs'],
-    steps: ['kafka-clients', 'kafka-no-kernels', 'kafka-broker', 'kafka-suite', 'fuzz', 'go-vet'],
+    steps: [
+      'kafka-clients',
+      'kafka-no-kernels',
+      'kafka-broker',
+      'kafka-suite',
+      'kafka-cluster',
+      'fuzz',
+      'go-vet',
+    ],
   },
   topics: {
     sources: [
