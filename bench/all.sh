@@ -33,6 +33,7 @@ run schedules --rounds 3
 run sqs --rounds 3 --elasticmq "$elasticmq"
 run sqs-in-flight
 run kafka --rounds 3
+run kafka-recovery --rounds 1
 run bucket --rounds 1
 run memory
 run scrub
