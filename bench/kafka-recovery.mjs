@@ -1,7 +1,7 @@
 // How long Kafka's clients take to continue after a fault, on three nodes of sidelog and on three brokers of Apache
 // Kafka. Both clusters get the fault at the same moment. It needs the programs that `.ci/long kafka-cluster` fetches.
 //
-//   node bench/kafka-recovery.mjs [--rounds 5] [--limit 180] [--case clients,kill-coordinator,...]
+//   node bench/kafka-recovery.mjs [--rounds 5] [--limit 180] [--case clients-other,kill-coordinator,...]
 import { loadavg } from 'node:os';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { KafkaCluster, SidelogCluster } from '../test/external/kafka/cluster/clusters.mjs';
@@ -24,9 +24,11 @@ const PROTOCOLS = {
   cooperative: { 'partition.assignment.strategy': 'cooperative-sticky' },
   'KIP-848': { 'group.protocol': 'consumer' },
 };
+const allClients = { names: CLIENT_NAMES, prepare: prepareClients, signal: 'SIGKILL' };
 const librdkafka = { names: ['confluent-kafka'], prepare: prepareGroups };
 const CASES = {
-  clients: { names: CLIENT_NAMES, prepare: prepareClients, signal: 'SIGKILL', hitsCoordinator: true },
+  'clients-other': { ...allClients, hitsCoordinator: false },
+  'clients-coordinator': { ...allClients, hitsCoordinator: true },
   'kill-coordinator': { ...librdkafka, signal: 'SIGKILL', hitsCoordinator: true },
   'pause-coordinator': { ...librdkafka, signal: 'SIGSTOP', hitsCoordinator: true },
   'kill-other': { ...librdkafka, signal: 'SIGKILL', hitsCoordinator: false },

@@ -7,7 +7,7 @@ import { PARTITIONS, SidelogCluster } from './clusters.mjs';
 import { buildDrivers, CLIENT_NAMES, Group, Load, startReading } from './load.mjs';
 import { until } from './until.mjs';
 
-const CASES = { bootstrap: () => loseNode(clientNames), tls: loseNodeOverTls, sidecar: useOnlySidecar };
+const CASES = { bootstrap: () => loseNode(clientNames), coordinator: loseCoordinator, tls: loseNodeOverTls, sidecar: useOnlySidecar };
 
 const options = readOptions({
   name: 'kafka-cluster',
@@ -52,16 +52,17 @@ async function assertContinues(cluster, survivor, load, group) {
   await audit.untilAllRead();
 }
 
-/** Kills the coordinator, which is also the bootstrap node unless `usesSidecar`. Returns a result for each client. */
-async function loseNode(names, { flags = [], hasTls = false, usesSidecar = false } = {}) {
+/** Kills the bootstrap node of all clients except those in `onSurvivor`. Returns a result for each client. */
+async function loseNode(names, { flags = [], hasTls = false, hitsCoordinator = false, onSurvivor = [] } = {}) {
   const cluster = new SidelogCluster();
   let loads = [];
   try {
     await cluster.start({ flags: ['--kafka-brokers', options.brokers, ...flags], hasTls });
     await cluster.createTopics(names);
-    const victim = await cluster.coordinator();
+    const coordinator = await cluster.coordinator();
+    const victim = cluster.nodes.find((node) => (node === coordinator) === hitsCoordinator);
     const survivor = cluster.nodes.find((node) => node !== victim);
-    loads = names.map((name) => new Load(name, cluster, usesSidecar ? survivor : victim));
+    loads = names.map((name) => new Load(name, cluster, onSurvivor.includes(name) ? survivor : victim));
     const groups = await Promise.all(loads.map(startReading));
     await cluster.settle(names);
     await victim.stop();
@@ -74,6 +75,11 @@ async function loseNode(names, { flags = [], hasTls = false, usesSidecar = false
     await cluster.stop();
     if (options.verbose) for (const node of cluster.nodes) console.log(node.output());
   }
+}
+
+/** A kafkajs consumer that loses its coordinator forgets all brokers, so it needs a living bootstrap node. */
+function loseCoordinator() {
+  return loseNode(clientNames, { hitsCoordinator: true, onSurvivor: ['kafkajs'] });
 }
 
 /** The first client is Java 3.9 by default, which checks each broker's address against its certificate. */
@@ -90,7 +96,7 @@ async function useOnlySidecar() {
   });
   await once(unreachable.listen(0, '127.0.0.2'), 'listening');
   const flags = ['--kafka-advertise', `127.0.0.2:${unreachable.address().port}`];
-  const results = await loseNode(clientNames, { flags, usesSidecar: true });
+  const results = await loseNode(clientNames, { flags, hitsCoordinator: true, onSurvivor: clientNames });
   assert.equal(connectionCount, 0, 'a client has connected to an advertised address');
   return results;
 }
