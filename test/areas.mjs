@@ -127,6 +127,7 @@ export const AREAS = {
     tests: ['test/external/kafka/faults/', 'test/external/kafka/pipelines/'],
     long: [
       'test/external/kafka/faults/commits',
+      'test/external/kafka/faults/cut-off',
       'test/external/kafka/faults/failover',
       'test/external/kafka/faults/frozen',
       'test/external/kafka/faults/group-upgrade',

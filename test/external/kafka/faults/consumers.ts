@@ -112,7 +112,7 @@ export class ConsumerLoad {
           continue;
         }
         assert.ok(
-          this.#commits.isOwnRewind(name, from, to),
+          this.#commits.isOwnRewind(name, from, to, isLeased),
           `the position of ${name} moved back from ${from} to ${to}:\n${this.#commits.describe(name, from, to)}`,
         );
         console.log(`#   the reading member has committed ${to} after ${from}`);

@@ -19,6 +19,7 @@ export interface NodeOptions {
   /** Whether the first node runs without `--kafka`. */
   readonly hasPlainNode?: boolean;
   readonly topic?: string;
+  readonly replication?: 1 | 3;
   /** The command of an earlier release. */
   readonly program?: string[];
 }
@@ -53,7 +54,7 @@ export class KafkaNodes {
     this.#plainNode = hasPlainNode ? cluster.nodes[0]! : null;
   }
 
-  /** Resolves when the topic has three replicas. */
+  /** Resolves when the topic has all its replicas. */
   static async start(options: NodeOptions = {}): Promise<KafkaNodes> {
     const cluster = await TestCluster.prepare(3, { args: () => SMALL_BATCHES, program: options.program });
     const self = new KafkaNodes(cluster, options);
@@ -61,8 +62,9 @@ export class KafkaNodes {
       for (const node of self.nodes) self.#proxies.set(node, await proxyTo(node.address));
     await Promise.all(self.nodes.map((node) => self.#start(node)));
     self.client = await connect({ address: cluster.addresses, connectTimeoutMs: WAIT_MS });
-    await self.client.logs.create(self.#topic);
-    await cluster.voters(self.#topic, 3);
+    const { replication } = options;
+    await self.client.logs.create(self.#topic, { replication });
+    await cluster.voters(self.#topic, replication ?? 3);
     return self;
   }
 

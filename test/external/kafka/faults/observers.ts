@@ -127,6 +127,7 @@ function namesIn(batch: Buffer): string[] {
 interface Commit {
   readonly group: string;
   readonly memberId: string;
+  readonly generation: number;
   readonly offset: number;
   isAnswered: boolean;
   /** The generation, the connection and the time of the request, and then its response. */
@@ -143,7 +144,7 @@ export class CommitHistory {
       const offset = topics.find(({ name }) => name === TOPIC)?.partitions[0]?.offset;
       if (offset === undefined) return;
       const details = `generation ${generation}, ports ${localPort} to ${remotePort}, sent ${now()}`;
-      const commit = { group, memberId, offset, isAnswered: false, details };
+      const commit = { group, memberId, generation, offset, isAnswered: false, details };
       this.#commits.push(commit);
       return (response) => {
         commit.isAnswered = true;
@@ -157,13 +158,16 @@ export class CommitHistory {
    *
    * librdkafka retries an earlier commit after a later one has succeeded. A broker must accept that from the member
    * that holds the topic, because a deliberate rewind looks the same.
+   * Except under a lease, a commit from an older generation is no rewind.
    */
-  isOwnRewind(group: string, from: number, to: number): boolean {
+  isOwnRewind(group: string, from: number, to: number, isLeased: boolean): boolean {
     const commits = this.#withOffsets(group, from, to);
+    const rewinds = (earlier: Commit, later: Commit): boolean =>
+      later.memberId === earlier.memberId &&
+      later.offset === to &&
+      (isLeased || later.generation >= earlier.generation);
     return commits.some(
-      ({ memberId, offset }, i) =>
-        offset === from &&
-        commits.slice(i).some((later) => later.memberId === memberId && later.offset === to),
+      (earlier, i) => earlier.offset === from && commits.slice(i).some((later) => rewinds(earlier, later)),
     );
   }
 
