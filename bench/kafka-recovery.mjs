@@ -1,7 +1,7 @@
 // How long Kafka's clients take to continue after a fault, on three nodes of sidelog and on three brokers of Apache
 // Kafka. Both clusters get the fault at the same moment. It needs the programs that `.ci/long kafka-cluster` fetches.
 //
-//   node bench/kafka-recovery.mjs [--rounds 5] [--limit 180] [--case clients-other,kill-coordinator,...]
+//   node bench/kafka-recovery.mjs [--rounds 5] [--limit 180] [--case kill-coordinator,...]
 import { loadavg } from 'node:os';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { KafkaCluster, SidelogCluster } from '../test/external/kafka/cluster/clusters.mjs';
@@ -17,22 +17,17 @@ import { begin } from './support/rounds.mjs';
 
 /** A member that is killed this long before the node has used most of its session of 45 s. */
 const EARLY_KILL_MS = 38_000;
-/** Every client commits and sends a heartbeat within this time. */
-const WARM_UP_MS = 6000;
 const PROTOCOLS = {
   eager: {},
   cooperative: { 'partition.assignment.strategy': 'cooperative-sticky' },
   'KIP-848': { 'group.protocol': 'consumer' },
 };
-const allClients = { names: CLIENT_NAMES, prepare: prepareClients, signal: 'SIGKILL' };
-const librdkafka = { names: ['confluent-kafka'], prepare: prepareGroups };
+const LIBRDKAFKA = 'confluent-kafka';
 const CASES = {
-  'clients-other': { ...allClients, hitsCoordinator: false },
-  'clients-coordinator': { ...allClients, hitsCoordinator: true },
-  'kill-coordinator': { ...librdkafka, signal: 'SIGKILL', hitsCoordinator: true },
-  'pause-coordinator': { ...librdkafka, signal: 'SIGSTOP', hitsCoordinator: true },
-  'kill-other': { ...librdkafka, signal: 'SIGKILL', hitsCoordinator: false },
-  'pause-other': { ...librdkafka, signal: 'SIGSTOP', hitsCoordinator: false },
+  'kill-coordinator': { names: CLIENT_NAMES, signal: 'SIGKILL', hitsCoordinator: true },
+  'kill-other': { names: CLIENT_NAMES, signal: 'SIGKILL', hitsCoordinator: false },
+  'pause-coordinator': { names: [LIBRDKAFKA], signal: 'SIGSTOP', hitsCoordinator: true },
+  'pause-other': { names: [LIBRDKAFKA], signal: 'SIGSTOP', hitsCoordinator: false },
 };
 
 const { values, wanted, rounds } = begin('kafka-recovery', Object.keys(CASES), [], { limit: 180 });
@@ -42,18 +37,6 @@ for (const name of wanted) {
   const results = [];
   for (let round = 0; round < rounds; round++) results.push(await runRound(CASES[name]));
   report(name, results);
-}
-
-/** Returns a function that injects the fault, and resolves with pairs of a label and a promise of a time. */
-async function prepareClients(loads) {
-  const groups = await Promise.all(loads.map(startReading));
-  return async (failNode) => {
-    const failedMs = await failNode();
-    return loads.flatMap((load, i) => [
-      [`${load.name} writes`, load.writesAfter(failedMs, limitMs)],
-      [`${load.name} reads`, groups[i].readsAfter(failedMs, limitMs)],
-    ]);
-  };
 }
 
 /** Starts a group of two members for each protocol. `killMembers` kills one member of each. */
@@ -74,46 +57,45 @@ async function startGroups(load, label) {
   };
 }
 
-/** Like `prepareClients`. The time of a group begins with its first fault. */
-async function prepareGroups([load]) {
-  await load.start();
-  const labels = ['no member killed', 'member killed with the node', 'member killed earlier'];
-  const [intact, together, early] = await Promise.all(labels.map((label) => startGroups(load, label)));
-  return async (failNode) => {
-    const earlyMs = early.killMembers();
-    await sleep(EARLY_KILL_MS);
-    const failedMs = await failNode();
-    return [
-      ['producer', load.writesAfter(failedMs, limitMs)],
-      ...intact.timesAfter(failedMs),
-      ...together.timesAfter(together.killMembers()),
-      ...early.timesAfter(earlyMs),
-    ];
-  };
-}
-
-async function prepareSide(cluster, { names, prepare, signal, hitsCoordinator }) {
+/** Returns a function that injects the faults, and resolves with the time of each client since its first fault. */
+async function prepareSide(cluster, { names, signal, hitsCoordinator }) {
   await cluster.start();
+  note(`${cluster.name} has started`);
   await cluster.createTopics(names);
   const coordinator = await cluster.coordinator();
   const victim = cluster.nodes.find((node) => (node === coordinator) === hitsCoordinator);
   const loads = names.map((name) => new Load(name, cluster, victim));
-  const inject = await prepare(loads);
-  await cluster.settle(names);
-  const failNode = async () => {
-    const current = await cluster.call('coordinatorAddress', { group: 'probe' });
-    if (current !== coordinator.address)
-      console.log(`${cluster.name} has changed its coordinator before the fault`);
-    process.kill(victim.pid, signal);
-    return performance.now();
-  };
+  const groups = await Promise.all(loads.map(startReading));
+  const labels = ['no member killed', 'member killed with the node', 'member killed earlier'];
+  const librdkafka = loads[names.indexOf(LIBRDKAFKA)];
+  const [intact, together, early] = await Promise.all(labels.map((label) => startGroups(librdkafka, label)));
+  await cluster.prepareLoss(victim, names);
+  note(`all clients of ${cluster.name} are reading`);
   return async () => {
-    const rows = await inject(failNode);
+    const earlyMs = early.killMembers();
+    await sleep(EARLY_KILL_MS);
+    if ((await cluster.call('coordinatorAddress', { group: 'probe' })) !== coordinator.address)
+      console.log(`${cluster.name} has changed its coordinator before the fault, so disregard this round`);
+    process.kill(victim.pid, signal);
+    const failedMs = together.killMembers();
+    const rows = [
+      ...loads.flatMap((load, i) => [
+        [`${load.name} writes`, load.writesAfter(failedMs, limitMs)],
+        [`${load.name} reads`, groups[i].readsAfter(failedMs, limitMs)],
+      ]),
+      ...intact.timesAfter(failedMs),
+      ...together.timesAfter(failedMs),
+      ...early.timesAfter(earlyMs),
+    ];
     const times = await Promise.all(rows.map(async ([label, time]) => [label, await secondsOf(time)]));
     for (const load of loads) load.close();
     await cluster.stop();
     return new Map(times);
   };
+}
+
+function note(progress) {
+  console.error(`after ${process.uptime().toFixed(0)} s: ${progress}`);
 }
 
 async function secondsOf(time) {
@@ -130,7 +112,6 @@ async function runRound(scenario) {
   // Kafka starts first, because the startup of its brokers would overload a running cluster.
   const measureKafka = await prepareSide(new KafkaCluster(), scenario);
   const measureSidelog = await prepareSide(new SidelogCluster(), scenario);
-  await sleep(WARM_UP_MS);
   const [sidelog, kafka] = await Promise.all([measureSidelog(), measureKafka()]);
   return { sidelog, kafka, load: loadavg()[0].toFixed(1) };
 }

@@ -91,7 +91,8 @@ export async function startBroker({
   });
   const closed = new Promise((resolve) => child.once('close', resolve));
   const kill = () => child.kill('SIGKILL');
-  process.once('exit', kill);
+  // The broker must end before another handler removes its folder.
+  process.prependOnceListener('exit', kill);
   let log = '';
   child.stderr.on('data', (chunk) => {
     log = log.slice(-OUTPUT_SIZE_MAX) + chunk;

@@ -1,4 +1,5 @@
 // Three nodes of sidelog or three brokers of Apache Kafka, on loopback, behind one interface.
+import assert from 'node:assert/strict';
 import { execFile } from 'node:child_process';
 import { randomBytes } from 'node:crypto';
 import { mkdtempSync, writeFileSync } from 'node:fs';
@@ -11,8 +12,9 @@ import { range } from '../context.mjs';
 import { RawDriver } from '../drivers/raw.mjs';
 import { until } from './until.mjs';
 
+const REQUEST_TIMED_OUT = 7;
+const TOPIC_ALREADY_EXISTS = 36;
 const NODE_COUNT = 3;
-/** Each node leads one partition of every topic, so the loss of any node affects every client. */
 export const PARTITIONS = range(0, NODE_COUNT);
 
 const raw = new RawDriver();
@@ -30,12 +32,15 @@ class Cluster {
   }
 
   async createTopics(topics) {
+    const shape = { partitions: PARTITIONS.length, replicas: NODE_COUNT, configs: {} };
     for (const topic of topics) {
-      await this.call('createTopic', {
-        topic,
-        partitions: PARTITIONS.length,
-        replicas: NODE_COUNT,
-        configs: {},
+      await until(`${topic} exists`, async () => {
+        const code = await this.call('tryToCreateTopic', { topic, ...shape });
+        assert.ok(
+          [0, REQUEST_TIMED_OUT, TOPIC_ALREADY_EXISTS].includes(code),
+          `CreateTopics got error ${code}`,
+        );
+        return code !== REQUEST_TIMED_OUT;
       });
     }
   }
@@ -79,7 +84,7 @@ export class KafkaCluster extends Cluster {
   }
 
   /** Kafka spreads the leaders and places all replicas when it creates a topic. */
-  async settle() {}
+  async prepareLoss() {}
 }
 
 export class SidelogCluster extends Cluster {
@@ -102,12 +107,12 @@ export class SidelogCluster extends Cluster {
   }
 
   async createTopics(topics) {
-    await this.settle([]);
+    await this.#untilReplicated();
     await super.createTopics(topics);
     // The first member of any group causes the creation of the coordinator's log.
     const probe = { group: 'probe', topic: topics[0] };
     await until('a member has joined', () => this.call('becomeMember', probe).catch(() => null));
-    await this.settle(topics);
+    await this.#untilReplicated();
   }
 
   /** Returns the node that coordinates all groups. */
@@ -118,32 +123,29 @@ export class SidelogCluster extends Cluster {
     });
   }
 
-  /** Waits until every log has three voters, and each node leads a partition of each of these topics. */
-  settle(topics) {
-    return until('the cluster has settled', async () => {
-      const logs = await this.#logs();
-      if (!logs?.every(({ copies, problem }) => copies === NODE_COUNT && problem === '')) return false;
-      const uneven = topics.filter((topic) => {
-        const partitions = logs.filter(({ name }) => name.startsWith(`${topic}.p`));
-        return new Set(partitions.map(({ leader }) => leader)).size < NODE_COUNT;
+  /** Makes the node lead a partition of each topic, so that its loss affects every client. */
+  async prepareLoss(node, topics) {
+    for (const topic of topics) {
+      await until(`${node.name} leads a partition of ${topic}`, async () => {
+        const logs = await this.#logs();
+        if (logs?.some(({ name, leader }) => name.startsWith(`${topic}.p`) && leader === node.name))
+          return true;
+        const transfer = ['cluster', 'transfer', `${topic}.p0`, node.name, '--to', node.address];
+        // The command fails during an election.
+        return sidelog(...transfer, ...this.#commandFlags).catch(() => false);
       });
-      for (const topic of uneven) {
-        await Promise.all(this.nodes.map(({ name }, i) => this.#command('transfer', `${topic}.p${i}`, name)));
-      }
-      return uneven.length === 0;
-    });
+    }
   }
 
+  #untilReplicated() {
+    const isReplicated = ({ replicas }) => replicas.filter(({ votes }) => votes).length === NODE_COUNT;
+    return until('every log has three voters', async () => (await this.#logs())?.every(isReplicated));
+  }
+
+  /** Returns undefined if the node cannot report the cluster's status now. */
   async #logs() {
-    const { stdout } = await this.#command('status', '--json');
-    return JSON.parse(stdout || '{}').logs;
-  }
-
-  /** Also resolves if the command fails, as it does during an election. */
-  #command(...args) {
-    return sidelog('cluster', ...args, '--to', this.nodes[0].address, ...this.#commandFlags).catch(
-      (error) => error,
-    );
+    const response = await fetch(`http://${this.nodes[0].address}/cluster`).catch(() => null);
+    return (await response?.json())?.logs;
   }
 
   /** Returns a function that gives the flags of a node. */
@@ -163,6 +165,13 @@ export class SidelogCluster extends Cluster {
     const { stdout } = await sidelog('token', 'create', 'root', '--tokens', tokens);
     this.credentials = { ca: join(certs, 'ca.pem'), user: 'token', password: stdout.trim() };
     this.#commandFlags = ['--tls-dir', certs];
-    return (name) => ['--tls-dir', join(certs, name), '--tokens', tokens, '--no-local-identity'];
+    return (name) => [
+      '--tls-dir',
+      join(certs, name),
+      '--tokens',
+      tokens,
+      '--no-local-identity',
+      '--http-open',
+    ];
   }
 }

@@ -129,6 +129,8 @@ export class Load {
 }
 
 export class Group {
+  /** The address at which a kafkajs member has joined. */
+  kafkajsCoordinator = null;
   #load;
   #fields;
   #members = new Set();
@@ -150,8 +152,14 @@ export class Group {
         driver.kill();
       },
     };
-    const onEvent = ({ record: { value } }) => {
-      this.#reads.push({ record: this.#load.records[Number(value)], member, atMs: performance.now() });
+    const onEvent = ({ record, coordinator }) => {
+      if (coordinator) this.kafkajsCoordinator = coordinator;
+      else
+        this.#reads.push({
+          record: this.#load.records[Number(record.value)],
+          member,
+          atMs: performance.now(),
+        });
     };
     this.#members.add(member);
     this.#load.call('follow', this.#fields, driver, onEvent).catch((error) => {

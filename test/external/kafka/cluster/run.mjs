@@ -7,7 +7,13 @@ import { PARTITIONS, SidelogCluster } from './clusters.mjs';
 import { buildDrivers, CLIENT_NAMES, Group, Load, startReading } from './load.mjs';
 import { until } from './until.mjs';
 
-const CASES = { bootstrap: () => loseNode(clientNames), coordinator: loseCoordinator, tls: loseNodeOverTls, sidecar: useOnlySidecar };
+const SETUPS_MAX = 5;
+const CASES = {
+  bootstrap: () => loseNode(clientNames),
+  coordinator: loseCoordinator,
+  tls: loseNodeOverTls,
+  sidecar: useOnlySidecar,
+};
 
 const options = readOptions({
   name: 'kafka-cluster',
@@ -53,7 +59,20 @@ async function assertContinues(cluster, survivor, load, group) {
 }
 
 /** Kills the bootstrap node of all clients except those in `onSurvivor`. Returns a result for each client. */
-async function loseNode(names, { flags = [], hasTls = false, hitsCoordinator = false, onSurvivor = [] } = {}) {
+async function loseNode(names, settings) {
+  for (let attempt = 0; attempt < SETUPS_MAX; attempt++) {
+    const results = await setUpAndKill(names, settings);
+    if (results !== null) return results;
+    console.log('the bootstrap node became the coordinator before the kill, so the setup is repeated');
+  }
+  throw new Error('the bootstrap node became the coordinator in every setup');
+}
+
+/** Returns null, without a kill, if an election has turned the setup into that of `loseCoordinator`. */
+async function setUpAndKill(
+  names,
+  { flags = [], hasTls = false, hitsCoordinator = false, onSurvivor = [] } = {},
+) {
   const cluster = new SidelogCluster();
   let loads = [];
   try {
@@ -64,7 +83,9 @@ async function loseNode(names, { flags = [], hasTls = false, hitsCoordinator = f
     const survivor = cluster.nodes.find((node) => node !== victim);
     loads = names.map((name) => new Load(name, cluster, onSurvivor.includes(name) ? survivor : victim));
     const groups = await Promise.all(loads.map(startReading));
-    await cluster.settle(names);
+    await cluster.prepareLoss(victim, names);
+    const hasJoinedAtVictim = groups.some((group) => group.kafkajsCoordinator === victim.address);
+    if (hasJoinedAtVictim && !hitsCoordinator && options.brokers === 'cluster') return null;
     await victim.stop();
     const outcomes = await Promise.allSettled(
       loads.map((load, i) => assertContinues(cluster, survivor, load, groups[i])),

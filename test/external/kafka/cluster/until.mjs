@@ -3,7 +3,7 @@ import { patienceMs } from '../../../support/patience.mjs';
 
 /** This limit only detects a hang. It exceeds two default session timeouts, and grows with the host's load. */
 const HANG_MS = 120_000;
-const POLL_EVERY_MS = 100;
+const POLL_EVERY_MS = 250;
 
 export class WaitTimeout extends Error {}
 

@@ -209,6 +209,11 @@ export class RawDriver {
   }
 
   async createTopic(request) {
+    assert.equal(await this.tryToCreateTopic(request), 0);
+  }
+
+  /** Returns the error code. */
+  async tryToCreateTopic(request) {
     const body = new Encoder()
       .writeInt32(1)
       .writeString(request.topic)
@@ -225,7 +230,7 @@ export class RawDriver {
     );
     response.forward(8);
     response.readString();
-    assert.equal(response.readInt16(), 0);
+    return response.readInt16();
   }
 
   /** Returns the end of the log, or null after an error. */
