@@ -104,4 +104,21 @@ test("a commit for another member's partition succeeds and stores nothing, and i
   assert.equal([await after(holder, 9), await after(other, 5), await after(holder, 2)], [9, 9, 2]);
 });
 
+test('a partition whose leader never responds does not delay the next one', async () => {
+  const node = await SimulatedNode.start();
+  const { client } = node.connect();
+  await node.run(client.createTopics('a', 'b'));
+  const { service } = node.world;
+  const request = service.request.bind(service);
+  service.request = (...args) => {
+    if (args[1] === Op.KAFKA_LEASE) service.request = request;
+    else request(...args);
+  };
+  const topics = ['a', 'b'].map((name) => ({ name, partitions: [{ index: 0, offset: 1 }] }));
+  const response = track(client.call(OFFSET_COMMIT, { ...nonMember('g'), topics }));
+  await node.settle();
+  assert.is(response.value, undefined);
+  assert.is(await node.run(node.logs.position({ log: 'b' }, 'g')), 1);
+});
+
 test.run();

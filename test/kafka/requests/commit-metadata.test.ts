@@ -1,4 +1,5 @@
 // The metadata of commits: how it is stored, limited and cleared.
+import { deepEqual } from 'node:assert/strict';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { KafkaCode } from '../../../src/kafka/protocol/errors.ts';
@@ -40,13 +41,13 @@ test('metadata survives a power cut, a snapshot and an undelete', async () => {
   await node.run(node.logs.putPosition({ log: LOG }, 'native', 1, NONE));
   await store(node, ['g'], 3, LARGEST);
   node = new SimulatedNode(await node.world.crash({ mode: 'power' }));
-  assert.equal(await read(node, 'g'), [3, LARGEST]);
+  deepEqual(await read(node, 'g'), [3, LARGEST]);
   const state = stateOf(node);
-  assert.equal(decodeSnapshot(encodeSnapshot(state), state.logUid).positions.list(), state.positions.list());
+  deepEqual(decodeSnapshot(encodeSnapshot(state), state.logUid).positions.list(), state.positions.list());
   node = new SimulatedNode(await node.world.restart());
   await node.run(node.logs.delete({ log: LOG }));
   await node.run(node.world.node.directory.undelete(LOG, state.logUid.toString('hex')));
-  assert.equal(await read(node, 'g', false), [3, LARGEST]);
+  deepEqual(await read(node, 'g', false), [3, LARGEST]);
 });
 
 test('a native write of the same offset clears the metadata and the commit time', async () => {
@@ -54,15 +55,15 @@ test('a native write of the same offset clears the metadata and the commit time'
   await store(node, ['g'], 3, 'note');
   assert.is(stateOf(node).positions.get('g')!.details!.committedMs, node.world.clock.wall);
   await node.run(node.logs.putPosition({ log: LOG }, 'g', 3, NONE));
-  assert.equal(await read(node, 'g'), [3, '']);
-  assert.equal([stateOf(node).positions.detailsCount, stateOf(node).positions.metadataBytes], [0, 0]);
+  deepEqual(await read(node, 'g'), [3, '']);
+  deepEqual([stateOf(node).positions.detailsCount, stateOf(node).positions.metadataBytes], [0, 0]);
 });
 
 test('an offset with too much metadata is stored without any, with one warning', async () => {
   const node = await SimulatedNode.start();
   await store(node, ['g'], 1, 'note');
   await store(node, ['g', 'h'], 2, `${LARGEST}x`);
-  assert.equal([await read(node, 'g'), warningCount(node)], [[2, ''], 1]);
+  deepEqual([await read(node, 'g'), warningCount(node)], [[2, ''], 1]);
 });
 
 test("concurrent commits stay within the log's limit, at which a group can still replace its metadata", async () => {
@@ -70,22 +71,22 @@ test("concurrent commits stay within the log's limit, at which a group can still
   await store(node, ['first'], 1, LARGEST);
   const groups = Array.from({ length: 270 }, (_, i) => `g${i}`);
   await store(node, groups, 1, LARGEST);
-  assert.equal([stateOf(node).positions.metadataBytes, warningCount(node)], [1024 * 1024, 1]);
+  deepEqual([stateOf(node).positions.metadataBytes, warningCount(node)], [1024 * 1024, 1]);
   node = new SimulatedNode(await node.world.restart());
   await store(node, ['first', 'late'], 2, LARGEST);
-  assert.equal(await read(node, 'first'), [2, LARGEST]);
-  assert.equal(await read(node, 'late'), [2, '']);
+  deepEqual(await read(node, 'first'), [2, LARGEST]);
+  deepEqual(await read(node, 'late'), [2, '']);
   await store(node, ['first'], -1, 'deleted');
   await store(node, ['late'], 3, LARGEST);
-  assert.equal(await read(node, 'late'), [3, LARGEST]);
+  deepEqual(await read(node, 'late'), [3, LARGEST]);
 });
 
 test('at active version 7, a commit stores a plain position and warns', async () => {
   const node = await SimulatedNode.start();
   Object.defineProperty(node.world.node.directory.activeVersion, 'current', { value: 7 });
   await store(node, ['g'], 3, 'note');
-  assert.equal(await read(node, 'g'), [3, '']);
-  assert.equal([stateOf(node).positions.detailsCount, warningCount(node)], [0, 1]);
+  deepEqual(await read(node, 'g'), [3, '']);
+  deepEqual([stateOf(node).positions.detailsCount, warningCount(node)], [0, 1]);
 });
 
 test('an OffsetFetch that repeats a partition cannot build an unbounded response', async () => {
@@ -93,7 +94,7 @@ test('an OffsetFetch that repeats a partition cannot build an unbounded response
   await store(node, ['g'], 3, LARGEST);
   const request = { group: 'g', topics: [{ name: LOG, partitions: Array(4097).fill(0) }] };
   const { error, topics } = await node.run(node.connect().client.call(OFFSET_FETCH, request));
-  assert.equal([error, topics.length], [KafkaCode.POLICY_VIOLATION, 0]);
+  deepEqual([error, topics.length], [KafkaCode.POLICY_VIOLATION, 0]);
 });
 
 test.run();
