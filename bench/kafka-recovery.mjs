@@ -1,5 +1,5 @@
 // How long Kafka's clients take to continue after a fault, on three nodes of sidelog and on three brokers of Apache
-// Kafka. Both clusters get the fault at the same moment. It needs the programs that `.ci/long kafka-cluster` fetches.
+// Kafka. The systems take turns. It needs the programs that `.ci/long kafka-cluster` fetches.
 //
 //   node bench/kafka-recovery.mjs [--rounds 5] [--limit 180] [--case kill-coordinator,...]
 import { loadavg } from 'node:os';
@@ -57,8 +57,8 @@ async function startGroups(load, label) {
   };
 }
 
-/** Returns a function that injects the faults, and resolves with the time of each client since its first fault. */
-async function prepareSide(cluster, { names, signal, hitsCoordinator }) {
+/** Injects the faults, and returns the time of each client since its first fault. */
+async function measure(cluster, { names, signal, hitsCoordinator }) {
   await cluster.start();
   note(`${cluster.name} has started`);
   await cluster.createTopics(names);
@@ -69,29 +69,29 @@ async function prepareSide(cluster, { names, signal, hitsCoordinator }) {
   const labels = ['no member killed', 'member killed with the node', 'member killed earlier'];
   const librdkafka = loads[names.indexOf(LIBRDKAFKA)];
   const [intact, together, early] = await Promise.all(labels.map((label) => startGroups(librdkafka, label)));
-  await cluster.prepareLoss(victim, names);
   note(`all clients of ${cluster.name} are reading`);
-  return async () => {
-    const earlyMs = early.killMembers();
-    await sleep(EARLY_KILL_MS);
-    if ((await cluster.call('coordinatorAddress', { group: 'probe' })) !== coordinator.address)
-      console.log(`${cluster.name} has changed its coordinator before the fault, so disregard this round`);
-    process.kill(victim.pid, signal);
-    const failedMs = together.killMembers();
-    const rows = [
-      ...loads.flatMap((load, i) => [
-        [`${load.name} writes`, load.writesAfter(failedMs, limitMs)],
-        [`${load.name} reads`, groups[i].readsAfter(failedMs, limitMs)],
-      ]),
-      ...intact.timesAfter(failedMs),
-      ...together.timesAfter(failedMs),
-      ...early.timesAfter(earlyMs),
-    ];
-    const times = await Promise.all(rows.map(async ([label, time]) => [label, await secondsOf(time)]));
-    for (const load of loads) load.close();
-    await cluster.stop();
-    return new Map(times);
-  };
+  await cluster.prepareLoss(victim, names);
+  const earlyMs = early.killMembers();
+  await sleep(EARLY_KILL_MS);
+  if ((await cluster.call('coordinatorAddress', { group: 'probe' })) !== coordinator.address)
+    console.log(`${cluster.name} has changed its coordinator before the fault, so disregard this round`);
+  process.kill(victim.pid, signal);
+  const failedMs = together.killMembers();
+  const hostLoad = loadavg()[0].toFixed(1);
+  const rows = [
+    ...loads.flatMap((load, i) => [
+      [`${load.name} writes`, load.writesAfter(failedMs, limitMs)],
+      [`${load.name} reads`, groups[i].readsAfter(failedMs, limitMs)],
+    ]),
+    ...intact.timesAfter(failedMs),
+    ...together.timesAfter(failedMs),
+    ...early.timesAfter(earlyMs),
+  ];
+  const times = await Promise.all(rows.map(async ([label, time]) => [label, await secondsOf(time)]));
+  for (const load of loads) load.close();
+  await cluster.stop();
+  note(`${cluster.name}: ${times.map((pair) => pair.join(' ')).join('; ')}`);
+  return new Map([...times, ['(load average at the fault)', hostLoad]]);
 }
 
 function note(progress) {
@@ -109,19 +109,15 @@ async function secondsOf(time) {
 }
 
 async function runRound(scenario) {
-  // Kafka starts first, because the startup of its brokers would overload a running cluster.
-  const measureKafka = await prepareSide(new KafkaCluster(), scenario);
-  const measureSidelog = await prepareSide(new SidelogCluster(), scenario);
-  const [sidelog, kafka] = await Promise.all([measureSidelog(), measureKafka()]);
-  return { sidelog, kafka, load: loadavg()[0].toFixed(1) };
+  const sidelog = await measure(new SidelogCluster(), scenario);
+  const kafka = await measure(new KafkaCluster(), scenario);
+  return { sidelog, kafka };
 }
 
 function report(name, results) {
   const print = (label, ...cells) =>
     console.log(`  ${label.padEnd(44)}${cells.map((cell) => cell.padStart(8 * rounds)).join('')}`);
-  console.log(
-    `${name}: seconds in each round, at a load average of ${results.map(({ load }) => load).join(', ')}`,
-  );
+  console.log(`${name}: seconds in each round`);
   print('', 'sidelog', 'Kafka');
   for (const label of results[0].sidelog.keys()) {
     const cellOf = (system) => results.map((result) => result[system].get(label)).join(', ');
