@@ -17,6 +17,7 @@ import { begin } from './support/rounds.mjs';
 
 /** A member that is killed this long before the node has used most of its session of 45 s. */
 const EARLY_KILL_MS = 38_000;
+const STALL_MS = 20_000;
 const PROTOCOLS = {
   eager: {},
   cooperative: { 'partition.assignment.strategy': 'cooperative-sticky' },
@@ -88,6 +89,12 @@ async function measure(cluster, { names, signal, hitsCoordinator }) {
     ...early.timesAfter(earlyMs),
   ];
   const times = await Promise.all(rows.map(async ([label, time]) => [label, await secondsOf(time)]));
+  // Kafkajs reads between its retries at a dead coordinator, and stops only afterward.
+  const checkedMs = performance.now();
+  for (const group of groups) {
+    const reading = group.readsAfter(checkedMs, STALL_MS);
+    await reading.catch(() => times.push([`${group.name} reads`, 'stalled']));
+  }
   for (const load of loads) load.close();
   await cluster.stop();
   note(`${cluster.name}: ${times.map((pair) => pair.join(' ')).join('; ')}`);

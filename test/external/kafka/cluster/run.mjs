@@ -98,7 +98,7 @@ async function setUpAndKill(
   }
 }
 
-/** A kafkajs consumer that loses its coordinator forgets all brokers, so it needs a living bootstrap node. */
+/** A kafkajs consumer that loses its coordinator can forget all brokers, so it needs a living bootstrap node. */
 function loseCoordinator() {
   return loseNode(clientNames, { hitsCoordinator: true, onSurvivor: ['kafkajs'] });
 }
