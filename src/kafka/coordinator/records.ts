@@ -27,7 +27,7 @@ export const HoldingState = {
 const holding = struct({
   ...partitionFields,
   state: int8,
-  /** The first generation of this holding. A commit from an earlier one is refused. */
+  /** The generation of the assignment or of the latest commit. A commit from an earlier one is refused. */
   since: int32,
   /** The uid of the partition's log, or '' while the coordinator knows no such log. */
   logUid: string,

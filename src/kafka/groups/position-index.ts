@@ -10,7 +10,6 @@ import type { KafkaCaller } from '../connection/caller.ts';
 import { mapLimited } from '../requests/api.ts';
 import { requireKnownLogs } from '../requests/metadata.ts';
 import { partitionOf } from '../topics/partitions.ts';
-import { fanOut } from './fan-out.ts';
 import { FINDINGS_MAX, unlessGone } from './survey.ts';
 
 /** A position that was created in another way can be missing for this long after a build has ended. */
@@ -52,7 +51,7 @@ class Snapshot {
         if (!hasCode(error, ErrorCode.LOG_NOT_FOUND)) this.unknownLogs.add(log);
       }
     };
-    await fanOut(caller, names, visit, BUILD_CONCURRENCY);
+    await mapLimited(caller, names, visit, BUILD_CONCURRENCY);
     logs.end();
     this.expiresMs = service.clockMs + KEEP_MS;
   }

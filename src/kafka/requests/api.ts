@@ -58,6 +58,7 @@ export async function mapLimited<Item, Result>(
   { front: { pace } }: KafkaCaller,
   items: readonly Item[],
   work: (item: Item) => Promise<Result>,
+  concurrency: number = CONCURRENCY,
 ): Promise<Result[]> {
   const results = new Array<Result>(items.length);
   let next = 0;
@@ -71,7 +72,7 @@ export async function mapLimited<Item, Result>(
       results[i] = await work(items[i]!);
     }
   };
-  await Promise.all(Array.from({ length: Math.min(CONCURRENCY, items.length) }, run));
+  await Promise.all(Array.from({ length: Math.min(concurrency, items.length) }, run));
   return results;
 }
 
