@@ -29,7 +29,13 @@ const RETRY_PAUSE_MS = 50;
 /** Some frameworks join again at once after a refusal. */
 export const REFUSAL_DELAY_MS = 500;
 /** A late call of these kinds could fence or remove a restarted member, or overwrite a later commit. */
-const HARMFUL_WHEN_LATE: ReadonlySet<CallName> = new Set(['join', 'reconcile', 'leave', 'stamp'] as const);
+const HARMFUL_WHEN_LATE: ReadonlySet<CallName> = new Set([
+  'join',
+  'reconcile',
+  'reconcileWithAssignor',
+  'leave',
+  'stamp',
+] as const);
 
 /** Whether this node knows that groups have a coordinator. Below that version, they use leases (member.ts). */
 export function hasCoordinator({ front }: KafkaCaller): boolean {

@@ -2,6 +2,7 @@
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { KafkaCode } from '../../../src/kafka/protocol/errors.ts';
+import { CONSUMER_GROUP_HEARTBEAT } from '../../../src/kafka/requests/consumer-group-heartbeat.ts';
 import { HEARTBEAT, JOIN_GROUP, SYNC_GROUP } from '../../../src/kafka/requests/membership.ts';
 import { PRODUCE } from '../../../src/kafka/requests/produce.ts';
 import { joinRequest } from '../../sim/kafka/group-requests.ts';
@@ -35,6 +36,19 @@ test("a JoinGroup that has waited does not fence the member's successor, and a b
   await story.pass(2);
   assert.is((await story.ask(other, HEARTBEAT, member)).error, 0);
   assert.is((await story.finish(connection.call(JOIN_GROUP, join))).error, 0);
+});
+
+test('a join under KIP-848 that has waited is refused too', async () => {
+  const story = await new KafkaStory().start();
+  const [paused] = story.nodes;
+  const connection = story.dial(paused);
+  await story.pass(1);
+  paused.pause(false);
+  const join = { group: 'g', memberId: 'a', memberEpoch: 0, rebalanceTimeoutMs: 1, topics: [], owned: [] };
+  const joining = connection.call(CONSUMER_GROUP_HEARTBEAT, join);
+  await story.pass(4);
+  paused.resume();
+  assert.is((await story.finish(joining)).error, KafkaCode.COORDINATOR_LOAD_IN_PROGRESS);
 });
 
 test('a single node serves a JoinGroup that has waited', async () => {
