@@ -147,7 +147,17 @@ async function metadata(
   const described = await mapLimited(caller, refs, async (ref) => {
     try {
       const name = topicNameOf(caller, ref);
-      if (isForAll && isBeyondReach(caller.front, name)) throw cutOffError();
+      if (isForAll && isBeyondReach(caller.front, name)) {
+        if (version >= PARTITION_ERROR_VERSION) throw cutOffError();
+        // An idempotent kafkajs producer begins with a listing, which must have no error.
+        return {
+          error: KafkaCode.NONE,
+          name,
+          id: topicIdOf(name),
+          logs: logsOf(caller, name),
+          isCutOff: true,
+        };
+      }
       // A node whose catalog is behind, as after a restart, would show fewer partitions than the client has seen.
       if (directory.find(name)?.log.settings.partitionCount !== undefined && caller.may('describe', name)) {
         refreshed ??= directory.refresh();
@@ -173,7 +183,7 @@ async function metadata(
   const found = described.filter((one) => one !== null);
   return {
     ...clusterOf(caller, view),
-    topics: found.map((one) => ({ ...one, partitions: partitionsOf(call, view, one.logs) })),
+    topics: found.map((one) => ({ ...one, partitions: partitionsOf(call, view, one) })),
   };
 }
 
@@ -199,10 +209,10 @@ function logsOf({ front }: KafkaCaller, name: string): (string | null)[] {
 function partitionsOf(
   { caller, version }: KafkaCall,
   view: BrokerView,
-  logs: readonly (string | null)[],
+  { logs, isCutOff }: { logs: readonly (string | null)[]; isCutOff?: boolean | undefined },
 ): ValueOf<typeof partition>[] {
   return logs.map((log, index) => {
-    if (log !== null && !isUnreadable(caller.front.service.parts.directory, log)) {
+    if (log !== null && !isCutOff && !isUnreadable(caller.front.service.parts.directory, log)) {
       const leader = view.leaderOf(log).id;
       return { index, leader, replicas: [leader], inSyncReplicas: [leader] };
     }
