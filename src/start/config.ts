@@ -579,7 +579,6 @@ function checkKafka(settings: Settings): void {
   if (!kafka && settings.kafkaDefaults) throw new SettingError('--kafka-defaults needs --kafka, which is turned off');
   if (!kafka && settings.kafkaBrokers !== 'self') throw new SettingError('--kafka-brokers needs --kafka');
   if (!kafka && settings.kafkaAssignor !== 'range') throw new SettingError('--kafka-assignor needs --kafka');
-  if (!kafka && settings.kafkaOffsetsRetention > 0) throw new SettingError('--kafka-offsets-retention needs --kafka');
   if (!kafka && kafkaAdvertise !== null) throw new SettingError('--kafka-advertise needs --kafka');
   if (!kafka && kafkaIgnorePartitions) throw new SettingError('--kafka-ignore-partitions needs --kafka');
   if (kafkaAdvertise?.port === 0) throw new SettingError('--kafka-advertise must have a port other than 0');

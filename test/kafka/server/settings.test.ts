@@ -45,7 +45,6 @@ test('settings that cannot work are refused with the reason', () => {
     [{ 'kafka-ignore-partitions': true }, /--kafka-ignore-partitions needs --kafka/],
     [{ 'kafka-brokers': 'cluster' }, /--kafka-brokers needs --kafka/],
     [{ 'kafka-assignor': 'uniform' }, /--kafka-assignor needs --kafka/],
-    [{ 'kafka-offsets-retention': '1d' }, /--kafka-offsets-retention needs --kafka/],
     [{ 'kafka-defaults': true, kafka: false }, /--kafka-defaults needs --kafka/],
     [{ kafka: true, 'kafka-brokers': 'all' }, /self.*cluster/],
     [{ kafka: true, 'kafka-offsets-retention': '7' }, /unit/],
