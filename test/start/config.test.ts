@@ -44,6 +44,8 @@ const COMPANIONS: Partial<Record<keyof Settings, Record<string, string | string[
   crl: { 'tls-dir': 'd' },
   linkListen: { 'link-secret-file': 'links.txt' },
   kafkaAdvertise: { kafka: 'true' },
+  kafkaAssignor: { kafka: 'true' },
+  kafkaBrokers: { kafka: 'true' },
   kafkaIgnorePartitions: { kafka: 'true' },
   maxBatch: { 'max-frame': '64MiB' },
   maxFrame: { 'max-batch': '64KiB' },
