@@ -6,7 +6,7 @@ export const listenerMutants = [
     {
       name: 'kafka-always-on',
       bug: "Kafka's protocol is served although the server is not configured for it",
-      at: 'kafkaModule = «settings.kafka»',
+      at: 'return «settings.kafka» ? await',
       code: 'true',
     },
   ]),
