@@ -7,7 +7,7 @@ import { StateError } from '../replica/control.ts';
 import type { LogFigures, LogSettings, SettingsChange } from '../replica/settings.ts';
 import { ErrorCode } from '../wire/errors.ts';
 import type { ErrorOptions } from '../wire/errors.ts';
-import { Fields, FieldProblem, readFigures, readNodeFacts, readSettings } from './fields.ts';
+import { Fields, FieldProblem, readDeclaredChange, readFigures, readNodeFacts, readSettings } from './fields.ts';
 import type { CatalogLog, Id, NodeFacts } from './types.ts';
 
 /** A replica as it is asked for; `replicaId` 0 = a new one. */
@@ -186,6 +186,7 @@ function readChange(f: Fields): SettingsChange {
   return {
     retainBytes: f.countOrNone('retainBytes'), retainMs: f.countOrNone('retainMs'), replication: f.count('replication'),
     compressions: f.count('compressions'),
+    ...(f.has('declared') && { declared: f.one('declared', readDeclaredChange) }),
     ...(f.has('partitions') && { partitions: f.one('partitions', readGrowth) }),
   };
 }

@@ -1,6 +1,7 @@
 // Reads the catalog's JSON: fields of commands and of the image in a snapshot. What is read is built anew, field by field
 // and in one order, so unknown fields stay out and equal states have equal bytes.
 import type { LogFigures, LogSettings } from '../replica/settings.ts';
+import type { ConfigValue, DeclaredChange, DeclaredTopic } from '../replica/declared-topic.ts';
 import type { TopicFields } from '../wire/partitions.ts';
 import type { CatalogBroker, CatalogLog, CatalogNode, Deletion, FormerMember, Id, Member, NodeFacts } from './types.ts';
 
@@ -112,8 +113,26 @@ export function readSettings(f: Fields): LogSettings {
   return {
     durability: f.count('durability') as LogSettings['durability'], intervalMs: f.count('intervalMs'), replication: f.count('replication'),
     retainBytes: f.count('retainBytes'), retainMs: f.count('retainMs'), segmentBytes: f.count('segmentBytes'),
-    compressions: f.count('compressions'), ...readTopicFields(f),
+    compressions: f.count('compressions'), ...(f.has('declared') && { declared: f.one('declared', readDeclared) }),
+    ...readTopicFields(f),
   };
+}
+
+function readDeclared(f: Fields): DeclaredTopic {
+  return { replicas: f.count('replicas'), idSalt: f.count('idSalt'), configs: f.list('configs', readConfig) };
+}
+
+export function readDeclaredChange(f: Fields): DeclaredChange {
+  return {
+    ...(f.has('replicas') && { replicas: f.count('replicas') }),
+    ...(f.has('idSalt') && { idSalt: f.count('idSalt') }),
+    configs: f.list('configs', readConfig),
+    removed: f.list('removed', (one) => ({ name: one.text('name') })),
+  };
+}
+
+function readConfig(f: Fields): ConfigValue {
+  return { name: f.text('name'), value: f.text('value') };
 }
 
 function readTopicFields(f: Fields): TopicFields {

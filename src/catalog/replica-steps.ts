@@ -2,6 +2,7 @@
 //
 // Absence proves nothing: a replica of a log that the catalog does not know is left alone. Files go only when the log is
 // deleted, or when a committed configuration proves that the replica does not count (`isOut`, I15).
+import { isDeepStrictEqual } from 'node:util';
 import type { GroupMember, LogSettings } from '../replica/settings.ts';
 import type { Catalog } from './catalog.ts';
 import type { Command } from './commands.ts';
@@ -142,5 +143,5 @@ function onlyCopyStep({ uid, phase }: CatalogLog): ReplicaStep | null {
 }
 
 export function isSame(a: LogSettings, b: LogSettings): boolean {
-  return (Object.keys(b) as (keyof LogSettings)[]).every((key) => a[key] === b[key]);
+  return (Object.keys(b) as (keyof LogSettings)[]).every((key) => a[key] === b[key] || isDeepStrictEqual(a[key], b[key]));
 }

@@ -58,8 +58,11 @@ export interface Directory {
   refresh(): Promise<void>;
   /** Logs whose name begins with `prefix`, in the order of their names as bytes (names are ASCII). */
   list(prefix: string): Place[];
-  /** The same for deleted logs that can be restored. Of one name the latest deletion comes first. */
-  listDeleted(prefix: string): DeletedLog[];
+  /**
+   * The same for deleted logs that can be restored. Of one name the latest deletion comes first.
+   * `includesPending` adds those that are still being moved to the trash.
+   */
+  listDeleted(prefix: string, includesPending?: boolean): DeletedLog[];
   /** Whether such a log is in neither list for now, because it is being made, restored or moved to the trash. */
   isUnsettled(prefix: string): boolean;
   /**
@@ -129,8 +132,8 @@ export class LocalDirectory implements Directory, ReplicaOwner {
     return [...this.#places.values()].filter(({ log }) => log.name.startsWith(prefix)).sort((a, b) => (a.log.name < b.log.name ? -1 : 1));
   }
 
-  listDeleted(prefix: string): DeletedLog[] {
-    return this.#replicas.trash.list(prefix);
+  listDeleted(prefix: string, includesPending = false): DeletedLog[] {
+    return this.#replicas.trash.list(prefix, includesPending);
   }
 
   isUnsettled(prefix: string): boolean {

@@ -4,6 +4,8 @@
 // Invariant: a file that decodes has a valid checksum and settings that a CREATE_LOG could have made. Anything else is
 // an error value for the caller, who must never delete a log because of it.
 import { crc32 } from '../wire/checksum.ts';
+import { changedDeclaration, isDeclaredTopic, UNDECLARED } from './declared-topic.ts';
+import type { DeclaredChange, DeclaredTopic } from './declared-topic.ts';
 import { faultOfInterval, faultOfReplication, faultOfSegmentBytes } from '../wire/log-rules.ts';
 import { COMPRESSIONS_DEFAULT, Durability } from '../wire/ops.ts';
 import type { TopicFields } from '../wire/partitions.ts';
@@ -29,6 +31,7 @@ export interface LogSettings extends TopicFields {
   segmentBytes: number;
   /** Mask of accepted compressions (bit n = compression n), never 0. */
   compressions: number;
+  declared?: DeclaredTopic | undefined;
 }
 
 /** What DESCRIBE_LOG says besides the settings. */
@@ -127,6 +130,7 @@ export function replicationOf({ replication }: LogSettings): number {
 
 /** What ALTER_LOG wishes for: -1 (NONE), and 0 for the last two, leave a value as it is, a default too. */
 export interface SettingsChange extends Pick<LogSettings, 'retainBytes' | 'retainMs' | 'replication' | 'compressions'> {
+  readonly declared?: DeclaredChange | undefined;
   /** Raises a head's count. The change is refused if the count is neither `from` nor `to`. */
   readonly partitions?: { readonly from: number; readonly to: number } | undefined;
 }
@@ -143,6 +147,8 @@ export function alteredSettings(settings: LogSettings, wish: SettingsChange): Lo
   };
   const checked = settingsFromWish(altered, settings.segmentBytes);
   if (isFault(checked)) return checked;
+  if (wish.declared !== undefined) checked.declared = changedDeclaration(settings.declared ?? UNDECLARED, wish.declared);
+  else if (settings.declared !== undefined) checked.declared = settings.declared;
   const topic = topicFieldsOf(settings);
   if (wish.partitions === undefined) return { ...checked, ...topic };
   const { from, to } = wish.partitions;
@@ -157,7 +163,7 @@ export function topicFieldsOf({ series, partitionCount, partition }: TopicFields
 }
 
 /** Returns the settings without those that tie a log to a topic. */
-export function plainSettings({ series, partitionCount, partition, ...plain }: LogSettings): LogSettings {
+export function plainSettings({ series, partitionCount, partition, declared, ...plain }: LogSettings): LogSettings {
   return plain;
 }
 
@@ -224,6 +230,8 @@ function descriptorOf(value: unknown): LogDescriptor | string {
   const checked = settingsFromWish(settings as SettingsWish, SEGMENT_BYTES_DEFAULT);
   if (isFault(checked)) return checked.message;
   if (checked.replication === 1 && checked.durability === Durability.FSYNC && wish['oneCopy'] !== true) checked.replication = 0;
+  if (isDeclaredTopic(wish['declared'])) checked.declared = wish['declared'];
+  else if (wish['declared'] !== undefined) return 'settings.declared is not valid';
   const topic = topicFieldsOf(settings);
   const isTopicValid = typeof topic.series === 'string' && isCount(topic.partitionCount ?? topic.partition);
   if (topic.series !== undefined && !isTopicValid) return 'the settings of its topic are not valid';

@@ -67,6 +67,7 @@ const OPS = {
   ENABLE_COMPACTION: { code: 0x1d, kind: REQUEST, feature: FEATURE.compaction, route: 'leader', effect: 'change' },
   DESCRIBE_COMPACTION: { code: 0x1e, kind: REQUEST, feature: FEATURE.compaction, route: 'leader-state', effect: 'none' },
   /** Private: the typed service creates and grows partitioned topics (operations/topics.ts). */
+  DECLARE_CONFIGS: { code: 0x0c, kind: UNKNOWN, feature: 0, route: 'here', effect: 'change' },
   CREATE_TOPIC: { code: 0x1f, kind: UNKNOWN, feature: 0, route: 'here', effect: 'change' },
   ADD_PARTITIONS: { code: 0x0f, kind: UNKNOWN, feature: 0, route: 'here', effect: 'change' },
   PRODUCE: { code: 0x20, kind: REQUEST, feature: 0, route: 'leader', effect: 'append' },

@@ -232,7 +232,8 @@ export class ClusterDirectory implements Directory, ReplicaOwner {
   async alter({ log: { uid, name } }: Place, change: SettingsChange): Promise<void> {
     const { retainBytes, retainMs, replication, compressions, partitions } = change;
     const known = { retainBytes, retainMs, replication, compressions, ...(partitions && { partitions }) };
-    await this.#change(name, { kind: 'alterLog', uid, change: known });
+    const { declared } = change;
+    await this.#change(name, { kind: 'alterLog', uid, change: { ...known, ...(declared && { declared }) } });
     await Promise.allSettled([this.awaitSettings(uid), this.cluster.spreadSettings(uid, SETTINGS_MS)]);
   }
 

@@ -107,9 +107,10 @@ export class Trash {
   }
 
   /** Logs whose former name begins with `prefix`, by name; of one name the latest deletion first. */
-  list(prefix: string): LogDescriptor[] {
+  list(prefix: string, includesComing = false): LogDescriptor[] {
     return [...this.#entries.values()]
       .map(({ descriptor }) => descriptor)
+      .concat(includesComing ? [...this.#coming.values()] : [])
       .filter(({ name }) => name.startsWith(prefix))
       .sort((a, b) => (a.name === b.name ? b.deletedMs! - a.deletedMs! : a.name < b.name ? -1 : 1));
   }
