@@ -35,7 +35,7 @@ export async function ensureLog(
     try {
       check(null);
       if (partitions === 1) return { logUid: await logs.create(log, settings), found: null };
-      const { logUid } = await logs.invoke(CREATE_TOPIC, { ...settings, log, partitions });
+      const { logUid } = await logs.invoke(CREATE_TOPIC, { ...settings, log, partitions, declared: null });
       return { logUid, found: null };
     } catch (error) {
       if (hasCode(error, ErrorCode.LOG_EXISTS)) continue;

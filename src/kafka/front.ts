@@ -32,6 +32,8 @@ export interface KafkaOptions {
   readonly service: NodeService;
   readonly maxBatch: number;
   readonly maxFrame: number;
+  /** The partitions of a new topic whose client names no count. The default is 1. */
+  readonly defaultPartitions?: number;
   /** Whether CreateTopics creates one partition when a client asks for more. */
   readonly ignoresPartitions: boolean;
   /** The assignor of a member under KIP-848 that names none. The default is `range`. */

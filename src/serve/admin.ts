@@ -26,6 +26,7 @@ import { whyUndeletable } from './relay/explain.ts';
 import { Listing, NO_GREASE } from './listing.ts';
 import type { Handlers, NodeService } from './service.ts';
 import { ServiceTask } from './tasks.ts';
+import { newDeclaration } from './topics/declaration.ts';
 import { refusalOfPartition, requireUnreservedName } from './topics/refusals.ts';
 import { allowUndelete, permissionNameOfLog, undelete } from './undelete.ts';
 import { lacksVersion } from './version.ts';
@@ -88,7 +89,7 @@ function createLog(service: NodeService, client: Client, id: number, payload: Re
     requireRoomForLog(service);
     const { log } = restoreUid !== undefined
       ? await undelete(service, request.log, restoreUid)
-      : await directory.create(request.log, settings);
+      : await directory.create(request.log, { ...settings, ...newDeclaration(directory, request.log, 1) });
     context.logEvent('info', restoreUid === undefined ? 'log created' : 'log restored', { log: log.name, uid: log.uid });
     const logUid = Buffer.from(log.uid, 'hex');
     return (w) => createLogResponse.write(w, { logUid, uid: logUid });

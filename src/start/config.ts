@@ -11,6 +11,7 @@ import { decodeText, excerpt } from '../text/lines.ts';
 import {
   exactDuration, exactSize, formatAddress, parseAddress, parseDuration, parseDurationOrMs, parseSizeOrBytes,
 } from '../text/units.ts';
+import { PARTITIONS_MAX } from '../wire/partitions.ts';
 import type { Address, Warn } from '../text/units.ts';
 import { FORWARD_SYNTAX, forwardsIn, mergedForwards, optionsIn } from './forwards/given.ts';
 import type { GivenForward, Syntax } from './forwards/given.ts';
@@ -80,6 +81,7 @@ export interface Settings {
   kafkaBrokers: 'self' | 'cluster';
   kafkaAssignor: 'range' | 'uniform';
   kafkaOffsetsRetention: number;
+  kafkaPartitions: number;
   kafkaAdvertise: Address | null;
   kafkaIgnorePartitions: boolean;
   /**
@@ -193,6 +195,10 @@ export const SETTINGS: readonly Setting[] = [
   {
     key: 'kafkaOffsetsRetention', kind: 'duration', fallback: '0s', min: 0, hint: 'TIME',
     help: 'delete the offsets of a Kafka group that has been unused for this long; 0s keeps them',
+  },
+  {
+    key: 'kafkaPartitions', kind: 'count', fallback: 1, min: 1, max: PARTITIONS_MAX,
+    help: 'partitions of a topic that a Kafka client creates automatically, or without a count',
   },
   {
     key: 'kafkaAdvertise', kind: 'address', fallback: null, hint: 'HOST:PORT',
@@ -581,6 +587,10 @@ function checkKafka(settings: Settings): void {
   if (!kafka && settings.kafkaAssignor !== 'range') throw new SettingError('--kafka-assignor needs --kafka');
   if (!kafka && kafkaAdvertise !== null) throw new SettingError('--kafka-advertise needs --kafka');
   if (!kafka && kafkaIgnorePartitions) throw new SettingError('--kafka-ignore-partitions needs --kafka');
+  if (!kafka && settings.kafkaPartitions > 1) throw new SettingError('--kafka-partitions needs --kafka');
+  if (kafkaIgnorePartitions && settings.kafkaPartitions > 1) {
+    throw new SettingError('--kafka-partitions must be 1 with --kafka-ignore-partitions');
+  }
   if (kafkaAdvertise?.port === 0) throw new SettingError('--kafka-advertise must have a port other than 0');
   if (kafka && bucketPool !== null) {
     throw new SettingError('--kafka needs active version 6, and a pool stays at 3: use --bucket with one instance, or a volume');

@@ -4,7 +4,9 @@
 // A name alone proves nothing, because a plain log may have such a name too. The settings decide (node/topics.ts).
 import { NAME_SIZE_MAX } from './limits.ts';
 
-export const PARTITIONS_MAX = 64;
+export const PARTITIONS_MAX = 256;
+/** The limit below active version 8. A topic also reserves at least this many names for its partitions. */
+export const FORMER_PARTITIONS_MAX = 64;
 
 /** The settings that make a log part of a partitioned topic. A plain log has none of them. */
 export interface TopicFields {
@@ -27,7 +29,7 @@ export function partitionName(topic: string, index: number): string {
 
 /** Returns null unless a partition could have this name. */
 export function parsePartitionName(log: string): TopicPartition | null {
-  const match = /\.p(0|[1-9]\d?)$/.exec(log);
+  const match = /\.p(0|[1-9]\d{0,2})$/.exec(log);
   if (match === null || Number(match[1]) >= PARTITIONS_MAX) return null;
   return { topic: log.slice(0, match.index), index: Number(match[1]) };
 }
@@ -41,9 +43,9 @@ export type TopicRole =
 export function faultOfTopic(topic: string, count: number): string | null {
   if (count < 2 || count > PARTITIONS_MAX)
     return `a partitioned topic must have 2 to ${PARTITIONS_MAX} partitions, not ${count}`;
-  const lengthMax = NAME_SIZE_MAX - partitionName('', PARTITIONS_MAX - 1).length;
+  const lengthMax = NAME_SIZE_MAX - partitionName('', count - 1).length;
   if (topic.length <= lengthMax) return null;
-  return `the name of a partitioned topic must have at most ${lengthMax} characters, not ${topic.length}`;
+  return `the name of a topic with ${count} partitions must have at most ${lengthMax} characters, not ${topic.length}`;
 }
 
 /** The message for a request that needs the records of one log, but names a head. */

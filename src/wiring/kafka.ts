@@ -39,6 +39,7 @@ export class KafkaPort {
       service,
       maxBatch: settings.maxBatch,
       maxFrame: settings.maxFrame,
+      defaultPartitions: settings.kafkaPartitions,
       ignoresPartitions: settings.kafkaIgnorePartitions,
       assignor: settings.kafkaAssignor,
       waitingReads,

@@ -121,6 +121,16 @@ const SAMPLES: Readonly<Record<string, object>> = {
   CreatePartitions: { topics: [{ name: LOG, count: 1 }], timeoutMs: 1_000, validateOnly: false },
   DeleteTopics: { names: ['fuzz-2'], timeoutMs: 1_000 },
   InitProducerId: { transactionalId: '', transactionTimeoutMs: 0 },
+  DescribeAcls: {
+    type: 2,
+    name: LOG,
+    patternType: 3,
+    principal: 'User:a',
+    host: '*',
+    operation: 1,
+    permission: 1,
+  },
+  ListPartitionReassignments: { timeoutMs: 0, topics: [{ name: LOG, partitions: [0] }] },
   DescribeConfigs: { resources: [{ type: 2, name: LOG, keys: ['retention.ms'] }] },
   AlterConfigs: { resources: [{ type: 2, name: LOG, configs: CONFIGS }], validateOnly: false },
   IncrementalAlterConfigs: {

@@ -25,7 +25,7 @@ export const IMPORT_TABLE: Readonly<Record<string, readonly string[]>> = {
   'segment/': ['segment/', 'index/', 'wire/'],
   'raft/': ['raft/', 'index/terms.ts', 'wire/assert.ts', 'wire/bytes.ts'],
   'replica/': ['replica/', 'raft/', 'segment/', 'index/', 'wire/'],
-  'catalog/': ['catalog/', 'raft/', 'replica/settings.ts', 'replica/control.ts', 'wire/'],
+  'catalog/': ['catalog/', 'raft/', 'replica/settings.ts', 'replica/declared-topic.ts', 'replica/control.ts', 'wire/'],
   'membership/': ['membership/', 'wire/'],
   'peers/': ['peers/', 'replica/group/ports.ts', 'raft/', 'wire/'],
   'node/': ['node/', 'catalog/', 'peers/', 'replica/', 'raft/', 'segment/', 'index/', 'wire/'],

@@ -71,7 +71,7 @@ export const CREATE_OPTIONS: OptionSpecs = {
   partitions: {
     type: 'string',
     hint: 'N',
-    help: 'create a topic whose records are in N logs, LOG.p0 and up (at most 64)',
+    help: 'create a topic whose records are in N logs, LOG.p0 and up (at most 256)',
   },
   durability: {
     type: 'string',

@@ -1,6 +1,7 @@
 // The table of the served requests, and ApiVersions, which lists them for clients.
 import { KafkaCode } from '../protocol/errors.ts';
 import { array, int16, preset, since, string, struct, throttleTime } from '../protocol/schema.ts';
+import { DESCRIBE_ACLS, LIST_PARTITION_REASSIGNMENTS } from './absent-features.ts';
 import { type KafkaApi, kafkaApi } from './api.ts';
 import { ALTER_CONFIGS, DESCRIBE_CONFIGS, INCREMENTAL_ALTER_CONFIGS } from './configs.ts';
 import { CONSUMER_GROUP_DESCRIBE } from './consumer-group-describe.ts';
@@ -58,6 +59,7 @@ const SERVED: readonly KafkaApi<unknown, unknown>[] = [
   DELETE_TOPICS,
   DELETE_RECORDS,
   INIT_PRODUCER_ID,
+  DESCRIBE_ACLS,
   DESCRIBE_CONFIGS,
   ALTER_CONFIGS,
   DESCRIBE_LOG_DIRS,
@@ -65,6 +67,7 @@ const SERVED: readonly KafkaApi<unknown, unknown>[] = [
   CREATE_PARTITIONS,
   DELETE_GROUPS,
   INCREMENTAL_ALTER_CONFIGS,
+  LIST_PARTITION_REASSIGNMENTS,
   OFFSET_DELETE,
   DESCRIBE_CLUSTER,
   CONSUMER_GROUP_HEARTBEAT,

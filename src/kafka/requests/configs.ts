@@ -1,5 +1,6 @@
 // DescribeConfigs, AlterConfigs and IncrementalAlterConfigs.
 import { ErrorCode, hasCode } from '../../wire/errors.ts';
+import { DECLARE_CONFIGS } from '../../wire/operations/topics.ts';
 import { Op } from '../../wire/ops.ts';
 import type { LogRef } from '../../wire/session/logs.ts';
 import type { KafkaCaller } from '../connection/caller.ts';
@@ -24,17 +25,20 @@ import {
   applyConfigs,
   type ConfigChanges,
   type DescribedConfig,
-  describeConfig,
+  configList,
+  describeBrokerConfig,
   describeTopic,
   invalidConfig,
-  type TopicSettings,
+  type ExistingTopic,
+  valuesOf,
 } from '../topics/configs.ts';
+import { askedPartitions, BY_DEFAULT, isAbandoned, storesDeclarations } from '../topics/creation.ts';
 import { requireTopic } from '../topics/partitions.ts';
 import { kafkaApi, mapLimited, requireAdmin } from './api.ts';
 
 const ResourceType = { TOPIC: 2, BROKER: 4 } as const;
 const Operation = { SET: 0, DELETE: 1, APPEND: 2, SUBTRACT: 3 } as const;
-/** AlterConfigs replaces all configs, so it restores the defaults of these unless it sets them. */
+/** AlterConfigs replaces all configs, so it restores the defaults of these and of the declared ones. */
 const REPLACED_CONFIGS = ['cleanup.policy', 'retention.ms', 'retention.bytes', 'delete.retention.ms'];
 
 const resourceFields = { type: int8, name: string };
@@ -65,6 +69,9 @@ export const DESCRIBE_CONFIGS = kafkaApi({
   response: struct({ throttleTime, results: array(struct({ ...resultFields, configs: array(config) })) }),
   isListing: true,
   async serve({ caller }, { resources }) {
+    // A tool reads its change back through any node. A node without a majority responds with what it knows.
+    const { isCutOff, service } = caller.front;
+    if (!isCutOff) await Promise.allSettled([service.parts.directory.refresh()]);
     const results = await mapLimited(caller, resources, async ({ type, name, keys }) => {
       try {
         const configs = (await configsOf(caller, type, name)).filter(
@@ -95,8 +102,9 @@ export const ALTER_CONFIGS = kafkaApi({
   }),
   response: alterResponse,
   serve: ({ caller }, { resources, validateOnly }) =>
-    alterAll(caller, resources, validateOnly, ({ configs }) => {
-      const changes = new Map<string, string | null>(REPLACED_CONFIGS.map((name) => [name, null]));
+    alterAll(caller, resources, validateOnly, ({ configs }, current) => {
+      const replaced = [...REPLACED_CONFIGS, ...valuesOf(current).keys()];
+      const changes = new Map<string, string | null>(replaced.map((name) => [name, null]));
       for (const { name, value } of configs) changes.set(name, value);
       return changes;
     }),
@@ -122,15 +130,16 @@ export const INCREMENTAL_ALTER_CONFIGS = kafkaApi({
 
 function valueAfter(
   { name, operation, value }: ValueOf<typeof configChange>,
-  current: TopicSettings,
+  current: ExistingTopic,
 ): string | null {
   if (operation === Operation.DELETE) return null;
   if (value === null) throw new KafkaRefusal(KafkaCode.INVALID_REQUEST, 'a config must not be set to null');
   if (operation === Operation.SET) return value;
   if (name === 'cleanup.policy') {
-    const policy = current.isCompacted ? 'compact' : 'delete';
-    if (operation === Operation.APPEND) return `${policy},${value}`;
-    if (operation === Operation.SUBTRACT) return value.includes(policy) ? '' : policy;
+    const partsOf = (list: string): string[] => list.split(',').map((part) => part.trim());
+    const [parts, given] = [partsOf(valuesOf(current).get(name) ?? 'delete'), partsOf(value)];
+    if (operation === Operation.APPEND) return [...new Set([...parts, ...given])].join();
+    if (operation === Operation.SUBTRACT) return parts.filter((part) => !given.includes(part)).join();
   }
   throw invalidConfig('a config must be set or deleted; only cleanup.policy is a list');
 }
@@ -138,24 +147,29 @@ function valueAfter(
 async function configsOf(caller: KafkaCaller, type: number, log: string): Promise<DescribedConfig[]> {
   if (type === ResourceType.BROKER) {
     return [
-      describeConfig('auto.create.topics.enable', 'true'),
-      describeConfig('default.replication.factor', 1),
-      describeConfig('message.max.bytes', caller.front.options.maxBatch),
-      describeConfig('num.partitions', 1),
+      describeBrokerConfig('auto.create.topics.enable', 'true'),
+      describeBrokerConfig('default.replication.factor', 1),
+      describeBrokerConfig('message.max.bytes', caller.front.options.maxBatch),
+      describeBrokerConfig('num.partitions', askedPartitions(caller, BY_DEFAULT)),
     ];
   }
   if (type !== ResourceType.TOPIC)
     throw new KafkaError(KafkaCode.INVALID_REQUEST, 'only topics and brokers have configs');
   requireTopic(caller, log);
   const [info, { compact }] = await Promise.all([caller.logs.describe({ log }), caller.logs.state({ log })]);
-  return describeTopic(caller, { ...info, isCompacted: compact });
+  if (isAbandoned(caller, log)) throw new KafkaError(KafkaCode.UNKNOWN_TOPIC_OR_PARTITION);
+  return describeTopic(caller, { ...info, isCompacted: compact, declared: declaredConfigsOf(caller, log) });
+}
+
+function declaredConfigsOf({ front }: KafkaCaller, log: string): ExistingTopic['declared'] {
+  return front.service.find(log, null)?.log.settings.declared?.configs ?? null;
 }
 
 async function alterAll<Resource extends { type: number; name: string }>(
   caller: KafkaCaller,
   resources: readonly Resource[],
   isTrial: boolean,
-  changesOf: (resource: Resource, current: TopicSettings) => ConfigChanges,
+  changesOf: (resource: Resource, current: ExistingTopic) => ConfigChanges,
 ): Promise<ValueOf<typeof alterResponse>> {
   const results = await mapLimited(caller, resources, async (resource) => {
     const { type, name } = resource;
@@ -176,16 +190,21 @@ async function alterTopic(
   caller: KafkaCaller,
   log: string,
   isTrial: boolean,
-  changesOf: (current: TopicSettings) => ConfigChanges,
+  changesOf: (current: ExistingTopic) => ConfigChanges,
 ): Promise<void> {
   const { logs, front } = caller;
   requireTopic(caller, log);
   requireAdmin(caller, Op.ALTER_LOG, log);
+  await front.service.parts.directory.refresh();
   const { logUid, compact } = await logs.confirmedState({ log });
   const ref: LogRef = { log, logUid };
-  const current = { ...(await logs.describe(ref)), isCompacted: compact };
+  const current = {
+    ...(await logs.describe(ref)),
+    isCompacted: compact,
+    declared: declaredConfigsOf(caller, log),
+  };
   const changes = changesOf(current);
-  const { settings, ignored } = applyConfigs(caller, current, changes);
+  const { settings, values, ignored } = applyConfigs(caller, current, changes);
   const setsCompaction = settings.isCompacted && changes.has('cleanup.policy');
   if (setsCompaction) await requireCompactedTopics(caller);
   if (isTrial) return;
@@ -205,5 +224,21 @@ async function alterTopic(
       retainBytes: isNamed('retention.bytes') ? settings.retainBytes : undefined,
     });
   }
+  if (await storesDeclarations(caller)) await declare(caller, ref, current, values);
   for (const [name, reason] of ignored) front.notices.ignoredConfig(name, reason, caller, log);
+}
+
+/** Stores only the differences, so that a concurrent change of another config is kept. */
+async function declare(
+  { logs }: KafkaCaller,
+  ref: LogRef,
+  { declared }: ExistingTopic,
+  values: ReadonlyMap<string, string>,
+): Promise<void> {
+  const [before, after] = [declared ?? [], configList(values)];
+  const configs = after.filter(
+    ({ name, value }) => !before.some((old) => old.name === name && old.value === value),
+  );
+  const removed = before.filter((old) => !after.some(({ name }) => name === old.name));
+  if (configs.length + removed.length > 0) await logs.invoke(DECLARE_CONFIGS, { ...ref, configs, removed });
 }

@@ -22,7 +22,6 @@ import {
   uuid,
   type ValueOf,
 } from '../protocol/schema.ts';
-import { topicIdOf } from '../topics/ids.ts';
 import { kafkaApi, mapLimited } from './api.ts';
 import { GROUP_BUSY } from './membership.ts';
 
@@ -84,7 +83,11 @@ async function describe(caller: KafkaCaller, name: string): Promise<ValueOf<type
       };
     const { state, generation: epoch, protocol: assignor } = group;
     const members = group.members.map((member) => {
-      return { ...member, assigned: toAssignment(member.assigned), target: toAssignment(member.target) };
+      return {
+        ...member,
+        assigned: toAssignment(caller, member.assigned),
+        target: toAssignment(caller, member.target),
+      };
     });
     return { ...blank, error: KafkaCode.NONE, state, epoch, assignmentEpoch: epoch, assignor, members };
   } catch (error) {
@@ -92,6 +95,9 @@ async function describe(caller: KafkaCaller, name: string): Promise<ValueOf<type
   }
 }
 
-function toAssignment(partitions: readonly TopicPartition[]): ValueOf<typeof assignment> {
-  return { topics: byTopic(partitions).map((topic) => ({ ...topic, id: topicIdOf(topic.name) })) };
+function toAssignment(
+  { front }: KafkaCaller,
+  partitions: readonly TopicPartition[],
+): ValueOf<typeof assignment> {
+  return { topics: byTopic(partitions).map((topic) => ({ ...topic, id: front.topicIds.idOf(topic.name) })) };
 }

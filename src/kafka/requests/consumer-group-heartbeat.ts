@@ -31,7 +31,6 @@ import {
   uuid,
   type ValueOf,
 } from '../protocol/schema.ts';
-import { topicIdOf } from '../topics/ids.ts';
 import { kafkaApi } from './api.ts';
 import { checkIds, GROUP_BUSY, instanceId } from './membership.ts';
 
@@ -121,6 +120,9 @@ async function heartbeat(
     subscriptionsMax: subscriptionsMaxOf(caller),
   });
   const assigned = result.assigned && byTopic(result.assigned);
+  // The coordinator may know a new topic, and therefore its id, before this node does.
+  const { directory } = front.service.parts;
+  if (assigned?.some(({ name }) => directory.find(name) === null)) await directory.refresh();
   return {
     error: KafkaCode.NONE,
     message: null,
@@ -128,7 +130,7 @@ async function heartbeat(
     memberEpoch: result.generation,
     heartbeatIntervalMs: result.heartbeatMs,
     assignment: assigned && {
-      topics: assigned.map(({ name, partitions }) => ({ id: topicIdOf(name), partitions })),
+      topics: assigned.map(({ name, partitions }) => ({ id: front.topicIds.idOf(name), partitions })),
     },
   };
 }

@@ -1,7 +1,6 @@
 // Metadata and DescribeCluster. topics/brokers.ts decides which nodes a client sees.
 import { ErrorCode, hasCode } from '../../wire/errors.ts';
 import { isNameText } from '../../wire/layout.ts';
-import { DEFAULT_SETTINGS } from '../../wire/session/logs.ts';
 import type { KafkaCaller } from '../connection/caller.ts';
 import { cutOffError, isBeyondReach } from '../connection/cut-off.ts';
 import { FatalRequestError, KafkaCode, KafkaError, KafkaRefusal } from '../protocol/errors.ts';
@@ -29,8 +28,9 @@ import {
   throttleTime,
   type ValueOf,
 } from '../protocol/schema.ts';
+import { createAutomatically } from '../topics/automatic-creation.ts';
 import { type Broker, BrokerView } from '../topics/brokers.ts';
-import { topicIdOf } from '../topics/ids.ts';
+import { isAbandoned } from '../topics/creation.ts';
 import {
   listTopics,
   logsOfTopic,
@@ -143,6 +143,7 @@ async function metadata(
     return null;
   }
   const { directory } = caller.front.service.parts;
+  const { topicIds } = caller.front;
   let refreshed: Promise<void> | null = null;
   const described = await mapLimited(caller, refs, async (ref) => {
     try {
@@ -153,7 +154,7 @@ async function metadata(
         return {
           error: KafkaCode.NONE,
           name,
-          id: topicIdOf(name),
+          id: topicIds.idOf(name),
           logs: logsOf(caller, name),
           isCutOff: true,
         };
@@ -168,7 +169,7 @@ async function metadata(
       if (isForAll && logsOfTopic(directory, name).includes(null)) {
         if (await caller.front.offlineTopics.isBeingDeleted(caller, name)) return null;
       }
-      return { error: KafkaCode.NONE, name, id: topicIdOf(name), logs: logsOf(caller, name) };
+      return { error: KafkaCode.NONE, name, id: topicIds.idOf(name), logs: logsOf(caller, name) };
     } catch (error) {
       const isUnfinishedOrDeleted = typeof ref === 'string' && (partitionCountOf(directory, ref) ?? 0) === 0;
       if (isForAll && isUnfinishedOrDeleted) return null;
@@ -205,20 +206,26 @@ function logsOf({ front }: KafkaCaller, name: string): (string | null)[] {
   return logs;
 }
 
-/** Every partition shows one replica, because tools such as Terraform replace a topic whose number has changed. */
+/** Lists as many replicas as were declared, because tools such as Terraform replace a topic that has another number. */
 function partitionsOf(
   { caller, version }: KafkaCall,
   view: BrokerView,
-  { logs, isCutOff }: { logs: readonly (string | null)[]; isCutOff?: boolean | undefined },
+  {
+    name,
+    logs,
+    isCutOff,
+  }: { name: string | null; logs: readonly (string | null)[]; isCutOff?: boolean | undefined },
 ): ValueOf<typeof partition>[] {
+  const { directory } = caller.front.service.parts;
+  const count = directory.find(name ?? '')?.log.settings.declared?.replicas ?? 1;
   return logs.map((log, index) => {
-    if (log !== null && !isCutOff && !isUnreadable(caller.front.service.parts.directory, log)) {
-      const leader = view.leaderOf(log).id;
-      return { index, leader, replicas: [leader], inSyncReplicas: [leader] };
+    if (log !== null && !isCutOff && !isUnreadable(directory, log)) {
+      const replicas = view.replicasOf(log, count);
+      return { index, leader: replicas[0]!, replicas, inSyncReplicas: replicas };
     }
     const hasError = log === null || version >= PARTITION_ERROR_VERSION;
     const error = hasError ? KafkaCode.LEADER_NOT_AVAILABLE : KafkaCode.NONE;
-    const replicas = [view.self.id];
+    const replicas = new Array<number>(count).fill(view.self.id);
     return { index, error, leader: -1, replicas, inSyncReplicas: [], offlineReplicas: replicas };
   });
 }
@@ -263,30 +270,16 @@ export function requireTopicName(name: string): void {
 async function ensureTopic(caller: KafkaCaller, log: string, mayCreate: boolean): Promise<void> {
   requireTopicName(log);
   requireTopic(caller, log);
-  if (caller.may('describe', log) && caller.front.service.find(log, null) !== null) return;
+  if (caller.may('describe', log) && caller.front.service.find(log, null) !== null) {
+    if (!isAbandoned(caller, log)) return;
+    if (mayCreate) return createAutomatically(caller, log);
+    throw new KafkaError(KafkaCode.UNKNOWN_TOPIC_OR_PARTITION);
+  }
   try {
     // The service audits a denied request, and asks the catalog before it reports a missing log.
     await caller.logs.state({ log });
   } catch (error) {
     if (!mayCreate || !hasCode(error, ErrorCode.LOG_NOT_FOUND)) throw error;
-    await createTopic(caller, log);
-  }
-}
-
-async function createTopic(caller: KafkaCaller, log: string): Promise<void> {
-  if (!caller.may('manage', log)) {
-    const message = `the topic ${log} does not exist, and "${caller.identity.name}" needs admin to create it`;
-    throw new KafkaRefusal(KafkaCode.UNKNOWN_TOPIC_OR_PARTITION, message);
-  }
-  // A plain log could never get partitions, and would keep the topic from being undeleted.
-  const deleted = caller.front.service.parts.directory.listDeleted(log).find(({ name }) => name === log);
-  if (deleted?.settings.partitionCount !== undefined) {
-    const message = `the partitioned topic ${log} is in the trash: undelete it, or create it explicitly`;
-    throw new KafkaRefusal(KafkaCode.UNKNOWN_TOPIC_OR_PARTITION, message);
-  }
-  try {
-    await caller.logs.create(log, DEFAULT_SETTINGS);
-  } catch (error) {
-    if (!hasCode(error, ErrorCode.LOG_EXISTS)) throw error;
+    await createAutomatically(caller, log);
   }
 }

@@ -27,9 +27,17 @@ import {
   type ValueOf,
 } from '../protocol/schema.ts';
 import { compactTopic, requireCompactedTopics } from '../topics/compacted.ts';
-import { applyConfigs, type ConfigChanges, describeTopic } from '../topics/configs.ts';
-import { BY_DEFAULT, createLogs, growTopic, partitionsFor } from '../topics/creation.ts';
-import { topicIdOf } from '../topics/ids.ts';
+import { applyConfigs, type ConfigChanges, configList, describeTopic } from '../topics/configs.ts';
+import {
+  askedPartitions,
+  BY_DEFAULT,
+  createLogs,
+  growTopic,
+  isAbandoned,
+  partitionsFor,
+  refuseInternalTopic,
+  storesDeclarations,
+} from '../topics/creation.ts';
 import { partitionCountOf, requireTopic } from '../topics/partitions.ts';
 import { kafkaApi, mapLimited, requireAdmin } from './api.ts';
 import { requireTopicName, topicNameOf } from './metadata.ts';
@@ -163,30 +171,44 @@ async function createTopic(
   requireTopic(caller, log);
   const asked = assignments.length || topic.partitionCount;
   const count = partitionCountOf(front.service.parts.directory, log);
-  const resumes = count === 0 && asked > 1 && !front.options.ignoresPartitions;
+  const resumes = count === 0 && askedPartitions(caller, asked) > 1;
   const finish = (): Promise<void> =>
     finishCompactedTopic(caller, log, configs).catch((error: unknown) => {
       if (!(toKafkaError(error, KafkaCode.REQUEST_TIMED_OUT) instanceof KafkaRefusal)) throw error;
     });
   // Applications create their topics at every startup, and accept this error. It therefore precedes all refusals.
   if (caller.may('describe', log) && count !== null && !resumes) {
+    if (isAbandoned(caller, log)) {
+      const message = `an unfinished topic ${log} exists with several partitions: delete it first`;
+      throw new KafkaRefusal(KafkaCode.INVALID_PARTITIONS, message);
+    }
     if (!isTrial) await finish();
     throw new KafkaError(KafkaCode.TOPIC_ALREADY_EXISTS, `the topic ${log} already exists`);
   }
   requireAdmin(caller, Op.CREATE_LOG, log);
+  refuseInternalTopic(log, KafkaCode.INVALID_TOPIC_EXCEPTION);
   const partitions = await partitionsFor(caller, log, asked);
-  const { settings, ignored } = applyConfigs(caller, null, configs);
+  const { settings, values, ignored } = applyConfigs(caller, null, configs);
   const replication = replicationOf(caller, topic.replicationFactor);
   if (settings.isCompacted) await requireCompactedTopics(caller);
-  const shape = { partitionCount: partitions, replicationFactor: 1 };
+  const factor = assignments[0]?.brokers.length ?? topic.replicationFactor;
+  const replicas = Math.min(Math.max(1, factor), REPLICATIONS.at(-1)!);
+  const declared = (await storesDeclarations(caller)) ? { replicas, configs: configList(values) } : null;
+  const shape = { partitionCount: partitions, replicationFactor: declared?.replicas ?? 1 };
   if (isTrial) return shape;
-  await createLogs(caller, { name: log, partitions, replication, settings }).catch(async (error: unknown) => {
-    // Connect's workers start together, and the one that loses this race stops if the topic is not compacted yet.
-    if (hasCode(error, ErrorCode.LOG_EXISTS)) await finish();
-    throw error;
-  });
+  await createLogs(caller, { name: log, partitions, replication, settings, declared }).catch(
+    async (error: unknown) => {
+      // Connect's workers start together, and the one that loses this race stops if the topic is not compacted yet.
+      if (hasCode(error, ErrorCode.LOG_EXISTS)) await finish();
+      throw error;
+    },
+  );
   for (const [name, reason] of ignored) front.notices.ignoredConfig(name, reason, caller, log);
-  return { ...shape, id: topicIdOf(log), configs: describeTopic(caller, settings) };
+  return {
+    ...shape,
+    id: front.topicIds.idOf(log),
+    configs: describeTopic(caller, { ...settings, declared: declared?.configs ?? null }),
+  };
 }
 
 /** An earlier CreateTopics may have failed after it had created the log. That log is empty and has no retention. */

@@ -60,6 +60,15 @@ export class BrokerView {
     return this.leaderOf(KAFKA_GROUPS_LOG);
   }
 
+  /** Returns `count` ids: the leader, the other living brokers that have a replica, and then the leader again. */
+  replicasOf(log: string, count: number): number[] {
+    const leader = this.leaderOf(log).id;
+    const place = count > 1 && this.#living.size > 0 ? this.#directory.find(log) : null;
+    const replicas = place === null ? [] : this.#directory.cluster!.rolesOf(place).replicas;
+    const ids = [...new Set([leader, ...replicas.flatMap(({ node }) => this.#living.get(node)?.id ?? [])])];
+    return Array.from({ length: count }, (_, i) => ids[i] ?? leader);
+  }
+
   /**
    * If the leader is not a living broker, or is unknown because of an election or because this node has no replica,
    * returns a substitute on which the nodes agree.

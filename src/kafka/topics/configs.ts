@@ -1,6 +1,8 @@
 // Translates between a topic's configs and the settings of its log.
 //
-// Invariant: a config is honored, refused, or returned as ignored so that the server can log it.
+// Invariant: a config is honored, refused, or returned as ignored so that the server can log it. An accepted config reads
+// back as it was given, until another interface changes the setting that it stands for.
+import type { ConfigValue } from '../../replica/declared-topic.ts';
 import { excerpt } from '../../text/lines.ts';
 import { faultOfSegmentBytes } from '../../wire/log-rules.ts';
 import type { KafkaCaller } from '../connection/caller.ts';
@@ -12,6 +14,9 @@ const UNLIMITED = '-1';
 const DAY_MS = 86_400_000;
 /** A compacted log must have a retention time, so this one stands for "forever". */
 const CENTURY_MS = 36_500 * DAY_MS;
+const LIMIT_PATTERN = /^\s*(-1|\d{1,19})\s*$/;
+/** Every node keeps the stored values in memory. Only a list of throttled replicas can be valid and longer. */
+const STORED_PATTERN = /^[ -~]{0,256}$/;
 
 /** The configs that tune Kafka's storage and replication. They do not change what a client reads. */
 const STORAGE_CONFIGS: ReadonlySet<string> = new Set([
@@ -25,11 +30,16 @@ const STORAGE_CONFIGS: ReadonlySet<string> = new Set([
   'follower.replication.throttled.replicas',
   'index.interval.bytes',
   'leader.replication.throttled.replicas',
+  'local.retention.bytes',
+  'local.retention.ms',
   'message.downconversion.enable',
   'message.format.version',
   'min.cleanable.dirty.ratio',
   'min.insync.replicas',
   'preallocate',
+  'remote.log.copy.disable',
+  'remote.log.delete.on.disable',
+  'remote.storage.enable',
   'segment.index.bytes',
   'segment.jitter.ms',
   'segment.ms',
@@ -47,11 +57,18 @@ export interface TopicSettings {
   readonly segmentBytes: number;
 }
 
+export interface ExistingTopic extends TopicSettings {
+  /** Null if the topic has no declaration. */
+  readonly declared: readonly ConfigValue[] | null;
+}
+
 /** The values by name. Null restores the default. */
 export type ConfigChanges = ReadonlyMap<string, string | null>;
 
 export interface AppliedConfigs {
   readonly settings: TopicSettings;
+  /** All configs that are set afterwards. */
+  readonly values: ReadonlyMap<string, string>;
   /** The reason for each config that has no effect, by name. */
   readonly ignored: ReadonlyMap<string, string>;
 }
@@ -73,7 +90,7 @@ export const invalidConfig = (message: string): KafkaError =>
  */
 export function applyConfigs(
   { front }: KafkaCaller,
-  current: TopicSettings | null,
+  current: ExistingTopic | null,
   changes: ConfigChanges,
 ): AppliedConfigs {
   const policy = changes.get('cleanup.policy');
@@ -81,19 +98,54 @@ export function applyConfigs(
     policy === undefined ? current?.isCompacted === true : isCompactOnly(policy ?? 'delete');
   if (current?.isCompacted && !isCompacted)
     throw invalidConfig('cleanup.policy must stay compact, because retention would delete current values');
+  const values = current === null ? new Map<string, string>() : valuesOf(current);
   const ignored = new Map<string, string>();
   for (const [name, value] of changes) {
+    values.delete(name);
+    if (value === null) continue;
     const reason = whyIgnored(name, value, { isCompacted, isNew: current === null, ...front.options });
-    if (reason !== null && value !== null) ignored.set(name, reason);
+    if (reason !== null) ignored.set(name, reason);
+    values.set(name, value);
   }
-  const segmentBytes = current?.segmentBytes ?? limitOf(changes, 'segment.bytes', 0);
-  const fault = current === null ? faultOfSegmentBytes(segmentBytes) : null;
-  if (fault !== null) throw invalidConfig(fault.message);
-  const retainMs = isCompacted
-    ? compactedRetentionOf(changes, current?.isCompacted ? current.retainMs : DAY_MS)
-    : limitOf(changes, 'retention.ms', current?.retainMs ?? 0);
-  const retainBytes = isCompacted ? 0 : limitOf(changes, 'retention.bytes', current?.retainBytes ?? 0);
-  return { settings: { isCompacted, retainMs, retainBytes, segmentBytes }, ignored };
+  const askedBytes = limitOf(values.get('segment.bytes'));
+  const segmentBytes = current?.segmentBytes ?? (faultOfSegmentBytes(askedBytes) === null ? askedBytes : 0);
+  const retainMs = isCompacted ? compactedRetentionOf(values) : limitOf(values.get('retention.ms'));
+  const retainBytes = isCompacted ? 0 : limitOf(values.get('retention.bytes'));
+  if (isCompacted && (limitOf(values.get('max.compaction.lag.ms')) || Infinity) < 2 * retainMs) {
+    const rule = `must be at least twice delete.retention.ms, which is ${retainMs}`;
+    if (changes.has('max.compaction.lag.ms')) throw invalidConfig(`max.compaction.lag.ms ${rule}`);
+    ignored.set('max.compaction.lag.ms', `it ${rule}`);
+  }
+  return { settings: { isCompacted, retainMs, retainBytes, segmentBytes }, values, ignored };
+}
+
+/** Returns the configs that are set: the declared ones, corrected where the log's settings contradict them. */
+export function valuesOf({
+  declared,
+  isCompacted,
+  retainMs,
+  retainBytes,
+}: ExistingTopic): Map<string, string> {
+  const values = new Map(declared?.map(({ name, value }) => [name, value]));
+  const correct = (name: string, actual: string | number, usual: string | number): void => {
+    if (actual === usual) values.delete(name);
+    else values.set(name, String(actual));
+  };
+  if (isCompactOnly(values.get('cleanup.policy') ?? 'delete') !== isCompacted)
+    correct('cleanup.policy', isCompacted ? 'compact' : 'delete', 'delete');
+  if (!isCompacted) {
+    if (limitOf(values.get('retention.ms')) !== retainMs) correct('retention.ms', retainMs, 0);
+    if (limitOf(values.get('retention.bytes')) !== retainBytes) correct('retention.bytes', retainBytes, 0);
+  } else if (compactedRetentionOf(values) !== retainMs) {
+    correct('delete.retention.ms', retainMs, DAY_MS);
+    if (limitOf(values.get('min.compaction.lag.ms')) > retainMs) values.delete('min.compaction.lag.ms');
+  }
+  return values;
+}
+
+/** Returns the configs that a topic stores. */
+export function configList(values: ReadonlyMap<string, string>): ConfigValue[] {
+  return [...values].flatMap(([name, value]) => (STORED_PATTERN.test(value) ? { name, value } : []));
 }
 
 /** With `compact,delete`, a plain log is correct, because Kafka does not promise when it compacts. */
@@ -107,82 +159,84 @@ function isCompactOnly(policy: string): boolean {
 /** Returns null for a config that is honored. @throws KafkaError for one that is refused */
 function whyIgnored(
   name: string,
-  value: string | null,
+  value: string,
   { isCompacted, isNew, maxBatch }: { isCompacted: boolean; isNew: boolean; maxBatch: number },
 ): string | null {
   if (STORAGE_CONFIGS.has(name)) return "it only tunes Kafka's storage";
-  if (PLAIN_CONFIGS.includes(name)) return isCompacted ? 'it does not apply to a compacted topic' : null;
-  if (COMPACTION_CONFIGS.includes(name))
-    return isCompacted ? null : 'it applies only to cleanup.policy=compact';
+  if ((isCompacted ? COMPACTION_CONFIGS : PLAIN_CONFIGS).includes(name)) {
+    checkedLimitOf(name, value);
+    return null;
+  }
+  if (PLAIN_CONFIGS.includes(name)) return 'it does not apply to a compacted topic';
+  if (COMPACTION_CONFIGS.includes(name)) return 'it applies only to cleanup.policy=compact';
   switch (name) {
     case 'cleanup.policy':
-      return value?.includes('compact') && !isCompacted ? 'compact,delete only deletes by retention' : null;
+      return value.includes('compact') && !isCompacted ? 'compact,delete only deletes by retention' : null;
     case 'segment.bytes':
-      return isNew ? null : 'a log keeps the segment size with which it was created';
+      if (!isNew) return 'a log keeps the segment size with which it was created';
+      return faultOfSegmentBytes(checkedLimitOf(name, value))?.message ?? null;
     case 'message.timestamp.type':
-      if (value === null || value === 'CreateTime') return null;
+      if (value === 'CreateTime') return null;
       throw invalidConfig(`${name} must be CreateTime: a record keeps its producer's timestamp`);
-    case 'max.message.bytes': {
-      if (value === null || Number(value) === maxBatch) return null;
-      const reason = `every topic has the limit of --max-batch, which is ${maxBatch} bytes`;
-      // Applications that set this when they create their topics must keep starting.
-      if (isNew) return reason;
-      throw invalidConfig(`${name} cannot be changed: ${reason}`);
-    }
+    case 'message.timestamp.after.max.ms':
+    case 'message.timestamp.before.max.ms':
+    case 'message.timestamp.difference.max.ms':
+      if (checkedLimitOf(name, value) === 0) return null;
+      throw invalidConfig(`${name} must be unset or unlimited: sidelog stores a record with any timestamp`);
+    case 'max.message.bytes':
+      if (Number(value) === maxBatch) return null;
+      return `every topic has the limit of --max-batch, which is ${maxBatch} bytes`;
     default:
       throw invalidConfig(`sidelog does not support the topic config ${excerpt(name)}`);
   }
 }
 
 /** One retention time keeps both tombstones and replaced values, so it must satisfy the configs of both. */
-function compactedRetentionOf(changes: ConfigChanges, currentMs: number): number {
-  const tombstoneMs = limitOf(changes, 'delete.retention.ms', currentMs, DAY_MS) || CENTURY_MS;
-  const retainMs = Math.min(CENTURY_MS, Math.max(tombstoneMs, limitOf(changes, 'min.compaction.lag.ms', 0)));
-  const lagMsMax = limitOf(changes, 'max.compaction.lag.ms', 0) || Infinity;
-  if (lagMsMax < 2 * retainMs)
-    throw invalidConfig(
-      `max.compaction.lag.ms must be at least twice delete.retention.ms, which is ${retainMs}`,
-    );
-  return retainMs;
+function compactedRetentionOf(values: ReadonlyMap<string, string>): number {
+  const tombstoneMs = limitOf(values.get('delete.retention.ms'), DAY_MS) || CENTURY_MS;
+  return Math.min(CENTURY_MS, Math.max(tombstoneMs, limitOf(values.get('min.compaction.lag.ms'))));
 }
 
-/** Kafka writes "no limit" as −1 or as the largest int64. A log writes it as 0, so Kafka's 0 becomes 1. */
-function limitOf(changes: ConfigChanges, name: string, current: number, usual = 0): number {
-  const text = changes.get(name);
-  if (text === undefined) return current;
-  if (text === null) return usual;
-  if (text.trim() === UNLIMITED) return 0;
-  if (!/^\s*\d{1,19}\s*$/.test(text))
-    throw invalidConfig(`${name} must be -1 or a whole number, not ${excerpt(text)}`);
-  return Number.isSafeInteger(Number(text)) ? Math.max(1, Number(text)) : 0;
+/**
+ * Kafka writes "no limit" as −1 or as the largest int64. A log writes it as 0, so Kafka's 0 becomes 1. An invalid
+ * value, which was accepted while it had no effect, counts as unset.
+ */
+function limitOf(text: string | undefined, usual = 0): number {
+  if (text === undefined || !LIMIT_PATTERN.test(text)) return usual;
+  return text.trim() !== UNLIMITED && Number.isSafeInteger(Number(text)) ? Math.max(1, Number(text)) : 0;
 }
 
-/** A config without a default cannot be changed. */
-export function describeConfig(
-  name: string,
-  value: string | number,
-  usual?: string | number,
-): DescribedConfig {
-  const isDefault = usual === undefined || value === usual;
-  const source = isDefault ? DEFAULT_SOURCE : TOPIC_SOURCE;
-  return { name, value: String(value), isReadOnly: usual === undefined, isDefault, source };
+function checkedLimitOf(name: string, text: string): number {
+  if (LIMIT_PATTERN.test(text)) return limitOf(text);
+  throw invalidConfig(`${name} must be -1 or a whole number, not ${excerpt(text)}`);
 }
 
-export function describeTopic({ front }: KafkaCaller, settings: TopicSettings): DescribedConfig[] {
-  const { isCompacted, retainMs, retainBytes } = settings;
-  const { segmentBytes } = front.service.parts.cluster;
-  return [
-    describeConfig('cleanup.policy', isCompacted ? 'compact' : 'delete', 'delete'),
-    describeConfig('compression.type', 'uncompressed'),
-    describeConfig('delete.retention.ms', isCompacted ? retainMs : DAY_MS, DAY_MS),
-    describeConfig('max.message.bytes', front.options.maxBatch),
-    describeConfig('message.timestamp.type', 'CreateTime'),
-    describeConfig('min.insync.replicas', 1),
-    describeConfig('retention.bytes', retainBytes || UNLIMITED, UNLIMITED),
-    describeConfig('retention.ms', isCompacted ? UNLIMITED : retainMs || UNLIMITED, UNLIMITED),
-    {
-      ...describeConfig('segment.bytes', settings.segmentBytes || segmentBytes, segmentBytes),
-      isReadOnly: true,
-    },
-  ];
+export function describeBrokerConfig(name: string, value: string | number): DescribedConfig {
+  return { name, value: String(value), isReadOnly: true, isDefault: true, source: DEFAULT_SOURCE };
+}
+
+export function describeTopic({ front }: KafkaCaller, topic: ExistingTopic): DescribedConfig[] {
+  const usualBytes = front.service.parts.cluster.segmentBytes;
+  const segmentBytes = topic.segmentBytes || usualBytes;
+  const values = valuesOf(topic);
+  // A topic with a declaration must not show a config that its client has deleted, or has never set.
+  if (topic.declared === null && segmentBytes !== usualBytes)
+    values.set('segment.bytes', String(segmentBytes));
+  const all: Record<string, string | number> = {
+    'cleanup.policy': 'delete',
+    'compression.type': 'uncompressed',
+    'delete.retention.ms': DAY_MS,
+    'max.message.bytes': front.options.maxBatch,
+    'message.timestamp.type': 'CreateTime',
+    'min.insync.replicas': 1,
+    'retention.bytes': UNLIMITED,
+    'retention.ms': UNLIMITED,
+    'segment.bytes': segmentBytes,
+    ...Object.fromEntries(values),
+  };
+  return Object.entries(all).map(([name, value]) => {
+    const isDefault = !values.has(name);
+    const source = isDefault ? DEFAULT_SOURCE : TOPIC_SOURCE;
+    return { name, value: String(value), isReadOnly: false, isDefault, source };
+  });
 }

@@ -1,11 +1,14 @@
 // Creates a topic as one plain log or with partitions, and adds partitions.
+import { hasVersion } from '../../node/active-version.ts';
 import { ErrorCode, hasCode } from '../../wire/errors.ts';
 import { UNCOMPRESSED_ONLY } from '../../wire/keys.ts';
 import {
   ADD_PARTITIONS,
   CREATE_TOPIC,
-  NEEDS_PARTITIONS,
+  NEEDS_DECLARATIONS,
+  type NewDeclaration,
   PartitionAction,
+  versionForPartitions,
 } from '../../wire/operations/topics.ts';
 import { Op } from '../../wire/ops.ts';
 import { describePlainLog, faultOfTopic } from '../../wire/partitions.ts';
@@ -19,24 +22,55 @@ import { requireTopic } from './partitions.ts';
 
 /** Asks for the broker's default number of partitions or replicas. */
 export const BY_DEFAULT = -1;
+/** A topic that has no partitions after this time is reported as unknown, so that its clients create it again. */
+const ABANDONED_AFTER_MS = 10_000;
+const INTERNAL_TOPICS = ['__consumer_offsets', '__transaction_state', '__share_group_state'];
 
 export interface NewTopic {
   readonly name: string;
   readonly partitions: number;
   readonly replication: NewSettings['replication'];
   readonly settings: TopicSettings;
+  readonly declared: NewDeclaration | null;
 }
 
 const invalidCount = (message: string): KafkaError => new KafkaRefusal(KafkaCode.INVALID_PARTITIONS, message);
 
+/** A tool that found an empty topic of such a name would report that no group has committed anything. */
+export function refuseInternalTopic(name: string, code: KafkaCode): void {
+  if (!INTERNAL_TOPICS.includes(name)) return;
+  throw new KafkaRefusal(
+    code,
+    `sidelog does not have Kafka's internal topic ${name}: use the admin API instead`,
+  );
+}
+
+export function isAbandoned({ front }: KafkaCaller, topic: string): boolean {
+  const { directory, context } = front.service.parts;
+  const log = directory.find(topic)?.log;
+  return (
+    log?.settings.partitionCount === 0 && Math.abs(context.clock.nowMs() - log.createdMs) > ABANDONED_AFTER_MS
+  );
+}
+
+export function storesDeclarations({ front }: KafkaCaller): Promise<boolean> {
+  return hasVersion(front.service.parts.directory.activeVersion, NEEDS_DECLARATIONS.version);
+}
+
+export function askedPartitions({ front }: KafkaCaller, count: number): number {
+  const asked = count === BY_DEFAULT ? (front.options.defaultPartitions ?? 1) : count;
+  return asked > 1 && front.options.ignoresPartitions ? 1 : asked;
+}
+
 /** Returns the number of partitions that a new topic gets. Rejects with KafkaError or ProtocolError. */
-export async function partitionsFor({ front }: KafkaCaller, topic: string, asked: number): Promise<number> {
-  if (asked === 1 || asked === BY_DEFAULT || (asked > 1 && front.options.ignoresPartitions)) return 1;
+export async function partitionsFor(caller: KafkaCaller, topic: string, count: number): Promise<number> {
+  const asked = askedPartitions(caller, count);
+  if (asked === 1) return 1;
   if (asked < 1) throw invalidCount(`a topic must have at least 1 partition, not ${asked}`);
   const fault = faultOfTopic(topic, asked);
   if (fault !== null) throw invalidCount(fault);
   try {
-    await front.service.parts.directory.activeVersion.require(NEEDS_PARTITIONS);
+    await caller.front.service.parts.directory.activeVersion.require(versionForPartitions(asked));
   } catch (error) {
     if (!hasCode(error, ErrorCode.UNSUPPORTED_FEATURE)) throw error;
     throw invalidCount(
@@ -48,15 +82,15 @@ export async function partitionsFor({ front }: KafkaCaller, topic: string, asked
 
 /** Also finishes a partitioned topic whose creation was interrupted. */
 export async function createLogs({ logs }: KafkaCaller, topic: NewTopic): Promise<void> {
-  const { name: log, partitions, replication } = topic;
+  const { name: log, partitions, replication, declared } = topic;
   const { isCompacted, retainMs, retainBytes, segmentBytes } = topic.settings;
   // The retention would delete current values if it took effect before compaction.
   const limits = isCompacted ? { compressions: UNCOMPRESSED_ONLY } : { retainMs, retainBytes };
   const settings = { ...DEFAULT_SETTINGS, ...limits, segmentBytes, replication };
   const logUid =
-    partitions === 1
+    partitions === 1 && declared === null
       ? await logs.create(log, settings)
-      : (await logs.invoke(CREATE_TOPIC, { ...settings, log, partitions })).logUid;
+      : (await logs.invoke(CREATE_TOPIC, { ...settings, log, partitions, declared })).logUid;
   if (isCompacted) await compactTopic(logs, { log, logUid }, retainMs);
   if (partitions > 1)
     await logs.invoke(ADD_PARTITIONS, { log, logUid, action: PartitionAction.FINISH, value: partitions });

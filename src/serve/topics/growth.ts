@@ -1,63 +1,23 @@
-// Creates a topic's head, and adds partitions. Every step can be repeated after a crash.
+// Adds partitions to a topic. Every step can be repeated after a crash.
 //
 // Invariants: the head's count rises only when all new partitions exist and have the head's settings. A partition
 // below the count is created only on an explicit request, because its records may be in a backup or in the trash.
 import { isDeepStrictEqual } from 'node:util';
 import type { LogFacts } from '../../node/directory.ts';
 import { findPartition } from '../../node/topics.ts';
-import {
-  isFault,
-  type LogSettings,
-  NO_CHANGE,
-  plainSettings,
-  settingsFromWish,
-} from '../../replica/settings.ts';
+import { type LogSettings, NO_CHANGE } from '../../replica/settings.ts';
 import { ErrorCode, hasCode, ProtocolError } from '../../wire/errors.ts';
-import { UNCOMPRESSED_ONLY } from '../../wire/keys.ts';
 import { tooManyLogs } from '../../wire/log-rules.ts';
 import type { FieldsOf } from '../../wire/operation.ts';
-import { type ADD_PARTITIONS, type CREATE_TOPIC, PartitionAction } from '../../wire/operations/topics.ts';
+import { type ADD_PARTITIONS, PartitionAction } from '../../wire/operations/topics.ts';
 import { describePlainLog, faultOfTopic, partitionName } from '../../wire/partitions.ts';
-import { SERIES_SIZE } from '../../wire/schedules/schedule-log.ts';
 import type { NodeService } from '../service.ts';
 import { confirmedHead, indexesBelow, runAll } from './logs.ts';
-import { invalidTopic, requireUnreservedName } from './refusals.ts';
+import { invalidTopic } from './refusals.ts';
 import { deletePartitions } from './removal.ts';
 import { applyTemplate, templateOf } from './settings.ts';
 
 const ATTEMPTS_MAX = 3;
-
-/** Resolves with the head, whose count is 0. Rejects with ProtocolError or DiskError. */
-export async function createHead(
-  service: NodeService,
-  request: FieldsOf<typeof CREATE_TOPIC>,
-): Promise<LogFacts> {
-  const { directory, cluster, context } = service.parts;
-  const { log: name, partitions } = request;
-  const wished = settingsFromWish(request, cluster.segmentBytes);
-  if (isFault(wished)) throw new ProtocolError(ErrorCode.INVALID_ARGUMENT, wished);
-  requireValidCount(name, partitions);
-  await directory.refresh();
-  if (directory.find(name) === null) {
-    requireUnreservedName(directory, name);
-    const series = context.randomBytes(SERIES_SIZE).toString('hex');
-    const settings = { ...wished, series, partitionCount: 0 };
-    requireSpace(service, { name, settings }, indexesBelow(partitions), 1);
-    await createUnlessTaken(service, name, settings);
-  }
-  const head = directory.find(name)?.log;
-  if (head === undefined)
-    throw new ProtocolError(ErrorCode.NO_LEADER, { message: `${name} was just deleted` });
-  if (head.settings.partitionCount !== 0) throw alreadyExists(head);
-  if (isSameWish(plainSettings(head.settings), wished)) return head;
-  throw invalidTopic(`an unfinished topic ${name} exists with other settings: delete it first`);
-}
-
-/** A compacted topic gets its retention time after its head was created. */
-function isSameWish(current: LogSettings, wished: LogSettings): boolean {
-  const mayBeCompacted = wished.retainMs === 0 && wished.compressions === UNCOMPRESSED_ONLY;
-  return isDeepStrictEqual(mayBeCompacted ? { ...current, retainMs: 0 } : current, wished);
-}
 
 /** Rejects with ProtocolError or DiskError. */
 export async function addPartitions(
@@ -137,7 +97,11 @@ async function createPartitions(
   }
 }
 
-async function createUnlessTaken({ parts }: NodeService, name: string, settings: LogSettings): Promise<void> {
+export async function createUnlessTaken(
+  { parts }: NodeService,
+  name: string,
+  settings: LogSettings,
+): Promise<void> {
   try {
     const { log } = await parts.directory.create(name, settings);
     parts.context.logEvent('info', 'log created', { log: name, uid: log.uid });
@@ -147,7 +111,7 @@ async function createUnlessTaken({ parts }: NodeService, name: string, settings:
 }
 
 /** Refuses a change that would fail halfway, because a name is taken or --max-logs is too low. */
-function requireSpace(
+export function requireSpace(
   { parts: { directory, context } }: NodeService,
   head: Pick<LogFacts, 'name' | 'settings'>,
   indexes: readonly number[],
@@ -164,7 +128,7 @@ function requireSpace(
   throw new ProtocolError(ErrorCode.INVALID_ARGUMENT, { ...detail, message: `${need}, but ${message}` });
 }
 
-function requireValidCount(name: string, count: number): void {
+export function requireValidCount(name: string, count: number): void {
   const message = faultOfTopic(name, count);
   if (message !== null) throw new ProtocolError(ErrorCode.INVALID_ARGUMENT, { field: 'partitions', message });
 }
@@ -176,7 +140,7 @@ function nameTaken(name: string): ProtocolError {
   );
 }
 
-function alreadyExists({ name, uid }: LogFacts): ProtocolError {
+export function alreadyExists({ name, uid }: LogFacts): ProtocolError {
   const message = `the topic ${name} already exists`;
   return new ProtocolError(ErrorCode.LOG_EXISTS, { message, logUid: Buffer.from(uid, 'hex') });
 }

@@ -1,8 +1,9 @@
 // The entry points of the requests about a whole topic. The code that executes them is loaded on first use.
 import { partitionOfLog } from '../../node/topics.ts';
+import { NO_CHANGE } from '../../replica/settings.ts';
 import { Reader } from '../../wire/bytes.ts';
 import { emptyResponse } from '../../wire/messages.ts';
-import { ADD_PARTITIONS, CREATE_TOPIC } from '../../wire/operations/topics.ts';
+import { ADD_PARTITIONS, CREATE_TOPIC, DECLARE_CONFIGS } from '../../wire/operations/topics.ts';
 import { Op } from '../../wire/ops.ts';
 import { requireRoomForLog, work } from '../admin.ts';
 import { Errand } from '../client.ts';
@@ -13,11 +14,26 @@ import { refusalOfPartition, SETTING_OPS, type SettingOp } from './refusals.ts';
 export const TOPIC_HANDLERS: Handlers = {
   [Op.CREATE_TOPIC](service, client, id, payload) {
     const request = new LogRequest({ service, client, id, payload }, CREATE_TOPIC);
-    if (!request.checkVersion() || !request.allow(request.fields.log)) return;
+    const { log, partitions } = request.fields;
+    if (!request.checkVersion()) return;
+    // The audit log shows the creation of every plain log under one name.
+    if (partitions === 1 && request.isAdmin)
+      service.parts.judged(client.session.identity, Op.CREATE_LOG, log, true);
+    else if (!request.allow(log)) return;
     work(service, client, request.op, id, async () => {
       requireRoomForLog(service);
-      const { uid } = await (await import('./growth.ts')).createHead(service, request.fields);
+      const { uid } = await (await import('./creation.ts')).createTopic(service, request.fields);
       return (w) => CREATE_TOPIC.response.write(w, { logUid: Buffer.from(uid, 'hex') });
+    });
+  },
+  [Op.DECLARE_CONFIGS](service, client, id, payload) {
+    const request = new LogRequest({ service, client, id, payload }, DECLARE_CONFIGS);
+    const place = request.checkVersion() ? request.findLog() : null;
+    if (place === null) return;
+    const { configs, removed } = request.fields;
+    work(service, client, request.op, id, async () => {
+      await service.parts.directory.alter(place, { ...NO_CHANGE, declared: { configs, removed } });
+      return (w) => emptyResponse.write(w, {});
     });
   },
   [Op.ADD_PARTITIONS](service, client, id, payload) {

@@ -5,7 +5,7 @@ import type { LogFacts } from '../../node/directory.ts';
 import { countingHeadOf, type LogFinder } from '../../node/topics.ts';
 import { ErrorCode, ProtocolError } from '../../wire/errors.ts';
 import { Op, traitsOf } from '../../wire/ops.ts';
-import { describeHead, parsePartitionName } from '../../wire/partitions.ts';
+import { describeHead, FORMER_PARTITIONS_MAX, parsePartitionName } from '../../wire/partitions.ts';
 import type { Action } from '../permissions/policy.ts';
 
 /** The ops that change a setting. On a head, they change all logs of the topic. */
@@ -22,6 +22,7 @@ export type SettingOp = (typeof SETTING_OPS)[number];
 const HEAD_OPS: ReadonlySet<Op> = new Set([
   ...SETTING_OPS,
   Op.ADD_PARTITIONS,
+  Op.DECLARE_CONFIGS,
   Op.DELETE_LOG,
   Op.ABANDON_LOG,
   Op.TRANSFER_LEADER,
@@ -54,8 +55,9 @@ export function refusalOfPartition(
 
 /** @throws ProtocolError if a new log would take a name that a topic reserves for its partitions */
 export function requireUnreservedName(directory: LogFinder, name: string): void {
-  const topic = parsePartitionName(name)?.topic;
+  const { topic, index = 0 } = parsePartitionName(name) ?? {};
   if (topic === undefined || directory.find(name) !== null) return;
-  if (directory.find(topic)?.log.settings.partitionCount === undefined) return;
+  const count = directory.find(topic)?.log.settings.partitionCount;
+  if (count === undefined || index >= Math.max(count, FORMER_PARTITIONS_MAX)) return;
   throw invalidTopic(`the name ${name} is reserved for a partition of the topic ${topic}: use another name`);
 }

@@ -2,14 +2,59 @@
 //
 // A topic is created in three steps, each of which can be repeated: CREATE_TOPIC creates the head, the caller applies
 // the remaining settings as for any log, and ADD_PARTITIONS creates the partitions as copies of the head.
-import { answer, id16, layout, name, oneOf, u8, u16, u32, u64 } from '../layout.ts';
+import {
+  answer,
+  type Field,
+  list,
+  str,
+  struct,
+  type Values,
+  id16,
+  layout,
+  name,
+  oneOf,
+  u8,
+  u16,
+  u32,
+  u64,
+} from '../layout.ts';
 import { emptyResponse, logUidTlv } from '../messages.ts';
-import { actionName, logOperation, needs } from '../operation.ts';
+import { actionName, logOperation, needs, type RequiredVersion } from '../operation.ts';
 import { Op } from '../ops.ts';
+import { FORMER_PARTITIONS_MAX } from '../partitions.ts';
 
 export const NEEDS_PARTITIONS = needs(7, 'a topic with several partitions');
+export const NEEDS_DECLARATIONS = needs(8, "storing a topic's configs");
+const NEEDS_MANY_PARTITIONS = needs(8, `a topic with more than ${FORMER_PARTITIONS_MAX} partitions`);
 
-/** Also succeeds if an unfinished topic with these settings exists. `partitions` is only validated. */
+export function versionForPartitions(count: number): RequiredVersion {
+  return count > FORMER_PARTITIONS_MAX ? NEEDS_MANY_PARTITIONS : NEEDS_PARTITIONS;
+}
+
+const configs = list(struct({ name: str, value: str }));
+const declaration = struct({ replicas: u8, configs });
+export type NewDeclaration = Values<typeof declaration>;
+
+const declarationOrNull: Field<NewDeclaration | null> = {
+  write: (w, value) => list(declaration).write(w, value ? [value] : []),
+  read: (r, field) => list(declaration).read(r, field, {})[0] ?? null,
+};
+
+/** Changes the configs that a topic reports (replica/declared-topic.ts), and none of its settings. */
+export const DECLARE_CONFIGS = logOperation({
+  op: Op.DECLARE_CONFIGS,
+  request: layout({ log: name, configs, removed: list(struct({ name: str })) }, { logUid: logUidTlv }),
+  response: emptyResponse,
+  permission: 'manage',
+  version: NEEDS_DECLARATIONS,
+  retry: 'always',
+  audit: null,
+});
+
+/**
+ * Also succeeds if an unfinished topic with these settings exists. It creates no partitions. With a count of 1, it
+ * creates a plain log, which needs no further step.
+ */
 export const CREATE_TOPIC = logOperation({
   op: Op.CREATE_TOPIC,
   request: layout({
@@ -22,10 +67,11 @@ export const CREATE_TOPIC = logOperation({
     retainMs: u64,
     segmentBytes: u64,
     compressions: u8,
+    declared: declarationOrNull,
   }),
   response: answer({ logUid: id16 }),
   permission: 'manage',
-  version: NEEDS_PARTITIONS,
+  version: ({ partitions }) => versionForPartitions(partitions),
   retry: 'always',
   audit: ({ partitions }) => ({ partitions }),
 });
@@ -48,7 +94,7 @@ export const ADD_PARTITIONS = logOperation({
   ),
   response: emptyResponse,
   permission: 'manage',
-  version: NEEDS_PARTITIONS,
+  version: ({ value }) => versionForPartitions(value),
   retry: 'always',
   audit: ({ action, value }) => ({ action: actionName(PartitionAction, action), value }),
 });

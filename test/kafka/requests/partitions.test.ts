@@ -124,7 +124,7 @@ test("a partition's log is not a topic, but a plain log with such a name is", as
 test('CreatePartitions only ever raises the count', async () => {
   await create(2);
   assert.equal(
-    [await grow(1), await grow(2), await grow(65)],
+    [await grow(1), await grow(2), await grow(257)],
     [INVALID_PARTITIONS, INVALID_PARTITIONS, INVALID_PARTITIONS],
   );
   assert.equal([await grow(5, true), await grow(3)], [0, 0]);

@@ -93,7 +93,7 @@ test('CreatePartitions is refused with the reason, and reports a missing topic',
 
 test('CreateTopics refuses what a log cannot be, and says what to do', async () => {
   const cases: [object, number, RegExp][] = [
-    [{ partitionCount: 65 }, KafkaCode.INVALID_PARTITIONS, /2 to 64 partitions, not 65/],
+    [{ partitionCount: 257 }, KafkaCode.INVALID_PARTITIONS, /2 to 256 partitions, not 257/],
     [{ partitionCount: 0 }, KafkaCode.INVALID_PARTITIONS, /not 0/],
     [{ replicationFactor: 3 }, KafkaCode.INVALID_REPLICATION_FACTOR, /ask for 1/],
     [
@@ -102,7 +102,7 @@ test('CreateTopics refuses what a log cannot be, and says what to do', async () 
       /delete, compact or both/,
     ],
     [{ configs: configsOf({ 'retention.ms': 'soon' }) }, KafkaCode.INVALID_CONFIG, /whole number/],
-    [{ configs: configsOf({ 'segment.bytes': '1' }) }, KafkaCode.INVALID_CONFIG, /segment/],
+    [{ configs: configsOf({ 'segment.bytes': 'big' }) }, KafkaCode.INVALID_CONFIG, /segment/],
     [{ configs: configsOf({ unknown: '1' }) }, KafkaCode.INVALID_CONFIG, /unknown/],
   ];
   for (const [changes, code, text] of cases) {

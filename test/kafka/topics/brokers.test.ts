@@ -9,6 +9,7 @@ import { FIND_COORDINATOR, JOIN_GROUP } from '../../../src/kafka/requests/member
 import { DESCRIBE_CLUSTER, METADATA } from '../../../src/kafka/requests/metadata.ts';
 import { PRODUCE } from '../../../src/kafka/requests/produce.ts';
 import { DESCRIBE_LOG_DIRS } from '../../../src/kafka/requests/storage.ts';
+import { CREATE_TOPICS } from '../../../src/kafka/requests/topics.ts';
 import { KAFKA_GROUPS_LOG } from '../../../src/wire/hidden-logs.ts';
 import type { KafkaConnection } from '../../sim/kafka/connection.ts';
 import { joinRequest } from '../../sim/kafka/group-requests.ts';
@@ -133,6 +134,24 @@ test('a producer that the log does not know continues with its first retry', asy
   // The batch 3 stands for one whose retry went to another broker before the log was recreated.
   for (const sequence of [3, 8, 9, 8, 9]) codes.push(await send(connection, sequence));
   assert.equal(codes, [RETRY, RETRY, RETRY, 0, 0]);
+});
+
+test('a topic lists its declared number of replicas, and repeats an id while a node is down', async () => {
+  const topics = [2, 3].map((replicationFactor) => {
+    return { name: `factor-${replicationFactor}`, partitionCount: 1, replicationFactor, configs: [] };
+  });
+  await story.ask(story.nodes[0], CREATE_TOPICS, { topics, timeoutMs: 10_000, validateOnly: false });
+  const shapes = async (): Promise<string[]> => {
+    await story.pass(10);
+    const request = { topics: [log, 'factor-2', 'factor-3'], allowsCreation: false };
+    const found = (await story.ask(story.nodes[1], METADATA, request)).topics;
+    return found.map(({ partitions: [{ replicas }] }) => `${replicas.length} on ${new Set(replicas).size}`);
+  };
+  assert.equal(await shapes(), ['1 on 1', '2 on 2', '3 on 3']);
+  kill(story.nodes[0]);
+  assert.equal(await shapes(), ['1 on 1', '2 on 2', '3 on 2']);
+  await restart(story.nodes[1], null);
+  assert.equal(await shapes(), ['1 on 1', '2 on 1', '3 on 1']);
 });
 
 test.run();

@@ -122,8 +122,8 @@ test('a refused creation leaves no log, and a plain log with the name of a parti
   await user.lines('log create taken.p1');
   assert.match(await user.refusal('log create taken --partitions 2'), 'name of the partition taken.p1');
   assert.match(await user.refusal('log create taken2 --partitions 64'), /needs 65 more logs.*--max-logs/);
-  assert.match(await user.refusal('log create taken3 --partitions 65'), 'from 1 to 64');
-  assert.match(await user.refusal(`log create taken${'n'.repeat(192)} --partitions 2`), 'at most 196');
+  assert.match(await user.refusal('log create taken3 --partitions 257'), 'from 1 to 256');
+  assert.match(await user.refusal(`log create taken${'n'.repeat(193)} --partitions 2`), 'at most 197');
   assert.match(await user.refusal('log create orders.p9'), 'reserved for a partition');
   assert.equal(await user.names('taken'), ['taken.p1']);
   await user.lines('log alter taken.p1 --retain-time 1h');

@@ -25,6 +25,8 @@ export class HeartbeatMember implements Member {
   /** The topics and the logs that the coordinator has certainly received. Both are null after a failure. */
   #sentTopics: string | null = null;
   #sentOwned: string | null = null;
+  /** The id under which each topic was assigned. */
+  readonly #ids = new Map<string, string>();
 
   constructor(world: ClientWorld, link: KafkaLink, reader: Reader, options: MemberOptions) {
     this.#world = world;
@@ -49,7 +51,7 @@ export class HeartbeatMember implements Member {
     const reader = this.#reader;
     const topics = topicsOf(this.#options.logs, this.#skipsFirstTopic && this.#world.isFaulty);
     const owned = byTopic(reader.owned.map(partitionOf)).map(({ name, partitions }) => ({
-      id: topicIdOf(name),
+      id: this.#ids.get(name)!,
       partitions,
     }));
     const request = {
@@ -68,7 +70,11 @@ export class HeartbeatMember implements Member {
       this.#sentOwned = reader.owned.join();
       return;
     }
-    const names = new Map(topicsOf(this.#options.logs, false).map((topic) => [topicIdOf(topic), topic]));
+    // A new topic's salt is its highest partition index, or 0 if it began as a plain log or below active version 8.
+    const names = new Map(
+      this.#options.logs.map(partitionOf).map(({ topic, index }) => [topicIdOf(topic, index), topic]),
+    );
+    for (const { id } of response.assignment.topics) this.#ids.set(names.get(id)!, id);
     const assigned = response.assignment.topics.flatMap(({ id, partitions }) =>
       partitions.map((index) => logOf({ topic: names.get(id)!, index })),
     );

@@ -1,0 +1,36 @@
+// Gives a new log or topic its declaration (replica/declared-topic.ts), and so decides its id for Kafka's clients.
+//
+// librdkafka lowers a topic's partition count only if the id changes, but franz-go stops when it sees a new id. A topic
+// therefore inherits the id of its predecessor unless it has fewer partitions.
+import { isDeepStrictEqual } from 'node:util';
+import type { Directory, LogFacts } from '../../node/directory.ts';
+import { changedDeclaration, UNDECLARED } from '../../replica/declared-topic.ts';
+import type { LogSettings } from '../../replica/settings.ts';
+import { NEEDS_DECLARATIONS, type NewDeclaration } from '../../wire/operations/topics.ts';
+import { PARTITIONS_MAX } from '../../wire/partitions.ts';
+
+/** Returns the latest deleted topic of this name that clients may have seen, if the trash still has it. */
+export function predecessorOf(directory: Directory, topic: string): LogFacts | null {
+  const deleted = directory.listDeleted(topic, true);
+  return deleted.find(({ name, settings }) => name === topic && settings.partitionCount !== 0) ?? null;
+}
+
+/** Returns no field if there is nothing to store, as for nearly every log that Kafka's clients do not use. */
+export function newDeclaration(
+  directory: Directory,
+  topic: string,
+  count: number,
+  asked: NewDeclaration | null = null,
+): Pick<LogSettings, 'declared'> {
+  if (directory.activeVersion.current < NEEDS_DECLARATIONS.version) return {};
+  const idSalt = idSaltAfter(predecessorOf(directory, topic), count);
+  const declared = changedDeclaration(UNDECLARED, { configs: [], ...asked, idSalt, removed: [] });
+  return isDeepStrictEqual(declared, UNDECLARED) ? {} : { declared };
+}
+
+function idSaltAfter(predecessor: LogFacts | null, count: number): number {
+  // The trash may have dropped a predecessor, so different counts must give different ids.
+  if (predecessor === null) return count - 1;
+  const { partitionCount = 1, declared = UNDECLARED } = predecessor.settings;
+  return count < partitionCount ? declared.idSalt + PARTITIONS_MAX : declared.idSalt;
+}
