@@ -10,6 +10,7 @@ import { Op } from '../wire/ops.ts';
 
 const KAFKA_OPS = [
   Op.KAFKA_TOPIC,
+  Op.KAFKA_READ,
   Op.KAFKA_APPEND,
   Op.KAFKA_LEASE,
   Op.KAFKA_COMMIT,

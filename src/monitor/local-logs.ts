@@ -34,13 +34,15 @@ export function overtakenPositions(node: Node, most: number): OvertakenPosition[
     return (
       (replica === null ? lags : readerLags(replica, most))
         // The names with a colon belong to groups and forwards, which count their own lost records.
-        .filter(({ position, offset }) => offset < logStart && !position.includes(':'))
-        .map(({ log, position, offset }) => ({
+        .filter(
+          ({ position, offset, kafkaStart }) => offset < (kafkaStart ?? logStart) && !position.includes(':'),
+        )
+        .map(({ log, position, offset, kafkaStart = logStart }) => ({
           log,
           position,
           offset,
-          logStart,
-          lost: logStart - offset,
+          logStart: kafkaStart,
+          lost: kafkaStart - offset,
           compact,
         }))
     );

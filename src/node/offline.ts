@@ -9,6 +9,8 @@ import { DiskError, isUnreadable, readWholeFile } from '../index/disk.ts';
 import type { Disk } from '../index/disk.ts';
 import { decodeConfiguration, isSoleVoter } from '../raft/config.ts';
 import { StateError } from '../replica/control.ts';
+import { isManifest } from '../replica/modules/kafka/block-manifest.ts';
+import { describeBlock, orderOf } from '../replica/modules/kafka/record-order.ts';
 import { decodeSnapshotInSlices } from '../replica/snapshot.ts';
 import { isSnapshotName, SNAPSHOT_BYTES_MAX, snapshotIndex, SnapshotStore } from '../replica/snapshot-store.ts';
 import type { LogDescriptor } from '../replica/settings.ts';
@@ -98,9 +100,11 @@ export async function checkLog(found: FoundLog, options: OfflineOptions): Promis
     const newest = restoring ? null : await checkSnapshots(disk, directory, logUid, yieldTurn, faults);
     const rebuild = rebuildFrom(newest ?? new ReplicaState(logUid), name);
     const { appliedIndex } = rebuild.state;
+    const manifests = new Set<number>();
     const report = await verifyLog({
       disk, directory, logUid: restoring ? null : logUid, repairIndex, yieldTurn, progress: (done, total) => progress(name, done, total),
       visit: (buffer, at) => {
+        if (isManifest(buffer, at)) manifests.add(batchIndex(buffer, at));
         if (batchIndex(buffer, at) > appliedIndex) rebuild.visit(buffer, at);
       },
     });
@@ -112,6 +116,9 @@ export async function checkLog(found: FoundLog, options: OfflineOptions): Promis
       ? 'start the node, and the other replicas repair or replace this one'
       : 'the log takes no records until that is accepted (--accept-loss)';
     if (rebuild.fault !== '') faults.push(`${directory}: ${rebuild.fault}: ${remedy}`);
+    // Damage is a finding of its own, which the operator can accept.
+    const mapFault = report.damage.length > 0 ? null : faultOfBlockMap(rebuild.state, manifests);
+    if (mapFault !== null) faults.push(`${directory}: ${mapFault}: replace this replica, or restore the log`);
     return { ...identity, report: { ...report, damage: [...report.damage, ...missingSegments(directory, report, rebuild)] } };
   } catch (error) {
     // A log that cannot be read is a finding, and the other logs are still checked.
@@ -119,6 +126,13 @@ export async function checkLog(found: FoundLog, options: OfflineOptions): Promis
     faults.push(messageOf(error));
     return { ...identity, report: null };
   }
+}
+
+function faultOfBlockMap({ modules, logStart, nextOffset }: ReplicaState, manifests: Set<number>): string | null {
+  const order = orderOf(modules);
+  if (order === null) return null;
+  const lost = [...order.served, ...order.blocks].find(({ manifestIndex }) => !manifests.has(manifestIndex));
+  return lost === undefined ? order.faultIn(logStart, nextOffset) : `${describeBlock(lost)} has lost its manifest`;
 }
 
 /** Removes the finding "no segment file" for a replica whose creation a crash interrupted. */

@@ -101,7 +101,7 @@ function lagsOf(log: string, position: string): Series {
     const reader = snapshot.status.readers.find((one) => one.log === log && one.position === position);
     if (reader === undefined) return Number.NaN;
     const figures = statisticsOf(snapshot, log);
-    if (figures === undefined) return reader.lag;
+    if (figures === undefined || 'kafkaStart' in reader) return reader.lag;
     return Math.max(0, figures.committedEnd - reader.offset);
   });
 }

@@ -28,7 +28,7 @@ import { bufferRules, streamNote } from '../wire/streams/stream.ts';
 import type { BufferRules, StreamNote } from '../wire/streams/stream.ts';
 import { type CommitDetails, readWithDetails, writeDetails } from './commit-details.ts';
 
-/** Append only: the numbers are in every log on disk. DETAILED_POSITIONS has 11. */
+/** Append only: the numbers are in every log on disk. DETAILED_POSITIONS has 11, and BLOCK_MANIFEST 12. */
 export const ControlType = {
   /** Never on disk: an unknown entry that may be ignored decodes to this. */
   IGNORED: 0,
@@ -49,7 +49,10 @@ export type ControlType = (typeof ControlType)[keyof typeof ControlType];
 /** The type on disk of a POSITIONS entry with details. It decodes to POSITIONS. */
 const DETAILED_POSITIONS = 11;
 
-const FLAG_IGNORABLE = 1;
+/** The type on disk of modules/kafka/block-manifest.ts. It decodes to IGNORED. */
+export const BLOCK_MANIFEST = 12;
+
+export const FLAG_IGNORABLE = 1;
 
 /** Where the log_uid of CONFIG and SEAL stands in their body. */
 const LOG_UID_AT = 2;

@@ -14,6 +14,7 @@ import type { ErrorOptions } from '../wire/errors.ts';
 import { NONE } from '../wire/limits.ts';
 import type { FetchRequest, SubscribeRequest } from '../wire/messages.ts';
 import { From } from '../wire/ops.ts';
+import { kafkaRangeOf } from './modules/kafka/record-order.ts';
 import { moduleReaders } from './modules/readers.ts';
 import type { LogReplica } from './replica.ts';
 
@@ -400,6 +401,8 @@ export interface ReaderLag {
   readonly offset: number;
   /** Records from there to the committed end. */
   readonly lag: number;
+  /** Set for a Kafka group on an ordered log. The group can read from here on, and `lag` counts to Kafka's end. */
+  readonly kafkaStart?: number;
 }
 
 /** In any order: the `most` named positions of a log that are furthest behind, and those of its modules. */
@@ -411,9 +414,13 @@ export function readerLags(
   const limit = positions.size <= most ? Infinity : Float64Array.from(positions.values(), ({ offset }) => offset).sort()[most - 1]!;
   const before: ReaderLag[] = [];
   const at: ReaderLag[] = [];
-  for (const { name, offset } of positions.values()) {
+  const kafkaRange = kafkaRangeOf(state);
+  for (const { name, offset, details } of positions.values()) {
     if (offset > limit || (offset === limit && at.length === most)) continue;
-    (offset === limit ? at : before).push({ log: descriptor.name, position: name, offset, lag: Math.max(0, committedEnd - offset) });
+    const range = details && kafkaRange;
+    const lag = Math.max(0, (range?.nextOffset ?? committedEnd) - offset);
+    const reader = { log: descriptor.name, position: name, offset, lag, ...(range && { kafkaStart: range.logStart }) };
+    (offset === limit ? at : before).push(reader);
   }
   const ofModules = moduleReaders(state.modules, committedEnd).map(({ name, offset, lag }) => {
     return { log: descriptor.name, position: name, offset, lag };

@@ -18,6 +18,7 @@ import type { ReplicaContext } from './context.ts';
 import { ControlType } from './control.ts';
 import { COMPACTED_SEGMENT_BYTES_MAX, COMPACTION, compactionOf } from './modules/compaction/compaction.ts';
 import { ORIGINS } from './modules/forwards/origins.ts';
+import { orderOf } from './modules/kafka/record-order.ts';
 import type { LogReplica } from './replica.ts';
 import { isSegmentBreak } from './segment-break.ts';
 import { SNAPSHOTS_KEPT } from './snapshot-store.ts';
@@ -246,12 +247,20 @@ export class LogUpkeep {
   /** The last index that lies in a segment of which no record is kept; 0 when there is none. */
   #lastTrimmableIndex(): number {
     const { log, logStart, state } = this.replica;
-    // Control entries alone can use up a budget.
-    if (log.firstOffset >= logStart && state.stream.rules.budgetBytes === 0) return 0;
+    // Control entries alone can use up a budget, or have the keys of expired tombstones.
+    const hasManifests = (orderOf(state.modules)?.bounds?.manifestIndex ?? 0) >= log.firstIndex;
+    if (log.firstOffset >= logStart && state.stream.rules.budgetBytes === 0 && !hasManifests) return 0;
     const segments = log.segmentSummaries();
     let last = 0;
-    for (let i = 0; i + 1 < segments.length && segments[i]!.nextOffset <= logStart; i++) last = segments[i + 1]!.firstIndex - 1;
+    for (let i = 0; i + 1 < segments.length && segments[i]!.nextOffset <= logStart; i++) {
+      if (segments[i + 1]!.firstIndex > this.#neededByBlocks()) break;
+      last = segments[i + 1]!.firstIndex - 1;
+    }
     return last;
+  }
+
+  #neededByBlocks(): number {
+    return orderOf(this.replica.state.modules)?.neededIndex ?? Infinity;
   }
 
   async #work(): Promise<void> {
@@ -269,7 +278,7 @@ export class LogUpkeep {
     if (descriptor.settings.durability !== Durability.FSYNC) await log.sync();
     if (log.state !== LogState.OPEN) return;
     const before = log.segmentSummaries().length;
-    const trimming = log.trimPrefix(logStart, Math.min(this.snapshots.safeIndex + 1, this.replica.group.neededFromIndex));
+    const trimming = log.trimPrefix(logStart, Math.min(this.snapshots.safeIndex + 1, this.replica.group.neededFromIndex, this.#neededByBlocks()));
     this.replica.group.trimmed();
     await trimming;
     this.#context.counters.segmentsTrimmed += before - log.segmentSummaries().length;

@@ -11,6 +11,7 @@ import { keyWindowOf } from '../replica/idempotency.ts';
 import { COMPACTION, notWhileCompacted } from '../replica/modules/compaction/compaction.ts';
 import { hasKeyIndex } from '../replica/modules/key-index.ts';
 import { KEYS } from '../replica/modules/idempotency/keys.ts';
+import { kafkaRangeOf } from '../replica/modules/kafka/record-order.ts';
 import { GROUP_POSITION_PREFIX } from '../replica/modules/readers.ts';
 import { propertiesOf } from '../replica/streams.ts';
 import type { LogReplica } from '../replica/replica.ts';
@@ -327,12 +328,13 @@ export class Caller extends Exchange implements Logs {
       const message = `"${this.identity.name}" has lost its permission to consume ${log}`;
       throw new ProtocolError(ErrorCode.FORBIDDEN, { message });
     }
-    const { startOffset, logStart, committedEnd, closed, unconfirmed } =
+    const { startOffset, logStart, committedEnd, closed, unconfirmed, kafkaRange } =
       stream.fetchStreamResponse.read(payload);
     return {
       startOffset,
       logStart,
       committedEnd,
+      kafkaRange,
       closed: closed !== 0,
       batches,
       isConfirmed: unconfirmed !== 1,
@@ -416,6 +418,7 @@ function stateOf(log: string, replica: LogReplica): LogState {
     idempotencyWindowMs: keyWindowOf(replica),
     keyIndex: hasKeyIndex(replica.state.modules),
     compact: replica.state.modules.has(COMPACTION),
+    kafkaRange: kafkaRangeOf(replica.state),
   };
 }
 

@@ -4,6 +4,7 @@
 import { partitionOfLog } from '../node/topics.ts';
 import { keyWindowOf } from '../replica/idempotency.ts';
 import { COMPACTION, isCompacted, notWhileCompacted } from '../replica/modules/compaction/compaction.ts';
+import { kafkaRangeOf } from '../replica/modules/kafka/record-order.ts';
 import { hasKeyIndex } from '../replica/modules/key-index.ts';
 import type { LogReplica } from '../replica/replica.ts';
 import { propertiesOf } from '../replica/streams.ts';
@@ -80,7 +81,7 @@ function answerDescribe(client: Client, id: number, log: LogReplica): void {
     ...(propertiesOf(log) ?? { contentType: '', ttlSeconds: NONE, expiresAtMs: NONE }),
     bytes: log.figures.bytes, rules: stream.rules, unconfirmed: log.isUnconfirmed ? 1 : undefined,
     idempotencyWindowMs: keyWindowOf(log), keyIndex: hasKeyIndex(log.state.modules) ? 1 : undefined,
-    compact: log.state.modules.has(COMPACTION) || undefined,
+    compact: log.state.modules.has(COMPACTION) || undefined, kafkaRange: kafkaRangeOf(log.state),
   };
   client.session.reply(id, op, (w) => describeStreamResponse.write(w, answer));
 }
@@ -108,6 +109,6 @@ class StreamFetch extends Fetch {
     const unconfirmed = (this.ticket === 0 ? isUnconfirmed : !group.isInTouch) ? 1 : undefined;
     const closed = this.isOver ? 1 : 0;
     const head = { startOffset, logStart, committedEnd, closed, unconfirmed };
-    fetchStreamResponse.write(w, { ...head, batches: NO_BATCHES });
+    fetchStreamResponse.write(w, { ...head, kafkaRange: kafkaRangeOf(this.replica.state), batches: NO_BATCHES });
   }
 }

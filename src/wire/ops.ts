@@ -117,6 +117,7 @@ const OPS = {
   LIST_CONSUMERS: { code: 0x5f, kind: UNKNOWN, feature: 0, route: 'here', effect: 'none' },
   KAFKA_COORDINATE: { code: 0x49, kind: UNKNOWN, feature: 0, route: 'leader-state', effect: 'lease' },
   KAFKA_TOPIC: { code: 0x4a, kind: UNKNOWN, feature: 0, route: 'leader-state', effect: 'change' },
+  KAFKA_READ: { code: 0x0e, kind: UNKNOWN, feature: 0, route: 'replica', effect: 'none' },
   KAFKA_APPEND: { code: 0x4b, kind: UNKNOWN, feature: 0, route: 'leader', effect: 'append' },
   KAFKA_LEASE: { code: 0x4c, kind: UNKNOWN, feature: 0, route: 'leader-state', effect: 'lease' },
   KAFKA_COMMIT: { code: 0x4d, kind: UNKNOWN, feature: 0, route: 'leader-state', effect: 'change' },

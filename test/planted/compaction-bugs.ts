@@ -38,8 +38,8 @@ export const compactionBugs: readonly Patch[] = [
   },
   {
     file: `${FOLDER}/copier.ts`,
-    find: 'if (candidate.searchedTo < end) {',
-    replace: "if (candidate.searchedTo < end && !MUT('no-check-before-copy')) {",
+    find: 'if (candidate.searchedTo < end) doubtful',
+    replace: "if (candidate.searchedTo < end && !MUT('no-check-before-copy')) doubtful",
   },
   {
     file: `${FOLDER}/copier.ts`,

@@ -136,17 +136,16 @@ const passMutants: readonly Fault[] = [
     {
       name: 'copy-ignores-updates',
       bug: 'a slow pass copies records whose key has changed since they were read',
-      at: '«»await this.#readChanges();',
+      at: '«»await this.#readChanges(); let candidates',
       code: `await new Promise((resolve) => setTimeout(resolve, 500));
-        const end = this.#run.replica.overlay.nextOffset;
-        this.#copyAbsent(this.#unchangedRecords().map(({ start }) => ({ start, searchedTo: end })), end);
+        this.append(this.#queued());
         this.#records.length = 0;
         return`,
     },
     {
       name: 'copy-ignores-uncommitted',
       bug: 'a pass copies records whose key has a later record that is not committed yet',
-      at: '«this.#run.replica.overlay.nextOffset»; const doubtful',
+      at: '«this.#run.replica.overlay.nextOffset»; const { absent',
       code: 'this.#run.replica.committedEnd',
     },
   ]),

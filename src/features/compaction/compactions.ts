@@ -3,8 +3,11 @@ import { DiskError } from '../../index/disk.ts';
 import type { OverdueErasure } from '../../node/cluster/inspector.ts';
 import type { Node } from '../../node/node.ts';
 import type { LogSlot } from '../../node/logs/opener.ts';
+import { findHead } from '../../node/topics.ts';
 import type { LogReplica } from '../../replica/replica.ts';
 import { SyncGate } from '../../segment/gates.ts';
+import type { NodeService } from '../../serve/service.ts';
+import { hasKafkaMark } from '../../serve/topics/settings.ts';
 import { ProtocolError } from '../../wire/errors.ts';
 import type { KeyIndexes } from '../key-index/indexes.ts';
 import { Compactor, type SharedResources } from './compactor.ts';
@@ -20,6 +23,7 @@ export class Compactions implements SharedResources {
   readonly keyScanGate = new SyncGate(1);
   readonly enable = enableCompaction;
   liveKeys: LiveKeyScan | null = null;
+  readonly #service: NodeService;
   readonly #node: Node;
   readonly #schedules: ScheduledCopies;
   readonly #watches = new WeakMap<LogSlot, ReplicaWatch>();
@@ -27,12 +31,14 @@ export class Compactions implements SharedResources {
   readonly #marking = new WeakSet<LogSlot>();
 
   constructor(
+    service: NodeService,
     node: Node,
     indexes: KeyIndexes,
     limits: Partial<CompactionLimits>,
     schedules: ScheduledCopies,
   ) {
     const { memoryBudget } = node.context;
+    this.#service = service;
     this.#node = node;
     this.#schedules = schedules;
     this.indexes = indexes;
@@ -53,6 +59,12 @@ export class Compactions implements SharedResources {
     const nodes = this.#node.directory.cluster?.describe().nodes ?? [];
     return nodes.find((node) => node.nodeId.toString('hex') === nodeId)?.node ?? nodeId;
   };
+
+  isHeadMarked({ name, descriptor }: LogReplica): Promise<boolean> | null {
+    const place = this.#service.find(name, descriptor.uid);
+    const head = place === null ? null : findHead(this.#node.directory, place.log);
+    return head === null ? null : hasKafkaMark(this.#service, head.log);
+  }
 
   start(replica: LogReplica, slot: LogSlot): Compactor {
     const compactor = new Compactor(replica, this, this.#watchOf(slot).ages);

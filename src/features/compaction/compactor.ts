@@ -7,6 +7,13 @@ import { DiskError } from '../../index/disk.ts';
 import type { LeaderTask } from '../../node/leader-work.ts';
 import { isAtBudget } from '../../replica/budget.ts';
 import { COMPACTION, type Compaction, compactionOf } from '../../replica/modules/compaction/compaction.ts';
+import { KAFKA_TOPIC_MARK } from '../../replica/modules/kafka/kafka-topic.ts';
+import {
+  orderOf,
+  RECORD_ORDER,
+  type RecordOrder,
+  withBounds,
+} from '../../replica/modules/kafka/record-order.ts';
 import { indexToRead } from '../../replica/read.ts';
 import type { LogReplica } from '../../replica/replica.ts';
 import { DamageError, messageOf } from '../../segment/damage.ts';
@@ -20,6 +27,8 @@ import { copyEarly, hasRoomForCopies } from './early-copies.ts';
 import { ErasureWatch } from './erasure-watch.ts';
 import { NewlyExpired } from './expired.ts';
 import type { CompactionLimits } from './limits.ts';
+import { BlockWriter } from './order/block-writer.ts';
+import { isPurgeDue, withExpiry } from './order/tombstones.ts';
 import { Pass } from './pass.ts';
 import * as policy from './policy.ts';
 import { LiveKeyScan, type ScanRange } from './live-key-scan.ts';
@@ -43,6 +52,8 @@ export interface SharedResources {
   readonly keyScanGate: SyncGate;
   liveKeys: LiveKeyScan | null;
   nodeNameOf(nodeId: string): string;
+  /** Returns null unless the log is a partition. Rejects with ProtocolError. */
+  isHeadMarked(replica: LogReplica): Promise<boolean> | null;
 }
 
 export class Compactor implements LeaderTask {
@@ -104,11 +115,25 @@ export class Compactor implements LeaderTask {
     if (this.#shared.activeVersion >= TABLES_VERSION)
       this.#tail ??= new TailKeeper(replica, this.#ages, this.#shared.limits);
     this.#tail?.storeIfDue();
+    if (this.#run === null) this.#expireTombstones();
     if (this.#run === null && nowMs >= this.#retryAtMs && this.#hasWork()) this.#start();
   }
 
   get #state(): Compaction {
     return compactionOf(this.#replica.overlay.modules)!;
+  }
+
+  /** Null unless passes keep the order of the records. An existing map proves that its version is active. */
+  get #order(): RecordOrder | null {
+    const { modules } = this.#replica.overlay;
+    const mayBegin =
+      modules.has(KAFKA_TOPIC_MARK) && this.#shared.activeVersion >= RECORD_ORDER.activeVersion;
+    return mayBegin ? modules.of(RECORD_ORDER) : orderOf(modules);
+  }
+
+  /** The copies of a move would be outside the map, so the table start of an ordered log follows only its trims. */
+  get #isMoveDue(): boolean {
+    return this.#order === null && this.#tail?.isMoveDue === true;
   }
 
   get #lacksRoom(): boolean {
@@ -140,10 +165,30 @@ export class Compactor implements LeaderTask {
     modules.stage(COMPACTION, { ...state, sharedEnd: overlay.nextOffset });
   }
 
+  #expireTombstones(): void {
+    const { modules, nextAppendTime, logStart } = this.#replica;
+    const bounds = this.#order?.bounds ?? null;
+    const state = this.#state;
+    if (bounds === null || state.trimEnd > logStart) return;
+    const next = withExpiry(bounds, state, nextAppendTime);
+    if (next !== bounds) modules.stage(RECORD_ORDER, withBounds(next));
+    if (isPurgeDue(next, state, nextAppendTime))
+      modules.stage(COMPACTION, { ...state, sharedEnd: next.purgeEnd });
+  }
+
+  /** Release 0.8 marked only the head of a topic, and a crash can interrupt the marking of its partitions. */
+  async #inheritMark(run: CompactionRun): Promise<void> {
+    const { overlay, modules } = this.#replica;
+    if (overlay.modules.has(KAFKA_TOPIC_MARK) || !(await this.#shared.isHeadMarked(this.#replica))) return;
+    run.requireLeading();
+    modules.stage(KAFKA_TOPIC_MARK, true);
+    await run.committed();
+  }
+
   #hasWork(): boolean {
     const { expiredEnd } = this.#state;
     if (this.#newlyExpired.start !== expiredEnd) this.#newlyExpired = new NewlyExpired(expiredEnd);
-    if (this.isScanBehind || this.#tail?.isMoveDue) return true;
+    if (this.isScanBehind || this.#isMoveDue) return true;
     return this.#expiredEnd > this.#newlyExpired.end || this.#isKeyScanDue();
   }
 
@@ -184,7 +229,8 @@ export class Compactor implements LeaderTask {
     run.requireLeading();
     tail?.storeIfDue();
     await this.#compactExpired(run, expiredEnd);
-    if (!tail?.isMoveDue) return;
+    if (this.#isMoveDue) await this.#inheritMark(run);
+    if (tail === null || !this.#isMoveDue) return;
     await this.#withLiveKeys(
       run,
       () => tail.tableRange,
@@ -202,9 +248,10 @@ export class Compactor implements LeaderTask {
       run.store({ ...run.state, expiredEnd: expired.end, expiredLiveBytes });
     }
     if (!this.#isKeyScanDue()) return;
+    await this.#inheritMark(run);
     await this.#withLiveKeys(
       run,
-      () => ({ start: this.#replica.logStart, expiredEnd, markedEnd: expiredEnd }),
+      () => ({ start: this.#replica.logStart, expiredEnd, markedEnd: expiredEnd, order: this.#order }),
       (liveKeys) => this.#countAndCompact(run, liveKeys),
     );
   }
@@ -246,7 +293,8 @@ export class Compactor implements LeaderTask {
     const isDue = policy.isPassDue(run.state, this.#lacksRoom);
     const mayWait = isDue && hasRoomForCopies(this.#replica, liveKeys.count.expiredLiveBytes);
     if (mayWait && this.#trimDelay.isNeeded(run.state)) {
-      await copyEarly(run, liveKeys, expiredEnd);
+      if (liveKeys.order === null) await copyEarly(run, liveKeys, expiredEnd);
+      else await new BlockWriter(run, liveKeys).prepareDelayedPass();
       run.requireLeading();
       return this.#trimDelay.begin(run.state);
     }

@@ -3,12 +3,22 @@
 // Invariant: a copy is appended in the same turn in which its key was found to have no later record up to the end of
 // the log, including uncommitted records. Otherwise a copy could revive an older value.
 import { RoomFor } from '../../replica/context.ts';
+import { readCachedData } from '../../replica/read.ts';
 import { recordEnd } from '../../replica/records/unpack.ts';
 import { assert } from '../../wire/assert.ts';
-import { BatchBuilder, COPY_BATCH, isCopy } from '../../wire/batch.ts';
+import {
+  BatchBuilder,
+  baseOffset,
+  batchCompression,
+  batchCount,
+  batchSize,
+  COPY_BATCH,
+  isCopy,
+} from '../../wire/batch.ts';
 import { readU64, Writer, writeU64 } from '../../wire/bytes.ts';
 import { ErrorCode, ProtocolError } from '../../wire/errors.ts';
 import { BATCH_HEADER_SIZE, BATCH_SIZE_MAX } from '../../wire/limits.ts';
+import { Compression } from '../../wire/ops.ts';
 import { keyedRecordAt } from '../key-index/records.ts';
 import { IndexNotReadyError, KeySearch } from '../key-index/search.ts';
 import type { LogScan, ScannedBatch } from './scan.ts';
@@ -73,20 +83,72 @@ export class Copier {
     assert(!this.#isFlushing, 'one flush runs at a time');
     this.#isFlushing = true;
     await this.#readChanges();
-    let candidates = this.#unchangedRecords();
+    let candidates = this.#unchanged(this.#queued());
     while (candidates.length > 0) {
-      await this.#awaitRoom();
+      await this.#awaitRoom(this.pendingBytes);
       if (!this.#isIndexCurrent()) {
         await this.#awaitIndex();
         continue;
       }
       const end = this.#run.replica.overlay.nextOffset;
-      const doubtful = this.#copyAbsent(candidates, end);
+      const { absent, doubtful } = this.#searchMemory(candidates, end);
+      // The candidates have different keys, so the copies of this turn cannot supersede one of them.
+      this.append(absent);
       await this.#run.committed();
       candidates = await this.#withoutSuccessor(doubtful, end);
     }
     this.#records.length = 0;
     this.#isFlushing = false;
+  }
+
+  /**
+   * Like `flush`, but calls `write` once, with the positions of the records whose key has not changed. `write` must
+   * append those before it returns, and may write `bytes` in total.
+   */
+  async flushTogether(bytes: number, write: (unchanged: ReadonlySet<number>) => void): Promise<void> {
+    const { replica } = this.#run;
+    for (let candidates = this.#queued(); ; ) {
+      if (bytes > 0) await this.#awaitRoom(bytes);
+      const { commitIndex } = replica;
+      await this.#readChanges();
+      if (!this.#isIndexCurrent()) {
+        await this.#awaitIndex();
+        continue;
+      }
+      this.#noteCachedChanges(commitIndex + 1);
+      const end = replica.overlay.nextOffset;
+      const { absent, doubtful } = this.#searchMemory(this.#unchanged(candidates), end);
+      if (doubtful.length === 0) write(new Set(absent.map(({ start }) => start)));
+      await this.#run.committed();
+      if (doubtful.length === 0) break;
+      candidates = absent.concat(await this.#withoutSuccessor(doubtful, end));
+    }
+    this.#records.length = 0;
+  }
+
+  /** Appends the queued records at these positions. Their keys must have been found unchanged in this turn. */
+  append(positions: readonly { readonly start: number }[]): void {
+    const records = this.#records.view();
+    for (const { start } of positions) {
+      const size = recordEnd(records, start) - start;
+      requireFits(size);
+      if (this.#builder.size + size > COPY_BATCH_SIZE) this.#appendBatch();
+      this.#builder.addEncoded(records, start, start + size);
+    }
+    this.#appendBatch();
+  }
+
+  /** Reads the newest records without waiting. In a busy log, some key of a block would change during every wait. */
+  #noteCachedChanges(fromIndex: number): void {
+    const { log } = this.#run.replica;
+    for (const bytes of readCachedData(log, fromIndex, Infinity, log.lastIndex)?.buffers ?? []) {
+      for (let at = 0; at < bytes.length; at += batchSize(bytes, at)) {
+        const base = baseOffset(bytes, at);
+        if (base !== this.#knownEnd || batchCompression(bytes, at) !== Compression.NONE) continue;
+        const records = bytes.subarray(at + BATCH_HEADER_SIZE, at + batchSize(bytes, at));
+        this.#noteChanges({ bytes, at, records, baseOffset: base, nextOffset: base + batchCount(bytes, at) });
+      }
+    }
   }
 
   async #readChanges(): Promise<void> {
@@ -103,44 +165,41 @@ export class Copier {
       const key = keyedRecordAt(records, start);
       if (key !== null) this.#isTableFull = !liveKeys.table.set(liveKeys.hashOf(key), key, 0, 0);
     }
-    if (!this.#isTableFull) this.#knownEnd = nextOffset;
+    if (!this.#isTableFull) this.#knownEnd = Math.max(this.#knownEnd, nextOffset);
   }
 
-  #unchangedRecords(): Candidate[] {
-    const liveKeys = this.#liveKeys;
+  #queued(): Candidate[] {
     const records = this.#records.view();
     const candidates: Candidate[] = [];
-    for (let start = 0; start < records.length; start = recordEnd(records, start)) {
-      const key = liveKeys.table.isEmpty ? null : keyedRecordAt(records, start);
-      const hasChanged = key !== null && liveKeys.table.has(liveKeys.hashOf(key), key);
-      if (!hasChanged) candidates.push({ start, searchedTo: this.#knownEnd });
-    }
+    for (let start = 0; start < records.length; start = recordEnd(records, start))
+      candidates.push({ start, searchedTo: 0 });
     return candidates;
   }
 
-  /** Copies the candidates for which memory alone rules out a later record below `end`, and returns the others. */
-  #copyAbsent(candidates: readonly Candidate[], end: number): Candidate[] {
+  #unchanged(candidates: readonly Candidate[]): Candidate[] {
+    const liveKeys = this.#liveKeys;
+    const records = this.#records.view();
+    for (const candidate of candidates) candidate.searchedTo = Math.max(candidate.searchedTo, this.#knownEnd);
+    return candidates.filter(({ start }) => {
+      const key = liveKeys.table.isEmpty ? null : keyedRecordAt(records, start);
+      return key === null || !liveKeys.table.has(liveKeys.hashOf(key), key);
+    });
+  }
+
+  /** `absent` has the candidates for which memory alone rules out a later record below `end`. */
+  #searchMemory(candidates: readonly Candidate[], end: number): Record<'absent' | 'doubtful', Candidate[]> {
     const { replica, index } = this.#run;
     assert(end === replica.overlay.nextOffset, 'the search for later records reaches the end of the log');
     assert(index.endOffset >= end, 'the key index covers the uncommitted records');
-    const records = this.#records.view();
-    const builder = this.#builder;
+    const absent: Candidate[] = [];
     const doubtful: Candidate[] = [];
-    // The candidates have different keys, so the copies of this turn cannot supersede one of them.
     for (const candidate of candidates) {
-      const { start, searchedTo } = candidate;
+      const { searchedTo } = candidate;
       if (searchedTo < end) candidate.searchedTo = this.#searchFor(candidate).absentUntil(searchedTo, end);
-      if (candidate.searchedTo < end) {
-        doubtful.push(candidate);
-        continue;
-      }
-      const size = recordEnd(records, start) - start;
-      if (BATCH_HEADER_SIZE + size > BATCH_SIZE_MAX) throw tooLarge(size);
-      if (builder.size + size > COPY_BATCH_SIZE) this.#appendBatch();
-      builder.addEncoded(records, start, start + size);
+      if (candidate.searchedTo < end) doubtful.push(candidate);
+      else absent.push(candidate);
     }
-    this.#appendBatch();
-    return doubtful;
+    return { absent, doubtful };
   }
 
   #appendBatch(): void {
@@ -189,10 +248,10 @@ export class Copier {
   }
 
   /** Copies ignore the log's budget, and may use the part of the disk's reserve that the node keeps for them. */
-  async #awaitRoom(): Promise<void> {
+  async #awaitRoom(bytes: number): Promise<void> {
     const { space, clock } = this.#run.replica.context;
     const deadlineMs = clock.monotonicMs() + ROOM_WAIT_MS;
-    while (!space.admits(RoomFor.SMALL_STATE, this.pendingBytes)) {
+    while (!space.admits(RoomFor.SMALL_STATE, bytes)) {
       if (clock.monotonicMs() >= deadlineMs) {
         throw new ProtocolError(ErrorCode.STORAGE_FULL, { message: 'the disk has no room for copies' });
       }
@@ -201,8 +260,9 @@ export class Copier {
   }
 }
 
-/** Only a record from a compressed batch can be this large. */
-function tooLarge(size: number): ProtocolError {
+/** Only a record from a compressed batch can be too large. */
+export function requireFits(size: number): void {
+  if (BATCH_HEADER_SIZE + size <= BATCH_SIZE_MAX) return;
   const message = `a record of ${size} bytes does not fit into a batch: write a smaller value for its key`;
-  return new ProtocolError(ErrorCode.BATCH_TOO_LARGE, { message });
+  throw new ProtocolError(ErrorCode.BATCH_TOO_LARGE, { message });
 }

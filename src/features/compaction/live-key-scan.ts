@@ -2,13 +2,15 @@
 // table, each round of reading covers one range of their hashes.
 //
 // Invariant: a record is reported as live unless it has no key, is a tombstone, or is followed by a committed record
-// with the same key.
+// with the same key. In an ordered log, a key's latest tombstone is also live, and copies outside the map do not count.
+import type { RecordOrder } from '../../replica/modules/kafka/record-order.ts';
 import { recordEnd } from '../../replica/records/unpack.ts';
 import { assert } from '../../wire/assert.ts';
 import { appendTime, isCopy } from '../../wire/batch.ts';
 import { BATCH_RECORDS_MAX } from '../../wire/limits.ts';
 import type { KeyHasher } from '../key-index/hash.ts';
 import { keyedRecordAt } from '../key-index/records.ts';
+import { missingRecords } from '../key-index/search.ts';
 import { type KeyRange, KeyTable } from './key-table.ts';
 import type { Count } from './policy.ts';
 import type { ScannedBatch } from './scan.ts';
@@ -17,6 +19,8 @@ import type { CompactionRun } from './run.ts';
 const HASH_END = 2 ** 32;
 /** The smallest table holds the longest key, even if the log is small because its batches are compressed. */
 const TABLE_BYTES_MIN = 256 * 1024;
+/** The size in the table of a key that so far has only a copy outside the map. No record is this small. */
+const UNMAPPED = 1;
 
 export interface ScanRange {
   /** The start of a batch. No earlier record may be live. */
@@ -25,12 +29,17 @@ export interface ScanRange {
   readonly expiredEnd: number;
   /** `isLive` covers the records below this offset, which must be the end of a batch. */
   readonly markedEnd: number;
+  /** The leader's map, if the log keeps the order of its records. */
+  readonly order?: RecordOrder | null;
 }
 
 export class LiveKeyScan {
   readonly start: number;
   /** A pass covers the batches that begin below this offset. */
   readonly passEnd: number;
+  /** `isLive` covers the batches and blocks that begin below this offset. A pass may absorb blocks after its end. */
+  readonly markedEnd: number;
+  readonly order: RecordOrder | null;
   readonly count: Count;
   /** The table is empty after `run`, and a pass uses it again. */
   readonly table: KeyTable;
@@ -41,16 +50,24 @@ export class LiveKeyScan {
   /** The range of hashes that the current round covers. */
   #hashStart = 0;
   #hashEnd = HASH_END;
+  /** The end of the latest block that the current round has reached. */
+  #blockEnd = 0;
 
   /** Every entry of the log must be committed up to its last trim. */
-  constructor(run: CompactionRun, hasher: KeyHasher, { start, expiredEnd, markedEnd }: ScanRange) {
+  constructor(
+    run: CompactionRun,
+    hasher: KeyHasher,
+    { start, expiredEnd, markedEnd, order = null }: ScanRange,
+  ) {
     const { replica, limits } = run;
     const { committedEnd: end, log } = replica;
     this.#run = run;
     this.#hasher = hasher;
     this.start = start;
     this.passEnd = Math.min(markedEnd, start + limits.passRecordsMax);
-    const bits = Math.min(markedEnd, this.passEnd + BATCH_RECORDS_MAX) - start;
+    this.order = order;
+    this.markedEnd = order === null ? this.passEnd : Math.min(end, start + limits.passRecordsMax);
+    const bits = Math.min(order === null ? markedEnd : end, this.markedEnd + BATCH_RECORDS_MAX) - start;
     this.#live = new Uint8Array(Math.ceil(bits / 8));
     const tableBytes = Math.max(TABLE_BYTES_MIN, KeyTable.sizeFor(end - start, log.sizeBytes));
     this.table = new KeyTable(Math.min(limits.tableBytes, tableBytes));
@@ -82,7 +99,7 @@ export class LiveKeyScan {
     return this.#hasher.high;
   }
 
-  /** Whether a record of a batch that begins below `passEnd` was its key's latest value. */
+  /** Whether a record of a batch that begins below `markedEnd` was its key's latest. */
   isLive(offset: number): boolean {
     const bit = offset - this.start;
     assert(bit >= 0 && bit < 8 * this.#live.length, 'the scan has marked whether the record is live');
@@ -92,6 +109,7 @@ export class LiveKeyScan {
   async run(): Promise<void> {
     const { table, count } = this;
     while (!this.isComplete) {
+      this.#blockEnd = 0;
       const scan = this.#run.scanFrom(this.start);
       while (scan.offset < count.end) await this.#run.step(scan, count.end, (batch) => this.#add(batch));
       table.visitAll((offset, size) => this.#countLatest(offset, size));
@@ -103,11 +121,17 @@ export class LiveKeyScan {
   }
 
   #add({ bytes, at, records, baseOffset }: ScannedBatch): void {
+    const block = this.order?.byStart.get(baseOffset);
+    if (block !== undefined) this.#blockEnd = block.start + block.count;
+    const isUnmapped =
+      baseOffset >= this.#blockEnd && isCopy(bytes, at) && this.order?.isOrderedCopy(baseOffset);
     let tombstones = 0;
     for (let start = 0, offset = baseOffset; start < records.length; offset++) {
       const end = recordEnd(records, start);
       const record = keyedRecordAt(records, start);
-      if (record !== null) {
+      if (record !== null && isUnmapped) {
+        if (!this.table.has(this.hashOf(record), record)) this.#setLatest(record, offset, UNMAPPED);
+      } else if (record !== null) {
         const isTombstone = record.valueStart < 0;
         if (isTombstone) tombstones++;
         this.#setLatest(record, offset, isTombstone ? 0 : end - start);
@@ -138,10 +162,14 @@ export class LiveKeyScan {
   /** `bit` is the record's distance from `start`. A tombstone has the size 0. */
   #countLatest(bit: number, size: number): void {
     const { count } = this;
+    // Only damage can remove a key from the map. A pass would then delete its last value.
+    if (size === UNMAPPED)
+      throw missingRecords(this.start + bit, this.start + bit + 1, 'the block map lacks this key');
+    const isKept = size > 0 || this.order !== null;
+    if (isKept && bit < 8 * this.#live.length) this.#live[bit >>> 3]! |= 1 << (bit & 7);
     if (size === 0) return;
     count.liveKeys++;
     count.liveBytes += size;
     if (this.start + bit < count.expiredEnd) count.expiredLiveBytes += size;
-    if (bit < 8 * this.#live.length) this.#live[bit >>> 3]! |= 1 << (bit & 7);
   }
 }

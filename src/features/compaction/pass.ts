@@ -11,12 +11,15 @@ import { Copier } from './copier.ts';
 import { type Remainder, type Trim, withTrim } from './policy.ts';
 import type { ScannedBatch } from './scan.ts';
 import type { LiveKeyScan } from './live-key-scan.ts';
+import { BlockWriter } from './order/block-writer.ts';
 import type { CompactionRun } from './run.ts';
 
 export class Pass {
   readonly #run: CompactionRun;
   readonly #liveKeys: LiveKeyScan;
   readonly #copier: Copier;
+  /** In an ordered log, this writes the copies. */
+  readonly #blocks: BlockWriter | null;
   readonly #onTrim: () => void;
 
   /** `onTrim` is called when a trim has been appended to the log. */
@@ -25,6 +28,7 @@ export class Pass {
     this.#run = run;
     this.#liveKeys = liveKeys;
     this.#copier = new Copier(run, liveKeys);
+    this.#blocks = liveKeys.order === null ? null : new BlockWriter(run, liveKeys, this.#copier);
     this.#onTrim = onTrim;
   }
 
@@ -42,6 +46,7 @@ export class Pass {
         await run.step(scan, end, (batch) => this.#visit(batch, trim));
         if (copier.pendingBytes >= run.limits.windowBytes) await copier.flush();
       }
+      await this.#blocks?.prepareTrim(trim.end);
       await copier.flush();
       await this.#trim(trim);
       offset = trim.end;
@@ -54,8 +59,11 @@ export class Pass {
     let keyed = 0;
     for (let start = 0, offset = baseOffset; start < records.length; offset++) {
       const end = recordEnd(records, start);
-      if (this.#liveKeys.isLive(offset)) {
-        this.#copier.add(records, start, end, timeMs);
+      if (
+        this.#liveKeys.isLive(offset) &&
+        (this.#blocks === null || keyedRecordAt(records, start)!.valueStart >= 0)
+      ) {
+        if (this.#blocks === null) this.#copier.add(records, start, end, timeMs);
         trim.liveBytes += end - start;
         keyed++;
       } else {

@@ -3,8 +3,10 @@
 import type { NodeContext } from '../../node/context.ts';
 import { type Compaction, compactionOf } from '../../replica/modules/compaction/compaction.ts';
 import { COMPACTION_TAIL, type Tail } from '../../replica/modules/compaction/compaction-tail.ts';
+import { type Bounds, orderOf } from '../../replica/modules/kafka/record-order.ts';
 import { currentOf } from '../../replica/modules/whole-state.ts';
 import type { LogReplica } from '../../replica/replica.ts';
+import { isPurgeDue, withExpiry } from './order/tombstones.ts';
 import { erasureDeadlineMs, isPassDue } from './policy.ts';
 import { setAsideCopies } from './set-aside-copies.ts';
 import type { CompactionStats } from './stats.ts';
@@ -39,6 +41,8 @@ export class ReplicaWatch {
   #awaitedRetainMs = 0;
   /** The oldest erasure for which this replica still has a segment, and the time at which that is overdue. */
   #pending: { readonly tombstoneEnd: number; readonly deadlineMs: number } | null = null;
+  /** The last known state of an ordered log, whose tombstones expire while it is closed. */
+  #ordered: { readonly bounds: Bounds; readonly state: Compaction } | null = null;
   #wasOverdue = false;
   #setAside: readonly string[] = [];
   #listed: { readonly directory: string; readonly atMs: number } | null = null;
@@ -50,7 +54,7 @@ export class ReplicaWatch {
 
   /** Whether the log must be open, because its leader has unfinished work. */
   hasWork(activeVersion: number): boolean {
-    if (this.#hasWork || activeVersion !== this.#activeVersion) return true;
+    if (this.#hasWork || activeVersion !== this.#activeVersion || this.#hasDueTombstones()) return true;
     return this.#awaitedRetainMs > 0 && this.ages.isStoreDue(this.#awaitedRetainMs);
   }
 
@@ -85,7 +89,16 @@ export class ReplicaWatch {
     this.#activeVersion = facts.activeVersion;
     const storesAges = facts.activeVersion >= COMPACTION_TAIL.activeVersion && awaitsExpiry(tail, state);
     this.#awaitedRetainMs = storesAges ? state.retainMs : 0;
+    const bounds = orderOf(replica.state.modules)?.bounds;
+    this.#ordered = bounds ? { bounds, state } : null;
     return this.stats;
+  }
+
+  #hasDueTombstones(): boolean {
+    if (this.#ordered === null) return false;
+    const { bounds, state } = this.#ordered;
+    const nowMs = this.#context.clock.appendTimeMs();
+    return withExpiry(bounds, state, nowMs) !== bounds || isPurgeDue(bounds, state, nowMs);
   }
 
   /** This deadline follows append times, and not the ages that decide the expiry: a false alert deletes nothing. */

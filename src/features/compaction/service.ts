@@ -28,12 +28,14 @@ const NOT_COMPACTED: ops.CompactionDescription = {
 export class CompactionService implements LeaderService {
   /** Tests and the simulator set smaller limits before the first use. */
   limits: Partial<CompactionLimits> = {};
+  readonly #service: NodeService;
   readonly #node: Node;
   readonly #keyIndex: KeyIndexService;
   readonly #schedules: ScheduledCopies;
   #compactions: Compactions | null = null;
 
   constructor(service: NodeService, node: Node, keyIndex: KeyIndexService, schedules: ScheduledCopies) {
+    this.#service = service;
     this.#node = node;
     this.#schedules = schedules;
     this.#keyIndex = keyIndex;
@@ -72,7 +74,7 @@ export class CompactionService implements LeaderService {
     replica.pin();
     const loading = Promise.all([import('./compactions.ts'), this.#keyIndex.load()]);
     const [{ Compactions }, indexes] = await loading.finally(() => replica.unpin());
-    this.#compactions ??= new Compactions(this.#node, indexes, this.limits, this.#schedules);
+    this.#compactions ??= new Compactions(this.#service, this.#node, indexes, this.limits, this.#schedules);
     return this.#compactions;
   }
 

@@ -1,6 +1,7 @@
 // Delays the trims of a pass on a topic that was compacted through Kafka's protocol. A stream processor restores its
 // state up to an end offset that it has fetched first. If a pass copied and trimmed meanwhile, it would get neither the
 // originals nor their copies. Such a pass therefore copies first, and trims only after the restores have had time.
+// An ordered log needs the delay too: its blocks lack the keys that have changed since a restore fetched its end.
 import type { Compaction } from '../../replica/modules/compaction/compaction.ts';
 import { KAFKA_TOPIC_MARK } from '../../replica/modules/kafka/kafka-topic.ts';
 import type { LogReplica } from '../../replica/replica.ts';

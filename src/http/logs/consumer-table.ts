@@ -33,7 +33,7 @@ async function list(call: Call): Promise<void> {
     // Only the positions of forwards and job groups have a colon.
     for (const { name: group, offset } of positions.filter((position) => !position.name.includes(':'))) {
       if (!groups.has(group)) groups.set(group, { group, state: 'Empty', members: [], lag: 0 });
-      groups.get(group)!.lag += lagOf(offset, state);
+      groups.get(group)!.lag += lagOf(offset, { ...state, ...state.kafkaRange });
     }
   }
   answerJson(call.response, 200, {

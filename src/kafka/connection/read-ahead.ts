@@ -79,7 +79,7 @@ export class ReadAhead {
       // This read returns no records, but checks the permissions, the quota, the uid and the state of the node.
       const start = { from: From.OFFSET, value: replica.committedEnd };
       const result = await logs.read({ log, logUid }, start, { maxBytes: 1, waitMs: 0 }).catch(ignoreRefusal);
-      if (result !== null && offset >= result.logStart) {
+      if (result !== null && result.kafkaRange === undefined && offset >= result.logStart) {
         const { logStart, committedEnd: end } = result;
         const { size, nextOffset } = converted;
         return { logUid, logStart, end, offset, nextOffset, batches: [], size, converted };
@@ -103,7 +103,7 @@ export class ReadAhead {
         pageCache.servedCount++;
       }
       this.#forget(log);
-      if (page === null || page.size === 0 || page.nextOffset >= page.end) continue;
+      if (page === null || page.ordered || page.size === 0 || page.nextOffset >= page.end) continue;
       const next = new NextPage({ ...wanted, offset: page.nextOffset }, nowMs + LIFETIME_MS);
       this.#byLog.set(log, next);
       // A consumer that has just started, has moved or is slow would probably not ask for the page in time.

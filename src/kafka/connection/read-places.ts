@@ -10,6 +10,8 @@ export interface ReadPlace {
   readonly logUid: Buffer;
   readonly offset: number;
   readonly nextOffset: number;
+  /** Whether the log is known to have had an ordered pass. */
+  readonly isOrdered: boolean;
 }
 
 export class ReadPlaces {
@@ -25,6 +27,11 @@ export class ReadPlaces {
     const place = this.#byLog.get(this.#keyOf(log));
     const continues = place !== undefined && offset >= place.offset && offset <= place.nextOffset;
     return continues && offset > 0 ? place.logUid : null;
+  }
+
+  isOrdered(log: string, logUid: Buffer): boolean {
+    const place = this.#byLog.get(this.#keyOf(log));
+    return place?.isOrdered === true && place.logUid.equals(logUid);
   }
 
   set(log: string, place: ReadPlace): void {

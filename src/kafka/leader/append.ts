@@ -11,6 +11,7 @@ import { admitsBatch } from '../../replica/tombstone-room.ts';
 import { isCompacted } from '../../replica/modules/compaction/compaction.ts';
 import { KAFKA_PRODUCERS, type ProducerBatch } from '../../replica/modules/kafka/kafka-producers.ts';
 import { KAFKA_TOPIC_MARK } from '../../replica/modules/kafka/kafka-topic.ts';
+import { kafkaRangeOf } from '../../replica/modules/kafka/record-order.ts';
 import { recordEnd } from '../../replica/records/unpack.ts';
 import type { LogReplica } from '../../replica/replica.ts';
 import { LogState } from '../../segment/log-options.ts';
@@ -43,7 +44,7 @@ export async function appendBatches(
   }
   const needsSync = replica.descriptor.settings.durability !== Durability.FSYNC;
   if (needsSync && batches.some(({ producerId }) => producerId !== NONE)) await sync(replica);
-  return { logStart: replica.logStart, results };
+  return { logStart: (kafkaRangeOf(replica.state) ?? replica).logStart, results };
 }
 
 /** A producer could not continue after a power cut that took back its cursor, so the cursor is always synced. */

@@ -1,4 +1,4 @@
-// Registers the handlers of the Kafka ops, which run on a log's leader.
+// Registers the handlers of the Kafka ops, which run on a log's leader, except for KAFKA_READ.
 import { requireWritable } from '../../replica/admission.ts';
 import { KAFKA_TOPIC_MARK } from '../../replica/modules/kafka/kafka-topic.ts';
 import type { LogReplica } from '../../replica/replica.ts';
@@ -8,6 +8,7 @@ import { lacksVersion } from '../../serve/version.ts';
 import { ErrorCode, ProtocolError } from '../../wire/errors.ts';
 import { NONE } from '../../wire/limits.ts';
 import type { ResponseOf } from '../../wire/operation.ts';
+import { KAFKA_TOPIC } from '../../wire/operations/compaction.ts';
 import { CoordinatorService } from '../coordinator/service.ts';
 import { randomId } from '../random-id.ts';
 import { appendBatches } from './append.ts';
@@ -20,10 +21,11 @@ import {
   KAFKA_COMMIT,
   KAFKA_GROUPS,
   KAFKA_LEASE,
-  KAFKA_TOPIC,
+  KAFKA_READ,
   KAFKA_VERSION,
   LeaseAction,
 } from './operations.ts';
+import { readInOrder } from './ordered-read.ts';
 import { StampTable } from './stamps.ts';
 
 interface TermTables {
@@ -43,6 +45,7 @@ export function addKafkaHandlers(service: NodeService): CoordinatorService {
     ...handler(KAFKA_LEASE, changeLease),
     ...handler(KAFKA_COMMIT, commit),
     ...handler(KAFKA_GROUPS, listGroups),
+    ...handler(KAFKA_READ, readInOrder),
     ...handler(KAFKA_TOPIC, markTopic),
   });
   service.directHandlers.set(KAFKA_APPEND.op, {

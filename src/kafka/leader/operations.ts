@@ -1,7 +1,6 @@
 // The private ops with which a node that serves Kafka's clients reaches a log's leader. A client connection cannot
 // send them.
 import { KAFKA_CLUSTER_VERSION, PARTIAL_FAILURES_VERSION } from '../../node/active-version.ts';
-import { KAFKA_TOPIC_MARK } from '../../replica/modules/kafka/kafka-topic.ts';
 import { Reader } from '../../wire/bytes.ts';
 import type { Layout, Values } from '../../wire/layout.ts';
 import {
@@ -188,18 +187,31 @@ export const KAFKA_GROUPS = logOperation({
   audit: null,
 });
 
-export const COMPACTED_TOPICS_VERSION = needs(
-  KAFKA_TOPIC_MARK.activeVersion,
-  'a topic with cleanup.policy=compact',
-);
+/** Where a KAFKA_READ begins: at the offset `value`, at the append time `value`, or at the last record. */
+export const Seek = { OFFSET: 0, TIME: 1, LAST: 2 } as const;
+export type Seek = (typeof Seek)[keyof typeof Seek];
 
-/** Returns whether a log has the mark of a compacted topic (topics/compacted.ts), and can set the mark first. */
-export const KAFKA_TOPIC = logOperation({
-  op: Op.KAFKA_TOPIC,
-  request: layout({ log: name, setsMark: oneOf(0, 1) }, { logUid: logUidTlv }),
-  response: answer({ isMarked: u8 }),
-  permission: ({ setsMark }) => (setsMark === 1 ? 'manage' : 'describe'),
-  version: COMPACTED_TOPICS_VERSION,
+/** Reads an ordered log on any replica. The caller has seen the log's `kafkaRange`, which proves the version. */
+export const KAFKA_READ = logOperation({
+  op: Op.KAFKA_READ,
+  request: layout(
+    { log: name, seek: oneOf(...Object.values(Seek)), value: u64, maxBytes: u32 },
+    { logUid: logUidTlv },
+  ),
+  response: answer({
+    /** Kafka's start and end, and the end of the log with its copies. */
+    logStart: u64,
+    end: u64,
+    logEnd: u64,
+    /** The offset and the append time of the first record, or NONE. */
+    offset: u64OrNone,
+    timeMs: u64OrNone,
+    nextOffset: u64,
+    /** Batches in Kafka's format. */
+    records: bytes,
+  }),
+  permission: 'consume',
+  version: null,
   retry: 'always',
   audit: null,
 });

@@ -1,16 +1,16 @@
-// Converts stored batches into the single uncompressed record batch of a Fetch response.
+// Converts stored batches into an uncompressed record batch for a Fetch response.
 //
-// Invariant: the result has consecutive offsets, and ends before the first record that cannot be read.
+// Invariant: the result skips no record, and ends before the first record that cannot be read.
 import { recordEnd, UnreadableError, unpack } from '../../replica/records/unpack.ts';
 import { appendTime, baseOffset, isCopy } from '../../wire/batch.ts';
-import { readU16 } from '../../wire/bytes.ts';
+import { readU16, Writer } from '../../wire/bytes.ts';
 import { ProtocolError } from '../../wire/errors.ts';
-import { RecordReader } from '../../wire/record.ts';
+import { encodeRecord, RecordReader } from '../../wire/record.ts';
 import { KafkaCode, KafkaRefusal } from '../protocol/errors.ts';
 import { encodeMessage, NO_BYTES } from '../protocol/schema.ts';
 import { Bytes } from './copy.ts';
 import { crc32c } from './crc32c.ts';
-import { AT_ATTRIBUTES, AT_CRC, AT_LEADER_EPOCH, batchHeader, HEADER_SIZE } from './format.ts';
+import { AT_ATTRIBUTES, AT_CRC, AT_LEADER_EPOCH, Attribute, batchHeader, HEADER_SIZE } from './format.ts';
 import { encodeRun } from './kernels/records.ts';
 import { decodeNullList } from './null-headers.ts';
 
@@ -19,6 +19,15 @@ export interface StoredBatch {
   readonly at: number;
 }
 
+/** A well-formed record from a block, with the offset and the append time of its original. */
+export interface Survivor {
+  readonly offset: number;
+  readonly timeMs: number;
+  readonly record: Buffer;
+}
+
+/** The control record that commits a transaction: version 0 and type 1, then version 0 and coordinator epoch 0. */
+const COMMIT_MARKER = { key: Buffer.of(0, 0, 0, 1), value: Buffer.alloc(6) };
 /** The header that marks a record which compaction has appended again, in Kafka's encoding. Its value is `1`. */
 const COPY_HEADER = new Bytes(Buffer.from('\x18sidelog-copy\x021', 'latin1'));
 /** The size of a record's length field, at most. */
@@ -49,8 +58,24 @@ export function encodeBatches(
   return encoder.finish();
 }
 
+export function encodeSurvivors(survivors: readonly Survivor[], isControl = false): Buffer {
+  const records = Buffer.concat(survivors.map(({ record }) => record));
+  const encoder = new RecordEncoder(survivors[0]!.offset, records.length);
+  encoder.addSurvivors(records, survivors);
+  return encoder.finish(isControl);
+}
+
+/** Returns a control batch. Clients move past its offset, and give their application no record. */
+export function encodeEndMarker(offset: number): Buffer {
+  const w = new Writer();
+  encodeRecord(w, COMMIT_MARKER);
+  return encodeSurvivors([{ offset, timeMs: 0, record: w.view() }], true);
+}
+
 class RecordEncoder {
   count = 0;
+  /** The number of offsets in the gaps so far. */
+  #skipped = 0;
   readonly #startOffset: number;
   readonly #reader = new RecordReader();
   /** The indexes of the null headers in the current record, if it has headers and the last one lists them. */
@@ -89,19 +114,29 @@ class RecordEncoder {
       throw new UnreadableError(offset + this.count - countBefore + 1, 'the record is malformed');
   }
 
-  finish(): Buffer {
+  addSurvivors(records: Buffer, survivors: readonly Survivor[]): void {
+    const source = new Bytes(records);
+    const reader = this.#reader.reset(records, 0, records.length);
+    for (const { offset, timeMs } of survivors) {
+      if (!reader.next()) throw new UnreadableError(offset + 1, 'the record is malformed');
+      this.#skipped = offset - this.#startOffset - this.count;
+      this.#writeRecord(source, reader.clientTime || timeMs, false);
+    }
+  }
+
+  finish(isControl = false): Buffer {
     if (this.count === 0) return NO_BYTES;
     const batch = this.#output.buffer.subarray(0, this.#length);
     const header = encodeMessage(batchHeader, {
       baseOffset: this.#startOffset,
       length: batch.length - AT_LEADER_EPOCH,
       crc: 0,
-      attributes: 0,
-      lastOffsetDelta: this.count - 1,
+      attributes: isControl ? Attribute.CONTROL | Attribute.TRANSACTIONAL : 0,
+      lastOffsetDelta: this.#skipped + this.count - 1,
       baseTimestamp: this.#baseTimestamp,
       maxTimestamp: this.#maxTimestamp,
-      producerId: -1,
-      producerEpoch: -1,
+      producerId: isControl ? 0 : -1,
+      producerEpoch: isControl ? 0 : -1,
       baseSequence: -1,
       count: this.count,
     });
@@ -136,13 +171,14 @@ class RecordEncoder {
       (headersCount === 0 ? 0 : this.#measureHeaders()) + (isMarked ? COPY_HEADER.length : 0);
     const ownCount = headersCount > 0 && this.#nulls !== null ? headersCount - 1 : headersCount;
     const headerCount = ownCount + Number(isMarked);
-    const numbersSize = varintSize(timeDelta) + varintSize(this.count) + varintSize(headerCount);
+    const numbersSize =
+      varintSize(timeDelta) + varintSize(this.#skipped + this.count) + varintSize(headerCount);
     const size = 1 + numbersSize + fieldSize(keySize) + fieldSize(valueSize) + headersSize;
     if (this.#length + LENGTH_SIZE_MAX + size > this.#output.capacity) this.#grow(LENGTH_SIZE_MAX + size);
     this.#writeVarint(size);
     this.#output.view.setUint8(this.#length++, 0);
     this.#writeVarint(timeDelta);
-    this.#writeVarint(this.count++);
+    this.#writeVarint(this.#skipped + this.count++);
     this.#writeField(source, keyStart, keySize);
     this.#writeField(source, valueStart, valueSize);
     this.#writeVarint(headerCount);

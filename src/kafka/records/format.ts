@@ -8,6 +8,7 @@ export const AT_MAGIC = 16;
 export const AT_CRC = 17;
 /** `crc` covers the bytes from here to the end of the batch. */
 export const AT_ATTRIBUTES = 21;
+const AT_LAST_OFFSET_DELTA = 23;
 export const MAGIC = 2;
 
 export const Attribute = { CODEC: 0x07, LOG_APPEND_TIME: 0x08, TRANSACTIONAL: 0x10, CONTROL: 0x20 } as const;
@@ -27,3 +28,7 @@ export const batchHeader = struct({
   baseSequence: int32,
   count: int32,
 });
+
+export function offsetAfterBatch(batch: Buffer): number {
+  return Number(batch.readBigInt64BE(0)) + batch.readInt32BE(AT_LAST_OFFSET_DELTA) + 1;
+}

@@ -49,8 +49,8 @@ export class BatchSelector {
   }
 
   /** Adds a page that cannot be divided, or returns false if it does not fit. */
-  addWhole(size: number): boolean {
-    const fits = this.size + size <= this.sizeMax;
+  addWhole(size: number, mayExceed = false): boolean {
+    const fits = mayExceed || this.size + size <= this.sizeMax;
     if (fits) this.size += size;
     else if (this.size > 0) this.#hasRefused = true;
     return fits;

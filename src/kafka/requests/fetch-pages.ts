@@ -7,7 +7,9 @@ import { From } from '../../wire/ops.ts';
 import type { LogRef, ReadResult } from '../../wire/session/logs.ts';
 import type { KafkaCaller } from '../connection/caller.ts';
 import type { ConvertedPage } from '../connection/read-ahead.ts';
+import { KAFKA_READ, Seek } from '../leader/operations.ts';
 import { KafkaCode, KafkaError } from '../protocol/errors.ts';
+import { NO_BYTES } from '../protocol/schema.ts';
 import { BatchSelector, offsetAfter, type Selection } from '../records/selection.ts';
 import { isCompactedTopic } from '../topics/compacted.ts';
 
@@ -29,6 +31,8 @@ export interface Page extends Selection {
   readonly nextOffset: number;
   /** Set instead of `batches` if the page was read ahead. */
   readonly converted: ConvertedPage | null;
+  /** Set instead of `batches` for an ordered log. `logEnd` includes the copies after `end`. */
+  readonly ordered?: { readonly records: Buffer; readonly logEnd: number } | undefined;
 }
 
 export type Reading = { readonly wanted: Wanted } & (
@@ -82,7 +86,7 @@ export class PageReader {
     const logUid = places.uidAt(log, offset) ?? (await logs.state({ log })).logUid;
     const prepared = isPrepared ? await this.#takePrepared(wanted, logUid) : null;
     const page = prepared ?? (await this.#readAt(wanted, logUid, turn));
-    places.set(log, { logUid, offset, nextOffset: page.nextOffset });
+    places.set(log, { logUid, offset, nextOffset: page.nextOffset, isOrdered: page.ordered !== undefined });
     return page;
   }
 
@@ -92,14 +96,31 @@ export class PageReader {
   }
 
   async #readAt({ log, offset, maxBytes }: Wanted, logUid: Buffer, turn: Turn): Promise<Page> {
-    const { logs } = this.#caller;
+    const { logs, places } = this.#caller;
     const selector = this.#selector;
     if (selector.isFull) {
-      const { logStart, nextOffset: end } = await logs.state({ log, logUid });
-      return { logUid, logStart, end, offset, nextOffset: offset, batches: [], size: 0, converted: null };
+      const state = await logs.state({ log, logUid });
+      const { logStart, nextOffset: end } = state.kafkaRange ?? state;
+      const ordered = state.kafkaRange && { records: NO_BYTES, logEnd: state.nextOffset };
+      return {
+        logUid,
+        logStart,
+        end,
+        offset,
+        nextOffset: offset,
+        batches: [],
+        size: 0,
+        converted: null,
+        ordered,
+      };
     }
     const sizeMax = Math.max(1, Math.min(maxBytes, selector.sizeMax - selector.size));
-    const result = await this.#readFrom({ log, logUid }, offset, sizeMax);
+    const result = places.isOrdered(log, logUid)
+      ? null
+      : await this.#readFrom({ log, logUid }, offset, sizeMax);
+    // The replica that has returned the batches reports this, so an outdated catalog cannot expose copies.
+    if (result === null || result.kafkaRange !== undefined)
+      return this.#readInOrder(log, logUid, offset, sizeMax, turn);
     const { logStart, committedEnd: end, startOffset } = result;
     if (turn !== null) await turn;
     const selection = selector.select(result.batches, sizeMax);
@@ -107,16 +128,36 @@ export class PageReader {
     return { logUid, logStart, end, offset: startOffset, nextOffset, ...selection, converted: null };
   }
 
-  /** In a compacted topic, a consumer that is behind the start continues there. */
-  async #readFrom(ref: LogRef, offset: number, maxBytes: number): Promise<ReadResult> {
+  async #readInOrder(
+    log: string,
+    logUid: Buffer,
+    offset: number,
+    maxBytes: number,
+    turn: Turn,
+  ): Promise<Page> {
+    const { logs, front } = this.#caller;
+    const found = await logs.invoke(KAFKA_READ, { log, logUid, seek: Seek.OFFSET, value: offset, maxBytes });
+    const { logStart, end, logEnd } = found;
+    if (offset > 0 && offset < logStart) front.notices.behindCompaction(log, offset, this.#caller);
+    if (turn !== null) await turn;
+    const fits = this.#selector.addWhole(found.records.length, this.size === 0);
+    const { records, nextOffset } = fits ? found : { records: NO_BYTES, nextOffset: offset };
+    const content = { batches: [], size: records.length, converted: null, ordered: { records, logEnd } };
+    return { logUid, logStart, end, offset, nextOffset, ...content };
+  }
+
+  /** In a compacted topic, a consumer that is behind the start continues there. Returns null if blocks precede it. */
+  async #readFrom(ref: LogRef, offset: number, maxBytes: number): Promise<ReadResult | null> {
     const { logs, front } = this.#caller;
     const limits = { maxBytes, waitMs: 0 };
     try {
       return await logs.read(ref, { from: From.OFFSET, value: offset }, limits);
     } catch (error) {
       const isBehind = hasCode(error, ErrorCode.OFFSET_OUT_OF_RANGE) && offset < error.detail.range!.logStart;
+      if (isBehind && (await logs.state(ref)).kafkaRange !== undefined) return null;
       if (!isBehind || !(await isCompactedTopic(logs, ref))) throw error;
       const result = await logs.read(ref, { from: From.EARLIEST }, limits);
+      if (result.kafkaRange !== undefined) return null;
       // In an empty log, only the error can move the consumer, and no reset skips anything.
       if (result.logStart === result.committedEnd) throw error;
       if (offset > 0) front.notices.behindCompaction(ref.log, offset, this.#caller);

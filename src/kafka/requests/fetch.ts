@@ -1,4 +1,4 @@
-// Fetch. A Kafka offset is the log's own offset, and a response has one batch per log.
+// Fetch. A Kafka offset is the log's own offset, or that of the original if compaction has copied the record.
 //
 // Invariant: a Fetch holds no records while it waits, whether for new records or for memory.
 import { FETCH_BYTES_MAX } from '../../serve/reads/fetch.ts';
@@ -166,7 +166,7 @@ function findLog(caller: KafkaCaller, topic: string | null, index: number): Pick
 function endsOf(readings: readonly Reading[]): LogEnd[] | null {
   const ends = readings.flatMap(({ wanted: { log }, page }) =>
     page !== null && (page.size === 0 || page.nextOffset >= page.end)
-      ? { log, logUid: page.logUid, offset: page.end }
+      ? { log, logUid: page.logUid, offset: page.ordered?.logEnd ?? page.end }
       : [],
   );
   return ends.length === readings.length ? ends : null;
@@ -190,11 +190,11 @@ function toResponse(
   const { log, index, offset } = reading.wanted;
   try {
     if (reading.page === null) throw reading.error;
-    const { batches, size, end, logStart, nextOffset, converted } = reading.page;
+    const { batches, size, end, logStart, nextOffset, converted, ordered } = reading.page;
     const { nowMs } = caller.front;
     const records = deliveries?.isPaused
       ? NO_BYTES
-      : (converted?.records ?? encodeBatches(batches, reading.page.offset, size));
+      : ((ordered ?? converted)?.records ?? encodeBatches(batches, reading.page.offset, size));
     if (records.length > 0) deliveries?.noteDelivery(caller, log, nextOffset, nowMs);
     return { index, error: KafkaCode.NONE, highWatermark: end, lastStableOffset: end, logStart, records };
   } catch (error) {

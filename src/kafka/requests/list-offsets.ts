@@ -3,6 +3,7 @@ import { appendTime } from '../../wire/batch.ts';
 import { NONE } from '../../wire/limits.ts';
 import { From } from '../../wire/ops.ts';
 import type { Logs, ReadStart } from '../../wire/session/logs.ts';
+import { KAFKA_READ, Seek } from '../leader/operations.ts';
 import { KafkaCode, KafkaError } from '../protocol/errors.ts';
 import {
   int8,
@@ -70,7 +71,10 @@ export const LIST_OFFSETS = kafkaApi({
 async function findOffset(logs: Logs, log: string, timestamp: number): Promise<typeof NOT_FOUND> {
   if (timestamp < EARLIEST_LOCAL) throw new KafkaError(KafkaCode.UNSUPPORTED_VERSION);
   // This also brings a follower up to date for the search by time.
-  const { logStart, nextOffset } = await logs.confirmedState({ log });
+  const state = await logs.confirmedState({ log });
+  const { logStart, nextOffset } = state.kafkaRange ?? state;
+  if (timestamp === NEWEST_RECORD && state.kafkaRange !== undefined)
+    return findInOrder(logs, log, Seek.LAST, 0);
   // Append times never decrease, so the last record has the highest one.
   if (timestamp === NEWEST_RECORD)
     return nextOffset > logStart
@@ -81,7 +85,14 @@ async function findOffset(logs: Logs, log: string, timestamp: number): Promise<t
 }
 
 async function findRecord(logs: Logs, log: string, start: ReadStart): Promise<typeof NOT_FOUND> {
-  const { batches, startOffset } = await logs.read({ log }, start, { maxBytes: 1, waitMs: 0 });
+  const { batches, startOffset, kafkaRange } = await logs.read({ log }, start, { maxBytes: 1, waitMs: 0 });
+  if (kafkaRange !== undefined && start.from === From.TIME)
+    return findInOrder(logs, log, Seek.TIME, start.value!);
   const first = batches.find((run) => run.length > 0);
   return first === undefined ? NOT_FOUND : { timestamp: appendTime(first, 0), offset: startOffset };
+}
+
+async function findInOrder(logs: Logs, log: string, seek: Seek, value: number): Promise<typeof NOT_FOUND> {
+  const { offset, timeMs } = await logs.invoke(KAFKA_READ, { log, seek, value, maxBytes: 1 });
+  return { timestamp: timeMs, offset };
 }

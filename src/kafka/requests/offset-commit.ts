@@ -121,7 +121,10 @@ async function resolve(
   const { topic, index, offset } = asked;
   if (offset > Number.MAX_SAFE_INTEGER) throw new KafkaError(KafkaCode.OFFSET_OUT_OF_RANGE);
   const commit = { topic, index, log, metadata: storableMetadata(caller, log, asked.metadata ?? '') };
-  if (offset === EARLIEST) return { ...commit, offset: (await caller.logs.confirmedState({ log })).logStart };
+  if (offset === EARLIEST) {
+    const state = await caller.logs.confirmedState({ log });
+    return { ...commit, offset: (state.kafkaRange ?? state).logStart };
+  }
   // Any other negative offset means that the group has none.
   return { ...commit, offset: Math.max(NONE, offset) };
 }

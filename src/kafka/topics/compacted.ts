@@ -1,11 +1,14 @@
 // Compacted topics. A compacted log trims its start, where Kafka leaves gaps in the offsets. Kafka's clients expect
 // every old offset of such a topic to stay valid, and after OFFSET_OUT_OF_RANGE most of them skip to the end. A log
-// that was compacted through Kafka's protocol therefore has a mark, and its consumers continue at its start.
+// that was compacted through Kafka's protocol therefore has a mark. From active version 8 on, its passes keep the
+// order and the offsets of its records. Before that, its consumers continue at its start.
+import { indexesBelow, runAll } from '../../serve/topics/logs.ts';
 import { ErrorCode, hasCode } from '../../wire/errors.ts';
 import { UNCOMPRESSED_ONLY } from '../../wire/keys.ts';
+import { COMPACTED_TOPICS_VERSION, KAFKA_TOPIC } from '../../wire/operations/compaction.ts';
+import { partitionName } from '../../wire/partitions.ts';
 import type { LogRef, Logs } from '../../wire/session/logs.ts';
 import type { KafkaCaller } from '../connection/caller.ts';
-import { COMPACTED_TOPICS_VERSION, KAFKA_TOPIC } from '../leader/operations.ts';
 
 /** Rejects below the active version that compacted topics need. */
 export function requireCompactedTopics({ front }: KafkaCaller): Promise<void> {
@@ -15,10 +18,17 @@ export function requireCompactedTopics({ front }: KafkaCaller): Promise<void> {
 /** Can be repeated. The mark comes first, because it has no effect on a plain log. */
 export async function compactTopic(logs: Logs, ref: LogRef, retainMs: number): Promise<void> {
   await logs.invoke(KAFKA_TOPIC, { ...ref, setsMark: 1 });
+  const role = logs.topicRoleOf(ref.log);
+  if (role !== null && 'partitions' in role) {
+    const online = indexesBelow(role.partitions).filter((index) => !role.offlinePartitions.includes(index));
+    await runAll(online, (index) =>
+      logs.invoke(KAFKA_TOPIC, { log: partitionName(ref.log, index), setsMark: 1 }),
+    );
+  }
   await logs.alter(ref, { compact: true, retainMs, retainBytes: 0, compressions: UNCOMPRESSED_ONLY });
 }
 
-/** The mark of a partitioned topic is on its head. */
+/** A partition of release 0.8 may not have inherited the mark yet, so its head decides. */
 export async function isCompactedTopic(logs: Logs, ref: LogRef): Promise<boolean> {
   if (!(await logs.state(ref)).compact) return false;
   const role = logs.topicRoleOf(ref.log);

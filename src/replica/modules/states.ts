@@ -19,6 +19,7 @@ import { GROUPS } from './groups/groups.ts';
 import { HANDOFFS } from './handoffs.ts';
 import { KAFKA_PRODUCERS } from './kafka/kafka-producers.ts';
 import { KAFKA_TOPIC_MARK } from './kafka/kafka-topic.ts';
+import { RECORD_ORDER } from './kafka/record-order.ts';
 import { KEY_INDEX } from './key-index.ts';
 import { KEYS } from './idempotency/keys.ts';
 import type { AnyModule, ModuleState, StateModule } from './module.ts';
@@ -48,6 +49,7 @@ export const MODULES: readonly AnyModule[] = [
   COMPACTION_TAIL,
   RECORD_AGES,
   KAFKA_TOPIC_MARK,
+  RECORD_ORDER,
 ];
 
 export class ModuleStates {

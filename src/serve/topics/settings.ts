@@ -7,7 +7,7 @@ import { Reader } from '../../wire/bytes.ts';
 import type { Layout } from '../../wire/layout.ts';
 import { alterLogRequest } from '../../wire/messages.ts';
 import { SET_BUDGET } from '../../wire/operations/budget.ts';
-import { ENABLE_COMPACTION } from '../../wire/operations/compaction.ts';
+import { ENABLE_COMPACTION, KAFKA_TOPIC } from '../../wire/operations/compaction.ts';
 import { SET_KEY_WINDOW } from '../../wire/operations/idempotency.ts';
 import { SET_KEY_INDEX } from '../../wire/operations/keys.ts';
 import { Op } from '../../wire/ops.ts';
@@ -42,6 +42,7 @@ interface StoredSettings {
 export interface Template {
   readonly settings: LogSettings;
   readonly stored: StoredSettings;
+  readonly isMarked: boolean;
 }
 
 /** Sends a request for a head to each log of its topic, and resolves with the head's response. */
@@ -87,7 +88,15 @@ export async function templateOf(service: NodeService, head: LogFacts): Promise<
   // The retention time is read first. If it was meant for a compacted topic, the state then shows that.
   const settings = plainSettings((await confirmedHead(service.parts.directory, head)).log.settings);
   const stored = storedOf(await asServer(service, (logs) => logs.confirmedState(refOf(head))));
-  return { settings, stored };
+  return { settings, stored, isMarked: stored.compact && (await hasKafkaMark(service, head)) };
+}
+
+/** Whether the log was compacted through Kafka's protocol. Rejects with ProtocolError. */
+export async function hasKafkaMark(service: NodeService, log: LogFacts): Promise<boolean> {
+  const { isMarked } = await asServer(service, (logs) =>
+    logs.invoke(KAFKA_TOPIC, { ...refOf(log), setsMark: 0 }),
+  );
+  return isMarked === 1;
 }
 
 /** Changes the settings in which a partition differs from the template. Rejects with ProtocolError or DiskError. */
@@ -96,6 +105,7 @@ export async function applyTemplate(service: NodeService, template: Template, pl
   const { settings } = place.log;
   const ref = refOf(place.log);
   await asServer(service, async (logs) => {
+    if (template.isMarked) await logs.invoke(KAFKA_TOPIC, { ...ref, setsMark: 1 });
     await logs.alter(ref, {
       ...differences(template.stored, storedOf(await logs.confirmedState(ref))),
       ...differences({ retainMs, retainBytes, compressions }, settings),

@@ -1,6 +1,6 @@
 // The ops of compacted logs (docs/protocol/compaction.md).
 import { FEATURE } from '../features.ts';
-import { answer, layout, listOf, name, str, tlv, u8, u32, u64, type Values } from '../layout.ts';
+import { answer, layout, listOf, name, oneOf, str, tlv, u8, u32, u64, type Values } from '../layout.ts';
 import { logUidTlv } from '../messages.ts';
 import { logOperation, needs } from '../operation.ts';
 import { Op } from '../ops.ts';
@@ -60,4 +60,17 @@ export const DESCRIBE_COMPACTION = logOperation({
   retry: 'always',
   audit: null,
   laterTlvs: { feature: FEATURE.tableStart, names: ['tableStart', 'keylessRetained'] },
+});
+
+export const COMPACTED_TOPICS_VERSION = needs(7, 'a topic with cleanup.policy=compact');
+
+/** A private op. Returns whether a log has Kafka's mark (kafka/topics/compacted.ts), and can set the mark first. */
+export const KAFKA_TOPIC = logOperation({
+  op: Op.KAFKA_TOPIC,
+  request: layout({ log: name, setsMark: oneOf(0, 1) }, { logUid: logUidTlv }),
+  response: answer({ isMarked: u8 }),
+  permission: ({ setsMark }) => (setsMark === 1 ? 'manage' : 'describe'),
+  version: COMPACTED_TOPICS_VERSION,
+  retry: 'always',
+  audit: null,
 });

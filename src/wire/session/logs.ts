@@ -12,7 +12,13 @@ import { Durability, type From } from '../ops.ts';
 import type { TopicRole } from '../partitions.ts';
 import type { AppendOriginRequest, AppendOriginResponse } from '../forwards/origin.ts';
 import type { SenderPage } from '../forwards/senders.ts';
-import type { AppendStreamResponse, BufferRules, StreamNote, StreamProperties } from '../streams/stream.ts';
+import type {
+  AppendStreamResponse,
+  BufferRules,
+  KafkaRange,
+  StreamNote,
+  StreamProperties,
+} from '../streams/stream.ts';
 import type { Identity } from './ports.ts';
 
 export interface LogService {
@@ -40,6 +46,7 @@ export interface LogState extends StreamProperties {
   readonly idempotencyWindowMs: number;
   readonly keyIndex: boolean;
   readonly compact: boolean;
+  readonly kafkaRange?: KafkaRange | undefined;
   /** True if the log accepts no more records. */
   readonly closed: boolean;
 }
@@ -111,6 +118,7 @@ export interface ReadResult {
   readonly startOffset: number;
   readonly logStart: number;
   readonly committedEnd: number;
+  readonly kafkaRange?: KafkaRange | undefined;
   /** True if the log accepts no more records. */
   readonly closed: boolean;
   /** Each buffer is a run of complete batches, and is not a copy. */

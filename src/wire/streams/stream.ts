@@ -12,7 +12,7 @@ import { batchEnd, BatchBuilder, producerId } from '../batch.ts';
 import { Reader, Writer } from '../bytes.ts';
 import type { Codec } from '../bytes.ts';
 import { FieldError } from '../errors.ts';
-import { answer, answerWithTail, id16, layout, layoutWithTail, marker, name, str, tlv, u64, u64OrNone, u8 } from '../layout.ts';
+import { answer, answerWithTail, id16, layout, layoutWithTail, marker, name, str, struct, tlv, u64, u64OrNone, u8 } from '../layout.ts';
 import type { Field, Values } from '../layout.ts';
 import { BATCH_HEADER_SIZE, U64_MAX } from '../limits.ts';
 import { logUidAnswerTlv, logUidTlv } from '../messages.ts';
@@ -192,15 +192,23 @@ const unconfirmedTlv = tlv(4, false, u8);
 /** A DESCRIBE_LOG request. With `confirm` 1 the answer holds all that was acked before the request came. */
 export const describeStreamRequest = layout({ log: name }, { logUid: logUidTlv, confirm: tlv(4, false, u8) });
 
+const kafkaRange = struct({ logStart: u64, nextOffset: u64 });
+/** The start and end that Kafka's clients see. Only a log that has had an ordered pass of compaction has them. */
+export type KafkaRange = Values<typeof kafkaRange>;
+const kafkaRangeTlv = tlv(9, false, kafkaRange);
+
 /** `contentType` is empty for a log that was not made over HTTP. */
 export const describeStreamResponse = answer({
   logUid: id16, logStart: u64, committedEnd: u64, closed: u8, contentType: str, ttlSeconds: u64OrNone, expiresAtMs: u64OrNone,
   bytes: u64, rules: bufferRules,
-}, { unconfirmed: unconfirmedTlv, idempotencyWindowMs: tlv(6, false, u64), keyIndex: tlv(7, false, u8), compact: marker(8, false) });
+}, {
+  unconfirmed: unconfirmedTlv, idempotencyWindowMs: tlv(6, false, u64), keyIndex: tlv(7, false, u8),
+  compact: marker(8, false), kafkaRange: kafkaRangeTlv,
+});
 
 /** Asked with a FETCH request. `closed`: nothing comes after `committedEnd`. */
 export const fetchStreamResponse = answerWithTail(
   { startOffset: u64, logStart: u64, committedEnd: u64, closed: u8 },
-  { logUid: logUidAnswerTlv, unconfirmed: unconfirmedTlv },
+  { logUid: logUidAnswerTlv, unconfirmed: unconfirmedTlv, kafkaRange: kafkaRangeTlv },
   'batches',
 );

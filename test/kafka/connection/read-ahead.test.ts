@@ -247,6 +247,8 @@ test('a page that retention has removed is not served', async () => {
 test('a page is not served once compaction has erased its records', async () => {
   const backlog = new Backlog(await SimulatedNode.start());
   const { node, connection } = backlog;
+  // From active version 8 on, a topic is no longer read ahead once its first pass has begun.
+  Object.defineProperty(node.world.node.directory.activeVersion, 'current', { value: 7 });
   const configs = Object.entries({ 'cleanup.policy': 'compact', 'delete.retention.ms': '10000' });
   const topic = { name: LOG, partitionCount: 1, replicationFactor: 1 };
   const topics = [{ ...topic, configs: configs.map(([name, value]) => ({ name, value })) }];

@@ -156,7 +156,8 @@ test('a CreateTopics that loses a race returns only when the topic is compacted'
   assert.is(await limits(), 'compact 86400000 -1 -1');
 });
 
-test('a consumer that is behind a compacted topic continues at its start, and gets every current value', async () => {
+test('at active version 7, a consumer that is behind a compacted topic continues at its start', async () => {
+  Object.defineProperty(node.world.node.directory.activeVersion, 'current', { value: 7 });
   await create({ ...COMPACT, 'delete.retention.ms': '10000' });
   const records = [
     ['a', '1'],

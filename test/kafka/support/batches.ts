@@ -116,34 +116,47 @@ function check(holds: boolean, what: string): void {
 
 /** Decodes the uncompressed batches of a Fetch response, and throws unless every field is consistent. */
 export function decodeBatches(bytes: Buffer): DecodedRecord[] {
-  if (bytes.length === 0) return [];
+  return decodeCompacted(bytes, false).records;
+}
+
+/** Like `decodeBatches`, but accepts gaps and control batches. `nextOffset` is absent if there is no batch. */
+export function decodeCompacted(
+  bytes: Buffer,
+  allowsGaps = true,
+): { records: DecodedRecord[]; nextOffset?: number } {
+  if (bytes.length === 0) return { records: [] };
   const size = 12 + bytes.readInt32BE(8);
   check(size >= HEADER_SIZE && size <= bytes.length, 'length');
   const batch = bytes.subarray(0, size);
   check(batch[16] === 2, 'magic');
   check(batch.readUInt32BE(17) === referenceCrc32c(batch.subarray(21)), 'checksum');
-  check(batch.readInt16BE(21) === 0, 'attributes');
+  const isControl = allowsGaps && batch.readInt16BE(21) === 0x30;
+  check(isControl || batch.readInt16BE(21) === 0, 'attributes');
   const cursor = new Cursor(batch, HEADER_SIZE);
-  const records = Array.from({ length: batch.readInt32BE(57) }, (_, index) => decodeRecord(cursor, index));
+  const records = Array.from({ length: batch.readInt32BE(57) }, () => decodeRecord(cursor));
+  const baseOffset = Number(batch.readBigInt64BE(0));
+  const nextOffset = baseOffset + batch.readInt32BE(23) + 1;
+  check(allowsGaps || records.every(({ offset }, index) => offset === baseOffset + index), 'offset delta');
   check(cursor.at === size, 'bytes after the last record');
-  check(batch.readInt32BE(23) === records.length - 1, 'last offset delta');
+  check(nextOffset - 1 === records.at(-1)?.offset, 'last offset delta');
   const latest = records.reduce((time, { timestamp }) => Math.max(time, timestamp), -1);
   check(batch.readBigInt64BE(35) === BigInt(latest), 'maximum timestamp');
-  return records.concat(decodeBatches(bytes.subarray(size)));
+  const rest = decodeCompacted(bytes.subarray(size), allowsGaps);
+  return { nextOffset, ...rest, records: isControl ? rest.records : records.concat(rest.records) };
 }
 
-function decodeRecord(cursor: Cursor, index: number): DecodedRecord {
+function decodeRecord(cursor: Cursor): DecodedRecord {
   const { batch } = cursor;
   const size = Number(cursor.varint());
   const start = cursor.at;
   check(batch[cursor.at++] === 0, 'record attributes');
   const timestamp = Number(batch.readBigInt64BE(27) + cursor.varint());
-  check(cursor.varint() === BigInt(index), 'offset delta');
+  const offset = Number(batch.readBigInt64BE(0) + cursor.varint());
   const [key, value] = [cursor.sized(), cursor.sized()];
   const headers: DecodedRecord['headers'] = [];
   for (let left = cursor.varint(); left > 0n; left--) headers.push([String(cursor.sized()), cursor.sized()]);
   check(cursor.at - start === size, 'record length');
-  return { offset: Number(batch.readBigInt64BE(0)) + index, timestamp, key, value, headers };
+  return { offset, timestamp, key, value, headers };
 }
 
 class Cursor {

@@ -1,11 +1,40 @@
-// Quix Streams keeps its state in a compacted topic.
+// Compacted topics: the gaps in their offsets, and the state that Quix Streams keeps in one.
 import { mkdtempSync } from 'node:fs';
 import { join } from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { home } from '../../../support/script-processes.mjs';
+import { startNode } from '../servers.mjs';
 
-const EARLIEST = -2;
+const textAt = async (t, path) => (await fetch(`http://${t.client.connection.address}${path}`)).text();
+const logStartOf = async (t, log) => JSON.parse(await textAt(t, `/v1/logs/${log}`)).logStart;
+const fetchCount = async (t) =>
+  Number(/_requests_total{api="Fetch"} (\d+)/.exec(await textAt(t, '/metrics'))[1]);
 
 export const STATE_SCENARIOS = {
+  'a consumer passes the gaps of a compacted topic, and waits at an end whose record is gone': {
+    needs: 'basic',
+    isForSidelog: true,
+    isLong: true,
+    expected: { values: ['a', 'b', 'new'], spins: false },
+    async run(t) {
+      t.useServer(await startNode());
+      await t.setup.createTopic({ configs: { 'cleanup.policy': 'compact', 'delete.retention.ms': '1000' } });
+      const keyed = [...'aabbbb'].map((key) => ({ key, value: key }));
+      await t.http('POST', '/records', [...keyed, { value: 'no key' }, { value: 'no key' }]);
+      await t.until('a pass has trimmed', async () => (await logStartOf(t, t.topic)) > 0);
+      const member = t.client.join();
+      await member.receives('b');
+      // A consumer that does not move past the control batch gets it again immediately.
+      const before = await fetchCount(t);
+      await sleep(2_000);
+      const spins = (await fetchCount(t)) - before > 30;
+      await t.http('POST', '/records', [{ key: 'c', value: 'new' }]);
+      await member.receives('new');
+      await member.stop();
+      return { values: member.values, spins };
+    },
+  },
+
   'a new and an outdated instance restore their state after a compaction pass': {
     needs: 'state',
     expected: [
@@ -28,14 +57,11 @@ export const STATE_SCENARIOS = {
       const first = await count(outdated, ['a', 'b', 'a', 'c']);
       const second = await count(newFolder(), [...Array(40).fill('a'), 'b']);
       const topic = second.changelog;
-      // Kafka compacts without moving the start, and not within the time of a scenario.
+      // Kafka does not compact within the time of a scenario.
       if (t.server.name === 'sidelog') {
         const end = await t.setup.call('end', { topic });
         await t.client.call('setRetention', { topic, retentionMs: 1_000 });
-        await t.until(
-          'a pass has trimmed',
-          async () => (await t.setup.call('offset', { topic, time: EARLIEST })) >= end,
-        );
+        await t.until('a pass has trimmed', async () => (await logStartOf(t, topic)) >= end);
         await t.client.call('setRetention', { topic, retentionMs: 86_400_000 });
       }
       const third = await count(outdated, ['a', 'b', 'c']);

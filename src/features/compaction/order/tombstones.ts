@@ -1,0 +1,38 @@
+// When the tombstones in blocks expire, as functions of the replicated state.
+//
+// Invariant: a tombstone expires one retention time after the trim of its original, at the earliest. Until that trim,
+// a consumer may still read a value that the tombstone deletes.
+import type { Compaction } from '../../../replica/modules/compaction/compaction.ts';
+import type { Bounds } from '../../../replica/modules/kafka/record-order.ts';
+
+/** The times of trims are rounded up to this part of the retention time, which keeps their list short. */
+const TRIMS_PER_RETENTION = 8;
+/** A larger table waits this many retention times for a pass with another cause, because a purge copies all of it. */
+const SMALL_TABLE_BYTES = 1024 * 1024;
+const PURGE_RETENTIONS = 8;
+
+/** Returns `bounds` itself unless tombstones were trimmed or have expired. */
+export function withExpiry(bounds: Bounds, state: Compaction, nowMs: number): Bounds {
+  const { trims, tombstoneStart } = bounds;
+  const { tombstoneEnd: end, retainMs, trimEnd } = state;
+  const last = trims.at(-1);
+  if (end > (last?.end ?? tombstoneStart)) {
+    if (last !== undefined && nowMs <= last.timeMs)
+      return { ...bounds, trims: trims.with(-1, { ...last, end }) };
+    return {
+      ...bounds,
+      trims: [...trims, { end, timeMs: nowMs + Math.ceil(retainMs / TRIMS_PER_RETENTION) }],
+    };
+  }
+  const [first, ...rest] = trims;
+  if (first === undefined || retainMs === 0 || nowMs < first.timeMs + retainMs) return bounds;
+  const purgeMs = bounds.purgeEnd > trimEnd ? bounds.purgeMs : nowMs;
+  return { ...bounds, tombstoneStart: first.end, trims: rest, purgeEnd: bounds.copiesEnd, purgeMs };
+}
+
+/** Whether a pass must begin only to delete the keys of expired tombstones from disk. */
+export function isPurgeDue({ purgeEnd, purgeMs }: Bounds, state: Compaction, nowMs: number): boolean {
+  const { trimEnd, expiredEnd, sharedEnd, liveBytes, retainMs } = state;
+  if (purgeEnd <= trimEnd || purgeEnd > expiredEnd || sharedEnd > 0) return false;
+  return liveBytes <= SMALL_TABLE_BYTES || nowMs >= purgeMs + PURGE_RETENTIONS * retainMs;
+}
