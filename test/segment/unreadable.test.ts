@@ -204,6 +204,15 @@ test('a read that fails once is no damage', async () => {
   assert.equal([await lostEntries(log, model), log.damage], [[], []]);
 });
 
+test('entries whose read has failed three times are served by the next read', async () => {
+  const { disk, model } = await filled();
+  const log = await openLog(disk, OPTIONS);
+  await lostEntries(log, model);
+  disk.failNext('read', 'EIO', /seg$/, 3);
+  assert.equal(await lostEntries(log, model), [1]);
+  assert.equal(await lostEntries(log, model), []);
+});
+
 test('a volume that fails as a whole is no damage, and changes nothing', async () => {
   const { disk, model, active } = await filled();
   const before = disk.contents(active);

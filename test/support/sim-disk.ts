@@ -70,6 +70,8 @@ export class SimDisk implements Disk {
   onOperation: ((operation: DiskOperation) => void) | null = null;
   /** Chance (0 … 1) that a call of this kind fails with EIO. */
   rates: Partial<Record<DiskCall, number>> = {};
+  /** The number of reads that `rates` has failed. It is kept by folder, because an open file may be renamed. */
+  readonly failedReads = new Map<string, number>();
   operationCount = 0;
   openFileCount = 0;
   private dead = false;
@@ -430,7 +432,10 @@ export class SimDisk implements Disk {
       if (code !== null) return code;
     }
     const rate = this.rates[operation.call];
-    return rate !== undefined && rate > 0 && this.prng.chance(rate) ? 'EIO' : null;
+    if (rate === undefined || rate <= 0 || !this.prng.chance(rate)) return null;
+    const folder = operation.path.slice(0, operation.path.lastIndexOf('/'));
+    if (operation.call === 'read') this.failedReads.set(folder, (this.failedReads.get(folder) ?? 0) + 1);
+    return 'EIO';
   }
 
   private find(path: string): SimNode | null {

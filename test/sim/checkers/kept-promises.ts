@@ -1,13 +1,21 @@
 // I3, afterwards: a replica holds what it acked as long as the term lasts in which it did, through restarts and
 // installed snapshots. It says that it has lost what it promised only when its disk has lost something; and
 // then it does say so, and goes on under that replica id no more. Nor does it find any other damage.
+import { posix } from 'node:path';
 import { isSoleVoter } from '../../../src/raft/config.ts';
 import { MessageKind } from '../../../src/raft/types.ts';
+import type { DamageRange } from '../../../src/segment/damage.ts';
 import { LogState } from '../../../src/segment/log-options.ts';
+import { UNREADABLE } from '../../../src/segment/unreadable.ts';
 import { demand } from '../core/failure.ts';
 import type { Checker } from '../history/watch.ts';
 import type { SimNode } from '../node/sim-node.ts';
 import { kindOf, matchOf, receiverOf, senderOf, termOf, uidOf } from './raft-frame.ts';
+
+/** A node cannot tell three random read errors from a bad block. Its clients still must not be told of a loss. */
+function followsFailedReads(sim: SimNode, { reason, file }: DamageRange): boolean {
+  return reason === UNREADABLE && (sim.disk.failedReads.get(posix.dirname(file)) ?? 0) >= 3;
+}
 
 export class KeptPromises implements Checker {
   readonly rule = 'I3';
@@ -36,7 +44,7 @@ export class KeptPromises implements Checker {
   node(sim: SimNode): void {
     for (const { uid, replica, descriptor } of sim.node?.replicas.slots() ?? []) {
       if (replica === null) continue;
-      const whole = replica.log.damage.length === 0 || sim.rotted.size > 0;
+      const whole = sim.rotted.size > 0 || replica.log.damage.every((range) => followsFailedReads(sim, range));
       demand(whole, this.rule, () => `${sim.name} finds ${replica.log.damage[0]!.reason} in ${replica.log.damage[0]!.file}, and nothing has damaged its disk`);
       if (replica.group.core.isAlone) continue;
       const core = replica.group.core;
