@@ -55,7 +55,8 @@ test('a row that is written can be read again', () => {
 
 test('the row of a new bug is added to the table', () => {
   const [first, second] = MUTANTS.map((mutant) => rowOf(mutant, { seed: 3, rule: 'I7' }));
-  assert.is(renewRow(`text\n${first}\n\nmore\n`, second!), `text\n${first}\n${second}\n\nmore\n`);
+  const rest = '\n| `other` | table |\n';
+  assert.is(renewRow(`text\n${first}\n${rest}`, second!), `text\n${first}\n${second}\n${rest}`);
 });
 
 test('a bug that is looked for in focused worlds names a focus of its size', () => {

@@ -29,6 +29,6 @@ export function renewRow(text: string, row: string): string {
   const lines = text.split('\n');
   const at = lines.findIndex((line) => line.startsWith(name));
   if (at >= 0) lines[at] = row;
-  else lines.splice(lines.findLastIndex((line) => line.startsWith('| `')) + 1, 0, row);
+  else lines.splice(lines.findLastIndex((line) => readTable(line).length > 0) + 1, 0, row);
   return lines.join('\n');
 }
