@@ -6,6 +6,7 @@ import type { KafkaCaller } from '../connection/caller.ts';
 import type { CallResponse, DescribedGroup } from '../coordinator/messages.ts';
 import { NO_BYTES } from '../protocol/schema.ts';
 import { partitionOf } from '../topics/partitions.ts';
+import { isUnreachable } from '../topics/reachability.ts';
 import { PROTOCOL_TYPE } from './consumer-protocol.ts';
 import { askCoordinator, hasCoordinator } from './coordinator-calls.ts';
 import { fanOut } from './fan-out.ts';
@@ -64,20 +65,26 @@ export class GroupLookup {
     }
     const active = await askCoordinator(this.#caller, position, 'describe');
     if (active !== null && active.members.length > 0) return active;
-    if ((await this.partitionsOf(name)).length > 0) return EMPTY_GROUP;
-    // The group's first commit may be newer than the index.
+    const { directory } = this.#caller.front.service.parts;
+    if ((await this.partitionsOf(name, (log) => !isUnreachable(directory, log))).length > 0)
+      return EMPTY_GROUP;
+    // The group's first commit may be newer than the index, or in an offline partition.
     this.refresh();
     return (await this.partitionsOf(name)).length > 0 ? EMPTY_GROUP : null;
   }
 
   /** Returns the partitions in which the group has a position, and which the client may consume. */
-  async partitionsOf(name: string): Promise<TopicPartition[]> {
+  async partitionsOf(
+    name: string,
+    isWanted: (log: string) => boolean = () => true,
+  ): Promise<TopicPartition[]> {
     const caller = this.#caller;
     const { positionIndex, service } = caller.front;
     const position = findPositionName(name) ?? '';
     if (!this.#hasCoordinator)
       return ((await this.#surveyed()).get(position)?.logs ?? []).map((topic) => ({ topic, index: 0 }));
-    const found = await fanOut(caller, await positionIndex.logsOf(caller, position), async (log) => {
+    const logs = (await positionIndex.logsOf(caller, position)).filter(isWanted);
+    const found = await fanOut(caller, logs, async (log) => {
       const offset = await unlessGone(caller.logs.position({ log }, position), NONE);
       return offset === NONE ? [] : (partitionOf(service.parts.directory, log) ?? []);
     });

@@ -10,6 +10,7 @@ import type { KafkaCaller } from '../connection/caller.ts';
 import { mapLimited } from '../requests/api.ts';
 import { requireKnownLogs } from '../requests/metadata.ts';
 import { partitionOf } from '../topics/partitions.ts';
+import { isUnreachable } from '../topics/reachability.ts';
 import { FINDINGS_MAX, unlessGone } from './survey.ts';
 
 /** A position that was created in another way can be missing for this long after a build has ended. */
@@ -45,7 +46,8 @@ class Snapshot {
     const visit = async (log: string): Promise<void> => {
       if (isHiddenLog(log) || partitionOf(directory, log) === null) return;
       try {
-        for (const { name } of await logs.positions({ log })) this.add(name, log);
+        if (isUnreachable(directory, log)) this.unknownLogs.add(log);
+        else for (const { name } of await logs.positions({ log })) this.add(name, log);
       } catch (error) {
         if (!(error instanceof ProtocolError)) throw error;
         if (!hasCode(error, ErrorCode.LOG_NOT_FOUND)) this.unknownLogs.add(log);
@@ -73,7 +75,9 @@ export class PositionIndex {
     const { directory } = caller.front.service.parts;
     const isVisible = (log: string): boolean => caller.may('consume', log) && directory.find(log) !== null;
     const groups = [...logsByGroup].flatMap(([group, logs]) => ([...logs].some(isVisible) ? group : []));
-    const others = await mapLimited(caller, [...unknownLogs].filter(isVisible), (log) =>
+    // Kafka also omits the groups whose offsets are offline.
+    const reachable = [...unknownLogs].filter((log) => isVisible(log) && !isUnreachable(directory, log));
+    const others = await mapLimited(caller, reachable, (log) =>
       unlessGone(caller.logs.positions({ log }), []),
     );
     return [...new Set([...groups, ...others.flat().map(({ name }) => name)])];

@@ -4,6 +4,7 @@ import * as assert from 'uvu/assert';
 import { votingNodes } from '../../../src/catalog/members.ts';
 import { KafkaCode } from '../../../src/kafka/protocol/errors.ts';
 import { FETCH } from '../../../src/kafka/requests/fetch.ts';
+import { DESCRIBE_GROUPS, LIST_GROUPS } from '../../../src/kafka/requests/group-admin.ts';
 import { METADATA } from '../../../src/kafka/requests/metadata.ts';
 import { isUnreachable } from '../../../src/kafka/topics/reachability.ts';
 import { KafkaStory } from '../../sim/kafka/story.ts';
@@ -51,6 +52,24 @@ test('a partition is offline and delays no Fetch while its only replica is down'
   assert.equal(await errorAndLeader(node, single, 6), [0, -1]);
   await story.start();
   assert.equal(await errorAndLeader(node, single), [0, 0]);
+});
+
+test('the groups of healthy topics are listed and described at once while a partition is offline', async () => {
+  const [single, healthy] = [await story.newLog({ replication: 1 }), await story.newLog()];
+  const [node] = story.followersOf(single);
+  await story.produce(node, healthy, 'a');
+  await story.use(node, (logs) => logs.putPosition({ log: healthy }, 'monthly', 1, -1));
+  kill(story.leaderOf(single)!);
+  await story.pass(7);
+  const startUs = story.scheduler.nowUs;
+  const { error, groups } = await story.ask(node, LIST_GROUPS, {});
+  assert.equal([error, groups.map(({ name }) => name)], [0, ['monthly']]);
+  const described = await story.ask(node, DESCRIBE_GROUPS, { names: ['monthly'] });
+  assert.is(described.groups[0].state, 'Empty');
+  assert.ok(story.scheduler.nowUs - startUs < 1_000_000, 'the requests were delayed');
+  // This group may have a position in the offline partition, so it must not be reported as dead.
+  const unknown = await story.ask(node, DESCRIBE_GROUPS, { names: ['other'] });
+  assert.is(unknown.groups[0].error, KafkaCode.COORDINATOR_LOAD_IN_PROGRESS);
 });
 
 test('a log is reachable throughout an election', async () => {
