@@ -3,6 +3,7 @@ import { Budget } from '../memory-gate/budget.ts';
 import { MemoryGate } from '../memory-gate/gate.ts';
 import type { NodeService } from '../serve/service.ts';
 import type { WaitingReads } from '../wire/session/open-requests.ts';
+import { BrokerLosses } from './connection/broker-losses.ts';
 import { NewProducers } from './connection/new-producers.ts';
 import { WorkPace } from './connection/pace.ts';
 import { PageCache } from './connection/page-cache.ts';
@@ -69,6 +70,7 @@ export class KafkaFront {
   readonly newProducers = new NewProducers();
   readonly positionIndex = new PositionIndex();
   readonly pauses = new ProcessPauses();
+  readonly brokerLosses = new BrokerLosses();
   readonly notices: Notices;
   readonly topicIds: TopicIds;
   readonly offlineTopics: OfflineTopics;
@@ -128,6 +130,7 @@ export class KafkaFront {
     this.deliveries?.tick(nowMs);
     for (const retry of [...this.throttled]) retry();
     const { directory, context } = this.service.parts;
+    this.brokerLosses.tick(directory, nowMs);
     const isCutOff = directory.cluster?.isCutOff === true;
     if (isCutOff && !this.isCutOff) context.logEvent('warn', 'kafka clients sent away', {});
     this.isCutOff = isCutOff;

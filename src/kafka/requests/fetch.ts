@@ -112,6 +112,8 @@ async function fetch(
     const topic = version < TOPIC_ID_VERSION ? name : front.topicIds.nameOf(name);
     return partitions.map((one) => ({ ...findLog(caller, topic, one.index), ...one }));
   });
+  if (front.brokerLosses.announcesTo(caller, version, front.nowMs) && seesCluster(caller))
+    for (const one of wanted) one.refusal ??= new KafkaError(KafkaCode.NOT_LEADER_OR_FOLLOWER);
   places.keepOnly(wanted.map(({ log }) => log));
   const order = fetchOrder.arrange(wanted);
 

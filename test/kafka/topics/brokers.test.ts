@@ -4,6 +4,7 @@ import * as assert from 'uvu/assert';
 import { Catalog } from '../../../src/catalog/catalog.ts';
 import { encodeCommand } from '../../../src/catalog/commands.ts';
 import { KafkaCode } from '../../../src/kafka/protocol/errors.ts';
+import { FETCH } from '../../../src/kafka/requests/fetch.ts';
 import { LIST_GROUPS } from '../../../src/kafka/requests/group-admin.ts';
 import { FIND_COORDINATOR, JOIN_GROUP } from '../../../src/kafka/requests/membership.ts';
 import { DESCRIBE_CLUSTER, METADATA } from '../../../src/kafka/requests/metadata.ts';
@@ -17,7 +18,7 @@ import { KafkaStory } from '../../sim/kafka/story.ts';
 import type { SimNode } from '../../sim/node/sim-node.ts';
 import { kill, partOf } from '../../sim/story.ts';
 import { encodeBatch } from '../support/batches.ts';
-import { produceRequest } from '../support/client.ts';
+import { fetchRequest, produceRequest } from '../support/client.ts';
 
 const test = suite('kafka/topics/brokers');
 const RETRY = KafkaCode.NOT_LEADER_OR_FOLLOWER;
@@ -61,6 +62,25 @@ test('all nodes show the same brokers, the same controller and the real leader',
     const { brokers, controllerId } = await story.ask(leader, DESCRIBE_CLUSTER, {});
     assert.equal([brokers.length, controllerId], [3, ids[story.leaderOf('$cluster').name]]);
   }
+});
+
+test("after the loss of a broker, one Fetch of kafkajs's version is refused on each connection", async () => {
+  const [node, lost] = story.followersOf(log);
+  const [kafkajs, java, late] = [story.dial(node), story.dial(node), story.dial(node)];
+  const errorOf = async (connection: KafkaConnection, version: number): Promise<number> => {
+    const { topics } = await story.finish(connection.call(FETCH, fetchRequest({ [log]: 0 }), version));
+    return topics[0].partitions[0].error;
+  };
+  await story.pass(1);
+  assert.equal([await errorOf(kafkajs, 11), await errorOf(java, 12), await errorOf(late, 11)], [0, 0, 0]);
+  kill(lost);
+  await story.pass(3);
+  assert.equal(
+    [await errorOf(kafkajs, 11), await errorOf(kafkajs, 11), await errorOf(java, 12)],
+    [RETRY, 0, 0],
+  );
+  await story.pass(20);
+  assert.is(await errorOf(late, 11), 0);
 });
 
 test('only the coordinator lists a group, and only the leader reports the size of a partition', async () => {

@@ -129,8 +129,6 @@ export class Load {
 }
 
 export class Group {
-  /** The address at which a kafkajs member has joined. */
-  kafkajsCoordinator = null;
   #load;
   #fields;
   #members = new Set();
@@ -152,14 +150,12 @@ export class Group {
         driver.kill();
       },
     };
-    const onEvent = ({ record, coordinator }) => {
-      if (coordinator) this.kafkajsCoordinator = coordinator;
-      else
-        this.#reads.push({
-          record: this.#load.records[Number(record.value)],
-          member,
-          atMs: performance.now(),
-        });
+    const onEvent = ({ record }) => {
+      this.#reads.push({
+        record: this.#load.records[Number(record.value)],
+        member,
+        atMs: performance.now(),
+      });
     };
     this.#members.add(member);
     this.#load.call('follow', this.#fields, driver, onEvent).catch((error) => {

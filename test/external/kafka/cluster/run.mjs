@@ -7,7 +7,6 @@ import { PARTITIONS, SidelogCluster } from './clusters.mjs';
 import { buildDrivers, CLIENT_NAMES, Group, Load, startReading } from './load.mjs';
 import { until } from './until.mjs';
 
-const SETUPS_MAX = 5;
 const CASES = {
   bootstrap: () => loseNode(clientNames),
   coordinator: loseCoordinator,
@@ -59,17 +58,7 @@ async function assertContinues(cluster, survivor, load, group) {
 }
 
 /** Kills the bootstrap node of all clients except those in `onSurvivor`. Returns a result for each client. */
-async function loseNode(names, settings) {
-  for (let attempt = 0; attempt < SETUPS_MAX; attempt++) {
-    const results = await setUpAndKill(names, settings);
-    if (results !== null) return results;
-    console.log('the bootstrap node became the coordinator before the kill, so the setup is repeated');
-  }
-  throw new Error('the bootstrap node became the coordinator in every setup');
-}
-
-/** Returns null, without a kill, if an election has turned the setup into that of `loseCoordinator`. */
-async function setUpAndKill(
+async function loseNode(
   names,
   { flags = [], hasTls = false, hitsCoordinator = false, onSurvivor = [] } = {},
 ) {
@@ -84,8 +73,6 @@ async function setUpAndKill(
     loads = names.map((name) => new Load(name, cluster, onSurvivor.includes(name) ? survivor : victim));
     const groups = await Promise.all(loads.map(startReading));
     await cluster.prepareLoss(victim, names);
-    const hasJoinedAtVictim = groups.some((group) => group.kafkajsCoordinator === victim.address);
-    if (hasJoinedAtVictim && !hitsCoordinator && options.brokers === 'cluster') return null;
     await victim.stop();
     const outcomes = await Promise.allSettled(
       loads.map((load, i) => assertContinues(cluster, survivor, load, groups[i])),
@@ -98,9 +85,8 @@ async function setUpAndKill(
   }
 }
 
-/** A kafkajs consumer that loses its coordinator can forget all brokers, so it needs a living bootstrap node. */
 function loseCoordinator() {
-  return loseNode(clientNames, { hitsCoordinator: true, onSurvivor: ['kafkajs'] });
+  return loseNode(clientNames, { hitsCoordinator: true });
 }
 
 /** The first client is Java 3.9 by default, which checks each broker's address against its certificate. */

@@ -158,9 +158,6 @@ const operations = {
   follow: (request, emit) =>
     using(kafkaOf(request, {}).consumer({ groupId: request.group }), async (consumer) => {
       const crash = finalCrashOf(consumer);
-      consumer.on(consumer.events.REQUEST, ({ payload }) => {
-        if (payload.apiName === 'JoinGroup') emit({ coordinator: payload.broker });
-      });
       await consumer.subscribe({ topics: request.topics, fromBeginning: true });
       await consumer.run({ eachMessage: ({ topic, message }) => emit({ record: recordOf(topic, message) }) });
       throw await crash;
