@@ -26,7 +26,7 @@ export const PROCESS_EVENTS: EventTable = {
   },
   'setting needs a higher active version': {
     message: 'The active version disables a setting that the server was given.',
-    effect: 'requests that need the setting are refused; other writes continue',
+    effect: 'the setting has no effect, and requests that cannot work without it are refused',
     remedy: 'when every node runs this release, run "sidelog upgrade finalize"',
   },
   'check this setting': {
