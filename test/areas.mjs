@@ -116,11 +116,12 @@ export const AREAS = {
       'src/cli/topics/',
       'src/kafka/topics',
       'src/node/topics.ts',
+      'src/replica/modules/kafka/growth.ts',
       'src/wire/partitions.ts',
     ],
     tests: ['test/serve/topics/', 'test/sim/topics/'],
     slow: ['test/page/topics', 'test/serve/topics/restores'],
-    long: ['test/sim/topics/bugs', 'test/sim/topics/scenarios'],
+    long: ['test/serve/topics/kills', 'test/sim/topics/bugs', 'test/sim/topics/scenarios'],
     steps: ['kafka-clients'],
   },
   'kafka-faults': {

@@ -7,6 +7,7 @@
 import { KAFKA_GROUPS_LOG } from '../wire/hidden-logs.ts';
 import { StateError } from '../replica/control.ts';
 import { unreachable } from '../wire/assert.ts';
+import { topicOfFirstPartition } from '../wire/partitions.ts';
 import { setBroker } from './broker-rules.ts';
 import { decodeCommand, outdated } from './commands.ts';
 import type { Command, Outcome } from './commands.ts';
@@ -69,6 +70,7 @@ export class Catalog {
       case 'filesGone': return logs.filesGone(this, command);
       case 'undelete': return logs.undelete(this, command, index, timeMs);
       case 'recoverLog': return logs.recoverLog(this, command, index, timeMs);
+      case 'replaceHead': return logs.replaceHead(this, command, index, timeMs);
       case 'configured': return logs.configured(this, command);
       case 'renew': return logs.renew(this, command, index);
       case 'setMembers': return logs.setMembers(this, command, index);
@@ -76,9 +78,12 @@ export class Catalog {
     }
   }
 
-  /** The log that has this name now, founding or deleting ones too. */
+  /** The log that has this name now, founding or deleting ones too. A grown log has two names. */
   named(name: string): CatalogLog | null {
-    return this.logs.get(this.#names.get(name) ?? '') ?? null;
+    const uid = this.#names.get(name);
+    if (uid !== undefined) return this.logs.get(uid) ?? null;
+    const head = this.logs.get(this.#names.get(topicOfFirstPartition(name) ?? '') ?? '');
+    return head?.settings.isGrown ? head : null;
   }
 
   /** How many names are taken, that of `$cluster` left out. */

@@ -82,6 +82,14 @@ export interface Commands {
    * is only deleted. Needs active version 8.
    */
   recoverLog: { readonly uid: Id; readonly newUid: Id; readonly replicaId: number };
+  /**
+   * Ends a grown log that has no usable replica, and gives its topic the empty head `newUid`. The log ends as with
+   * `recoverLog` if `isRecovered` is set, and otherwise as with a forced `deleteLog`. Needs active version 8.
+   */
+  replaceHead: {
+    readonly uid: Id; readonly newUid: Id; readonly members: readonly MemberWish[];
+    readonly isRecovered: boolean; readonly keepMs: number;
+  };
   /** A replica has lost what it promised. Its node asks for a new one in its place. */
   renew: { readonly uid: Id; readonly replicaId: number };
   /** A new wish, computed from the one of `generation`. */
@@ -159,6 +167,10 @@ const READERS: { readonly [K in CommandKind]: (f: Fields) => Commands[K] } = {
     uid: f.id('uid'), newUid: f.id('newUid'), name: f.text('name'), replicaId: f.count('replicaId'), logsMax: f.count('logsMax'),
   }),
   recoverLog: (f) => ({ uid: f.id('uid'), newUid: f.id('newUid'), replicaId: f.count('replicaId') }),
+  replaceHead: (f) => ({
+    uid: f.id('uid'), newUid: f.id('newUid'), members: f.list('members', readWish),
+    isRecovered: f.flag('isRecovered'), keepMs: f.count('keepMs'),
+  }),
   renew: (f) => ({ uid: f.id('uid'), replicaId: f.count('replicaId') }),
   setMembers: (f) => ({ uid: f.id('uid'), generation: f.count('generation'), members: f.list('members', readWish), force: f.flag('force') }),
   configured: (f) => ({ uid: f.id('uid'), index: f.count('index'), voters: f.counts('voters') }),
@@ -188,6 +200,7 @@ function readChange(f: Fields): SettingsChange {
     compressions: f.count('compressions'),
     ...(f.has('declared') && { declared: f.one('declared', readDeclaredChange) }),
     ...(f.has('partitions') && { partitions: f.one('partitions', readGrowth) }),
+    ...(f.has('series') && { series: f.text('series') }),
   };
 }
 

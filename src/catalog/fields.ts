@@ -138,7 +138,8 @@ function readConfig(f: Fields): ConfigValue {
 function readTopicFields(f: Fields): TopicFields {
   if (!f.has('series')) return {};
   const series = f.text('series');
-  if (f.has('partitionCount')) return { series, partitionCount: f.count('partitionCount') };
+  const grown = f.has('isGrown') && ({ isGrown: true } as const);
+  if (f.has('partitionCount')) return { series, partitionCount: f.count('partitionCount'), ...grown };
   return { series, partition: f.count('partition') };
 }
 

@@ -2,11 +2,12 @@
 //
 //   createLog → founding → live → deleting → deleted → gone → (forgotten, once nobody has files of it)
 //                  └ withdraw → gone (or deleted, if it was being restored)
-import { alteredSettings, isFault, SEGMENT_BYTES_DEFAULT } from '../replica/settings.ts';
+import { alteredSettings, asFirstPartition, isFault, SEGMENT_BYTES_DEFAULT } from '../replica/settings.ts';
 import type { LogFigures, LogSettings } from '../replica/settings.ts';
-import { ErrorCode } from '../wire/errors.ts';
+import { ErrorCode, optionsOf } from '../wire/errors.ts';
 import { tooManyLogs } from '../wire/log-rules.ts';
 import { COMPRESSIONS_DEFAULT, Durability } from '../wire/ops.ts';
+import { nameTakenError, partitionName } from '../wire/partitions.ts';
 import type { Catalog } from './catalog.ts';
 import { done, outdated, refuse } from './commands.ts';
 import type { Anew, Commands, MemberWish, Outcome, Refusal } from './commands.ts';
@@ -136,7 +137,14 @@ export function alterLog(catalog: Catalog, { uid, change }: Commands['alterLog']
   if (log?.phase !== 'live') return notFound();
   const settings = alteredSettings(log.settings, change);
   if (isFault(settings)) return refuse(ErrorCode.INVALID_ARGUMENT, settings);
-  return done(catalog.putLog({ ...log, settings }));
+  return faultOfSecondName(catalog, { ...log, settings }) ?? done(catalog.putLog({ ...log, settings }));
+}
+
+/** A grown log also needs the name of its partition 0. */
+function faultOfSecondName(catalog: Catalog, { uid, name, settings }: CatalogLog): Refusal | null {
+  const holder = settings.isGrown ? catalog.named(partitionName(name, 0)) : null;
+  if (holder === null || holder.uid === uid) return null;
+  return refuse(ErrorCode.INVALID_ARGUMENT, optionsOf(nameTakenError(holder.name)));
 }
 
 export function deleteLog(catalog: Catalog, { uid, force, keepMs }: Commands['deleteLog'], timeMs: number): Outcome {
@@ -210,7 +218,7 @@ export function undelete(catalog: Catalog, command: Commands['undelete'], index:
   if (!canRestore(deleted, replicaId)) return outdated('that replica cannot be restored');
   const { nodeId } = deleted.members.find((member) => member.replicaId === replicaId)!;
   if (!takesReplicas(catalog.nodes.get(nodeId))) return outdated('its node takes no replicas');
-  const noRoom = faultOfRoom(catalog, deleted.members);
+  const noRoom = faultOfRoom(catalog, deleted.members) ?? faultOfSecondName(catalog, { ...deleted, name });
   if (noRoom !== null) return noRoom;
   noteRestored(catalog, uid, newUid);
   const members = firstMembers([{ nodeId, votes: true, replicaId: 0 }]);
@@ -236,6 +244,24 @@ export function recoverLog(catalog: Catalog, { uid, newUid, replicaId }: Command
   const members = firstMembers([{ nodeId: source.nodeId, votes: true, replicaId: 0 }]);
   const successor = { uid: newUid, name, settings, createdMs, members, source: { uid, replicaId } };
   return done(catalog.putLog(newLog(successor, 'founding', index, timeMs)));
+}
+
+/** One entry does both, so that no client can create a plain log under the topic's name in between. */
+export function replaceHead(
+  catalog: Catalog, command: Commands['replaceHead'], index: number, timeMs: number,
+): Outcome {
+  const { uid, newUid, members, isRecovered, keepMs } = command;
+  const log = catalog.logs.get(uid);
+  if (log?.phase !== 'live' || catalog.logs.has(newUid)) return outdated('the log has already ended');
+  const problem = faultOfMembers(catalog, members);
+  if (problem !== null) return problem;
+  // The trash gets an ordinary partition, which can be undeleted into its topic if a node returns.
+  catalog.putLog(asFirstPartition(log));
+  if (isRecovered) recoverLog(catalog, { uid, newUid, replicaId: 0 }, index, timeMs);
+  else deleteLog(catalog, { uid, force: true, keepMs }, timeMs);
+  const { isGrown, ...settings } = log.settings;
+  const head = { uid: newUid, name: log.name, createdMs: log.createdMs, settings, members: firstMembers(members) };
+  return done(catalog.putLog(newLog(head, 'founding', index, timeMs)));
 }
 
 /** True when that replica holds all that was acked; of a log deleted by force nobody knows, so any may be chosen. */

@@ -12,6 +12,7 @@ import { LATENCY_BOUNDS_MS } from '../replica/counters.ts';
 import type { Counters } from '../replica/counters.ts';
 import { KAFKA_GROUPS_LOG } from '../wire/hidden-logs.ts';
 import type { TopicRole } from '../wire/partitions.ts';
+import { servedNameOf } from '../wire/partitions.ts';
 import { isScheduleLog, targetOf } from '../wire/schedules/schedule-log.ts';
 import type { ApiPorts } from './call.ts';
 import { RecordWindow } from './live-records.ts';
@@ -146,7 +147,8 @@ async function sightOf(facts: SidecarFacts, remote: RemoteWork): Promise<NodeSna
   const here = new Map(slots.map((slot) => [slot.name, slot.replica?.figures ?? slot.figures]));
   const cluster = await node.cluster?.status();
   const alone = { leader: status.node, copies: 1, copiesWished: 1 };
-  const all = cluster?.logs ?? slots.map(({ name }) => ({ name, ...alone }));
+  const stored = cluster?.logs ?? slots.map(({ descriptor: { name } }) => ({ name, ...alone }));
+  const all = stored.flatMap((log: LogSnapshot) => withFirstPartition(node, log));
   const logs: LogSnapshot[] = all.map((log) => ({ ...log, purpose: purposeOf(log.name), ...roleOf(node, log.name) }));
   logs.sort((a, b) => Number(!a.problem) - Number(!b.problem));
   const ofUsers = logs.filter(({ purpose }) => purpose === undefined);
@@ -165,6 +167,14 @@ async function sightOf(facts: SidecarFacts, remote: RemoteWork): Promise<NodeSna
     fsync: timingOf(node.counters.syncLatency),
     loop: timingOf(node.counters.loopDelay),
   };
+}
+
+/** A grown log is shown as an empty head and as partition 0. */
+function withFirstPartition({ directory }: SidecarFacts['node'], log: LogSnapshot): LogSnapshot[] {
+  const facts = directory.find(log.name)?.log;
+  if (!facts?.settings.isGrown) return [log];
+  const { name, leader, copies, copiesWished } = log;
+  return [{ name, leader, copies, copiesWished }, { ...log, name: servedNameOf(facts) }];
 }
 
 /** A partition that no head counts is shown as a plain log. */

@@ -37,6 +37,8 @@ export interface KafkaOptions {
   readonly defaultPartitions?: number;
   /** Whether CreateTopics creates one partition when a client asks for more. */
   readonly ignoresPartitions: boolean;
+  /** Whether CreatePartitions makes a plain log a partitioned topic. */
+  readonly growsTopics?: boolean;
   /** The assignor of a member under KIP-848 that names none. The default is `range`. */
   readonly assignor?: 'range' | 'uniform';
   /** Shared with the binary protocol. Each log at whose end a connection waits counts once. */

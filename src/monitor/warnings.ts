@@ -53,6 +53,11 @@ export const WARNINGS: readonly Warning[] = [
       'A topic is being created, or its creation was interrupted. Repeat the creation, or delete the topic.',
   },
   {
+    phrases: ['has not finished growing'],
+    explanation:
+      'A plain log is becoming a partitioned topic, or its growth was interrupted. Repeat the growth.',
+  },
+  {
     phrases: ['is offline: undelete'],
     explanation:
       "A restore or the trash lacked a partition's log, or the topic's deletion was interrupted. " +

@@ -9,6 +9,7 @@ import { ErrorCode, ProtocolError } from '../wire/errors.ts';
 import type { ErrorOptions, LeaderHint } from '../wire/errors.ts';
 import { tooManyLogs } from '../wire/log-rules.ts';
 import { KAFKA_GROUPS_LOG, logsMaxFor } from '../wire/hidden-logs.ts';
+import { nameTakenError, partitionName, topicOfFirstPartition } from '../wire/partitions.ts';
 import { LocalVersion } from './active-version.ts';
 import type { ActiveVersion } from './active-version.ts';
 import type { ClusterFacts } from './cluster/facts.ts';
@@ -16,6 +17,7 @@ import type { NodeContext } from './context.ts';
 import type { LogSlot } from './logs/opener.ts';
 import { FIRST_REPLICA } from './logs/replicas.ts';
 import type { ReplicaOwner, Replicas } from './logs/replicas.ts';
+import { firstPartitionOf, listByName } from './topics.ts';
 
 /** What a log is, whoever holds it. */
 export type LogFacts = Pick<LogDescriptor, 'uid' | 'name' | 'createdMs' | 'settings'>;
@@ -95,7 +97,7 @@ export class LocalDirectory implements Directory, ReplicaOwner {
   readonly #logsMax: number;
   readonly #places = new Map<string, LocalPlace>();
   /** Names of logs that are being made. Another request for the same name waits. */
-  readonly #creating = new Map<string, Promise<LogSlot>>();
+  readonly #creating = new Map<string, Promise<unknown>>();
 
   constructor(context: NodeContext, replicas: Replicas, logsMax: number) {
     this.#context = context;
@@ -109,7 +111,10 @@ export class LocalDirectory implements Directory, ReplicaOwner {
   }
 
   find(name: string): LocalPlace | null {
-    return this.#places.get(name) ?? null;
+    const place = this.#places.get(name);
+    if (place !== undefined) return place;
+    const head = this.#places.get(topicOfFirstPartition(name) ?? '');
+    return head?.log.settings.isGrown ? firstPartitionOf(head) : null;
   }
 
   catalogPosition(): CatalogPosition {
@@ -117,7 +122,7 @@ export class LocalDirectory implements Directory, ReplicaOwner {
   }
 
   confirm(name: string, _uid: string | null, refuse: (code: ErrorCode, options: ErrorOptions) => void): void {
-    const holder = this.holder(name);
+    const holder = this.find(name)?.log.uid ?? '';
     const { doubt } = this.#replicas;
     if (holder !== '') refuse(ErrorCode.LOG_CHANGED, { logUid: Buffer.from(holder, 'hex') });
     else if (doubt !== '') refuse(ErrorCode.LOG_STOPPED, { message: doubt });
@@ -129,7 +134,7 @@ export class LocalDirectory implements Directory, ReplicaOwner {
   }
 
   list(prefix: string): LocalPlace[] {
-    return [...this.#places.values()].filter(({ log }) => log.name.startsWith(prefix)).sort((a, b) => (a.log.name < b.log.name ? -1 : 1));
+    return listByName([...this.#places.values()], prefix);
   }
 
   listDeleted(prefix: string, includesPending = false): DeletedLog[] {
@@ -151,14 +156,14 @@ export class LocalDirectory implements Directory, ReplicaOwner {
   }
 
   began(slot: LogSlot): void {
-    this.#places.set(slot.name, placeOf(slot));
+    this.#places.set(slot.descriptor.name, placeOf(slot));
     this.version++;
   }
 
   ended(slot: LogSlot): void {
-    this.#places.delete(slot.name);
+    this.#places.delete(slot.descriptor.name);
     this.version++;
-    this.#context.logEvent('info', 'log deleted', { log: slot.name, uid: slot.uid });
+    this.#context.logEvent('info', 'log deleted', { log: slot.descriptor.name, uid: slot.uid });
   }
 
   // What clients ask for
@@ -175,7 +180,8 @@ export class LocalDirectory implements Directory, ReplicaOwner {
       throw reason === '' ? new ProtocolError(ErrorCode.LOG_NOT_FOUND) : new ProtocolError(ErrorCode.LOG_STOPPED, { message: `${reason}; check the disk and restart sidelog` });
     }
     const restore = (): Promise<LogSlot> => this.#replicas.restore(uid, this.#newDescriptor(name, deleted.settings));
-    return withOffsite(this.#context.offsite, () => this.#reserve(name, restore));
+    const undelete = (): Promise<LocalPlace> => withOffsite(this.#context.offsite, () => this.#reserve(name, restore));
+    return deleted.settings.isGrown ? this.#withSecondName(name, undelete) : undelete();
   }
 
   #newDescriptor(name: string, settings: LogSettings): LogDescriptor {
@@ -186,7 +192,7 @@ export class LocalDirectory implements Directory, ReplicaOwner {
   /** Runs `make` for a name that is free. */
   async #reserve(name: string, make: () => Promise<LogSlot>): Promise<LocalPlace> {
     await this.#creating.get(name)?.catch(() => {});
-    const holder = this.holder(name);
+    const holder = this.find(name)?.log.uid ?? '';
     if (holder !== '') throw new ProtocolError(ErrorCode.LOG_EXISTS, { logUid: Buffer.from(holder, 'hex') });
     if (this.#creating.has(name)) return this.#reserve(name, make);
     const { doubt } = this.#replicas;
@@ -204,6 +210,18 @@ export class LocalDirectory implements Directory, ReplicaOwner {
     }
   }
 
+  /** Reserves the name of a topic's partition 0 while `work` gives it to a grown log. */
+  async #withSecondName<Result>(topic: string, work: () => Promise<Result>): Promise<Result> {
+    const name = partitionName(topic, 0);
+    while (this.#creating.has(name)) await this.#creating.get(name)!.catch(() => {});
+    if (this.#places.has(name)) throw nameTakenError(name);
+    const { doubt } = this.#replicas;
+    if (doubt !== '') throw new ProtocolError(ErrorCode.LOG_STOPPED, { message: doubt });
+    const working = work().finally(() => this.#creating.delete(name));
+    this.#creating.set(name, working);
+    return working;
+  }
+
   /** Counts a log that is being made once, even if it is served already. */
   #namesTaken(): number {
     const isAdded = (name: string): boolean => name !== KAFKA_GROUPS_LOG && !this.#places.has(name);
@@ -211,11 +229,12 @@ export class LocalDirectory implements Directory, ReplicaOwner {
   }
 
   alter({ here }: LocalPlace, change: SettingsChange): Promise<void> {
-    return withOffsite(this.#context.offsite, () => this.#replicas.alter(here, (now) => {
+    const alter = (): Promise<void> => withOffsite(this.#context.offsite, () => this.#replicas.alter(here, (now) => {
       const settings = alteredSettings(now, change);
       if (isFault(settings)) throw new ProtocolError(ErrorCode.INVALID_ARGUMENT, settings);
       return settings;
-    }));
+    }).then(() => void this.version++));
+    return change.series === undefined ? alter() : this.#withSecondName(here.descriptor.name, alter);
   }
 
   delete({ here }: LocalPlace): Promise<void> {

@@ -10,6 +10,7 @@ import { KEEP_MS_UNKNOWN } from '../catalog/log-rules.ts';
 import { ACTIVE_VERSION_MAX, CLUSTER_LOG } from '../catalog/types.ts';
 import type { Disk } from '../index/disk.ts';
 import type { LogDescriptor } from '../replica/settings.ts';
+import { lacksGrowth } from '../wire/partitions.ts';
 import { ownUid } from './cluster/belonging.ts';
 import { LogFiles, LOGS, TRASH } from './logs/files.ts';
 import type { FoundLog } from './logs/files.ts';
@@ -73,7 +74,10 @@ export async function planRecovery({ disk, newId, nowMs, yieldTurn }: RecoverOpt
         if (isOver(uid)) await files.writeDescriptor(folder, { ...descriptor, deletedMs: nowMs });
         else {
           given.push(...(await acceptLoss({ uid, folder, descriptor }, disk, yieldTurn)));
-          await takeOver(files, uid, descriptor, newId);
+          // The catalog has a growth before the replica, and the new partitions may already have records.
+          const { settings } = catalog.logs.get(uid) ?? descriptor;
+          const current = lacksGrowth(descriptor.settings, settings) ? { ...descriptor, settings } : descriptor;
+          await takeOver(files, uid, current, newId);
         }
       }
       for (const one of earlier) await files.writeDescriptor(`${TRASH}/${one.uid}`, { ...one, deletedMs: nowMs, trashKeepMs: KEEP_MS_UNKNOWN });

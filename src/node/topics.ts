@@ -1,6 +1,7 @@
 // Finds the logs of partitioned topics (wire/partitions.ts) in the directory, without opening a log.
 //
 // Invariant: a log is a topic's partition only if its name, its index and its series all match the head.
+import { asFirstPartition } from '../replica/settings.ts';
 import {
   describeHead,
   describeOffline,
@@ -12,6 +13,18 @@ import {
 import type { Directory, LogFacts, Place } from './directory.ts';
 
 export type LogFinder = Pick<Directory, 'find'>;
+
+/** Returns the place of a grown log under the name of partition 0, with the same uid and replica. */
+export function firstPartitionOf<Found extends Place>(head: Found): Found {
+  return { ...head, log: asFirstPartition(head.log) };
+}
+
+/** Returns the logs whose names begin with `prefix`, in order. A grown log appears under both of its names. */
+export function listByName<Found extends Place>(places: readonly Found[], prefix: string): Found[] {
+  return [...places, ...places.filter(({ log }) => log.settings.isGrown).map(firstPartitionOf)]
+    .filter(({ log }) => log.name.startsWith(prefix))
+    .sort((a, b) => (a.log.name < b.log.name ? -1 : 1));
+}
 
 /** Returns null if the partition's log is missing, or if an unrelated log has its name. */
 export function findPartition(
@@ -31,6 +44,13 @@ export function findHead(directory: LogFinder, log: LogFacts): Place | null {
   const head = name === null ? null : directory.find(name.topic);
   if (head?.log.settings.partitionCount === undefined) return null;
   return head.log.settings.series === log.settings.series ? head : null;
+}
+
+/** Returns a grown log as its topic's head, given either of its names. Returns null for any other log. */
+export function grownHeadOf(directory: LogFinder, name: string): Place | null {
+  const place = directory.find(name);
+  const head = place?.log.settings.partition === 0 ? findHead(directory, place.log) : place;
+  return head?.log.settings.isGrown ? head : null;
 }
 
 /** Like `findHead`, but also returns null for a partition that an unfinished change has left beyond the count. */
@@ -70,7 +90,7 @@ export function topicNotes(directory: Pick<Directory, 'find' | 'list'>): string[
   return directory.list('').flatMap(({ log }) => {
     const role = log.settings.partitionCount === undefined ? null : topicRoleOf(directory, log);
     if (role === null || !('partitions' in role)) return [];
-    if (role.partitions === 0) return describeHead(log.name, 0);
+    if (role.partitions < 2) return describeHead(log.name, role.partitions);
     return role.offlinePartitions.slice(0, 1).map((index) => describeOffline(log.name, index));
   });
 }

@@ -29,7 +29,7 @@ export function topicCells(sight: Snapshot, head: LogSnapshot): Cell[] {
   const leaders = [...new Set(logs.map(({ leader }) => leader))].sort().join(', ');
   const copies = Math.min(head.copies, ...logs.map((log) => log.copies));
   return [
-    [logLink(name), small(` ${partitions === 0 ? 'unfinished' : counted(partitions, 'partition')}`)],
+    [logLink(name), small(` ${partitions < 2 ? 'unfinished' : counted(partitions, 'partition')}`)],
     unled > 0 ? badge('bad', `${unled} offline`) : leaders || UNKNOWN,
     badge(copies < head.copiesWished ? 'warn' : 'good', `${copies} of ${head.copiesWished}`),
     UNKNOWN,

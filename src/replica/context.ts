@@ -124,6 +124,8 @@ export interface ReplicaContext {
   readonly offsite?: Offsite | undefined;
   /** Whether a reader of this log is known to come, and has no position yet. Drop-read waits for it. */
   awaitsPosition?: (replica: LogReplica) => boolean;
+  /** Whether a forward in this node's settings reads or writes the log. */
+  isUsedByForward?: (log: string) => boolean;
 }
 
 /**

@@ -14,6 +14,7 @@ import type { ErrorOptions } from '../wire/errors.ts';
 import { NONE } from '../wire/limits.ts';
 import type { FetchRequest, SubscribeRequest } from '../wire/messages.ts';
 import { From } from '../wire/ops.ts';
+import { servedNameOf } from '../wire/partitions.ts';
 import { kafkaRangeOf } from './modules/kafka/record-order.ts';
 import { moduleReaders } from './modules/readers.ts';
 import type { LogReplica } from './replica.ts';
@@ -410,6 +411,7 @@ export function readerLags(
   { descriptor, state, committedEnd }: Pick<LogReplica, 'descriptor' | 'state' | 'committedEnd'>, most: number,
 ): ReaderLag[] {
   const { positions } = state;
+  const log = servedNameOf(descriptor);
   // There may be thousands of positions, and a scrape must not stall the node, so numbers are sorted, not objects.
   const limit = positions.size <= most ? Infinity : Float64Array.from(positions.values(), ({ offset }) => offset).sort()[most - 1]!;
   const before: ReaderLag[] = [];
@@ -419,11 +421,11 @@ export function readerLags(
     if (offset > limit || (offset === limit && at.length === most)) continue;
     const range = details && kafkaRange;
     const lag = Math.max(0, (range?.nextOffset ?? committedEnd) - offset);
-    const reader = { log: descriptor.name, position: name, offset, lag, ...(range && { kafkaStart: range.logStart }) };
+    const reader = { log, position: name, offset, lag, ...(range && { kafkaStart: range.logStart }) };
     (offset === limit ? at : before).push(reader);
   }
   const ofModules = moduleReaders(state.modules, committedEnd).map(({ name, offset, lag }) => {
-    return { log: descriptor.name, position: name, offset, lag };
+    return { log, position: name, offset, lag };
   });
   return [...before, ...at].slice(0, most).concat(ofModules);
 }

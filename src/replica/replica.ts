@@ -15,6 +15,7 @@ import { ErrorCode } from '../wire/errors.ts';
 import type { ErrorOptions } from '../wire/errors.ts';
 import { BATCH_RECORDS_MAX, ID_SIZE } from '../wire/limits.ts';
 import { Op, PRODUCE_DUPLICATE } from '../wire/ops.ts';
+import { servedNameOf } from '../wire/partitions.ts';
 import type { ProduceView } from '../wire/produce-view.ts';
 import type { Session } from '../wire/session/ports.ts';
 import { LogCommands } from './commands.ts';
@@ -119,7 +120,7 @@ export class LogReplica implements GroupEvents, PendingVisitor<Session> {
   }
 
   get name(): string {
-    return this.descriptor.name;
+    return servedNameOf(this.descriptor);
   }
 
   /** What it may serve now. */
@@ -190,6 +191,7 @@ export class LogReplica implements GroupEvents, PendingVisitor<Session> {
   alter(descriptor: LogDescriptor): void {
     this.descriptor = descriptor;
     this.#limits.compressions = descriptor.settings.compressions;
+    if (descriptor.settings.isGrown) this.readers.judgeAgain();
   }
 
   /** Keeps the log open while its files are in use. */

@@ -8,7 +8,7 @@ import { changedDeclaration, isDeclaredTopic, UNDECLARED } from './declared-topi
 import type { DeclaredChange, DeclaredTopic } from './declared-topic.ts';
 import { faultOfInterval, faultOfReplication, faultOfSegmentBytes } from '../wire/log-rules.ts';
 import { COMPRESSIONS_DEFAULT, Durability } from '../wire/ops.ts';
-import type { TopicFields } from '../wire/partitions.ts';
+import { partitionName, type TopicFields } from '../wire/partitions.ts';
 
 export const SEGMENT_BYTES_DEFAULT = 64 * 1024 * 1024;
 
@@ -133,6 +133,8 @@ export interface SettingsChange extends Pick<LogSettings, 'retainBytes' | 'retai
   readonly declared?: DeclaredChange | undefined;
   /** Raises a head's count. The change is refused if the count is neither `from` nor `to`. */
   readonly partitions?: { readonly from: number; readonly to: number } | undefined;
+  /** Makes a plain log a topic with this series and one partition. A head stays as it is. */
+  readonly series?: string | undefined;
 }
 
 export const NO_CHANGE: SettingsChange = { retainBytes: -1, retainMs: -1, replication: 0, compressions: 0 };
@@ -150,6 +152,9 @@ export function alteredSettings(settings: LogSettings, wish: SettingsChange): Lo
   if (wish.declared !== undefined) checked.declared = changedDeclaration(settings.declared ?? UNDECLARED, wish.declared);
   else if (settings.declared !== undefined) checked.declared = settings.declared;
   const topic = topicFieldsOf(settings);
+  if (wish.series !== undefined && topic.partitionCount === undefined) {
+    return { ...checked, series: wish.series, partitionCount: 1, isGrown: true };
+  }
   if (wish.partitions === undefined) return { ...checked, ...topic };
   const { from, to } = wish.partitions;
   if (topic.partitionCount === from || topic.partitionCount === to) return { ...checked, ...topic, partitionCount: to };
@@ -157,14 +162,22 @@ export function alteredSettings(settings: LogSettings, wish: SettingsChange): Lo
 }
 
 /** Returns only the fields that are set, so that the stored settings of a plain log have none of them. */
-export function topicFieldsOf({ series, partitionCount, partition }: TopicFields): TopicFields {
+export function topicFieldsOf({ series, partitionCount, partition, isGrown }: TopicFields): TopicFields {
   if (series === undefined) return {};
-  return partitionCount === undefined ? { series, partition } : { series, partitionCount };
+  if (partitionCount === undefined) return { series, partition };
+  return { series, partitionCount, ...(isGrown && { isGrown }) };
 }
 
 /** Returns the settings without those that tie a log to a topic. */
-export function plainSettings({ series, partitionCount, partition, declared, ...plain }: LogSettings): LogSettings {
+export function plainSettings(settings: LogSettings): LogSettings {
+  const { series, partitionCount, partition, declared, isGrown, ...plain } = settings;
   return plain;
+}
+
+/** Returns a grown log as its topic's partition 0. */
+export function asFirstPartition<Log extends Pick<LogDescriptor, 'name' | 'settings'>>(log: Log): Log {
+  const settings = { ...plainSettings(log.settings), series: log.settings.series, partition: 0 };
+  return { ...log, name: partitionName(log.name, 0), settings };
 }
 
 export function isFault(value: LogSettings | SettingsFault): value is SettingsFault {

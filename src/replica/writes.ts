@@ -15,6 +15,7 @@ import type { ErrorOptions } from '../wire/errors.ts';
 import { NONE } from '../wire/limits.ts';
 import { fenceResponse, initProducerResponse, putPositionResponse, trimResponse } from '../wire/messages.ts';
 import { Durability, Op } from '../wire/ops.ts';
+import { optionsOfField } from '../wire/partitions.ts';
 import type { Session } from '../wire/session/ports.ts';
 import { appendStreamResponse, noteOf, Outcome } from '../wire/streams/stream.ts';
 import type { AlterBufferRequest, AppendStreamRequest } from '../wire/streams/stream.ts';
@@ -463,7 +464,7 @@ export function writeErrorOptions(replica: LogReplica, code: number, detail: num
     case ErrorCode.NOT_LEADER:
       return { message: replica.condition.message };
     default:
-      return field === null ? refusalOptions(code, detail) : { field };
+      return field === null ? refusalOptions(code, detail) : optionsOfField(field);
   }
 }
 

@@ -3,6 +3,7 @@
 import { DiskError, isShortage } from '../index/disk.ts';
 import { DAMAGE_VERSION } from '../node/active-version.ts';
 import type { DeletedLog, LogFacts, Place } from '../node/directory.ts';
+import { grownHeadOf } from '../node/topics.ts';
 import { RoomFor } from '../replica/context.ts';
 import { notWhileCompacted } from '../replica/modules/compaction/compaction.ts';
 import { hasKeyIndex } from '../replica/modules/key-index.ts';
@@ -19,6 +20,7 @@ import {
 import type { LogInfo } from '../wire/messages.ts';
 import { COMPACTION_VERSION } from '../wire/operations/compaction.ts';
 import { Compression, NodeState, Op, REMOVE_NODE_FORCE, Role } from '../wire/ops.ts';
+import { partitionName } from '../wire/partitions.ts';
 import { describeStreamRequest, describeStreamResponse } from '../wire/streams/stream.ts';
 import { Errand } from './client.ts';
 import type { Client } from './client.ts';
@@ -108,7 +110,13 @@ function alterLog(service: NodeService, client: Client, id: number, payload: Rea
   const request = alterLogRequest.read(payload);
   const place = service.findLog(client, Op.ALTER_LOG, id, request.log, request.logUid, 'manage');
   if (place === null) return;
-  const change = (): Promise<void> => service.parts.directory.alter(place, request);
+  const change = async (): Promise<void> => {
+    await service.parts.directory.alter(place, request);
+    // The log may have grown since this node looked it up.
+    if (!service.find(request.log, place.log.uid)?.log.settings.isGrown) return;
+    const { changeTopicLogs } = await import('./topics/settings.ts');
+    await changeTopicLogs(service, client.session.identity, Op.ALTER_LOG, request);
+  };
   // Only a log with a key index can be compacted, so other logs are not opened for this check.
   const mayBeCompacted = place.log.settings.compressions === 1 << Compression.NONE && !lacksVersion(service, COMPACTION_VERSION);
   const isUnfit = mayBeCompacted && (request.retainBytes > 0 || request.retainMs === 0);
@@ -146,7 +154,18 @@ function deleteLog(service: NodeService, client: Client, id: number, payload: Re
   if (refusal !== null) return client.refuse(id, Op.DELETE_LOG, refusal);
   const deleteTopic = async (): Promise<void> => (await import('./topics/removal.ts')).deleteTopic(service, place.log);
   const isHead = place.log.settings.partitionCount !== undefined;
-  work(service, client, Op.DELETE_LOG, id, isHead ? deleteTopic : () => service.parts.directory.delete(place));
+  work(service, client, Op.DELETE_LOG, id, isHead ? deleteTopic : () => deletePlainLog(service, place));
+}
+
+/** Also deletes the partitions that the log has gained since this node looked it up. */
+async function deletePlainLog({ parts: { directory } }: NodeService, place: Place): Promise<void> {
+  const { name } = place.log;
+  const findSecond = (): LogFacts | undefined => directory.find(partitionName(name, 1))?.log;
+  const wasFree = findSecond() === undefined;
+  await directory.delete(place);
+  const settings = findSecond()?.settings;
+  if (!wasFree || settings?.partition !== 1 || directory.find(name) !== null) return;
+  await (await import('./topics/removal.ts')).deletePartitions(directory, { ...place.log, settings });
 }
 
 function describeLog(service: NodeService, client: Client, id: number, payload: Reader): void {
@@ -158,7 +177,7 @@ function describeLog(service: NodeService, client: Client, id: number, payload: 
     await service.parts.opener.makeKnown([here]);
     if (here.ended !== null) throw new ProtocolError(here.ended.code);
     // The directory has new settings before the replica.
-    const info = infoOf(service, service.find(here.name, here.uid)?.log ?? here.descriptor, here);
+    const info = infoOf(service, service.find(request.log, here.uid)?.log ?? here.descriptor, here);
     const uid = known ? undefined : info.logUid;
     return (w) => describeLogResponse.write(w, { ...info, uid });
   });
@@ -205,7 +224,9 @@ const NO_FIGURES: LogFigures = { logStart: 0, committedEnd: 0, fence: 0, bytes: 
 
 function infoOf(service: NodeService, log: LogFacts, here: Place['here']): LogInfo {
   const { nodeName } = service.parts.cluster;
-  const figures = here?.replica != null ? here.replica.figures : (here?.figures ?? NO_FIGURES);
+  const stored = here?.replica != null ? here.replica.figures : (here?.figures ?? NO_FIGURES);
+  // The records of a grown log count for its partition 0.
+  const figures = log.settings.isGrown ? { ...NO_FIGURES, term: stored.term } : stored;
   const { cluster } = service.parts.directory;
   if (cluster !== null) return { ...info(log, figures), ...cluster.rolesOf({ log, here }) };
   return { ...info(log, figures), leader: nodeName, replicas: [{ node: nodeName, role: Role.VOTER }] };
@@ -268,7 +289,11 @@ function abandonLog(service: NodeService, client: Client, id: number, payload: R
   if (directory.cluster?.hasLivingVoter(place.log.uid) ?? true) {
     return client.fail(id, Op.ABANDON_LOG, ErrorCode.INVALID_ARGUMENT, { field: 'log', message: 'a living node has a copy of it' });
   }
-  work(service, client, Op.ABANDON_LOG, id, () => directory.delete(place, true));
+  const head = grownHeadOf(directory, place.log.name);
+  work(service, client, Op.ABANDON_LOG, id, async () => {
+    await directory.delete(head ?? place, true);
+    if (head !== null) await (await import('./topics/settings.ts')).restoreHeadSettings(service, head.log.name);
+  });
 }
 
 function recoverLog(service: NodeService, client: Client, id: number, payload: Reader): void {
@@ -282,7 +307,9 @@ function recoverLog(service: NodeService, client: Client, id: number, payload: R
   }
   work(service, client, Op.RECOVER_LOG, id, async () => {
     await activeVersion.require({ version: DAMAGE_VERSION, what: 'the recovery of lost replicas', mayRaise: false });
+    const head = grownHeadOf(service.parts.directory, log);
     const recovered = await cluster.recover(log);
+    if (head !== null) await (await import('./topics/settings.ts')).restoreHeadSettings(service, head.log.name);
     return (w) => recoverLogResponse.write(w, recovered);
   });
 }

@@ -393,9 +393,10 @@ export class Caller extends Exchange implements Logs {
    */
   #leaderHere({ log, logUid }: LogRef, op: Op, action: Action): LogReplica | null {
     const { directory, policy, quotas } = this.#service.parts;
-    const replica = directory.find(log)?.here?.replica;
+    const place = directory.find(log);
+    const replica = place?.here?.replica;
     if (replica == null || replica.condition.writes !== 0 || quotas !== null || this.dead) return null;
-    if (action !== 'describe' && replica.descriptor.settings.partitionCount !== undefined) return null;
+    if (action !== 'describe' && place!.log.settings.partitionCount !== undefined) return null;
     if (logUid !== undefined && logUid !== replica.uid && !logUid.equals(replica.uid)) return null;
     return this.#service.refusalOf(op) === '' && policy.allows(this.identity, action, log) ? replica : null;
   }

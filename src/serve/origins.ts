@@ -4,6 +4,7 @@
 // Invariant: the cursor is compared before any other check that depends on the log's state, so a sender that
 // retries always learns whether its first attempt was stored.
 import { requireFsync, requireWritable, stateError, writeError } from '../replica/admission.ts';
+import { requireNoGrowth } from '../replica/modules/kafka/growth.ts';
 import { admitsBatch } from '../replica/tombstone-room.ts';
 import { RoomFor } from '../replica/context.ts';
 import { isCompacted, notWhileCompacted } from '../replica/modules/compaction/compaction.ts';
@@ -75,6 +76,7 @@ async function append(
     return { cursor: stored.next, check: stored.check, baseOffset, nextOffset: baseOffset, logUid };
   }
   if (!hasRoom(replica, request)) throw writeError(replica, ErrorCode.STORAGE_FULL);
+  requireNoGrowth(replica, request.log);
   onAccepted();
   if (batch.length > 0 && isServerOrigin(origin)) noteSources(replica, request);
   if (batch.length === 0) modules.stage(ORIGINS, { origin, next, check });

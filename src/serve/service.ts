@@ -16,6 +16,7 @@ import type { ErrorOptions } from '../wire/errors.ts';
 import { TIMEOUT_MS_DEFAULT, WAITS_DEFAULT } from '../wire/limits.ts';
 import type { AuditFields } from '../wire/operation.ts';
 import { Op, opName, PRODUCE_NO_FORWARD } from '../wire/ops.ts';
+import { GROWN_REFUSAL, parsePartitionName } from '../wire/partitions.ts';
 import { ProduceView } from '../wire/produce-view.ts';
 import type { Logs, LogService } from '../wire/session/logs.ts';
 import type { Identity, Service, Session } from '../wire/session/ports.ts';
@@ -41,7 +42,7 @@ import { STREAMS } from './streams.ts';
 import { DeadlineQueue, ProduceTask, ServiceTask } from './tasks.ts';
 import type { WithLog } from './tasks.ts';
 import { changesTopic, TOPIC_HANDLERS } from './topics/handlers.ts';
-import { refusalOfHead } from './topics/refusals.ts';
+import { meansFirstPartition, refusalOfHead } from './topics/refusals.ts';
 import { WRITES } from './writes.ts';
 
 /** What a policy must grant for an action, where that differs from the action's name. */
@@ -192,7 +193,12 @@ export class NodeService implements Service, LogService {
   #route(client: Client, place: Place, mayProduce: boolean, { id, code, field, detail }: Entry, buffer: Buffer, start: number, end: number): void {
     const view = this.#view;
     const refusal = code === 0 ? refusalOfHead(place.log, Op.PRODUCE, 'produce') : null;
-    if (refusal !== null) return client.refuse(id, Op.PRODUCE, refusal);
+    if (refusal !== null) {
+      if (client.useOf(place.log.name)?.uid !== place.log.uid) return client.refuse(id, Op.PRODUCE, refusal);
+      // The refusal must not overtake the responses to the batches from before the log's growth.
+      code = ErrorCode.INVALID_ARGUMENT;
+      field = GROWN_REFUSAL.reason;
+    }
     const use = this.#useOf(client, place, mayProduce && place.log.settings.partitionCount === undefined);
     client.lastUse = use;
     const isBusy = use.lane?.isEmpty === false;
@@ -355,11 +361,14 @@ export class NodeService implements Service, LogService {
 
   /** The log that a request names, or null when the request was answered with an error. */
   findLog(client: Client, op: Op, id: number, name: string, uid: Buffer | undefined, action: Action, audited?: Audited): Place | null {
-    if (!this.allow(client, op, id, name, action, audited)) return null;
+    const { isForwarded } = client.session;
+    // The sender may know a partition that this node does not know yet. The permission is checked once it is known.
+    const isEarly = isForwarded && parsePartitionName(name) !== null && this.find(name, null) === null;
+    if (!isEarly && !this.allow(client, op, id, name, action, audited)) return null;
     const meant = uid?.toString('hex') ?? null;
     const place = this.find(name, meant);
     if (place !== null) {
-      const refusal = refusalOfHead(place.log, op, action);
+      const refusal = meansFirstPartition(place.log, op, isForwarded) ? null : refusalOfHead(place.log, op, action);
       if (refusal !== null) client.refuse(id, op, refusal);
       return refusal === null ? place : null;
     }

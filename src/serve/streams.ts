@@ -4,6 +4,7 @@
 import { partitionOfLog } from '../node/topics.ts';
 import { keyWindowOf } from '../replica/idempotency.ts';
 import { COMPACTION, isCompacted, notWhileCompacted } from '../replica/modules/compaction/compaction.ts';
+import { refusalByGrowth } from '../replica/modules/kafka/growth.ts';
 import { kafkaRangeOf } from '../replica/modules/kafka/record-order.ts';
 import { hasKeyIndex } from '../replica/modules/key-index.ts';
 import type { LogReplica } from '../replica/replica.ts';
@@ -29,13 +30,16 @@ function append(service: NodeService, client: Client, id: number, payload: Reade
   const request = appendStreamRequest.read(payload);
   const action = request.note.made === null ? 'produce' : 'manage';
   service.withLog(client, Op.APPEND_STREAM, id, request.log, request.logUid, action, (log, { deadlineMs }) => {
-    if ((request.note.made !== null || request.note.closes) && isCompacted(log)) {
+    const changesKind = request.note.made !== null || request.note.closes;
+    if (changesKind && isCompacted(log)) {
       return client.refuse(id, Op.APPEND_STREAM, notWhileCompacted(log.name, 'be a stream or be closed'));
     }
-    if ((request.note.made !== null || request.note.closes) && partitionOfLog(log.descriptor) !== null) {
+    if (changesKind && (log.descriptor.settings.isGrown || partitionOfLog(log.descriptor) !== null)) {
       const message = `${log.name} is a partition of a topic, so it cannot be a stream or be closed`;
       return client.refuse(id, Op.APPEND_STREAM, invalidTopic(message));
     }
+    const refusal = changesKind && log.condition.writes === 0 ? refusalByGrowth(log) : null;
+    if (refusal !== null) return client.refuse(id, Op.APPEND_STREAM, refusal);
     if (request.note.closes && !log.state.stream.closed) {
       service.parts.judged(client.session.identity, Op.APPEND_STREAM, request.log, true, 'close');
     }

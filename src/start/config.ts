@@ -84,6 +84,7 @@ export interface Settings {
   kafkaPartitions: number;
   kafkaAdvertise: Address | null;
   kafkaIgnorePartitions: boolean;
+  kafkaGrowTopics: boolean;
   /**
    * The forwards, with `--forward-option` merged in. They may hold secrets. forwards/build.ts validates them.
    */
@@ -139,6 +140,7 @@ const KAFKA_DEFAULTS: Partial<Record<keyof Settings, unknown>> = {
   kafkaBrokers: 'cluster',
   kafkaAssignor: 'uniform',
   kafkaOffsetsRetention: '7d',
+  kafkaGrowTopics: true,
 };
 const IGNORE: Warn = () => undefined;
 
@@ -182,7 +184,7 @@ export const SETTINGS: readonly Setting[] = [
   { key: 'kafka', kind: 'flag', fallback: false, help: "also serve Kafka's clients on --listen; each log is a topic" },
   {
     key: 'kafkaDefaults', kind: 'flag', fallback: false,
-    help: "--kafka with Kafka's own defaults: brokers cluster, assignor uniform, offsets retention 7d",
+    help: "--kafka with Kafka's own defaults: brokers cluster, assignor uniform, offsets retention 7d, grow topics",
   },
   {
     key: 'kafkaBrokers', kind: 'choice', fallback: 'self', choices: ['self', 'cluster'],
@@ -203,6 +205,10 @@ export const SETTINGS: readonly Setting[] = [
   {
     key: 'kafkaAdvertise', kind: 'address', fallback: null, hint: 'HOST:PORT',
     help: "where Kafka's clients reach this node (default: the TLS server name or the address of their connection)",
+  },
+  {
+    key: 'kafkaGrowTopics', kind: 'flag', fallback: false,
+    help: "let Kafka's clients add partitions to a plain log; other clients must then name a partition",
   },
   { key: 'kafkaIgnorePartitions', kind: 'flag', fallback: false, help: 'create a topic with one partition when a Kafka client asks for more' },
   {
@@ -591,6 +597,7 @@ function checkKafka(settings: Settings): void {
   if (kafkaIgnorePartitions && settings.kafkaPartitions > 1) {
     throw new SettingError('--kafka-partitions must be 1 with --kafka-ignore-partitions');
   }
+  if (!kafka && settings.kafkaGrowTopics) throw new SettingError('--kafka-grow-topics needs --kafka');
   if (kafkaAdvertise?.port === 0) throw new SettingError('--kafka-advertise must have a port other than 0');
   if (kafka && bucketPool !== null) {
     throw new SettingError('--kafka needs active version 6, and a pool stays at 3: use --bucket with one instance, or a volume');

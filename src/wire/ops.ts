@@ -70,6 +70,7 @@ const OPS = {
   DECLARE_CONFIGS: { code: 0x0c, kind: UNKNOWN, feature: 0, route: 'here', effect: 'change' },
   CREATE_TOPIC: { code: 0x1f, kind: UNKNOWN, feature: 0, route: 'here', effect: 'change' },
   ADD_PARTITIONS: { code: 0x0f, kind: UNKNOWN, feature: 0, route: 'here', effect: 'change' },
+  CHECK_GROWTH: { code: 0x0d, kind: UNKNOWN, feature: 0, route: 'leader', effect: 'lease' },
   PRODUCE: { code: 0x20, kind: REQUEST, feature: 0, route: 'leader', effect: 'append' },
   INIT_PRODUCER: { code: 0x21, kind: REQUEST, feature: 0, route: 'leader', effect: 'lease' },
   FENCE: { code: 0x22, kind: REQUEST, feature: 0, route: 'leader', effect: 'change' },

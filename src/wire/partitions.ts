@@ -1,12 +1,15 @@
 // The names of a partitioned topic's logs. The topic `orders` is an empty head log of that name, and its records are
-// in the logs `orders.p0` to `orders.pN`.
+// in the logs `orders.p0` to `orders.pN`. A plain log that has grown is both the head and partition 0.
 //
 // A name alone proves nothing, because a plain log may have such a name too. The settings decide (node/topics.ts).
+import { ErrorCode, type ErrorOptions, ProtocolError } from './errors.ts';
 import { NAME_SIZE_MAX } from './limits.ts';
 
 export const PARTITIONS_MAX = 256;
 /** The limit below active version 8. A topic also reserves at least this many names for its partitions. */
 export const FORMER_PARTITIONS_MAX = 64;
+/** From this active version on, a plain log can become a partitioned topic. */
+export const GROWTH_VERSION = 8;
 
 /** The settings that make a log part of a partitioned topic. A plain log has none of them. */
 export interface TopicFields {
@@ -16,6 +19,8 @@ export interface TopicFields {
   readonly partitionCount?: number | undefined;
   /** Only a partition has it: its index. */
   readonly partition?: number | undefined;
+  /** The head was a plain log. It stores partition 0, and serves those records only under that partition's name. */
+  readonly isGrown?: true | undefined;
 }
 
 export interface TopicPartition {
@@ -25,6 +30,27 @@ export interface TopicPartition {
 
 export function partitionName(topic: string, index: number): string {
   return `${topic}.p${index}`;
+}
+
+/** Returns the name under which a stored log serves its records. */
+export function servedNameOf({
+  name,
+  settings,
+}: {
+  readonly name: string;
+  readonly settings: TopicFields;
+}): string {
+  return settings.isGrown ? partitionName(name, 0) : name;
+}
+
+/** Whether a log has gained partitions since `known` were its settings. */
+export function lacksGrowth(known: TopicFields, current: TopicFields): boolean {
+  return (known.partitionCount ?? 0) < (current.partitionCount ?? 0);
+}
+
+/** Returns the topic whose partition 0 would have this name, or null. */
+export function topicOfFirstPartition(log: string): string | null {
+  return log.endsWith('.p0') ? log.slice(0, -'.p0'.length) : null;
 }
 
 /** Returns null unless a partition could have this name. */
@@ -51,13 +77,37 @@ export function faultOfTopic(topic: string, count: number): string | null {
 /** The message for a request that needs the records of one log, but names a head. */
 export function describeHead(topic: string, count: number): string {
   if (count === 0) return `the topic ${topic} has no partitions yet: if its creation has failed, repeat it`;
+  if (count === 1) {
+    const remedy = `if its growth has failed, run "sidelog log alter ${topic} --partitions N"`;
+    return `the topic ${topic} has not finished growing, and its records are in ${partitionName(topic, 0)}: ${remedy}`;
+  }
   const range = `${partitionName(topic, 0)} to ${partitionName(topic, count - 1)}`;
   return `${topic} is a topic with ${count} partitions: name one of ${range}`;
 }
 
-export function describePlainLog(log: string): string {
-  const steps = 'create a topic with partitions, copy the records to it, and move the clients';
-  return `${log} is a plain log, which always has 1 partition: ${steps}`;
+export function headError(topic: string, count: number): ProtocolError {
+  return new ProtocolError(ErrorCode.INVALID_ARGUMENT, {
+    ...GROWN_REFUSAL,
+    message: describeHead(topic, count),
+  });
+}
+
+/** The details of INVALID_ARGUMENT for a producer or a subscription whose log has grown while it was in use. */
+export const GROWN_REFUSAL = {
+  field: 'log',
+  reason: 'partitioned',
+  message: 'the log has become a partitioned topic: append .p0 to its name for the records so far',
+} as const;
+
+/** A queued refusal of a PRODUCE stores only a field's name. The reason of GROWN_REFUSAL can take its place. */
+export function optionsOfField(field: string): ErrorOptions {
+  return field === GROWN_REFUSAL.reason ? GROWN_REFUSAL : { field };
+}
+
+/** The error is not LOG_EXISTS, which tells an application that its topic is ready. */
+export function nameTakenError(partition: string): ProtocolError {
+  const message = `an unrelated log has the name of the partition ${partition}: delete it, or use another topic name`;
+  return new ProtocolError(ErrorCode.INVALID_ARGUMENT, { field: 'log', message });
 }
 
 export function describeOffline(topic: string, index: number): string {

@@ -41,6 +41,7 @@ export class KafkaPort {
       maxFrame: settings.maxFrame,
       defaultPartitions: settings.kafkaPartitions,
       ignoresPartitions: settings.kafkaIgnorePartitions,
+      growsTopics: settings.kafkaGrowTopics,
       assignor: settings.kafkaAssignor,
       waitingReads,
       subscriptionsPerClientMax: settings.clientSubscriptions ?? Infinity,

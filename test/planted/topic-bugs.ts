@@ -72,8 +72,56 @@ export const topicBugs: readonly (Patch & { readonly scenario: string })[] = [
   },
   {
     file: 'src/serve/caller.ts',
-    find: "if (action !== 'describe' && replica.descriptor",
-    replace: "if (!MUT('head-accepts-append') && action !== 'describe' && replica.descriptor",
+    find: "if (action !== 'describe' && place!.log",
+    replace: "if (!MUT('head-accepts-append') && action !== 'describe' && place!.log",
     scenario: 'appends to a head',
+  },
+  {
+    file: 'src/serve/topics/obstacles.ts',
+    find: 'if (untilMs > lockedUntilMs(replica))',
+    replace: "if (untilMs > lockedUntilMs(replica) && !MUT('growth-takes-no-lock'))",
+    scenario: 'either a growth or a cron',
+  },
+  {
+    file: 'src/serve/topics/obstacles.ts',
+    find: 'step === GrowthStep.BEGIN',
+    replace: "step === GrowthStep.BEGIN || MUT('second-lock-expires')",
+    scenario: 'new leader with an older catalog',
+  },
+  {
+    file: 'src/serve/topics/growth.ts',
+    find: 'if (from === 1)',
+    replace: "if (from === 1 && !MUT('growth-checks-once'))",
+    scenario: 'count does not rise',
+  },
+  {
+    file: 'src/node/directory.ts',
+    find: 'if (this.#places.has(name))',
+    replace: "if (this.#places.has(name) && !MUT('node-shares-first-name'))",
+    scenario: 'either a growth or a new log',
+  },
+  {
+    file: 'src/catalog/log-rules.ts',
+    find: 'holder.uid === uid) return null',
+    replace: "holder.uid === uid || MUT('catalog-shares-first-name')) return null",
+    scenario: 'either a growth or a new log',
+  },
+  {
+    file: 'src/serve/topics/refusals.ts',
+    find: 'if (!settings.isGrown)',
+    replace: "if (!settings.isGrown || MUT('older-catalog-is-refused'))",
+    scenario: 'node with an older catalog',
+  },
+  {
+    file: 'src/serve/service.ts',
+    find: '?.uid !== place.log.uid) return',
+    replace: "?.uid !== place.log.uid || MUT('refusal-overtakes')) return",
+    scenario: 'native producer',
+  },
+  {
+    file: 'src/serve/topics/settings.ts',
+    find: 'if (source !== undefined)',
+    replace: "if (source !== undefined && !MUT('new-head-lacks-settings'))",
+    scenario: 'loss of its grown log',
   },
 ];

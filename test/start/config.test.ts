@@ -46,6 +46,7 @@ const COMPANIONS: Partial<Record<keyof Settings, Record<string, string | string[
   kafkaAdvertise: { kafka: 'true' },
   kafkaAssignor: { kafka: 'true' },
   kafkaBrokers: { kafka: 'true' },
+  kafkaGrowTopics: { kafka: 'true' },
   kafkaIgnorePartitions: { kafka: 'true' },
   maxBatch: { 'max-frame': '64MiB' },
   maxFrame: { 'max-batch': '64KiB' },

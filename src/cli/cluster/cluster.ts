@@ -2,9 +2,11 @@
 import { names } from '../../catalog/diagnosis.ts';
 import type { LogStatus } from '../../catalog/status.ts';
 import { CLUSTER_LOG } from '../../catalog/types.ts';
+import { describeOffline } from '../../wire/partitions.ts';
 import type { MemberView } from '../../wiring/gossiping.ts';
 import { KEYRING_PATH } from '../../http/handler.ts';
 import type { RingReport } from '../../membership/gossip.ts';
+import { findTopicLogs } from '../topics/requests.ts';
 import { clusterRemoveCommand } from './remove.ts';
 import { clusterStatusCommand } from './status.ts';
 import { fetchCluster } from './page.ts';
@@ -89,7 +91,11 @@ A log without a readable replica is deleted. If the cluster itself has no majori
   async run({ values, operands: [name] }) {
     const { logs, catalogLeader, doubt } = await fetchCluster(connectOptions(values));
     if (doubt) throw new CliError(`ask another node: ${doubt}`);
-    const log = logs.find((one) => one.name === name && !one.isDeleted);
+    const find = (stored = ''): LogStatus | undefined => logs.find((one) => one.name === stored && !one.isDeleted);
+    const roles = await findTopicLogs(values, name!);
+    const { topic = name! } = roles.get(name!) ?? {};
+    // The cluster knows partition 0 of a grown log by its topic's name.
+    const log = find(name) ?? find(topic);
     if (log?.recovery !== undefined || (name!.startsWith('$') && log?.isServed === false)) {
       if (catalogLeader === '' && name !== CLUSTER_LOG) throw new CliError(NO_MAJORITY);
       return replaceReplicas(log, values);
@@ -111,12 +117,14 @@ A log without a readable replica is deleted. If the cluster itself has no majori
       if (isLost) {
         await client.logs.abandon(name!);
         const sentence = `Deleted log "${name}", of which no replica was left.`;
-        return printResult(values, { log: name, deleted: true }, sentence);
+        const offline = (await findTopicLogs(values, topic)).get(topic)?.offlinePartitions ?? [];
+        const advice = offline.map((index) => `The topic remains, but ${describeOffline(topic, index)}`);
+        return printResult(values, { log: name, deleted: true }, sentence, ...advice);
       }
-      const { logUid } = await client.logs.describe(name!);
+      const { logUid } = await client.logs.describe(log.name);
       for (const node of removed) await client.removeNode(node, { force: true });
-      await client.logs.delete(name!, { logUid });
-      const restored = await client.logs.restore(name!, logUid);
+      await client.logs.delete(log.name, { logUid });
+      const restored = await client.logs.restore(log.name, logUid);
       const sentence = `Recovered log "${name}", under the new log_uid ${restored.logUid}.`;
       const gone = removed.length > 0 ? [`Removed ${removed.join(', ')} from the cluster.`] : [];
       printResult(values, { log: name, ...restored, removed }, sentence, ...gone);

@@ -59,7 +59,7 @@ const ALTERABLE_OPTIONS: OptionSpecs = {
 export const ALTER_OPTIONS: OptionSpecs = {
   ...ALTERABLE_OPTIONS,
   'no-key-index': { type: 'boolean', help: 'delete the key index' },
-  partitions: { type: 'string', hint: 'N', help: 'raise the number of partitions of a partitioned topic' },
+  partitions: { type: 'string', hint: 'N', help: 'raise the number of partitions of a topic or a plain log' },
   'recreate-partition': {
     type: 'string',
     hint: 'N',

@@ -21,7 +21,7 @@ import { consumerTable, findConsumerGroups } from '../topics/consumers.ts';
 import {
   foldTopics, partitionsCell, partitionTable, recordLogsOf, type TopicSummary, withPartitions,
 } from '../topics/listing.ts';
-import { changeTopic, createTopic, partitionChanges } from '../topics/requests.ts';
+import { changeTopic, createTopic, findTopicLogs, partitionChanges } from '../topics/requests.ts';
 
 const YES_OPTION = { type: 'boolean', help: 'delete without confirmation' } as const;
 
@@ -98,7 +98,8 @@ const COMMANDS: readonly LogCommand[] = [
     name: 'log alter', operands: 'LOG', arity: [1, 1], mayRaiseVersion: true,
     summary: 'change the retention, replication or other settings of a log',
     options: { ...ALTER_OPTIONS, yes: YES_OPTION },
-    details: 'Asks for confirmation before it deletes records or replicas; scripts pass --yes.',
+    details:
+      'Asks for confirmation before it deletes records or replicas, or partitions a plain log; scripts pass --yes.',
     prepare: prepareAlter,
   },
   {
@@ -192,6 +193,7 @@ function prepareAlter({ values, operands }: CommandInput): (client: Client) => P
   }
   return async (client) => {
     if (values['yes'] !== true) await confirmAlteration(client, values, log, changes);
+    if (values['yes'] !== true && (partitions ?? 1) > 1) await confirmGrowth(client, values, log);
     printLibraryWarnings();
     if (recreatePartition !== undefined) await changeTopic(values, log, 'PATCH', { recreatePartition });
     if (Object.values(changes).some((change) => change !== undefined)) await client.logs.alter(log, changes);
@@ -201,6 +203,14 @@ function prepareAlter({ values, operands }: CommandInput): (client: Client) => P
     printResult(values, now, `Changed log "${log}":`, ...settings);
     await tellMissingNodes(client, log, changes);
   };
+}
+
+async function confirmGrowth(client: Client, values: OptionValues, log: string): Promise<void> {
+  // This reports a missing log before the question.
+  await client.logs.describe(log);
+  if ((await findTopicLogs(values, log)).has(log)) return;
+  const effect = `all clients except Kafka's must then name a partition, and the records so far are in "${log}.p0"`;
+  await confirm(values, `--partitions permanently makes log "${log}" a partitioned topic: ${effect}`);
 }
 
 async function confirmAlteration(

@@ -65,7 +65,7 @@ function summarize<Log extends LogDescription & TopicDescription>(
 
 export function partitionsCell({ partitions, offlinePartitions = [] }: TopicDescription): string {
   if (partitions === undefined) return '-';
-  if (partitions === 0) return 'unfinished';
+  if (partitions < 2) return 'unfinished';
   return offlinePartitions.length === 0
     ? `${partitions}`
     : `${partitions} (${offlinePartitions.length} offline)`;

@@ -4,6 +4,7 @@
 // copies or lose keys. The retention time changes only after compaction is committed.
 import { requireWritable } from '../../replica/admission.ts';
 import { COMPACTION, isCompacted } from '../../replica/modules/compaction/compaction.ts';
+import { requireNoGrowth } from '../../replica/modules/kafka/growth.ts';
 import { hasKeyIndex, KEY_INDEX } from '../../replica/modules/key-index.ts';
 import { ORIGINS } from '../../replica/modules/forwards/origins.ts';
 import { moduleReaders } from '../../replica/modules/readers.ts';
@@ -37,6 +38,7 @@ export async function enableCompaction(
       return 0;
     }
     requireIndexable(replica);
+    requireNoGrowth(replica, request.fields.log);
     const streams = search.advance();
     const refusal = refusalOf(request, replica, streams === 'found');
     if (refusal !== null) {

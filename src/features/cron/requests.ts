@@ -3,6 +3,7 @@ import { TASKS_VERSION } from '../../node/active-version.ts';
 import { dueAppendTime } from '../../node/time/due-append-time.ts';
 import { requireFsync, requireRoom, requireWritable, writeError } from '../../replica/admission.ts';
 import { RoomFor } from '../../replica/context.ts';
+import { requireNoGrowth } from '../../replica/modules/kafka/growth.ts';
 import {
   CRONS,
   CronChangeType,
@@ -57,6 +58,7 @@ export async function set(call: CronCall, request: wire.SetCronRequest): Promise
   requireWritable(replica);
   const refusal = refusalOf(replica, request);
   if (refusal !== null) return refuse(call, refusal);
+  requireNoGrowth(replica, request.log);
   const { name, skipWhile } = request;
   const old = modules.view(CRONS).get(name);
   const isSameSchedule = old !== undefined && runs.hasSameSchedule(old, schedule);

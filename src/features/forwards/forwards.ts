@@ -90,6 +90,8 @@ export class Forwards implements ForwardControl {
     this.#statuses = new StatusCollector(service, logs, leaderService, this.#setups);
     node.context.awaitsPosition = (replica) =>
       leaderService.awaitsPosition(replica) || leaderService.awaitsTarget(replica);
+    node.context.isUsedByForward = (name) =>
+      this.configured.some(({ log, isLocal, targetLog }) => log === name || (isLocal && targetLog === name));
     node.leaderWork.add(leaderService);
     service.addHandlers(forwardHandlers(leaderService));
   }

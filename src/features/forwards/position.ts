@@ -8,6 +8,7 @@ import type { RedriveState } from '../../replica/modules/forwards/forward-redriv
 import { isCompacted, notWhileCompacted } from '../../replica/modules/compaction/compaction.ts';
 import { FORWARDS, ForwardChangeKind, originOf } from '../../replica/modules/forwards/forwards.ts';
 import type { DyingRange, ForwardChange, ForwardRow } from '../../replica/modules/forwards/forwards.ts';
+import { requireNoGrowth } from '../../replica/modules/kafka/growth.ts';
 import type { LogReplica } from '../../replica/replica.ts';
 import { assert } from '../../wire/assert.ts';
 import { ErrorCode, ProtocolError } from '../../wire/errors.ts';
@@ -113,6 +114,7 @@ export class ForwardPosition {
   create(): void {
     if (this.#find() !== undefined) return;
     if (isCompacted(this.#replica)) throw notWhileCompacted(this.#replica.name, AS_SOURCE);
+    requireNoGrowth(this.#replica);
     const { logStart, descriptor, context } = this.#replica;
     const row: ForwardRow = {
       name: this.#name,

@@ -4,6 +4,7 @@ import { isCompacted, notWhileCompacted } from '../../replica/modules/compaction
 import { type Fairness, GroupChangeType } from '../../replica/modules/groups/group-changes.ts';
 import { type GroupRows, usesFairness } from '../../replica/modules/groups/group-rows.ts';
 import { GROUPS } from '../../replica/modules/groups/groups.ts';
+import { refusalByGrowth } from '../../replica/modules/kafka/growth.ts';
 import { offsetOfTime } from '../../replica/read.ts';
 import type { LogReplica } from '../../replica/replica.ts';
 import { ErrorCode, FieldError, ProtocolError } from '../../wire/errors.ts';
@@ -126,6 +127,8 @@ function obstacleOf(creation: Creation): ProtocolError | 'same' | null {
       isAskedFor(creation, existing.config, existing.resultsMs, existing.fairness);
     return isSame ? 'same' : otherSettings(creation, existing);
   }
+  const refusal = refusalByGrowth(replica, log);
+  if (refusal !== null) return refusal;
   if (isCompacted(replica))
     return notWhileCompacted(log, 'have groups, which would process copies as jobs: use a plain log');
   if (table.size >= GROUPS_MAX) {

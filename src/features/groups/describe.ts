@@ -26,7 +26,11 @@ export function describeGroups(request: Request): void {
   } else if (mayBeForOlderBuilds && request.placeElsewhere() !== null) {
     request.respond(askLeader(request));
   } else if (fields.group === '') {
-    request.atLeader(null, (replica) => describe(request, replica, request.groups.of(replica)?.all() ?? []));
+    // The groups of a grown log belong to its partition 0.
+    const isHead = request.service.find(fields.log, null)?.log.settings.isGrown;
+    request.atLeader(null, (replica) =>
+      describe(request, replica, isHead ? [] : (request.groups.of(replica)?.all() ?? [])),
+    );
   } else {
     request.atGroup(fields.group, null, (group, log) => describe(request, log.leader.replica, [group]));
   }

@@ -4,6 +4,7 @@ import type { LeaderService } from '../../node/leader-work.ts';
 import type { Node } from '../../node/node.ts';
 import { requireFsync, requireWritable } from '../../replica/admission.ts';
 import { isCompacted, notWhileCompacted } from '../../replica/modules/compaction/compaction.ts';
+import { requireNoGrowth } from '../../replica/modules/kafka/growth.ts';
 import { hasKeyIndex, KEY_INDEX } from '../../replica/modules/key-index.ts';
 import type { LogReplica } from '../../replica/replica.ts';
 import { Errand } from '../../serve/client.ts';
@@ -148,6 +149,7 @@ export class KeyIndexService implements LeaderService {
       throw notWhileCompacted(replica.name, 'lose its key index');
     }
     if (isEnabled) requireIndexable(replica);
+    if (isEnabled) requireNoGrowth(replica, fields.log);
     replica.modules.stage(KEY_INDEX, isEnabled);
     await replica.modules.committed(deadlineMs);
     const event = isEnabled ? 'key index enabled' : 'key index disabled';

@@ -5,6 +5,7 @@
 // The target's leader knows the permission, the fence and the series. The schedule log's leader has the
 // records.
 import { requireWritable } from '../../replica/admission.ts';
+import { requireNoGrowth } from '../../replica/modules/kafka/growth.ts';
 import { SCHEDULE } from '../../replica/modules/schedules/schedule.ts';
 import { SCHEDULE_HISTORY } from '../../replica/modules/schedules/schedule-history.ts';
 import type { LogReplica } from '../../replica/replica.ts';
@@ -119,14 +120,14 @@ async function schedule(call: Call<wire.ScheduleRequest>): Promise<Reply<wire.Sc
   return payload;
 }
 
-async function change(call: Call<{ ids: number[] }>): Promise<Reply<wire.ScheduledOutcomes>> {
+async function change(call: Call<LogRef & { ids: number[] }>): Promise<Reply<wire.ScheduledOutcomes>> {
   const payload = await passOn(call, false);
   if (payload !== null) return payload;
   const outcomes = call.fields.ids.map(() => wire.ScheduledOutcome.NOT_PENDING);
   return { count: 0, outcomes };
 }
 
-async function cancelByKey(call: Call<unknown>): Promise<Reply<wire.ScheduledOutcomes>> {
+async function cancelByKey(call: Call<LogRef>): Promise<Reply<wire.ScheduledOutcomes>> {
   return (await passOn(call, false)) ?? { count: 0, outcomes: [wire.ScheduledOutcome.NOT_PENDING] };
 }
 
@@ -175,7 +176,7 @@ async function list(call: Call<wire.ListScheduledRequest>): Promise<Reply<wire.L
  * Forwards a request to the schedule log and returns the response. Returns null if there is no schedule log
  * and `mayStore` is false.
  */
-async function passOn(call: Call<unknown>, mayStore: boolean): Promise<Buffer | null> {
+async function passOn(call: Call<LogRef>, mayStore: boolean): Promise<Buffer | null> {
   const { schedules, client, op, payload, isAdmin, replica } = call;
   requireWritable(replica);
   const { series } = replica.modules.view(SCHEDULE);
@@ -185,6 +186,7 @@ async function passOn(call: Call<unknown>, mayStore: boolean): Promise<Buffer | 
   await replica.modules.confirmed(schedules.service.deadline()).catch(withoutEffect);
   const log = series === '' ? null : await schedules.logs.find(replica, series, mayStore);
   if (log === null) return null;
+  if (mayStore && replica.condition.writes === 0) requireNoGrowth(replica, call.fields.log);
   const by = client.session.identity.name;
   const ask = { log, op, targetUid: replica.uid, by, isAdmin, mayStore, budgetBytes, keyWindowMs, payload };
   try {

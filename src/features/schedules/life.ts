@@ -2,6 +2,8 @@
 // use, and restores it from the trash after an undelete. The schedule log's own leader deletes it once the
 // target is gone. Both leaders check again after a crash, so the two steps need not be atomic.
 //
+// A schedule log is named after its target's stored name, which a growth does not change.
+//
 // Invariant: a schedule log is created only when it is certain that the series has none, in use or in the
 // trash.
 import { DiskError, isShortage } from '../../index/disk.ts';
@@ -35,7 +37,7 @@ export class ScheduleLogs {
    * if necessary. Returns null if there is none and `mayCreate` is false. Rejects with ProtocolError.
    */
   async find(target: LogReplica, series: string, mayCreate: boolean): Promise<string | null> {
-    const name = seriesPrefix(series) + target.name;
+    const name = seriesPrefix(series) + target.descriptor.name;
     if (this.#node.directory.find(name) !== null) return name;
     for (;;) {
       const other = this.#seeking.get(series);
@@ -55,7 +57,7 @@ export class ScheduleLogs {
     if (series === '') return;
     const { directory } = this.#node;
     const { version } = directory;
-    if (directory.find(seriesPrefix(series) + target.name) !== null) return;
+    if (directory.find(seriesPrefix(series) + target.descriptor.name) !== null) return;
     if (target.condition.writes !== 0 || this.#seeking.has(series) || this.#hadNone.get(target) === version)
       return;
     this.find(target, series, false).then(
@@ -76,7 +78,7 @@ export class ScheduleLogs {
     if (slot.descriptor.undeletedAs === undefined || series === '') return false;
     if (series === undefined) return directory.listDeleted(SCHEDULE_LOG_PREFIX).length > 0;
     const prefix = seriesPrefix(series);
-    return directory.find(prefix + slot.name) === null && directory.listDeleted(prefix).length > 0;
+    return directory.find(prefix + slot.descriptor.name) === null && directory.listDeleted(prefix).length > 0;
   }
 
   /** Rejects with ProtocolError or DiskError. */
@@ -85,7 +87,8 @@ export class ScheduleLogs {
     const target = targetOf(name);
     // A node that bootstraps a cluster adds its logs to the catalog in batches, so the target may not be
     // listed yet.
-    if (directory.find(target) === null && replicas.slots().some((slot) => slot.name === target)) return;
+    if (directory.find(target) === null && replicas.slots().some((slot) => slot.descriptor.name === target))
+      return;
     const place = directory.find(name);
     if (place?.log.uid === descriptor.uid) await directory.delete(place);
   }
@@ -101,7 +104,7 @@ export class ScheduleLogs {
   async #bringBack(target: LogReplica, series: string, mayCreate: boolean): Promise<boolean> {
     const { directory, context } = this.#node;
     const prefix = seriesPrefix(series);
-    const name = prefix + target.name;
+    const name = prefix + target.descriptor.name;
     const absence = await new Promise<ProtocolError>((resolve) => {
       directory.confirm(name, null, (code, options) => resolve(new ProtocolError(code, options)));
     });

@@ -113,7 +113,7 @@ export class ScheduleService implements LeaderService<ScheduleLeader> {
   }
 
   /** Returns the name of the target's schedule log if this node leads it, and has not erased its records in time. */
-  lateScheduleLogOf({ name, state: { modules } }: LogReplica): string | null {
+  lateScheduleLogOf({ descriptor: { name }, state: { modules } }: LogReplica): string | null {
     if (!modules.has(SCHEDULE)) return null;
     const slot = this.#node.directory.find(seriesPrefix(modules.of(SCHEDULE).series) + name)?.here;
     return slot != null && this.#node.leaderWork.taskOf(this, slot)?.isErasureLate ? slot.name : null;

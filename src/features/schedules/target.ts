@@ -10,6 +10,7 @@ import {
   writeError,
 } from '../../replica/admission.ts';
 import { RoomFor } from '../../replica/context.ts';
+import { refusalByGrowth } from '../../replica/modules/kafka/growth.ts';
 import { SCHEDULE } from '../../replica/modules/schedules/schedule.ts';
 import { SCHEDULE_HISTORY } from '../../replica/modules/schedules/schedule-history.ts';
 import type { LogReplica } from '../../replica/replica.ts';
@@ -27,12 +28,12 @@ const CHANGE_SIZE = 1024;
  * Checks a SCHEDULE request. Throws errors that do not depend on the log's entries, and returns an error that
  * does. On success, ensures that the log has a series: the id that links it to its schedule log.
  */
-export function admit(replica: LogReplica, { batch, fence = 0 }: ScheduleRequest): ProtocolError | null {
+export function admit(replica: LogReplica, { log, batch, fence = 0 }: ScheduleRequest): ProtocolError | null {
   const { modules, context } = replica;
   requireValidBatch(replica, batch);
   requireFsync(replica, 'lose a scheduled record');
   requireWritable(replica);
-  const error = stateError(replica, fence);
+  const error = stateError(replica, fence) ?? refusalByGrowth(replica, log);
   if (error !== null) return error;
   const { series, entered } = modules.view(SCHEDULE);
   if (series !== '') return null;

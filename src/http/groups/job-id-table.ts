@@ -79,7 +79,8 @@ async function locationOf(call: Call): Promise<ResolvedJobId> {
 async function resolve(logs: Logs, id: string): Promise<ResolvedJobId> {
   const { logUid } = decodeJobId(id);
   const uid = Buffer.from(logUid, 'hex');
-  const log = logs.list('', '', Infinity).find((one) => one.logUid.equals(uid))?.log;
+  // A grown log is listed twice, and its later name has the jobs.
+  const log = logs.list('', '', Infinity).findLast((one) => one.logUid.equals(uid))?.log;
   if (log === undefined) throw foreignJobId(id, null);
   const ref = { log, logUid: uid };
   const location = await locateJob(id, {

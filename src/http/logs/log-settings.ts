@@ -71,7 +71,11 @@ const SETTING_FIELDS = {
 
 export const CHANGE_FIELDS = {
   ...SETTING_FIELDS,
-  partitions: whole('Raises the number of partitions of a partitioned topic.', 1, PARTITIONS_MAX),
+  partitions: whole(
+    'Raises the number of partitions. A plain log permanently becomes a topic.',
+    1,
+    PARTITIONS_MAX,
+  ),
   recreatePartition: whole('Replaces this offline partition with an empty one.', 0, PARTITIONS_MAX - 1),
 };
 

@@ -6,6 +6,7 @@
 import { SERVER_IDENTITY } from '../../serve/permissions/policy.ts';
 import { ErrorCode, hasCode, ProtocolError } from '../../wire/errors.ts';
 import { isHiddenLog } from '../../wire/hidden-logs.ts';
+import { servedNameOf } from '../../wire/partitions.ts';
 import type { KafkaCaller } from '../connection/caller.ts';
 import { mapLimited } from '../requests/api.ts';
 import { requireKnownLogs } from '../requests/metadata.ts';
@@ -65,7 +66,9 @@ export class PositionIndex {
   /** Resolves with the logs that the client may consume and in which the group may have a position, by name. */
   async logsOf(caller: KafkaCaller, group: string): Promise<string[]> {
     const { logsByGroup, unknownLogs } = await this.#current(caller);
-    const logs = new Set([...(logsByGroup.get(group) ?? []), ...unknownLogs]);
+    const logs = new Set(
+      [...(logsByGroup.get(group) ?? []), ...unknownLogs].map((log) => currentNameOf(caller, log)),
+    );
     return [...logs].filter((log) => caller.may('consume', log)).sort();
   }
 
@@ -78,7 +81,7 @@ export class PositionIndex {
     // Kafka also omits the groups whose offsets are offline.
     const reachable = [...unknownLogs].filter((log) => isVisible(log) && !isUnreachable(directory, log));
     const others = await mapLimited(caller, reachable, (log) =>
-      unlessGone(caller.logs.positions({ log }), []),
+      unlessGone(caller.logs.positions({ log: currentNameOf(caller, log) }), []),
     );
     return [...new Set([...groups, ...others.flat().map(({ name }) => name)])];
   }
@@ -109,4 +112,9 @@ export class PositionIndex {
     await snapshot.built;
     return snapshot;
   }
+}
+
+/** A log may have grown since the index was built. */
+function currentNameOf({ front }: KafkaCaller, name: string): string {
+  return servedNameOf(front.service.find(name, null)?.log ?? { name, settings: {} });
 }

@@ -64,6 +64,8 @@ const partition = struct({
  * 6, rejects a whole response for one partition's error, and could not use the other partitions and topics.
  */
 const PARTITION_ERROR_VERSION = 7;
+/** How long a request for a plain log waits for the catalog's leader. */
+const REFRESH_MS = 1_000;
 
 const emptyForNull: Schema<string | null> = {
   read: string.read,
@@ -144,7 +146,7 @@ async function metadata(
   }
   const { directory } = caller.front.service.parts;
   const { topicIds } = caller.front;
-  let refreshed: Promise<void> | null = null;
+  const confirmCount = countConfirmer(caller);
   const described = await mapLimited(caller, refs, async (ref) => {
     try {
       const name = topicNameOf(caller, ref);
@@ -159,11 +161,8 @@ async function metadata(
           isCutOff: true,
         };
       }
-      // A node whose catalog is behind, as after a restart, would show fewer partitions than the client has seen.
-      if (directory.find(name)?.log.settings.partitionCount !== undefined && caller.may('describe', name)) {
-        refreshed ??= directory.refresh();
-        await refreshed;
-      }
+      const confirming = confirmCount(name);
+      if (confirming !== null) await confirming;
       await ensureTopic(caller, name, allowsCreation && !isForAll && ref === name);
       // Kafka lists no topic that is being created or deleted, and kafkajs fails a listing that has an error.
       if (isForAll && logsOfTopic(directory, name).includes(null)) {
@@ -185,6 +184,28 @@ async function metadata(
   return {
     ...clusterOf(caller, view),
     topics: found.map((one) => ({ ...one, partitions: partitionsOf(call, view, one) })),
+  };
+}
+
+/**
+ * A node whose catalog is behind, as after a restart, would show fewer partitions than the client has seen. The topics
+ * of one request share one refresh. The returned function gives null if a topic needs none.
+ */
+function countConfirmer(caller: KafkaCaller): (topic: string) => Promise<void> | null {
+  const { front, alarms } = caller;
+  const { directory } = front.service.parts;
+  const deadlineMs = front.nowMs + REFRESH_MS;
+  let refreshed: Promise<void> | null = null;
+  let attempted: Promise<void> | null = null;
+  return (topic) => {
+    const isHead = directory.find(topic)?.log.settings.partitionCount !== undefined;
+    const mayHaveGrown = front.options.growsTopics && directory.cluster !== null && !front.isCutOff;
+    if (!(isHead || mayHaveGrown) || !caller.may('describe', topic)) return null;
+    refreshed ??= directory.refresh();
+    if (isHead) return refreshed;
+    // A plain log stays available while the catalog has no leader.
+    attempted ??= alarms.waitUntil(deadlineMs, Promise.allSettled([refreshed]));
+    return attempted;
   };
 }
 

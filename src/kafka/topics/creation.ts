@@ -4,14 +4,16 @@ import { ErrorCode, hasCode } from '../../wire/errors.ts';
 import { UNCOMPRESSED_ONLY } from '../../wire/keys.ts';
 import {
   ADD_PARTITIONS,
+  CHECK_GROWTH,
   CREATE_TOPIC,
+  GrowthStep,
   NEEDS_DECLARATIONS,
   type NewDeclaration,
   PartitionAction,
   versionForPartitions,
 } from '../../wire/operations/topics.ts';
 import { Op } from '../../wire/ops.ts';
-import { describePlainLog, faultOfTopic } from '../../wire/partitions.ts';
+import { faultOfTopic } from '../../wire/partitions.ts';
 import { DEFAULT_SETTINGS, type NewSettings } from '../../wire/session/logs.ts';
 import type { KafkaCaller } from '../connection/caller.ts';
 import { KafkaCode, KafkaError, KafkaRefusal } from '../protocol/errors.ts';
@@ -96,7 +98,7 @@ export async function createLogs({ logs }: KafkaCaller, topic: NewTopic): Promis
     await logs.invoke(ADD_PARTITIONS, { log, logUid, action: PartitionAction.FINISH, value: partitions });
 }
 
-/** Frameworks send this at startup if a topic has fewer partitions than they declare. It never changes a plain log. */
+/** Frameworks send this at startup if a topic has fewer partitions than they declare. */
 export async function growTopic(
   caller: KafkaCaller,
   log: string,
@@ -107,15 +109,26 @@ export async function growTopic(
   requireTopic(caller, log);
   const { logUid } = await logs.state({ log });
   const current = front.service.find(log, null)?.log.settings.partitionCount;
-  if (current === undefined) {
+  if (current === undefined && (!front.options.growsTopics || front.options.ignoresPartitions)) {
     if (count === 1 || count === BY_DEFAULT || (count > 1 && front.options.ignoresPartitions)) return;
-    throw invalidCount(`${describePlainLog(log)}; or start sidelog with --kafka-ignore-partitions`);
+    const ways = `run "sidelog log alter ${log} --partitions N", or start sidelog with --kafka-grow-topics`;
+    throw invalidCount(`${log} is a plain log with 1 partition: ${ways} or --kafka-ignore-partitions`);
   }
   requireAdmin(caller, Op.ADD_PARTITIONS, log);
-  if (count <= current)
-    throw new KafkaError(KafkaCode.INVALID_PARTITIONS, `the topic ${log} already has ${current} partitions`);
+  if (count <= (current ?? 1))
+    throw new KafkaError(
+      KafkaCode.INVALID_PARTITIONS,
+      `the topic ${log} already has ${current ?? 1} partitions`,
+    );
   const fault = faultOfTopic(log, count);
   if (fault !== null) throw invalidCount(fault);
+  if ((current ?? 1) === 1) {
+    await logs.invoke(CHECK_GROWTH, { log, logUid, step: GrowthStep.VALIDATE }).catch((error: unknown) => {
+      const isRefusal =
+        hasCode(error, ErrorCode.UNSUPPORTED_FEATURE) || hasCode(error, ErrorCode.INVALID_ARGUMENT);
+      throw isRefusal ? invalidCount(error.message) : error;
+    });
+  }
   if (!isTrial)
     await logs.invoke(ADD_PARTITIONS, { log, logUid, action: PartitionAction.GROW, value: count });
 }

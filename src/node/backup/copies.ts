@@ -1,5 +1,6 @@
 // The copies of one node's replicas together with its copy of the catalog, as the checks of a backup see them.
 import type { Catalog } from '../../catalog/catalog.ts';
+import { servedNameOf } from '../../wire/partitions.ts';
 import { isScheduleLog } from '../../wire/schedules/schedule-log.ts';
 import type { CopyFacts } from './copy-facts.ts';
 
@@ -52,6 +53,7 @@ export class Copies {
     this.#byUid = new Map(this.all.map((copy) => [copy.descriptor.uid, copy]));
     const live = this.all.filter(({ descriptor }) => !this.isDeleted(descriptor.uid));
     this.#byName = new Map(live.map((copy) => [copy.descriptor.name, copy]));
+    for (const copy of live) this.#byName.set(servedNameOf(copy.descriptor), copy);
     const deleted = [...catalog.logs.values()].filter(({ uid }) => this.isDeleted(uid));
     this.#deletedNames = new Set(deleted.map(({ name }) => name));
   }

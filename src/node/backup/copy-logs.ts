@@ -5,6 +5,7 @@ import type { Disk } from '../../index/disk.ts';
 import { StateError } from '../../replica/control.ts';
 import type { LogDescriptor } from '../../replica/settings.ts';
 import { DamageError, messageOf } from '../../segment/damage.ts';
+import { lacksGrowth, servedNameOf } from '../../wire/partitions.ts';
 import { type FoundLog, LOGS, LogFiles } from '../logs/files.ts';
 import { RestoreError } from '../logs/restore.ts';
 import { isUnbegun } from '../logs/unbegun.ts';
@@ -81,6 +82,7 @@ export class LogCopier {
       const here = (await findReplicas(this.#ports.source)).filter(({ uid }) => uid !== this.#exceptUid);
       this.#listed = new Map(here.map((found) => [found.uid, { ...found, name: nameOf(found) }]));
       order.add([...this.#listed.values()]);
+      for (const found of here) this.#repeatIfGrown(found);
       mayLackLogs = false;
       for (let next = order.next(); next !== null; next = order.next()) {
         // The node may have replaced its replica since the log was first listed.
@@ -111,6 +113,15 @@ export class LogCopier {
 
   get #copies(): CopyFacts[] {
     return [...this.#attempts.values()].flatMap(({ copy }) => copy ?? []);
+  }
+
+  /** The backup is about to get the new partitions, which the earlier copy of their head does not count. */
+  #repeatIfGrown({ uid, descriptor }: FoundLog): void {
+    const copied = this.#attempts.get(uid)?.copy?.descriptor.settings;
+    if (copied === undefined || typeof descriptor === 'string' || !lacksGrowth(copied, descriptor.settings))
+      return;
+    this.#attempts.delete(uid);
+    this.#order.repeat(uid);
   }
 
   /** Resolves with false if the log must be copied from its start. */
@@ -198,7 +209,7 @@ function extentOf({ descriptor, logStart, nextOffset, lastIndex }: CopyFacts): C
 }
 
 export function nameOf({ descriptor, folder }: FoundLog): string {
-  return typeof descriptor === 'string' ? folder : descriptor.name;
+  return typeof descriptor === 'string' ? folder : servedNameOf(descriptor);
 }
 
 /**

@@ -8,6 +8,7 @@ import { HANDOFFS } from '../../replica/modules/handoffs.ts';
 import { defaultDeadLetterLog } from '../../wire/dead-letter.ts';
 import { resultsLogOf } from '../../wire/groups/job-outcomes.ts';
 import { SERVER_ORIGIN_PREFIX } from '../../wire/forwards/origin.ts';
+import { servedNameOf } from '../../wire/partitions.ts';
 import { isScheduleLog, seriesOf, targetOf } from '../../wire/schedules/schedule-log.ts';
 import { type Copies, type Gap, lagging } from './copies.ts';
 import type { CopyFacts, ForwardFacts, GroupFacts } from './copy-facts.ts';
@@ -41,7 +42,8 @@ function scheduleGaps(copies: Copies, source: CopyFacts): Gap[] {
 }
 
 function groupLetterGaps(copies: Copies, source: CopyFacts, group: GroupFacts): Gap[] {
-  const { name, uid, formerUid } = source.descriptor;
+  const { uid, formerUid } = source.descriptor;
+  const name = servedNameOf(source.descriptor);
   const { deadLog, lettersWritten, uidAtLastDeath } = group;
   if (lettersWritten === 0 || source.handoffs.some(({ log }) => log === deadLog)) return [];
   const origin = `${SERVER_ORIGIN_PREFIX}${name}/group/${group.name}`;
@@ -63,7 +65,7 @@ function groupLetterGaps(copies: Copies, source: CopyFacts, group: GroupFacts): 
 /** Only the node's settings name a forward's dead-letter log, so the cursor is searched in all copies. */
 function forwardLetterGaps(copies: Copies, source: CopyFacts, forward: ForwardFacts): Gap[] {
   if (forward.dead === 0) return [];
-  const { name } = source.descriptor;
+  const name = servedNameOf(source.descriptor);
   const origin = `${SERVER_ORIGIN_PREFIX}${name}/forward/${forward.name}`;
   const cursor = highestCursor(copies, origin);
   const isRestored = forward.formerOrigins.length > 0;
@@ -111,7 +113,7 @@ function missingLetterLog(copies: Copies, source: string, deadLog: string): Gap[
 function isOriginal(copies: Copies, source: CopyFacts, { descriptor, origins }: CopyFacts): boolean {
   if (copies.hasDeleted(descriptor.name) || descriptor.createdMs > source.lastTimeMs) return false;
   // A user's replacement is not bound to the source. Another writer's replacement has that writer's dead letters.
-  return origins?.sources.has(source.descriptor.name) === true && origins.writers.size === 0;
+  return origins?.sources.has(servedNameOf(source.descriptor)) === true && origins.writers.size === 0;
 }
 
 function highestCursor(copies: Copies, origin: string): Cursor | null {

@@ -5,6 +5,7 @@
 // checks what was handed off under earlier versions.
 import { CLUSTER_LOG } from '../../catalog/types.ts';
 import type { Handoff } from '../../replica/modules/handoffs.ts';
+import { lacksGrowth } from '../../wire/partitions.ts';
 import { isScheduleLog, seriesOf, targetOf } from '../../wire/schedules/schedule-log.ts';
 import type { CopyFacts } from './copy-facts.ts';
 import { type Copies, type Gap, lagging } from './copies.ts';
@@ -15,8 +16,10 @@ export function findGaps(copies: Copies, requiredUids: readonly string[]): Gap[]
   const gaps = requiredUids.flatMap((uid) => missingLog(copies, uid));
   if (!isFilled(copies, copies.catalogCopy)) gaps.push(unfilled(CLUSTER_LOG, null));
   for (const copy of copies.all) {
-    const { uid, name } = copy.descriptor;
-    if (!isFilled(copies, copy) && !copies.isDeleted(uid)) gaps.push(unfilled(name, uid));
+    const { uid, name, settings } = copy.descriptor;
+    const isBehind =
+      !isFilled(copies, copy) || lacksGrowth(settings, copies.catalog.logs.get(uid)?.settings ?? {});
+    if (isBehind && !copies.isDeleted(uid)) gaps.push(unfilled(name, uid));
     for (const handoff of copy.handoffs) gaps.push(...handoffGaps(copies, name, handoff));
     if (isScheduleLog(name)) gaps.push(...seriesGaps(copies, copy));
     gaps.push(...cursorGaps(copies, copy));

@@ -121,7 +121,7 @@ export class CatalogLeader {
       case 'read':
         return { ok: true, log: null };
       case 'command':
-        return request.command;
+        return this.#keepingTopic(catalog, request.command);
       case 'create': {
         const { uid, name, settings } = request;
         const members = placeBesideTarget(catalog, name) ?? placeLog(catalog, this.#health(), settings);
@@ -140,6 +140,19 @@ export class CatalogLeader {
         return { kind: 'removeNode', nodeId: node.nodeId, dead, force: request.force, acceptOneCopy: request.acceptOneCopy };
       }
     }
+  }
+
+  /** A topic must survive the loss of its partition 0, even if that log is also its head. */
+  #keepingTopic(catalog: Catalog, command: Command): Command {
+    const isRecovered = command.kind === 'recoverLog' && command.replicaId === 0;
+    if (!isRecovered && !(command.kind === 'deleteLog' && command.force)) return command;
+    const log = catalog.logs.get(command.uid);
+    if (log?.phase !== 'live' || !log.settings.isGrown || log.settings.partitionCount === 1) return command;
+    const members = placeLog(catalog, this.#health(), log.settings);
+    const ending = command.kind === 'recoverLog'
+      ? { newUid: command.newUid, keepMs: 0 }
+      : { newUid: this.#newId(), keepMs: command.keepMs };
+    return { kind: 'replaceHead', uid: log.uid, members, isRecovered, ...ending };
   }
 
   #namesMaxFor(name: string): number {

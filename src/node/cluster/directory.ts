@@ -13,11 +13,13 @@ import type { CatalogLog } from '../../catalog/types.ts';
 import type { LogDescriptor, LogSettings, SettingsChange } from '../../replica/settings.ts';
 import { ErrorCode, ProtocolError } from '../../wire/errors.ts';
 import type { ErrorOptions, LeaderHint } from '../../wire/errors.ts';
+import { servedNameOf } from '../../wire/partitions.ts';
 import type { NodeContext } from '../context.ts';
 import type { CatalogPosition, DeletedLog, Directory, Place } from '../directory.ts';
 import type { LogSlot } from '../logs/opener.ts';
 import type { ReplicaOwner, Replicas } from '../logs/replicas.ts';
 import { keepMsOf } from '../logs/scratch-logs.ts';
+import { firstPartitionOf, listByName } from '../topics.ts';
 import type { ClusterFacts } from './facts.ts';
 import type { OwnCatalog } from './own-catalog.ts';
 import { ClusterVersion } from './version.ts';
@@ -70,7 +72,8 @@ export class ClusterDirectory implements Directory, ReplicaOwner {
 
   find(name: string): Place | null {
     const log = this.#own.catalog.named(name);
-    return log === null || !isServed(log) || this.#isWithheld(log) || this.#isInDoubt(log) ? null : this.#place(log);
+    if (log === null || !isServed(log) || this.#isWithheld(log) || this.#isInDoubt(log)) return null;
+    return log.name === name ? this.#place(log) : firstPartitionOf(this.#place(log));
   }
 
   catalogPosition(uid: string): CatalogPosition {
@@ -149,8 +152,9 @@ export class ClusterDirectory implements Directory, ReplicaOwner {
   }
 
   list(prefix: string): Place[] {
-    const logs = [...this.#own.catalog.logs.values()].filter((log) => isServed(log) && log.name !== CLUSTER_LOG && log.name.startsWith(prefix));
-    return logs.sort((a, b) => (a.name < b.name ? -1 : 1)).map((log) => this.#place(log));
+    const logs = [...this.#own.catalog.logs.values()]
+      .filter((log) => isServed(log) && log.name !== CLUSTER_LOG && servedNameOf(log).startsWith(prefix));
+    return listByName(logs.map((log) => this.#place(log)), prefix);
   }
 
   listDeleted(prefix: string): DeletedLog[] {
@@ -230,10 +234,11 @@ export class ClusterDirectory implements Directory, ReplicaOwner {
   }
 
   async alter({ log: { uid, name } }: Place, change: SettingsChange): Promise<void> {
-    const { retainBytes, retainMs, replication, compressions, partitions } = change;
+    const { retainBytes, retainMs, replication, compressions, partitions, series } = change;
     const known = { retainBytes, retainMs, replication, compressions, ...(partitions && { partitions }) };
     const { declared } = change;
-    await this.#change(name, { kind: 'alterLog', uid, change: { ...known, ...(declared && { declared }) } });
+    const given = { ...known, ...(declared && { declared }), ...(series && { series }) };
+    await this.#change(name, { kind: 'alterLog', uid, change: given });
     await Promise.allSettled([this.awaitSettings(uid), this.cluster.spreadSettings(uid, SETTINGS_MS)]);
   }
 
@@ -251,6 +256,8 @@ export class ClusterDirectory implements Directory, ReplicaOwner {
     const keepMs = keepMsOf(name, this.#trashKeepMs);
     const deadlineMs = await this.#change(name, { kind: 'deleteLog', uid, force, keepMs });
     await this.#own.until((catalog) => catalog.logs.get(uid)?.phase !== 'deleting', deadlineMs);
+    // The catalog replaces a grown log with a new head.
+    if (force) await this.#own.until((catalog) => catalog.named(name)?.phase !== 'founding', deadlineMs);
   }
 
   async #change(name: string, command: Command & { uid: string }): Promise<number> {

@@ -270,6 +270,7 @@ export class ClusterFacts {
     const command = { kind: 'recoverLog', uid: log.uid, newUid, replicaId: plan.source?.end.replicaId ?? 0 } as const;
     await this.#own.ask({ ask: 'command', command }, deadlineMs);
     if (plan.source !== null) await this.#own.until(({ logs }) => logs.get(newUid)?.phase === 'live', deadlineMs);
+    else await this.#own.until((now) => now.named(log.name)?.phase !== 'founding', deadlineMs);
     return { logUid: plan.source === null ? '' : newUid, effect: describeRecovery(plan) };
   }
 

@@ -232,7 +232,7 @@ export class OwnCatalog {
 
   async #serve(request: CatalogRequest): Promise<CatalogAnswer> {
     const replica = this.replica!;
-    const decided = request.ask === 'command' ? request.command : request.ask === 'read' ? NOTHING : this.decide(request);
+    const decided = request.ask === 'read' ? NOTHING : this.decide(request);
     if (!('ok' in decided)) {
       return { outcome: await this.#proposals.propose(replica, decided), index: replica.state.appliedIndex };
     }

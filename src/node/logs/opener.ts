@@ -24,6 +24,7 @@ import type { LogUpkeep } from '../../replica/upkeep.ts';
 import { DamageError, messageOf } from '../../segment/damage.ts';
 import { Latch, SyncGate } from '../../segment/gates.ts';
 import { ErrorCode, ProtocolError } from '../../wire/errors.ts';
+import { servedNameOf } from '../../wire/partitions.ts';
 import type { StreamProperties } from '../../wire/streams/stream.ts';
 import type { NodeContext } from '../context.ts';
 import type { LogFiles } from './files.ts';
@@ -90,7 +91,7 @@ export class LogSlot {
   }
 
   get name(): string {
-    return this.descriptor.name;
+    return servedNameOf(this.descriptor);
   }
 
   get uid(): string {

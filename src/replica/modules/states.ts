@@ -13,6 +13,7 @@ import { moduleChanges, StateError } from '../control.ts';
 import type { ModuleChange } from '../control.ts';
 import { COMPACTION } from './compaction/compaction.ts';
 import { COMPACTION_TAIL } from './compaction/compaction-tail.ts';
+import { GROWTH_LOCK } from './kafka/growth.ts';
 import { CRONS } from './schedules/crons.ts';
 import { FORWARDS } from './forwards/forwards.ts';
 import { GROUPS } from './groups/groups.ts';
@@ -50,6 +51,7 @@ export const MODULES: readonly AnyModule[] = [
   RECORD_AGES,
   KAFKA_TOPIC_MARK,
   RECORD_ORDER,
+  GROWTH_LOCK,
 ];
 
 export class ModuleStates {

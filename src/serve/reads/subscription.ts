@@ -13,6 +13,7 @@ import { CREDIT_MAX, TIMEOUT_MS_DEFAULT } from '../../wire/limits.ts';
 import { subscribeRequest } from '../../wire/messages.ts';
 import type { SubscribeRequest } from '../../wire/messages.ts';
 import { Op } from '../../wire/ops.ts';
+import { GROWN_REFUSAL } from '../../wire/partitions.ts';
 import type { Client } from '../client.ts';
 import { READ_OVERHEAD_SIZE, writeDeliverHead, writeReadHead } from './fetch.ts';
 import { StartingRead } from './starting-read.ts';
@@ -73,6 +74,8 @@ export class Subscription extends StartingRead {
   pump(): void {
     const { client, replica } = this;
     if (this.done || !this.#started) return;
+    const { name, settings } = replica.descriptor;
+    if (settings.isGrown && this.#request.log === name) return this.fail(ErrorCode.INVALID_ARGUMENT, GROWN_REFUSAL);
     // After a trim it could never go on, so it ends even without credit.
     if (this.offset < replica.logStart) return this.fail(ErrorCode.OFFSET_OUT_OF_RANGE);
     while (!this.done && !this.reading && this.#balance > 0) {

@@ -13,6 +13,7 @@
 import { Writer } from '../../wire/bytes.ts';
 import { ErrorCode } from '../../wire/errors.ts';
 import type { ErrorOptions, LeaderHint } from '../../wire/errors.ts';
+import { optionsOfField } from '../../wire/partitions.ts';
 
 /** Who leads a log. */
 export interface Leader {
@@ -46,7 +47,7 @@ export interface Entry {
 
 export function optionsOfRefusal({ code, field, detail }: Entry, leader: LeaderHint | undefined): ErrorOptions {
   if (code === ErrorCode.OVERLOADED) return { message: field ?? '', retryAfterMs: detail };
-  return field === null ? { leader } : { field };
+  return field === null ? { leader } : optionsOfField(field);
 }
 
 /** PRODUCEs that are sent, refused and sent again together. */

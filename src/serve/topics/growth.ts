@@ -1,21 +1,27 @@
-// Adds partitions to a topic. Every step can be repeated after a crash.
+// Adds partitions to a topic or a plain log. Every step can be repeated after a crash.
 //
 // Invariants: the head's count rises only when all new partitions exist and have the head's settings. A partition
 // below the count is created only on an explicit request, because its records may be in a backup or in the trash.
 import { isDeepStrictEqual } from 'node:util';
 import type { LogFacts } from '../../node/directory.ts';
-import { findPartition } from '../../node/topics.ts';
+import { findPartition, partitionOfLog } from '../../node/topics.ts';
 import { type LogSettings, NO_CHANGE } from '../../replica/settings.ts';
 import { ErrorCode, hasCode, ProtocolError } from '../../wire/errors.ts';
 import { tooManyLogs } from '../../wire/log-rules.ts';
 import type { FieldsOf } from '../../wire/operation.ts';
-import { type ADD_PARTITIONS, PartitionAction } from '../../wire/operations/topics.ts';
-import { describePlainLog, faultOfTopic, partitionName } from '../../wire/partitions.ts';
+import {
+  type ADD_PARTITIONS,
+  CHECK_GROWTH,
+  GrowthStep,
+  PartitionAction,
+} from '../../wire/operations/topics.ts';
+import { faultOfTopic, nameTakenError, partitionName } from '../../wire/partitions.ts';
+import { SERIES_SIZE } from '../../wire/schedules/schedule-log.ts';
 import type { NodeService } from '../service.ts';
 import { confirmedHead, indexesBelow, runAll } from './logs.ts';
 import { invalidTopic } from './refusals.ts';
 import { deletePartitions } from './removal.ts';
-import { applyTemplate, templateOf } from './settings.ts';
+import { applyTemplate, asServer, refOf, restoreHeadSettings, templateOf } from './settings.ts';
 
 const ATTEMPTS_MAX = 3;
 
@@ -26,10 +32,13 @@ export async function addPartitions(
   { action, value }: FieldsOf<typeof ADD_PARTITIONS>,
 ): Promise<void> {
   const { directory, context } = service.parts;
-  const head = (await confirmedHead(directory, known)).log;
+  const found = (await confirmedHead(directory, known)).log;
+  const isPlain = found.settings.partitionCount === undefined && partitionOfLog(found) === null;
+  const head = isPlain && action === PartitionAction.GROW ? await makeHead(service, found, value) : found;
   const { name } = head;
   const from = head.settings.partitionCount;
-  if (from === undefined) throw invalidTopic(describePlainLog(name));
+  if (from === undefined) throw invalidTopic(`${name} is not a partitioned topic`);
+  await restoreHeadSettings(service, name);
   if (action === PartitionAction.RECREATE) {
     if (value >= from) throw invalidTopic(`the topic ${name} has no partition ${value}`);
     return createPartitions(service, head, [value]);
@@ -40,6 +49,7 @@ export async function addPartitions(
   requireValidCount(name, value);
   try {
     await withRetries(async () => {
+      if (from === 1) await checkGrowth(service, head, GrowthStep.FINISH);
       await createPartitions(service, head, indexesBelow(value).slice(from));
       const place = await confirmedHead(directory, head);
       await directory.alter(place, { ...NO_CHANGE, partitions: { from, to: value } });
@@ -53,6 +63,24 @@ export async function addPartitions(
     throw action === PartitionAction.FINISH && isOvertaken ? alreadyExists(head) : error;
   }
   context.logEvent('info', 'partitions added', { log: name, partitions: value });
+}
+
+/** Makes a plain log a topic with one partition. That cannot be undone, so all foreseeable refusals come first. */
+async function makeHead(service: NodeService, log: LogFacts, count: number): Promise<LogFacts> {
+  const { directory, context } = service.parts;
+  const series = context.randomBytes(SERIES_SIZE).toString('hex');
+  requireValidCount(log.name, count);
+  // Partition 0 needs a name, but no new log.
+  requireSpace(service, { ...log, settings: { ...log.settings, series } }, indexesBelow(count), -1);
+  await withRetries(async () => {
+    await checkGrowth(service, log, GrowthStep.BEGIN);
+    await directory.alter(await confirmedHead(directory, log), { ...NO_CHANGE, series });
+  });
+  return (await confirmedHead(directory, log)).log;
+}
+
+async function checkGrowth(service: NodeService, log: LogFacts, step: GrowthStep): Promise<void> {
+  await asServer(service, (logs) => logs.invoke(CHECK_GROWTH, { ...refOf(log), step }));
 }
 
 /** An election in any one of the new logs would otherwise leave the topic unfinished, and not every client retries. */
@@ -88,7 +116,7 @@ async function createPartitions(
       if (directory.find(name) === null) await createUnlessTaken(service, name, settings);
       const place = findPartition(directory, head, index);
       if (place === null)
-        throw directory.find(name) ? nameTaken(name) : new ProtocolError(ErrorCode.LOG_NOT_FOUND);
+        throw directory.find(name) ? nameTakenError(name) : new ProtocolError(ErrorCode.LOG_NOT_FOUND);
       await applyTemplate(service, template, place);
     });
     const applied = template;
@@ -120,7 +148,7 @@ export function requireSpace(
   const missing = indexes.filter((index) => findPartition(directory, head, index) === null);
   const names = missing.map((index) => partitionName(head.name, index));
   const taken = names.find((name) => directory.find(name) !== null);
-  if (taken !== undefined) throw nameTaken(taken);
+  if (taken !== undefined) throw nameTakenError(taken);
   const needed = names.length + otherLogCount;
   if (needed === 0 || directory.size + needed <= context.logsMax) return;
   const { message, ...detail } = tooManyLogs(context.logsMax);
@@ -131,13 +159,6 @@ export function requireSpace(
 export function requireValidCount(name: string, count: number): void {
   const message = faultOfTopic(name, count);
   if (message !== null) throw new ProtocolError(ErrorCode.INVALID_ARGUMENT, { field: 'partitions', message });
-}
-
-/** This is not LOG_EXISTS, which tells an application that its topic is ready. */
-function nameTaken(name: string): ProtocolError {
-  return invalidTopic(
-    `an unrelated log has the name of the partition ${name}: delete it, or use another topic name`,
-  );
 }
 
 export function alreadyExists({ name, uid }: LogFacts): ProtocolError {

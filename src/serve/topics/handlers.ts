@@ -3,15 +3,18 @@ import { partitionOfLog } from '../../node/topics.ts';
 import { NO_CHANGE } from '../../replica/settings.ts';
 import { Reader } from '../../wire/bytes.ts';
 import { emptyResponse } from '../../wire/messages.ts';
-import { ADD_PARTITIONS, CREATE_TOPIC, DECLARE_CONFIGS } from '../../wire/operations/topics.ts';
+import { ADD_PARTITIONS, CHECK_GROWTH, CREATE_TOPIC, DECLARE_CONFIGS } from '../../wire/operations/topics.ts';
 import { Op } from '../../wire/ops.ts';
 import { requireRoomForLog, work } from '../admin.ts';
 import { Errand } from '../client.ts';
-import { type Incoming, LogRequest } from '../request.ts';
+import { handler, type Incoming, LogRequest } from '../request.ts';
 import type { Handlers } from '../service.ts';
 import { refusalOfPartition, SETTING_OPS, type SettingOp } from './refusals.ts';
 
 export const TOPIC_HANDLERS: Handlers = {
+  ...handler(CHECK_GROWTH, async (request, replica, deadlineMs) =>
+    (await import('./obstacles.ts')).checkGrowth(request, replica, deadlineMs),
+  ),
   [Op.CREATE_TOPIC](service, client, id, payload) {
     const request = new LogRequest({ service, client, id, payload }, CREATE_TOPIC);
     const { log, partitions } = request.fields;
@@ -50,15 +53,15 @@ export const TOPIC_HANDLERS: Handlers = {
 
 /**
  * Handles a client's change of a setting if it names a log of a topic, and otherwise returns false. The requests that
- * a node makes itself change only the log that they name.
+ * a node makes itself change only the log that they name, unless the sender has mistaken a grown log for a plain one.
  */
 export function changesTopic({ service, client, id, payload }: Incoming, op: Op): boolean {
   const { session } = client;
-  if (!isSettingOp(op) || session.isForwarded || session instanceof Errand || session.identity.isServer)
-    return false;
+  if (!isSettingOp(op)) return false;
   const { directory } = service.parts;
   const log = directory.find(new Reader(payload.buffer, payload.position, payload.end).str('log'))?.log;
-  if (log === undefined) return false;
+  const isOwn = session.isForwarded || session instanceof Errand || session.identity.isServer;
+  if (log === undefined || (isOwn && !log.settings.isGrown)) return false;
   const topic = partitionOfLog(log)?.topic;
   const refusal = refusalOfPartition(directory, log, `have its own settings: alter ${topic} instead`);
   if (refusal === null && log.settings.partitionCount === undefined) return false;

@@ -8,9 +8,14 @@ export function indexesBelow(count: number): number[] {
   return Array.from({ length: count }, (_, index) => index);
 }
 
-/** Returns the partitions that exist, including those that an unfinished change has left beyond the count. */
+/**
+ * Returns the partitions that exist, including those that an unfinished change has left beyond the count. Omits
+ * partition 0 of a grown log, which is altered and deleted as the head.
+ */
 export function existingPartitions(directory: Directory, head: LogFacts): Place[] {
-  return indexesBelow(PARTITIONS_MAX).flatMap((index) => findPartition(directory, head, index) ?? []);
+  return indexesBelow(PARTITIONS_MAX)
+    .slice(head.settings.isGrown ? 1 : 0)
+    .flatMap((index) => findPartition(directory, head, index) ?? []);
 }
 
 /** Returns the head as the cluster has it now. Rejects with ProtocolError, also if the head was deleted. */

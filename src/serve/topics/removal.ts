@@ -36,7 +36,7 @@ export async function undeleteTopic(service: NodeService, deleted: LogFacts, nam
   const { directory, context } = service.parts;
   const head = { name, settings: deleted.settings };
   const count = deleted.settings.partitionCount!;
-  const fault = count === 0 ? null : faultOfTopic(name, count);
+  const fault = count === 0 ? null : faultOfTopic(name, Math.max(2, count));
   if (fault !== null) throw invalidTopic(fault);
   const isPartition = (log: LogFacts): boolean =>
     log.settings.series === head.settings.series && partitionOfLog(log) !== null;

@@ -11,7 +11,7 @@ import { ENABLE_COMPACTION, KAFKA_TOPIC } from '../../wire/operations/compaction
 import { SET_KEY_WINDOW } from '../../wire/operations/idempotency.ts';
 import { SET_KEY_INDEX } from '../../wire/operations/keys.ts';
 import { Op } from '../../wire/ops.ts';
-import { describeOffline } from '../../wire/partitions.ts';
+import { describeOffline, headError, servedNameOf } from '../../wire/partitions.ts';
 import type { LogRef, Logs, LogState } from '../../wire/session/logs.ts';
 import type { Identity } from '../../wire/session/ports.ts';
 import { alterBufferRequest } from '../../wire/streams/stream.ts';
@@ -45,19 +45,29 @@ export interface Template {
   readonly isMarked: boolean;
 }
 
-/** Sends a request for a head to each log of its topic, and resolves with the head's response. */
-export async function changeSetting(
+export function changeSetting(
   service: NodeService,
   identity: Identity,
   op: SettingOp,
   payload: Buffer,
 ): Promise<Buffer> {
+  return changeTopicLogs(service, identity, op, REQUESTS[op].read(new Reader(payload)));
+}
+
+/** Sends a request for a head to each log of its topic, and resolves with the head's response. */
+export async function changeTopicLogs(
+  service: NodeService,
+  identity: Identity,
+  op: SettingOp,
+  fields: LogRef,
+): Promise<Buffer> {
   const { directory } = service.parts;
-  const fields = REQUESTS[op].read(new Reader(payload));
   const uid = fields.logUid?.toString('hex') ?? null;
   await directory.refresh();
   const head = service.find(fields.log, uid)?.log;
   if (head === undefined) throw await absenceOf(directory, fields.log, uid);
+  // Partition 0 would refuse this after the others had accepted it, and compaction cannot be undone.
+  if (head.settings.partitionCount === 1 && op === Op.ENABLE_COMPACTION) throw headError(head.name, 1);
   // An offline partition would return with its former settings.
   const offline = indexesBelow(head.settings.partitionCount ?? 0).find(
     (i) => !findPartition(directory, head, i),
@@ -73,7 +83,7 @@ export async function changeSetting(
     runAll(existingPartitions(directory, head), async ({ log }) => changed.has(log.uid) || change(log));
   try {
     await changePartitions();
-    const response = Buffer.from(await change(head));
+    const response = Buffer.from(await change({ ...head, name: servedNameOf(head) }));
     // A partition that was created meanwhile may have copied the head's former settings.
     await directory.refresh();
     await changePartitions();
@@ -115,6 +125,23 @@ export async function applyTemplate(service: NodeService, template: Template, pl
     await service.parts.directory.alter(place, { ...NO_CHANGE, replication });
 }
 
+/**
+ * A head that has replaced a lost grown log lacks the settings that were stored as entries. This copies them from a
+ * partition that has a living replica, and does nothing unless partition 0 is offline.
+ */
+export async function restoreHeadSettings(service: NodeService, topic: string): Promise<void> {
+  const { directory } = service.parts;
+  const head = directory.find(topic);
+  if (!head?.log.settings.partitionCount || findPartition(directory, head.log, 0) !== null) return;
+  const { settings } = head.log;
+  const source = existingPartitions(directory, head.log).find(
+    ({ log }) =>
+      log.settings.partition! < settings.partitionCount! && directory.cluster?.hasLivingVoter(log.uid),
+  );
+  if (source !== undefined)
+    await applyTemplate(service, { ...(await templateOf(service, source.log)), settings }, head);
+}
+
 function storedOf({ rules, idempotencyWindowMs, keyIndex, compact }: LogState): StoredSettings {
   return { budgetBytes: rules.budgetBytes, dropRead: rules.dropRead, idempotencyWindowMs, keyIndex, compact };
 }
@@ -124,11 +151,14 @@ function differences<Values extends object>(wanted: Values, current: NoInfer<Val
   return Object.fromEntries(entries) as Partial<Values>;
 }
 
-function refOf({ name, uid }: LogFacts): LogRef {
+export function refOf({ name, uid }: LogFacts): LogRef {
   return { log: name, logUid: Buffer.from(uid, 'hex') };
 }
 
-function asServer<Result>(service: NodeService, use: (logs: Logs) => Promise<Result>): Promise<Result> {
+export function asServer<Result>(
+  service: NodeService,
+  use: (logs: Logs) => Promise<Result>,
+): Promise<Result> {
   const logs = service.open(SERVER_IDENTITY);
   return use(logs).finally(() => logs.end());
 }

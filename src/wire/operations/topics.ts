@@ -21,7 +21,7 @@ import {
 import { emptyResponse, logUidTlv } from '../messages.ts';
 import { actionName, logOperation, needs, type RequiredVersion } from '../operation.ts';
 import { Op } from '../ops.ts';
-import { FORMER_PARTITIONS_MAX } from '../partitions.ts';
+import { FORMER_PARTITIONS_MAX, GROWTH_VERSION } from '../partitions.ts';
 
 export const NEEDS_PARTITIONS = needs(7, 'a topic with several partitions');
 export const NEEDS_DECLARATIONS = needs(8, "storing a topic's configs");
@@ -97,4 +97,25 @@ export const ADD_PARTITIONS = logOperation({
   version: ({ value }) => versionForPartitions(value),
   retry: 'always',
   audit: ({ action, value }) => ({ action: actionName(PartitionAction, action), value }),
+});
+
+export const GrowthStep = {
+  /** Changes nothing. */
+  VALIDATE: 0,
+  /** Precedes the change of the log's settings, and refuses new obstacles for a few seconds. */
+  BEGIN: 1,
+  /** Precedes the new partitions, and permanently refuses new obstacles under the topic's name. */
+  FINISH: 2,
+} as const;
+export type GrowthStep = (typeof GrowthStep)[keyof typeof GrowthStep];
+
+/** Fails if a feature relies on this log to hold all records of its topic. */
+export const CHECK_GROWTH = logOperation({
+  op: Op.CHECK_GROWTH,
+  request: layout({ log: name, step: oneOf(...Object.values(GrowthStep)) }, { logUid: logUidTlv }),
+  response: emptyResponse,
+  permission: 'describe',
+  version: needs(GROWTH_VERSION, 'adding partitions to a plain log'),
+  retry: 'always',
+  audit: null,
 });

@@ -12,7 +12,7 @@ export const DIFFERENCES = {
   'a search by time among records with old timestamps': 0,
   'a topic with LogAppendTime': 40,
   'a client that may only produce to some topics': { allowedTopic: 'ok', otherTopic: 29, group: 30 },
-  'kafka-topics adds a partition': /is a plain log, which always has 1 partition/,
+  'kafka-topics adds a partition': /is a plain log with 1 partition/,
   'kafka-delete-records inside a batch': 2,
 
   'a batch with a base offset': 'offset 0',

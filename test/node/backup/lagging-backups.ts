@@ -12,6 +12,7 @@ import { Settle } from '../../../src/wire/groups/groups.ts';
 import { NONE } from '../../../src/wire/limits.ts';
 import { MoveAction } from '../../../src/wire/groups/move-tasks.ts';
 import { MOVE_TASKS } from '../../../src/wire/operations/move-tasks.ts';
+import { ADD_PARTITIONS, PartitionAction } from '../../../src/wire/operations/topics.ts';
 import { DEFAULT_SETTINGS } from '../../../src/wire/session/logs.ts';
 import { NO_NOTE } from '../../../src/wire/streams/stream.ts';
 import { ADMIN, forwardTo } from '../../features/forwards/edge.ts';
@@ -365,3 +366,29 @@ scenario('a log that is recreated while the backup waits appears once', async ()
   const uids = logs.filter(({ log }) => log === 'events').map(({ logUid }) => logUid);
   assert.equal([faults, uids], [[], [story.cluster.catalog!.named('events')!.uid]]);
 });
+
+scenario(
+  "a backup waits until a replica has stored its log's growth, and restores the whole topic",
+  async () => {
+    const site = await Site.start(8);
+    const { story, n1, n2 } = site;
+    await story.finish(site.append('jobs', 'a'));
+    await story.transfer('jobs', n2);
+    const { uid } = story.cluster.catalog!.named('jobs')!;
+    const endUs = story.scheduler.nowUs + LONG_LAG_MS * 1000;
+    n1.delayDisk = ({ path }, proceed) => {
+      const isDelayed = path.includes(`${uid}/log.json`) && story.scheduler.nowUs < endUs;
+      if (isDelayed) story.scheduler.after(endUs - story.scheduler.nowUs, proceed);
+      return isDelayed;
+    };
+    await story.finish(
+      site.logs.invoke(ADD_PARTITIONS, { log: 'jobs', action: PartitionAction.GROW, value: 2 }),
+    );
+    await story.finish(site.append('jobs.p1', 'b'));
+    assert.match((await site.backUp()).faults.join(), '"jobs" is not in sync yet');
+    const { faults, disk } = await site.backUp();
+    assert.equal(faults, []);
+    await site.restore(disk, 8);
+    assert.equal([await story.read(n2, 'jobs.p0'), await story.read(n2, 'jobs.p1')], [['0:a'], ['0:b']]);
+  },
+);

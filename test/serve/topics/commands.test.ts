@@ -101,7 +101,6 @@ test('settings reach all partitions, including later ones, and a partition has n
     assert.match(await user.refusal(`log alter table.p1 ${change}`), 'alter table instead');
   assert.match(await user.refusal('log alter table --retain-bytes 1GiB --yes'), 'use --budget');
   assert.match(await user.refusal('log alter table --partitions 2'), 'cannot have fewer');
-  assert.match(await user.refusal('log alter default --partitions 2'), 'default is a plain log');
 });
 
 test('log alter asks before a retention deletes the records of partitions', async () => {

@@ -26,7 +26,7 @@ test.before(async () => {
   const rules = Object.entries(OBJECTS).flatMap(([name, log]) =>
     GRANTS.map((grant) => `p, ${name}, ${log}, ${grant}\n`),
   );
-  writeFileSync(policy, rules.join(''));
+  writeFileSync(policy, [...rules, ...rules.map((rule) => rule.replace('orders', 'grown'))].join(''));
   const server = await serve({ args: ['--tokens', tokens, '--policy', policy, '--no-local-identity'] });
   [owner, neighbor] = made.map(({ secret }) => new TopicUser(server, secret)) as [TopicUser, TopicUser];
 });
@@ -60,6 +60,18 @@ test('a partition keeps the permissions of its topic in the trash', async () => 
   assert.match(await neighbor.refusal(`log undelete ${logUid} --as orders.mine`), 'FORBIDDEN');
   await owner.lines(`log undelete ${deleted!['logUid']}`);
   assert.equal(await owner.contents('orders'), ['0', '1']);
+});
+
+test('partition 0 of a grown log keeps the permissions of that log', async () => {
+  await owner.grow('grown', 2);
+  assert.equal(await owner.contents('grown'), ['0', '1']);
+  for (const command of [
+    'produce grown.p0 a',
+    'consume grown.p0 --until end',
+    'log alter grown --partitions 3',
+  ])
+    assert.match(await neighbor.refusal(command), 'FORBIDDEN', command);
+  assert.equal(await neighbor.names('grown'), []);
 });
 
 test.run();

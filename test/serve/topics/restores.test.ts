@@ -14,6 +14,7 @@ test.after.each(endAll);
 test('a restored backup has the topic, and shows a partition that the backup lacks as offline', async () => {
   const first = await serve();
   await new TopicUser(first).fill('orders', 3);
+  await new TopicUser(first).grow('grown', 2);
   const { logUid } = await new TopicUser(first).http('GET', 'logs/orders.p1');
   await first.end();
   rmSync(join(first.dataDir, 'logs', String(logUid)), { recursive: true });
@@ -24,7 +25,9 @@ test('a restored backup has the topic, and shows a partition that the backup lac
   await run(['backup', backup, '--data-dir', first.dataDir]);
   const restored = await run(['restore', backup, '--data-dir', dataDir, '--accept-loss']);
   assert.is(restored.code, 0, restored.stderr);
-  assert.equal(await new TopicUser(await serve({ dataDir })).contents('orders'), ['0', null, '2']);
+  const user = new TopicUser(await serve({ dataDir }));
+  assert.equal(await user.contents('orders'), ['0', null, '2']);
+  assert.equal(await user.contents('grown'), ['0', '1']);
 });
 
 test('a node that takes a bucket over has the topic with all partitions', async () => {
@@ -34,7 +37,10 @@ test('a node that takes a bucket over has the topic with all partitions', async 
     const first = new TopicUser(await serve(options));
     await first.fill('orders', 2);
     await first.lines('log alter orders --partitions 3');
-    assert.equal(await new TopicUser(await serve(options)).contents('orders'), ['0', '1', '']);
+    await first.grow('grown', 2);
+    const second = new TopicUser(await serve(options));
+    assert.equal(await second.contents('orders'), ['0', '1', '']);
+    assert.equal(await second.contents('grown'), ['0', '1']);
   } finally {
     await endAll();
     mock.close();

@@ -54,6 +54,14 @@ export class TopicUser {
     for (let index = 0; index < count; index++) await this.lines(`produce ${topic}.p${index} ${index}`);
   }
 
+  /** Like `fill`, but the topic begins as a plain log. */
+  async grow(topic: string, count: number): Promise<void> {
+    await this.lines(`log create ${topic}`);
+    await this.lines(`produce ${topic} 0`);
+    await this.lines(`log alter ${topic} --partitions ${count} --yes`);
+    for (let index = 1; index < count; index++) await this.lines(`produce ${topic}.p${index} ${index}`);
+  }
+
   /** Returns the values of each partition, or null for an offline one. */
   async contents(topic: string): Promise<(string | null)[]> {
     const { partitions, offlinePartitions } = await this.http('GET', `logs/${topic}`);

@@ -16,7 +16,14 @@ import { ADMIN } from '../delivery/stage.ts';
 import { KafkaStory } from '../kafka/story.ts';
 import type { SimNode } from '../node/sim-node.ts';
 
-const STEP_OPS = [Op.ALTER_LOG, Op.ALTER_BUFFER, Op.ENABLE_COMPACTION, Op.ADD_PARTITIONS, Op.DESCRIBE_STREAM];
+const STEP_OPS = [
+  Op.ALTER_LOG,
+  Op.ALTER_BUFFER,
+  Op.ENABLE_COMPACTION,
+  Op.ADD_PARTITIONS,
+  Op.DESCRIBE_STREAM,
+  Op.CHECK_GROWTH,
+];
 const TIMEOUT = { timeoutMs: 30_000, validateOnly: false };
 export const COMPACTED = [{ name: 'cleanup.policy', value: 'compact' }];
 

@@ -34,7 +34,8 @@ export class JobById {
   /** Rejects with JobIdError or CliError. */
   static async find(client: Client, id: string, given: IdOperands): Promise<JobById> {
     const { logUid } = decodeJobId(id);
-    const log = given.log ?? (await client.logs.list()).find((one) => one.logUid === logUid)?.log;
+    // A grown log is listed twice, and its later name has the jobs.
+    const log = given.log ?? (await client.logs.list()).findLast((one) => one.logUid === logUid)?.log;
     if (log === undefined) throw foreignJobId(id, null);
     // After `describe`, the client sends the log's uid with each request.
     if ((await client.logs.describe(log)).logUid !== logUid) throw foreignJobId(id, log);

@@ -112,7 +112,7 @@ export class StatusCollector {
   async #logsThatMayHavePositions(): Promise<string[]> {
     const { directory, opener } = this.#service.parts;
     if (!this.#hasPositions) return [];
-    const places = directory.list('').filter(({ log }) => !log.name.startsWith('$'));
+    const places = directory.list('').filter(({ log }) => !log.name.startsWith('$') && !log.settings.isGrown);
     await opener.makeKnown(places.flatMap(({ here }) => here ?? []));
     const mayHave = ({ here }: Place): boolean =>
       here === null || (here.replica?.state.modules.has(FORWARDS) ?? closedPositions(here).length > 0);

@@ -1,0 +1,86 @@
+// CreatePartitions for a plain log.
+import { suite } from 'uvu';
+import * as assert from 'uvu/assert';
+import { KafkaCode } from '../../../src/kafka/protocol/errors.ts';
+import { CREATE_PARTITIONS } from '../../../src/kafka/requests/topics.ts';
+import { isCompactedTopic } from '../../../src/kafka/topics/compacted.ts';
+import { SERVER_IDENTITY } from '../../../src/serve/permissions/policy.ts';
+import type { KafkaClient } from '../support/client.ts';
+import { SimulatedNode } from '../support/node.ts';
+import { createTopic } from '../support/server.ts';
+import { HeldVersion } from '../support/version.ts';
+
+const test = suite('kafka/requests/growth');
+const name = 'orders';
+let node: SimulatedNode;
+let client: KafkaClient;
+
+test.before.each(async () => {
+  node = await SimulatedNode.start();
+  client = node.connect().client;
+  Object.assign(node.front.options, { growsTopics: true });
+  await node.finish(client.createTopics(name));
+});
+
+/** Resolves with the message of INVALID_PARTITIONS, or with `ok`. */
+async function grow(count: number, validateOnly = false, topic = name): Promise<string> {
+  const request = { topics: [{ name: topic, count }], timeoutMs: 0, validateOnly };
+  const { error, message } = (await node.finish(client.call(CREATE_PARTITIONS, request))).topics[0]!;
+  if (error !== KafkaCode.NONE) assert.is(error, KafkaCode.INVALID_PARTITIONS);
+  return message ?? 'ok';
+}
+
+function isPlain(): boolean {
+  return node.front.service.find(name, null)!.log.settings.series === undefined;
+}
+
+test('the topic keeps its id, and a waiting consumer continues at its offset', async () => {
+  const consumer = node.connect().client;
+  const [before] = (await node.finish(client.metadata([name]))).topics;
+  await node.finish(client.produce(name, ['a']));
+  await node.finish(consumer.fetch(name, 0));
+  const waiting = consumer.fetch(name, 1, { maxWaitMs: 1_000, minBytes: 1 });
+  assert.is(await grow(3), 'ok');
+  await node.finish(client.produce(name, ['b']));
+  assert.ok([KafkaCode.NONE, KafkaCode.NOT_LEADER_OR_FOLLOWER].includes((await node.finish(waiting)).error));
+  assert.equal((await node.finish(consumer.fetch(name, 1))).values, ['b']);
+  const [after] = (await node.finish(client.metadata([name]))).topics;
+  assert.equal([after!.id, after!.partitions.length], [before!.id, 3]);
+});
+
+test('all partitions of a compacted topic are compacted', async () => {
+  await node.finish(
+    createTopic(client, { name: 'table', configs: [{ name: 'cleanup.policy', value: 'compact' }] }),
+  );
+  assert.is(await grow(2, false, 'table'), 'ok');
+  const logs = node.front.service.open(SERVER_IDENTITY);
+  for (const log of ['table.p0', 'table.p1'])
+    assert.ok(await node.finish(isCompactedTopic(logs, { log })), log);
+});
+
+test('a validation changes nothing, and reports an invalid count or an obstacle', async () => {
+  assert.is(await grow(2, true), 'ok');
+  assert.match(await grow(1, true), 'already has 1');
+  assert.match(await grow(1_000, true), 'not 1000');
+  await node.finish(
+    node.front.service.open(SERVER_IDENTITY).alter({ log: name }, { keyIndex: true, compressions: 1 }),
+  );
+  assert.match(await grow(2, true), 'has a key index');
+  assert.ok(isPlain());
+});
+
+test('the log stays plain without --kafka-grow-topics, and with --kafka-ignore-partitions', async () => {
+  Object.assign(node.front.options, { growsTopics: false });
+  assert.match(await grow(2), /sidelog log alter orders --partitions.*--kafka-grow-topics/);
+  Object.assign(node.front.options, { growsTopics: true, ignoresPartitions: true });
+  assert.is(await grow(2), 'ok');
+  assert.ok(isPlain());
+});
+
+test('the log stays plain below active version 8', async () => {
+  new HeldVersion().hold(node.front.service.parts.directory.activeVersion);
+  assert.match(await grow(2), /plain log.*version 8/);
+  assert.ok(isPlain());
+});
+
+test.run();

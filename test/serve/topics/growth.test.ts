@@ -1,0 +1,125 @@
+// A plain log becomes a partitioned topic, as the users of the commands, HTTP and the library see it.
+import { suite } from 'uvu';
+import * as assert from 'uvu/assert';
+import { withClient } from '../../support/clients.ts';
+import { serve } from '../../support/in-process.ts';
+import { endAll, type Server, until } from '../../support/sidecar.ts';
+import { TopicUser } from './support.ts';
+
+const test = suite('serve/topics/growth');
+let server: Server;
+let user: TopicUser;
+
+test.before(async () => {
+  server = await serve({ args: ['--forward', 'default=local://copy', '--max-logs', '60'] });
+  user = new TopicUser(server);
+});
+test.after(endAll);
+
+async function expectRefusal(log: string, reason: string, count = 2): Promise<void> {
+  assert.match(await user.refusal(`log alter ${log} --partitions ${count} --yes`), reason);
+  assert.is((await user.http('GET', `logs/${log}`))['partitions'], undefined);
+}
+
+test('log alter asks, and partition 0 then has the uid, records and positions of the log', async () => {
+  const [created] = await user.json('log create orders --retain-time 1d');
+  await user.lines('produce orders a');
+  await user.lines('position put orders billing 1');
+  assert.match(await user.refusal('log alter orders --partitions 2'), /permanently.*orders\.p0.*--yes/);
+  await user.lines('log alter orders --partitions 2 --yes');
+  await user.lines('log alter orders --partitions 3');
+  await user.lines('produce orders.p0 b');
+  assert.equal(await user.contents('orders'), ['a,b', '', '']);
+  assert.equal(await user.names('orders.'), ['orders.p0', 'orders.p1', 'orders.p2']);
+  assert.is((await user.http('GET', 'logs/orders.p0'))['logUid'], created!['logUid']);
+  assert.is((await user.http('GET', 'logs/orders.p2'))['retainMs'], 86_400_000);
+  assert.equal(
+    (await user.json('log list orders')).map(({ log, records }) => [log, records]),
+    [['orders', 2]],
+  );
+  const metrics = await (await fetch(`http://${server.address}/metrics`)).text();
+  assert.match(metrics, /log="orders\.p0",position="billing"\} 1/);
+});
+
+test('the old name refuses native use, and partition 0 follows the rules of a partition', async () => {
+  await user.grow('old', 2);
+  for (const command of [
+    'produce old a',
+    'consume old --until end',
+    'group create old mail',
+    'log trim old 0',
+  ])
+    assert.match(await user.refusal(command), 'name one of old.p0 to old.p1', command);
+  assert.is((await user.http('GET', 'stream/old?offset=-1')).status, 400);
+  assert.match(await user.refusal('log delete old.p0'), 'cannot be deleted alone');
+  assert.match(await user.refusal('log alter old.p0 --retain-time 1d'), 'alter old instead');
+  assert.match(await user.refusal('log alter old.p0 --partitions 2'), 'not a partitioned topic');
+  assert.match(await user.refusal('log create old.p0'), 'LOG_EXISTS');
+  await user.lines('group create old.p0 mail');
+  assert.equal(
+    (await user.json('group list')).map(({ log }) => log),
+    ['old.p0'],
+  );
+  await user.lines('log alter old --partitions 3');
+});
+
+test('an open subscription and a connected producer get an error', async () => {
+  await withClient(server.address, async (client) => {
+    await client.logs.create('live');
+    await client.produce('live', { value: 'a' });
+    const records = client.subscribe('live', { from: 'earliest' })[Symbol.asyncIterator]();
+    await records.next();
+    const ending = records.next().catch(String);
+    await user.lines('log alter live --partitions 2 --yes');
+    await client.produce('live.p0', { value: 'b' });
+    assert.match(String(await ending), 'has become a partitioned topic');
+    assert.match(
+      String(await client.produce('live', { value: 'c' }).catch(String)),
+      'has become a partitioned topic',
+    );
+  });
+  assert.equal(await user.contents('live'), ['a,b', '']);
+});
+
+test('a log stays plain while a feature relies on it, and grows once that is removed', async () => {
+  await user.lines('log create used');
+  for (const [add, reason, remove] of [
+    ['group create used mail', 'group:mail', 'group delete used mail --yes'],
+    ['cron set used tick a --every 1h', 'has crons', 'cron delete used tick'],
+    ['produce used a --after 1h', 'pending scheduled records', 'schedule cancel used --all --yes'],
+    ['log alter used --key-index --compressions none', 'has a key index', 'log alter used --no-key-index'],
+    ['log create used.p0', 'name of the partition used.p0', 'log delete used.p0'],
+    ['log create used.p1', 'name of the partition used.p1', 'log delete used.p1'],
+  ] as const) {
+    await user.lines(add);
+    await expectRefusal('used', reason);
+    await user.lines(remove);
+  }
+  await expectRefusal('used', '--max-logs', 64);
+  await user.lines('log alter used --partitions 2 --yes');
+  await user.lines('produce used.p0 later --after 1ms');
+  await until(async () => (await user.contents('used'))[0] === 'later');
+});
+
+test("streams, tables, dead-letter logs and a forward's logs do not grow", async () => {
+  await user.lines('log create stream --content-type text/plain');
+  await expectRefusal('stream', 'is a stream');
+  await user.lines('log create table --compact --retain-time 1d');
+  await expectRefusal('table', 'has a key index');
+  await user.lines('log create copy');
+  for (const log of ['default', 'copy']) await expectRefusal(log, 'is named by a forward');
+  await user.lines('group create copy mail');
+  await expectRefusal('copy.mail.dead', 'receives dead letters');
+});
+
+test('a grown topic is deleted and undeleted as a whole, also under another name', async () => {
+  await user.grow('gone', 2);
+  const [deleted] = await user.json('log delete gone');
+  assert.equal(await user.names('gone'), []);
+  await user.lines('log create gone.p0');
+  assert.match(await user.refusal(`log undelete ${deleted!['logUid']}`), 'gone.p0 already exists');
+  await user.lines(`log undelete ${deleted!['logUid']} --as back`);
+  assert.equal(await user.contents('back'), ['0', '1']);
+});
+
+test.run();
