@@ -5,6 +5,7 @@ import { trimRequest, trimResponse } from '../../wire/messages.ts';
 import { logOperation } from '../../wire/operation.ts';
 import { Op } from '../../wire/ops.ts';
 import type { KafkaCaller } from '../connection/caller.ts';
+import { PartitionFinder } from '../groups/partition-finder.ts';
 import { KafkaCode, KafkaError, KafkaRefusal } from '../protocol/errors.ts';
 import {
   array,
@@ -21,7 +22,7 @@ import {
   topicsOf,
 } from '../protocol/schema.ts';
 import { BrokerView } from '../topics/brokers.ts';
-import { confirmedLogOfPartition, logsOfTopic } from '../topics/partitions.ts';
+import { logsOfTopic } from '../topics/partitions.ts';
 import { kafkaApi, mapPartitions, requireAdmin } from './api.ts';
 import { visibleTopics } from './metadata.ts';
 
@@ -50,9 +51,10 @@ export const DELETE_RECORDS = kafkaApi({
     topics: topicsOf(struct({ index: int32, logStart: int64, error: int16 })),
   }),
   async serve({ caller }, request) {
+    const finder = new PartitionFinder(caller);
     const topics = await mapPartitions(caller, request.topics, async (topic, { index, offset }) => {
       try {
-        const log = await confirmedLogOfPartition(caller, topic, index);
+        const log = await finder.logOf(topic, index);
         return { index, logStart: await trim(caller, log, offset), error: KafkaCode.NONE };
       } catch (error) {
         return {

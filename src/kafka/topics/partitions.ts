@@ -7,7 +7,7 @@ import type { Directory } from '../../node/directory.ts';
 import { countingHeadOf, findPartition, type LogFinder, partitionOfLog } from '../../node/topics.ts';
 import { ErrorCode, ProtocolError } from '../../wire/errors.ts';
 import { isNameText } from '../../wire/layout.ts';
-import { describeHead, describeOffline, PARTITIONS_MAX, type TopicPartition } from '../../wire/partitions.ts';
+import { describeHead, describeOffline, type TopicPartition } from '../../wire/partitions.ts';
 import type { KafkaCaller } from '../connection/caller.ts';
 import { requireWithinReach } from '../connection/cut-off.ts';
 import { KafkaCode, KafkaError, KafkaRefusal } from '../protocol/errors.ts';
@@ -82,20 +82,4 @@ export function logOfPartition(caller: KafkaCaller, topic: string, index: number
     throw new KafkaError(KafkaCode.UNKNOWN_TOPIC_OR_PARTITION);
   const message = count === 0 ? describeHead(topic, 0) : describeOffline(topic, index);
   throw new ProtocolError(ErrorCode.NO_LEADER, { message });
-}
-
-/**
- * Like `logOfPartition`, but asks the cluster before it reports a missing partition, because another node may just
- * have created it. Use it where a client does not retry after UNKNOWN_TOPIC_OR_PARTITION.
- */
-export async function confirmedLogOfPartition(
-  caller: KafkaCaller,
-  topic: string,
-  index: number,
-): Promise<string> {
-  const { directory } = caller.front.service.parts;
-  const isPossible = index >= 0 && index < PARTITIONS_MAX && isNameText(topic);
-  if (isPossible && index >= (partitionCountOf(directory, topic) ?? 0) && caller.may('describe', topic))
-    await directory.refresh();
-  return logOfPartition(caller, topic, index);
 }
