@@ -97,7 +97,13 @@ export const AREAS = {
     ],
     tests: ['test/kafka/', 'test/external/kafka/', 'test/sim/kafka/'],
     slow: ['test/kafka/server/brokers'],
-    long: ['test/kafka/requests/layouts', 'test/memory/kafka', 'test/sim/kafka-cuts'],
+    long: [
+      'test/external/kafka/differential/cluster',
+      'test/external/kafka/differential/node',
+      'test/kafka/requests/layouts',
+      'test/memory/kafka',
+      'test/sim/kafka-cuts',
+    ],
     needs: ['go', 'javac', 'mvn', 'kcat', 'kafka_long'],
     simulations: ['kafka', 'mix', 'planted-bugs'],
     steps: [

@@ -66,7 +66,7 @@ const OPS = {
   LIST_CRONS: { code: 0x1c, kind: REQUEST, feature: FEATURE.cron, route: 'leader-state', effect: 'none' },
   ENABLE_COMPACTION: { code: 0x1d, kind: REQUEST, feature: FEATURE.compaction, route: 'leader', effect: 'change' },
   DESCRIBE_COMPACTION: { code: 0x1e, kind: REQUEST, feature: FEATURE.compaction, route: 'leader-state', effect: 'none' },
-  /** Private: the typed service creates and grows partitioned topics (operations/topics.ts). */
+  /** Private: the typed service configures, creates and grows topics (operations/topics.ts). */
   DECLARE_CONFIGS: { code: 0x0c, kind: UNKNOWN, feature: 0, route: 'here', effect: 'change' },
   CREATE_TOPIC: { code: 0x1f, kind: UNKNOWN, feature: 0, route: 'here', effect: 'change' },
   ADD_PARTITIONS: { code: 0x0f, kind: UNKNOWN, feature: 0, route: 'here', effect: 'change' },

@@ -3,10 +3,11 @@ import { readFileSync } from 'node:fs';
 import { flagOf } from '../../src/cli/command.ts';
 import { serveCommand } from '../../src/cli/serve/serve.ts';
 import { accepted, environmentName, flagName, SETTINGS } from '../../src/start/config.ts';
+import { DIFFERENCES } from '../../test/external/kafka/differences.mjs';
 import { alertsTable, metricsTable } from './monitoring.ts';
 import { commandSections } from './commands.ts';
 import { errorSections, eventSections, featureTable } from './declarations.ts';
-import { capitalize, code, head, row } from './markdown.ts';
+import { capitalize, code, head, row, table } from './markdown.ts';
 
 /** The tree of a data directory, with a note for each file. */
 export const FILES = /```\n(data\/\n[^`]*)```/.exec(readFileSync('docs/storage-format.md', 'utf8'))![1]!;
@@ -74,6 +75,17 @@ ${errorSections()}`,
     body: () => `Client and server negotiate these extensions of [the protocol](../../protocol.md) when they connect.
 
 ${featureTable()}`,
+  },
+  {
+    title: 'Differences from Kafka',
+    file: 'kafka-differences.md',
+    summary: 'Where sidelog behaves differently from Apache Kafka, and why',
+    body: () => {
+      const rows = DIFFERENCES.map(({ subject, kafka, sidelog, reason }) => [subject, kafka, sidelog, reason]);
+      return `[Kafka's protocol](../kafka.md) lists the served requests, the topic configs and the limits.
+
+${table(['Case', 'Kafka', 'sidelog', 'Reason'], rows)}`;
+    },
   },
 ];
 

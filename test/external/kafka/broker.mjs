@@ -2,7 +2,7 @@
 import { execFile, spawn } from 'node:child_process';
 import { randomBytes } from 'node:crypto';
 import { once } from 'node:events';
-import { mkdirSync, writeFileSync } from 'node:fs';
+import { existsSync, mkdirSync, writeFileSync } from 'node:fs';
 import { createServer } from 'node:net';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
@@ -63,11 +63,12 @@ function started(child, output) {
 }
 
 /**
- * Formats a new data directory inside `folder`, starts a broker, and waits until the broker accepts requests.
+ * Formats a data directory inside `folder` if it has none, starts a broker, and waits until it accepts requests.
  *
  * `properties` override the defaults of a single node. `ports` are the client port and the controller port.
  * `jvmOptions` favor a quick startup, so a benchmark must pass its own. The caller removes `folder`.
- * Returns `{ address, port, pid, output, stop }`, where `output()` gives the end of the broker's log.
+ * Returns `{ address, port, pid, output, stop, shutDown }`, where `output()` gives the end of the broker's log.
+ * `stop` kills the broker, and `shutDown` ends it cleanly.
  */
 export async function startBroker({
   folder,
@@ -84,7 +85,8 @@ export async function startBroker({
 
   const java = [...LOGGING, '-cp', CLASS_PATH];
   const format = ['format', `--cluster-id=${clusterId}`, '--config', file];
-  await promisify(execFile)('java', [...QUICK_JVM, ...java, 'kafka.tools.StorageTool', ...format]);
+  if (!existsSync(join(folder, 'data')))
+    await promisify(execFile)('java', [...QUICK_JVM, ...java, 'kafka.tools.StorageTool', ...format]);
 
   const child = spawn('java', [...jvmOptions, ...java, 'kafka.Kafka', file], {
     stdio: ['ignore', 'ignore', 'pipe'],
@@ -105,5 +107,10 @@ export async function startBroker({
     kill();
     await closed;
   };
-  return { address: `127.0.0.1:${port}`, port, pid: child.pid, output, stop };
+  const shutDown = async () => {
+    child.kill('SIGTERM');
+    await closed;
+    await stop();
+  };
+  return { address: `127.0.0.1:${port}`, port, pid: child.pid, output, stop, shutDown };
 }

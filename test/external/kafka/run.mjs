@@ -25,6 +25,7 @@ const SCENARIOS = {
   ...RAW_SCENARIOS,
   ...TOOL_SCENARIOS,
 };
+const OTHER_RESULTS = Object.assign({}, ...DIFFERENCES.map(({ scenarios }) => scenarios));
 const SERVERS = { sidelog: startSidelog, kafka: startKafka };
 /** The scenarios of one client that run at a time. Most of their time is spent waiting. */
 const CONCURRENCY = 8;
@@ -65,7 +66,7 @@ function applies(name, clientName) {
 
 function assertExpected(name, clientName, actual) {
   const given =
-    options.server === 'sidelog' && name in DIFFERENCES ? DIFFERENCES[name] : SCENARIOS[name].expected;
+    options.server === 'sidelog' && name in OTHER_RESULTS ? OTHER_RESULTS[name] : SCENARIOS[name].expected;
   const expected = typeof given === 'function' ? given(clientName) : given;
   if (expected instanceof RegExp) assert.match(`${actual}`, expected);
   else assert.deepEqual(actual, expected);
@@ -115,7 +116,7 @@ async function runClient(clientName, server) {
   return results;
 }
 
-for (const name of Object.keys(DIFFERENCES)) assert.ok(name in SCENARIOS, `no scenario is named "${name}"`);
+for (const name of Object.keys(OTHER_RESULTS)) assert.ok(name in SCENARIOS, `no scenario is named "${name}"`);
 // The exit handlers stop the servers and the drivers.
 for (const signal of ['SIGINT', 'SIGTERM']) process.once(signal, () => process.exit(1));
 
