@@ -18,6 +18,8 @@ export interface NodeOptions {
   readonly hasProxies?: boolean;
   /** Whether the first node runs without `--kafka`. */
   readonly hasPlainNode?: boolean;
+  /** Further flags for every node. */
+  readonly args?: readonly string[];
   readonly topic?: string;
   readonly replication?: 1 | 3;
   /** The command of an earlier release. */
@@ -56,7 +58,10 @@ export class KafkaNodes {
 
   /** Resolves when the topic has all its replicas. */
   static async start(options: NodeOptions = {}): Promise<KafkaNodes> {
-    const cluster = await TestCluster.prepare(3, { args: () => SMALL_BATCHES, program: options.program });
+    const cluster = await TestCluster.prepare(3, {
+      args: () => [...SMALL_BATCHES, ...(options.args ?? [])],
+      program: options.program,
+    });
     const self = new KafkaNodes(cluster, options);
     if (options.hasProxies)
       for (const node of self.nodes) self.#proxies.set(node, await proxyTo(node.address));

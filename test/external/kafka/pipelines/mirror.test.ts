@@ -1,19 +1,25 @@
-// MirrorMaker 2 copies a partitioned topic from Apache Kafka to three nodes.
+// MirrorMaker 2 copies topics and their configs from Apache Kafka to three nodes.
 import { existsSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { setTimeout as delay } from 'node:timers/promises';
+import { isDeepStrictEqual } from 'node:util';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
-import { readValues } from '../../../support/clients.ts';
+import { encodeBatch } from '../../../kafka/support/batches.ts';
 import { endAll, skipUnless, temporaryFolder, until } from '../../../support/sidecar.ts';
 import { startBroker } from '../broker.mjs';
+import { type ConfigChange, Target } from '../differential/target.ts';
 import { Driver } from '../faults/drivers.ts';
 import { KafkaNodes } from '../faults/nodes.ts';
-import { CLASS_PATH, KAFKA_CACHE, loadKafkajs, QUICK_JVM } from '../programs.mjs';
+import { CLASS_PATH, KAFKA_CACHE, QUICK_JVM } from '../programs.mjs';
 import { APP_WAIT_MS } from './apps.ts';
 
 const JARS = join(KAFKA_CACHE, 'mirror');
-const TOPIC = 'clicks';
-const RECORDS_PER_ROUND = 500;
+const RECORDS_PER_ROUND = 2_000;
+/** The number of partitions of each topic, at first and after it has grown. */
+const TOPICS = { wide: [100, 100], clicks: [3, 4], single: [1, 2] } as const;
+const FIRST_CONFIGS = { 'retention.ms': '86400000', 'segment.ms': '3600000', 'max.message.bytes': '2000000' };
+const LATER_CONFIGS = { 'retention.ms': '172800000', 'local.retention.ms': '-2' };
 
 const test = suite('kafka/pipelines: MirrorMaker 2');
 const cleanups: (() => Promise<unknown>)[] = [];
@@ -31,9 +37,10 @@ function startMirrorMaker(source: string, target: string): Driver {
     'old.bootstrap.servers': source,
     'new.bootstrap.servers': target,
     'old->new.enabled': true,
-    'old->new.topics': TOPIC,
+    'old->new.topics': Object.keys(TOPICS).join(),
     'replication.policy.class': 'org.apache.kafka.connect.mirror.IdentityReplicationPolicy',
     'refresh.topics.interval.seconds': 2,
+    'sync.topic.configs.interval.seconds': 5,
     ...Object.fromEntries(
       [...internal, 'offset-syncs.topic'].map((name) => [`${name}.replication.factor`, 1]),
     ),
@@ -51,58 +58,74 @@ function startMirrorMaker(source: string, target: string): Driver {
   return new Driver({ name: 'MirrorMaker 2', command }, [file, '--clusters', 'new'], () => {});
 }
 
-test('every partition arrives complete and in order, also one that is added later', async () => {
+const listOf = (configs: object): ConfigChange[] =>
+  Object.entries(configs).map(([name, value]) => ({ name, operation: 0, value }));
+
+/** Returns the configs of each topic, and the values in each of its partitions. */
+async function contentsOf(server: Target): Promise<object[]> {
+  const contents: object[] = [];
+  await server.connect();
+  for (const name of Object.keys(TOPICS)) {
+    contents.push({ name, ...(await server.configs(name)).values });
+    for (const index of (await server.describe(name)).replicas.keys())
+      contents.push({
+        name,
+        index,
+        values: (await server.read(name, index, 0)).records.map(({ value }) => value).join(),
+      });
+  }
+  return contents;
+}
+
+async function sendRound(source: Target, round: 0 | 1): Promise<void> {
+  for (const [name, counts] of Object.entries(TOPICS)) {
+    await until(async () => (await source.describe(name)).replicas.length === counts[round]);
+    for (let index = 0; index < counts[round]; index++) {
+      const length = Math.floor(RECORDS_PER_ROUND / counts[round]);
+      const records = Array.from({ length }, (_, i) => ({
+        value: `${index}:${round}:${i}`,
+        timestamp: Date.now(),
+      }));
+      assert.is((await source.produce(name, index, encodeBatch(records, { producerId: round }))).error, 0);
+    }
+  }
+}
+
+test('every partition arrives complete and in order, and later partitions and configs follow', async () => {
   if (!skipUnless(existsSync(JARS), 'MirrorMaker 2 is missing; .ci/long fetches it')) return;
   const broker = await startBroker({ folder: temporaryFolder(), ports: undefined });
   cleanups.push(broker.stop);
-  const cluster = await KafkaNodes.start();
+  const cluster = await KafkaNodes.start({ args: ['--kafka-defaults'] });
   cleanups.push(() => cluster.close());
-  const { Kafka, logLevel } = loadKafkajs();
-  const kafka = new Kafka({
-    brokers: [broker.address],
-    connectionTimeout: 30_000,
-    logLevel: logLevel.NOTHING,
-  });
-  const admin = kafka.admin();
-  await admin.connect();
-  cleanups.push(() => admin.disconnect());
-  const configEntries = [{ name: 'retention.ms', value: '86400000' }];
-  await admin.createTopics({ topics: [{ topic: TOPIC, numPartitions: 3, configEntries }] });
-
-  const sent: string[][] = [];
-  const send = async (partitionCount: number): Promise<void> => {
-    const producer = kafka.producer({ idempotent: true, maxInFlightRequests: 1 });
-    await producer.connect();
-    for (let partition = 0; partition < partitionCount; partition++) {
-      const before = sent[partition] ?? [];
-      const values = Array.from({ length: RECORDS_PER_ROUND }, (_, i) => `${partition}:${before.length + i}`);
-      await producer.send({ topic: TOPIC, messages: values.map((value) => ({ partition, value })) });
-      sent[partition] = [...before, ...values];
-    }
-    await producer.disconnect();
-  };
-  await send(3);
+  const source = await new Target({}).connect(broker.address);
+  const copy = await new Target({}).connect(cluster.brokers[0]);
+  for (const [name, [partitionCount]] of Object.entries(TOPICS))
+    assert.is(
+      await source.create(name, { partitionCount, replicationFactor: 1, configs: listOf(FIRST_CONFIGS) }),
+      0,
+    );
+  await sendRound(source, 0);
   const mirror = startMirrorMaker(broker.address, cluster.brokers.join());
   cleanups.push(() => mirror.end());
   const expectCopy = async (): Promise<void> => {
-    const copied = (): Promise<string[][]> =>
-      Promise.all(sent.map((_, index) => readValues(cluster.client, `${TOPIC}.p${index}`).catch(() => [])));
+    const expected = await contentsOf(source);
     await until(async () => {
+      await delay(1_000);
       mirror.assertAlive();
-      return (await copied()).every((values, index) => values.length >= sent[index]!.length);
+      return isDeepStrictEqual(await contentsOf(copy), expected);
     }, APP_WAIT_MS).catch(() => {});
-    assert.equal(await copied(), sent, mirror.stderr);
+    assert.equal(await contentsOf(copy), expected, mirror.stderr);
   };
   await expectCopy();
-  assert.is((await cluster.client.logs.describe(`${TOPIC}.p2`)).retainMs, 86_400_000);
+  assert.is((await cluster.client.logs.describe('wide.p99')).retainMs, 86_400_000);
 
-  await admin.createPartitions({ topicPartitions: [{ topic: TOPIC, count: 4 }] });
-  await until(
-    async () => (await cluster.client.logs.list({ prefix: `${TOPIC}.p3` })).length > 0,
-    APP_WAIT_MS,
-  );
-  await send(4);
+  for (const [name, [from, to]] of Object.entries(TOPICS)) {
+    assert.is(await source.alter(name, listOf(LATER_CONFIGS), true), 0);
+    if (to > from) assert.is(await source.grow(name, to, false), 0);
+  }
+  await sendRound(source, 1);
   await expectCopy();
+  assert.is((await cluster.client.logs.describe('wide.p99')).retainMs, 172_800_000);
 });
 
 test.run();
