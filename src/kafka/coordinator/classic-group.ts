@@ -75,8 +75,10 @@ export class ClassicGroup extends Group<ClassicMember> {
   #leader = NO_LEADER;
   /** When the current step of a rebalance ends. */
   #deadlineMs = Infinity;
-  /** Whether the coordinator's own assignment may differ from the ranges that it would assign now. */
+  /** Whether the assignment may no longer fit the topics. */
   #mayBeOutdated = false;
+  /** The subscribed topics that did not exist when a client assigned the partitions. They are not stored. */
+  #missingTopics: readonly string[] = [];
 
   static restore(record: ClassicRecord, nowMs: number): ClassicGroup {
     const group = new ClassicGroup();
@@ -161,8 +163,10 @@ export class ClassicGroup extends Group<ClassicMember> {
 
   heartbeat(identity: string, sender: Sender, context: GroupContext): void {
     this.#touchCurrent(identity, sender, context.nowMs);
-    if (this.#mayBeOutdated && this.#state === 'Stable' && this.#leader === NO_LEADER)
-      this.#checkRanges(context);
+    if (this.#mayBeOutdated && this.#state === 'Stable') {
+      if (this.#leader === NO_LEADER) this.#checkRanges(context);
+      else this.#checkMissingTopics(context);
+    }
     if (this.#state === 'PreparingRebalance') throw new KafkaError(KafkaCode.REBALANCE_IN_PROGRESS);
   }
 
@@ -350,6 +354,19 @@ export class ClassicGroup extends Group<ClassicMember> {
     });
     context.requireRoom(members.length, this.sizeWith(planned, context));
     this.#adopt(shares, context);
+    const unassigned = new Set(members.flatMap(({ topics }) => topics));
+    for (const { topic } of members.flatMap(assignedOf)) unassigned.delete(topic);
+    this.#missingTopics = [...unassigned].filter((topic) => context.partitionCountOf(topic) === 0);
+  }
+
+  /**
+   * The recreation of one topic expels its readers, so the group can rebalance while another topic is still deleted.
+   * librdkafka would notice that topic's return only after five minutes.
+   */
+  #checkMissingTopics(context: GroupContext): void {
+    this.#mayBeOutdated = false;
+    if (this.#missingTopics.some((topic) => context.partitionCountOf(topic) > 0))
+      this.membersChanged(context);
   }
 
   /**

@@ -226,6 +226,12 @@ export const DIFFERENCES = [
     reason: 'The consumer would miss records silently.',
   },
   {
+    subject: 'A topic of a classic group is created or recreated',
+    kafka: 'The group rebalances if a client notices new partitions',
+    sidelog: 'The server begins a rebalance',
+    reason: 'The members must drop their old offsets, and read every topic that has returned.',
+  },
+  {
     subject: 'The id of a recreated topic',
     kafka: 'New',
     sidelog: 'Unchanged unless it has fewer partitions, so DeleteTopics by id can delete a later topic',

@@ -324,4 +324,19 @@ test('its own ranges leave an offline partition out, and the coordinator rebalan
   assert.equal([a.heartbeat(), a.join(), b.join(), b.sync()], [REBALANCE_IN_PROGRESS, false, true, HIGH]);
 });
 
+test('a group rebalances once when a topic appears that its leader could not assign', () => {
+  const h = new Harness();
+  const a = new ClassicClient(h, 'a', { topics: ['audit', 'later'] });
+  a.join();
+  a.sync({ a: 'audit:0' });
+  h.setTopic('other', 1);
+  assert.is(a.heartbeat(), 0);
+  h.setTopic('later', 2);
+  assert.is(a.heartbeat(), REBALANCE_IN_PROGRESS);
+  a.join();
+  a.sync({ a: 'audit:0' });
+  h.setTopic('other', 2);
+  assert.is(a.heartbeat(), 0);
+});
+
 test.run();
