@@ -1,6 +1,6 @@
 // An entry at which every replica of a schedule log starts a new segment. Replicas roll their segments
 // independently and delete only whole ones. Without this entry, a follower would keep finished records in the
-// same file as the copies of the pending ones.
+// same file as the copies of the pending ones. Ordered compaction writes it before a block that has no copies.
 import { batchSize, buildControlBatch } from '../wire/batch.ts';
 import { BATCH_HEADER_SIZE } from '../wire/limits.ts';
 import type { Control } from './control.ts';

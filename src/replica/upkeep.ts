@@ -153,6 +153,7 @@ export class LogUpkeep {
   #fitSegments(): void {
     const { log, state } = this.replica;
     const byBudget = Math.ceil(state.stream.rules.budgetBytes / BUDGET_SEGMENTS) || Infinity;
+    if (state.modules.has(COMPACTION)) log.breakSegmentsAt(isSegmentBreak);
     log.limitSegments(state.modules.has(COMPACTION) ? Math.min(byBudget, COMPACTED_SEGMENT_BYTES_MAX) : byBudget);
   }
 

@@ -63,7 +63,12 @@ export class Compactions implements SharedResources {
   isHeadMarked({ name, descriptor }: LogReplica): Promise<boolean> | null {
     const place = this.#service.find(name, descriptor.uid);
     const head = place === null ? null : findHead(this.#node.directory, place.log);
-    return head === null ? null : hasKafkaMark(this.#service, head.log);
+    if (head === null) return null;
+    // An erasure must not wait for another log. The next count asks again.
+    return hasKafkaMark(this.#service, head.log).catch((error: unknown) => {
+      if (!(error instanceof ProtocolError)) throw error;
+      return false;
+    });
   }
 
   start(replica: LogReplica, slot: LogSlot): Compactor {

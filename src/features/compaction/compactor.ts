@@ -52,7 +52,7 @@ export interface SharedResources {
   readonly keyScanGate: SyncGate;
   liveKeys: LiveKeyScan | null;
   nodeNameOf(nodeId: string): string;
-  /** Returns null unless the log is a partition. Rejects with ProtocolError. */
+  /** Returns null unless the log is a partition. An unavailable head counts as unmarked. */
   isHeadMarked(replica: LogReplica): Promise<boolean> | null;
 }
 
@@ -166,13 +166,13 @@ export class Compactor implements LeaderTask {
   }
 
   #expireTombstones(): void {
-    const { modules, nextAppendTime, logStart } = this.#replica;
+    const { modules, context, logStart } = this.#replica;
     const bounds = this.#order?.bounds ?? null;
     const state = this.#state;
     if (bounds === null || state.trimEnd > logStart) return;
-    const next = withExpiry(bounds, state, nextAppendTime);
+    const next = withExpiry(bounds, state, context.clock);
     if (next !== bounds) modules.stage(RECORD_ORDER, withBounds(next));
-    if (isPurgeDue(next, state, nextAppendTime))
+    if (isPurgeDue(next, state, context.clock, this.#lacksRoom))
       modules.stage(COMPACTION, { ...state, sharedEnd: next.purgeEnd });
   }
 

@@ -97,8 +97,8 @@ export class ReplicaWatch {
   #hasDueTombstones(): boolean {
     if (this.#ordered === null) return false;
     const { bounds, state } = this.#ordered;
-    const nowMs = this.#context.clock.appendTimeMs();
-    return withExpiry(bounds, state, nowMs) !== bounds || isPurgeDue(bounds, state, nowMs);
+    const { clock, space } = this.#context;
+    return withExpiry(bounds, state, clock) !== bounds || isPurgeDue(bounds, state, clock, space.full);
   }
 
   /** This deadline follows append times, and not the ages that decide the expiry: a false alert deletes nothing. */

@@ -11,7 +11,7 @@ import {
 } from '../../replica/modules/kafka/record-order.ts';
 import { offsetOfTime, readErrorOptions } from '../../replica/read.ts';
 import { readBatches } from '../../replica/records/log-records.ts';
-import { recordEnd, UnreadableError, unpack } from '../../replica/records/unpack.ts';
+import { recordEnd, UnreadableError, unpack, unpackedSize } from '../../replica/records/unpack.ts';
 import type { LogReplica } from '../../replica/replica.ts';
 import { CONFIRM_MS } from '../../serve/reads/fetch.ts';
 import { LinearizableRead } from '../../serve/reads/reads.ts';
@@ -36,6 +36,8 @@ import { type KAFKA_READ, Seek } from './operations.ts';
 const OFFSET_DELTA_END = 2 ** 31;
 /** Each step reads a whole batch of copies, so a smaller part would repeat most of that work. */
 const PART_SIZE_MIN = 32 * 1024;
+/** A request that has found records ends once it has read this much without using it. */
+const UNUSED_BYTES_MAX = 4 * 1024 * 1024;
 
 /** One batch in Kafka's format, with the offset and the append time of its first record. */
 interface Part {
@@ -68,6 +70,7 @@ class OrderedRead {
   /** The next original offset to examine. */
   #offset = 0;
   #roomBytes = 0;
+  #unusedBytes = 0;
 
   constructor(replica: LogReplica) {
     this.#replica = replica;
@@ -143,20 +146,21 @@ class OrderedRead {
     const offset = this.#offset;
     this.#offset += this.#order.byStart.get(offset)?.count ?? 0;
     if (this.#offset > offset) return;
-    const runs = await readBatches(this.#replica, offset, this.#roomBytes);
-    const { batches: all, size } = new BatchSelector(this.#roomBytes).select(runs, Infinity);
+    // Originals between blocks are usually few, so the reads become small after the first copy.
+    const sizeMax = Math.min(this.#roomBytes, this.#unusedBytes > 0 ? 2 * PART_SIZE_MIN : Infinity);
+    const runs = await readBatches(this.#replica, offset, sizeMax);
+    const { batches: all, size: readBytes } = new BatchSelector(sizeMax).select(runs, Infinity);
     const isHidden = ({ buffer, at }: StoredBatch): boolean =>
       isCopy(buffer, at) && this.#order.isOrderedCopy(baseOffset(buffer, at));
     const first = all[0]!;
     const count = all.findIndex((batch) => isHidden(batch) !== isHidden(first));
     const batches = count < 0 ? all : all.slice(0, count);
+    const size = batches.reduce((sum, { buffer, at }) => sum + unpackedSize(buffer, at), 0);
+    const timeMs = appendTime(first.buffer, first.at);
     if (isHidden(first)) this.#offset = offsetAfter({ batches, size }, offset);
-    else
-      this.#add({
-        batch: encodeBatches(batches, offset, size),
-        offset,
-        timeMs: appendTime(first.buffer, first.at),
-      });
+    else this.#add({ batch: encodeBatches(batches, offset, size), offset, timeMs });
+    this.#unusedBytes += Math.max(readBytes, sizeMax) - (isHidden(first) ? 0 : size);
+    if (this.#unusedBytes >= UNUSED_BYTES_MAX && this.#parts.length > 0) this.#roomBytes = 0;
   }
 
   /** The originals from `logStart` on may include records that the block lacks, so the block ends there. */

@@ -61,11 +61,11 @@ export class Table {
     return this.node.world.service.find(log, null)!.here!.replica!;
   }
 
-  async continueIn(next: (world: World) => Promise<World>): Promise<void> {
+  async continueIn(next: (world: World) => Promise<World>, pauseMs = 2_000): Promise<void> {
     await this.node.closeAll();
     this.node = new SimulatedNode(await next(this.node.world));
     this.client = this.node.connect().client;
-    await this.pass(2_000);
+    await this.pass(pauseMs);
   }
 
   /** The client reconnects, because the server closes an idle connection. */

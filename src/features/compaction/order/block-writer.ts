@@ -2,6 +2,7 @@
 //
 // Invariant: a block's copies and its manifest are appended in one turn, and the entry after them puts the block into
 // the map. Copies outside the map mean nothing to Kafka's consumers or to a later pass.
+import { RoomFor } from '../../../replica/context.ts';
 import {
   buildManifest,
   MANIFEST_OVERHEAD_SIZE,
@@ -17,8 +18,10 @@ import {
 } from '../../../replica/modules/kafka/record-order.ts';
 import { indexToRead } from '../../../replica/read.ts';
 import { recordEnd } from '../../../replica/records/unpack.ts';
+import { SEGMENT_BREAK } from '../../../replica/segment-break.ts';
 import { assert } from '../../../wire/assert.ts';
 import { appendTime, isCopy } from '../../../wire/batch.ts';
+import { ErrorCode, ProtocolError } from '../../../wire/errors.ts';
 import { keyedRecordAt } from '../../key-index/records.ts';
 import { missingRecords } from '../../key-index/search.ts';
 import { Copier, requireFits } from '../copier.ts';
@@ -26,6 +29,12 @@ import { hasRoomForCopies } from '../early-copies.ts';
 import type { LiveKeyScan } from '../live-key-scan.ts';
 import type { CompactionRun } from '../run.ts';
 import type { ScannedBatch } from '../scan.ts';
+
+/** Moving a block this small early costs less than the entries that it would need on its own. */
+const TINY_BLOCK_SIZE = 1024;
+/** A map is long if it has more blocks than this, plus one for each SHORT_MAP_BLOCK_SIZE of live records. */
+const SHORT_MAP_BLOCKS = 64;
+const SHORT_MAP_BLOCK_SIZE = 64 * 1024;
 
 interface Queued extends Original {
   /** The position of a value in the copier's buffer. */
@@ -41,6 +50,7 @@ export class BlockWriter {
   readonly #blockSizeMax: number;
   #queue: Queued[] = [];
   #queuedBytes = 0;
+  #hasBrokenSegment = false;
 
   constructor(run: CompactionRun, liveKeys: LiveKeyScan, copier = new Copier(run, liveKeys)) {
     const { modules, overlay } = run.replica;
@@ -53,7 +63,10 @@ export class BlockWriter {
     const { logStart: start, nextOffset: since } = overlay;
     const copies = { copiesStart: 0, copiesEnd: 0, manifestIndex: 0 };
     const tombstones = { tombstoneStart: start, trims: [], purgeEnd: 0, purgeMs: 0 };
-    modules.stage(RECORD_ORDER, withBounds({ start, since, horizon: start, ...copies, ...tombstones }));
+    modules.stage(
+      RECORD_ORDER,
+      withBounds({ start, since, horizon: start, trimEnd: start, ...copies, ...tombstones }),
+    );
   }
 
   /** Writes the blocks of a whole pass before its trim delay, while there is room outside the disk's reserve. */
@@ -68,10 +81,23 @@ export class BlockWriter {
   /** Resolves once the log may be trimmed up to `end`, which must be the end of a batch. */
   async prepareTrim(end: number): Promise<void> {
     const { overlay } = this.#run.replica;
+    this.#requireRoomForTombstones(end);
     await this.#rewriteBelow(end, () => true);
     this.#run.requireLeading();
     const fault = this.#order.faultIn(end, overlay.nextOffset);
     if (fault !== null) throw missingRecords(overlay.logStart, end, fault);
+  }
+
+  /** Blocks without copies can fill many segments at one offset, so they would exhaust the reserve before any trim. */
+  #requireRoomForTombstones(end: number): void {
+    const { logStart, context } = this.#run.replica;
+    const due = this.#order.blocks.filter(
+      (one) => one.count === 0 && one.trimEndMax < end && one.last < logStart,
+    );
+    const bytes = due.reduce((sum, { size }) => sum + size, 0);
+    if (bytes <= this.#blockSizeMax || context.space.admits(RoomFor.RECORDS, bytes)) return;
+    const message = 'the disk has no room to move tombstones: free some space, or wait until they expire';
+    throw new ProtocolError(ErrorCode.STORAGE_FULL, { message });
   }
 
   get #hasRoom(): boolean {
@@ -98,13 +124,15 @@ export class BlockWriter {
     }
   }
 
-  /** A block absorbs the neighbors that are due or smaller, so that the map stays short. */
+  /** A block absorbs the neighbors that are due or tiny. Only a long map justifies moving other smaller ones early. */
   #withNeighbors(due: Block, end: number): Block[] {
     const { blocks } = this.#order;
+    const isLong = blocks.length > SHORT_MAP_BLOCKS + this.#liveKeys.count.liveBytes / SHORT_MAP_BLOCK_SIZE;
     let { size } = due;
     const absorbs = (next: Block | undefined): boolean => {
       if (next === undefined || size + next.size > this.#blockSizeMax) return false;
-      const isCheap = next.start < this.#liveKeys.markedEnd && next.size <= size && this.#hasRoom;
+      const isSmall = next.size <= TINY_BLOCK_SIZE || (isLong && next.size <= size);
+      const isCheap = next.start < this.#liveKeys.markedEnd && isSmall && this.#hasRoom;
       if (next.trimEndMax >= end && !isCheap) return false;
       size += next.size;
       return true;
@@ -194,6 +222,15 @@ export class BlockWriter {
     const values = survivors.filter(({ tombstone }) => tombstone === null);
     const start = replica.overlay.nextOffset;
     const count = values.length;
+    // A block without copies must not keep the segment of the record before it, which may have an erased value.
+    // It begins a new segment if that record has expired, and otherwise moves when the record is trimmed.
+    const followsExpired = start <= this.#liveKeys.count.expiredEnd;
+    if (count === 0 && followsExpired && !this.#hasBrokenSegment) {
+      replica.log.completeSegment();
+      replica.propose(SEGMENT_BREAK);
+      this.#hasBrokenSegment = true;
+    }
+    const trimEndMax = count > 0 || followsExpired ? start : start - 1;
     const copies = { copiesStart: this.#order.originalEnd(start), copiesEnd: start + count };
     replica.modules.stage(RECORD_ORDER, withBounds({ ...this.#order.bounds!, ...copies }));
     this.#copier.append(values);
@@ -201,9 +238,6 @@ export class BlockWriter {
     const manifest = buildManifest(survivors);
     const manifestIndex = replica.append(manifest, 0, manifest.length, replica.nextAppendTime, 0);
     this.#run.copiedBytes += manifest.length;
-    // A block without copies must not keep the segment of the record before it, which may have an erased value.
-    // If that record has expired, its segment has already ended.
-    const trimEndMax = count > 0 || start <= this.#liveKeys.count.expiredEnd ? start : start - 1;
     const { offset: last, timeMs: lastMs } = survivors.at(-1)!;
     const size = survivors.reduce((sum, one) => sum + one.size, 0);
     return { first: survivors[0]!.offset, last, lastMs, start, count, size, manifestIndex, trimEndMax };

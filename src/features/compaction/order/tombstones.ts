@@ -2,6 +2,7 @@
 //
 // Invariant: a tombstone expires one retention time after the trim of its original, at the earliest. Until that trim,
 // a consumer may still read a value that the tombstone deletes.
+import type { ReplicaClock } from '../../../replica/context.ts';
 import type { Compaction } from '../../../replica/modules/compaction/compaction.ts';
 import type { Bounds } from '../../../replica/modules/kafka/record-order.ts';
 
@@ -11,28 +12,36 @@ const TRIMS_PER_RETENTION = 8;
 const SMALL_TABLE_BYTES = 1024 * 1024;
 const PURGE_RETENTIONS = 8;
 
+/** Append times cannot serve here, because they stand still after a wrong clock was corrected. */
+type Clock = Pick<ReplicaClock, 'stampMs' | 'ageMs'>;
+
 /** Returns `bounds` itself unless tombstones were trimmed or have expired. */
-export function withExpiry(bounds: Bounds, state: Compaction, nowMs: number): Bounds {
+export function withExpiry(bounds: Bounds, state: Compaction, clock: Clock): Bounds {
   const { trims, tombstoneStart } = bounds;
   const { tombstoneEnd: end, retainMs, trimEnd } = state;
+  const nowMs = clock.stampMs();
+  const latest = { end, timeMs: nowMs + Math.ceil(retainMs / TRIMS_PER_RETENTION) };
   const last = trims.at(-1);
+  // A time in the future comes from a wrong clock, or from a much longer retention time.
+  if (last !== undefined && last.timeMs > latest.timeMs + retainMs) return { ...bounds, trims: [latest] };
   if (end > (last?.end ?? tombstoneStart)) {
-    if (last !== undefined && nowMs <= last.timeMs)
-      return { ...bounds, trims: trims.with(-1, { ...last, end }) };
-    return {
-      ...bounds,
-      trims: [...trims, { end, timeMs: nowMs + Math.ceil(retainMs / TRIMS_PER_RETENTION) }],
-    };
+    const joinsLast = last !== undefined && nowMs <= last.timeMs;
+    return { ...bounds, trims: joinsLast ? trims.with(-1, { ...last, end }) : [...trims, latest] };
   }
   const [first, ...rest] = trims;
-  if (first === undefined || retainMs === 0 || nowMs < first.timeMs + retainMs) return bounds;
+  if (first === undefined || retainMs === 0 || clock.ageMs(first.timeMs) < retainMs) return bounds;
   const purgeMs = bounds.purgeEnd > trimEnd ? bounds.purgeMs : nowMs;
   return { ...bounds, tombstoneStart: first.end, trims: rest, purgeEnd: bounds.copiesEnd, purgeMs };
 }
 
-/** Whether a pass must begin only to delete the keys of expired tombstones from disk. */
-export function isPurgeDue({ purgeEnd, purgeMs }: Bounds, state: Compaction, nowMs: number): boolean {
+/** Whether a pass must begin only to delete expired tombstones from disk. */
+export function isPurgeDue(
+  { purgeEnd, purgeMs }: Bounds,
+  state: Compaction,
+  clock: Clock,
+  lacksRoom: boolean,
+): boolean {
   const { trimEnd, expiredEnd, sharedEnd, liveBytes, retainMs } = state;
   if (purgeEnd <= trimEnd || purgeEnd > expiredEnd || sharedEnd > 0) return false;
-  return liveBytes <= SMALL_TABLE_BYTES || nowMs >= purgeMs + PURGE_RETENTIONS * retainMs;
+  return lacksRoom || liveBytes <= SMALL_TABLE_BYTES || clock.ageMs(purgeMs) >= PURGE_RETENTIONS * retainMs;
 }

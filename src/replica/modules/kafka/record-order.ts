@@ -15,6 +15,8 @@ const boundsCodec = struct({
   since: u64,
   /** The surviving records below this original offset are in blocks. */
   horizon: u64,
+  /** The log's start when the served blocks were last replaced. */
+  trimEnd: u64,
   /** The latest range of offsets that has only copies. It is announced before they are appended. */
   copiesStart: u64,
   copiesEnd: u64,
@@ -106,7 +108,10 @@ export class RecordOrder implements ModuleState<OrderChange> {
     this.bounds = bounds;
   }
 
-  trimmed(): void {
+  /** A segment break is a trim that deletes nothing, and must not end the trim delay. */
+  trimmed(logStart: number): void {
+    if (this.bounds === null || logStart === this.bounds.trimEnd) return;
+    this.bounds = { ...this.bounds, trimEnd: logStart };
     this.served = [...this.blocks];
   }
 
