@@ -93,6 +93,7 @@ export const AREAS = {
       'src/memory-gate/',
       'src/wiring/kafka.ts',
       'src/replica/modules/kafka/',
+      'src/features/compaction/order/',
       'bench/support/kafka/',
     ],
     tests: ['test/kafka/', 'test/external/kafka/', 'test/sim/kafka/'],
@@ -100,12 +101,13 @@ export const AREAS = {
     long: [
       'test/external/kafka/differential/cluster',
       'test/external/kafka/differential/node',
+      'test/kafka/compaction/faults',
       'test/kafka/requests/layouts',
       'test/memory/kafka',
       'test/sim/kafka-cuts',
     ],
     needs: ['go', 'javac', 'mvn', 'kcat', 'kafka_long'],
-    simulations: ['kafka', 'mix', 'planted-bugs'],
+    simulations: ['kafka', 'ordered', 'mix', 'planted-bugs'],
     steps: [
       'kafka-clients',
       'kafka-no-kernels',
@@ -467,7 +469,7 @@ export const AREAS = {
     ],
     tests: ['test/features/compaction/', 'test/sim/compaction/'],
     slow: ['test/features/compaction/faults', 'test/sim/compaction/erasure/erasure'],
-    simulations: ['compaction', 'mix', 'planted-bugs'],
+    simulations: ['compaction', 'ordered', 'mix', 'planted-bugs'],
     steps: ['conformance', 'extension-mutants'],
   },
   'key-index': {

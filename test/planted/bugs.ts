@@ -21,6 +21,7 @@ import { scheduleBugs } from './schedule-bugs.ts';
 import { keyBugs } from './key-bugs.ts';
 import { keyIndexBugs } from './key-index-bugs.ts';
 import { keyStreamBugs } from './key-stream-bugs.ts';
+import { orderedBugs } from './ordered-bugs.ts';
 
 export const bugs: readonly Patch[] = [
   ...operatorBugs,
@@ -38,6 +39,7 @@ export const bugs: readonly Patch[] = [
   ...keyIndexBugs,
   ...keyStreamBugs,
   ...compactionBugs,
+  ...orderedBugs,
   ...kafkaBugs,
   ...bucketBugs,
   ...forwardBugs,

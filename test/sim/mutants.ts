@@ -2,7 +2,7 @@
 
 import { BUCKET_MUTANTS } from './bucket/mutants.ts';
 import { ROLLOUT_MUTANTS } from './bucket/rollouts/mutants.ts';
-import { COMPACTION_MUTANTS } from './compaction/mutants.ts';
+import { COMPACTION_MUTANTS, ORDERED_MUTANTS } from './compaction/mutants.ts';
 import { CLUSTER_DAMAGE_MUTANTS, SINGLE_DAMAGE_MUTANTS } from './damage/mutants.ts';
 import { FAIR_MUTANTS } from './fair/mutants.ts';
 import { JOURNAL_MUTANTS } from './journal/mutants.ts';
@@ -161,6 +161,7 @@ export const MUTANTS: readonly Mutant[] = [
   ...FAIR_MUTANTS.map(([name, what]) => among('fair', name, what)),
   ...KEY_STREAM_MUTANTS.map(([name, what]) => among('key-streams', name, what)),
   ...COMPACTION_MUTANTS.map(([name, what]) => among('compaction', name, what)),
+  ...ORDERED_MUTANTS.map(([name, what]) => among('ordered', name, what)),
   ...KAFKA_MUTANTS.map(([name, what]) => among('kafka', name, what)),
   ...BUCKET_MUTANTS.map(([name, what]) => among('bucket', name, what)),
   ...ROLLOUT_MUTANTS.map(([name, what]) => among('rollouts', name, what)),

@@ -1,7 +1,7 @@
 // The world of a seed: one with faults and plain clients, or one of the kind that was asked for.
 import { RolloutWorld } from './bucket/rollouts/world.ts';
 import { BucketWorld } from './bucket/world.ts';
-import { CompactionWorld } from './compaction/world.ts';
+import { CompactionWorld, OrderedWorld } from './compaction/world.ts';
 import { CronWorld } from './cron/world.ts';
 import { DamageWorld } from './damage/world.ts';
 import { ForwardWorld } from './delivery/forward-world.ts';
@@ -34,6 +34,7 @@ const KINDS = {
   'key-index': KeyIndexWorld,
   'key-streams': KeyStreamWorld,
   compaction: CompactionWorld,
+  ordered: OrderedWorld,
   kafka: KafkaWorld,
   bucket: BucketWorld,
   rollouts: RolloutWorld,

@@ -1,7 +1,11 @@
 // Faults that are aimed at passes. A pass takes a few milliseconds, so the random faults of ../nemesis.ts seldom
 // hit one.
+import { Copier } from '../../../src/features/compaction/copier.ts';
+import { InterruptedError } from '../../../src/features/compaction/run.ts';
+import { orderOf } from '../../../src/replica/modules/kafka/record-order.ts';
 import type { LogReplica } from '../../../src/replica/replica.ts';
 import { LogWrites } from '../../../src/replica/writes.ts';
+import { ErrorCode } from '../../../src/wire/errors.ts';
 import type { SimNode } from '../node/sim-node.ts';
 import { type Context, replicaOn } from './context.ts';
 
@@ -9,6 +13,7 @@ import { type Context, replicaOn } from './context.ts';
 const SMALL_DISK_BYTES = 5_000_000;
 /** Each lost trim extends the deadline of an erasure, so a run would not end without a limit. */
 const LOST_TRIMS_MAX = 30;
+const TORN_BLOCK_CHANCE = 0.1;
 
 export class PassFaults {
   /** The chance that a leader dies after it has announced a trim, and before the trim itself is on disk. */
@@ -31,6 +36,31 @@ export class PassFaults {
       if (!faults.#losesTrim(this, offset)) trimByRetention.call(this, offset);
     };
     return () => void Object.assign(prototype, { trimByRetention });
+  }
+
+  /**
+   * Lets leaders die with only a part of a block on disk. Like a lost trim, that is too rare otherwise. Returns a
+   * function that ends the fault.
+   */
+  tearBlocks(): () => void {
+    const { prototype } = Copier;
+    const { append } = prototype;
+    const faults = this;
+    const { site, stage } = this.#context;
+    prototype.append = function (positions) {
+      const node = faults.#context.isFaulty ? site.nodes.find(isInsideBlock) : undefined;
+      if (node === undefined || !stage.prng.chance(TORN_BLOCK_CHANCE)) return append.call(this, positions);
+      const replica = replicaOn(node)!;
+      append.call(this, positions.slice(0, stage.prng.next(positions.length + 1)));
+      replica.modules.flushNow();
+      faults.#crashAfterCommit(node);
+      faults.#context.note('torn block');
+      // The process counts as dead, so it must accept no further record.
+      const stopped = { ...replica.condition, writes: ErrorCode.LOG_STOPPED };
+      Object.defineProperty(replica.group, 'condition', { get: () => stopped, set: () => {} });
+      throw new InterruptedError();
+    };
+    return () => void Object.assign(prototype, { append });
   }
 
   begin(): void {
@@ -106,4 +136,11 @@ export class PassFaults {
       .modules.committed(clock.monotonicMs() + 5_000)
       .then(crash, crash);
   }
+}
+
+/** Whether the node has just announced copies. */
+function isInsideBlock(node: SimNode): boolean {
+  const replica = replicaOn(node);
+  if (replica === null || !replica.modules.hasStaged) return false;
+  return (orderOf(replica.overlay.modules)?.bounds?.copiesEnd ?? 0) > replica.overlay.nextOffset;
 }

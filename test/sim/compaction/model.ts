@@ -32,6 +32,9 @@ export class Model {
   readonly writes: Write[] = [];
   /** By offset. */
   readonly records: Stored[] = [];
+  readonly trims: { readonly end: number; readonly proposedMs: number }[] = [];
+  /** The log's start and end when its first ordered pass began. */
+  ordered: { readonly start: number; readonly since: number } | null = null;
   logStart = 0;
   tableStart = 0;
   copyCount = 0;
@@ -90,6 +93,11 @@ export class Model {
     const ageMs = proposedMs - last.proposedMs;
     demand(ageMs >= this.ageMsMin, 'retention', () => `${describe(last)} was trimmed after ${ageMs} ms`);
     this.logStart = end;
+    this.trims.push({ end, proposedMs });
+  }
+
+  beginOrder(): void {
+    this.ordered ??= { start: this.logStart, since: this.end };
   }
 
   moveTableStart(start: number): void {

@@ -19,3 +19,18 @@ export const COMPACTION_MUTANTS: readonly (readonly [name: string, what: string]
   ['table-start-before-copies', 'the table start moves before the last copies are in the log'],
   ['stopped-node-not-overdue', 'an erasure counts as complete although a replica lacks its trim'],
 ];
+
+/** The bugs in test/planted/ordered-bugs.ts. */
+export const ORDERED_MUTANTS: typeof COMPACTION_MUTANTS = [
+  ['unmapped-copy-supersedes', 'a copy that a crash has left outside the map supersedes its original'],
+  ['block-revives-value', 'a block includes a value whose key has changed during the pass'],
+  ['moved-block-loses-tombstones', 'a moved block drops the tombstones that have not expired'],
+  ['manifest-closes-gaps', 'a manifest stores the wrong offset for a record after a gap'],
+  ['tombstone-expires-at-trim', 'a tombstone expires soon after the trim of its original'],
+  ['ordered-pass-not-delayed', 'an ordered pass trims without a delay'],
+  ['block-served-before-trim', 'consumers get a new block during the trim delay'],
+  ['kafka-end-includes-copies', "Kafka's end moves past copies"],
+  ['unmapped-copy-served', 'consumers get the copies outside the map'],
+  ['block-read-repeats-records', 'a read of a block ignores the offset of the Fetch'],
+  ['time-search-finds-block', 'a search by time returns the first record of a block'],
+];

@@ -4,6 +4,7 @@ import { walkBatches } from '../../../src/client/batches.ts';
 import type { LogRecord } from '../../../src/client/types.ts';
 import { ControlType, decodeControl } from '../../../src/replica/control.ts';
 import { COMPACTION_TAIL } from '../../../src/replica/modules/compaction/compaction-tail.ts';
+import { RECORD_ORDER } from '../../../src/replica/modules/kafka/record-order.ts';
 import { LogReplica } from '../../../src/replica/replica.ts';
 import { isControl, isCopy } from '../../../src/wire/batch.ts';
 import { Reader } from '../../../src/wire/bytes.ts';
@@ -13,7 +14,9 @@ import type { Model } from './model.ts';
 import { LOG } from './plan.ts';
 
 type Change =
-  { readonly records: readonly LogRecord[] } | { readonly trimEnd: number } | { readonly tableStart: number };
+  | { readonly records: readonly LogRecord[] }
+  | { readonly trimEnd: number }
+  | { readonly tableStart: number | null; readonly isOrdered: boolean };
 type Proposal = Change & { readonly proposedMs: number };
 
 export class Observer {
@@ -21,6 +24,7 @@ export class Observer {
   proposalCount = 0;
   /** Called when a leader has appended a batch of copies or a trim, which is not yet committed. */
   onPassEntry: (leader: LogReplica) => void = () => {};
+  onEntry: (leader: LogReplica) => void = () => {};
   readonly #stage: Stage;
   readonly #model: Model;
   /** The uncommitted batches and trims, by index and term. */
@@ -69,12 +73,15 @@ export class Observer {
 
   #commit(proposal: Proposal): void {
     if ('trimEnd' in proposal) this.#model.trim(proposal.trimEnd, proposal.proposedMs);
-    else if ('tableStart' in proposal) this.#model.moveTableStart(proposal.tableStart);
-    else for (const record of proposal.records) this.#model.append(record, proposal.proposedMs);
+    else if ('tableStart' in proposal) {
+      if (proposal.tableStart !== null) this.#model.moveTableStart(proposal.tableStart);
+      if (proposal.isOrdered) this.#model.beginOrder();
+    } else for (const record of proposal.records) this.#model.append(record, proposal.proposedMs);
   }
 
   #proposed(replica: LogReplica, index: number, batch: Buffer, appendTime: number): void {
     this.proposalCount++;
+    this.onEntry(replica);
     const change = isControl(batch, 0) ? controlOf(batch) : recordsOf(batch, replica, appendTime);
     if (change === null) return;
     const byTerm = this.#proposals.get(index) ?? new Map<number, Proposal>();
@@ -89,9 +96,10 @@ function controlOf(batch: Buffer): Change | null {
   if (control.type === ControlType.TRIM) return { trimEnd: control.offset };
   if (control.type !== ControlType.MODULES) return null;
   const tail = control.changes.findLast(({ moduleId }) => moduleId === COMPACTION_TAIL.id);
-  return tail === undefined
-    ? null
-    : { tableStart: COMPACTION_TAIL.codec.read(new Reader(tail.data)).tableStart };
+  return {
+    tableStart: tail === undefined ? null : COMPACTION_TAIL.codec.read(new Reader(tail.data)).tableStart,
+    isOrdered: control.changes.some(({ moduleId }) => moduleId === RECORD_ORDER.id),
+  };
 }
 
 /** The batch is the client's, so its offsets start at 0 and it has no append time. */

@@ -7,6 +7,7 @@ import type { WorldResult } from '../world.ts';
 import { Aftermath } from './aftermath.ts';
 import { Context } from './context.ts';
 import { PassFaults } from './faults.ts';
+import { KafkaReaders } from './kafka-readers.ts';
 import { KeyReader } from './key-reader.ts';
 import { Operator } from './operator.ts';
 import { CONSTANT_KEY, LOG } from './plan.ts';
@@ -26,8 +27,9 @@ export class CompactionWorld {
   readonly #faults: PassFaults;
   readonly #readers: readonly TableReader[];
   readonly #keyReader: KeyReader;
+  readonly #kafka: KafkaReaders | null;
 
-  constructor(seed: number, lines: ((line: string) => void) | null) {
+  constructor(seed: number, lines: ((line: string) => void) | null, isOrdered = false) {
     const context = new Context(new Stage(seed, lines), seed);
     const { site, plan, stage, model } = context;
     this.#context = context;
@@ -37,7 +39,10 @@ export class CompactionWorld {
     this.#readers = ['resuming', 'bootstrapping'].map((name) => new TableReader(context, name));
     this.#keyReader = new KeyReader(context, context.newApp('key-reader'));
     if (!plan.hasClockFaults) model.ageMsMin = Math.min(...plan.retentionTimesMs) - AGE_TOLERANCE_MS;
-    site.onUp = ({ features }) => {
+    this.#kafka = isOrdered ? new KafkaReaders(context) : null;
+    site.onUp = (node) => {
+      const { features } = node;
+      this.#kafka?.startBroker(node);
       features!.keyIndex.limits = plan.indexLimits;
       features!.compaction.limits = plan.limits;
     };
@@ -50,6 +55,7 @@ export class CompactionWorld {
   async run(): Promise<WorldResult> {
     const { stage, observer } = this.#context;
     const removals = [observer.install(), this.#faults.install(), new Racer(this.#context).install()];
+    if (this.#kafka !== null) removals.push(this.#faults.tearBlocks());
     const result = await stage.run(() => this.#play());
     for (const remove of removals) remove();
     return result;
@@ -63,6 +69,7 @@ export class CompactionWorld {
     this.#startWriters();
     this.#startReaders();
     context.loops.push(this.#operate());
+    if (this.#kafka !== null) context.loops.push(this.#kafka.start());
     site.beginFaults();
     this.#faults.begin();
     await stage.pass(FAULTY_SECONDS + (2 * plan.retentionTimesMs[0]!) / 1_000);
@@ -143,5 +150,13 @@ export class CompactionWorld {
     this.#readers[1]!.clear();
     for (const reader of this.#readers) await reader.catchUp();
     for (let i = 0; i < 20; i++) await this.#keyReader.readAnyhow(context.drawKey(0));
+    await this.#kafka?.checkTable();
+  }
+}
+
+/** The log also has Kafka's mark and Kafka's consumers. */
+export class OrderedWorld extends CompactionWorld {
+  constructor(seed: number, lines: ((line: string) => void) | null) {
+    super(seed, lines, true);
   }
 }
