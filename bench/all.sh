@@ -26,6 +26,7 @@ run fair --rounds 3 --redis "$redis"
 run push --rounds 3
 run keys --rounds 3 --nats "$nats" --postgres "$postgres"
 run compaction --rounds 3 --nats "$nats"
+run ordered-compaction
 run streams --rounds 3 --redis "$redis"
 run key-streams --rounds 3
 run forwards --rounds 3 --case http,memory,idle
