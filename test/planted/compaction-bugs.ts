@@ -71,6 +71,12 @@ export const compactionBugs: readonly Patch[] = [
     find: 'sharedEnd: remainder.nextOffset',
     replace: "sharedEnd: MUT('erasure-ignores-neighbors') ? 0 : remainder.nextOffset",
   },
+  // This second guard would resume the passes whenever the leader's own segment is shared.
+  {
+    file: `${FOLDER}/compactor.ts`,
+    find: '#resumeErasure(): void {',
+    replace: "#resumeErasure(): void { if (MUT('erasure-ignores-neighbors')) return;",
+  },
   {
     file: `${FOLDER}/tail/table-start.ts`,
     find: 'const { end, passedBytes } =',
