@@ -257,6 +257,8 @@ export function replaceHead(
   if (problem !== null) return problem;
   // The trash gets an ordinary partition, which can be undeleted into its topic if a node returns.
   catalog.putLog(asFirstPartition(log));
+  const origin = [...catalog.logs.values()].find(({ deletion }) => deletion?.restoredAs === uid);
+  if (origin?.settings.isGrown) catalog.putLog(asFirstPartition(origin));
   if (isRecovered) recoverLog(catalog, { uid, newUid, replicaId: 0 }, index, timeMs);
   else deleteLog(catalog, { uid, force: true, keepMs }, timeMs);
   const { isGrown, ...settings } = log.settings;

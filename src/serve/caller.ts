@@ -152,7 +152,9 @@ export class Caller extends Exchange implements Logs {
 
   async closedLogHasGroup(log: string, group: string): Promise<boolean | null> {
     const { directory, opener } = this.#service.parts;
-    const slot = directory.find(log)?.here ?? null;
+    const place = directory.find(log);
+    if (place?.log.settings.isGrown) return false;
+    const slot = place?.here ?? null;
     // In a cluster, a closed replica is known to be current only if it was closed while its leader was idle.
     if (slot === null || (directory.cluster !== null && slot.sleep === null)) return null;
     await opener.makeKnown([slot]);

@@ -4,7 +4,7 @@ import type { Preflight } from '../features/bucket/ports.ts';
 import type { Forward } from '../features/forwards/upstream.ts';
 import type { Disk } from '../index/disk.ts';
 import { defaultReserve } from '../node/disk/space.ts';
-import type { LogDescriptor } from '../replica/settings.ts';
+import { asFirstPartition, type LogDescriptor } from '../replica/settings.ts';
 import { SettingError, type Settings } from '../start/config.ts';
 import { StartError } from '../start/start-checks.ts';
 import { formatSize } from '../text/units.ts';
@@ -25,9 +25,10 @@ export async function checkForwards(
   logs: readonly LogDescriptor[],
 ): Promise<void> {
   const { conflictWithLogs } = await import('../features/forwards/setup.ts');
+  const named = logs.flatMap((log) => (log.settings.isGrown ? [log, asFirstPartition(log)] : log));
   const conflict = conflictWithLogs(
     forwards.map(({ settings }) => settings),
-    (log) => logs.find(({ name }) => name === log),
+    (log) => named.find(({ name }) => name === log),
   );
   if (conflict !== '') throw new SettingError(conflict);
 }

@@ -20,6 +20,8 @@ import { printJson, writeStdout } from '../output/stdout.ts';
 import { formatTable } from '../output/terminal.ts';
 
 const WATCH_MS = 1_000;
+const TOPIC_EFFECT =
+  'The whole topic is deleted and undeleted: stop its consumers first, and make sure that --trash-after is not 0s';
 const NO_MAJORITY = 'the cluster itself has no majority: bring a node back, or see sidelog recover';
 
 const transferCommand: Command = {
@@ -112,7 +114,9 @@ A log without a readable replica is deleted. If the cluster itself has no majori
     if (catalogLeader === '') throw new CliError(NO_MAJORITY);
     const isLost = silent.length === voters.length;
     const effect = isLost ? `no copy of log "${name}" is left, so it is deleted; "sidelog log list --deleted" then shows what can be restored` : `they are taken out of the cluster, and what only they have of log "${name}" is lost`;
-    if (values['accept-loss'] !== true) throw new CliError(`nothing was changed. If ${names(silent)} will never come back, add --accept-loss: ${effect}`);
+    const isHead = log.name !== name || roles.get(log.name)?.partitions !== undefined;
+    const ofTopic = isHead && !isLost ? `. ${TOPIC_EFFECT}` : '';
+    if (values['accept-loss'] !== true) throw new CliError(`nothing was changed. If ${names(silent)} will never come back, add --accept-loss: ${effect}${ofTopic}`);
     await withClient(values, async (client) => {
       if (isLost) {
         await client.logs.abandon(name!);

@@ -5,6 +5,7 @@ import { GROUP_POSITION_PREFIX } from '../../replica/modules/readers.ts';
 import type { LogReplica } from '../../replica/replica.ts';
 import { Errand } from '../../serve/client.ts';
 import { lacksVersion } from '../../serve/version.ts';
+import { ErrorCode, ProtocolError } from '../../wire/errors.ts';
 import { FEATURE } from '../../wire/features.ts';
 import { detailsOf, withoutFairness } from '../../wire/groups/jobs.ts';
 import type { FieldsOf, ResponseOf } from '../../wire/operation.ts';
@@ -25,12 +26,14 @@ export function describeGroups(request: Request): void {
     request.respond(Promise.resolve({ logUid: Buffer.from(closed.uid, 'hex'), groups: [] }));
   } else if (mayBeForOlderBuilds && request.placeElsewhere() !== null) {
     request.respond(askLeader(request));
-  } else if (fields.group === '') {
+  } else if (request.service.find(fields.log, null)?.log.settings.isGrown) {
     // The groups of a grown log belong to its partition 0.
-    const isHead = request.service.find(fields.log, null)?.log.settings.isGrown;
-    request.atLeader(null, (replica) =>
-      describe(request, replica, isHead ? [] : (request.groups.of(replica)?.all() ?? [])),
-    );
+    request.atLeader(null, async (replica) => {
+      if (fields.group !== '') throw new ProtocolError(ErrorCode.GROUP_NOT_FOUND);
+      return describe(request, replica, []);
+    });
+  } else if (fields.group === '') {
+    request.atLeader(null, (replica) => describe(request, replica, request.groups.of(replica)?.all() ?? []));
   } else {
     request.atGroup(fields.group, null, (group, log) => describe(request, log.leader.replica, [group]));
   }
@@ -38,6 +41,8 @@ export function describeGroups(request: Request): void {
 
 export function getConfig(request: RequestOf<typeof ops.GET_GROUP_CONFIG>): void {
   request.atGroup(request.fields.group, null, ({ dispatcher }, { leader }) => {
+    if (request.service.find(request.fields.log, null)?.log.settings.isGrown)
+      return Promise.reject(new ProtocolError(ErrorCode.GROUP_NOT_FOUND));
     return Promise.resolve({ logUid: leader.replica.uid, ...dispatcher.group.config });
   });
 }

@@ -44,7 +44,8 @@ class Snapshot {
     const logs = service.open(SERVER_IDENTITY);
     const { directory } = service.parts;
     const names = directory.list('').map(({ log }) => log.name);
-    const visit = async (log: string): Promise<void> => {
+    const visit = async (listed: string): Promise<void> => {
+      const log = currentNameOf(caller, listed);
       if (isHiddenLog(log) || partitionOf(directory, log) === null) return;
       try {
         if (isUnreachable(directory, log)) this.unknownLogs.add(log);

@@ -8,7 +8,6 @@ import { ORIGINS } from '../../replica/modules/forwards/origins.ts';
 import type { ReplicaState } from '../../replica/state.ts';
 import { QUEUE_GROUP } from '../../wire/groups/groups.ts';
 import { resultsLogsOf } from '../../wire/groups/job-outcomes.ts';
-import { topicOfFirstPartition } from '../../wire/partitions.ts';
 import { isScheduleLog, targetOf } from '../../wire/schedules/schedule-log.ts';
 
 export interface Links {
@@ -25,7 +24,7 @@ type Feed = (log: string, state: ReplicaState) => Links;
 const NO_LINKS: Links = { outgoing: [], incoming: [], progress: 0 };
 
 /** Builds the key that matches the log `target` with the logs that move records to it, under either name. */
-export const linkTo = (target: string): string => `to ${topicOfFirstPartition(target) ?? target}`;
+export const linkTo = (target: string): string => `to ${target.replace(/(\.p0)+$/, '')}`;
 /** Builds the key that matches the log `source` with the dead-letter logs that receive its records. */
 const linkFrom = (source: string): string => `from ${source}`;
 /** The key that matches every SQS queue. */

@@ -60,6 +60,8 @@ test('the old name refuses native use, and partition 0 follows the rules of a pa
     (await user.json('group list')).map(({ log }) => log),
     ['old.p0'],
   );
+  assert.is((await user.http('GET', 'logs/old/groups/mail')).status, 404);
+  assert.is((await user.http('GET', 'logs/old.p0/groups/mail')).status, 200);
   await user.lines('log alter old --partitions 3');
 });
 
@@ -88,6 +90,7 @@ test('a log stays plain while a feature relies on it, and grows once that is rem
     ['cron set used tick a --every 1h', 'has crons', 'cron delete used tick'],
     ['produce used a --after 1h', 'pending scheduled records', 'schedule cancel used --all --yes'],
     ['log alter used --key-index --compressions none', 'has a key index', 'log alter used --no-key-index'],
+    ['log alter used --drop-read', 'deletes read records', 'log alter used --keep-read'],
     ['log create used.p0', 'name of the partition used.p0', 'log delete used.p0'],
     ['log create used.p1', 'name of the partition used.p1', 'log delete used.p1'],
   ] as const) {
@@ -101,11 +104,14 @@ test('a log stays plain while a feature relies on it, and grows once that is rem
   await until(async () => (await user.contents('used'))[0] === 'later');
 });
 
-test("streams, tables, dead-letter logs and a forward's logs do not grow", async () => {
+test("streams, tables, fenced logs, dead-letter logs and a forward's logs do not grow", async () => {
   await user.lines('log create stream --content-type text/plain');
   await expectRefusal('stream', 'is a stream');
   await user.lines('log create table --compact --retain-time 1d');
   await expectRefusal('table', 'has a key index');
+  await user.lines('log create fenced');
+  await withClient(server.address, (client) => client.fence('fenced', 5));
+  await expectRefusal('fenced', 'has a fence');
   await user.lines('log create copy');
   for (const log of ['default', 'copy']) await expectRefusal(log, 'is named by a forward');
   await user.lines('group create copy mail');

@@ -33,7 +33,7 @@ import { records } from '../../replica/support.ts';
 import { groupCalls } from '../../features/groups/calls.ts';
 import { schedulesOf } from '../../features/schedules/calls.ts';
 import type { SimNode } from '../node/sim-node.ts';
-import { kill, replicaOn } from '../story.ts';
+import { kill, partOf, replicaOn } from '../story.ts';
 import { type Attempt, crashAtEachStep, type Race, raceAtEachStep } from './steps.ts';
 import { type Change, COMPACTED, TopicStory } from './story.ts';
 
@@ -280,6 +280,26 @@ async function returnedPartition(): Promise<void> {
   assert.equal(await story.contents(name, 2), ['0', '1']);
 }
 
+/** The catalog ends a log without a readable replica, and the node that has asked for that does nothing more. */
+async function interruptedRecovery(): Promise<void> {
+  const story = await new TopicStory(3).start();
+  const name = await story.newTopic(1);
+  await story.apply(growth(story, name, 2));
+  assert.is(await story.append(name, 1, '1'), 0);
+  const { uid } = story.directory.find(name)!.log;
+  const command = { kind: 'recoverLog', uid, newUid: 'ab'.repeat(16), replicaId: 0 } as const;
+  await story.finish(
+    partOf(story.first).own.ask({ ask: 'command', command }, story.first.service!.deadline()),
+  );
+  await story.start();
+  assert.is(await story.shape(name), '-+');
+  const request = { log: name, action: PartitionAction.RECREATE, value: 0 };
+  await story.use(story.first, (logs) => logs.invoke(ADD_PARTITIONS, request));
+  await story.checkSettings(name);
+  assert.ok(await story.use(story.first, (logs) => isCompactedTopic(logs, { log: `${name}.p0` })));
+  assert.equal(await story.contents(name, 2), ['', '1']);
+}
+
 async function undeletionAndName(story: TopicStory): Promise<Race> {
   const name = await story.newTopic(1, []);
   await story.apply(growth(story, name));
@@ -305,6 +325,7 @@ export const QUICK_GROWTH_SCENARIOS: readonly Scenario[] = [
 
 export const GROWTH_SCENARIOS: readonly Scenario[] = [
   ...QUICK_GROWTH_SCENARIOS,
+  ['partition 0 is recreated with compaction after an interrupted recovery', interruptedRecovery],
   ['a cluster grows a plain log after a crash at any step', () => crashAtEachStep(3, interruptedGrowth)],
   ...Object.entries(OBSTACLES).map(
     ([what, use]): Scenario => [`either a growth or ${what} succeeds`, raceWith(use, onlyOneSucceeds)],
