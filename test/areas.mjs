@@ -129,7 +129,12 @@ export const AREAS = {
     ],
     tests: ['test/serve/topics/', 'test/sim/topics/'],
     slow: ['test/page/topics', 'test/serve/topics/restores'],
-    long: ['test/serve/topics/kills', 'test/sim/topics/bugs', 'test/sim/topics/scenarios'],
+    long: [
+      'test/serve/topics/kills',
+      'test/serve/topics/recover',
+      'test/sim/topics/bugs',
+      'test/sim/topics/scenarios',
+    ],
     steps: ['kafka-clients'],
   },
   'kafka-faults': {
@@ -146,6 +151,7 @@ export const AREAS = {
       'test/external/kafka/faults/recovery',
       'test/external/kafka/faults/timeouts',
       'test/external/kafka/faults/upgrade',
+      'test/external/kafka/pipelines/compaction',
       'test/external/kafka/pipelines/connect',
       'test/external/kafka/pipelines/debezium',
       'test/external/kafka/pipelines/edge',

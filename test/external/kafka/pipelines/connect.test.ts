@@ -5,14 +5,12 @@ import { join } from 'node:path';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { endAll, freeAddress, temporaryFolder, until } from '../../../support/sidecar.ts';
-import { Driver, secondsSince } from '../faults/drivers.ts';
+import { secondsSince } from '../faults/drivers.ts';
 import { KafkaNodes, TOPIC } from '../faults/nodes.ts';
-import { APP_JARS, CLASS_PATH, QUICK_JVM } from '../programs.mjs';
 import { APP_WAIT_MS, compact, hasApps, untilJoined, usedLogsOf } from './apps.ts';
+import { CONFIGS, OFFSETS, STATUS, Worker } from './connect-worker.ts';
 
-const [CONFIGS, OFFSETS, STATUS] = ['connect-configs', 'connect-offsets', 'connect-status'];
 const REASSIGNMENT_MS = 300_000;
-const CONVERTER = 'org.apache.kafka.connect.storage.StringConverter';
 
 const test = suite('kafka/pipelines: distributed Connect');
 let cluster: KafkaNodes;
@@ -22,65 +20,16 @@ test.after.each(async () => {
   await endAll();
 });
 
-class Worker {
-  readonly address: string;
-  readonly driver: Driver;
-
-  constructor(address: string) {
-    const file = join(temporaryFolder(), 'worker.properties');
-    const properties = {
-      'bootstrap.servers': cluster.brokers,
-      'group.id': 'workers',
-      'config.storage.topic': CONFIGS,
-      'offset.storage.topic': OFFSETS,
-      'status.storage.topic': STATUS,
-      'key.converter': CONVERTER,
-      'value.converter': CONVERTER,
-      listeners: `http://${address}`,
-      // The default scans every jar, which only takes time.
-      'plugin.discovery': 'service_load',
-    };
-    writeFileSync(
-      file,
-      Object.entries(properties)
-        .map(([name, value]) => `${name}=${value}\n`)
-        .join(''),
-    );
-    const java = ['java', ...QUICK_JVM, '-Dorg.slf4j.simpleLogger.defaultLogLevel=warn'];
-    const command = [
-      ...java,
-      '-cp',
-      `${CLASS_PATH}:${join(APP_JARS, '*')}`,
-      'org.apache.kafka.connect.cli.ConnectDistributed',
-    ];
-    this.address = address;
-    this.driver = new Driver({ name: 'Connect', command }, [file], () => {});
-  }
-
-  /** Connect refuses requests while it starts or rebalances, so this repeats one until it succeeds. */
-  request(path: string, config?: object): Promise<{ tasks: { worker_id: string }[] }> {
-    const put = {
-      method: 'PUT',
-      headers: { 'content-type': 'application/json' },
-      body: JSON.stringify(config),
-    };
-    const attempt = async (): Promise<unknown> => {
-      const response = await fetch(`http://${this.address}${path}`, config && put).catch(() => null);
-      return response?.ok === true && response.json();
-    };
-    return until(attempt, APP_WAIT_MS).catch(() =>
-      assert.unreachable(`${path} fails: ${this.driver.stderr}`),
-    );
-  }
-}
-
 test('the tasks of a killed worker continue at their offsets on workers that have read compacted topics', async () => {
   if (!hasApps()) return;
   const folder = temporaryFolder();
   const [input, output] = [join(folder, 'input'), join(folder, 'output')];
   const copied = (): string[] => (existsSync(output) ? readFileSync(output, 'utf8').trim().split('\n') : []);
   cluster = await KafkaNodes.start();
-  let workers = [new Worker(await freeAddress()), new Worker(await freeAddress())];
+  let workers = [
+    new Worker(cluster.brokers, await freeAddress()),
+    new Worker(cluster.brokers, await freeAddress()),
+  ];
   const copy = async (line: string, waitMs = APP_WAIT_MS): Promise<void> => {
     const startMs = performance.now();
     appendFileSync(input, `${line}\n`);
@@ -120,7 +69,7 @@ test('the tasks of a killed worker continue at their offsets on workers that hav
   const { tasks } = await workers[0]!.request('/connectors/source/status');
   const victim = workers.find(({ address }) => address === tasks[0]!.worker_id)!;
   await victim.driver.end();
-  const newcomer = new Worker(await freeAddress());
+  const newcomer = new Worker(cluster.brokers, await freeAddress());
   workers = [...workers.filter((worker) => worker !== victim), newcomer];
   await copy('kill -9 of a worker', REASSIGNMENT_MS + APP_WAIT_MS);
   assert.equal((Object.values(await newcomer.request('/connectors')) as unknown[]).sort(), [

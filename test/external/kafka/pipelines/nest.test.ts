@@ -4,7 +4,7 @@ import { join, resolve } from 'node:path';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { endAll, skipUnless, until } from '../../../support/sidecar.ts';
-import { Driver, secondsSince } from '../faults/drivers.ts';
+import { Driver, secondsSince, waitForAll } from '../faults/drivers.ts';
 import { KafkaNodes } from '../faults/nodes.ts';
 import { KAFKA_CACHE } from '../programs.mjs';
 import { APP_WAIT_MS } from './apps.ts';
@@ -83,6 +83,14 @@ test('both replicas get their replies, after a killed leader too, and one surviv
 
   await first.driver.end();
   await expectService('kill -9 of a replica', [second]);
+});
+
+test('with --kafka-partitions 2, two replicas work without any prepared topic', async () => {
+  if (!skipUnless(existsSync(PACKAGES), 'NestJS is missing; .ci/long fetches it')) return;
+  cluster = await KafkaNodes.start({ args: ['--kafka-defaults', '--kafka-partitions', '2'] });
+  const replicas = [new Replica(), new Replica()];
+  await waitForAll(replicas, 'start', ({ driver }) => driver.isReady);
+  await expectService('startup', replicas);
 });
 
 test.run();
