@@ -10,6 +10,7 @@ import type { LostStartPorts, Other } from '../catch-up/lost-start.ts';
 import { encodeCatchUp, NO_SESSION, Piece } from '../catch-up/messages.ts';
 import { explainSetAside } from '../catch-up/set-aside.ts';
 import type { Replacement, Staging } from '../catch-up/staging.ts';
+import { orderOf } from '../modules/kafka/record-order.ts';
 import type { RaftLogPort } from './log-port.ts';
 import type { RaftGroupOptions } from './ports.ts';
 
@@ -90,7 +91,10 @@ function lostStartPorts(
 ): LostStartPorts {
   const { core } = loop;
   return {
-    missingIndex: () => (log.firstOffset > state.logStart ? log.firstIndex - 1 : 0),
+    missingIndex() {
+      const lacksManifest = log.firstIndex > (orderOf(state.modules)?.neededIndex ?? Infinity);
+      return log.firstOffset > state.logStart || lacksManifest ? log.firstIndex - 1 : 0;
+    },
     sources() {
       const leader = leaderOf(loop);
       if (core.role !== 'leader') return { others: leader === null ? [] : [leader], areAll: leader !== null };

@@ -63,6 +63,8 @@ export class RecordOrder implements ModuleState<OrderChange> {
   served: readonly Block[] = [];
   /** The members of `blocks` that have copies. */
   readonly byStart = new Map<number, Block>();
+  /** Null after a change of the blocks. */
+  #neededIndex: number | null = null;
 
   get isEmpty(): boolean {
     return this.bounds === null;
@@ -70,8 +72,11 @@ export class RecordOrder implements ModuleState<OrderChange> {
 
   /** The lowest index that must stay on disk. The log's start does not protect a block without copies. */
   get neededIndex(): number {
-    const all = [...this.served, ...this.blocks];
-    return all.reduce((lowest, { manifestIndex }) => Math.min(lowest, manifestIndex), Infinity);
+    this.#neededIndex ??= [...this.served, ...this.blocks].reduce(
+      (lowest, { manifestIndex }) => Math.min(lowest, manifestIndex),
+      Infinity,
+    );
+    return this.#neededIndex;
   }
 
   /** Whether a copy at this offset was written by an ordered pass. */
@@ -113,6 +118,7 @@ export class RecordOrder implements ModuleState<OrderChange> {
     if (this.bounds === null || logStart === this.bounds.trimEnd) return;
     this.bounds = { ...this.bounds, trimEnd: logStart };
     this.served = [...this.blocks];
+    this.#neededIndex = null;
   }
 
   write(w: Writer): void {
@@ -132,6 +138,7 @@ export class RecordOrder implements ModuleState<OrderChange> {
   }
 
   #link(blocks: readonly Block[]): void {
+    this.#neededIndex = null;
     for (const block of blocks) if (block.count > 0) this.byStart.set(block.start, block);
   }
 }
