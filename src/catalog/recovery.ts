@@ -33,7 +33,11 @@ export function planRecovery({ log, report, replicas }: JudgedLog): RecoveryPlan
   const voters = living.filter(({ votes }) => votes);
   // The removal of the missing nodes is enough if nothing else is wrong.
   const downCount = replicas.filter(({ votes }) => votes).length - voters.length;
-  if (downCount * 2 >= voterCount && voters.every(({ found }) => found === undefined)) return null;
+  const lacksOnlyNodes = downCount * 2 >= voterCount && voters.every(({ found }) => found === undefined);
+  // A log of a topic cannot be deleted and undeleted alone, so it is recovered here after that removal.
+  const awaitsRemoval = replicas.some(({ votes, isAlive, isRemoved }) => votes && !isAlive && !isRemoved);
+  if (lacksOnlyNodes && (log.settings.series === undefined || awaitsRemoval || voters.length === 0))
+    return null;
   const usable = voters.filter(({ found }) => found?.isLost !== true);
   // A replica that has stopped after a failed write continues after a restart.
   if (!usable.every(hasEnd) || usable.some(({ found }) => found?.kind === 'stopped')) return null;

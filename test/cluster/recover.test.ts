@@ -121,6 +121,38 @@ test('a log without a majority goes on with the copy that is left', () => goOnWi
 
 test('the new nodes that have the names of the lost ones stay in the cluster then', () => goOnWithOneCopy(true));
 
+for (const [kind, name] of [['grown head', 'orders.p0'], ['partition', 'orders.p1']] as const) {
+  test(`the recovery of a ${kind} without a majority does not touch the other partitions`, async () => {
+    const cluster = await TestCluster.start(5, { args: () => ['--trash-after', '0s'] });
+    const first = cluster.nodes[0]!;
+    const status = async () => await (await fetch(`http://${first.address}/cluster`)).json() as ClusterStatus;
+    await until(async () => (await status()).logs[0]!.copies === 5, 30_000);
+    await first.ask((client) => client.logs.create('orders'));
+    assert.is((await run(['log', 'alter', 'orders', '--partitions', '2', '--yes', '--to', first.address])).code, 0);
+    const other = name === 'orders.p0' ? 'orders.p1' : 'orders.p0';
+    const describe = (log: string, node = first) => node.ask((client) => client.logs.describe(log));
+    const valuesOn = async (node: typeof first, log: string) =>
+      (await node.ask((client) => client.fetch(log, { from: 'earliest' }))).records.map(({ value }) => String(value));
+    for (const log of [name, other]) {
+      await cluster.voters(log, 3);
+      await first.ask((client) => client.produce(log, VALUES.map((value) => ({ value }))));
+    }
+    const [broken, healthy] = [await describe(name), await describe(other)];
+    const holdersOf = ({ replicas }: typeof broken) =>
+      cluster.nodes.filter((one) => replicas.some(({ node }) => node === one.name));
+    const survivor = holdersOf(broken).find((node) => holdersOf(healthy).includes(node))!;
+    await until(async () => (await valuesOn(survivor, name)).length === VALUES.length);
+    await Promise.all(holdersOf(broken).filter((node) => node !== survivor).map((node) => node.end('SIGKILL')));
+    const recover = (...options: string[]) => run(['cluster', 'recover', name, '--to', survivor.address, ...options]);
+    await until(async () => /add --accept-loss/.test((await recover()).stderr), 20_000);
+    const { code, stderr } = await recover('--accept-loss');
+    assert.is(code, 0, stderr);
+    assert.equal([await valuesOn(survivor, name), await valuesOn(survivor, other)], [VALUES, VALUES]);
+    assert.is((await describe(other, survivor)).logUid, healthy.logUid);
+    await Promise.all(cluster.running.map((node) => node.end()));
+  });
+}
+
 test('a log whose only copy is gone is given up, and then its node can be removed', async () => {
   const cluster = await TestCluster.start(3);
   await cluster.nodes[0]!.ask((client) => client.logs.create(LOG, { replication: 1 }));

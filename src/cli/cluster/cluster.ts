@@ -2,7 +2,7 @@
 import { names } from '../../catalog/diagnosis.ts';
 import type { LogStatus } from '../../catalog/status.ts';
 import { CLUSTER_LOG } from '../../catalog/types.ts';
-import { describeOffline } from '../../wire/partitions.ts';
+import { describeOffline, parsePartitionName } from '../../wire/partitions.ts';
 import type { MemberView } from '../../wiring/gossiping.ts';
 import { KEYRING_PATH } from '../../http/handler.ts';
 import type { RingReport } from '../../membership/gossip.ts';
@@ -20,8 +20,6 @@ import { printJson, writeStdout } from '../output/stdout.ts';
 import { formatTable } from '../output/terminal.ts';
 
 const WATCH_MS = 1_000;
-const TOPIC_EFFECT =
-  'The whole topic is deleted and undeleted: stop its consumers first, and make sure that --trash-after is not 0s';
 const NO_MAJORITY = 'the cluster itself has no majority: bring a node back, or see sidelog recover';
 
 const transferCommand: Command = {
@@ -94,7 +92,9 @@ A log without a readable replica is deleted. If the cluster itself has no majori
     const { logs, catalogLeader, doubt } = await fetchCluster(connectOptions(values));
     if (doubt) throw new CliError(`ask another node: ${doubt}`);
     const find = (stored = ''): LogStatus | undefined => logs.find((one) => one.name === stored && !one.isDeleted);
-    const roles = await findTopicLogs(values, name!);
+    // A head must not be taken for a plain log because the listing has failed.
+    const mayBeHead = logs.some((one) => !one.isDeleted && parsePartitionName(one.name)?.topic === name);
+    const roles = await findTopicLogs(values, name!, mayBeHead);
     const { topic = name! } = roles.get(name!) ?? {};
     // The cluster knows partition 0 of a grown log by its topic's name.
     const log = find(name) ?? find(topic);
@@ -114,9 +114,7 @@ A log without a readable replica is deleted. If the cluster itself has no majori
     if (catalogLeader === '') throw new CliError(NO_MAJORITY);
     const isLost = silent.length === voters.length;
     const effect = isLost ? `no copy of log "${name}" is left, so it is deleted; "sidelog log list --deleted" then shows what can be restored` : `they are taken out of the cluster, and what only they have of log "${name}" is lost`;
-    const isHead = log.name !== name || roles.get(log.name)?.partitions !== undefined;
-    const ofTopic = isHead && !isLost ? `. ${TOPIC_EFFECT}` : '';
-    if (values['accept-loss'] !== true) throw new CliError(`nothing was changed. If ${names(silent)} will never come back, add --accept-loss: ${effect}${ofTopic}`);
+    if (values['accept-loss'] !== true) throw new CliError(`nothing was changed. If ${names(silent)} will never come back, add --accept-loss: ${effect}`);
     await withClient(values, async (client) => {
       if (isLost) {
         await client.logs.abandon(name!);
@@ -127,8 +125,10 @@ A log without a readable replica is deleted. If the cluster itself has no majori
       }
       const { logUid } = await client.logs.describe(log.name);
       for (const node of removed) await client.removeNode(node, { force: true });
-      await client.logs.delete(log.name, { logUid });
-      const restored = await client.logs.restore(log.name, logUid);
+      // The deletion of a head would take its healthy partitions along, and a partition cannot be deleted alone.
+      const restored = roles.has(name!)
+        ? { logUid: (await client.logs.recover(log.name)).logUid }
+        : await client.logs.delete(log.name, { logUid }).then(() => client.logs.restore(log.name, logUid));
       const sentence = `Recovered log "${name}", under the new log_uid ${restored.logUid}.`;
       const gone = removed.length > 0 ? [`Removed ${removed.join(', ')} from the cluster.`] : [];
       printResult(values, { log: name, ...restored, removed }, sentence, ...gone);

@@ -59,6 +59,7 @@ export function changeTopic(
 export async function findTopicLogs(
   values: OptionValues,
   prefix: string,
+  isRequired = false,
 ): Promise<Map<string, TopicDescription>> {
   const found = new Map<string, TopicDescription>();
   try {
@@ -73,7 +74,7 @@ export async function findTopicLogs(
       after = page.next;
     }
   } catch (error) {
-    if (!(error instanceof CliError)) throw error;
+    if (isRequired || !(error instanceof CliError)) throw error;
   }
   return found;
 }
