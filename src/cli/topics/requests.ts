@@ -55,7 +55,7 @@ export function changeTopic(
   return fetchPage<FullDescription>(options, `/v1/logs/${log}`, 'replicas', method, JSON.stringify(fields));
 }
 
-/** Returns the heads and partitions whose names begin with `prefix`. It finds none if the server cannot list them. */
+/** Returns the heads and partitions whose names begin with `prefix`. A failed listing gives none, unless required. */
 export async function findTopicLogs(
   values: OptionValues,
   prefix: string,
