@@ -326,7 +326,7 @@ const CREATED = { read: (r: Reader): Buffer => Buffer.from(createLogResponse.rea
 const DESCRIBED = { read: (r: Reader): LogDescription => descriptionOf(describeLogResponse.read(r)) };
 const LISTED = { read: (r: Reader): LogDescription[] => listLogsResponse.read(r).logs.map(descriptionOf) };
 
-function descriptionOf(info: LogInfo): LogDescription {
+function descriptionOf(info: LogInfo & { partitions?: number | undefined }): LogDescription {
   const { logUid, replicas, durability, compressions, ...rest } = info;
   return {
     log: rest.log,
@@ -346,5 +346,6 @@ function descriptionOf(info: LogInfo): LogDescription {
     retainMs: rest.retainMs,
     segmentBytes: rest.segmentBytes,
     compressions: compressionNames(compressions),
+    ...(rest.partitions !== undefined && { partitions: rest.partitions }),
   };
 }

@@ -333,6 +333,8 @@ export interface LogDescription {
   readonly retainMs: number;
   readonly segmentBytes: number;
   readonly compressions: readonly CompressionName[];
+  /** Set by `describe` for a topic, whose records are in `NAME.p0`, `NAME.p1` and so on. Release 0.8 omits it. */
+  readonly partitions?: number;
 }
 
 export interface PositionEntry {

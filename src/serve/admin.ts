@@ -177,9 +177,10 @@ function describeLog(service: NodeService, client: Client, id: number, payload: 
     await service.parts.opener.makeKnown([here]);
     if (here.ended !== null) throw new ProtocolError(here.ended.code);
     // The directory has new settings before the replica.
-    const info = infoOf(service, service.find(request.log, here.uid)?.log ?? here.descriptor, here);
+    const log = service.find(request.log, here.uid)?.log ?? here.descriptor;
+    const info = infoOf(service, log, here);
     const uid = known ? undefined : info.logUid;
-    return (w) => describeLogResponse.write(w, { ...info, uid });
+    return (w) => describeLogResponse.write(w, { ...info, uid, partitions: log.settings.partitionCount });
   });
 }
 

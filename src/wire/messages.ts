@@ -141,8 +141,8 @@ export const emptyResponse = answer({});
 export const deleteLogRequest = layout({ log: name }, { logUid: logUidTlv });
 
 export const describeLogRequest = layout({ log: name }, { logUid: logUidTlv });
-/** LOG and ext; TLV 2 is under `uid`, since LOG itself has a `logUid`. */
-export const describeLogResponse = answer(logFields, { uid: logUidAnswerTlv });
+/** LOG and ext; TLV 2 is under `uid`, since LOG itself has a `logUid`. Only a topic's head has `partitions`. */
+export const describeLogResponse = answer(logFields, { uid: logUidAnswerTlv, partitions: tlv(3, false, u16) });
 
 /** The beginning of a name; empty = all. It need not be a whole name. */
 const prefix: Field<string> = {

@@ -27,6 +27,16 @@ test('a topic is listed as one row, and described with its partitions', async ()
   assert.match(await user.refusal('log create orders --partitions 3'), 'LOG_EXISTS');
 });
 
+test('DESCRIBE_LOG reports a partition count only for the head of a topic', async () => {
+  await user.grow('counted', 2);
+  await withClient(server.address, async ({ logs }) => {
+    const names = ['orders', 'orders.p0', 'counted', 'counted.p0', 'default'];
+    const counts = await Promise.all(names.map(async (log) => (await logs.describe(log)).partitions));
+    assert.equal(counts, [3, undefined, 2, undefined, undefined]);
+    await logs.delete('counted');
+  });
+});
+
 test('the head refuses readers, writers, groups, schedules and streams, and names the partitions', async () => {
   const commands = [
     'produce orders a',
