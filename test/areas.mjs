@@ -133,6 +133,7 @@ export const AREAS = {
       'test/serve/topics/kills',
       'test/serve/topics/recover',
       'test/sim/topics/bugs',
+      'test/sim/topics/recovery',
       'test/sim/topics/scenarios',
     ],
     steps: ['kafka-clients'],

@@ -307,12 +307,28 @@ function recoverLog(service: NodeService, client: Client, id: number, payload: R
     return client.fail(id, Op.RECOVER_LOG, ErrorCode.INVALID_ARGUMENT, { field: 'log', message });
   }
   work(service, client, Op.RECOVER_LOG, id, async () => {
+    const undeleted = lacksVersion(service, DAMAGE_VERSION) && (await recoverThroughTrash(service, log));
+    if (undeleted) return (w) => recoverLogResponse.write(w, { logUid: undeleted.uid, effect: 'the log continues under a new log_uid' });
     await activeVersion.require({ version: DAMAGE_VERSION, what: 'the recovery of lost replicas', mayRaise: false });
     const head = grownHeadOf(service.parts.directory, log);
     const recovered = await cluster.recover(log);
     if (head !== null) await (await import('./topics/settings.ts')).restoreHeadSettings(service, head.log.name);
     return (w) => recoverLogResponse.write(w, recovered);
   });
+}
+
+/**
+ * Deletes and undeletes a log whose majority was removed, without the other logs of its topic. The catalog keeps such a
+ * log in the trash regardless of --trash-after. Resolves with null for any other log.
+ */
+async function recoverThroughTrash({ parts: { directory } }: NodeService, name: string): Promise<LogFacts | null> {
+  await directory.refresh();
+  const place = directory.find(name);
+  if (place?.log.settings.series === undefined) return null;
+  const { uid } = place.log;
+  if (!directory.cluster?.hasRemovedMajority(uid) || !directory.cluster.hasLivingVoter(uid)) return null;
+  await directory.delete(place);
+  return (await directory.undelete(name, uid)).log;
 }
 
 function removeNode(service: NodeService, client: Client, id: number, payload: Reader): void {

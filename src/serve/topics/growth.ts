@@ -107,6 +107,7 @@ async function createPartitions(
   const { directory } = service.parts;
   requireSpace(service, head, indexes, 0);
   for (let template = await templateOf(service, head); ; ) {
+    const readers = template.stored.dropRead ? await positionNames(service, head) : [];
     await runAll(indexes, async (index) => {
       const name = partitionName(head.name, index);
       // A recreated partition gets records at once, and retention must not delete them before it is compacted.
@@ -117,12 +118,35 @@ async function createPartitions(
       const place = findPartition(directory, head, index);
       if (place === null)
         throw directory.find(name) ? nameTakenError(name) : new ProtocolError(ErrorCode.LOG_NOT_FOUND);
+      await addPositions(service, place.log, readers);
       await applyTemplate(service, template, place);
     });
     const applied = template;
     template = await templateOf(service, head);
     if (isDeepStrictEqual(template, applied)) return;
   }
+}
+
+/** Returns the names of the positions in any partition of a topic. */
+async function positionNames(service: NodeService, head: LogFacts): Promise<string[]> {
+  const partitions = indexesBelow(head.settings.partitionCount!).flatMap(
+    (index) => findPartition(service.parts.directory, head, index) ?? [],
+  );
+  const lists = await asServer(service, (logs) =>
+    Promise.all(partitions.map(({ log }) => logs.positions(refOf(log)))),
+  );
+  return [...new Set(lists.flat().map(({ name }) => name))];
+}
+
+/** Without these positions, drop-read would delete the records of a new partition before a stopped reader gets them. */
+function addPositions(service: NodeService, partition: LogFacts, names: readonly string[]): Promise<void> {
+  return asServer(service, (logs) =>
+    runAll(names, (name) =>
+      logs.putPosition(refOf(partition), name, 0, 0).catch((error: unknown) => {
+        if (!hasCode(error, ErrorCode.POSITION_MISMATCH)) throw error;
+      }),
+    ),
+  );
 }
 
 export async function createUnlessTaken(

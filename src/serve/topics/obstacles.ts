@@ -72,9 +72,7 @@ function obstacleOf(replica: LogReplica): string | null {
     return 'has senders: stop them, and run "sidelog sender forget"';
   if (hasKeyIndex(modules) && !(isCompacted(replica) && modules.has(KAFKA_TOPIC_MARK)))
     return "has a key index, and a key's later records would go to another partition";
-  // The next two settings are valid for a topic, so they do not stop a growth that has begun.
+  // A fence is valid for a partition, so it does not stop a growth that has begun.
   if (replica.descriptor.settings.isGrown) return null;
-  if (stream.rules.dropRead)
-    return 'deletes read records, and its readers have no positions in new partitions: add --keep-read';
   return replica.overlay.fence > 0 ? 'has a fence, which new partitions would lack' : null;
 }

@@ -90,7 +90,6 @@ test('a log stays plain while a feature relies on it, and grows once that is rem
     ['cron set used tick a --every 1h', 'has crons', 'cron delete used tick'],
     ['produce used a --after 1h', 'pending scheduled records', 'schedule cancel used --all --yes'],
     ['log alter used --key-index --compressions none', 'has a key index', 'log alter used --no-key-index'],
-    ['log alter used --drop-read', 'deletes read records', 'log alter used --keep-read'],
     ['log create used.p0', 'name of the partition used.p0', 'log delete used.p0'],
     ['log create used.p1', 'name of the partition used.p1', 'log delete used.p1'],
   ] as const) {
@@ -127,5 +126,26 @@ test('a grown topic is deleted and undeleted as a whole, also under another name
   await user.lines(`log undelete ${deleted!['logUid']} --as back`);
   assert.equal(await user.contents('back'), ['0', '1']);
 });
+
+for (const [log, count] of [
+  ['buffer', 1],
+  ['buffers', 2],
+] as const) {
+  test(`a drop-read topic that grows from ${count} keeps new records for a stopped reader`, async () => {
+    await user.lines(`log create ${log} --drop-read --budget 16MiB --partitions ${count}`);
+    await user.lines(`position put ${count === 1 ? log : `${log}.p1`} stopped 0`);
+    await user.lines(`log alter ${log} --partitions 3 --yes`);
+    const added = `${log}.p2`;
+    await user.lines(`produce ${added} a`);
+    await user.lines(`position put ${added} running 1`);
+    const positions = await user.json(`position list ${added}`);
+    assert.equal(
+      positions.map(({ name, offset }) => `${name} ${offset}`),
+      ['running 1', 'stopped 0'],
+    );
+    await user.lines(`position put ${added} stopped 1`);
+    await until(async () => (await user.http('GET', `logs/${added}`))['logStart'] === 1);
+  });
+}
 
 test.run();

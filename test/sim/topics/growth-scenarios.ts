@@ -13,6 +13,8 @@ import { NONE } from '../../../src/wire/limits.ts';
 import {
   deleteLogRequest,
   emptyResponse,
+  fenceRequest,
+  fenceResponse,
   produceRequest,
   produceResponse,
 } from '../../../src/wire/messages.ts';
@@ -207,6 +209,16 @@ async function lateObstacle(): Promise<void> {
   assert.equal(await story.contents(name, 3), ['0', '', '']);
 }
 
+async function fenceDuringGrowth(): Promise<void> {
+  const story = await new TopicStory(1).start();
+  const log = await story.newTopic(1, []);
+  await story.use(story.first, (logs) => logs.invoke(CHECK_GROWTH, { log, step: GrowthStep.BEGIN }));
+  const fence = () => story.call(story.first, Op.FENCE, fenceRequest, { log, token: 1 }, fenceResponse);
+  assert.match(await fence().then(() => 'fenced', String), 'is becoming a partitioned topic');
+  await story.pass(11);
+  await fence();
+}
+
 async function nativeProducer(): Promise<void> {
   for (const nodeCount of [1, 3] as const) {
     const story = await new TopicStory(nodeCount).start();
@@ -317,6 +329,7 @@ export const QUICK_GROWTH_SCENARIOS: readonly Scenario[] = [
   ['a single node grows a plain log after a crash at any step', () => crashAtEachStep(1, interruptedGrowth)],
   ["a node with an older catalog serves Kafka's clients, and alters the whole topic", olderCatalog],
   ['a new leader with an older catalog refuses an obstacle', leaderWithOlderCatalog],
+  ['a log cannot be fenced while its growth begins', fenceDuringGrowth],
   ['the count does not rise while an obstacle exists', lateObstacle],
   ['a native producer gets its responses in order, and no refused record is stored', nativeProducer],
   ['a topic survives the loss of its grown log, and partition 0 can be recreated', recreatedPartition],

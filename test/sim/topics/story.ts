@@ -34,8 +34,8 @@ export class TopicStory extends KafkaStory {
   #topicCount = 0;
   #syncCount = 0;
 
-  constructor(nodeCount: 1 | 3) {
-    super({ logsMax: 1_000 }, nodeCount);
+  constructor(nodeCount: 1 | 3 | 5, config = {}) {
+    super({ logsMax: 1_000, ...config }, nodeCount);
     this.first.delayDisk = ({ call }) => {
       if (call === 'sync' || call === 'syncDirectory') this.#syncCount++;
       return false;
