@@ -240,6 +240,28 @@ groups:
             At the limit, new logs and queues are refused; writes to existing logs continue. Delete logs, raise
             `--max-logs` on every node, or keep streams under keys of one log.
 
+      # SidelogBudgetFillsUp covers the budgets of logs.
+      - alert: SidelogLimitNear
+        expr: sidelog_limit_used_ratio{limit!="budget"} >= 0.8
+        for: 10m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.instance }} uses {{ $value | humanizePercentage }} of the limit `{{ $labels.limit }}`"
+          description: >-
+            At the limit, requests that need more room fail or wait; writes of records continue. `sidelog status`
+            on that node names the affected logs, and says how to make room.
+
+      - alert: SidelogAuditLinesLost
+        expr: >-
+          sidelog_audit_lost_lines_total > 0
+          unless sidelog_audit_lost_lines_total == sidelog_audit_lost_lines_total offset 15m
+        labels: { severity: warning }
+        annotations:
+          summary: "The audit log of {{ $labels.instance }} has lost lines"
+          description: >-
+            Writes continue, but changes may go unrecorded. Check that the file of `--audit-log` is writable, and
+            that its disk has space.
+
       - alert: SidelogClockSuspect
         expr: sidelog_clock_suspect == 1
         for: 15m

@@ -23,7 +23,7 @@ export class Audit {
   readonly #subjects = new Repeated((entry) => this.#logger.log('warn', 'refused', entry));
   #waiting: string[] = [];
   #writing: Promise<void> | null = null;
-  #lost = 0;
+  lostLines = 0;
 
   constructor(logger: Logger, path: string | null) {
     this.#logger = logger;
@@ -65,7 +65,7 @@ export class Audit {
 
   #write(entry: Entry): void {
     if (this.#path === null) return;
-    if (this.#waiting.length >= WAITING_MAX) this.#lost++;
+    if (this.#waiting.length >= WAITING_MAX) this.lostLines++;
     else this.#waiting.push(`${JSON.stringify({ time: new Date().toISOString(), ...entry })}\n`);
     this.#writing ??= this.#flush(this.#path).finally(() => (this.#writing = null));
   }
@@ -77,8 +77,8 @@ export class Audit {
       try {
         await fs.appendFile(path, lines.join(''), { mode: 0o600 });
       } catch (error) {
-        this.#lost += lines.length;
-        this.#logger.log('error', 'audit log not written', { file: path, reason: (error as Error).message, lines: this.#lost });
+        this.lostLines += lines.length;
+        this.#logger.log('error', 'audit log not written', { file: path, reason: (error as Error).message, lines: this.lostLines });
       }
     }
   }

@@ -115,6 +115,10 @@ export class Listener {
     this.#unixTls = tls === null || unixSocket === null ? null : this.#createTls(tls, () => true);
   }
 
+  get usedShare(): number {
+    return this.#openCount / this.#options.connectionsMax;
+  }
+
   /** Open sockets of every kind: undecided, TLS handshakes, HTTP, sessions. */
   get connectionCount(): number {
     return this.#openCount;

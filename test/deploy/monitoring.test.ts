@@ -74,6 +74,10 @@ const HOURS: [Course, ...string[]][] = [
   [{ sidelog_certificate: '86400x60' }, 'CertificateEnds'],
   [{ sidelog_logs_limit_used: '0.79x60' }],
   [{ sidelog_logs_limit_used: '0.8x60' }, 'LogLimit'],
+  [{ sidelog_limit_used: '0.79x60' }],
+  [{ 'sidelog_limit_used_ratio{limit="positions"': '0.8x60' }, 'LimitNear'],
+  [{ sidelog_audit_lost: '3x60' }],
+  [{ sidelog_audit_lost: '3x55 4x5' }, 'AuditLinesLost'],
   [{ sidelog_clock_suspect: '1x60' }, 'ClockSuspect'],
   [{ sidelog_log_bytes: '95x60', sidelog_log_budget: '100x60' }, 'BudgetFillsUp'],
   // A short outage of the upstream, a burst of jobs, and dead letters of long ago.

@@ -247,6 +247,13 @@ export class Cluster {
     return [this.#selfEntry.mismatch, logLimit, ...this.paths.notes, ...this.#inspector.setAside].filter((note) => note !== '');
   }
 
+  /** The used share of the replicas for which this node has file descriptors. */
+  get replicaShare(): number {
+    const { nodes, replicaCounts } = this.own.catalog;
+    const { nodeId } = this.#options.context.raft;
+    return (replicaCounts.get(nodeId) ?? 0) / (nodes.get(nodeId)?.replicasMax || Infinity);
+  }
+
   /** Whether another node reports a stuck disk. */
   get hasStuckPeer(): boolean {
     const { peers } = this.#options;

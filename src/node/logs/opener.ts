@@ -6,6 +6,7 @@
 // Invariants: `slot.replica` is set exactly while requests may be given to it, and a waiting task is run or failed
 // exactly once. Everything that changes a slot (opening, closing, altering, retiring) runs under `slot.changing`, one
 // at a time. Only an idle log is closed while the node runs.
+import { type LimitUsage, limitUsageOf } from '../../replica/limit-usage.ts';
 import { DiskError, isShortage, isUnreadable } from '../../index/disk.ts';
 import type { RaftNode } from '../../raft/node.ts';
 import { FIRST_GENERATION } from '../../replica/catch-up/staging.ts';
@@ -84,6 +85,7 @@ export class LogSlot {
   lags: readonly ReaderLag[] = [];
   /** How it was made over HTTP, if it was, as of its last closing. */
   properties: StreamProperties | null = null;
+  #lastUsage: LimitUsage | null = null;
   #tasks: LogTask[] = [];
 
   constructor(descriptor: LogDescriptor) {
@@ -105,6 +107,10 @@ export class LogSlot {
   /** Whether its figures can be told without reading files. */
   get isKnown(): boolean {
     return this.replica !== null || this.figures !== null;
+  }
+
+  get usage(): LimitUsage | null {
+    return this.replica === null ? this.#lastUsage : limitUsageOf(this.replica);
   }
 
   get waitingTasks(): number {
@@ -149,6 +155,7 @@ export class LogSlot {
     this.figures = figures;
     this.lags = readerLags(log, LAGS_KEPT);
     this.properties = propertiesOf(log);
+    this.#lastUsage = limitUsageOf({ figures, state });
   }
 }
 
