@@ -743,7 +743,7 @@ export const AREAS = {
     sources: ['clients/go/', 'examples/clients/go/', 'bench/support/apps/go/'],
     tests: ['test/libraries/tables'],
     slow: ['test/libraries/examples/go'],
-    long: ['test/libraries/go', 'test/libraries/table-readers'],
+    long: ['test/libraries/go', 'test/libraries/slow-link', 'test/libraries/table-readers'],
     needs: ['go', 'gocache', 'releases'],
     steps: ['go', 'go-vet', 'clients', 'capabilities', 'released-libraries'],
   },

@@ -762,15 +762,21 @@ class Protocol:
         self._input = bytearray()
         self._has_preface = False
         self._heard_at, self._pinged_at = now, math.inf
+        self._sent_at: float | None = None  # None until `keep_alive` has noticed the last frame
 
     @property
     def is_finished(self) -> bool:
         return self.is_draining and not self._open
 
+    def is_receiving(self, now: float) -> bool:
+        """True while a frame is incomplete, unless the server has fallen silent."""
+        return len(self._input) > 0 and now < self._heard_at + 2 * SILENCE
+
     def send(self, op: int, payload: bytes) -> int:
         """Returns the id of the request."""
         self._last_id = self._last_id % 0xFFFFFFFF + 1
         self._open[self._last_id] = op
+        self._sent_at = None
         self._write(frame(op, self._last_id, payload))
         return self._last_id
 
@@ -783,6 +789,10 @@ class Protocol:
         if now >= self._pinged_at + SILENCE:
             raise TimeoutError("it does not respond to a PING")
         ping_at = self._heard_at + min(SILENCE if self._open else math.inf, self.terms.idle / 2)
+        if self._sent_at is None:
+            self._sent_at = now
+        # On a slow link, the server's PING waits behind its other output, so a client that only receives sends one.
+        ping_at = min(ping_at, self._sent_at + self.terms.idle / 2)
         if now >= ping_at and self._pinged_at == math.inf:
             self._pinged_at = now
             self.send(PING, bytes(4) + NO_EXT)
@@ -814,6 +824,7 @@ class Protocol:
             elif op == PING:
                 echo = payload[: 4 + Fields(payload).number("I")]
                 self._write(frame(PING, request_id, echo + NO_EXT, RESPONSE))
+                self._sent_at = None
             elif op == GOAWAY:
                 reason = Refused(Fields(payload).number("H"), payload[2:])
                 if reason.kind & FATAL:
@@ -943,11 +954,6 @@ def _is_transient(failure: Exception) -> bool:
 
 # ---- _io/connection.py
 
-def _expire(response: asyncio.Future[bytes | Error | None]) -> None:
-    if not response.done():
-        response.set_result(None)
-
-
 class Connection(asyncio.Protocol):
     def __init__(self) -> None:
         self.ended_at: float | None = None
@@ -1027,13 +1033,13 @@ class Connection(asyncio.Protocol):
     async def exchange(
         self, request: Request[T], limit: float, cancel: asyncio.Future[None] | None = None
     ) -> T:
-        """Sends a request once. If the response takes longer than `limit` seconds, the connection ends."""
+        """Sends a request once. The connection ends if no response is arriving after `limit` seconds."""
         if self.ended_at is not None:
             raise Unavailable(Code.CONNECTION_LOST, "the connection has ended", True)
         request_id = self.protocol.send(request.op, self.protocol.terms.payload_of(request))
         response = self._responses[request_id] = self._loop.create_future()
         try:
-            await self._wait(request_id, response, min(limit, request.deadline - time.monotonic()), cancel)
+            await self._wait(request_id, response, limit, request.deadline, cancel)
         finally:
             outcome = response.result() if response.done() and not response.cancelled() else None
             if request.wait and outcome is None:
@@ -1052,17 +1058,31 @@ class Connection(asyncio.Protocol):
         request_id: int,
         response: asyncio.Future[bytes | Error | None],
         limit: float,
+        deadline: float,
         cancel: asyncio.Future[None] | None,
     ) -> None:
+        limit = min(limit, deadline - time.monotonic())
         if cancel is not None:
             either: list[asyncio.Future[Any]] = [response, cancel]
             await asyncio.wait(either, timeout=limit, return_when=asyncio.FIRST_COMPLETED)
-            if response.done() or not cancel.done():
+            if response.done():
                 return
-            self.protocol.cancel(request_id)  # the response may already be on its way, so it is still awaited
-            limit = SILENCE
+            limit = 0
+            if cancel.done():
+                self.protocol.cancel(request_id)  # the response may be on its way, so it is still awaited
+                limit = SILENCE
+
+        def expire() -> None:
+            nonlocal timer
+            now, is_canceled = time.monotonic(), cancel is not None and cancel.done()
+            # On a slow link, the response is still arriving, or waits behind another one.
+            if now < deadline and not is_canceled and self.protocol.is_receiving(now):
+                timer = self._loop.call_later(min(SILENCE, deadline - now), expire)
+            elif not response.done():
+                response.set_result(None)
+
         # `asyncio.wait` would cost a second future and another iteration of the event loop.
-        timer = self._loop.call_later(limit, _expire, response)
+        timer = self._loop.call_later(limit, expire)
         try:
             await response
         finally:

@@ -22,7 +22,7 @@ import { parseUid, TIMER_MS_MAX } from './options.ts';
 import type { AnswerSink } from './connection/pending.ts';
 import { Retry } from './retry.ts';
 import type { Receipt, ServerFeatures } from './types.ts';
-import { clearTimeout, setTimeout } from './timers.ts';
+import { clearTimeout, performance, setTimeout } from './timers.ts';
 
 /** What the parts of a client share. */
 export interface ClientContext {
@@ -227,8 +227,8 @@ class Call<T> implements AnswerSink, Expiring, LinkListener {
   readonly #spec: CallSpec<T>;
   readonly #resolve: (value: T) => void;
   readonly #reject: (error: ProtocolError) => void;
-  readonly #deadline: Deadline;
-  readonly #deadlineSlot: number;
+  #deadline: Deadline;
+  #deadlineSlot: number;
   readonly #entry: ListenerEntry<LinkListener>;
   readonly #onAbort: (() => void) | null = null;
   #retry: Retry | null = null;
@@ -375,6 +375,13 @@ class Call<T> implements AnswerSink, Expiring, LinkListener {
 
   expire(): void {
     const machine = this.#machine, lastError = this.#lastError, spec = this.#spec;
+    // On a slow link, the response to a read is still arriving, or waits behind another one.
+    if (traitsOf(spec.op).effect === 'none' && machine?.isReceiving(performance.now() - spec.timeoutMs)) {
+      this.#deadline.remove(this.#deadlineSlot);
+      this.#deadline = this.#link.deadlines.after(spec.timeoutMs);
+      this.#deadlineSlot = this.#deadline.add(this);
+      return;
+    }
     // It may still have no effect, so the server is asked to cancel it. The answer finds isDone set.
     if (machine !== null) machine.about(Op.CANCEL, this.#id, (w) => cancelRequest.write(w, {}));
     // Between two attempts the last refusal tells more than a time-out.

@@ -53,7 +53,10 @@ export interface ConnectOptions {
   direct?: boolean | undefined;
   /** How long the first connect is tried, and how long a request waits for a connection. Default 10,000. */
   connectTimeoutMs?: number | undefined;
-  /** How long a request is tried, retries included, before it fails with TIMED_OUT. Default 40,000. `produce` has its own `timeoutMs`. */
+  /**
+   * How long a request is tried, retries included, before it fails with TIMED_OUT. Default 40,000. A read waits longer
+   * while a response is still arriving. `produce` has its own `timeoutMs`.
+   */
   requestTimeoutMs?: number | undefined;
   /** First and longest pause between attempts to connect. Default 25 and 2,000. */
   backoff?: { minMs?: number | undefined; maxMs?: number | undefined } | undefined;

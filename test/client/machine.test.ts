@@ -195,6 +195,18 @@ test('the server’s PING is answered with its data, an unknown request with UNK
   assert.equal([second!.op, second!.flags, second!.status, second!.id], [0x7f, 1, ErrorCode.UNKNOWN_OP, 8]);
 });
 
+test('a client that only receives sends a PING within each idle time of the server', () => {
+  const r = ready();
+  const { idleMs } = r.machine.server!;
+  const response = frame(Op.PING, 1, 0, askPing(r, 1), (w) => w.raw(Buffer.alloc(1000)));
+  r.sent();
+  for (let second = 1; second * 1000 < 2 * idleMs; second++) {
+    r.machine.receive(response.subarray(second - 1, second), second * 1000);
+    r.machine.tick(second * 1000);
+  }
+  assert.equal(r.sent().map(({ op }) => op), [Op.PING, Op.PING, Op.PING]);
+});
+
 test('GOAWAY with class 04 ends the connection; without, open requests are still answered', () => {
   const away = (code: number, classBits: number): Buffer =>
     frame(Op.GOAWAY, 0, 0, 0, (w) => goAway.write(w, { code, class: classBits, graceMs: 9, message: 'm', detail: {} }));

@@ -1,6 +1,7 @@
 // A TCP proxy on loopback, through which a test delays, drops or rewrites the bytes of either direction.
 import { once } from 'node:events';
 import { connect, createServer, type Socket } from 'node:net';
+import { setTimeout as sleep } from 'node:timers/promises';
 
 interface Connection {
   readonly client: Socket;
@@ -33,6 +34,22 @@ export class TcpProxy {
 
   get address(): string {
     return `127.0.0.1:${this.#server.address().port}`;
+  }
+
+  /** Limits the rate of all responses. Like a link with large buffers, the proxy does not slow the server down. */
+  throttle(bytesPerSecond: number): this {
+    const packetSize = 1400;
+    let queue = Promise.resolve();
+    this.onResponse = (chunk, { client }) => {
+      queue = queue.then(async () => {
+        for (let start = 0; start < chunk.length && !client.destroyed; start += packetSize) {
+          const packet = chunk.subarray(start, start + packetSize);
+          await sleep((1000 * packet.length) / bytesPerSecond);
+          client.write(packet);
+        }
+      });
+    };
+    return this;
   }
 
   // These four affect the latest connection.

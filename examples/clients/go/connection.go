@@ -30,10 +30,13 @@ type connection struct {
 	wake   chan struct{} // there is output
 	ended  chan struct{}
 
+	isReceiving atomic.Bool // a frame has arrived only in part
+
 	mu       sync.Mutex
 	slots    map[uint32]*slot
 	lastID   uint32
 	output   net.Buffers
+	hasSent  bool // since the last tick of watchSilence
 	draining bool // it takes no new requests, and ends with its last answer
 	endedAt  time.Time
 
@@ -90,6 +93,7 @@ func (c *connection) cancel(s *slot) {
 func (c *connection) queue(op, flags uint8, id uint32, payload message) {
 	frame := make(message, 0, 12+len(payload))
 	c.output = append(c.output, frame.u32(uint32(8+len(payload))).u8(op).u8(flags).u16(0).u32(id).raw(payload))
+	c.hasSent = true
 	select {
 	case c.wake <- struct{}{}:
 	default:
@@ -164,7 +168,7 @@ func (c *connection) watchSilence() {
 	const tick = time.Second
 	ticker := time.NewTicker(tick)
 	defer ticker.Stop()
-	var silent, sincePing time.Duration
+	var silent, sincePing, sinceSent time.Duration
 	for {
 		select {
 		case <-c.ended:
@@ -177,13 +181,19 @@ func (c *connection) watchSilence() {
 		}
 		c.mu.Lock()
 		awaitsAnswers := len(c.slots) > 0
+		sinceSent += tick
+		if c.hasSent {
+			c.hasSent, sinceSent = false, 0
+		}
 		c.mu.Unlock()
+		// On a slow link, the server's PING waits behind its other output, so a client that only receives sends one.
+		seemsIdle := max(silent, sinceSent) >= time.Duration(c.idle.Load())/2
 		switch {
 		case sincePing >= silence:
 			c.end(temporary(ConnectionLost, "the server does not answer a PING"))
 		case sincePing > 0:
 			sincePing += tick
-		case silent >= time.Duration(c.idle.Load())/2 || awaitsAnswers && silent >= silence:
+		case seemsIdle || awaitsAnswers && silent >= silence:
 			sincePing = tick
 			c.send(opPing, message{}.bytes(nil).sized(nil))
 		}
@@ -209,9 +219,11 @@ func (c *connection) readFrames() error {
 			return violation("a frame of %d bytes", length)
 		}
 		payload := make([]byte, length-8)
+		c.isReceiving.Store(true)
 		if _, err := io.ReadFull(in, payload); err != nil {
 			return temporary(ConnectionLost, "no answer from the server: %w", err)
 		}
+		c.isReceiving.Store(false)
 		var err error
 		if flags&flagResponse != 0 {
 			err = c.takeAnswer(op, flags, status, id, payload)

@@ -133,7 +133,7 @@ func (r *request) sendOnce(ctx context.Context, on *connection) error {
 	if err != nil {
 		return err
 	}
-	giveUp := func() { on.end(temporary(TimedOut, "no answer from the server in time")) }
+	giveUp := func() { on.timeOut(ctx, s) }
 	timer := time.AfterFunc(r.wait+cmp.Or(r.timeout, answerTimeout), giveUp)
 	defer timer.Stop()
 	select {
@@ -158,6 +158,21 @@ func (r *request) sendOnce(ctx context.Context, on *connection) error {
 		return inDoubt(err)
 	}
 	return nil
+}
+
+// timeOut ends the connection because a response is overdue. It first waits while a frame is arriving, which on a slow
+// link is that response or one before it.
+func (c *connection) timeOut(ctx context.Context, s *slot) {
+	for c.isReceiving.Load() && ctx.Err() == nil {
+		select {
+		case <-s.filled:
+			return
+		case <-ctx.Done():
+			return // sendOnce restarts the timer if it still needs the response.
+		case <-time.After(silence):
+		}
+	}
+	c.end(temporary(TimedOut, "no answer from the server in time"))
 }
 
 // sleep returns false if the context has ended first.

@@ -71,6 +71,8 @@ export class ClientMachine {
   #idleMs = IDLE_NEVER;
   #lastReceivedMs: number;
   #lastTickMs: number;
+  /** The time of the first tick after the last frame was sent; null until that tick. */
+  #lastSentMs: number | null = null;
   #requestsUntilGrease: number;
   #isPinging = false;
   #isSentAway = false;
@@ -91,6 +93,11 @@ export class ClientMachine {
 
   get isReady(): boolean {
     return this.phase === 'ready';
+  }
+
+  /** Whether a frame is incomplete, and bytes of it have arrived after `sinceMs`. */
+  isReceiving(sinceMs: number): boolean {
+    return this.#frames.buffered > 0 && this.#lastReceivedMs > sinceMs;
   }
 
   /** A TLV type to add to the next request: mostly 0 = none. */
@@ -133,6 +140,7 @@ export class ClientMachine {
   finish(at: number, tail?: Buffer): void {
     endFrame(this.output.writer, at, tail?.length ?? 0);
     if (tail !== undefined) this.output.append(tail);
+    this.#lastSentMs = null;
     this.#events.outputReady();
   }
 
@@ -194,9 +202,12 @@ export class ClientMachine {
     if (this.#retired !== null && nowMs - this.#retired.atMs >= RESEND_AFTER_MS) this.#giveUpResendable(this.#retired.awaited);
     if (this.phase !== 'ready' || this.#idleMs === IDLE_NEVER) return;
     const silentMs = nowMs - this.#lastReceivedMs;
+    // On a slow link, the server's PING waits behind its other output, so a client that only receives must send one.
+    this.#lastSentMs ??= nowMs;
+    const seemsIdle = nowMs - this.#lastSentMs > this.server!.idleMs / 2;
     if (silentMs > this.#idleMs) {
       this.end(new LocalError(LocalCode.CONNECTION_LOST, `no byte from the server for ${Math.round(silentMs)} ms`, 'unknown'));
-    } else if (silentMs > this.#idleMs / 2 && !this.#isPinging) {
+    } else if ((seemsIdle || silentMs > this.#idleMs / 2) && !this.#isPinging) {
       this.#isPinging = true;
       this.request(Op.PING, IGNORE, 0, (w) => ping.write(w, { data: Buffer.alloc(0) }));
     }

@@ -86,15 +86,21 @@ class Protocol:
         self._input = bytearray()
         self._has_preface = False
         self._heard_at, self._pinged_at = now, math.inf
+        self._sent_at: float | None = None  # None until `keep_alive` has noticed the last frame
 
     @property
     def is_finished(self) -> bool:
         return self.is_draining and not self._open
 
+    def is_receiving(self, now: float) -> bool:
+        """True while a frame is incomplete, unless the server has fallen silent."""
+        return len(self._input) > 0 and now < self._heard_at + 2 * SILENCE
+
     def send(self, op: int, payload: bytes) -> int:
         """Returns the id of the request."""
         self._last_id = self._last_id % 0xFFFFFFFF + 1
         self._open[self._last_id] = op
+        self._sent_at = None
         self._write(frame(op, self._last_id, payload))
         return self._last_id
 
@@ -107,6 +113,10 @@ class Protocol:
         if now >= self._pinged_at + SILENCE:
             raise TimeoutError("it does not respond to a PING")
         ping_at = self._heard_at + min(SILENCE if self._open else math.inf, self.terms.idle / 2)
+        if self._sent_at is None:
+            self._sent_at = now
+        # On a slow link, the server's PING waits behind its other output, so a client that only receives sends one.
+        ping_at = min(ping_at, self._sent_at + self.terms.idle / 2)
         if now >= ping_at and self._pinged_at == math.inf:
             self._pinged_at = now
             self.send(wire.PING, bytes(4) + NO_EXT)
@@ -138,6 +148,7 @@ class Protocol:
             elif op == wire.PING:
                 echo = payload[: 4 + Fields(payload).number("I")]
                 self._write(frame(wire.PING, request_id, echo + NO_EXT, RESPONSE))
+                self._sent_at = None
             elif op == wire.GOAWAY:
                 reason = Refused(Fields(payload).number("H"), payload[2:])
                 if reason.kind & FATAL:

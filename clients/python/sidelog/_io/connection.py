@@ -14,11 +14,6 @@ from .._core.request import Request, T
 from .._core.wire import Fields
 
 
-def _expire(response: asyncio.Future[bytes | Error | None]) -> None:
-    if not response.done():
-        response.set_result(None)
-
-
 class Connection(asyncio.Protocol):
     def __init__(self) -> None:
         self.ended_at: float | None = None
@@ -98,13 +93,13 @@ class Connection(asyncio.Protocol):
     async def exchange(
         self, request: Request[T], limit: float, cancel: asyncio.Future[None] | None = None
     ) -> T:
-        """Sends a request once. If the response takes longer than `limit` seconds, the connection ends."""
+        """Sends a request once. The connection ends if no response is arriving after `limit` seconds."""
         if self.ended_at is not None:
             raise Unavailable(Code.CONNECTION_LOST, "the connection has ended", True)
         request_id = self.protocol.send(request.op, self.protocol.terms.payload_of(request))
         response = self._responses[request_id] = self._loop.create_future()
         try:
-            await self._wait(request_id, response, min(limit, request.deadline - time.monotonic()), cancel)
+            await self._wait(request_id, response, limit, request.deadline, cancel)
         finally:
             outcome = response.result() if response.done() and not response.cancelled() else None
             if request.wait and outcome is None:
@@ -123,17 +118,31 @@ class Connection(asyncio.Protocol):
         request_id: int,
         response: asyncio.Future[bytes | Error | None],
         limit: float,
+        deadline: float,
         cancel: asyncio.Future[None] | None,
     ) -> None:
+        limit = min(limit, deadline - time.monotonic())
         if cancel is not None:
             either: list[asyncio.Future[Any]] = [response, cancel]
             await asyncio.wait(either, timeout=limit, return_when=asyncio.FIRST_COMPLETED)
-            if response.done() or not cancel.done():
+            if response.done():
                 return
-            self.protocol.cancel(request_id)  # the response may already be on its way, so it is still awaited
-            limit = SILENCE
+            limit = 0
+            if cancel.done():
+                self.protocol.cancel(request_id)  # the response may be on its way, so it is still awaited
+                limit = SILENCE
+
+        def expire() -> None:
+            nonlocal timer
+            now, is_canceled = time.monotonic(), cancel is not None and cancel.done()
+            # On a slow link, the response is still arriving, or waits behind another one.
+            if now < deadline and not is_canceled and self.protocol.is_receiving(now):
+                timer = self._loop.call_later(min(SILENCE, deadline - now), expire)
+            elif not response.done():
+                response.set_result(None)
+
         # `asyncio.wait` would cost a second future and another iteration of the event loop.
-        timer = self._loop.call_later(limit, _expire, response)
+        timer = self._loop.call_later(limit, expire)
         try:
             await response
         finally:
