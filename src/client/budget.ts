@@ -1,6 +1,6 @@
 // A log's budget and drop-read setting (docs/protocol/budget.md).
 import { type BudgetDescription, DropRead } from '../wire/budget.ts';
-import { ErrorCode, hasCode } from '../wire/errors.ts';
+import { ErrorCode, nullIf } from '../wire/errors.ts';
 import { NONE } from '../wire/limits.ts';
 import { DESCRIBE_BUDGET, SET_BUDGET } from '../wire/operations/budget.ts';
 import type { ClientContext } from './call.ts';
@@ -29,7 +29,5 @@ export function describeBudget(
 /** Rejects with UNSUPPORTED_FEATURE if the server lacks the budget ops. The log need not exist. */
 export async function requireBudgets(context: ClientContext, log: string): Promise<void> {
   if (context.link.server?.features.budget) return;
-  await describeBudget(context, log).catch((error: unknown) => {
-    if (!hasCode(error, ErrorCode.LOG_NOT_FOUND)) throw error;
-  });
+  await describeBudget(context, log).catch(nullIf(ErrorCode.LOG_NOT_FOUND));
 }

@@ -1,6 +1,6 @@
 // Reads by key and conditional appends (docs/protocol/keys.md).
 import { randomBytes } from 'node:crypto';
-import { ErrorCode, FieldError, hasCode, ProtocolError } from '../wire/errors.ts';
+import { ErrorCode, FieldError, hasCode, nullIf, ProtocolError } from '../wire/errors.ts';
 import * as wire from '../wire/keys.ts';
 import { RECORD_KEY_SIZE_MAX, TIMEOUT_MS_DEFAULT, U16_MAX, U64_MAX } from '../wire/limits.ts';
 import { APPEND_IF, DESCRIBE_KEY_INDEX, FETCH_KEY, SET_KEY_INDEX } from '../wire/operations/keys.ts';
@@ -160,9 +160,7 @@ export async function describeKeyIndex(context: ClientContext, log: string): Pro
 
 /** Rejects with UNSUPPORTED_FEATURE if the server cannot have key indexes yet. The log need not exist. */
 export async function requireKeyIndexes(context: ClientContext, log: string): Promise<void> {
-  await describeKeyIndex(context, log).catch((error: unknown) => {
-    if (!hasCode(error, ErrorCode.LOG_NOT_FOUND)) throw error;
-  });
+  await describeKeyIndex(context, log).catch(nullIf(ErrorCode.LOG_NOT_FOUND));
 }
 
 function conditionsOf(given: KeyConditions): wire.KeyCondition[] {

@@ -244,6 +244,14 @@ export function hasCode(error: unknown, code: ErrorCode): error is ProtocolError
   return error instanceof ProtocolError && error.status === code;
 }
 
+/** Returns a rejection handler that turns errors with these statuses or names into null. */
+export function nullIf(...codes: (ErrorCode | keyof typeof ErrorCode)[]): (error: unknown) => null {
+  return (error) => {
+    if (error instanceof ProtocolError && codes.some((code) => code === error.status || code === error.code)) return null;
+    throw error;
+  };
+}
+
 /** For an answer that passes an error on. */
 export function optionsOf({ message, retryAfterMs, detail, class: classBits }: ProtocolError): ErrorOptions {
   return { ...detail, message, retryAfterMs, class: classBits };

@@ -32,6 +32,12 @@ export function partitionName(topic: string, index: number): string {
   return `${topic}.p${index}`;
 }
 
+export function partitionNames(topic: string, count: number, except: readonly number[] = []): string[] {
+  return Array.from({ length: count }, (_, i) => partitionName(topic, i)).filter(
+    (_, i) => !except.includes(i),
+  );
+}
+
 /** Returns the name under which a stored log serves its records. */
 export function servedNameOf({
   name,
@@ -83,6 +89,14 @@ export function describeHead(topic: string, count: number): string {
   }
   const range = `${partitionName(topic, 0)} to ${partitionName(topic, count - 1)}`;
   return `${topic} is a topic with ${count} partitions: name one of ${range}`;
+}
+
+/** Says how to create a missing log. A plain log with a partition's name would block its topic. */
+export function creationAdvice(log: string, options = ''): string {
+  const topic = parsePartitionName(log)?.topic;
+  if (topic === undefined) return `run "sidelog log create ${log}${options}"`;
+  const operands = `${topic} --partitions N`;
+  return `run "sidelog log create ${operands}${options}" or, if that topic exists, "sidelog log alter ${operands}"`;
 }
 
 export function headError(topic: string, count: number): ProtocolError {

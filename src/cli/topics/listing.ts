@@ -3,7 +3,7 @@ import type { Client, LogDescription } from '../../client/client.ts';
 import type { TopicDescription } from '../../http/logs/log-settings.ts';
 import { formatSize } from '../../text/units.ts';
 import { NAME_SIZE_MAX } from '../../wire/limits.ts';
-import { parsePartitionName, partitionName } from '../../wire/partitions.ts';
+import { parsePartitionName, partitionNames } from '../../wire/partitions.ts';
 import type { OptionValues } from '../command.ts';
 import { formatTable } from '../output/terminal.ts';
 import { findTopicLogs } from './requests.ts';
@@ -43,12 +43,9 @@ export async function recordLogsOf(client: Client, values: OptionValues, log: st
   const similar = await client.logs.list({ prefix: `${log}.p`.slice(0, NAME_SIZE_MAX) });
   if (!similar.some((one) => parsePartitionName(one.log)?.topic === log)) return [log];
   const role = (await findTopicLogs(values, log)).get(log);
-  return role?.partitions === undefined ? [log] : onlineLogsOf(log, role);
-}
-
-function onlineLogsOf(topic: string, { partitions = 0, offlinePartitions = [] }: TopicDescription): string[] {
-  const indexes = Array.from({ length: partitions }, (_, index) => index);
-  return indexes.flatMap((index) => (offlinePartitions.includes(index) ? [] : partitionName(topic, index)));
+  return role?.partitions === undefined
+    ? [log]
+    : partitionNames(log, role.partitions, role.offlinePartitions);
 }
 
 function summarize<Log extends LogDescription & TopicDescription>(
@@ -56,7 +53,8 @@ function summarize<Log extends LogDescription & TopicDescription>(
   byName: ReadonlyMap<string, LogDescription>,
 ): Log & TopicSummary {
   if (head.partitions === undefined) return head;
-  const partitionLogs = onlineLogsOf(head.log, head).flatMap((name) => byName.get(name) ?? []);
+  const online = partitionNames(head.log, head.partitions, head.offlinePartitions);
+  const partitionLogs = online.flatMap((name) => byName.get(name) ?? []);
   const total = (of: (log: LogDescription) => number): number =>
     partitionLogs.reduce((sum, log) => sum + of(log), 0);
   const records = total(({ logStart, committedEnd }) => committedEnd - logStart);

@@ -1,5 +1,5 @@
 // The setting `compact`, and the status of a compacted log (docs/protocol/compaction.md).
-import { ErrorCode, hasCode, ProtocolError } from '../../wire/errors.ts';
+import { ErrorCode, nullIf, ProtocolError } from '../../wire/errors.ts';
 import { DESCRIBE_COMPACTION, ENABLE_COMPACTION } from '../../wire/operations/compaction.ts';
 import { describeBudget } from '../budget.ts';
 import type { ClientContext } from '../call.ts';
@@ -47,9 +47,7 @@ export async function requireCompaction(
   const conflict = conflictOf(settings);
   if (conflict !== null)
     throw new ProtocolError(ErrorCode.INVALID_ARGUMENT, { message: `a compacted log ${conflict}` });
-  await describeCompaction(context, log).catch((error: unknown) => {
-    if (!hasCode(error, ErrorCode.LOG_NOT_FOUND)) throw error;
-  });
+  await describeCompaction(context, log).catch(nullIf(ErrorCode.LOG_NOT_FOUND));
 }
 
 function conflictOf(settings: LogSettings): string | null {

@@ -2,7 +2,7 @@
 import { Writer } from '../../wire/bytes.ts';
 import * as wire from '../../wire/schedules/cron.ts';
 import { cronStatusOf } from '../../wire/schedules/described-cron.ts';
-import { ErrorCode, hasCode } from '../../wire/errors.ts';
+import { ErrorCode, nullIf } from '../../wire/errors.ts';
 import { contentOf } from '../../wire/groups/groups.ts';
 import { NAME_SIZE_MAX } from '../../wire/limits.ts';
 import * as ops from '../../wire/operations/cron.ts';
@@ -66,7 +66,7 @@ export class Crons {
   /** Returns null if the log has no cron of this name. */
   async get(log: string, name: string, query?: CronQuery): Promise<Cron | null> {
     const fields = { after: '', name: checkName('name', name) };
-    const page = await this.#page(log, query, fields).catch(nullIfMissing);
+    const page = await this.#page(log, query, fields).catch(nullIf(ErrorCode.CRON_NOT_FOUND));
     return page?.crons.map(cronOf)[0] ?? null;
   }
 
@@ -78,7 +78,9 @@ export class Crons {
   /** Returns false if the log had no cron of this name. Records that were already appended stay. */
   async delete(log: string, name: string): Promise<boolean> {
     return (
-      (await invoke(this.#context, ops.DELETE_CRON, this.#refOf(log, name)).catch(nullIfMissing)) !== null
+      (await invoke(this.#context, ops.DELETE_CRON, this.#refOf(log, name)).catch(
+        nullIf(ErrorCode.CRON_NOT_FOUND),
+      )) !== null
     );
   }
 
@@ -109,9 +111,4 @@ function encode(record: RecordInput): Buffer {
 
 function cronOf(info: wire.CronInfo): Cron {
   return { ...cronStatusOf(info), record: contentOf(info.record) };
-}
-
-function nullIfMissing(error: unknown): null {
-  if (hasCode(error, ErrorCode.CRON_NOT_FOUND)) return null;
-  throw error;
 }

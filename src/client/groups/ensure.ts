@@ -1,5 +1,5 @@
 // `client.ensureGroup`: makes a group's settings follow the application's code.
-import { ErrorCode, ProtocolError } from '../../wire/errors.ts';
+import { ErrorCode, nullIf, ProtocolError } from '../../wire/errors.ts';
 import { checkOptions } from '../options.ts';
 import type { GroupAdmin } from './admin.ts';
 import { GROUP } from './options.ts';
@@ -45,11 +45,4 @@ function differingSettings(settings: GroupChanges, current: GroupDescription): (
       ? Object.entries(settings.labels!).some(([key, value]) => (labels.get(key) ?? null) !== value)
       : settings[name] !== current[name],
   );
-}
-
-function nullIf(status: number): (error: unknown) => null {
-  return (error) => {
-    if (error instanceof ProtocolError && error.status === status) return null;
-    throw error;
-  };
 }

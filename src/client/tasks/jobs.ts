@@ -1,5 +1,5 @@
 // The status and the cancellation of a job on a server, by id.
-import { ErrorCode, ProtocolError } from '../../wire/errors.ts';
+import { ErrorCode, nullIf, ProtocolError } from '../../wire/errors.ts';
 import { decodeJobId, type JobRef } from '../../wire/groups/job-id.ts';
 import { TASK_GROUP } from '../../wire/groups/task-format.ts';
 import { whenAborted } from '../groups/shared-signal.ts';
@@ -8,7 +8,6 @@ import { clearTimeout, performance, setTimeout } from '../timers.ts';
 import { NO_RESULTS } from './backend.ts';
 import { permanentId } from './runner.ts';
 import type { Session } from './session.ts';
-import { nullIf } from './setup.ts';
 import type { TaskState, TaskStatus } from './types.ts';
 
 const POLL_MS_MIN = 25;

@@ -2,13 +2,13 @@
 //
 // The end comes from the job's outcome and not from a record, because no worker could write that record for a
 // job that is canceled, or whose last attempt crashes.
-import { ErrorCode, ProtocolError } from '../../wire/errors.ts';
+import { ErrorCode, nullIf, ProtocolError } from '../../wire/errors.ts';
 import { journalLogOf, outputKeyOf, outputTypeOf } from '../../wire/groups/task-format.ts';
 import { whenAborted } from '../groups/shared-signal.ts';
 import type { StoredRecord } from './history.ts';
 import { locate, sleep, statusOf } from './jobs.ts';
 import type { Session } from './session.ts';
-import { isError, nullIf } from './setup.ts';
+import { isError } from './setup.ts';
 import type { OutputEvent, TaskStatus } from './types.ts';
 import { fromJson } from './values.ts';
 

@@ -1,5 +1,5 @@
 // Runs a queue's operations on a server, and continues with a new session when the queue's log is replaced.
-import { ProtocolError } from '../../wire/errors.ts';
+import { nullIf, ProtocolError } from '../../wire/errors.ts';
 import { headerText, TASK_GROUP } from '../../wire/groups/task-format.ts';
 import { callBack } from '../errors.ts';
 import { errorText } from '../groups/error-text.ts';
@@ -13,7 +13,7 @@ import { cancelJob, locate, sleep, statusOf } from './jobs.ts';
 import { followOutput } from './output.ts';
 import { permanentId, runJob } from './runner.ts';
 import { Session } from './session.ts';
-import { applySettings, isError, nullIf, warnOfOmittedOptions } from './setup.ts';
+import { applySettings, isError, warnOfOmittedOptions } from './setup.ts';
 import type { EnqueuedJob, EnqueueOptions, OutputEvent, TaskStatus } from './types.ts';
 
 const RESTART_MS = 500;

@@ -2,7 +2,7 @@
 //
 // Invariants: any process can complete an interrupted creation, and deletion is turned on only for a log that a
 // queue has created.
-import { ProtocolError } from '../../wire/errors.ts';
+import { nullIf, ProtocolError } from '../../wire/errors.ts';
 import { GROUP_SETTING_TABLE, mapGroupSettings } from '../../wire/groups/group-setting-table.ts';
 import { defaultDeadLog, isDefaultDeadLog } from '../../wire/groups/log-names.ts';
 import { EXPIRED_BEFORE_KEY, journalLogOf, TASK_GROUP } from '../../wire/groups/task-format.ts';
@@ -21,14 +21,6 @@ const CHECKPOINTS_MS_DEFAULT = 30 * 86_400_000;
 
 export function isError(error: unknown, ...codes: ErrorCode[]): error is ProtocolError {
   return error instanceof ProtocolError && codes.includes(error.code as ErrorCode);
-}
-
-/** Returns a rejection handler that turns the given errors into null. */
-export function nullIf(...codes: ErrorCode[]): (error: unknown) => null {
-  return (error) => {
-    if (isError(error, ...codes)) return null;
-    throw error;
-  };
 }
 
 /** Creates what is missing, and returns the log's uid. If everything exists, any permission is sufficient. */

@@ -1,13 +1,11 @@
 // The setting `compact` in PUT and PATCH of /v1/logs/NAME.
-import { ErrorCode, hasCode, ProtocolError } from '../../wire/errors.ts';
+import { ErrorCode, nullIf, ProtocolError } from '../../wire/errors.ts';
 import { DESCRIBE_COMPACTION } from '../../wire/operations/compaction.ts';
 import type { LogRef, Logs } from '../../wire/session/logs.ts';
 
 /** Rejects below the active version that compaction needs. The log need not exist. */
 export async function requireCompaction(logs: Logs, log: string): Promise<void> {
-  await logs.invoke(DESCRIBE_COMPACTION, { log }).catch((error: unknown) => {
-    if (!hasCode(error, ErrorCode.LOG_NOT_FOUND)) throw error;
-  });
+  await logs.invoke(DESCRIBE_COMPACTION, { log }).catch(nullIf(ErrorCode.LOG_NOT_FOUND));
 }
 
 /** Call it before compaction is enabled. Resolves with undefined if that affects no named position. */

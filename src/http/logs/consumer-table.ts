@@ -1,6 +1,6 @@
 // /v1/logs/NAME/consumers: the groups that read a topic, with their members and their lag over all partitions.
 import { LIST_CONSUMERS, type ActiveGroup } from '../../wire/operations/consumers.ts';
-import { partitionName, type TopicRole } from '../../wire/partitions.ts';
+import { partitionNames, type TopicRole } from '../../wire/partitions.ts';
 import { answerJson } from '../answer.ts';
 import type { Call } from '../call.ts';
 import { queryOf } from '../fields.ts';
@@ -15,10 +15,7 @@ export interface ConsumerGroup extends ActiveGroup {
 
 function recordLogsOf(log: string, role: TopicRole | null): string[] {
   if (role === null || !('partitions' in role)) return [log];
-  const indexes = Array.from({ length: role.partitions }, (_, index) => index);
-  return indexes.flatMap((index) =>
-    role.offlinePartitions.includes(index) ? [] : partitionName(log, index),
-  );
+  return partitionNames(log, role.partitions, role.offlinePartitions);
 }
 
 async function list(call: Call): Promise<void> {

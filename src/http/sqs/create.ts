@@ -4,7 +4,7 @@
 // creation.
 import type { Call } from '../call.ts';
 import { ensureLog } from '../ensure-log.ts';
-import { ErrorCode, hasCode, ProtocolError } from '../../wire/errors.ts';
+import { ErrorCode, hasCode, nullIf, ProtocolError } from '../../wire/errors.ts';
 import { INSPECT_GROUPS } from '../../wire/operations/groups.ts';
 import type { LogRef } from '../../wire/session/logs.ts';
 import { DEFAULT_SETTINGS } from '../../wire/session/logs.ts';
@@ -60,10 +60,7 @@ export async function createQueue(call: Call, input: Input): Promise<object> {
  * Treats NO_LEADER as a missing queue. It also occurs while another client is creating the log, which
  * `ensureLog` waits for.
  */
-function nullWithoutLeader(error: unknown): null {
-  if (!hasCode(error, ErrorCode.NO_LEADER)) throw error;
-  return null;
-}
+const nullWithoutLeader = nullIf(ErrorCode.NO_LEADER);
 
 function checkName(name: string, isFifo: boolean): void {
   if (isFifo && !name.endsWith(FIFO_SUFFIX)) {

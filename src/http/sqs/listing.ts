@@ -1,7 +1,7 @@
 // Lists SQS queues. Whether a log is a queue is read from its stored summary if the log is closed, and is
 // otherwise requested from its leader.
 import type { Call } from '../call.ts';
-import { ErrorCode, hasCode } from '../../wire/errors.ts';
+import { ErrorCode, nullIf } from '../../wire/errors.ts';
 import { invalidValue } from './errors.ts';
 import type { Input } from './input.ts';
 import { GROUP, isQueueName, logOf, urlOf } from './names.ts';
@@ -62,10 +62,7 @@ async function isListed(call: Call, log: string, deadLetterQueue: string | null)
  * Skips a stopped log. One broken log, which may not even be a queue, must not prevent every worker from
  * starting.
  */
-function nullIfStopped(error: unknown): null {
-  if (!hasCode(error, ErrorCode.LOG_STOPPED)) throw error;
-  return null;
-}
+const nullIfStopped = nullIf(ErrorCode.LOG_STOPPED);
 
 function afterOf(input: Input): string {
   const token = input.text('NextToken') ?? '';

@@ -1,5 +1,6 @@
 // Shows or changes the jobs that `sidelog job` was given by id.
 import { type Client, ErrorCode, type ScheduledRecord, SidelogError } from '../../../client/client.ts';
+import { nullIf } from '../../../wire/errors.ts';
 import type { JOB_ACTIONS } from '../../../wire/groups/described-groups.ts';
 import { decodeJobId, encodeJobId, JobIdError } from '../../../wire/groups/job-id.ts';
 import { CliError, Exit, type ExitCode, type OptionValues } from '../../command.ts';
@@ -94,10 +95,5 @@ async function showUnappended(
 
 /** Returns null if the record is in transit, or if the caller may not read it. */
 async function recordOf(client: Client, log: string, scheduleId: number): Promise<ScheduledRecord | null> {
-  try {
-    return await client.schedules.get(log, scheduleId);
-  } catch (error) {
-    if (error instanceof SidelogError && error.code === ErrorCode.FORBIDDEN) return null;
-    throw error;
-  }
+  return client.schedules.get(log, scheduleId).catch(nullIf(ErrorCode.FORBIDDEN));
 }
