@@ -1,6 +1,6 @@
 // `client.logs` and `client.positions`: the management of logs, and the named offsets stored with a log.
 import type { Reader } from '../wire/bytes.ts';
-import { ErrorCode, ProtocolError } from '../wire/errors.ts';
+import { ErrorCode, nullIf, ProtocolError } from '../wire/errors.ts';
 import { NONE, U16_MAX } from '../wire/limits.ts';
 import {
   alterLogRequest, createLogRequest, createLogResponse, deleteLogRequest, describeLogRequest, describeLogResponse, emptyResponse,
@@ -9,6 +9,7 @@ import {
   transferLeaderRequest, transferLeaderResponse, trimRequest, trimResponse,
 } from '../wire/messages.ts';
 import type { CreateLogRequest, LogInfo } from '../wire/messages.ts';
+import { UNFENCE } from '../wire/operations/fence.ts';
 import { Op, Role } from '../wire/ops.ts';
 import { checkNumber } from '../wire/record.ts';
 import { compressionMask, compressionNames } from './batches.ts';
@@ -17,6 +18,7 @@ import { exchange, exchangeList, uidFor } from './call.ts';
 import type { ClientContext } from './call.ts';
 import { type CompactionStatus, describeCompaction, enableCompaction, requireCompaction, requirePlainLog } from './compaction/settings.ts';
 import { setKeyWindow } from './idempotency.ts';
+import { invoke } from './invoke.ts';
 import { describeKeyIndex, type KeyIndexStatus, requireKeyIndexes, setKeyIndex } from './keys.ts';
 import { checkName, checkOptions, LIST_LOGS, LOG_ALTERATION, LOG_SETTINGS, LOG_UID, parseUid, POSITION, text } from './options.ts';
 import { durabilityCode, durabilityName } from './producer/producer-batch.ts';
@@ -240,6 +242,14 @@ export class LogAdmin {
     return (await exchange(this.#context, how, { log, offset, logUid: uidFor(this.#context, log, logUid) })).logStart;
   }
 
+  /**
+   * Lets the log accept appends without a token again. All earlier tokens stay refused, and the next fence must exceed
+   * `highestToken`. Needs `admin` and active version 8.
+   */
+  async unfence(log: string): Promise<{ highestToken: number }> {
+    return invoke(this.#context, UNFENCE, { log: checkName('log', log), logUid: this.#context.pins.get(log) });
+  }
+
   /** Hands the leadership of a log to `node`, or to any other node. */
   async transferLeader(log: string, node = ''): Promise<{ leader: string; term: number }> {
     const [request, answer] = [transferLeaderRequest, transferLeaderResponse];
@@ -284,12 +294,7 @@ export class Positions {
     };
     const how = { op: Op.GET_POSITION, request: getPositionRequest, answer, retry: 'always' as const };
     const request = { log: checkName('log', log), name: checkName('name', name), logUid: uidFor(this.#context, log, logUid) };
-    try {
-      return await exchange(this.#context, how, request);
-    } catch (error) {
-      if (error instanceof ProtocolError && error.status === ErrorCode.POSITION_NOT_FOUND) return null;
-      throw error;
-    }
+    return exchange(this.#context, how, request).catch(nullIf(ErrorCode.POSITION_NOT_FOUND));
   }
 
   /** Stores the offset to read next; it may be lower than before. With `expected` it is a compare-and-set. */

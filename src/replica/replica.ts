@@ -36,6 +36,7 @@ import type { LogDescriptor, LogFigures } from './settings.ts';
 import type { ReplicaState } from './state.ts';
 import { admitsBatch } from './tombstone-room.ts';
 import { answerWrite, expireWrite, LogWrites, PendingKind } from './writes.ts';
+import { activeFence } from './modules/lifted-fence.ts';
 
 /**
  * The PRODUCEs of one connection to this log. Their deadlines never go down, so that none expires before an earlier
@@ -103,6 +104,8 @@ export class LogReplica implements GroupEvents, PendingVisitor<Session> {
   #sampleMs = 0;
   /** The appends that the sample stands for: its own, and those accepted before it was committed. */
   #sampleAppends = 0;
+  /** The last sender without a token that the fence refused, for the status. The time is monotonic. */
+  fencedSender: { readonly identity: string; readonly atMs: number } | null = null;
 
   constructor(context: ReplicaContext, descriptor: LogDescriptor, log: SegmentedLog, group: RaftGroup, state: ReplicaState) {
     this.context = context;
@@ -168,7 +171,7 @@ export class LogReplica implements GroupEvents, PendingVisitor<Session> {
 
   get figures(): LogFigures {
     const { logStart, committedEnd, state, log, group } = this;
-    return { logStart, committedEnd, fence: state.fence, bytes: log.sizeBytes, term: group.term };
+    return { logStart, committedEnd, fence: activeFence(state.fence, state), bytes: log.sizeBytes, term: group.term };
   }
 
   /** Data bytes committed since it was opened. */

@@ -51,7 +51,7 @@ export class ReplicaState {
   nextOffset = 0;
   /** First record that is kept. */
   logStart = 0;
-  /** 0 = no fence is set. */
+  /** The highest token so far, which may be lifted (modules/lifted-fence.ts); 0 = none. */
   fence = 0;
   /** The newest applied CONFIG entry and its data; 0 and null before the first. */
   configIndex = 0;

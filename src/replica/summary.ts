@@ -19,6 +19,7 @@ import type { LogDescriptor, LogFigures } from './settings.ts';
 import { decodeSnapshotInSlices } from './snapshot.ts';
 import { SNAPSHOT_BYTES_MAX, snapshotIndex, snapshotName } from './snapshot-store.ts';
 import { ReplicaState } from './state.ts';
+import { activeFence } from './modules/lifted-fence.ts';
 
 export interface LogSummary {
   readonly figures: LogFigures;
@@ -60,7 +61,8 @@ export async function readSummary(
   // A sole voter begins a new term whenever it is opened, so no client will see an earlier one than this.
   const term = Math.max(stored.term, newest.end.term) + 1;
   const bytes = segments.reduce((sum, { end }) => sum + end.position, 0);
-  const { logStart, nextOffset: committedEnd, fence } = state;
+  const { logStart, nextOffset: committedEnd } = state;
+  const fence = activeFence(state.fence, state);
   return { figures: { logStart, committedEnd, fence, bytes, term }, state };
 }
 

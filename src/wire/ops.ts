@@ -150,6 +150,8 @@ const OPS = {
   /** Private: `sidelog upgrade finalize`. */
   UPGRADE_CLUSTER: { code: 0x74, kind: REQUEST, feature: 0, route: 'here', effect: 'change' },
   ABANDON_LOG: { code: 0x75, kind: REQUEST, feature: 0, route: 'here', effect: 'change' },
+  /** Private: `sidelog log unfence`. */
+  UNFENCE: { code: 0x0b, kind: REQUEST, feature: 0, route: 'leader', effect: 'change' },
   /** Private: `sidelog cluster recover`. */
   RECOVER_LOG: { code: 0x5e, kind: REQUEST, feature: 0, route: 'here', effect: 'change' },
   /** Private: a node asks a log's leader about its forwards (features/forwards/messages.ts). */

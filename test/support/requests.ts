@@ -125,6 +125,7 @@ export const REQUESTS: Readonly<Partial<Record<keyof typeof Op, Case>>> = {
   LIST_CRONS: ask('any', cron.listCronsRequest, { flags: 0, name: '', after: '' }),
   DELETE_CRON: ask('admin', cron.namedCronRequest, { name: 'c' }),
   DELETE_GROUP: ask('admin', groups.deleteGroupRequest, { group }),
+  UNFENCE: ask('admin', deleteLogRequest, {}),
   RECOVER_LOG: ask('admin', recoverLogRequest, {}),
   ABANDON_LOG: ask('admin', deleteLogRequest, {}),
   DELETE_LOG: ask('admin', deleteLogRequest, {}),

@@ -150,6 +150,16 @@ const COMMANDS: readonly LogCommand[] = [
     },
   },
   {
+    name: 'log unfence', operands: 'LOG', arity: [1, 1],
+    summary: 'accept appends without a fence token again', options: {},
+    details: 'Writers with any earlier token are refused. Forwards to the log continue automatically.',
+    prepare: ({ values, operands }) => async (client) => {
+      const [log] = operands as [string];
+      const { highestToken } = await client.logs.unfence(log);
+      printResult(values, { log, highestToken }, `Log "${log}" has no fence. A new token must exceed ${highestToken}.`);
+    },
+  },
+  {
     name: 'log trim', operands: 'LOG OFFSET', arity: [2, 2],
     summary: 'delete the records before an offset; "end" deletes all', options: {},
     details: 'The offset is rounded down to the start of its batch. An offset beyond the end is refused.',

@@ -23,6 +23,7 @@ import { KAFKA_TOPIC_MARK } from './kafka/kafka-topic.ts';
 import { RECORD_ORDER } from './kafka/record-order.ts';
 import { KEY_INDEX } from './key-index.ts';
 import { KEYS } from './idempotency/keys.ts';
+import { LIFTED_FENCE } from './lifted-fence.ts';
 import type { AnyModule, ModuleState, StateModule } from './module.ts';
 import { ORIGINS } from './forwards/origins.ts';
 import { RECORD_AGES } from './record-ages.ts';
@@ -52,6 +53,7 @@ export const MODULES: readonly AnyModule[] = [
   KAFKA_TOPIC_MARK,
   RECORD_ORDER,
   GROWTH_LOCK,
+  LIFTED_FENCE,
 ];
 
 export class ModuleStates {
