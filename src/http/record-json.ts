@@ -10,8 +10,8 @@ import { U16_MAX } from '../wire/limits.ts';
 import type { RecordBytes } from '../wire/record.ts';
 
 const BASE64 = /^[A-Za-z0-9+/]*={0,2}$/;
-/** `offset`, `appendTime` and `copy` are accepted because `consume` prints them, but are ignored. */
-const FIELDS = ['value', 'key', 'headers', 'clientTime', 'offset', 'appendTime', 'copy'];
+/** `partition`, `offset`, `appendTime` and `copy` are accepted because `consume` prints them, but are ignored. */
+const FIELDS = ['value', 'key', 'headers', 'clientTime', 'offset', 'appendTime', 'copy', 'partition'];
 /** How many bytes of a name are decoded. This is longer than any valid field name. */
 const NAME_SIZE_SHOWN = 1024;
 
@@ -39,9 +39,9 @@ export function recordOf(object: JsonValue, wholeLines: string, headersMax = U16
 }
 
 /** Formats a record as a JSON object. Headers are a list of pairs, because a name may be repeated. */
-export function formatJsonRecord(record: Omit<LogRecord, 'term'>): string {
-  const { offset, appendTime, copy } = record;
-  return JSON.stringify({ offset, appendTime, copy, ...jsonContentOf(record) });
+export function formatJsonRecord(record: Omit<LogRecord, 'term'> & { partition?: number }): string {
+  const { partition, offset, appendTime, copy } = record;
+  return JSON.stringify({ partition, offset, appendTime, copy, ...jsonContentOf(record) });
 }
 
 /** The fields of a record that its producer set. */

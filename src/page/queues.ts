@@ -5,7 +5,7 @@ import { counted, number, size, UNKNOWN } from './format.ts';
 import { levels, statisticsOf } from './history.ts';
 import { showQueueChoice } from './jobs/search/filter.ts';
 import { stoppedPushOf } from './push-state.ts';
-import { ageOf, countLink, lostOf, newerThan, ofLog, showSection, trendColumn } from './readers.ts';
+import { ageOf, countLink, lostOf, newerThan, ofTopic, showSection, trendColumn } from './readers.ts';
 import { linkTo, logLink, type Route, SQS_GROUP, TASK_GROUP } from './route.ts';
 import { scheduleCellsOf } from './schedules.ts';
 import type { GroupView, Snapshot } from './sight.ts';
@@ -32,7 +32,7 @@ export function helperLogNames(snapshot: Snapshot): Set<string> {
 }
 
 export function showQueues(snapshot: Snapshot, log: string): void {
-  const groups = ofLog(snapshot.groups, log);
+  const groups = ofTopic(snapshot, snapshot.groups, log);
   const backlogs = groups.map((group) =>
     levels((one) => {
       const found = one.groups.find((other) => other.log === group.log && other.group === group.group);

@@ -19,6 +19,7 @@ import { duration, number, UNKNOWN } from './format.ts';
 import { statisticsOf, levels } from './history.ts';
 import { hrefOf, linkTo, logLink, type Route, routeTo } from './route.ts';
 import type { Snapshot } from './sight.ts';
+import { recordLogsOf } from './topics.ts';
 
 /** The server reports at most this many positions, choosing those furthest behind. */
 const POSITIONS_MAX = 100;
@@ -27,6 +28,13 @@ const MOODS: Readonly<Record<string, Mood>> = { idle: 'good', sending: 'good', h
 
 export const ofLog = <Row extends { log: string }>(rows: readonly Row[], log: string): Row[] =>
   rows.filter((one) => log === '' || one.log === log);
+
+/** Like `ofLog`, but a topic also has the rows of its partitions. */
+export const ofTopic = <Row extends { log: string }>(
+  snapshot: Snapshot,
+  rows: readonly Row[],
+  log: string,
+): Row[] => [...new Set([log, ...recordLogsOf(snapshot, log)])].flatMap((name) => ofLog(rows, name));
 
 export const trendColumn = (head: string, top: number): Column => ({
   head,
@@ -65,7 +73,7 @@ export function newerThan(snapshot: Snapshot, { log, end }: { log: string; end: 
 }
 
 export function showForwards(snapshot: Snapshot, log: string): void {
-  const forwards = ofLog(snapshot.forwards, log);
+  const forwards = ofTopic(snapshot, snapshot.forwards, log);
   const backlogs = forwards.map(({ name }) => {
     return levels((one) => {
       const found = one.forwards.find((forward) => forward.name === name);
@@ -106,12 +114,13 @@ function lagsOf(log: string, position: string): Series {
   });
 }
 
-export function showPositions({ status }: Snapshot, log: string): void {
+export function showPositions(snapshot: Snapshot, log: string): void {
+  const { status } = snapshot;
   // Sort by name, so that rows keep their places.
   const nameOf = (reader: { log: string; position: string }): string => `${reader.position} ${reader.log}`;
   // Skip the positions of forwards, which have their own table.
   const named = status.readers.filter(({ position }) => !position.includes(':'));
-  const readers = ofLog(named, log).sort((a, b) => nameOf(a).localeCompare(nameOf(b)));
+  const readers = ofTopic(snapshot, named, log).sort((a, b) => nameOf(a).localeCompare(nameOf(b)));
   const isCut = status.readers.length >= POSITIONS_MAX;
   const title = isCut ? `Positions (the ${POSITIONS_MAX} furthest behind)` : 'Positions';
   const lags = readers.map((reader) => lagsOf(reader.log, reader.position));

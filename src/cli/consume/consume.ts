@@ -2,7 +2,9 @@
 // end that the log had at the start, unless it follows. --position continues where the last reader ended.
 import { fstatSync } from 'node:fs';
 import type { Client, FetchResult, LogRecord, ReadFrom, Subscription } from '../../client/client.ts';
+import { partitionsOf, watchPartitions } from '../../client/partitions.ts';
 import type { BufferPage } from '../../http/streams/stream-buffer.ts';
+import { describeHead } from '../../wire/partitions.ts';
 import { CliError, Exit } from '../command.ts';
 import type { Command, CommandInput, ExitCode, OptionValues } from '../command.ts';
 import { explainLostRecords, warningOfCopies } from '../compaction/reading.ts';
@@ -12,19 +14,23 @@ import {
 } from '../connection.ts';
 import { consumeInto } from './exec.ts';
 import { checkKeyOptions, consumeKey } from './key.ts';
-import { Interrupt } from '../interrupt.ts';
+import type { Interrupt } from '../interrupt.ts';
 import { jsonLine } from './large-json.ts';
 import { A_MOMENT, type Moment, parseMoment, resolveMoments } from './moment.ts';
 import { checkName, parseWhere } from '../operands.ts';
 import { counted } from '../output/output.ts';
 import { fetchPage } from '../page.ts';
 import { ReaderPosition } from './reader-position.ts';
-import { isStdoutGone, outputTaken, stopWaiting, whenStdoutGone, writeStdout } from '../output/stdout.ts';
+import { Readers } from './readers.ts';
+import { findStart } from './start.ts';
+import { isStdoutGone, outputTaken, writeStdout } from '../output/stdout.ts';
 import { compileTemplate, forTerminal, ownHeaders, TEMPLATE_HELP } from './template.ts';
 import { Progress } from '../output/terminal.ts';
 
 /** Output is gathered into writes of about this size, in bytes. */
 const WRITE_SIZE = 64 * 1024;
+/** All subscriptions together read this many bytes ahead. */
+const CREDIT_SIZE = 4 * 1024 * 1024;
 const NEWLINE = Buffer.from('\n');
 const NO_VALUE = Buffer.alloc(0);
 const FORMATS = ['value', 'json'] as const;
@@ -64,6 +70,9 @@ export const consumeCommand: Command = {
 exits. A record without a value is an empty line; --format json shows the difference. Exits 130 when
 interrupted, and 0 when stdout is closed. On a terminal, control characters are escaped.
 
+If LOG is a topic, all partitions are read, each in its own order. --last and --position apply to each
+partition, and --follow reads an added partition from its start.
+
 ${TEMPLATE_HELP}
 
 To load a compacted log into an empty state, begin at its table start with --from=table. That skips
@@ -82,11 +91,7 @@ none: it runs COMMAND once per chunk of about 1 MiB, and repeats a failed chunk 
       return withClient(input.values, async (client) => consumeKey(client, await withTableStart(client, asked, input.values), input.values));
     }
     if (input.values['scan'] === true) throw new CliError('--scan needs --key', Exit.usage);
-    return withClient(input.values, async (client) => {
-      const plan = await withBounds(client, await withTableStart(client, asked, input.values), input.values);
-      if (plan.position !== undefined && plan.exec === undefined) await warnOfPipe(input.values, plan.log);
-      return consume(client, plan);
-    });
+    return withClient(input.values, (client) => consumeAll(client, asked, input.values));
   },
 };
 
@@ -188,9 +193,9 @@ function parseUntil(text: string): Until {
   return { time: parseMoment(text, `an offset, end, now, ${A_MOMENT}`) };
 }
 
-async function withBounds(client: Client, asked: AskedPlan, values: OptionValues): Promise<ConsumePlan> {
+async function withBounds(client: Client, asked: AskedPlan, times: (number | undefined)[]): Promise<ConsumePlan> {
   const { since, until, ...plan } = asked;
-  const [sinceMs, untilMs = Infinity] = await resolveMoments(connectOptions(values), [since, until.time]);
+  const [sinceMs, untilMs = Infinity] = times;
   const from = sinceMs === undefined ? plan.from : { time: sinceMs };
   if (until.offset === 'end') {
     const { committedEnd } = await client.fetch(plan.log, { from: 'next', linearizable: true });
@@ -222,48 +227,64 @@ async function warnOfPipe(values: OptionValues, log: string): Promise<void> {
   process.stderr.write(`sidelog: warning: ${risk}; --exec COMMAND loses nothing\n`);
 }
 
-async function consume(client: Client, plan: ConsumePlan): Promise<ExitCode> {
+/** Reads a log, or all partitions of a topic. */
+async function consumeAll(client: Client, asked: AskedPlan, values: OptionValues): Promise<ExitCode> {
+  const logs = await partitionsOf(client.logs, asked.log);
+  const isTopic = logs[0] !== asked.log;
+  const { from, until } = asked;
+  if (isTopic && (typeof until.offset === 'number' || (typeof from === 'object' && 'offset' in from))) {
+    throw new CliError(`an offset belongs to one partition, and ${describeHead(asked.log, logs.length)}`, Exit.usage);
+  }
+  const times = await resolveMoments(connectOptions(values), [asked.since, until.time]);
+  if (asked.position !== undefined && asked.exec === undefined) await warnOfPipe(values, logs[0]!);
+  const readers = new Readers(asked.count, logs.length);
+  const readLog = async (log: string, partition: number): Promise<void> => {
+    const format = isTopic ? (record: LogRecord) => asked.format(Object.assign(record, { partition })) : asked.format;
+    const plan = await withBounds(client, await withTableStart(client, { ...asked, log, format }, values), times);
+    await consume(client, partition < logs.length ? plan : { ...plan, from: 'earliest', last: undefined }, readers);
+  };
+  const stopWatching = watchPartitions(client.logs, asked.log, logs, (log, i) => readers.add(readLog(log, i)));
+  if (!asked.follow || until.offset === 'end') stopWatching();
+  readers.onStop.add(stopWatching);
+  return readers.finish();
+}
+
+async function consume(client: Client, plan: ConsumePlan, readers: Readers): Promise<void> {
   const position = plan.position === undefined ? null : await ReaderPosition.open(client, plan.log, plan.position);
   try {
-    if (plan.exec !== undefined) return await consumeInto(plan.exec, client, plan, position!);
-    return await read(client, plan, position);
+    if (plan.exec !== undefined) await consumeInto(plan.exec, client, plan, position!, readers);
+    else await read(client, plan, position, readers);
   } catch (error) {
     const lost = await explainLostRecords(client, { ...plan, from: position?.start ?? plan.from }, error);
     throw lost ?? position?.explain(error) ?? error;
   }
 }
 
-async function read(client: Client, plan: ConsumePlan, position: ReaderPosition | null): Promise<ExitCode> {
-  const first = await firstAnswer(client, plan, position?.start ?? plan.from);
+async function read(client: Client, plan: ConsumePlan, position: ReaderPosition | null, readers: Readers): Promise<void> {
+  const first = await findStart(client, plan.log, plan.last === undefined ? position?.start ?? plan.from : 'next');
   const start = plan.last === undefined ? first.startOffset : Math.max(first.logStart, first.committedEnd - plan.last);
   const end = Math.min(plan.untilOffset, plan.follow ? Number.POSITIVE_INFINITY : first.committedEnd);
-  if (plan.count === 0) return Exit.ok;
-  if (start >= end) return tellShortfall(plan, first, start, 0);
-  const interrupt = new Interrupt();
-  const subscription = client.subscribe(plan.log, { from: { offset: start }, logUid: first.logUid });
-  const stop = (): void => subscription.close();
-  interrupt.whenRaised(() => {
-    stop();
-    stopWaiting();
-  });
-  whenStdoutGone(stop);
-  position?.keep(first.logUid, stop);
+  if (readers.isStopped) return;
   const output = new Output(plan.format, (nextOffset) => position?.passed(nextOffset));
-  try {
-    await print(subscription, plan, end, interrupt, output);
-  } finally {
-    void output.flush();
-    if (position !== null) await finish(position, interrupt);
+  if (start < end) {
+    const creditBytes = readers.shareOf(CREDIT_SIZE);
+    const subscription = client.subscribe(plan.log, { from: { offset: start }, logUid: first.logUid, creditBytes });
+    readers.onStop.add(() => subscription.close());
+    position?.keep(first.logUid, readers.stop);
+    try {
+      await print(subscription, plan, end, readers, output);
+    } finally {
+      void output.flush();
+      if (position !== null) await finish(position, readers.interrupt);
+    }
   }
-  if (!interrupt.raised && !isStdoutGone()) tellShortfall(plan, first, start, output.records);
-  return interrupt.done();
+  if (readers.width === 1 && !readers.interrupt.raised && !isStdoutGone()) tellShortfall(plan, first, start, output.records);
 }
 
 /** Tells a person why there were fewer records than the options ask for. Scripts get no more than records. */
-function tellShortfall(plan: ConsumePlan, log: FetchResult, start: number, printed: number): ExitCode {
+function tellShortfall(plan: ConsumePlan, log: FetchResult, start: number, printed: number): void {
   const reason = process.stderr.isTTY === true ? shortfallOf(plan, log, start, printed) : null;
   if (reason !== null) process.stderr.write(`sidelog: ${reason}\n`);
-  return Exit.ok;
 }
 
 function shortfallOf(plan: ConsumePlan, log: FetchResult, start: number, printed: number): string | null {
@@ -291,22 +312,16 @@ async function finish(position: ReaderPosition, interrupt: Interrupt): Promise<v
   if (!isStored) process.stderr.write(`sidelog: ${position.unstored()}\n`);
 }
 
-/** Where the read starts and where the log ends now. Linearizable, so that all records acked before are printed. */
-function firstAnswer(client: Client, { log, last }: ConsumePlan, from: ReadFrom): Promise<FetchResult> {
-  return client.fetch(log, { from: last === undefined ? from : 'next', maxBytes: 1, linearizable: true });
-}
-
 /** Prints until `end`, the wished count, an interrupt, or the reader of stdout leaves. */
-async function print(subscription: Subscription, plan: ConsumePlan, end: number, interrupt: Interrupt, output: Output): Promise<void> {
-  const progress = new Progress(process.stdout.isTTY !== true);
-  let left = plan.count;
+async function print(subscription: Subscription, plan: ConsumePlan, end: number, readers: Readers, output: Output): Promise<void> {
+  const progress = new Progress(process.stdout.isTTY !== true && readers.width === 1);
   try {
     for await (const records of subscription.chunks()) {
       for (const record of records) {
-        if (record.offset >= end || record.appendTime >= plan.untilMs) return;
+        if (readers.isStopped || record.offset >= end || record.appendTime >= plan.untilMs) return;
         const slow = output.add(record);
+        readers.count(1);
         if (slow !== null) await slow;
-        if (--left === 0 || isStdoutGone() || interrupt.raised) return;
         if (record.offset + 1 >= end) return;
       }
       const slow = subscription.bufferedRecords === 0 ? output.flush() : null;

@@ -3,9 +3,10 @@
 // never learns whether the reader finished its work.
 import { spawn } from 'node:child_process';
 import type { Client, LogRecord } from '../../client/client.ts';
-import { CliError, type ExitCode } from '../command.ts';
-import { Interrupt } from '../interrupt.ts';
+import { CliError } from '../command.ts';
 import type { ReaderPosition } from './reader-position.ts';
+import type { Readers } from './readers.ts';
+import { findStart } from './start.ts';
 import { Watchdog } from '../run/watchdog.ts';
 
 /** Size limit, in stored bytes, of the records passed to one run of the command. */
@@ -16,9 +17,11 @@ const WAIT_MS = 20_000;
 const ORPHAN_GRACE_MS = 1_000;
 const NEWLINE = Buffer.from('\n');
 
+/** The partitions of a topic share one, because it starts a process. */
+let sharedWatchdog: Watchdog | undefined;
+
 interface ExecPlan {
   readonly log: string;
-  readonly count: number;
   readonly follow: boolean;
   readonly format: (record: LogRecord) => Buffer | string;
   readonly untilOffset: number;
@@ -30,42 +33,40 @@ export async function consumeInto(
   client: Client,
   plan: ExecPlan,
   position: ReaderPosition,
-): Promise<ExitCode> {
-  const first = await client.fetch(plan.log, { from: position.start, maxBytes: 1, linearizable: true });
-  const { logUid } = first;
-  const end = Math.min(plan.untilOffset, plan.follow ? Number.POSITIVE_INFINITY : first.committedEnd);
-  const watchdog = new Watchdog(ORPHAN_GRACE_MS);
-  let left = plan.count;
-  let next = first.startOffset;
-  while (next < end && left > 0) {
-    const options = { from: { offset: next }, logUid, maxBytes: PORTION_SIZE, maxWaitMs: WAIT_MS };
-    const { records } = await client.fetch(plan.log, options);
-    const stopAt = records.findIndex(
-      ({ offset, appendTime }, i) => i >= left || offset >= end || appendTime >= plan.untilMs,
-    );
-    const portion = stopAt < 0 ? records : records.slice(0, stopAt);
-    if (portion.length > 0) {
+  readers: Readers,
+): Promise<void> {
+  const { logUid, startOffset, committedEnd } = await findStart(client, plan.log, position.start);
+  const end = Math.min(plan.untilOffset, plan.follow ? Number.POSITIVE_INFINITY : committedEnd);
+  const maxBytes = readers.shareOf(PORTION_SIZE);
+  for (let next = startOffset, stopAt = -1; next < end && stopAt < 0 && !readers.isStopped; ) {
+    const options = { from: { offset: next }, logUid, maxBytes, maxWaitMs: WAIT_MS };
+    const records = (await readers.unlessStopped(client.fetch(plan.log, options)))?.records ?? [];
+    await readers.inTurn(async () => {
+      stopAt = records.findIndex(
+        ({ offset, appendTime }, i) => i >= readers.left || offset >= end || appendTime >= plan.untilMs,
+      );
+      const portion = stopAt < 0 ? records : records.slice(0, stopAt);
+      if (portion.length === 0) return;
       next = portion.at(-1)!.offset + 1;
-      left -= portion.length;
-      const code = await deliver(command, watchdog, portion, plan, () => position.storeNow(logUid, next));
-      if (code !== 0) return code;
-    }
-    if (stopAt >= 0) break;
+      if (!(await deliver(command, readers, portion, plan))) return;
+      await readers.interrupt.finish(position.storeNow(logUid, next));
+      readers.count(portion.length);
+    });
   }
-  return 0;
 }
 
 /**
- * Runs the command on one chunk and calls `store` if it succeeds. An interrupt is forwarded to the command and
- * its descendants as SIGTERM.
+ * Runs the command on one chunk and resolves with false after an interrupt, which is forwarded to the command
+ * and its descendants as SIGTERM.
  */
 async function deliver(
   command: string,
-  watchdog: Watchdog,
+  readers: Readers,
   portion: readonly LogRecord[],
-  { format }: ExecPlan,
-  store: () => Promise<void>,
-): Promise<ExitCode> {
+  { log, format }: ExecPlan,
+): Promise<boolean> {
+  sharedWatchdog ??= new Watchdog(ORPHAN_GRACE_MS);
+  const watchdog = sharedWatchdog;
   const child = watchdog.watch((variables) =>
     spawn(command, {
       shell: true,
@@ -74,8 +75,10 @@ async function deliver(
     }),
   );
   child.once('exit', () => watchdog.release(child));
-  const interrupt = new Interrupt();
-  interrupt.whenRaised(() => watchdog.terminate(child));
+  const terminate = (): void => {
+    if (readers.interrupt.raised) watchdog.terminate(child);
+  };
+  readers.onStop.add(terminate);
   const ended = new Promise<string | null>((resolve) => {
     child.once('error', (error) => resolve(`could not be started: ${error.message}`));
     child.once('exit', (code, signal) => {
@@ -89,14 +92,14 @@ async function deliver(
   });
   child.stdin.end(inputOf(portion, format));
   const failure = (await ended) ?? ((await isTaken) ? null : 'did not read all of its input');
+  readers.onStop.delete(terminate);
   // A command that was told to stop may exit with 0 before it has done its work.
-  if (interrupt.raised) return interrupt.done();
+  if (readers.interrupt.raised) return false;
   if (failure !== null) {
-    const again = `the next run begins again at offset ${portion[0]!.offset}`;
+    const again = `the next run begins again at offset ${portion[0]!.offset}${readers.width > 1 ? ` of ${log}` : ''}`;
     throw new CliError(`the command of --exec ${failure}; ${again}`);
   }
-  await interrupt.finish(store());
-  return interrupt.done();
+  return true;
 }
 
 function inputOf(records: readonly LogRecord[], format: ExecPlan['format']): Buffer {

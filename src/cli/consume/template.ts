@@ -8,10 +8,12 @@ import { NOTE_HEADER } from '../../http/new-batch.ts';
 import { CliError, Exit } from '../command.ts';
 import { didYouMean } from '../../text/nearest.ts';
 
-type Field = (record: LogRecord) => Buffer;
+/** Only a record of a whole topic has `partition`. */
+export type TopicRecord = LogRecord & { partition?: number };
+type Field = (record: TopicRecord) => Buffer;
 
 const EMPTY = Buffer.alloc(0);
-const textField = (of: (record: LogRecord) => string | number): Field => {
+const textField = (of: (record: TopicRecord) => string | number): Field => {
   return (record) => Buffer.from(String(of(record)));
 };
 
@@ -24,6 +26,7 @@ const FIELDS: ReadonlyMap<string, Field> = new Map([
   ['value', ({ value }) => value ?? EMPTY],
   ['size', textField(({ value }) => value?.length ?? 0)],
   ['headers', allHeaders],
+  ['partition', textField(({ partition }) => partition ?? '')],
   ['copy', textField(({ copy }) => String(copy === true))],
   ['tombstone', textField(({ key, value }) => String(key !== null && value === null))],
 ]);

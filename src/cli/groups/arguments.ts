@@ -1,6 +1,7 @@
 // Arguments shared by `sidelog work`, `group` and `job`: the LOG and GROUP operands, and duration options.
 import type { Client } from '../../client/client.ts';
 import { ErrorCode, SidelogError } from '../../client/client.ts';
+import { partitionsOf } from '../../client/partitions.ts';
 import { exactDuration, parseDuration } from '../../text/units.ts';
 import { LEASE_MS_MAX, LEASE_MS_MIN } from '../../wire/groups/groups.ts';
 import { CliError, Exit } from '../command.ts';
@@ -23,6 +24,26 @@ export function withGroup(
   return withGroupOf(values, [log], group, (client) => use(client, log, group));
 }
 
+/** Like `withGroup`, but for a topic it runs `use` on each partition that has the group. */
+export function withEachPartition(
+  input: CommandInput,
+  use: (client: Client, log: string, group: string) => Promise<void>,
+): Promise<ExitCode> {
+  return withGroup(input, async (client, name, group) => {
+    const logs = await partitionsOf(client.logs, name);
+    let missing = 0;
+    for (const log of logs) {
+      await use(client, log, group).catch((error: unknown) => {
+        if (!isMissingGroup(error) || ++missing === logs.length) throw error;
+      });
+    }
+  });
+}
+
+function isMissingGroup(error: unknown): boolean {
+  return error instanceof SidelogError && error.code === ErrorCode.GROUP_NOT_FOUND;
+}
+
 /** Like `withGroup`, for a group name that exists on each of several logs. */
 export async function withGroupOf(
   values: OptionValues,
@@ -33,8 +54,7 @@ export async function withGroupOf(
   checkName('GROUP', group);
   await withClient(values, (client) =>
     use(client).catch(async (error: unknown) => {
-      const isMissing = error instanceof SidelogError && error.code === ErrorCode.GROUP_NOT_FOUND;
-      for (const log of isMissing ? logs : []) await demandGroup(client, log, group);
+      for (const log of isMissingGroup(error) ? logs : []) await demandGroup(client, log, group);
       throw error;
     }),
   );
@@ -42,18 +62,19 @@ export async function withGroupOf(
 }
 
 async function demandGroup(client: Client, log: string, group: string): Promise<void> {
-  const others = await client.groups.list(log).catch(() => []);
+  const [first = log] = await partitionsOf(client.logs, log).catch(() => []);
+  const others = await client.groups.list(first).catch(() => []);
   if (others.some((other) => other.group === group)) return;
   const names = others.map((other) => other.group);
   const meant = nearest(group, names);
   const existing = meant === null && names.length > 0 ? ` (it has ${names.join(', ')})` : '';
-  const advice = meant === null ? await adviceFor(client, log, group) : `did you mean ${meant}?`;
+  const advice = meant === null ? await adviceFor(client, log, first, group) : `did you mean ${meant}?`;
   throw new CliError(`GROUP_NOT_FOUND: log "${log}" has no group "${group}"${existing}; ${advice}`);
 }
 
 /** Kafka's consumer groups store positions, and are not job groups. */
-async function adviceFor(client: Client, log: string, group: string): Promise<string> {
-  const position = await client.positions.get(log, group).catch(() => null);
+async function adviceFor(client: Client, log: string, first: string, group: string): Promise<string> {
+  const position = await client.positions.get(first, group).catch(() => null);
   if (position === null) return `create it with: sidelog group create ${log} ${group}`;
   return `that name belongs to a position or a Kafka consumer group; see: sidelog log describe ${log}`;
 }

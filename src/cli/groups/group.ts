@@ -1,13 +1,15 @@
 // `sidelog group …`: create, change, list, show, purge and delete groups.
-import type { Client, GroupSummary } from '../../client/client.ts';
-import { ErrorCode, SidelogError } from '../../client/client.ts';
+import type { Client, CreateGroupResult, GroupOptions, GroupSummary } from '../../client/client.ts';
+import { nullIf } from '../../wire/errors.ts';
+import { ErrorCode } from '../../client/client.ts';
+import { partitionsOf } from '../../client/partitions.ts';
 import type { Command, CommandInput } from '../command.ts';
 import { CliError, Exit } from '../command.ts';
 import { withClient } from '../connection.ts';
 import { confirm } from '../log/log.ts';
 import { counted, printResult, printRows, wantsJson } from '../output/output.ts';
 import { printJson, writeStderr, writeStdout } from '../output/stdout.ts';
-import { COMMON_OPTIONS, OF_ONE_GROUP, withGroup, YES_OPTION } from './arguments.ts';
+import { COMMON_OPTIONS, OF_ONE_GROUP, withEachPartition, withGroup, YES_OPTION } from './arguments.ts';
 import { deadLetterCommands } from './dead-letters.ts';
 import { notesAfterDeletion } from './deletion-notes.ts';
 import { describeGroup, GROUP_COLUMNS } from './describe.ts';
@@ -25,7 +27,7 @@ export const groupCommands: readonly Command[] = [
     summary: 'create a consumer group, in which workers share the records of a log as a job queue',
     options: { ...CREATE_OPTIONS, ...COMMON_OPTIONS },
     details: `Each record is delivered at least once. Creating a group again with its original or current
-settings does nothing; to change them, use group alter.
+settings does nothing; to change them, use group alter. If LOG is a topic, each partition gets the group.
   sidelog group create jobs mail --by-key --attempts 5
   sidelog group create jobs import --fair --max-held-per-key 5`,
     run: create,
@@ -71,7 +73,7 @@ none removes a timeout, limit or rate.
     summary: "show a group's settings, progress, workers, largest keys and oldest unfinished jobs",
     options: COMMON_OPTIONS,
     run: (input) =>
-      withGroup(input, async (client, log, group) => {
+      withEachPartition(input, async (client, log, group) => {
         const description = await client.groups.describe(log, group);
         if (wantsJson(input.values)) printJson(description);
         else void writeStdout(describeGroup(description));
@@ -100,7 +102,10 @@ function create(input: CommandInput): Promise<number> {
   const { values } = input;
   const settings = settingsOf(values);
   return withGroup(input, async (client, log, group) => {
-    const result = await client.groups.create(log, group, settings);
+    const logs = await partitionsOf(client.logs, log);
+    const result = await (logs[0] === log
+      ? client.groups.create(log, group, settings)
+      : createOnPartitions(client, logs, group, withSharedDeadLog(settings)));
     const sentences = [
       result.created ? `Created group ${group} of log ${log}.` : `Log ${log} has this group already.`,
       `Start a worker with: sidelog work ${log} ${group} -- COMMAND`,
@@ -112,6 +117,32 @@ function create(input: CommandInput): Promise<number> {
   });
 }
 
+/** Partition 0 gets the group last. Once it has the group, a partition without it was added, and skips no record. */
+async function createOnPartitions(
+  { groups }: Client,
+  logs: readonly string[],
+  group: string,
+  settings: GroupOptions,
+): Promise<CreateGroupResult> {
+  if (typeof settings.from === 'object' && 'offset' in settings.from)
+    throw new CliError('--from must be earliest, next or a time for a topic, not an offset', Exit.usage);
+  const exists = (await groups.list(logs[0]!)).some((one) => one.group === group);
+  const total = { created: false, backlog: 0 };
+  for (const log of exists ? logs : logs.toReversed()) {
+    const result = await (exists && log !== logs[0]
+      ? groups.create(log, group, { ...settings, from: 'earliest' }).catch(nullIf(ErrorCode.GROUP_EXISTS))
+      : groups.create(log, group, settings));
+    total.created ||= result?.created === true;
+    total.backlog += result?.backlog ?? 0;
+  }
+  return total;
+}
+
+/** A named dead-letter log serves all partitions of a topic. */
+function withSharedDeadLog(settings: GroupOptions): GroupOptions {
+  return settings.deadLog === undefined ? settings : { ...settings, sharesDeadLog: true };
+}
+
 function alter(input: CommandInput): Promise<number> {
   const { values } = input;
   const changes = changesOf(values);
@@ -121,8 +152,8 @@ function alter(input: CommandInput): Promise<number> {
       Exit.usage,
     );
   }
-  return withGroup(input, async (client, log, group) => {
-    await client.groups.alter(log, group, changes);
+  return withEachPartition(input, async (client, log, group) => {
+    await client.groups.alter(log, group, log === input.operands[0] ? changes : withSharedDeadLog(changes));
     const description = await client.groups.describe(log, group);
     const sentences = [`Changed group ${group} of log ${log}.`];
     if (changes.maxAttempts !== undefined && description.deadWaiting > 0) {
@@ -133,7 +164,7 @@ function alter(input: CommandInput): Promise<number> {
 }
 
 function setPaused(input: CommandInput, paused: boolean): Promise<number> {
-  return withGroup(input, async (client, log, group) => {
+  return withEachPartition(input, async (client, log, group) => {
     await client.groups.alter(log, group, { paused });
     const sentence = paused
       ? `Paused group ${group} of log ${log}. Running jobs continue.`
@@ -144,21 +175,20 @@ function setPaused(input: CommandInput, paused: boolean): Promise<number> {
 
 function list({ values, operands: [log] }: CommandInput): Promise<number> {
   return withClient(values, async (client) => {
-    const groups = log === undefined ? await groupsOfAllLogs(client) : await client.groups.list(log);
+    const logs =
+      log === undefined
+        ? (await client.logs.list()).map((one) => one.log)
+        : await partitionsOf(client.logs, log);
+    const groups = await groupsOfLogs(client, logs);
     const none = `There are no groups. Create one with: sidelog group create ${log ?? 'LOG'} GROUP`;
     printRows(values, groups, GROUP_COLUMNS, none);
     return Exit.ok;
   });
 }
 
-async function groupsOfAllLogs(client: Client): Promise<GroupSummary[]> {
-  const groupsOf = ({ log }: { log: string }): Promise<GroupSummary[]> =>
-    client.groups.list(log).catch((error: unknown) => {
-      const wasDeleted = error instanceof SidelogError && error.code === ErrorCode.LOG_NOT_FOUND;
-      if (!wasDeleted) throw error;
-      return [];
-    });
-  const logs = await client.logs.list();
+async function groupsOfLogs(client: Client, logs: readonly string[]): Promise<GroupSummary[]> {
+  const groupsOf = async (log: string): Promise<GroupSummary[]> =>
+    (await client.groups.list(log).catch(nullIf(ErrorCode.LOG_NOT_FOUND))) ?? [];
   const groups: GroupSummary[] = [];
   for (let at = 0; at < logs.length; at += LOGS_AT_ONCE) {
     groups.push(...(await Promise.all(logs.slice(at, at + LOGS_AT_ONCE).map(groupsOf))).flat());
@@ -166,14 +196,25 @@ async function groupsOfAllLogs(client: Client): Promise<GroupSummary[]> {
   return groups;
 }
 
+/** Returns the backlog of all partitions, so that the user confirms once, before any of them changes. */
+async function backlogOf(client: Client, { operands: [log, group] }: CommandInput): Promise<number> {
+  const groups = await groupsOfLogs(client, await partitionsOf(client.logs, log!));
+  return groups.reduce((sum, one) => sum + (one.group === group ? one.backlog : 0), 0);
+}
+
 function purge(input: CommandInput): Promise<number> {
   const { values } = input;
-  return withGroup(input, async (client, log, group) => {
-    const { backlog } = await client.groups.describe(log, group);
-    await confirm(
-      values,
-      `group "${group}" has ${counted(backlog, 'record')} left to do, and will never do them`,
+  let confirmed: Promise<void> | undefined;
+  return withEachPartition(input, async (client, log, group) => {
+    // This reports a missing group before the question.
+    await client.groups.describe(log, group);
+    confirmed ??= backlogOf(client, input).then((backlog) =>
+      confirm(
+        values,
+        `group "${group}" has ${counted(backlog, 'record')} left to do, and will never do them`,
+      ),
     );
+    await confirmed;
     const { canceled } = await client.groups.purge(log, group);
     printResult(values, { log, group, canceled }, `Canceled ${counted(canceled, 'job')}.`);
   });
@@ -181,14 +222,14 @@ function purge(input: CommandInput): Promise<number> {
 
 function remove(input: CommandInput): Promise<number> {
   const { values } = input;
-  return withGroup(input, async (client, log, group) => {
-    let description = await client.groups.describe(log, group);
-    if (description.backlog > 0) {
-      const undone = `group "${group}" has ${counted(description.backlog, 'record')} left to do`;
-      await confirm(values, `${undone}, and deleting it forgets which they are`);
-      // Workers may have finished more jobs while the user was deciding.
-      description = await client.groups.describe(log, group);
-    }
+  let confirmed: Promise<void> | undefined;
+  return withEachPartition(input, async (client, log, group) => {
+    confirmed ??= backlogOf(client, input).then(async (backlog) => {
+      const undone = `group "${group}" has ${counted(backlog, 'record')} left to do`;
+      if (backlog > 0) await confirm(values, `${undone}, and deleting it forgets which they are`);
+    });
+    await confirmed;
+    const description = await client.groups.describe(log, group);
     const range = await client.logs.describe(log);
     await client.groups.delete(log, group);
     printResult(values, { log, group, deleted: true }, `Deleted group ${group} of log ${log}.`);

@@ -36,8 +36,8 @@ export interface Plan {
   readonly snoozeCode: number | undefined;
   readonly snoozeMs: number | undefined;
   readonly env: NodeJS.ProcessEnv;
-  /** True if the worker has several logs, so that an offset alone does not identify a record. */
-  readonly namesLog: boolean;
+  /** Messages do not name this log. It is null if the worker was given several. */
+  readonly onlyLog: string | null;
 }
 
 export class Runner {
@@ -171,7 +171,7 @@ export class Runner {
       say(`${message}; ${isSnooze ? 'until then a snooze counts as a failed attempt' : 'still trying'}`);
       return;
     }
-    const which = `${this.#plan.namesLog ? `log ${job.log}, ` : ''}offset ${record.offset}`;
+    const which = `${job.log !== this.#plan.onlyLog ? `log ${job.log}, ` : ''}offset ${record.offset}`;
     say(`${which}, attempt ${job.attempt} of ${job.maxAttempts}: ${message}${fateOf(error, job)}`);
   }
 }

@@ -56,6 +56,8 @@ retried. After its last attempt it becomes a dead letter, which includes an exce
 COMMAND runs without a shell. It gets the value on stdin, and in its environment SIDELOG_JOB_LOG, _GROUP,
 _OFFSET, _APPEND_TIME, _ATTEMPT, _MAX_ATTEMPTS, _FENCE, _KEY and _HEADER_NAME.
 
+If LOG is a topic, its partitions take turns, including those that are added later.
+
 The lease is extended while COMMAND runs. If it is lost, COMMAND gets SIGTERM. On SIGTERM, SIGHUP or Ctrl-C
 the worker lets running commands finish, and exits with 0; a second signal ends them.
   sidelog work jobs mail --parallel 4 -- ./send.sh`,
@@ -78,7 +80,7 @@ async function work(input: CommandInput): Promise<ExitCode> {
     timeoutMs: durationWithin(values, 'timeout', 1, DELAY_MS_MAX),
     ...exitCodesOf(values),
     env: workerEnvironment(group),
-    namesLog: logs.length > 1,
+    onlyLog: logs.length > 1 ? null : log,
   });
   checkProgram(command[0]);
   await withGroupOf(values, logs, group, (client) => {

@@ -1,7 +1,7 @@
 // Decides which claims a worker sends for its free handlers, either to a single log or to several in priority
 // order.
 import { CLAIM_RECORDS_MAX } from '../../wire/groups/groups.ts';
-import { clearTimeout, setTimeout } from '../timers.ts';
+import { clearTimeout, performance, setTimeout } from '../timers.ts';
 
 /**
  * The maximum number of claims in flight to one log. With only one, a handler that becomes free would have to
@@ -13,6 +13,8 @@ const CLAIMS_MAX = 4;
  * that it does not block the others.
  */
 const RESPONSE_TIMEOUT_MS = 1_000;
+/** A partition with records keeps its turn for this long, so that short jobs do not each poll all empty partitions. */
+const TURN_MS = 100;
 
 export interface ClaimOrder {
   /** The index of the log in the worker's list. */
@@ -78,8 +80,11 @@ class SingleClaimer implements Claimer {
 
 interface Standing {
   readonly rank: number;
+  /** Lower values come first. The partitions of a topic share one, and take turns. */
+  readonly priority: number;
   /** True if the log had no records. A waiting claim then detects the next record. */
   isEmpty: boolean;
+  turnEndsMs: number | null;
   claim: { readonly waits: boolean; readonly cancel: AbortController } | null;
 }
 
@@ -88,13 +93,29 @@ interface Standing {
  * record, so several logs may deliver a record for one free handler. The worker releases the records it
  * cannot start.
  */
-class PriorityClaimer implements Claimer {
+export class PriorityClaimer implements Claimer {
   readonly #ports: ClaimPorts;
-  readonly #logs: readonly Standing[];
+  readonly #logs: Standing[] = [];
 
   constructor(logCount: number, ports: ClaimPorts) {
     this.#ports = ports;
-    this.#logs = Array.from({ length: logCount }, (_, rank) => ({ rank, isEmpty: false, claim: null }));
+    for (let priority = 0; priority < logCount; priority++) this.add(priority);
+  }
+
+  /** Adds a log, which gets the next rank. */
+  add(priority: number): void {
+    this.#logs.push({ rank: this.#logs.length, priority, isEmpty: false, turnEndsMs: null, claim: null });
+    this.#logs.sort((a, b) => a.priority - b.priority);
+  }
+
+  /** Keeps a log first among those of its priority until its turn ends, and then makes it the last. */
+  #rotate(log: Standing): void {
+    const nowMs = performance.now();
+    log.turnEndsMs ??= nowMs + TURN_MS;
+    const isOver = nowMs >= log.turnEndsMs;
+    if (isOver) log.turnEndsMs = null;
+    this.#logs.push(...this.#logs.splice(0, this.#logs.indexOf(log) + Number(isOver)));
+    this.#logs.sort((a, b) => a.priority - b.priority);
   }
 
   fill(free: number): void {
@@ -129,6 +150,7 @@ class PriorityClaimer implements Claimer {
     const count = await this.#ports.claim({ rank, limit: waits ? 1 : free, waits, signal: cancel.signal });
     clearTimeout(timeout);
     log.claim = null;
+    if (count && !waits) this.#rotate(log);
     log.isEmpty = !count && !cancel.signal.aborted;
     this.#ports.changed();
   }

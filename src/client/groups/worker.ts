@@ -9,8 +9,8 @@ import { callBack, LocalCode, LocalError } from '../errors.ts';
 import type { Link, LinkListener } from '../connection/link.ts';
 import type { AttemptResult } from './attempt.ts';
 import { attempt, NOT_BEGUN } from './attempt.ts';
-import type { Claimer, ClaimOrder } from './claimers.ts';
-import { claimerFor } from './claimers.ts';
+import type { Claimer, ClaimOrder, ClaimPorts } from './claimers.ts';
+import { claimerFor, PriorityClaimer } from './claimers.ts';
 import { errorText } from './error-text.ts';
 import type { Lease } from './leases.ts';
 import type { ClaimAnswer, Claimed, GroupRequests } from './requests.ts';
@@ -50,9 +50,13 @@ export class Worker {
   readonly #link: Link;
   readonly #handler: JobHandler;
   readonly #options: WorkOptions;
-  /** One source per log, in priority order. */
-  readonly #sources: readonly Source[];
-  readonly #claimer: Claimer;
+  /** One source per log, by rank. */
+  readonly #sources: Source[];
+  readonly #claimPorts: ClaimPorts = {
+    claim: (order) => this.#claim(order),
+    changed: () => this.#stepSoon(),
+  };
+  #claimer: Claimer;
   readonly #starts = new StartQueue({
     confirm: (lease) => this.#sourceOf(lease).leases.confirm(lease),
     start: (lease) => this.#run(lease),
@@ -90,16 +94,25 @@ export class Worker {
     this.#handler = handler;
     this.#options = options;
     this.#sources = logs.map((requests) => new Source(requests, this.#sourceEvents));
-    this.#claimer = claimerFor(logs.length, {
-      claim: (order) => this.#claim(order),
-      changed: () => this.#stepSoon(),
-    });
+    this.#claimer = claimerFor(logs.length, this.#claimPorts);
     this.ended = new Promise((resolve, reject) => {
       this.#resolve = resolve;
       this.#reject = reject;
     });
     link.add(this.#listener);
     this.#leaveSignal = options.signal && whenAborted(options.signal, this.stop);
+    this.#stepSoon();
+  }
+
+  /** Adds a log that takes turns with the constructor's log at the index `priority`. */
+  add(requests: GroupRequests, priority: number): void {
+    if (this.#isStopping) return;
+    this.#claimer.cancel();
+    const claimer =
+      this.#claimer instanceof PriorityClaimer ? this.#claimer : new PriorityClaimer(1, this.#claimPorts);
+    this.#sources.push(new Source(requests, this.#sourceEvents));
+    claimer.add(priority);
+    this.#claimer = claimer;
     this.#stepSoon();
   }
 

@@ -3,7 +3,9 @@ import { hostname } from 'node:os';
 import type { ProtocolError } from '../../wire/errors.ts';
 import type { ClientContext } from '../call.ts';
 import { forCaller, LocalCode, LocalError } from '../errors.ts';
+import { LogAdmin } from '../logs.ts';
 import { callback, checkOptions } from '../options.ts';
+import { partitionsOf, watchPartitions } from '../partitions.ts';
 import { parseLogs, WORK } from './options.ts';
 import { GroupRequests } from './requests.ts';
 import type { JobHandler, WorkOptions } from './types.ts';
@@ -40,12 +42,33 @@ export class Workers {
     callback('handler', handler);
     const options = checkOptions('options', given, WORK);
     const { name = defaultName() } = options;
-    const requests = parseLogs(logs).map((log) => new GroupRequests(this.#context, log, group, name));
-    link.demandOpen();
-    if (this.#isClosing) throw new LocalError(LocalCode.CLIENT_CLOSED, 'the client is closing', 'none');
-    const worker = new Worker(link, requests, handler, options);
-    this.#running.add(worker);
-    await forCaller(worker.ended).finally(() => this.#running.delete(worker));
+    const names = parseLogs(logs);
+    const requestsFor = (log: string): GroupRequests => new GroupRequests(this.#context, log, group, name);
+    const start = (first: readonly string[]): Worker => {
+      const requests = first.map(requestsFor);
+      link.demandOpen();
+      if (this.#isClosing) throw new LocalError(LocalCode.CLIENT_CLOSED, 'the client is closing', 'none');
+      const worker = new Worker(link, requests, handler, options);
+      const forget = (): boolean => this.#running.delete(worker);
+      this.#running.add(worker);
+      worker.ended.then(forget, forget);
+      return worker;
+    };
+    try {
+      await forCaller(start(names).ended);
+    } catch (error) {
+      // A worker of plain logs needs no request to learn that they are not topics.
+      if ((error as ProtocolError).detail?.reason !== 'partitioned') throw error;
+      const admin = new LogAdmin(this.#context);
+      const initial = await Promise.all(names.map((log) => partitionsOf(admin, log)));
+      const worker = start(initial.map(([first]) => first!));
+      const watches = initial.map((logs, priority) =>
+        watchPartitions(admin, names[priority]!, logs, (log, index) => {
+          if (index > 0) worker.add(requestsFor(log), priority);
+        }),
+      );
+      await forCaller(worker.ended).finally(() => watches.map((stop) => stop()));
+    }
   }
 
   /**

@@ -1,4 +1,5 @@
 // The steps that requests about groups add to serve/request.ts: checking the leader and finding the group.
+import { partitionOfLog } from '../../node/topics.ts';
 import { TASKS_VERSION } from '../../node/active-version.ts';
 import type { Place } from '../../node/directory.ts';
 import type { RoomFor } from '../../replica/context.ts';
@@ -8,6 +9,7 @@ import { Errand } from '../../serve/client.ts';
 import { type Incoming, LogRequest, type Reply } from '../../serve/request.ts';
 import { mayReadRecords } from '../../serve/permissions/sources.ts';
 import { ErrorCode, ProtocolError } from '../../wire/errors.ts';
+import { describeHead } from '../../wire/partitions.ts';
 import { QUEUE_GROUP } from '../../wire/groups/groups.ts';
 import type { FieldsOf, LogFields, LogOperation, ResponseOf } from '../../wire/operation.ts';
 import { traitsOf } from '../../wire/ops.ts';
@@ -96,7 +98,7 @@ export class GroupRequest<Fields extends LogFields, Response = unknown> extends 
       const log = this.groups.of(replica);
       const group = log?.get(name) ?? null;
       if (log === null || group === null)
-        return refuseByState(this.service, replica, notFound(replica, name));
+        return refuseByState(this.service, replica, notFound(replica, this.fields.log, name));
       log.keepOpen();
       group.dispatcher.catchUp();
       // The request may have opened the log, so no tick has switched the queue to the rules of the active version.
@@ -106,14 +108,18 @@ export class GroupRequest<Fields extends LogFields, Response = unknown> extends 
   }
 }
 
-function notFound(replica: LogReplica, name: string): ProtocolError {
+function notFound(replica: LogReplica, log: string, name: string): ProtocolError {
   const table = replica.modules.view(GROUPS);
   // The group exists, but its task has stopped because the node is shutting down.
   if (table.get(name) !== undefined) return new ProtocolError(ErrorCode.SHUTTING_DOWN);
   const names = [...table.groups()].map((group) => group.name).sort();
   const more = names.length > NAMES_SHOWN_MAX ? ' and more' : '';
   const others = names.length === 0 ? '' : ` (it has ${names.slice(0, NAMES_SHOWN_MAX).join(', ')}${more})`;
-  const remedy = `create it with "sidelog group create ${replica.name} ${name}"`;
-  const message = `the log ${replica.name} has no group ${name}${others}: ${remedy}`;
+  const owner = partitionOfLog(replica.descriptor)?.topic ?? replica.descriptor.name;
+  const remedy = `create it with "sidelog group create ${owner} ${name}"`;
+  const count = log === owner ? replica.descriptor.settings.partitionCount : undefined;
+  const message = count
+    ? describeHead(log, count)
+    : `the log ${replica.name} has no group ${name}${others}: ${remedy}`;
   return new ProtocolError(ErrorCode.GROUP_NOT_FOUND, { field: 'group', message });
 }

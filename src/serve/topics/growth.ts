@@ -3,7 +3,7 @@
 // Invariants: the head's count rises only when all new partitions exist and have the head's settings. A partition
 // below the count is created only on an explicit request, because its records may be in a backup or in the trash.
 import { isDeepStrictEqual } from 'node:util';
-import type { LogFacts } from '../../node/directory.ts';
+import type { LogFacts, Place } from '../../node/directory.ts';
 import { findPartition, partitionOfLog } from '../../node/topics.ts';
 import { type LogSettings, NO_CHANGE } from '../../replica/settings.ts';
 import { ErrorCode, hasCode, ProtocolError } from '../../wire/errors.ts';
@@ -18,6 +18,7 @@ import {
 import { faultOfTopic, nameTakenError, partitionName } from '../../wire/partitions.ts';
 import { SERIES_SIZE } from '../../wire/schedules/schedule-log.ts';
 import type { NodeService } from '../service.ts';
+import { copyGroups } from './groups.ts';
 import { confirmedHead, indexesBelow, runAll } from './logs.ts';
 import { invalidTopic } from './refusals.ts';
 import { deletePartitions } from './removal.ts';
@@ -106,8 +107,10 @@ async function createPartitions(
 ): Promise<void> {
   const { directory } = service.parts;
   requireSpace(service, head, indexes, 0);
+  const others = indexesBelow(head.settings.partitionCount!).filter((index) => !indexes.includes(index));
+  const existing = others.flatMap((index) => findPartition(directory, head, index) ?? []);
   for (let template = await templateOf(service, head); ; ) {
-    const readers = template.stored.dropRead ? await positionNames(service, head) : [];
+    const readers = template.stored.dropRead ? await positionNames(service, existing) : [];
     await runAll(indexes, async (index) => {
       const name = partitionName(head.name, index);
       // A recreated partition gets records at once, and retention must not delete them before it is compacted.
@@ -121,6 +124,8 @@ async function createPartitions(
       await addPositions(service, place.log, readers);
       await applyTemplate(service, template, place);
     });
+    const added = indexes.map((index) => partitionName(head.name, index));
+    await asServer(service, (logs) => copyGroups(logs, existing, added));
     const applied = template;
     template = await templateOf(service, head);
     if (isDeepStrictEqual(template, applied)) return;
@@ -128,10 +133,7 @@ async function createPartitions(
 }
 
 /** Returns the names of the positions in any partition of a topic. */
-async function positionNames(service: NodeService, head: LogFacts): Promise<string[]> {
-  const partitions = indexesBelow(head.settings.partitionCount!).flatMap(
-    (index) => findPartition(service.parts.directory, head, index) ?? [],
-  );
+async function positionNames(service: NodeService, partitions: readonly Place[]): Promise<string[]> {
   const lists = await asServer(service, (logs) =>
     Promise.all(partitions.map(({ log }) => logs.positions(refOf(log)))),
   );

@@ -37,18 +37,17 @@ test('DESCRIBE_LOG reports a partition count only for the head of a topic', asyn
   });
 });
 
-test('the head refuses readers, writers, groups, schedules and streams, and names the partitions', async () => {
+test('the head refuses offsets, writers, jobs, schedules and streams, and names the partitions', async () => {
   const commands = [
     'produce orders a',
     'produce orders a --after 1h',
-    'consume orders --until end',
     'position put orders reader 0',
     'position put orders reader 2',
-    'consume orders --from next --until end',
-    'consume orders --last 1',
+    'consume orders --from 0',
+    'consume orders --until 1',
     'consume orders --key a',
     'position list orders',
-    'group create orders mail',
+    'job list orders mail',
     'cron set orders nightly @daily a',
     'log trim orders 0',
     'group create default mail --dead-log orders',

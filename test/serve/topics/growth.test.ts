@@ -45,8 +45,8 @@ test('the old name refuses native use, and partition 0 follows the rules of a pa
   await user.grow('old', 2);
   for (const command of [
     'produce old a',
-    'consume old --until end',
-    'group create old mail',
+    'consume old --from 0',
+    'job list old mail',
     'log trim old 0',
   ])
     assert.match(await user.refusal(command), 'name one of old.p0 to old.p1', command);
