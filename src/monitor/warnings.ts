@@ -1,6 +1,7 @@
 // The list of all warnings. This file declares those of nodes and logs, whose messages come from the components
 // that detect them, such as catalog/diagnosis.ts. The reports declare those of features.
 import type { Finding, Snapshot } from '../page/sight.ts';
+import { PARTIAL_COVERAGE } from './coverage.ts';
 import { LOST_RECORDS } from './lost-records.ts';
 import type { Warning } from './report.ts';
 import { REPORTS } from './reports/all.ts';
@@ -167,6 +168,7 @@ export const WARNINGS: readonly Warning[] = [
       status.clockSuspect ? [{ subject: status.node, message: CLOCK_NOTE, isNote: true }] : [],
   },
   LOST_RECORDS,
+  PARTIAL_COVERAGE,
   ...REPORTS.flatMap(({ warnings = [] }) => warnings),
 ];
 

@@ -74,6 +74,8 @@ export class FailureLog {
   lastAtMs = 0;
   /** The warning that status shows while there is no failure, or '' for none. */
   warning = '';
+  /** The target lacks the records that were sent before this offset; 0 = none. */
+  missingBefore = 0;
   readonly #replica: LogReplica;
   readonly #forward: string;
   #logged = { message: '', atMs: -Infinity };
@@ -120,6 +122,7 @@ export class FailureLog {
 
   dropWarning(): void {
     this.warning = '';
+    this.missingBefore = 0;
   }
 
   recovered(): void {

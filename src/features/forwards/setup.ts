@@ -21,6 +21,7 @@ import { AS_SOURCE } from './position.ts';
 import { pauseMs } from './retries.ts';
 import { mustSync } from './runner.ts';
 import { bufferBytesOf, type ForwardSettings } from './settings.ts';
+import { creationAdvice, parsePartitionName } from '../../wire/partitions.ts';
 
 const PAUSE_MS_MAX = 5_000;
 const READY = Promise.resolve();
@@ -156,13 +157,14 @@ export class LogSetup {
   async #createLog(): Promise<void> {
     if (this.#service.parts.directory.find(this.#log) !== null) return;
     if (!this.createsLog) {
-      const create = `sidelog log create ${this.#log} --retain-time TIME`;
-      const message = `the source log ${this.#log} does not exist: run "${create}"`;
+      const message = `the source log ${this.#log} does not exist: ${creationAdvice(this.#log, ' --retain-time TIME')}`;
       throw new ProtocolError(ErrorCode.LOG_NOT_FOUND, { message });
     }
     try {
       await this.#logs.create(this.#log, DEFAULT_SETTINGS);
       this.#owesRules = true;
+      if (parsePartitionName(this.#log) !== null)
+        this.#service.parts.context.logEvent('warn', 'log has the name of a partition', { log: this.#log });
     } catch (error) {
       if (!(error instanceof ProtocolError)) throw error;
       this.#owesRules ||= error.outcomeUnknown;

@@ -43,7 +43,8 @@ export class GroupService implements LeaderService<LogGroups> {
   readonly #workers = new WeakMap<Client, Worker>();
   /** The tail of each log's `inTurn` queue. */
   readonly #lastInTurn = new WeakMap<LogReplica, Promise<unknown>>();
-  readonly #wereOpen = new WeakSet<LogSlot>();
+  /** The groups of each log that has been open since startup. */
+  readonly #names = new WeakMap<LogSlot, string[]>();
   /**
    * The last stats of logs that were closed as idle, and when they closed. Only the ages change afterwards.
    */
@@ -81,15 +82,29 @@ export class GroupService implements LeaderService<LogGroups> {
     });
   }
 
-  watch(_replica: LogReplica, slot: LogSlot): void {
-    this.#wereOpen.add(slot);
+  watch({ state: { modules } }: LogReplica, slot: LogSlot): void {
+    this.#names.set(
+      slot,
+      modules.has(GROUPS) ? Array.from(modules.of(GROUPS).groups(), ({ name }) => name) : [],
+    );
+  }
+
+  /** Returns the names of the groups of each log for which this node knows them, also as a follower. */
+  names(): Map<string, string[]> {
+    const byLog = new Map<string, string[]>();
+    for (const slot of this.#node.replicas.slots()) {
+      if (slot.replica !== null) this.watch(slot.replica, slot);
+      const isKnown = this.#names.has(slot) || (this.#node.cluster === null && !this.needsOpen(slot));
+      if (isKnown) byLog.set(slot.name, this.#names.get(slot) ?? []);
+    }
+    return byLog;
   }
 
   /**
    * A log is opened once after startup, so that leases run, dead letters are written and stats are available.
    */
   needsOpen(slot: LogSlot): boolean {
-    return this.#node.context.ages.mayHaveWork(slot.uid) && !this.#wereOpen.has(slot);
+    return this.#node.context.ages.mayHaveWork(slot.uid) && !this.#names.has(slot);
   }
 
   /** Null if the log has never had a group, or this node does not lead it. */

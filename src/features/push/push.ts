@@ -17,6 +17,7 @@ import { JobMemory, PushMemory } from './memory.ts';
 import { Sender } from './sender.ts';
 import { applyFairness, checkGroup, createMissing, type Fairness } from './setup.ts';
 import type { PushState, PushStatus } from './status.ts';
+import { parsePartitionName } from '../../wire/partitions.ts';
 
 const GROUP_REQUEST_MS = 40_000;
 const RETRY_MS_FIRST = 100;
@@ -178,13 +179,17 @@ export class Push {
   async #run(tried: () => void): Promise<void> {
     const { log, group } = this.#settings;
     const { signal } = this.#stopping;
+    const checkName = (): void => {
+      if (parsePartitionName(log) !== null)
+        this.#ports.logEvent('warn', 'log has the name of a partition', { log });
+    };
     let isCreated = false;
     for (let failures = 0; !signal.aborted; failures++) {
       // Forget the cached log uids on each attempt, so that the push follows a log that was recreated.
       const context = { link: this.#ports.link, pins: new LogPins(), requestTimeoutMs: GROUP_REQUEST_MS };
       try {
         // Create the log and the group only once, so that a group that an operator deletes stays deleted.
-        await (isCreated ? checkGroup(context, log, group) : createMissing(context, log, group));
+        await (isCreated ? checkGroup(context, log, group) : createMissing(context, log, group, checkName));
         isCreated = true;
         await applyFairness(context, log, group, this.#settings);
         failures = 0;

@@ -3,15 +3,20 @@
 import type { ClientContext } from '../../client/call.ts';
 import { GroupAdmin } from '../../client/groups/admin.ts';
 import { LogAdmin } from '../../client/logs.ts';
-import { ErrorCode, hasCode } from '../../wire/errors.ts';
+import { ErrorCode, nullIf } from '../../wire/errors.ts';
 import type { GroupChanges } from '../../wire/groups/group-settings.ts';
 
 /** Rejects with ProtocolError. */
-export async function createMissing(context: ClientContext, log: string, group: string): Promise<void> {
+export async function createMissing(
+  context: ClientContext,
+  log: string,
+  group: string,
+  onNewLog: () => void,
+): Promise<void> {
   const groups = new GroupAdmin(context);
   const existing = await groups.list(log).catch(nullIf(ErrorCode.LOG_NOT_FOUND));
   if (existing?.some((each) => each.group === group)) return;
-  if (existing === null) await new LogAdmin(context).create(log).catch(nullIf(ErrorCode.LOG_EXISTS));
+  if (existing === null) await new LogAdmin(context).create(log).then(onNewLog, nullIf(ErrorCode.LOG_EXISTS));
   const result = await groups.create(log, group).catch(nullIf(ErrorCode.GROUP_EXISTS));
   if (!result?.created) return;
   // A job cannot crash this worker, so isolation would only let a job that times out hold up all others. This
@@ -41,11 +46,4 @@ export async function applyFairness(
 /** Rejects with ProtocolError if the group is missing. */
 export async function checkGroup(context: ClientContext, log: string, group: string): Promise<void> {
   await new GroupAdmin(context).describe(log, group);
-}
-
-function nullIf(code: ErrorCode): (error: unknown) => null {
-  return (error) => {
-    if (hasCode(error, code)) return null;
-    throw error;
-  };
 }

@@ -52,6 +52,7 @@ const STATUS = {
 
 const OPTIONAL_STATUS = {
   compactedTarget: described('The name of the target log, if it is compacted and the leader has reached it.'),
+  missingBefore: count('Present if the target lacks the records that were sent before this offset.'),
 };
 
 const DEAD_LETTER = {

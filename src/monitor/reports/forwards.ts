@@ -150,6 +150,16 @@ const WARNINGS: readonly Warning[] = [
       })),
   },
   {
+    phrases: ['lacks the records that were sent before'],
+    explanation:
+      "A forward's target was recreated, restored or changed. `sidelog forward move` resends records.",
+    notes: ({ work }) =>
+      work.forwards.local().flatMap(({ name, missingBefore }) => {
+        const problem = `the target of the forward ${name} lacks the records that were sent before offset`;
+        return missingBefore ? `${problem} ${missingBefore}: see sidelog forward list` : [];
+      }),
+  },
+  {
     phrases: ['see sidelog forward list'],
     explanation: "Another node runs the forward, or `--http-open` hides the forward's last error.",
     lines: ({ forwards = [], forwardsElsewhere = [] }) => [

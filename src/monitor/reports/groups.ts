@@ -22,7 +22,7 @@ const GROUPS_SHOWN = 200;
 const UNATTENDED_MS_MIN = 10_000;
 
 export interface GroupWork {
-  readonly groups: { stats(): LogGroupStats[] };
+  readonly groups: { stats(): LogGroupStats[]; names(): Map<string, string[]> };
 }
 
 export interface GroupFields {

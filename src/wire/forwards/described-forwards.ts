@@ -15,6 +15,8 @@ export interface ForwardStatus extends ForwardStatistics {
   readonly target: string;
   /** The name of the target log if it is compacted. It is absent until the leader has reached the target. */
   readonly compactedTarget?: string;
+  /** Present if the target lacks the records that were sent before this offset, as after it was recreated. */
+  readonly missingBefore?: number;
   /** The log that receives the forward's dead letters. */
   readonly deadLetterLog: string;
   /** In the state `held`, nothing is sent until an operator intervenes. `lastError` says what to do. */

@@ -5,6 +5,7 @@ import { NONE } from '../../../wire/limits.ts';
 import type { LogRef, Logs } from '../../../wire/session/logs.ts';
 import { answerForError } from './append-errors.ts';
 import type { CursorAnswer, CursorAppend, SidelogUpstream, UpstreamCursor } from '../upstream.ts';
+import { creationAdvice } from '../../../wire/partitions.ts';
 
 const NO_BYTES = Buffer.alloc(0);
 
@@ -60,9 +61,9 @@ export class LocalUpstream implements SidelogUpstream {
       return await work(this.#logs!);
     } catch (error) {
       if (!(error instanceof ProtocolError)) throw error;
-      const create = `"sidelog log create ${log}", and add --compact --retain-time TIME for a compacted log`;
+      const create = `${creationAdvice(log)}, and add --compact --retain-time TIME for a compacted log`;
       if (error.status === ErrorCode.LOG_NOT_FOUND)
-        throw new Error(`the target log ${log} does not exist: run ${create}`);
+        throw new Error(`the target log ${log} does not exist: ${create}`);
       throw new Error(`the request to the target log ${log} failed with ${error.code}: ${error.message}`);
     }
   }

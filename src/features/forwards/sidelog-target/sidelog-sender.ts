@@ -128,6 +128,7 @@ export class SidelogSender implements Sender {
       logStart < confirmed
         ? `To send the offsets ${logStart} to ${confirmed - 1} and all later ones again, run ${resend}`
         : 'This log has deleted those records: only the former upstream or a backup has them';
+    this.#parts.failures.missingBefore = confirmed;
     this.#parts.failures.warn('forward has no cursor at its upstream', reason, remedy);
   }
 

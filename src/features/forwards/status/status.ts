@@ -87,6 +87,7 @@ export function leaderStatus(facts: LeaderFacts): QuotingStatus {
   return {
     ...bareStatus(names, state, '', { position, end: replica.committedEnd }),
     ...(compactedTarget === undefined ? {} : { compactedTarget }),
+    ...(runner?.failures.missingBefore && { missingBefore: runner.failures.missingBefore }),
     leader: replica.context.nodeName,
     oldestAgeMs,
     sent,

@@ -1,0 +1,133 @@
+// `consume`, `group` and `work` on all partitions of a topic.
+import { suite } from 'uvu';
+import * as assert from 'uvu/assert';
+import { withClient } from '../../support/clients.ts';
+import { serve } from '../../support/in-process.ts';
+import { proxyTo } from '../../support/proxy.ts';
+import { endAll, run, type Server, spawnSidelog, until } from '../../support/sidecar.ts';
+import { TopicUser } from './support.ts';
+
+const test = suite('serve/topics/whole');
+let server: Server;
+let user: TopicUser;
+
+test.before(async () => {
+  server = await serve();
+  user = new TopicUser(server);
+});
+test.after(endAll);
+
+const sorted = async (command: string): Promise<string[]> => (await user.lines(command)).sort();
+/** Appends each character as a record. */
+const append = (log: string, text: string): Promise<unknown> =>
+  withClient(server.address, (client) =>
+    client.produce(
+      log,
+      Array.from(text, (value) => ({ value })),
+    ),
+  );
+const notes = async (): Promise<string> => String((await user.json('status'))[0]!['notes']);
+
+test('consume prints all partitions, and --count with --position neither skips nor repeats a record', async () => {
+  await user.grow('read', 3);
+  await append('read.p1', '34');
+  assert.equal(await sorted('consume read --last 1 --template {partition}:{value}'), ['0:0', '1:4', '2:2']);
+  assert.equal(
+    (await user.json('consume read --json')).map(({ partition }) => partition).sort(),
+    [0, 1, 1, 1, 2],
+  );
+  const first = await user.lines('consume read --position a --count 2 --follow');
+  assert.is(first.length, 2);
+  assert.is([...first, ...(await user.lines('consume read --position a'))].sort().join(''), '01234');
+});
+
+test('--exec stops at the first failure, and advances no position', async () => {
+  const exec = (...args: string[]) =>
+    run(['consume', 'read', '--to', server.address, '--position', 'b', '--exec', ...args]);
+  const failed = await exec('echo ran; false', '--follow');
+  assert.equal([failed.code, failed.stdout], [1, 'ran\n']);
+  assert.is((await exec('cat')).stdout.split('\n').sort().join(''), '01234');
+});
+
+test('consume downloads a batch once, wherever it starts', async () => {
+  await user.lines(`produce default ${'x'.repeat(50_000)}`);
+  await user.lines('position put default start 0');
+  const proxy = await proxyTo(server.address);
+  for (const from of ['earliest', '0', 'position:start', 'time:2020-01-01T00:00:00Z']) {
+    let size = 0;
+    proxy.onResponse = (chunk, { client }) => {
+      size += chunk.length;
+      client.write(chunk);
+    };
+    assert.is((await user.lines(`consume default --from ${from} --to ${proxy.address}`)).length, 1);
+    assert.ok(size < 60_000, `${from}: ${size} bytes`);
+  }
+});
+
+test('a follower and a worker read an added partition from its start', async () => {
+  await user.fill('live', 2);
+  await user.lines('group create live mail --from next --by-key --attempts 7 --dead-log live-dead');
+  let printed = '';
+  const follower = spawnSidelog(['consume', 'live', '--last', '1', '-f', '--to', server.address]);
+  follower.stdout.on('data', (chunk) => (printed += chunk));
+  await withClient(server.address, async (client) => {
+    const done: string[] = [];
+    void client.work('live', 'mail', ({ value }) => void done.push(String(value)));
+    await until(() => printed.length === 4);
+    await user.lines('log alter live --partitions 3');
+    await append('live.p2', 'ab');
+    await until(() => printed.endsWith('a\nb\n') && done.length >= 2);
+    assert.equal(done, ['a', 'b']);
+    const { byKey, maxAttempts, deadLog } = await client.groups.describe('live.p2', 'mail');
+    assert.equal([byKey, maxAttempts, deadLog], [true, 7, 'live-dead']);
+  });
+});
+
+test('an added partition of a drop-read topic gets a group that has no workers', async () => {
+  await user.lines('log create queue --partitions 2 --drop-read');
+  await user.lines('group create queue stopped --paused --fair --label team=a');
+  await user.lines('log alter queue --partitions 3');
+  await append('queue.p2', 'a');
+  const { backlog, paused, fair, labels, deadLog } = (await user.json('group show queue stopped'))[2]!;
+  assert.equal(
+    [backlog, paused, fair, labels, deadLog],
+    [1, true, true, { team: 'a' }, 'queue.p2.stopped.dead'],
+  );
+  assert.equal(await user.json('position list queue.p2'), []);
+});
+
+test('status reports a group that lacks a partition until it is created again, which skips no record', async () => {
+  await user.fill('jobs', 2);
+  assert.match(await user.refusal('group show jobs mail'), 'sidelog group create jobs mail');
+  await user.lines('group create jobs.p0 mail --from next');
+  await user.lines('log alter jobs --partitions 3');
+  await user.lines('group create jobs.p1 mail --from next');
+  await user.lines('produce jobs.p2 new');
+  assert.match(await notes(), 'the group mail covers only some partitions of jobs, and lacks jobs.p2');
+  const worker = await run(['work', 'jobs', 'mail', '--to', server.address, '--', 'true']);
+  assert.match(worker.stderr, 'sidelog group create jobs mail');
+  await user.lines('group pause jobs mail');
+  await user.lines('group create jobs mail --from next');
+  assert.not.match(await notes(), 'covers only');
+  // The refusal for the last partition's backlog comes before any deletion.
+  assert.match(await user.refusal('group delete jobs mail'), '1 record left');
+  const groups = await user.json('group list jobs');
+  assert.equal(
+    groups.map(({ backlog, paused }) => `${backlog} ${paused}`),
+    ['0 true', '0 true', '1 false'],
+  );
+  await user.lines('group delete jobs mail --yes');
+  assert.equal(await user.json('group list jobs'), []);
+});
+
+test('partitions take turns, and a log of lower priority waits for all of them', async () => {
+  await user.fill('busy', 3);
+  await append('busy.p0', '0000');
+  for (const log of ['busy', 'default']) await user.lines(`group create ${log} turns`);
+  const command = ['sh', '-c', 'sleep 0.06; echo $SIDELOG_JOB_LOG'];
+  const options = ['--then-log', 'default', '--until-empty', '--to', server.address];
+  const logs = (await run(['work', 'busy', 'turns', ...options, '--', ...command])).stdout.trim().split('\n');
+  assert.equal([logs.length, ...logs.slice(-2)], [8, 'busy.p0', 'default']);
+});
+
+test.run();
