@@ -30,7 +30,7 @@ export const replicaMutants: readonly Fault[] = [
     find: 'if (expectedOffset !== NONE && expectedOffset !== view.nextOffset) {',
     replace: "if (expectedOffset !== NONE && !MUT('expected-ignored') && expectedOffset !== (MUT('expected-vs-committed') ? view.state.nextOffset : view.nextOffset)) {" },
   { faults: { 'accept-lower-fence': 'a lower token is accepted' }, file: JUDGE,
-    find: 'if (token < view.fence) return', replace: "if (token < view.fence && !MUT('accept-lower-fence')) return" },
+    find: 'if (token !== view.fence) return', replace: "if (token !== view.fence && !MUT('accept-lower-fence')) return" },
   { faults: { 'missing-position-none': 'a position that does not exist compares as nothing' }, file: JUDGE,
     find: 'const compared = current === NONE ? 0 : current;', replace: "const compared = current === NONE && !MUT('missing-position-none') ? 0 : current;" },
   { faults: { 'position-judged-committed': 'positions are compared with what is committed' }, file: JUDGE,
