@@ -23,10 +23,14 @@ const common = {
   logLevel: 'warning',
 };
 
+// Without a handler, SIGUSR1 opens Node's debugger, which needs no credentials. --inspect still works.
+const NO_DEBUGGER = `if (require.main === module) process.on('SIGUSR1', () => {});`;
+
 // The thread pool serves fdatasync, cold reads and zlib; Node's default of 4 threads is too few. An app that
 // imports the client keeps its own setting.
 const PROLOGUE = `#!/usr/bin/env node
 "use strict";
+${NO_DEBUGGER}
 if (require.main === module && !process.env.UV_THREADPOOL_SIZE) process.env.UV_THREADPOOL_SIZE = '16';`;
 
 const IMPORTED_BY_MAIN = ['src/cli/main.ts', 'src/client/client.ts', 'src/embedded.ts'];
@@ -111,7 +115,7 @@ function escapeBeyondAscii(path) {
 /** The package's command (`launcher`) or the image's health check (`health`). */
 async function buildSmallProgram(name) {
   const outfile = `dist/${name}.cjs`;
-  const banner = { js: '#!/usr/bin/env node' };
+  const banner = { js: `#!/usr/bin/env node\n"use strict";\n${NO_DEBUGGER}` };
   await build({ ...common, entryPoints: [`src/${name}.ts`], outfile, format: 'cjs', banner });
   chmodSync(outfile, 0o755);
 }

@@ -1,6 +1,7 @@
 // Ctrl-C and SIGTERM: every command but the server ends within a second with exit code 130, whatever it waits
 // for. A command that has something to finish (report what was acked, store a position) makes an Interrupt
 // and gets most of that second.
+import { existsSync, readFileSync } from 'node:fs';
 import { Exit } from './command.ts';
 import type { ExitCode } from './command.ts';
 
@@ -13,6 +14,7 @@ const READ_MS = 50;
 const SIGNAL_NUMBER = { SIGINT: 2, SIGKILL: 9, SIGTERM: 15 } as const;
 /** A shell reports this number plus the signal's for a process that a signal ended. */
 const SIGNAL_EXIT_BASE = 128;
+const STATUS_FILE = '/proc/self/status';
 
 let claimed: Interrupt | null = null;
 let onSignal: () => void = () => undefined;
@@ -28,8 +30,20 @@ export function interrupted(): Promise<ExitCode> {
       setTimeout(end, END_MS);
       claimed.raise();
     };
+    if (hasMissedTermination()) endAtOnce('SIGTERM');
     for (const signal of SIGNALS) process.on(signal, onSignal);
   });
+}
+
+/**
+ * The first process of a container survives a SIGTERM that arrives while Node.js loads the program. Node's own handler
+ * uninstalls itself when it runs, so the process then still catches SIGINT, but no longer SIGTERM.
+ */
+function hasMissedTermination(): boolean {
+  if (process.pid !== 1 || !existsSync(STATUS_FILE)) return false;
+  const mask = Number.parseInt(/^SigCgt:.*(\w{4})$/m.exec(readFileSync(STATUS_FILE, 'utf8'))?.[1] ?? '0', 16);
+  const catches = (signal: number): boolean => (mask & (1 << (signal - 1))) !== 0;
+  return catches(SIGNAL_NUMBER.SIGINT) && !catches(SIGNAL_NUMBER.SIGTERM);
 }
 
 /** For the server, which stops in its own way. Until it listens to signals, they end the process as usual. */

@@ -44,6 +44,11 @@ function report(error: unknown): ExitCode {
     writeStderr(`sidelog: ${withoutSecrets(error.message)}\n`);
     return error.exitCode;
   }
+  // Some commands work on an older Node.js, so its version is checked only after a failure.
+  if (process.getBuiltinModule === undefined) {
+    writeStderr(`sidelog: this command needs Node.js 20.19, 22.3 or newer, but this is ${process.version}: install Node.js 26\n`);
+    return Exit.failed;
+  }
   // A bug of sidelog: only here does a stack help, to whoever repairs the code.
   writeStderr(`sidelog: internal error, please report it: ${(error as Error).stack ?? String(error)}\n`);
   return Exit.failed;

@@ -1,13 +1,43 @@
 // Finds the memory that the process may use.
+import { readFileSync } from 'node:fs';
 import { totalmem } from 'node:os';
 import type { Settings } from './config.ts';
 
-/** Returns `--memory-budget`, or else the container's limit, or null if there is neither. */
+const MIB = 1024 * 1024;
+/** On a device with at most this much RAM, the server leaves half of it to the app and the system. */
+const SMALL_DEVICE_BYTES = 1024 * MIB;
+const BUDGET_BYTES_MIN = 128 * MIB;
+
+/** Returns `--memory-budget`, or else the cgroup's limit, or else a share of a small device, or else null. */
 export function processMemoryLimit(
   { memoryBudget }: Pick<Settings, 'memoryBudget'>,
-  constrainedBytes: number | undefined = process.constrainedMemory(),
+  constrainedBytes: number = cgroupLimit(process.constrainedMemory(), readOrEmpty),
+  deviceBytes: number = totalmem(),
 ): number | null {
   if (memoryBudget !== null) return memoryBudget;
-  // Without a limit, Node.js reports undefined, 0 or a huge number, depending on its version and the cgroup's.
-  return constrainedBytes > 0 && constrainedBytes < totalmem() ? constrainedBytes : null;
+  if (constrainedBytes > 0 && constrainedBytes < deviceBytes) return constrainedBytes;
+  return deviceBytes <= SMALL_DEVICE_BYTES ? Math.max(BUDGET_BYTES_MIN, Math.floor(deviceBytes / 2)) : null;
+}
+
+/** Returns the lowest limit of this cgroup and its visible ancestors. Node.js reports only the former, as `ownBytes`. */
+export function cgroupLimit(ownBytes: number | undefined, read: (path: string) => string): number {
+  const memberships = read('/proc/self/cgroup');
+  const pathOfV1 = /^\d+:memory:(.*)/m.exec(memberships)?.[1];
+  const files = pathOfV1 === undefined ? ['memory.max', 'memory.high'] : ['memory.limit_in_bytes'];
+  const limits = [ownBytes ?? 0];
+  let directory = pathOfV1 === undefined ? '/sys/fs/cgroup' : '/sys/fs/cgroup/memory';
+  for (const name of (pathOfV1 ?? /^0::(.*)/m.exec(memberships)?.[1] ?? '').split('/')) {
+    directory += `${name}/`;
+    for (const file of files) limits.push(Number(read(directory + file)));
+  }
+  // A cgroup without a limit has "max", 0 or a huge number.
+  return Math.min(...limits.filter((bytes) => bytes > 0));
+}
+
+function readOrEmpty(path: string): string {
+  try {
+    return readFileSync(path, 'utf8');
+  } catch {
+    return '';
+  }
 }

@@ -3,7 +3,7 @@ import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { Budget } from '../../src/memory-gate/budget.ts';
 import { MemoryBudget, planMemory } from '../../src/node/memory-budget.ts';
-import { processMemoryLimit } from '../../src/start/memory-limit.ts';
+import { cgroupLimit, processMemoryLimit } from '../../src/start/memory-limit.ts';
 import { records, sized, type TestClient, valuesOf, World } from '../replica/support.ts';
 
 const test = suite('memory/budget');
@@ -33,6 +33,26 @@ test('the setting overrides the limit of the container, and each form of "no lim
   assert.is(planMemory(null).cacheBytes, 64 * MIB);
   assert.is(planMemory(256 * MIB).bufferBytes, 60 * MIB);
   assert.is(planMemory(64 * MIB).bufferBytes, 8 * MIB);
+});
+
+test('a small device without a limit gets half of its RAM', () => {
+  const limitOn = (mib: number) => processMemoryLimit({ memoryBudget: null }, Infinity, mib * MIB);
+  assert.equal([200, 512, 1024, 2048].map(limitOn), [128 * MIB, 256 * MIB, 512 * MIB, null]);
+  assert.is(processMemoryLimit({ memoryBudget: null }, 400 * MIB, 512 * MIB), 400 * MIB);
+});
+
+test('the lowest limit among the ancestors of the cgroup counts', () => {
+  const limitOf = (memberships: string, files: Record<string, string>, own?: number) =>
+    cgroupLimit(own, (path) =>
+      path === '/proc/self/cgroup' ? memberships : (files[path.replace('/sys/fs/cgroup/', '')] ?? ''),
+    );
+  const slice = { 'a/memory.max': '300\n', 'a/b/memory.max': 'max\n', 'a/b/c/memory.max': '500\n' };
+  assert.is(limitOf('0::/a/b/c\n', slice, 500), 300);
+  assert.is(limitOf('0::/a/b/c\n', { ...slice, 'a/b/memory.high': '200\n' }, 500), 200);
+  assert.is(limitOf('0::/other\n', slice, 0), Infinity);
+  assert.is(limitOf('0::/init\n', { 'memory.max': '100\n' }), 100);
+  assert.is(limitOf('4:memory:/a/b\n0::/\n', { 'memory/a/memory.limit_in_bytes': '400\n' }, 2 ** 63), 400);
+  assert.is(limitOf('', {}, 700), 700);
 });
 
 test('a small budget lowers the number of concurrent disk reads', async () => {
