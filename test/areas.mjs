@@ -832,7 +832,7 @@ export const AREAS = {
     needs: ['go', 'gocache', 'releases', 'pythontools', 'javac', 'mvn', 'kafka_long'],
   },
   deploy: {
-    sources: ['deploy/'],
+    sources: ['deploy/', 'test/platforms/'],
     tests: ['test/deploy/'],
     slow: [
       'test/deploy/as-written',
@@ -844,7 +844,7 @@ export const AREAS = {
     ],
     long: ['test/deploy/containers', 'test/deploy/helm', 'test/deploy/install'],
     needs: ['helm', 'containers'],
-    steps: ['release'],
+    steps: ['release', 'platforms'],
   },
   docs: {
     sources: ['docs/', 'tools/site/', 'README.md'],

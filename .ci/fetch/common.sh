@@ -32,7 +32,7 @@ debian_programs=(chromium:chromium bindfs:bindfs zsh:zsh fish:fish curl:curl ope
 basics=(curl openssl ip script python3 cc)
 
 # `fetch` runs these one at a time, because they use apt or others build on them. The rest run side by side.
-fetched_first=(postgresql promtool webservers codegen debezium recipes node26 containers)
+fetched_first=(postgresql promtool webservers codegen debezium recipes node26 containers guest runtimes)
 # These build on the rest.
 fetched_last=(django_tests app_dependencies)
 

@@ -50,7 +50,7 @@ export function buildImage(dockerfile: string, context: string): Image {
   return readImage(build(dockerfile, context));
 }
 
-function buildSidelog(): string {
+export function buildSidelog(): string {
   return build('deploy/docker/Dockerfile', '.');
 }
 
