@@ -46,7 +46,9 @@ class Replica {
       this.driver.assertAlive();
       return numbers.every((number) => this.#replies.has(number));
     }, APP_WAIT_MS);
-    return numbers.every((number) => this.#replies.get(number) === `${2 * number}`);
+    const wrong = numbers.filter((number) => this.#replies.get(number) !== `${2 * number}`);
+    if (wrong.length > 0) console.log(`# ${wrong.length} requests failed: ${this.#replies.get(wrong[0]!)}`);
+    return wrong.length === 0;
   }
 }
 
