@@ -36,6 +36,8 @@ function startMirrorMaker(source: string, target: string): Driver {
     clusters: 'old, new',
     'old.bootstrap.servers': source,
     'new.bootstrap.servers': target,
+    // Connect turns idempotence off by default, so a retry after a timeout would store a batch twice.
+    'new.producer.enable.idempotence': true,
     'old->new.enabled': true,
     'old->new.topics': Object.keys(TOPICS).join(),
     'replication.policy.class': 'org.apache.kafka.connect.mirror.IdentityReplicationPolicy',
