@@ -427,6 +427,23 @@ export const AREAS = {
     simulations: ['forwards', 'mix', 'planted-bugs'],
     steps: ['exporters', 'recipes'],
   },
+  mirrors: {
+    sources: [
+      'src/features/mirrors/',
+      'src/features/forwards/targets/sidelog.ts',
+      'src/replica/modules/mirror.ts',
+      'src/serve/mirrors.ts',
+      'src/wire/operations/mirrors.ts',
+      'src/wiring/forwards/mirrors.ts',
+    ],
+    tests: ['test/features/mirrors/'],
+    long: [
+      'test/features/mirrors/histories',
+      'test/features/mirrors/kills',
+      'test/features/mirrors/tables',
+      'test/features/mirrors/topics',
+    ],
+  },
   schedules: {
     sources: [
       'src/features/schedules/',

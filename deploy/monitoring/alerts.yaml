@@ -350,6 +350,25 @@ groups:
             Retention or a trim deleted them, or they were unreadable. Delivery and writes continue. The
             dead-letter log has their offsets. Give {{ $labels.log }} a budget instead of retention.
 
+      - alert: SidelogMirrorStale
+        expr: sidelog_mirror_stale_seconds > 900
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "Mirror {{ $labels.log }} has not been current for more than 15 minutes"
+          description: >-
+            The source is unreachable, the link is too slow, or the mirror is held. Readers get old data, and
+            writes to other logs continue. `sidelog status` shows the last error.
+
+      - alert: SidelogMirrorLostRecords
+        expr: increase(sidelog_mirror_lost_records_total[15m]) > 0
+        labels: { severity: critical }
+        annotations:
+          summary: "Mirror {{ $labels.log }} has missed records"
+          description: >-
+            The source deleted them first, or they were unreadable. The mirror and other writes continue. Raise
+            the source's retention, or give the mirror a position.
+
       - alert: SidelogCompactedLogLacksRecords
         expr: >-
           sidelog_forward_compacted_target and ignoring (target)

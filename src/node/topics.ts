@@ -60,7 +60,10 @@ export function countingHeadOf(directory: LogFinder, log: LogFacts): LogFacts | 
 }
 
 /** Returns null unless the log was created as a partition. Its head may be missing. */
-export function partitionOfLog({ name, settings }: LogFacts): TopicPartition | null {
+export function partitionOfLog({
+  name,
+  settings,
+}: Pick<LogFacts, 'name' | 'settings'>): TopicPartition | null {
   const parsed = settings.partition === undefined ? null : parsePartitionName(name);
   return parsed !== null && parsed.index === settings.partition ? parsed : null;
 }

@@ -1,7 +1,7 @@
 // What the server tells the page, as the events of /events (http/live.ts). It is no interface for other programs: page and
 // server are built together.
 import type { ScheduleSummary } from '../wire/schedules/described-schedules.ts';
-import type { FORWARD_STATISTICS, GROUP_STATISTICS, Monitored } from '../wire/statistics.ts';
+import type { FORWARD_STATISTICS, GROUP_STATISTICS, MirrorStatus, Monitored } from '../wire/statistics.ts';
 
 /** Observations since the start: how many, their sum in milliseconds, and how many took more than 100 ms. */
 export type Timing = readonly [count: number, sumMs: number, slow: number];
@@ -195,6 +195,7 @@ export interface Snapshot extends ReportRows {
     readonly diskProblem?: string | undefined;
     readonly bucket?: BucketView | null | undefined;
     readonly pushes: readonly PushView[];
+    readonly mirrors: readonly MirrorStatus[];
     readonly clockSuspect: boolean;
     readonly timeMs?: number | undefined;
     readonly stopped: readonly { readonly log: string; readonly reason: string }[];

@@ -23,6 +23,7 @@ import { counted, number, size, sum, UNKNOWN } from './format.ts';
 import { statisticsOf, latest, levels, oldest, rates, steps } from './history.ts';
 import { showJobScreen } from './jobs/screen.ts';
 import { showProblems } from './problems.ts';
+import { showMirrors } from './mirrors.ts';
 import { showPushes } from './pushes.ts';
 import { helperLogNames, showQueues } from './queues.ts';
 import { showForwards, showPositions } from './readers.ts';
@@ -74,6 +75,7 @@ export function showSnapshot(): void {
   showForwards(sight, log);
   showSenders(sight, log);
   showQueues(sight, log);
+  showMirrors(sight.status.mirrors.filter((mirror) => log === '' || mirror.log === log));
   showPushes('pushes', sight.status.pushes.filter((push) => log === '' || push.log === log));
   showSchedules(sight, log);
   showBucket(sight, log);

@@ -3,6 +3,7 @@
 //
 // The order is: the batch, whether the log accepts writes, the log's state, free space.
 import { ErrorCode, FieldError, ProtocolError } from '../wire/errors.ts';
+import { NONE } from '../wire/limits.ts';
 import { Durability } from '../wire/ops.ts';
 import type { LogReplica } from './replica.ts';
 import { admitsBatch } from './tombstone-room.ts';
@@ -33,13 +34,19 @@ export function requireWritable(replica: LogReplica): void {
   if (writes !== 0) throw writeError(replica, writes);
 }
 
+/** Like `stateError`, for the appends that ignore the fence. */
+export function readOnlyError(replica: LogReplica): ProtocolError | null {
+  if (replica.overlay.isMirror) return writeError(replica, ErrorCode.FENCED, NONE);
+  return replica.overlay.stream.closed ? writeError(replica, ErrorCode.LOG_STOPPED) : null;
+}
+
 /**
- * The error for an append to a closed log or with a stale fence token, or null. The state may be uncommitted,
+ * The error for an append to a mirror, to a closed log or with a stale token, or null. The state may be uncommitted,
  * so the caller awaits `modules.confirmed` before it throws the error (I13).
  */
 export function stateError(replica: LogReplica, fence: number): ProtocolError | null {
   const { overlay } = replica;
-  if (overlay.stream.closed) return writeError(replica, ErrorCode.LOG_STOPPED);
+  if (overlay.isMirror || overlay.stream.closed) return readOnlyError(replica);
   return fence === overlay.fence ? null : writeError(replica, ErrorCode.FENCED, overlay.fence);
 }
 

@@ -126,6 +126,8 @@ export interface ReplicaContext {
   awaitsPosition?: (replica: LogReplica) => boolean;
   /** Whether a forward in this node's settings reads or writes the log. */
   isUsedByForward?: (log: string) => boolean;
+  /** Whether a mirror in this node's settings names the log or its topic. */
+  isNamedByMirror?: (log: Pick<LogDescriptor, 'name' | 'settings'>) => boolean;
 }
 
 /**

@@ -114,7 +114,7 @@ export class LogReplica implements GroupEvents, PendingVisitor<Session> {
     this.log = log;
     this.group = group;
     this.state = state;
-    this.overlay = new Overlay(state);
+    this.overlay = new Overlay(state, () => context.isNamedByMirror?.(this.descriptor) === true);
     this.#limits = { maxBatch: context.maxBatchBytes, compressions: descriptor.settings.compressions };
     this.#bytes.reset(state.appliedIndex);
     this.writes = new LogWrites(this);

@@ -164,18 +164,20 @@ export function propertiesOf({ state, descriptor }: Pick<LogReplica, 'state' | '
 interface LogEnd {
   readonly nextOffset: number;
   readonly fence: number;
+  readonly isMirror?: boolean;
 }
 
 /**
  * What becomes of an append, judged against the log with its uncommitted tail. A producer's own request comes first, so
  * that a retry is known even when the log has been closed since.
  */
-export function judgeStream(view: StreamView, { made, producer, streamSeq }: StreamNote, { nextOffset, fence }: LogEnd, expectedOffset: number): Outcome {
+export function judgeStream(view: StreamView, { made, producer, streamSeq }: StreamNote, { nextOffset, fence, isMirror }: LogEnd, expectedOffset: number): Outcome {
   const last = producer === null ? null : view.find(producer.id);
   if (producer !== null && last !== null) {
     if (producer.epoch < last.epoch) return Outcome.STALE_EPOCH;
     if (producer.epoch === last.epoch && producer.seq <= last.seq) return Outcome.DUPLICATE;
   }
+  if (isMirror) return Outcome.MIRROR;
   if (view.closed) return Outcome.CLOSED;
   if (fence !== 0) return Outcome.FENCED;
   if (made !== null && (view.properties !== null || nextOffset > 0)) return Outcome.EXISTS;

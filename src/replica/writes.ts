@@ -24,6 +24,7 @@ import { RoomFor } from './context.ts';
 import { ControlType } from './control.ts';
 import { judgeFence, judgeInitProducer, judgePutPosition, judgeTrim, Judgment, refusalOptions } from './judge.ts';
 import { isCompacted } from './modules/compaction/compaction.ts';
+import { COPIED_POSITIONS } from './modules/mirror.ts';
 import type { PendingRing } from './pending.ts';
 import { indexToRead, lostBelow } from './read.ts';
 import type { LogReplica } from './replica.ts';
@@ -198,7 +199,9 @@ export class LogWrites {
       }
       return replica.refuse(session, id, Op.PUT_POSITION, deadlineMs, code);
     }
-    this.#stagePosition(name, offset, details);
+    if (overlay.isMirror && replica.modules.view(COPIED_POSITIONS).names.has(name))
+      replica.modules.stage(COPIED_POSITIONS, { name, isCopied: 0 });
+    this.stagePosition(name, offset, details);
     this.#staged.push({ session, id, deadlineMs, offset });
   }
 
@@ -207,11 +210,12 @@ export class LogWrites {
     const { condition, context, overlay } = this.#replica;
     assert(condition.writes === 0 && overlay.positions.get(name) !== NONE, 'a leader maintains an existing position');
     const hasRoom = context.space.admits(RoomFor.MAINTENANCE, SMALL_ENTRY_SIZE + metadataSizeOf(details));
-    if (hasRoom) this.#stagePosition(name, offset, details);
+    if (hasRoom) this.stagePosition(name, offset, details);
     return hasRoom;
   }
 
-  #stagePosition(name: string, offset: number, details: CommitDetails | undefined): void {
+  /** The caller must have checked that the replica accepts writes, the limit of positions, and the free space. */
+  stagePosition(name: string, offset: number, details?: CommitDetails): void {
     const replica = this.#replica;
     const { overlay } = replica;
     // The entry must stay within the largest batch that replicas take.

@@ -51,6 +51,7 @@ async function appendOnce(
   const { fence } = replica.overlay;
   const batches = [{ idempotencyKey, fingerprint, batch }];
   const { outcome, nextOffset, receipts } = await append(replica, batches, request, deadlineMs);
+  if (outcome === Outcome.MIRROR) throw writeError(replica, ErrorCode.FENCED, NONE);
   if (outcome === Outcome.CLOSED) throw writeError(replica, ErrorCode.LOG_STOPPED);
   if (outcome === Outcome.FENCED) throw writeError(replica, ErrorCode.FENCED, fence);
   if (outcome === Outcome.OFFSET_MISMATCH) throw writeError(replica, ErrorCode.OFFSET_MISMATCH, nextOffset);
@@ -162,6 +163,7 @@ function newAmong(replica: LogReplica, candidates: readonly Candidate[]): Set<Ca
 }
 
 function judge({ overlay }: LogReplica, { expectedOffset, fence }: Conditions): Outcome {
+  if (overlay.isMirror) return Outcome.MIRROR;
   if (overlay.stream.closed) return Outcome.CLOSED;
   if (fence !== overlay.fence) return Outcome.FENCED;
   const isExpected = expectedOffset === NONE || expectedOffset === overlay.nextOffset;

@@ -62,3 +62,6 @@ export const UNKNOWN_CODE = 'the request was refused for a reason that this vers
 export function sentenceFor(code: string): string {
   return SENTENCES[code] ?? UNKNOWN_CODE;
 }
+
+export const MIRROR_REFUSAL =
+  'the log is a read-only mirror: append to its source, or run "sidelog log promote"';

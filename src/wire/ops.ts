@@ -150,6 +150,8 @@ const OPS = {
   /** Private: `sidelog upgrade finalize`. */
   UPGRADE_CLUSTER: { code: 0x74, kind: REQUEST, feature: 0, route: 'here', effect: 'change' },
   ABANDON_LOG: { code: 0x75, kind: REQUEST, feature: 0, route: 'here', effect: 'change' },
+  /** Private: `sidelog log promote`. */
+  MIRROR_ROLE: { code: 0x09, kind: REQUEST, feature: 0, route: 'leader-state', effect: 'change' },
   /** Private: `sidelog log unfence`. */
   UNFENCE: { code: 0x0b, kind: REQUEST, feature: 0, route: 'leader', effect: 'change' },
   /** Private: `sidelog cluster recover`. */

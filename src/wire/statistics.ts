@@ -94,3 +94,14 @@ export function monitored<Table extends StatisticTable>(
   const names = Object.keys(table).filter((name) => table[name]!.metric !== undefined);
   return Object.fromEntries(names.map((name) => [name, values[name]])) as Monitored<Table>;
 }
+
+/** One mirrored log in /status. docs/reference/mirrors.md explains the fields. */
+export interface MirrorStatus {
+  readonly log: string;
+  readonly state: 'starting' | 'loading' | 'following' | 'retrying' | 'held' | 'standby' | 'promoted';
+  readonly behind: number | null;
+  readonly staleMs: number | null;
+  readonly lost: number;
+  readonly lostAgoMs: number | null;
+  readonly lastError: string;
+}

@@ -12,6 +12,7 @@ import type { Node } from '../node/node.ts';
 import { SenderWatch } from '../node/sender-watch.ts';
 import { ScheduleService } from '../features/schedules/service.ts';
 import { HANDOFF_HANDLERS } from '../serve/handoffs.ts';
+import { MIRROR_HANDLERS } from '../serve/mirrors.ts';
 import { SENDER_HANDLERS } from '../serve/senders.ts';
 import type { NodeService } from '../serve/service.ts';
 
@@ -29,6 +30,7 @@ export interface Features {
 export function attachFeatures(node: Node, service: NodeService, alarm: Alarm | null = null): Features {
   service.addHandlers(SENDER_HANDLERS);
   service.addHandlers(HANDOFF_HANDLERS);
+  service.addHandlers(MIRROR_HANDLERS);
   addKafkaOnDemand(service);
   const senders = new SenderWatch(node);
   const groups = new GroupService(service, node);

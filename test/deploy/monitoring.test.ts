@@ -93,6 +93,8 @@ const HOURS: [Course, ...string[]][] = [
   [{ sidelog_spool_refused: '7x55 8x5' }, 'SpoolRefuses'],
   // It was lost while the node was down.
   [{ sidelog_forward_lost: '0x50 stale _x4 9x5' }, 'ForwardLostRecords'],
+  [{ sidelog_mirror_stale: '0+60x60' }, 'MirrorStale'],
+  [{ sidelog_mirror_lost: '0x55 9x5' }, 'MirrorLostRecords'],
   [{ sidelog_forward_certificate: '86400x60' }, 'ForwardCertificateEnds'],
   [{ sidelog_forward_compacted: '1x60' }],
   [{ sidelog_forward_compacted: '1x60', 'sidelog_forward_waiting_dead_letters{log="out"': '1x60' }],
@@ -168,6 +170,7 @@ test('a node of a cluster with TLS, a reader and an error can be scraped', async
 async function samplesOfWork(certs: string): Promise<string> {
   const args = ['--forward', `out=https://127.0.0.1:${await freePort()}`, '--forward-option', `out.tlsDir=${certs}`];
   const store = await S3Mock.start();
+  args.push('--mirror', `copy=sidelog://127.0.0.1:${await freePort()}/default`);
   args.push('--forward', 'events=local://table', '--push', `out/mail=${store.env['AWS_ENDPOINT_URL']}`);
   const { address } = await serve({ args: [...args, '--bucket', store.url('shop')], env: store.env });
   const client = await connect(address);
@@ -188,7 +191,7 @@ async function samplesOfWork(certs: string): Promise<string> {
     const wanted = ['"out",state="idle"} 1', '"events",state="idle"} 1', 'state="active"} 1', 'target="table"', 'retention_missing{log="table"} 0'];
     return wanted.every((text) => found.includes(text)) && found;
   }, 60_000);
-  return `${text.match(/^sidelog_(bucket_|compaction_|forward_|push_|spool_|sender|scheduled_|cron|position_lost|idempotency_window|group_|log_\w+\{log="out"}).*/gm)!.join('\n')}\n`;
+  return `${text.match(/^sidelog_(bucket_|compaction_|forward_|mirror_|push_|spool_|sender|scheduled_|cron|position_lost|idempotency_window|group_|log_\w+\{log="out"}).*/gm)!.join('\n')}\n`;
 }
 
 async function samplesOfPool(): Promise<string> {

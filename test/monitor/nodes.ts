@@ -33,6 +33,7 @@ async function busyNode(program) {
     ...['--forward', `out=https://127.0.0.1:${await freePort()}`, '--forward-option', `out.tlsDir=${certs}`],
     ...['--push', `out/mail=${store.env['AWS_ENDPOINT_URL']}`, '--bucket', store.url('shop')],
     ...['--forward', 'events=local://table'],
+    ...['--mirror', `copy=sidelog://${(await serve({ program })).address}/default`],
     ...linkFlags(),
     '--kafka',
   ];
@@ -66,6 +67,7 @@ async function busyNode(program) {
     'cron="report"',
     'target="table"',
     'live_keys{',
+    'mirror_lag_records{',
   );
 }
 

@@ -12,8 +12,8 @@ import { temporaryFolder } from '../support/sidecar.ts';
 
 const test = suite('config');
 
-/** Forwards and pushes have a syntax of their own, and a settings.test.ts each. */
-const PLAIN_SETTINGS = SETTINGS.filter(({ key }) => !/^(forward|push)/.test(key));
+/** Forwards, mirrors and pushes have a syntax and tests of their own. */
+const PLAIN_SETTINGS = SETTINGS.filter(({ key }) => !/^(forward|mirror|push)/.test(key));
 
 /** Of each kind: texts that are taken, with what they mean, and texts that are not. */
 const SAMPLES: Record<string, { good: [string, unknown][]; bad: string[] }> = {

@@ -23,6 +23,7 @@ import { appendOriginRequest } from '../../src/wire/forwards/origin.ts';
 import * as schedules from '../../src/wire/schedules/schedules.ts';
 import { SenderAction, sendersRequest } from '../../src/wire/forwards/senders.ts';
 import { encode, records } from '../replica/support.ts';
+import { MIRROR_ROLE } from '../../src/wire/operations/mirrors.ts';
 
 export const ALL = ['produce', 'consume', 'admin'] as const;
 export type Right = (typeof ALL)[number] | 'any' | 'cluster';
@@ -125,6 +126,7 @@ export const REQUESTS: Readonly<Partial<Record<keyof typeof Op, Case>>> = {
   LIST_CRONS: ask('any', cron.listCronsRequest, { flags: 0, name: '', after: '' }),
   DELETE_CRON: ask('admin', cron.namedCronRequest, { name: 'c' }),
   DELETE_GROUP: ask('admin', groups.deleteGroupRequest, { group }),
+  MIRROR_ROLE: ask('admin', MIRROR_ROLE.request, { promotes: 1 }),
   UNFENCE: ask('admin', deleteLogRequest, {}),
   RECOVER_LOG: ask('admin', recoverLogRequest, {}),
   ABANDON_LOG: ask('admin', deleteLogRequest, {}),

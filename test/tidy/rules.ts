@@ -5,7 +5,7 @@
 export const LAYERS: readonly string[] = [
   'launcher.ts', 'health.ts', 'main.ts', 'cli/', 'embedded.ts', 'pooled.ts', 'sidecar.ts', 'wiring/', 'access/',
   'kafka/', 'http/', 'memory-gate/', 'monitor/', 'page/', 'start/', 'features/bucket/stores/',
-  'features/push/', 'features/forwards/targets/', 'features/pool/', 'features/bucket/', 'features/forwards/', 'features/schedules/',
+  'features/mirrors/', 'features/push/', 'features/forwards/targets/', 'features/pool/', 'features/bucket/', 'features/forwards/', 'features/schedules/',
   'features/cron/', 'features/groups/', 'features/compaction/', 'features/key-streams/', 'features/key-index/', 'features/dead-letters/', 'outbound/', 'tls/', 'client/',
   'serve/', 'node/', 'catalog/', 'membership/', 'peers/', 'replica/',
   'raft/', 'segment/', 'index/', 'files/', 'text/', 'wire/',
@@ -35,6 +35,7 @@ export const IMPORT_TABLE: Readonly<Record<string, readonly string[]>> = {
   'features/key-streams/': ['features/key-streams/', 'features/key-index/', 'serve/', 'node/', 'replica/', 'segment/', 'wire/'],
   'features/key-index/': ['features/key-index/', 'serve/', 'node/', 'replica/', 'segment/', 'index/', 'wire/'],
   'features/schedules/core/': ['features/schedules/core/', 'replica/modules/schedules/schedule.ts', 'replica/records/unpack.ts', 'wire/'],
+  'features/mirrors/': ['features/mirrors/', 'features/forwards/', 'features/compaction/', 'features/key-index/', 'serve/', 'node/', 'replica/', 'segment/', 'wire/'],
   'features/cron/': ['features/cron/', 'serve/', 'node/', 'replica/', 'index/', 'wire/'],
   'features/forwards/': ['features/forwards/', 'features/dead-letters/', 'outbound/timeout.ts', 'serve/', 'node/', 'replica/', 'segment/', 'index/', 'wire/', 'text/'],
   'features/bucket/': ['features/bucket/', 'node/', 'replica/', 'raft/', 'segment/', 'index/', 'wire/', 'text/'],

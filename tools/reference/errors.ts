@@ -104,8 +104,8 @@ export const PROTOCOL_ERRORS: Readonly<Record<keyof typeof ErrorCode, ErrorExpla
     remedy: 'Read the new records before retrying.',
   },
   FENCED: {
-    meaning: 'The fence token is not the current one.',
-    remedy: 'Stop writing; another writer took over.',
+    meaning: 'The fence token is not the current one, or the log is a mirror.',
+    remedy: 'Stop writing; another writer took over. For a mirror, append to its source, or promote it.',
   },
   PRODUCER_FENCED: { meaning: 'A newer producer took over this name.', remedy: 'Stop this producer.' },
   SEQ_GAP: {

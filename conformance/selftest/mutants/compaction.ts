@@ -61,7 +61,7 @@ const settingMutants: readonly Fault[] = [
     {
       name: 'compaction-in-memory',
       bug: 'a restarted server or a new leader reports a plain log',
-      at: '«»const compactions = await this.#load(replica);',
+      at: '«»const compactions = await this.load(replica);',
       code: 'if (replica.condition.writes === 0 && !replica.sawCompaction) return NOT_COMPACTED',
     },
   ]),

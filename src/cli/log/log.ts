@@ -2,8 +2,10 @@
 // lines for scripts, and sentences or tables on a terminal. `alter` and `buffer` ask before they delete anything.
 import type { Client, CompactionStatus, LogAlteration, LogDescription } from '../../client/client.ts';
 import { ErrorCode, SidelogError } from '../../client/client.ts';
+import { invoke } from '../../client/invoke.ts';
 import type { BufferPage } from '../../http/streams/stream-buffer.ts';
 import { exactDuration, exactSize, formatSize } from '../../text/units.ts';
+import { MIRROR_ROLE } from '../../wire/operations/mirrors.ts';
 import { CliError, Exit } from '../command.ts';
 import type { Command, CommandInput, ExitCode, OptionValues } from '../command.ts';
 import { compactionRows, compactionStatus, isCompacted } from '../compaction/describe.ts';
@@ -157,6 +159,15 @@ const COMMANDS: readonly LogCommand[] = [
       const [log] = operands as [string];
       const { highestToken } = await client.logs.unfence(log);
       printResult(values, { log, highestToken }, `Log "${log}" has no fence. A new token must exceed ${highestToken}.`);
+    },
+  },
+  {
+    name: 'log promote', operands: 'LOG', arity: [1, 1],
+    summary: 'end a mirror permanently, and make its log or topic writable', options: {},
+    details: 'It does not contact the source. Records that the mirror has not read yet never arrive.',
+    prepare: ({ values, operands: [log] }) => async (client) => {
+      await invoke(client.context, MIRROR_ROLE, { log: log!, promotes: 1 });
+      printResult(values, { log, promoted: true }, `Promoted "${log}". It now accepts appends.`);
     },
   },
   {

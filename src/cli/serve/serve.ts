@@ -38,7 +38,7 @@ const LOG_PATIENCE_MS = 1000;
 /** The groups of the help, each by its first setting. */
 const HEADINGS: Partial<Record<keyof Settings, string>> = {
   dataDir: 'this node', bootstrapExpect: 'a cluster', tlsCert: 'security', httpHost: 'HTTP', indexBackend: 'storage and limits',
-  forward: 'forwards', push: 'pushes', bucket: 'a bucket', shutdownGrace: 'shutdown', logFormat: 'server log',
+  forward: 'forwards', mirror: 'mirrors', push: 'pushes', bucket: 'a bucket', shutdownGrace: 'shutdown', logFormat: 'server log',
 };
 
 /** The options of every command that runs a server. */

@@ -41,7 +41,7 @@ import { TrimDelay } from './trim-delay.ts';
 const CHECK_EVERY_MS = 500;
 const RETRY_MS = 1_000;
 const RETRY_MS_MAX = 60_000;
-const EXPECTED_ERRORS = [ProtocolError, DiskError, DamageError, TrimmedError];
+export const EXPECTED_ERRORS = [ProtocolError, DiskError, DamageError, TrimmedError];
 
 /** What the compactors of one node share. */
 export interface SharedResources {
@@ -231,7 +231,8 @@ export class Compactor implements LeaderTask {
     await this.#compactExpired(run, expiredEnd);
     if (this.#isMoveDue) await this.#inheritMark(run);
     if (tail === null || !this.#isMoveDue) return;
-    await this.#withLiveKeys(
+    await withLiveKeys(
+      this.#shared,
       run,
       () => tail.tableRange,
       (liveKeys) => moveTableStart(run, liveKeys, tail.scan),
@@ -249,35 +250,12 @@ export class Compactor implements LeaderTask {
     }
     if (!this.#isKeyScanDue()) return;
     await this.#inheritMark(run);
-    await this.#withLiveKeys(
+    await withLiveKeys(
+      this.#shared,
       run,
       () => ({ start: this.#replica.logStart, expiredEnd, markedEnd: expiredEnd, order: this.#order }),
       (liveKeys) => this.#countAndCompact(run, liveKeys),
     );
-  }
-
-  /** Waits for the node's memory for keys, and counts the range as of that moment. */
-  #withLiveKeys(
-    run: CompactionRun,
-    range: () => ScanRange,
-    use: (liveKeys: LiveKeyScan) => Promise<void>,
-  ): Promise<void> {
-    const shared = this.#shared;
-    return shared.keyScanGate.run(async () => {
-      run.requireLeading();
-      const hasher = new KeyHasher(
-        this.#replica.context.randomBytes(SALT_SIZE),
-        shared.indexes.limits.hashBits,
-      );
-      const liveKeys = new LiveKeyScan(run, hasher, range());
-      shared.liveKeys = liveKeys;
-      try {
-        await liveKeys.run();
-        await use(liveKeys);
-      } finally {
-        shared.liveKeys = null;
-      }
-    });
   }
 
   async #countAndCompact(run: CompactionRun, liveKeys: LiveKeyScan): Promise<void> {
@@ -339,4 +317,25 @@ export class Compactor implements LeaderTask {
     this.failure = reason;
     if (reason !== '') this.#replica.pin();
   }
+}
+
+/** Waits for the node's memory for keys, and counts the range as of that moment. */
+export function withLiveKeys(
+  shared: SharedResources,
+  run: CompactionRun,
+  range: () => ScanRange,
+  use: (liveKeys: LiveKeyScan) => Promise<void>,
+): Promise<void> {
+  return shared.keyScanGate.run(async () => {
+    run.requireLeading();
+    const hasher = new KeyHasher(run.replica.context.randomBytes(SALT_SIZE), shared.indexes.limits.hashBits);
+    const liveKeys = new LiveKeyScan(run, hasher, range());
+    shared.liveKeys = liveKeys;
+    try {
+      await liveKeys.run();
+      await use(liveKeys);
+    } finally {
+      shared.liveKeys = null;
+    }
+  });
 }

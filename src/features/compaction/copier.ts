@@ -4,7 +4,7 @@
 // the log, including uncommitted records. Otherwise a copy could revive an older value.
 import { RoomFor } from '../../replica/context.ts';
 import { readCachedData } from '../../replica/read.ts';
-import { recordEnd } from '../../replica/records/unpack.ts';
+import { defaultClientTime, recordEnd } from '../../replica/records/unpack.ts';
 import { assert } from '../../wire/assert.ts';
 import {
   BatchBuilder,
@@ -15,7 +15,7 @@ import {
   COPY_BATCH,
   isCopy,
 } from '../../wire/batch.ts';
-import { readU64, Writer, writeU64 } from '../../wire/bytes.ts';
+import { Writer } from '../../wire/bytes.ts';
 import { ErrorCode, ProtocolError } from '../../wire/errors.ts';
 import { BATCH_HEADER_SIZE, BATCH_SIZE_MAX } from '../../wire/limits.ts';
 import { Compression } from '../../wire/ops.ts';
@@ -27,8 +27,6 @@ import type { CompactionRun } from './run.ts';
 
 /** A read by key verifies a whole batch, so copies go into small batches. */
 const COPY_BATCH_SIZE = 32 * 1024;
-/** The position of `client_time` in a record. */
-const AT_CLIENT_TIME = 5;
 /** Trimmed segments are deleted in the background, so a pass on a full disk waits this long for their space. */
 const ROOM_WAIT_MS = 10_000;
 
@@ -74,7 +72,7 @@ export class Copier {
     const at = this.#records.reserve(end - start);
     const { buffer } = this.#records;
     records.copy(buffer, at, start, end);
-    if (readU64(buffer, at + AT_CLIENT_TIME) === 0) writeU64(buffer, at + AT_CLIENT_TIME, appendTime);
+    defaultClientTime(buffer, at, appendTime);
   }
 
   /** Resolves once each queued record has a committed copy, or a later record with its key is in the log. */

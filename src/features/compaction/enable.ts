@@ -64,7 +64,7 @@ export async function enableCompaction(
 }
 
 function refusalOf(
-  { service, fields }: Request,
+  { service, fields, isServer }: Request,
   replica: LogReplica,
   hasKeyedStreams: boolean,
 ): FieldError | null {
@@ -73,6 +73,10 @@ function refusalOf(
   if (fields.retainMs === 0 && settings.retainMs === 0) {
     const message = 'a compacted log must have a retention time: add --retain-time, for example 7d';
     return new FieldError('retain_ms', ErrorCode.INVALID_ARGUMENT, { message });
+  }
+  if (!isServer && replica.overlay.isMirror && replica.overlay.nextOffset > 0) {
+    const message = `${replica.name} cannot be compacted, because it is a mirror: compact its source`;
+    return new FieldError('log', ErrorCode.INVALID_ARGUMENT, { message });
   }
   const obstacle = hasKeyedStreams
     ? 'holds streams: use another log'

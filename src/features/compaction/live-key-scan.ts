@@ -31,6 +31,8 @@ export interface ScanRange {
   readonly markedEnd: number;
   /** The leader's map, if the log keeps the order of its records. */
   readonly order?: RecordOrder | null;
+  /** A copy is live only if no earlier record in the range has its key. */
+  readonly prefersOriginals?: boolean;
 }
 
 export class LiveKeyScan {
@@ -45,6 +47,7 @@ export class LiveKeyScan {
   readonly table: KeyTable;
   readonly #run: CompactionRun;
   readonly #hasher: KeyHasher;
+  readonly #prefersOriginals: boolean;
   /** One bit for each record from `start` on. */
   readonly #live: Uint8Array;
   /** The range of hashes that the current round covers. */
@@ -57,12 +60,13 @@ export class LiveKeyScan {
   constructor(
     run: CompactionRun,
     hasher: KeyHasher,
-    { start, expiredEnd, markedEnd, order = null }: ScanRange,
+    { start, expiredEnd, markedEnd, order = null, prefersOriginals = false }: ScanRange,
   ) {
     const { replica, limits } = run;
     const { committedEnd: end, log } = replica;
     this.#run = run;
     this.#hasher = hasher;
+    this.#prefersOriginals = prefersOriginals;
     this.start = start;
     this.passEnd = Math.min(markedEnd, start + limits.passRecordsMax);
     this.order = order;
@@ -125,13 +129,14 @@ export class LiveKeyScan {
     if (block !== undefined) this.#blockEnd = block.start + block.count;
     const isUnmapped =
       baseOffset >= this.#blockEnd && isCopy(bytes, at) && this.order?.isOrderedCopy(baseOffset);
+    const yields = this.#prefersOriginals && isCopy(bytes, at);
     let tombstones = 0;
     for (let start = 0, offset = baseOffset; start < records.length; offset++) {
       const end = recordEnd(records, start);
       const record = keyedRecordAt(records, start);
       if (record !== null && isUnmapped) {
         if (!this.table.has(this.hashOf(record), record)) this.#setLatest(record, offset, UNMAPPED);
-      } else if (record !== null) {
+      } else if (record !== null && !(yields && this.table.has(this.hashOf(record), record))) {
         const isTombstone = record.valueStart < 0;
         if (isTombstone) tombstones++;
         this.#setLatest(record, offset, isTombstone ? 0 : end - start);

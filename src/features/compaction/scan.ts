@@ -2,7 +2,7 @@
 //
 // Invariant: no record is skipped. A record that cannot be read causes an error.
 import { indexToRead, lostBelow } from '../../replica/read.ts';
-import { UnreadableError, unpack } from '../../replica/records/unpack.ts';
+import { unpackOrEmpty } from '../../replica/records/unpack.ts';
 import { DamageError } from '../../segment/damage.ts';
 import type { Stretch } from '../../segment/direct-reader.ts';
 import * as batches from '../../wire/batch.ts';
@@ -57,7 +57,7 @@ export class LogScan {
       this.#position = position === NONE ? NONE : position + next;
       if (!batches.isControl(bytes, at)) {
         const isPacked = batches.batchCompression(bytes, at) !== Compression.NONE;
-        batch.records = isPacked ? await recordsOf(bytes.subarray(at, next)) : plainRecordsOf(bytes, at);
+        batch.records = isPacked ? await recordsOf(bytes.subarray(at, next)) : unpackOrEmpty(bytes, at);
         batch.bytes = bytes;
         batch.at = at;
         batch.baseOffset = baseOffset;
@@ -103,14 +103,5 @@ export class LogScan {
       size += batches.batchSize(borrowed, size);
     }
     return scratch.subarray(0, borrowed.copy(scratch, 0, 0, size));
-  }
-}
-
-function plainRecordsOf(bytes: Buffer, at: number): Buffer {
-  try {
-    return unpack(bytes, at);
-  } catch (error) {
-    if (!(error instanceof UnreadableError)) throw error;
-    return NO_BYTES;
   }
 }

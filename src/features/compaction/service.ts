@@ -57,7 +57,7 @@ export class CompactionService implements LeaderService {
   watch(replica: LogReplica, slot: LogSlot): void {
     if (!replica.state.modules.has(COMPACTION)) return;
     if (this.#compactions !== null) this.#compactions.watch(replica, slot);
-    else void this.#load(replica).then(() => this.#node.leaderWork.sweepSoon());
+    else void this.load(replica).then(() => this.#node.leaderWork.sweepSoon());
   }
 
   needsOpen(slot: LogSlot): boolean {
@@ -69,7 +69,7 @@ export class CompactionService implements LeaderService {
   }
 
   /** The log stays open while the feature loads. */
-  async #load(replica: LogReplica): Promise<Compactions> {
+  async load(replica: LogReplica): Promise<Compactions> {
     if (this.#compactions !== null) return this.#compactions;
     replica.pin();
     const loading = Promise.all([import('./compactions.ts'), this.#keyIndex.load()]);
@@ -83,7 +83,7 @@ export class CompactionService implements LeaderService {
     replica: LogReplica,
     deadlineMs: number,
   ): Promise<{ positions: number }> {
-    const positions = await (await this.#load(replica)).enable(request, replica, deadlineMs);
+    const positions = await (await this.load(replica)).enable(request, replica, deadlineMs);
     this.#node.leaderWork.sweepSoon();
     return { positions };
   }
@@ -91,7 +91,7 @@ export class CompactionService implements LeaderService {
   async #describe(replica: LogReplica, deadlineMs: number): Promise<ops.CompactionDescription> {
     if (replica.condition.writes === 0) await replica.modules.confirmed(deadlineMs);
     if (!replica.state.modules.has(COMPACTION)) return NOT_COMPACTED;
-    const compactions = await this.#load(replica);
+    const compactions = await this.load(replica);
     const slot = this.#node.replicas.get(replica.descriptor.uid);
     if (slot?.replica !== replica) throw new ProtocolError(ErrorCode.NOT_LEADER);
     return { enabled: 1, ...compactions.watch(replica, slot) };

@@ -5,6 +5,8 @@
 // retried forever. Its message is shown in status and in the server's log, so it must not contain a secret.
 import type { Logs } from '../../wire/session/logs.ts';
 import type { ForwardSettings } from './settings.ts';
+import type { Writer } from '../../wire/bytes.ts';
+import type { Op } from '../../wire/ops.ts';
 
 /** A record of the forwarded log. Its bytes must not be changed. */
 export interface SourceRecord {
@@ -122,4 +124,14 @@ export interface Forward {
    * are invalid.
    */
   readonly certificate?: (() => string) | undefined;
+}
+
+/** Resolves with copies of the response's frames. Rejects with ProtocolError, and never retries. */
+export type SendRequest = (op: Op, write: (w: Writer) => void) => Promise<Buffer[]>;
+
+/** How a mirror reaches its source. */
+export interface SessionUpstream {
+  /** All requests of `work` use one connection. Rejects with ForwardError if none can be established. */
+  session(work: (send: SendRequest) => Promise<void>): Promise<void>;
+  close(): void;
 }

@@ -61,6 +61,7 @@ export class StreamWrite {
     const replica = this.#replica;
     const { key, note } = this.#request;
     requireWritable(replica);
+    if (replica.overlay.isMirror) return this.#refuse(stateError(replica, 0)!);
     if (!hasKeyIndex(replica.overlay.modules)) return this.#refuse(noKeyIndex(replica));
     if (isCompacted(replica)) return this.#refuse(notWhileCompacted(replica.name, 'hold streams'));
     this.#head ??= this.#log.cached(this.name);

@@ -22,6 +22,7 @@ import { formatOffset, parseOffset, type StreamInfo, tagsOf } from './stream-off
 import { digestOf } from '../../wire/idempotency.ts';
 import type { Appended } from '../logs/idempotency.ts';
 import { appendOnce, idempotencyOf, keyHeaders } from '../logs/idempotency.ts';
+import { MIRROR_REFUSAL } from '../../wire/error-sentences.ts';
 
 /** What a write needs of its request. */
 export interface Write {
@@ -52,7 +53,7 @@ export async function makeStream(write: Write, body: Buffer, location: string): 
     });
     if (found !== null && !isBlank(found)) return { status: 200, headers: asWished(found, made, note.closes) };
     const answer = await logs.append({ log, logUid }, { batch, note, expectedOffset: NONE });
-    if (answer.outcome === Outcome.FENCED) throw refusalOf(answer, note);
+    if (answer.outcome === Outcome.FENCED || answer.outcome === Outcome.MIRROR) throw refusalOf(answer, note);
     if (answer.outcome !== Outcome.APPENDED) continue;
     const described = { Location: location, 'Content-Type': made.contentType, ...propertyHeaders(made) };
     return { status: 201, headers: { ...described, ...endOf(answer) } };
@@ -195,6 +196,8 @@ export function refusalOf(answer: AppendStreamResponse, { producer }: StreamNote
       const facts = { code: 'SEQ_GAP', details: { expectedSeq } };
       return new HttpError(409, `Producer-Seq ${expectedSeq} comes next`, headers, facts);
     }
+    case Outcome.MIRROR:
+      return new HttpError(409, MIRROR_REFUSAL, end, { code: 'FENCED' });
     case Outcome.STREAM_SEQ:
       return new HttpError(409, 'Stream-Seq must be above the last one, as text', end, { code: 'SEQ_REUSED' });
     case Outcome.OFFSET_MISMATCH: {

@@ -23,6 +23,7 @@ import { RecordReader } from '../../wire/record.ts';
 import { KafkaCode, KafkaError, toProduceError } from '../protocol/errors.ts';
 import type { AppendRequest, AppendResponse, AppendResult, ConvertedBatch } from './operations.ts';
 import { findOriginal } from './sequences.ts';
+import { MIRROR_REFUSAL } from '../../wire/error-sentences.ts';
 
 /** The disk space for the entry that moves a cursor. */
 const CURSOR_ENTRY_SIZE = 128;
@@ -138,6 +139,7 @@ class AppendRun {
     // Compaction would delete an acknowledged record without a key. Kafka refuses it too.
     if (replica.overlay.modules.has(KAFKA_TOPIC_MARK) && isCompacted(replica) && !parts.every(hasOnlyKeys))
       throw new KafkaError(KafkaCode.INVALID_RECORD, 'every record of a compacted topic must have a key');
+    if (replica.overlay.isMirror) throw new KafkaError(KafkaCode.POLICY_VIOLATION, MIRROR_REFUSAL);
     if (stateError(replica, 0) !== null) {
       const reason = replica.overlay.stream.closed
         ? 'is closed'

@@ -23,6 +23,7 @@ import { KAFKA_TOPIC_MARK } from './kafka/kafka-topic.ts';
 import { RECORD_ORDER } from './kafka/record-order.ts';
 import { KEY_INDEX } from './key-index.ts';
 import { KEYS } from './idempotency/keys.ts';
+import { COPIED_POSITIONS, MIRROR } from './mirror.ts';
 import { LIFTED_FENCE } from './lifted-fence.ts';
 import type { AnyModule, ModuleState, StateModule } from './module.ts';
 import { ORIGINS } from './forwards/origins.ts';
@@ -53,6 +54,8 @@ export const MODULES: readonly AnyModule[] = [
   KAFKA_TOPIC_MARK,
   RECORD_ORDER,
   GROWTH_LOCK,
+  MIRROR,
+  COPIED_POSITIONS,
   LIFTED_FENCE,
 ];
 

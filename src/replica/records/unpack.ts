@@ -6,7 +6,7 @@
 // is unreadable. Otherwise a malformed record affects only itself.
 import * as zlib from 'node:zlib';
 import * as batch from '../../wire/batch.ts';
-import { readU16, readU32, writeU16, writeU32 } from '../../wire/bytes.ts';
+import { readU16, readU32, readU64, writeU16, writeU32, writeU64 } from '../../wire/bytes.ts';
 import { ErrorCode, ProtocolError } from '../../wire/errors.ts';
 import { BATCH_HEADER_SIZE, BATCH_SIZE_MAX } from '../../wire/limits.ts';
 import { Compression } from '../../wire/ops.ts';
@@ -21,6 +21,9 @@ interface ZlibOptions {
   readonly maxOutputLength: number;
   readonly chunkSize: number;
 }
+
+/** The position of `client_time` in a record. */
+const AT_CLIENT_TIME = 5;
 
 const reader = new RecordReader();
 
@@ -60,6 +63,16 @@ export function unpack(buffer: Buffer, at: number): Buffer {
   return checked(buffer, at, records);
 }
 
+/** Like `unpack`, but an unreadable batch has no records. */
+export function unpackOrEmpty(bytes: Buffer, at: number): Buffer {
+  try {
+    return unpack(bytes, at);
+  } catch (error) {
+    if (!(error instanceof UnreadableError)) throw error;
+    return Buffer.alloc(0);
+  }
+}
+
 /** Like `unpack`, but decompresses on another thread. */
 export async function unpackInBackground(buffer: Buffer, at: number): Promise<Buffer> {
   if (batch.batchCompression(buffer, at) === Compression.NONE) return unpack(buffer, at);
@@ -76,6 +89,11 @@ export async function unpackInBackground(buffer: Buffer, at: number): Promise<Bu
 /** Returns the end position of the unpacked record that begins at `start`. */
 export function recordEnd(records: Buffer, start: number): number {
   return start + 4 + readU32(records, start);
+}
+
+/** Gives the record at `start` this client time unless it has one, so that a copy keeps the original's time. */
+export function defaultClientTime(records: Buffer, start: number, timeMs: number): void {
+  if (readU64(records, start + AT_CLIENT_TIME) === 0) writeU64(records, start + AT_CLIENT_TIME, timeMs);
 }
 
 export function isWellFormed(records: Buffer, start: number): boolean {

@@ -13,7 +13,7 @@ import { diskError, loadMmap, MirrorMapping, mmapIsSafeOn, MmapMapping, writeSyn
 import type { Mmap, NodeMapping } from './node-disk-map.ts';
 import { blockSizeOf } from './node-disk-space.ts';
 
-export type IndexBackend = 'auto' | 'mmap' | 'mirror';
+export type IndexBackend = 'auto' | 'mmap' | 'heap' | 'mirror';
 
 /** Only the user that runs the server may read the data. */
 const FILE_MODE = 0o600;
@@ -41,9 +41,9 @@ export class NodeDisk implements Disk {
     this.#descriptors = descriptors;
     this.root = fs.realpathSync(root);
     this.#base = base ?? this.root;
-    this.#mmap = backend === 'mirror' ? null : loadMmap();
+    this.#mmap = backend === 'heap' || backend === 'mirror' ? null : loadMmap();
     if (backend === 'mmap' && this.#mmap === null) {
-      throw new Error('index backend mmap: this Node has no node:ffi, or its libc no mmap; use mirror or auto');
+      throw new Error('index backend mmap: this Node has no node:ffi, or its libc no mmap; use heap or auto');
     }
     if (backend === 'auto' && this.#mmap !== null && !mmapIsSafeOn(fs.statfsSync(this.root).type)) this.#mmap = null;
     this.mapBackend = this.#mmap === null ? 'mirror' : 'mmap';

@@ -3,7 +3,13 @@ import { partitionOfLog } from '../../node/topics.ts';
 import { NO_CHANGE } from '../../replica/settings.ts';
 import { Reader } from '../../wire/bytes.ts';
 import { emptyResponse } from '../../wire/messages.ts';
-import { ADD_PARTITIONS, CHECK_GROWTH, CREATE_TOPIC, DECLARE_CONFIGS } from '../../wire/operations/topics.ts';
+import {
+  ADD_PARTITIONS,
+  CHECK_GROWTH,
+  CREATE_TOPIC,
+  DECLARE_CONFIGS,
+  PartitionAction,
+} from '../../wire/operations/topics.ts';
 import { Op } from '../../wire/ops.ts';
 import { requireRoomForLog, work } from '../admin.ts';
 import { Errand } from '../client.ts';
@@ -45,6 +51,8 @@ export const TOPIC_HANDLERS: Handlers = {
     if (head === null) return;
     work(service, client, request.op, id, async () => {
       requireRoomForLog(service);
+      if (!request.isServer && request.fields.action === PartitionAction.GROW)
+        await (await import('./obstacles.ts')).requireNoMirror(service, head.log);
       await (await import('./growth.ts')).addPartitions(service, head.log, request.fields);
       return (w) => emptyResponse.write(w, {});
     });

@@ -28,6 +28,7 @@ const HEAD_OPS: ReadonlySet<Op> = new Set([
   Op.ABANDON_LOG,
   Op.TRANSFER_LEADER,
   Op.KAFKA_TOPIC,
+  Op.MIRROR_ROLE,
 ]);
 
 /** A node sends these under a grown log's stored name: from an older catalog, or for the log's scheduled records. */

@@ -150,6 +150,7 @@ export const Outcome = {
   EXISTS: 8,
   /** Only who shows the log's fence may write, and HTTP has no way to show it. */
   FENCED: 9,
+  MIRROR: 10,
 } as const;
 export type Outcome = (typeof Outcome)[keyof typeof Outcome];
 

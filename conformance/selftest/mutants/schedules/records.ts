@@ -92,8 +92,8 @@ export const recordMutants = [
     {
       name: 'scheduled-obeys-fence',
       bug: 'a fence blocks accepted records',
-      at: '«overlay.stream.closed»',
-      code: 'overlay.fence > 0',
+      at: '«readOnlyError(replica)»',
+      code: 'overlay.fence > 0 ? writeError(replica, ErrorCode.LOG_STOPPED) : null',
     },
     {
       name: 'schedule-fence-before-key',

@@ -34,5 +34,7 @@ export async function appendCopies(
   });
   const { outcome, logUid, nextOffset } = await logs.appendOnce(destination, batches);
   if (outcome === Outcome.APPENDED) return { log: destination.log, logUid, nextOffset };
-  throw wrongState(`the log ${destination.log} is closed or fenced, so the messages stay in ${deadQueue}`);
+  throw wrongState(
+    `the log ${destination.log} is closed, fenced or a mirror, so the messages stay in ${deadQueue}`,
+  );
 }

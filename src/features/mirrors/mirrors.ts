@@ -1,0 +1,92 @@
+// The mirrors in a node's settings. Any node creates a missing log, and each log's leader runs its task.
+// docs/internals/mirrors.md describes the design.
+import type { LeaderService } from '../../node/leader-work.ts';
+import type { LogSlot } from '../../node/logs/opener.ts';
+import { partitionOfLog } from '../../node/topics.ts';
+import { roleOf } from '../../replica/modules/mirror.ts';
+import type { LogReplica } from '../../replica/replica.ts';
+import type { LogDescriptor } from '../../replica/settings.ts';
+import { SyncGate } from '../../segment/gates.ts';
+import { SERVER_IDENTITY } from '../../serve/permissions/policy.ts';
+import type { NodeService } from '../../serve/service.ts';
+import { MirrorRole, NEEDS_MIRRORS } from '../../wire/operations/mirrors.ts';
+import type { CompactionService } from '../compaction/service.ts';
+import { RetryLoop } from './retry-loop.ts';
+import { createLog } from './setup.ts';
+import { SourceLog } from './source.ts';
+import { type Mirror, type MirrorSettings, MirrorTask } from './task.ts';
+
+const CHECK_EVERY_MS = 1_000;
+const TURNS_MAX = 4;
+
+export class Mirrors implements LeaderService {
+  /** The loops that create missing logs, by name. */
+  readonly creators = new Map<string, RetryLoop>();
+  readonly tasks = new WeakMap<LogReplica, MirrorTask>();
+  readonly #mirrors = new Map<string, Mirror>();
+  readonly #promoted = new WeakSet<LogSlot>();
+  readonly #service: NodeService;
+
+  /** Must be called before the node accepts clients. */
+  constructor(service: NodeService, compaction: CompactionService, configured: readonly MirrorSettings[]) {
+    const logs = service.open(SERVER_IDENTITY);
+    this.#service = service;
+    for (const settings of configured)
+      this.#mirrors.set(settings.log, {
+        ...settings,
+        service,
+        logs,
+        compaction,
+        turns: new SyncGate(TURNS_MAX),
+      });
+    service.parts.context.isNamedByMirror = (log) => this.#mirrorOf(log) !== undefined;
+  }
+
+  /** Call it once the node knows its cluster. */
+  begin(): void {
+    this.#service.parts.leaderWork.add(this);
+    for (const mirror of this.#mirrors.values()) {
+      const loop = new RetryLoop(this.#service, mirror.log);
+      this.creators.set(mirror.log, loop);
+      void loop.run(() => this.#createIfMissing(mirror, loop));
+    }
+  }
+
+  stop(): void {
+    for (const loop of this.creators.values()) loop.stop();
+    for (const { here } of this.#service.parts.directory.list(''))
+      if (here?.replica) this.tasks.get(here.replica)?.stop();
+    for (const { upstream } of this.#mirrors.values()) upstream.close();
+  }
+
+  start(replica: LogReplica, slot: LogSlot): MirrorTask | null {
+    if (!this.needsOpen(slot)) return null;
+    const task = new MirrorTask(this.#mirrorOf(slot.descriptor)!, replica);
+    this.tasks.set(replica, task);
+    return task;
+  }
+
+  watch(replica: LogReplica, slot: LogSlot): void {
+    if (roleOf(replica.state.modules) === MirrorRole.PROMOTED) this.#promoted.add(slot);
+  }
+
+  needsOpen(slot: LogSlot): boolean {
+    return this.#mirrorOf(slot.descriptor) !== undefined && !this.#promoted.has(slot);
+  }
+
+  #mirrorOf(log: Pick<LogDescriptor, 'name' | 'settings'>): Mirror | undefined {
+    return this.#mirrors.get(log.name) ?? this.#mirrors.get(partitionOfLog(log)?.topic ?? '');
+  }
+
+  async #createIfMissing(mirror: Mirror, loop: RetryLoop): Promise<void> {
+    const { directory, leaderWork } = this.#service.parts;
+    if (directory.find(mirror.log) === null) await directory.refresh();
+    if (directory.find(mirror.log) === null) {
+      await directory.activeVersion.require(NEEDS_MIRRORS);
+      await mirror.upstream.session((send) => createLog(mirror, new SourceLog(send, mirror.sourceLog)));
+      leaderWork.sweepSoon();
+    }
+    loop.succeeded();
+    await loop.sleep(CHECK_EVERY_MS);
+  }
+}

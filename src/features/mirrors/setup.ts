@@ -1,0 +1,91 @@
+// Creates or adopts a mirror's local log, and keeps the settings and partitions that it must share with its source.
+import { findHead } from '../../node/topics.ts';
+import { requireFsync } from '../../replica/admission.ts';
+import { isCompacted } from '../../replica/modules/compaction/compaction.ts';
+import { hasKeyIndex } from '../../replica/modules/key-index.ts';
+import { existingPartitions } from '../../serve/topics/logs.ts';
+import { refOf } from '../../serve/topics/settings.ts';
+import { UNCOMPRESSED_ONLY } from '../../wire/keys.ts';
+import { MIRROR_ROLE, MirrorRole, NEEDS_MIRRORS } from '../../wire/operations/mirrors.ts';
+import { ADD_PARTITIONS, CREATE_TOPIC, PartitionAction } from '../../wire/operations/topics.ts';
+import { DEFAULT_SETTINGS } from '../../wire/session/logs.ts';
+import { ForwardError } from '../forwards/retries.ts';
+import type { Copy } from './copy.ts';
+import type { SourceLog, SourceSettings } from './source.ts';
+import type { Mirror } from './task.ts';
+
+/** Creates the log, or a topic's head. Its leader applies the other settings (`alignSettings`). */
+export async function createLog({ log, logs }: Mirror, source: SourceLog): Promise<void> {
+  const { partitions, retainMs, retainBytes, segmentBytes, compressions } = await source.describe();
+  // Release 0.8 describes a head like a plain log. It refuses to read one, like an unfinished topic.
+  if ((partitions ?? 0) < 2) await source.range();
+  const settings = { ...DEFAULT_SETTINGS, retainMs, retainBytes, segmentBytes, compressions };
+  await logs.invoke(CREATE_TOPIC, { ...settings, log, partitions: partitions ?? 1, declared: null });
+}
+
+/** Marks an empty log as a mirror. A partition gets the role of its head. */
+export async function adopt({ log, logs, service }: Mirror, copy: Copy): Promise<void> {
+  const { directory } = service.parts;
+  const { name, descriptor, overlay } = copy.replica;
+  const refusal = new ForwardError(
+    'held',
+    `${log} has records of its own: delete it, or mirror to another name`,
+  );
+  await directory.activeVersion.require(NEEDS_MIRRORS);
+  requireFsync(copy.replica, 'lose mirrored records');
+  let role: MirrorRole = MirrorRole.MIRROR;
+  if (name !== log) {
+    const head = findHead(directory, descriptor);
+    role = head
+      ? (await logs.invoke(MIRROR_ROLE, { ...refOf(head.log), promotes: 0 })).role
+      : MirrorRole.NONE;
+  } else if (descriptor.settings.partitionCount !== undefined) {
+    for (const partition of existingPartitions(directory, descriptor))
+      if ((await logs.confirmedState(refOf(partition.log))).nextOffset > 0) throw refusal;
+  }
+  if (descriptor.settings.isGrown || (role !== MirrorRole.PROMOTED && overlay.nextOffset > 0)) throw refusal;
+  if (role === MirrorRole.NONE) throw new ForwardError('retrying', `the topic ${log} is not a mirror yet`);
+  copy.store({ role });
+  await copy.committed();
+}
+
+/** The source's settings must belong to the history that the mirror follows. */
+export async function alignSettings(mirror: Mirror, copy: Copy, source: SourceSettings): Promise<void> {
+  const { replica } = copy;
+  const { name: log, uid: logUid, overlay, descriptor } = replica;
+  const { retainMs, retainBytes } = descriptor.settings;
+  if (source.compact && mirror.copiesPositions)
+    throw new ForwardError('held', 'the positions of a compacted log cannot be copied: remove copyPositions');
+  if (!source.compact && isCompacted(replica))
+    throw new ForwardError('held', `${log} is compacted, but its source is not: delete ${mirror.log}`);
+  const isNew = copy.progress.sourceUid === '' && overlay.nextOffset === 0;
+  if (isNew && source.keyIndex && !hasKeyIndex(overlay.modules))
+    await mirror.logs.alter({ log, logUid }, { keyIndex: true, compressions: UNCOMPRESSED_ONLY });
+  const { budgetBytes, dropRead } = overlay.stream.rules;
+  const hasOwnLimits =
+    retainMs !== source.retainMs || retainBytes !== source.retainBytes || budgetBytes > 0 || dropRead;
+  if (isNew && !hasOwnLimits && (source.budgetBytes > 0 || source.dropRead))
+    await mirror.logs.alter(
+      { log, logUid },
+      { budgetBytes: source.budgetBytes, dropRead: source.dropRead === 1 },
+    );
+  // A longer retention time would keep erased values for longer than the source does.
+  const limitMs = Math.min(retainMs || Infinity, source.retainMs);
+  if (!source.compact || (isCompacted(replica) && retainMs === limitMs)) return;
+  const table = { compact: true, retainMs: limitMs, retainBytes: 0, dropRead: false };
+  await mirror.logs.alter({ log, logUid }, { ...table, compressions: UNCOMPRESSED_ONLY });
+}
+
+/** Gives a head the settings and the partitions of its source. */
+export async function alignTopic(mirror: Mirror, copy: Copy, source: SourceLog): Promise<void> {
+  const { name: log, uid: logUid } = copy.replica;
+  const settings = await source.describe();
+  if (settings.partitions === undefined)
+    throw new ForwardError('held', `${log} is a topic, but its source is not, or runs release 0.8`);
+  await alignSettings(mirror, copy, settings);
+  if (copy.progress.sourceUid === '') copy.store({ sourceUid: settings.logUid.toString('hex') });
+  const count = copy.replica.descriptor.settings.partitionCount!;
+  const action = count === 0 ? PartitionAction.FINISH : PartitionAction.GROW;
+  if (settings.partitions > count)
+    await mirror.logs.invoke(ADD_PARTITIONS, { log, logUid, action, value: settings.partitions });
+}

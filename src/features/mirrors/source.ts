@@ -1,0 +1,90 @@
+// The requests that a mirror sends to its source. They need only the permission `consume`, and release 0.8 serves them.
+import { Reader } from '../../wire/bytes.ts';
+import { ProtocolError } from '../../wire/errors.ts';
+import type { Layout, Values } from '../../wire/layout.ts';
+import { NONE } from '../../wire/limits.ts';
+import * as messages from '../../wire/messages.ts';
+import type { ResponseOf } from '../../wire/operation.ts';
+import { DESCRIBE_BUDGET } from '../../wire/operations/budget.ts';
+import { DESCRIBE_COMPACTION } from '../../wire/operations/compaction.ts';
+import { FETCH_LINEARIZABLE, From, Op } from '../../wire/ops.ts';
+import { ForwardError } from '../forwards/retries.ts';
+import type { SendRequest } from '../forwards/upstream.ts';
+
+export type SourceSettings = Values<typeof messages.describeLogResponse> & ResponseOf<typeof DESCRIBE_BUDGET>;
+
+const READ = {
+  from: From.OFFSET,
+  flags: 0,
+  value: 0,
+  positionName: '',
+  minBytes: 1,
+  maxBytes: 1,
+  maxWaitMs: 0,
+};
+
+/** One log on one connection. The first `describe` pins its uid. Every method rejects with ForwardError. */
+export class SourceLog {
+  readonly #send: SendRequest;
+  readonly #ref: { readonly log: string; logUid?: Buffer };
+
+  constructor(send: SendRequest, log: string) {
+    this.#send = send;
+    this.#ref = { log };
+  }
+
+  async describe(): Promise<SourceSettings> {
+    const info = await this.#ask(
+      Op.DESCRIBE_LOG,
+      messages.describeLogRequest,
+      {},
+      messages.describeLogResponse,
+    );
+    this.#ref.logUid = info.logUid;
+    const { op, request, response } = DESCRIBE_BUDGET;
+    return { ...info, ...(await this.#ask(op, request, {}, response)) };
+  }
+
+  /** Returns the start and the end that the source's leader has confirmed. */
+  range(): Promise<messages.FetchResponse> {
+    return this.fetch({ from: From.NEXT, flags: FETCH_LINEARIZABLE });
+  }
+
+  fetch(fields: Partial<messages.FetchRequest>): Promise<messages.FetchResponse> {
+    return this.#ask(Op.FETCH, messages.fetchRequest, { ...READ, ...fields }, messages.fetchResponse);
+  }
+
+  find(time: number): Promise<Values<typeof messages.findOffsetResponse>> {
+    return this.#ask(Op.FIND_OFFSET, messages.findOffsetRequest, { time }, messages.findOffsetResponse);
+  }
+
+  async tableStart(): Promise<number> {
+    const { op, request, response } = DESCRIBE_COMPACTION;
+    return (await this.#ask(op, request, {}, response)).tableStart ?? 0;
+  }
+
+  async positions(): Promise<messages.PositionInfo[]> {
+    const frames = await this.#frames(Op.LIST_POSITIONS, messages.listPositionsRequest, {});
+    return frames.flatMap((frame) => messages.listPositionsResponse.read(new Reader(frame)).positions);
+  }
+
+  async putPosition(name: string, offset: number): Promise<void> {
+    await this.#frames(Op.PUT_POSITION, messages.putPositionRequest, { name, offset, expected: NONE });
+  }
+
+  async #ask<Q, A>(op: Op, request: Layout<Q>, fields: Omit<Q, 'log'>, response: Layout<A>): Promise<A> {
+    return response.read(new Reader((await this.#frames(op, request, fields))[0]!));
+  }
+
+  #frames<Q>(op: Op, request: Layout<Q>, fields: Omit<Q, 'log'>): Promise<Buffer[]> {
+    return this.#send(op, (w) => request.write(w, { ...this.#ref, ...fields } as Q)).catch(
+      (error: unknown) => {
+        if (!(error instanceof ProtocolError)) throw error;
+        throw new ForwardError(
+          'retrying',
+          `the source ${this.#ref.log} failed with ${error.code}: ${error.message}`,
+        );
+      },
+    );
+  }
+}

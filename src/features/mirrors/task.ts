@@ -1,0 +1,178 @@
+// The leader task of one mirrored log: a plain log, a table, a partition or a topic's head.
+//
+// Invariant: all durable state is in the local log (copy.ts), and every error starts over from that state.
+import type { LeaderTask } from '../../node/leader-work.ts';
+import { roleOf } from '../../replica/modules/mirror.ts';
+import type { LogReplica } from '../../replica/replica.ts';
+import type { SyncGate } from '../../segment/gates.ts';
+import type { NodeService } from '../../serve/service.ts';
+import { NONE } from '../../wire/limits.ts';
+import { MirrorRole } from '../../wire/operations/mirrors.ts';
+import type { Logs } from '../../wire/session/logs.ts';
+import { CompactionRun, InterruptedError } from '../compaction/run.ts';
+import type { CompactionService } from '../compaction/service.ts';
+import type { SessionUpstream } from '../forwards/upstream.ts';
+import { Copy } from './copy.ts';
+import { resume, startLoad } from './resume.ts';
+import { RetryLoop } from './retry-loop.ts';
+import { adopt, alignSettings, alignTopic } from './setup.ts';
+import { SourceLog } from './source.ts';
+import { sweep } from './sweep.ts';
+
+const PAGE_SIZE_MIN = 16 * 1024;
+const PAGE_SIZE_MAX = 1024 * 1024;
+/** A page doubles while it arrives within this time, so that a cut wastes little of a slow link. */
+const PAGE_MS = 2_000;
+const WAIT_MS = 60_000;
+const POSITIONS_EVERY_MS = 2_000;
+const PARTITIONS_EVERY_MS = 10_000;
+/** How often a mirror reads its source's settings, and stores the time at which it was current. */
+const SETTINGS_EVERY_MS = 600_000;
+
+export interface MirrorSettings {
+  readonly log: string;
+  readonly sourceLog: string;
+  readonly upstream: SessionUpstream;
+  readonly followsReplaced: boolean;
+  /** The position that shows the mirror's progress at the source, and holds back its drop-read. */
+  readonly position: string | null;
+  readonly copiesPositions: boolean;
+}
+
+/** What the tasks of one `--mirror` share. */
+export interface Mirror extends MirrorSettings {
+  readonly service: NodeService;
+  readonly logs: Logs;
+  readonly compaction: CompactionService;
+  /** The partitions that are behind take turns, which bounds the memory of their pages. */
+  readonly turns: SyncGate;
+}
+
+export class MirrorTask implements LeaderTask {
+  readonly loop: RetryLoop;
+  /** The number of offsets that the source is ahead, or null while its end is unknown. */
+  behind: number | null = null;
+  /** The Unix time at which this task last had every record, or 0. */
+  currentMs = 0;
+  readonly #mirror: Mirror;
+  readonly #copy: Copy;
+  #sweep: CompactionRun | null = null;
+  #pageSize = PAGE_SIZE_MIN;
+
+  constructor(mirror: Mirror, replica: LogReplica) {
+    this.loop = new RetryLoop(mirror.service, replica.name);
+    this.#mirror = mirror;
+    this.#copy = new Copy(mirror.service, replica);
+    replica.pin();
+    void this.loop.run(() => this.#attempt());
+  }
+
+  get isIdle(): boolean {
+    return this.#sweep === null;
+  }
+
+  tick(): void {
+    this.#sweep?.tick();
+    if (roleOf(this.#copy.replica.overlay.modules) === MirrorRole.PROMOTED) this.stop();
+  }
+
+  stop(): void {
+    if (!this.loop.isStopped) this.#copy.replica.unpin();
+    this.#copy.isStopped = true;
+    this.loop.stop();
+    this.#sweep?.stop();
+  }
+
+  async #attempt(): Promise<void> {
+    const [mirror, copy] = [this.#mirror, this.#copy];
+    const { name, state, descriptor } = copy.replica;
+    try {
+      if (roleOf(state.modules) === MirrorRole.NONE) await adopt(mirror, copy);
+      if (this.currentMs > copy.progress.currentMs) copy.store({ currentMs: this.currentMs });
+      await mirror.upstream.session((send) => {
+        const source = new SourceLog(send, mirror.sourceLog + name.slice(mirror.log.length));
+        return descriptor.settings.partitionCount === undefined
+          ? this.#follow(source)
+          : this.#followTopic(source);
+      });
+    } finally {
+      this.behind = null;
+      this.#pageSize = PAGE_SIZE_MIN;
+      if (roleOf(state.modules) === MirrorRole.PROMOTED) this.stop();
+    }
+  }
+
+  async #followTopic(source: SourceLog): Promise<void> {
+    while (!this.loop.isStopped) {
+      await alignTopic(this.#mirror, this.#copy, source);
+      this.loop.succeeded();
+      await this.loop.sleep(PARTITIONS_EVERY_MS);
+    }
+  }
+
+  async #follow(source: SourceLog): Promise<void> {
+    const [mirror, copy] = [this.#mirror, this.#copy];
+    const { service, position, copiesPositions, turns } = mirror;
+    await resume(mirror, copy, source);
+    let [positionsAtMs, settingsAtMs, reported] = [0, service.clockMs + SETTINGS_EVERY_MS, NONE];
+    for (;;) {
+      const { next, loadEnd, isTable } = copy.progress;
+      if (service.clockMs >= settingsAtMs) {
+        const settings = await source.describe();
+        if (settings.compact && !isTable) return;
+        await alignSettings(mirror, copy, settings);
+        settingsAtMs = service.clockMs + SETTINGS_EVERY_MS;
+      }
+      if (service.clockMs >= positionsAtMs) {
+        // The source may delete the records before the position.
+        await copy.committed();
+        if (position !== null && reported !== next) await source.putPosition(position, next);
+        if (copiesPositions)
+          copy.copyPositions((await source.positions()).filter(({ name }) => name !== position));
+        [positionsAtMs, reported] = [service.clockMs + POSITIONS_EVERY_MS, next];
+      }
+      const owesPositions = copiesPositions || (position !== null && reported !== next);
+      if (loadEnd !== NONE && next >= loadEnd) await this.#finishLoad(source);
+      else if (this.behind === 0) await this.#readPage(source, owesPositions ? POSITIONS_EVERY_MS : WAIT_MS);
+      else await turns.run(() => this.#readPage(source, 0));
+    }
+  }
+
+  /** While the mirror is behind, it fetches a page during the commit of the previous one. */
+  async #readPage(source: SourceLog, maxWaitMs: number): Promise<void> {
+    const copy = this.#copy;
+    const { clock } = copy.replica.context;
+    const startedMs = clock.monotonicMs();
+    const fetching = source.fetch({ value: copy.progress.next, maxBytes: this.#pageSize, maxWaitMs });
+    const [{ batches, committedEnd }] = await Promise.all([fetching, copy.committed()]);
+    await copy.append(batches);
+    const { next, loadEnd, currentMs } = copy.progress;
+    if (next >= committedEnd && loadEnd === NONE) {
+      const nowMs = clock.latestMs();
+      if (nowMs - currentMs >= SETTINGS_EVERY_MS) copy.store({ currentMs: nowMs });
+      await copy.committed();
+      this.currentMs = nowMs;
+    }
+    this.behind = Math.max(0, committedEnd - next);
+    this.loop.succeeded();
+    const mayGrow = this.behind > 0 && clock.monotonicMs() - startedMs < PAGE_MS;
+    this.#pageSize = Math.min(PAGE_SIZE_MAX, Math.max(PAGE_SIZE_MIN, this.#pageSize * (mayGrow ? 2 : 0.5)));
+  }
+
+  async #finishLoad(source: SourceLog): Promise<void> {
+    const copy = this.#copy;
+    this.behind = null;
+    if (copy.progress.localBase === 0) return copy.store({ loadEnd: NONE });
+    const shared = await this.#mirror.compaction.load(copy.replica);
+    await copy.committed();
+    const index = this.loop.isStopped ? null : shared.indexes.indexOf(copy.replica);
+    if (index === null) throw new InterruptedError();
+    this.#sweep = new CompactionRun(index, { ...shared.limits, passRecordsMax: Infinity });
+    try {
+      await sweep(copy, shared, this.#sweep);
+    } finally {
+      this.#sweep = null;
+    }
+    if (copy.progress.loadEnd !== NONE) await startLoad(copy, source, copy.progress.sourceUid);
+  }
+}

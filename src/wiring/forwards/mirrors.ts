@@ -1,0 +1,41 @@
+// Builds a node's mirrors from its settings, without connecting them.
+import type { CompactionService } from '../../features/compaction/service.ts';
+import { Mirrors } from '../../features/mirrors/mirrors.ts';
+import type { MirrorSettings } from '../../features/mirrors/task.ts';
+import type { NodeService } from '../../serve/service.ts';
+import { SettingError, type Settings } from '../../start/config.ts';
+import { tlsOf, tokenOf } from '../../start/forwards/credentials.ts';
+import { checkedConnection, targetOf } from '../../start/forwards/options.ts';
+import { Values } from '../../start/forwards/values.ts';
+import { SidelogClientUpstream } from '../../features/forwards/targets/sidelog.ts';
+import { formatAddress } from '../../text/units.ts';
+
+const CONNECT_MS_MAX = 30_000;
+
+export type AttachMirrors = (service: NodeService, compaction: CompactionService) => Mirrors;
+
+/** Throws SettingError. */
+export function prepareMirrors(settings: Settings): AttachMirrors {
+  if (settings.bucketPool !== null) throw new SettingError('--mirror needs a volume or --bucket, not a pool');
+  const configured = settings.mirror.map((given): MirrorSettings => {
+    const values = new Values(given, 'mirror');
+    const target = targetOf(values);
+    if (target.kind !== 'sidelog') throw values.fault('url', 'the source must be sidelog://HOST:PORT/LOG');
+    const options = checkedConnection(values, target);
+    try {
+      const [tls, token, address] = [tlsOf(options), tokenOf(options), target.addresses.map(formatAddress)];
+      const connect = () => ({ address, token: token(), tls: options.usesTls ? tls() : undefined });
+      return {
+        log: given.name,
+        sourceLog: target.log,
+        upstream: new SidelogClientUpstream({ log: target.log, connect, timeoutMs: CONNECT_MS_MAX }),
+        followsReplaced: values.choice('onReplaced', 'hold or follow', ['hold', 'follow']) === 'follow',
+        position: values.log('position') ?? null,
+        copiesPositions: values.flag('copyPositions'),
+      };
+    } catch (error) {
+      throw error instanceof RangeError ? new SettingError(`${options.source}: ${error.message}`) : error;
+    }
+  });
+  return (service, compaction) => new Mirrors(service, compaction, configured);
+}
