@@ -35,6 +35,7 @@ export class Trash {
   #halfRemoved: LogDescriptor | null = null;
   /** How many removals have ended. A reading of the free space from before the last one does not show its room. */
   removals = 0;
+  #isClosed = false;
 
   constructor(context: NodeContext, files: LogFiles, keepMs: number) {
     this.#context = context;
@@ -115,9 +116,14 @@ export class Trash {
       .sort((a, b) => (a.name === b.name ? b.deletedMs! - a.deletedMs! : a.name < b.name ? -1 : 1));
   }
 
-  /** Removes the oldest log that was kept long enough. */
+  /** Removes the logs that were kept long enough, one after another. After a failure, the next tick continues. */
   tick(): void {
-    this.#removeOldest((entry) => this.#ageMs(entry) >= this.#keepMsOf(entry));
+    if (this.#isClosed) return;
+    void this.#removeOldest((entry) => this.#ageMs(entry) >= this.#keepMsOf(entry))?.then(async () => {
+      // Deletions wait for a removal, so they go first.
+      await this.#burying;
+      if (this.#halfRemoved === null) this.tick();
+    });
   }
 
   #keepMsOf({ name, trashKeepMs = 0 }: LogDescriptor): number {
@@ -131,19 +137,14 @@ export class Trash {
    * Removes the oldest log, however young, because its room is needed. One at a time; `removals` shows when it is done.
    */
   makeRoom(): void {
-    this.#removeOldest(() => true);
+    void this.#removeOldest(() => true);
   }
 
   /** Removes a log now, if it is here. */
   async discard(uid: string): Promise<void> {
     while (this.#removing !== null) await this.#removing;
     const entry = this.take(uid);
-    if (entry === null) return;
-    this.#removing = this.#remove(entry.descriptor).finally(() => {
-      this.#removing = null;
-      this.removals++;
-    });
-    await this.#removing;
+    if (entry !== null) await this.#startRemoval(entry.descriptor);
   }
 
   /** Moves a log to `set-aside/`, if it is here. Rejects with DiskError. */
@@ -166,16 +167,21 @@ export class Trash {
     await this.discard(uid);
   }
 
-  #removeOldest(mayGo: (entry: LogDescriptor) => boolean): void {
-    if (this.#removing !== null) return;
+  #removeOldest(mayGo: (entry: LogDescriptor) => boolean): Promise<void> | null {
+    if (this.#removing !== null) return null;
     const entry = this.#halfRemoved ?? this.#oldest(mayGo);
-    if (entry === null) return;
+    if (entry === null) return null;
     this.#halfRemoved = null;
     this.#entries.delete(entry.uid);
+    return this.#startRemoval(entry);
+  }
+
+  #startRemoval(entry: LogDescriptor): Promise<void> {
     this.#removing = this.#remove(entry).finally(() => {
       this.#removing = null;
       this.removals++;
     });
+    return this.#removing;
   }
 
   #oldest(mayGo: (entry: LogDescriptor) => boolean): LogDescriptor | null {
@@ -216,6 +222,7 @@ export class Trash {
   }
 
   async close(): Promise<void> {
+    this.#isClosed = true;
     await this.#burying;
     await this.#removing;
   }
