@@ -204,6 +204,8 @@ export class LogUpkeep {
   /** Starts the work on disk that is due, unless a job is under way. */
   #start(): void {
     if (this.#job !== null || this.#closing || !this.#isDue()) return;
+    // An upload that needs the whole log also needs one of its present snapshots, which new ones would replace.
+    if (this.#context.offsite !== undefined && this.replica.group.neededFromIndex <= this.replica.log.firstIndex) return;
     this.#job = this.#work().then(
       () => {
         this.#job = null;

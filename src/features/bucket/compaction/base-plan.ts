@@ -68,6 +68,7 @@ export async function planBase(input: PlanInput): Promise<LogPlan[]> {
 async function planLog(disk: Disk, log: LocalLog, earlier: BaseLog | undefined): Promise<LogPlan> {
   const { descriptor, firstIndex, endIndex } = log;
   const reader = new LogReader(disk, descriptor.uid);
+  reader.followsDeletion = true;
   const isTrimmed = earlier === undefined || earlier.start.index < firstIndex - 1;
   const start = isTrimmed ? await reader.seek(firstIndex - 1) : earlier.start;
   const kept = (earlier?.snapshot?.snapshot ?? -1) >= start.index ? earlier!.snapshot : null;

@@ -25,7 +25,7 @@ import { Sweeper } from './sweep.ts';
 
 /**
  * The number of consecutive failures that indicates damage. A single failure is normal: a base is also
- * abandoned when a log is trimmed or deleted while it is being written.
+ * abandoned when a log's files disappear while it is being written, as after an undelete.
  */
 const FAILURES_BEFORE_WARNING = 3;
 const RETRY_MS = 1_000;

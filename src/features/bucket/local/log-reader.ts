@@ -3,8 +3,8 @@
 //
 // Invariant: the returned entries have valid checksums, and each continues the previous one.
 import { createHash } from 'node:crypto';
-import { type Disk, DiskError, type DiskFile, readWholeFile } from '../../../index/disk.ts';
-import { LogFiles, LOGS } from '../../../node/logs/files.ts';
+import { type Disk, DiskError, type DiskFile, readWholeFile, baseName } from '../../../index/disk.ts';
+import { LogFiles, LOGS, TRASH } from '../../../node/logs/files.ts';
 import { RestoreError } from '../../../node/logs/restore.ts';
 import { SNAPSHOT_BYTES_MAX, snapshotIndex, snapshotName } from '../../../replica/snapshot-store.ts';
 import { decodeHead, SEGMENT_HEAD_SIZE, segmentName } from '../../../segment/head.ts';
@@ -38,9 +38,11 @@ export function pointAfter(buffer: Buffer, at: number): LogPoint {
 
 /** Each method rejects with LocalReadError. Calls must not overlap. */
 export class LogReader {
+  /** Whether reading continues in the trash if the log is deleted. */
+  followsDeletion = false;
   readonly #disk: Disk;
   readonly #uid: string;
-  readonly #folder: string;
+  #folder: string;
   #directory: string | null = null;
   /**
    * The read cursor: just after `point`, at byte `position` of the segment whose first index is `segment`.
@@ -170,6 +172,13 @@ export class LogReader {
     try {
       return await work();
     } catch (error) {
+      const trash = `${TRASH}/${this.#uid}`;
+      const mayHaveMoved = this.followsDeletion && error instanceof DiskError && this.#folder !== trash;
+      if (mayHaveMoved && (await this.#disk.exists(trash).catch(() => false))) {
+        this.#folder = trash;
+        this.#directory &&= `${trash}/${baseName(this.#directory)}`;
+        return this.#guarded(work);
+      }
       this.#place = null;
       if (!(error instanceof DiskError || error instanceof RestoreError)) throw error;
       throw new LocalReadError(error.message, { cause: error });

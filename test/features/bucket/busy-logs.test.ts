@@ -1,0 +1,68 @@
+// A base is completed although logs are trimmed or deleted meanwhile. If such a change abandoned it, a node with many
+// busy logs would never compact its bucket.
+import { suite } from 'uvu';
+import * as assert from 'uvu/assert';
+import { BUCKET_LIMITS } from '../../../src/features/bucket/ports.ts';
+import { DEFAULT_SETTINGS } from '../../../src/wire/session/logs.ts';
+import { append, roll, trim, valuesOf } from '../../sim/bucket/calls.ts';
+import type { Life } from '../../sim/bucket/host.ts';
+import { LOG, Story } from '../../sim/bucket/story.ts';
+import { testSeed } from '../../support/prng.ts';
+
+const test = suite('bucket/busy-logs');
+const SEED = testSeed('bucket/busy-logs');
+
+async function replaceRecord(story: Story, life: Life, value: string): Promise<void> {
+  roll(life, 'busy');
+  await story.finish(append(life, 'busy', value));
+  trim(life, 'busy', 1);
+  await story.stage.pass(3);
+}
+
+/** Runs `change` while a base is being planned, and checks that this base is written. Returns a successor. */
+async function duringBase(story: Story, change: (life: Life) => Promise<unknown>): Promise<Life> {
+  story.limits = { ...BUCKET_LIMITS, baseBytes: 50_000 };
+  const host = story.newHost();
+  const life = await story.start(host);
+  for (const log of ['idle', 'busy']) await story.finish(life.logs.create(log, DEFAULT_SETTINGS));
+  const { uid } = await story.finish(append(life, 'idle', 'value'));
+  for (const value of ['a', 'b']) await replaceRecord(story, life, value);
+
+  const list = host.disk.list.bind(host.disk);
+  const stalled: (() => void)[] = [];
+  host.disk.list = async (path) => {
+    if (path.includes(uid)) await new Promise<void>((resume) => stalled.push(resume));
+    return list(path);
+  };
+  await story.finish(append(life, LOG, '.'.repeat(60_000)));
+  await story.stage.pass(1);
+  const { lastPack, lastBase } = life.owner!.status;
+  assert.ok(stalled.length > 0 && lastBase < lastPack, 'the base waits for the disk');
+  await change(life);
+  host.disk.list = list;
+  for (const resume of stalled) resume();
+  await story.stage.pass(5);
+  assert.is(life.owner!.status.lastBase, lastPack);
+
+  const busy = life.node.directory.find('busy')?.here?.replica;
+  assert.is(busy?.log.firstOffset, busy?.logStart, 'trimmed segments are deleted after the base');
+  host.kill();
+  return story.start();
+}
+
+test('a log is trimmed while a base is being planned', async () => {
+  const story = new Story(SEED);
+  const successor = await duringBase(story, async (life) => {
+    for (const value of ['c', 'd']) await replaceRecord(story, life, value);
+  });
+  assert.equal(await story.finish(valuesOf(successor, 'busy')), ['d']);
+});
+
+test('a log is deleted while a base is being planned', async () => {
+  const story = new Story(SEED);
+  const successor = await duringBase(story, ({ logs }) => story.finish(logs.delete({ log: 'busy' })));
+  assert.is(successor.node.directory.find('busy'), null);
+  assert.equal(await story.finish(valuesOf(successor, 'idle')), ['value']);
+});
+
+test.run();
