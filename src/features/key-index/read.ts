@@ -76,16 +76,6 @@ export class KeyRead extends StartingRead implements Fetching {
     super.advance();
   }
 
-  hurry(): void {
-    this.final = true;
-  }
-
-  drop(): void {
-    this.stopWaiting();
-    this.done = true;
-    this.client.fetches.delete(this.id);
-  }
-
   protected writeRequest(w: Writer): void {
     wire.fetchKeyRequest.write(w, this.#request);
   }

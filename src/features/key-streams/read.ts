@@ -58,16 +58,6 @@ export class StreamRead extends StartingRead implements Fetching {
     return this.#unwatch !== null || super.waiting;
   }
 
-  hurry(): void {
-    this.final = true;
-  }
-
-  drop(): void {
-    this.stopWaiting();
-    this.done = true;
-    this.client.fetches.delete(this.id);
-  }
-
   protected writeRequest(w: Writer): void {
     READ_KEY_STREAM.request.write(w, this.#request);
   }

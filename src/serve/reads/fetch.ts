@@ -112,31 +112,16 @@ export class Fetch extends StartingRead {
     super.wait(bytes);
   }
 
-  /** Answers without waiting any more, because the client has closed its sending side. */
-  hurry(): void {
-    this.final = true;
-  }
-
-  drop(): void {
-    this.stopWaiting();
-    this.#finish();
-  }
-
   #answer(run: DataRun | null): void {
     const { client, offset, replica } = this;
     if (run !== null && !this.checkSources()) return;
-    this.#finish();
+    this.drop();
     replica.countRead(run === null ? 0 : run.bytes);
     client.session.replyWithData(this.id, this.op, (w) => this.writeHead(w, offset), run === null ? [] : run.buffers, false);
   }
 
   protected writeHead(w: Writer, offset: number): void {
     writeReadHead(w, offset, this.replica.logStart, this.replica.committedEnd, this.uid);
-  }
-
-  #finish(): void {
-    this.done = true;
-    this.client.fetches.delete(this.id);
   }
 }
 

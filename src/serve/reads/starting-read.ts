@@ -70,10 +70,20 @@ export abstract class StartingRead implements LogWait, StoredReader, Waiting {
   protected abstract readonly op: Op;
   /** Serves the records from `offset` on, or waits for them. It may throw ColdError. */
   protected abstract serve(): void;
-  /** Forgets it without an answer. */
-  abstract drop(): void;
   /** Writes its request as it stands now. */
   protected abstract writeRequest(w: Writer): void;
+
+  /** Answers without waiting any more, because the client has closed its sending side. */
+  hurry(): void {
+    this.final = true;
+  }
+
+  /** Forgets it without an answer. */
+  drop(): void {
+    this.stopWaiting();
+    this.done = true;
+    this.client.fetches.delete(this.id);
+  }
 
   /** Judges the read; then serves it, waits, or refuses it. */
   advance(): void {

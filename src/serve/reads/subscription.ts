@@ -132,7 +132,7 @@ export class Subscription extends StartingRead {
     this.pump();
   }
 
-  drop(): void {
+  override drop(): void {
     this.stopWaiting();
     this.done = true;
     this.replica.readers.removeSubscription(this);

@@ -8,8 +8,8 @@
 //   producer  str id  u64 epoch  u64 seq
 //
 // The ops below are private (docs/protocol.md §15): only this node's own HTTP side asks them.
-import { batchEnd, BatchBuilder, producerId } from '../batch.ts';
-import { Reader, Writer } from '../bytes.ts';
+import { batchEnd, producerId } from '../batch.ts';
+import { Reader, type Writer } from '../bytes.ts';
 import type { Codec } from '../bytes.ts';
 import { FieldError } from '../errors.ts';
 import { answer, answerWithTail, id16, layout, layoutWithTail, marker, name, str, struct, tlv, u64, u64OrNone, u8 } from '../layout.ts';
@@ -19,7 +19,7 @@ import { logUidAnswerTlv, logUidTlv } from '../messages.ts';
 import { RecordReader } from '../record.ts';
 
 export const NOTED_PRODUCER = U64_MAX;
-const NOTE_HEADER = 'stream';
+export const NOTE_HEADER = 'stream';
 
 /** Bytes of a content type, a producer's id or a Stream-Seq. */
 export const STREAM_TEXT_SIZE_MAX = 256;
@@ -113,23 +113,6 @@ export function noteOf(buffer: Buffer, at: number): StreamNote {
   const note = streamNote.read(r);
   r.expectEnd();
   return note;
-}
-
-/** One batch of these values, at least one; it is a plain one if the note says nothing. Each record gets `headers`. */
-export function buildStreamBatch(values: readonly Uint8Array[], note: StreamNote, headers?: readonly [string, Uint8Array][]): Buffer {
-  const builder = new BatchBuilder();
-  const isPlain = note.made === null && note.producer === null && note.streamSeq === '' && !note.closes;
-  for (const value of values) {
-    const isFirst = builder.count === 0;
-    builder.add(isFirst && !isPlain ? { value, headers: [[NOTE_HEADER, bytesOfNote(note)], ...(headers ?? [])] } : { value, headers });
-  }
-  return builder.finish(isPlain ? {} : { producerId: NOTED_PRODUCER });
-}
-
-function bytesOfNote(note: StreamNote): Buffer {
-  const w = new Writer();
-  streamNote.write(w, note);
-  return w.copy();
 }
 
 /** What became of an append; all but the first two changed nothing. */

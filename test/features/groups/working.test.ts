@@ -1,11 +1,12 @@
 // Claims, leases and settlements on one simulated node.
+import { buildStreamBatch } from '../../support/stream-batch.ts';
 import { groupCalls } from './calls.ts';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { CLAIMED_ALONE, contentOf, GROUP_BY_KEY } from '../../../src/wire/groups/groups.ts';
 import { fenceOf, makeToken, readToken } from '../../../src/wire/groups/tokens.ts';
 import { NONE } from '../../../src/wire/limits.ts';
-import { buildStreamBatch, NO_NOTE } from '../../../src/wire/streams/stream.ts';
+import { NO_NOTE } from '../../../src/wire/streams/stream.ts';
 import { buildBatch } from '../../../src/wire/batch.ts';
 import {
   AGAIN,

@@ -2,6 +2,7 @@
 import { gzipSync } from 'node:zlib';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
+import { buildStreamBatch } from '../../support/stream-batch.ts';
 import { scan } from '../../../src/http/chunk.ts';
 import { ChunkCache, RecordBudget } from '../../../src/replica/records/cache.ts';
 import { chunkOf } from '../../../src/replica/records/chunk.ts';
@@ -10,7 +11,7 @@ import { contentOf } from '../../../src/wire/groups/groups.ts';
 import { NONE } from '../../../src/wire/limits.ts';
 import { Compression, From } from '../../../src/wire/ops.ts';
 import { DEFAULT_SETTINGS } from '../../../src/wire/session/logs.ts';
-import { buildStreamBatch, NO_NOTE } from '../../../src/wire/streams/stream.ts';
+import { NO_NOTE } from '../../../src/wire/streams/stream.ts';
 import { Edge, Endpoint, forwardTo, Hub, numbered } from '../../features/forwards/edge.ts';
 import { ok, Worker } from '../../features/groups/support.ts';
 

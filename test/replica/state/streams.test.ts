@@ -2,9 +2,10 @@
 // producer's requests judged like a table that knows the last one of each.
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
+import { buildStreamBatch } from '../../support/stream-batch.ts';
 import { decodeSnapshot, encodeSnapshot } from '../../../src/replica/snapshot.ts';
 import { judgeStream } from '../../../src/replica/streams.ts';
-import { buildStreamBatch, NO_NOTE, Outcome } from '../../../src/wire/streams/stream.ts';
+import { NO_NOTE, Outcome } from '../../../src/wire/streams/stream.ts';
 import type { StreamNote } from '../../../src/wire/streams/stream.ts';
 import { controlBatch, Leader, LOG_UID, NONE, Random, seeds, SMALL } from './support.ts';
 
