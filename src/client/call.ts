@@ -3,7 +3,7 @@
 //
 // What is safe: a request that changes nothing, or the same thing twice, is sent again after any failure
 // that can pass ('always'); any other only if it certainly had no effect ('certain').
-import { Reader } from '../wire/bytes.ts';
+import { Reader, unpooled } from '../wire/bytes.ts';
 import type { Writer } from '../wire/bytes.ts';
 import { readErrorBody } from '../wire/error-body.ts';
 import { ErrorCode, ProtocolError } from '../wire/errors.ts';
@@ -60,7 +60,7 @@ export class LogPins {
   /** Returns the uid of the new log, if `refusal` of such an append says that the log was replaced; else null. */
   follow(log: string, refusal: ProtocolError): Buffer | null {
     if (refusal.status !== ErrorCode.LOG_CHANGED || refusal.detail.logUid === undefined) return null;
-    const uid = Buffer.from(refusal.detail.logUid);
+    const uid = unpooled(refusal.detail.logUid);
     const pin = this.#pins.get(log);
     if (pin !== undefined) pin.replacement = uid;
     if (this.#reported.get(log)?.equals(uid) !== true) {
@@ -81,7 +81,7 @@ export class LogPins {
 
   /** The caller has made the log itself and means this one from now on. */
   set(log: string, uid: Buffer): void {
-    this.#pins.set(log, { uid: Buffer.from(uid), end: 0 });
+    this.#pins.set(log, { uid: unpooled(uid), end: 0 });
   }
 
   forget(log: string): void {

@@ -27,7 +27,7 @@ export async function fetchRecords(context: ClientContext, log: string, given: F
     read: (r: Reader) => {
       const value = fetchResponse.read(r);
       // A copy, because the records outlive the frame.
-      return { ...value, batches: Buffer.from(value.batches), logUid: value.logUid && Buffer.from(value.logUid) };
+      return { ...value, batches: Buffer.from(value.batches) };
     },
   };
   const how = { op: Op.FETCH, request: fetchRequest, answer, retry: 'always' as const, extraMs: maxWaitMs };

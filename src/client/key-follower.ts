@@ -2,6 +2,7 @@
 //
 // Invariant: each request starts where the previous response ended and names the same log uid, so a record is
 // never skipped or repeated.
+import { unpooled } from '../wire/bytes.ts';
 import { ErrorCode, ProtocolError } from '../wire/errors.ts';
 import { defaultKeyStart, type FetchKeyRequest } from '../wire/keys.ts';
 import { fetchRequest, fetchResponse } from '../wire/messages.ts';
@@ -67,7 +68,7 @@ export class KeyFollower implements AsyncIterableIterator<LogRecord> {
     this.#start = typeof from === 'number' ? null : from;
     this.#request = {
       log: checkName('log', log),
-      key: checkKey('key', key),
+      key: unpooled(checkKey('key', key)),
       flags: 0,
       from: typeof from === 'number' ? from : 0,
       maxRecords: 0,
@@ -147,7 +148,7 @@ export class KeyFollower implements AsyncIterableIterator<LogRecord> {
         fallBack: this.#skipTrimmed,
       });
       context.pins.learn(request.log, page.logUid);
-      request.logUid ??= page.logUid && Buffer.from(page.logUid);
+      request.logUid ??= page.logUid;
       this.#start = null;
       return page;
     } catch (error) {

@@ -327,7 +327,7 @@ export class Positions {
 }
 
 // The answers, without views of the received frame.
-const CREATED = { read: (r: Reader): Buffer => Buffer.from(createLogResponse.read(r).logUid) };
+const CREATED = { read: (r: Reader): Buffer => createLogResponse.read(r).logUid };
 const DESCRIBED = { read: (r: Reader): LogDescription => descriptionOf(describeLogResponse.read(r)) };
 const LISTED = { read: (r: Reader): LogDescription[] => listLogsResponse.read(r).logs.map(descriptionOf) };
 

@@ -1,5 +1,6 @@
 // Arguments of the client's methods, checked where they come in: a wrong one is a TypeError that names it
 // and says what is accepted. Records are checked in wire/record.ts.
+import { unpooled } from '../wire/bytes.ts';
 import { KEY_WINDOW_MS_MAX, KEY_WINDOW_MS_MIN } from '../wire/idempotency.ts';
 import { types } from 'node:util';
 import { isNameText } from '../wire/layout.ts';
@@ -54,7 +55,7 @@ export function checkName(field: string, value: unknown): string {
 /** 16 bytes of 32 hex digits. @throws TypeError */
 export function parseUid(hex: unknown, field = 'uid'): Buffer {
   if (typeof hex !== 'string' || !/^[0-9a-fA-F]{32}$/.test(hex)) throw refused(field, hex, '32 hex digits');
-  return Buffer.from(hex, 'hex');
+  return unpooled(Buffer.from(hex, 'hex'));
 }
 
 /** A ready-made batch, which must at least have a whole header. @throws TypeError */

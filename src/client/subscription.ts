@@ -137,6 +137,9 @@ export class Subscription implements AsyncIterable<LogRecord> {
 
   async #nextRecord(): Promise<IteratorResult<LogRecord, undefined>> {
     while (this.#chunkNext === this.#chunk.length) {
+      // An idle subscription must not keep the socket's last buffer.
+      this.#chunk = [];
+      this.#chunkNext = 0;
       const chunk = await this.#nextChunk();
       if (chunk === null) return { done: true, value: undefined };
       this.#chunk = chunk;
@@ -266,7 +269,7 @@ export class Subscription implements AsyncIterable<LogRecord> {
     this.#lagSinceMs = null;
     this.committedEnd = committedEnd;
     if (this.#uid === undefined && logUid !== undefined) {
-      this.#uid = Buffer.from(logUid);
+      this.#uid = logUid;
       this.#pins.learn(this.log, logUid);
     }
     this.#state.opened(startOffset);

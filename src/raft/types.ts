@@ -4,7 +4,7 @@
 // the core never looks at them. Indexes of entries, terms and replica ids start at 1; 0 = none.
 import type { TermRun } from '../index/terms.ts';
 import { assert } from '../wire/assert.ts';
-import { readU32 } from '../wire/bytes.ts';
+import { readU32, unpooled } from '../wire/bytes.ts';
 import type { ConfigEntry } from './config.ts';
 
 export type Index = number;
@@ -223,7 +223,7 @@ const recent = new Array<KnownId | undefined>(KNOWN_MAX);
 export function bytesOfId(id: string): Buffer {
   const known = bytesById.get(id);
   if (known !== undefined) return known;
-  const bytes = Buffer.from(id, 'hex');
+  const bytes = unpooled(Buffer.from(id, 'hex'));
   assert(bytes.length === ID_SIZE && id.length === 2 * ID_SIZE, 'an id is 32 hexadecimal digits');
   if (bytesById.size >= KNOWN_MAX) bytesById.clear();
   bytesById.set(id, bytes);

@@ -3,6 +3,7 @@
 //
 // Invariant: when this resolves, every entry that is known to be committed is applied. A sole voter leads by then, in a
 // new term that is on disk, or the log says why it takes no records.
+import { unpooled } from '../wire/bytes.ts';
 import { baseName, DiskError, parentPath } from '../index/disk.ts';
 import type { Configuration } from '../raft/config.ts';
 import { NO_PEERS } from '../raft/driver/ports.ts';
@@ -50,7 +51,7 @@ export async function openLog(
   const folder = parentPath(directory);
   if (!isEmpty) await removeOtherGenerations(context.disk, folder, baseName(directory));
 
-  const uid = Buffer.from(descriptor.uid, 'hex');
+  const uid = unpooled(Buffer.from(descriptor.uid, 'hex'));
   const snapshots = new SnapshotStore(context.disk, directory, context.yieldTurn);
   const loaded = isEmpty ? NO_SNAPSHOT : await snapshots.load(uid);
   // The state of trimmed entries is only in the snapshot. A log opened without it would store an incomplete state.
@@ -115,7 +116,7 @@ async function rewriteHeads(context: ReplicaContext, { uid, name: log }: LogDesc
 }
 
 function stagingOptions(context: ReplicaContext, descriptor: LogDescriptor, directory: string): StagingOptions {
-  const logUid = Buffer.from(descriptor.uid, 'hex');
+  const logUid = unpooled(Buffer.from(descriptor.uid, 'hex'));
   return {
     disk: context.disk, folder: parentPath(directory), current: baseName(directory), logUid, yieldTurn: context.yieldTurn,
     logOptions: (staged) => logOptions(context, descriptor, logUid, staged),
@@ -129,7 +130,7 @@ async function openGroup(
   const { journal, randomBytes, clock, defer, raft } = context;
   const { clusterId, nodeId, settings, transport, watch } = raft;
   const { uid, replicaId } = descriptor;
-  const logUid = Buffer.from(uid, 'hex');
+  const logUid = unpooled(Buffer.from(uid, 'hex'));
   const identity = { clusterId, logUid: uid, nodeId, replicaId };
   const votersInDoubt = lags(log, scan) && transport !== NO_PEERS;
   const start = { identity, incarnation: raft.nextIncarnation(), settings, randomBytes, journal, logUid, log, scan, stopped, votersInDoubt };
@@ -160,7 +161,7 @@ async function openSegments(
   isEmpty: boolean,
 ): Promise<SegmentedLog> {
   const { disk, journal } = context;
-  const uid = Buffer.from(descriptor.uid, 'hex');
+  const uid = unpooled(Buffer.from(descriptor.uid, 'hex'));
   const asked = logOptions(context, descriptor, uid, directory);
   // A log without fsync has other replicas only while it moves. What they promise each other must be on disk (I3): the old
   // copy is given up on the word of the new one.

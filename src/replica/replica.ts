@@ -5,6 +5,7 @@
 //
 // Invariants: I6, I12, I13. The PRODUCEs of a connection are answered in the order in which they came, refused ones
 // too, because all answers pass through one ring.
+import { unpooled } from '../wire/bytes.ts';
 import { DamageError } from '../segment/damage.ts';
 import type { SegmentedLog } from '../segment/log.ts';
 import { LogState } from '../segment/log-options.ts';
@@ -110,7 +111,7 @@ export class LogReplica implements GroupEvents, PendingVisitor<Session> {
   constructor(context: ReplicaContext, descriptor: LogDescriptor, log: SegmentedLog, group: RaftGroup, state: ReplicaState) {
     this.context = context;
     this.descriptor = descriptor;
-    this.uid = Buffer.from(descriptor.uid, 'hex');
+    this.uid = unpooled(Buffer.from(descriptor.uid, 'hex'));
     this.log = log;
     this.group = group;
     this.state = state;

@@ -24,7 +24,7 @@
 // Invariant: a snapshot of which any bit was flipped, cut or added is refused.
 import { sha256 } from '@noble/hashes/sha2.js';
 import { assert } from '../wire/assert.ts';
-import { Reader, Writer } from '../wire/bytes.ts';
+import { Reader, Writer, unpooled } from '../wire/bytes.ts';
 import { ID_SIZE } from '../wire/limits.ts';
 import { DETAILS_FIXED_SIZE, readWithDetails, writeDetails } from './commit-details.ts';
 import { StateError } from './control.ts';
@@ -289,7 +289,7 @@ export function readHead(r: Reader, logUid: Buffer, limits: StateLimits): Head {
   state.configIndex = r.u64('config_index');
   const hasConfig = r.u8('has_config') === 1;
   const config = r.bytes('config');
-  state.configuration = hasConfig ? Buffer.from(config) : null;
+  state.configuration = hasConfig ? unpooled(config) : null;
   if ((flags & FLAG_STREAM) !== 0) state.stream.read(r);
   if ((flags & FLAG_MODULES) !== 0) state.modules.read(r);
   const hasDetails = (flags & FLAG_DETAILS) !== 0;

@@ -7,6 +7,7 @@
 //
 // Invariants: I6 entries are applied one by one, in order; I8 offsets are dense; I11 append_time never goes down;
 // logStart ≤ nextOffset; the fence only rises.
+import { unpooled } from '../wire/bytes.ts';
 import { assert, unreachable } from '../wire/assert.ts';
 import * as batch from '../wire/batch.ts';
 import { BATCH_HEADER_SIZE, ID_SIZE, POSITIONS_MAX, PRODUCER_WINDOW, PRODUCERS_MAX } from '../wire/limits.ts';
@@ -66,7 +67,7 @@ export class ReplicaState {
 
   constructor(logUid: Buffer, limits: StateLimits = STATE_LIMITS) {
     assert(logUid.length === ID_SIZE, 'a log uid has 16 bytes');
-    this.logUid = Buffer.from(logUid);
+    this.logUid = unpooled(logUid);
     this.limits = limits;
     this.producers = new ProducerTable(limits.producersMax, limits.window);
     this.positions = new PositionTable(limits.positionsMax);
@@ -183,7 +184,7 @@ export class ReplicaState {
         break;
       case ControlType.CONFIG:
         if (!control.logUid.equals(this.logUid)) break;
-        this.configuration = control.data;
+        this.configuration = unpooled(control.data);
         this.configIndex = index;
         break;
       case ControlType.SEAL:

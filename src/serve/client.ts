@@ -10,7 +10,7 @@ import type { NodeContext } from '../node/context.ts';
 import type { Place } from '../node/directory.ts';
 import type { LogSlot } from '../node/logs/opener.ts';
 import type { LogReplica } from '../replica/replica.ts';
-import { Reader, Writer } from '../wire/bytes.ts';
+import { Reader, Writer, unpooled } from '../wire/bytes.ts';
 import { ErrorCode, optionsOf } from '../wire/errors.ts';
 import type { ErrorOptions, ProtocolError } from '../wire/errors.ts';
 import { TIMEOUT_MS_DEFAULT, TIMEOUT_MS_MAX } from '../wire/limits.ts';
@@ -312,7 +312,7 @@ export class LogUse {
     this.slot = here;
     this.uid = uid;
     this.name = name;
-    this.nameBytes = Buffer.from(name, 'latin1');
+    this.nameBytes = unpooled(Buffer.from(name, 'latin1'));
   }
 
   /** Whether source[start, end) is this log's name. */

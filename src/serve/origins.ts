@@ -3,12 +3,13 @@
 //
 // Invariant: the cursor is compared before any other check that depends on the log's state, so a sender that
 // retries always learns whether its first attempt was stored.
+import { unpooled } from '../wire/bytes.ts';
 import { requireFsync, requireWritable, stateError, writeError } from '../replica/admission.ts';
 import { requireNoGrowth } from '../replica/modules/kafka/growth.ts';
 import { admitsBatch } from '../replica/tombstone-room.ts';
 import { RoomFor } from '../replica/context.ts';
 import { isCompacted, notWhileCompacted } from '../replica/modules/compaction/compaction.ts';
-import { ORIGINS, ownCopy, sourceOf } from '../replica/modules/forwards/origins.ts';
+import { ORIGINS, sourceOf } from '../replica/modules/forwards/origins.ts';
 import type { LogReplica } from '../replica/replica.ts';
 import { checkClientBatch } from '../wire/batch.ts';
 import { letterSizeMax, SHARING_CHECK } from '../wire/dead-letter.ts';
@@ -40,7 +41,7 @@ function handleAppend(
   if (replica.overlay.fence !== 0 && !fields.fence && fields.batch.length > 0)
     replica.fencedSender = { identity: client.session.identity.name, atMs: service.clockMs };
   // Copy `check`, because the cursor retains it and a view would keep the whole payload in memory.
-  return append(replica, { ...fields, check: ownCopy(fields.check) }, deadlineMs, note);
+  return append(replica, { ...fields, check: unpooled(fields.check) }, deadlineMs, note);
 }
 
 function checkRequest({ origin, expected, next, batch }: AppendOriginRequest, identity: Identity): void {

@@ -330,3 +330,13 @@ export function copyBytes(source: Buffer, start: number, end: number, target: Bu
   const view = viewOf(source);
   target.set(new Uint8Array(view.buffer, view.byteOffset + start, end - start), at);
 }
+
+/**
+ * Copies bytes that outlive a request. A view keeps its whole source alive, and a small result of `Buffer.from` keeps
+ * a block of Node's buffer pool alive, which has up to 64 KiB.
+ */
+export function unpooled(view: Uint8Array): Buffer {
+  const copy = Buffer.alloc(view.length);
+  copy.set(view);
+  return copy;
+}

@@ -2,7 +2,7 @@
 // raw bytes. messages.ts has the tables; this file reads and writes them. An error names a field by its key, in
 // snake_case. The server reads PRODUCE in produce-view.ts instead.
 import { assert } from './assert.ts';
-import { Reader, readList, readU16, writeList, Writer } from './bytes.ts';
+import { Reader, readList, readU16, writeList, Writer, unpooled } from './bytes.ts';
 import type { Codec } from './bytes.ts';
 import { ErrorCode, FieldError } from './errors.ts';
 import type { ErrorOptions } from './errors.ts';
@@ -158,8 +158,8 @@ export const u64OrNone: Field<number> = { write: (w, v) => w.u64(v), read: (r, f
 export const str: Field<string> = { write: (w, v) => w.str(v), read: (r, field) => r.str(field) };
 /** u32 length and bytes; read as a view. */
 export const bytes: Field<Buffer> = { write: (w, v) => w.bytes(v), read: (r, field) => r.bytes(field) };
-/** 16 bytes; read as a view. */
-export const id16: Field<Buffer> = { write: (w, v) => w.id16(v), read: (r, field) => r.id16(field) };
+/** 16 bytes; read as a copy, because ids often outlive their message. */
+export const id16: Field<Buffer> = { write: (w, v) => w.id16(v), read: (r, field) => unpooled(r.id16(field)) };
 
 /** Bytes of at most `max`, else INVALID_ARGUMENT with the limit. */
 export function bytesUpTo(max: number): Field<Buffer> {

@@ -1,6 +1,7 @@
 // The client's connection over time: Link connects, goes on through another address of the same cluster after a loss, with
 // growing random pauses when none answers, and tells its listeners. What the bytes mean is decided in machine.ts.
 // Invariant: at most one connection takes new requests; one that drains keeps its open requests to their end.
+import { unpooled } from '../../wire/bytes.ts';
 import { ErrorCode as Status, ProtocolError } from '../../wire/errors.ts';
 import { addressOf, isLocal, parseAddress } from './address.ts';
 import type { Target } from './address.ts';
@@ -286,7 +287,7 @@ export class Link {
       this.#usedTargets.add(this.#target);
       this.#acceptsNewCluster = false;
       this.server = server;
-      this.#clusterId = Buffer.from(server.clusterId, 'hex');
+      this.#clusterId = unpooled(Buffer.from(server.clusterId, 'hex'));
       if (this.isClosed) return;
       this.machine = connection.machine;
       this.#tellState({ event: 'ready', address: addressOf(this.#target), server });

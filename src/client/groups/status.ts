@@ -70,7 +70,7 @@ async function currentUid(
   log: string,
   signal: AbortSignal | undefined,
 ): Promise<Buffer | undefined> {
-  const answer = { read: (r: Reader) => Buffer.from(describeLogResponse.read(r).logUid) };
+  const answer = { read: (r: Reader) => describeLogResponse.read(r).logUid };
   const how = { op: Op.DESCRIBE_LOG, request: describeLogRequest, answer, retry: 'always' as const, signal };
   try {
     return await exchange(context, how, { log });

@@ -235,7 +235,7 @@ export class Producer {
 
   #learnUid(uid: Buffer | undefined): void {
     if (uid === undefined || this.#uid !== undefined) return;
-    this.#uid = Buffer.from(uid);
+    this.#uid = uid;
     this.#pins.learn(this.log, uid);
   }
 

@@ -1,6 +1,6 @@
 // The shortest way from ready-made batches to acks: no promise, no object and no retry per batch. It is for
 // programs that build batches themselves and count acks; all others should use Producer.
-import { Reader, readU16, readU64, Writer } from '../../wire/bytes.ts';
+import { Reader, readU16, readU64, Writer, unpooled } from '../../wire/bytes.ts';
 import { readErrorBody } from '../../wire/error-body.ts';
 import type { ProtocolError } from '../../wire/errors.ts';
 import type { FrameReader } from '../../wire/frame.ts';
@@ -42,7 +42,7 @@ export class RawProducer implements AnswerSink {
     const { timeoutMs = 0, fence = 0 } = options;
     const w = new Writer();
     produceRequest.write(w, { log, flags: 0, timeoutMs, expectedOffset: NONE, fence, logUid, batch: Buffer.alloc(0) });
-    this.#head = w.copy();
+    this.#head = unpooled(w.view());
   }
 
   /** Sends a whole batch, which must not change until its ack. `tag` is a number that onAck and onError get. @throws TypeError */

@@ -2,6 +2,7 @@
 //
 // A push that expects large jobs reserves memory before each claim, and such a claim does not wait. A claim that
 // waits reserves nothing, because idle pushes would use up the budget, so it asks for few bytes.
+import { unpooled } from '../../wire/bytes.ts';
 import type { Claimed } from '../../client/groups/requests.ts';
 import { RESULT_SIZE_MAX } from '../../wire/groups/job-outcomes.ts';
 
@@ -136,9 +137,9 @@ function copyOf(job: Claimed): Claimed {
   const { value, key, headers } = job.record;
   const record = {
     ...job.record,
-    value: value && Buffer.from(value),
-    key: key && Buffer.from(key),
-    headers: headers.map(([name, bytes]): [string, Buffer] => [name, Buffer.from(bytes)]),
+    value: value && unpooled(value),
+    key: key && unpooled(key),
+    headers: headers.map(([name, bytes]): [string, Buffer] => [name, unpooled(bytes)]),
   };
-  return { ...job, token: Buffer.from(job.token), record };
+  return { ...job, token: unpooled(job.token), record };
 }

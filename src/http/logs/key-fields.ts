@@ -1,5 +1,6 @@
 // The query parameters of reads by key and of conditional appends. Their handlers (key-routes.ts) are loaded at
 // first use.
+import { unpooled } from '../../wire/bytes.ts';
 import { RECORD_KEY_SIZE_MAX } from '../../wire/limits.ts';
 import { type Field, oneOf, text, whole } from '../fields.ts';
 
@@ -9,7 +10,9 @@ const key: Field<Buffer> = {
   schema: { type: 'string', description: 'Return only the records of this key. The log needs a key index.' },
   expected: `a key of at most ${RECORD_KEY_SIZE_MAX} bytes`,
   read: (value) =>
-    Buffer.byteLength(String(value)) <= RECORD_KEY_SIZE_MAX ? Buffer.from(String(value)) : undefined,
+    Buffer.byteLength(String(value)) <= RECORD_KEY_SIZE_MAX
+      ? unpooled(Buffer.from(String(value)))
+      : undefined,
 };
 
 export const KEY_READ_QUERY = {
@@ -18,7 +21,7 @@ export const KEY_READ_QUERY = {
     'Like `key`, for a key that is not UTF-8.',
     /^[A-Za-z0-9+/_-]*={0,2}$/,
     'a key in base64',
-    (encoded) => Buffer.from(encoded, 'base64'),
+    (encoded) => unpooled(Buffer.from(encoded, 'base64')),
   ),
   last: oneOf("With `key`: true returns only the key's newest record.", ['true', 'false']),
 };

@@ -3,6 +3,7 @@
 //
 // Invariant: a character is sent with the append that has its last byte. Offsets therefore need no extra state.
 
+import { unpooled } from '../../wire/bytes.ts';
 const CR = 0x0d;
 const LF = 0x0a;
 /** An incomplete UTF-8 character has at most this many bytes. */
@@ -24,7 +25,7 @@ export function tailOf(bytes: Buffer): Buffer {
   for (let size = 1; size <= Math.min(TAIL_SIZE_MAX, bytes.length); size++) {
     const byte = bytes[bytes.length - size]!;
     if (isContinuationByte(byte)) continue;
-    return size < characterSize(byte) ? Buffer.from(new Uint8Array(bytes.subarray(-size)).buffer) : NO_TAIL;
+    return size < characterSize(byte) ? unpooled(bytes.subarray(-size)) : NO_TAIL;
   }
   return NO_TAIL;
 }

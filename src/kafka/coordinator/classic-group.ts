@@ -3,6 +3,7 @@
 //
 // Invariant: a client assigns the partitions only if every member may consume all topics of the group. Otherwise the
 // coordinator does, so that no member learns or decides anything about the topics of another identity.
+import { unpooled } from '../../wire/bytes.ts';
 import { assert } from '../../wire/assert.ts';
 import type { TopicPartition } from '../../wire/partitions.ts';
 import {
@@ -414,7 +415,7 @@ export class ClassicGroup extends Group<ClassicMember> {
     for (const member of this.members.values()) {
       const { assignment, partitions } = shares.get(member.memberId)!;
       const kept = new Set(partitions.map(keyOf));
-      member.assignment = assignment;
+      member.assignment = unpooled(assignment);
       for (const [key, holding] of member.holdings) if (!kept.has(key)) holding.state = HoldingState.FORMER;
       for (const partition of partitions) this.grant(member, partition, this.generation, context);
     }

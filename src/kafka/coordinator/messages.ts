@@ -13,6 +13,7 @@ import {
   string,
   struct,
   type ValueOf,
+  copiedBytes,
 } from '../protocol/schema.ts';
 
 export const partitionFields = { topic: string, index: int32 };
@@ -31,7 +32,7 @@ export const profileFields = {
 const senderFields = { memberId: string, instanceId: nullableString, generation: int32 };
 export type Sender = ValueOf<ReturnType<typeof struct<typeof senderFields>>>;
 
-export const protocols = array(struct({ name: string, metadata: bytes }));
+export const protocols = array(struct({ name: string, metadata: copiedBytes }));
 /** The number of topics to which the members of the caller's identity may subscribe together, or −1. */
 const subscriptionsMax = int64;
 

@@ -2,7 +2,7 @@
 import {
   array,
   boolean,
-  bytes,
+  copiedBytes,
   encodeMessage,
   int8,
   int16,
@@ -56,7 +56,7 @@ export const recordHead = struct({ kind: int8, logUid: string });
 export const classicMember = struct({
   ...memberFields,
   protocols,
-  assignment: bytes,
+  assignment: copiedBytes,
   /** The JoinGroup request to which the current generation is the response. */
   ticket: int64,
 });

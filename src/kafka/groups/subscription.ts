@@ -2,6 +2,7 @@
 //
 // Invariant: this node regards a lease as expired no later than the leader does, because it measures the lease from
 // the moment before each request.
+import { unpooled } from '../../wire/bytes.ts';
 import type { NodeService } from '../../serve/service.ts';
 import { ErrorCode, hasCode, ProtocolError } from '../../wire/errors.ts';
 import { NONE } from '../../wire/limits.ts';
@@ -131,7 +132,7 @@ export class LogSubscription {
     if (isGranted === 0) return;
     this.#lease = {
       token,
-      logUid: Buffer.from(logUid),
+      logUid: unpooled(logUid),
       untilMs: sentMs + leaseMs,
       serial: 0,
       seenOffset: position,

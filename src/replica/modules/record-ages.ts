@@ -1,15 +1,13 @@
 // The state module in which a leader stores how old its log's records are, for nodes that have no ages of their own.
-import { type Field, id16, listOf, struct, u64, type Values } from '../../wire/layout.ts';
+import { id16, listOf, struct, u64, type Values } from '../../wire/layout.ts';
 import { type WholeModule, wholeModule } from './whole-state.ts';
 
 /** The records below `end` had at least this age. */
 const recordAge = struct({ end: u64, ageMs: u64 });
 export type RecordAge = Readonly<Values<typeof recordAge>>;
 
-const copiedId: Field<Buffer> = { ...id16, read: (r, field) => Buffer.from(r.id16(field)) };
-
 const agesCodec = struct({
-  logUid: copiedId,
+  logUid: id16,
   /** When the ages were stored, if the clock of a bucket confirmed that time. Otherwise 0. */
   confirmedMs: u64,
   /** Oldest first. */

@@ -1,5 +1,6 @@
 // Consecutive unpacked records of a log, for a reader that takes them one by one. A chunk consists of their
 // bytes and an index. It keeps no object per record, so small records cost little memory and no heap.
+import { unpooled } from '../../wire/bytes.ts';
 import * as batch from '../../wire/batch.ts';
 import { ProtocolError } from '../../wire/errors.ts';
 import { isWellFormed, MALFORMED, recordEnd, UnreadableError, unpack } from './unpack.ts';
@@ -93,7 +94,7 @@ class UnpackedChunk implements Chunk {
   constructor(body: Buffer, batches: readonly number[], end: number) {
     this.first = batches[0]!;
     this.end = end;
-    this.#body = body;
+    this.#body = body.length < body.buffer.byteLength ? unpooled(body) : body;
     this.#batches = new Float64Array(batches);
     this.#starts = new Uint32Array(end - this.first);
     for (let i = 0, start = 0; start < body.length; start = recordEnd(body, start)) this.#starts[i++] = start;

@@ -19,7 +19,7 @@
 // Invariant: a replica's state is never taken from an older record if a newer one may have been acknowledged. If
 // that cannot be excluded, the replica is lost.
 import { assert } from '../../wire/assert.ts';
-import { readU64, writeU64 } from '../../wire/bytes.ts';
+import { readU64, writeU64, unpooled } from '../../wire/bytes.ts';
 import { crc32 } from '../../wire/checksum.ts';
 
 export const RECORD_SIZE = 64;
@@ -96,7 +96,7 @@ export function readRecord(source: Buffer, at: number, path: string): JournalRec
   }
   const state = STATE_NAMES[source[at + 6] as number];
   if (kind !== Kind.STATE || state === undefined) return 'bad';
-  const logUid = Buffer.from(source.subarray(at + 24, at + 40));
+  const logUid = unpooled(source.subarray(at + 24, at + 40));
   const entry = { logUid, replicaId: readU64(source, at + 40), term: readU64(source, at + 48), vote: readU64(source, at + 56), state };
   return { kind: 'state', sequence, first, entry };
 }

@@ -6,6 +6,7 @@
 // Invariants: a put resolves only when both copies are synced; .a is synced before .b is written (mergeCopies
 // relies on it); `get` returns no state that is not stored yet or that damage
 // has made uncertain.
+import { unpooled } from '../../wire/bytes.ts';
 import { DiskError, isIoError, isShortage, replaceFile } from '../../index/disk.ts';
 import type { Disk, DiskFile } from '../../index/disk.ts';
 import { assert } from '../../wire/assert.ts';
@@ -163,7 +164,7 @@ export class RaftStateJournal {
       assert(known.state !== 'removed' || record.state !== 'active', 'a removed replica_id is never used again');
     }
     assert(record.logUid.length === 16, 'log_uid has 16 bytes');
-    return this.#enqueue({ ...record, logUid: Buffer.from(record.logUid) });
+    return this.#enqueue({ ...record, logUid: unpooled(record.logUid) });
   }
 
   /** Forgets a removed replica whose directory is gone. The next rewrite leaves it out. */

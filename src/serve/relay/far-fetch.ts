@@ -3,7 +3,7 @@
 //
 // Invariant: all that wait at the same end of a log cost the other node one open question. Those are few, and PRODUCEs need them.
 import { baseOffset, batchCount, batchSize } from '../../wire/batch.ts';
-import { Reader } from '../../wire/bytes.ts';
+import { Reader, unpooled } from '../../wire/bytes.ts';
 import { ErrorCode, optionsOf } from '../../wire/errors.ts';
 import type { ErrorOptions, ProtocolError } from '../../wire/errors.ts';
 import { TIMEOUT_MS_MAX } from '../../wire/limits.ts';
@@ -82,7 +82,7 @@ export class FarFetch implements Fetching, Waiting {
     this.#id = id;
     this.#hasUid = request.logUid !== undefined;
     this.#request = { ...request, maxWaitMs: 0 };
-    this.#uid = Buffer.from(uid, 'hex');
+    this.#uid = unpooled(Buffer.from(uid, 'hex'));
   }
 
   begin(): void {
@@ -133,7 +133,7 @@ export class FarFetch implements Fetching, Waiting {
     if (this.#isDone) return;
     const { batches, closed = 0, committedEnd, startOffset, logUid = this.#uid } = found;
     const { from, minBytes, maxBytes } = this.#request;
-    this.#uid = Buffer.from(logUid);
+    this.#uid = unpooled(logUid);
     if (from === From.NEXT) this.#request = { ...this.#request, from: From.OFFSET, value: startOffset };
     const isShort = batches.length === 0 || (batches.length < Math.min(minBytes, maxBytes) && endOf(found) >= committedEnd);
     if (isShort && closed === 0 && this.#mayWait) return this.#wait(committedEnd);

@@ -2,6 +2,7 @@
 //
 // Invariant: the signature covers the exact text before it. No field can contain a slash, so two different
 // grants never have the same text.
+import { unpooled } from '../bytes.ts';
 import { createHmac, timingSafeEqual } from 'node:crypto';
 
 /** A longer key would not fit the request line that common proxies accept. */
@@ -45,7 +46,7 @@ export function parseLink(path: string): SignedLink | null {
     signedText: match[1]!,
     mode: match[2] as LinkGrant['mode'],
     log: match[3]!,
-    key: Buffer.from(match[4]!, 'base64url'),
+    key: unpooled(Buffer.from(match[4]!, 'base64url')),
     expiresSeconds: Number(match[5]),
     signature: match[6]!,
   };

@@ -208,7 +208,7 @@ export class KafkaClient {
       if (this.#size < end) break;
       const all = this.#chunks.length === 1 ? this.#chunks[0]! : Buffer.concat(this.#chunks);
       this.#frames.push(all.subarray(4, end));
-      this.#chunks = [all.subarray(end)];
+      this.#chunks = end === all.length ? [] : [all.subarray(end)];
       this.#size -= end;
     }
     this.#deliver();

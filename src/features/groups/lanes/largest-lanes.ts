@@ -1,5 +1,6 @@
 // Lists the keys of a group that have the most unfinished jobs. Lanes store only hashes, so each listed key is read
 // from one of its records.
+import { unpooled } from '../../../wire/bytes.ts';
 import { NO_KEY } from '../../../replica/modules/groups/group-rows.ts';
 import type { StoredRecord } from '../../../replica/records/chunk.ts';
 import { READ_ONE_SIZE } from '../../../replica/records/log-records.ts';
@@ -73,7 +74,7 @@ export class LargestLanes {
     const record = await this.#recordAt(offset);
     const key = record === null ? null : keyOf(record);
     // The extra byte tells the codec that the key is truncated.
-    return key === null ? null : Buffer.from(key.subarray(0, LANE_KEY_SIZE_MAX + 1));
+    return key === null ? null : unpooled(key.subarray(0, LANE_KEY_SIZE_MAX + 1));
   }
 
   /** Does not wait for the dead-letter log, which may be unreachable. */

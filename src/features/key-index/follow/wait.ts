@@ -1,4 +1,5 @@
 // The deadline and the limits of a FETCH_KEY that may wait, on a node with or without a replica.
+import { unpooled } from '../../../wire/bytes.ts';
 import type { Client, Fetching } from '../../../serve/client.ts';
 import { ErrorCode } from '../../../wire/errors.ts';
 import type { FetchKeyRequest } from '../../../wire/keys.ts';
@@ -25,10 +26,10 @@ export class KeyWait {
   #isAdmitted = false;
 
   constructor(context: WaitContext, client: Client, id: number, request: FetchKeyRequest) {
-    const { key, logUid, maxWaitMs = 0 } = request;
+    const { key, maxWaitMs = 0 } = request;
     this.client = client;
     this.id = id;
-    this.request = { ...request, key: unpooled(key), logUid: logUid && unpooled(logUid) };
+    this.request = { ...request, key: unpooled(key) };
     this.deadlineMs = context.clock.monotonicMs() + Math.min(maxWaitMs, TIMEOUT_MS_MAX);
     this.#context = context;
   }
@@ -62,11 +63,4 @@ export class KeyWait {
     const { length } = this.request.key;
     return length > SHORT_KEY_SIZE ? length : 0;
   }
-}
-
-/** A view would keep the whole payload, or a slab of the buffer pool, in memory during the wait. */
-function unpooled(view: Buffer): Buffer {
-  const copy = Buffer.alloc(view.length);
-  copy.set(view);
-  return copy;
 }

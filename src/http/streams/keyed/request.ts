@@ -1,5 +1,6 @@
 // Validates the parts of a request that are specific to a stream under a key. Every function throws HttpError 400.
 import { isUtf8 } from 'node:buffer';
+import { unpooled } from '../../../wire/bytes.ts';
 import { ReadFrom, STREAM_ID_END } from '../../../features/key-streams/operations.ts';
 import type { StreamPosition } from '../../../features/key-streams/reader.ts';
 import { quoteKey } from '../../../wire/keys.ts';
@@ -16,7 +17,7 @@ const DOT_SEGMENT = /(^|\/)\.\.?(\/|$)/;
 /** Returns the key in the request's path. */
 export function keyOf({ rest }: Call): Buffer {
   const text = decodeKey(rest.slice(1));
-  const key = Buffer.from(text);
+  const key = unpooled(Buffer.from(text));
   checkSizeAndSegments(key, text);
   return key;
 }

@@ -3,7 +3,7 @@
 //   str origin  u64 next  bytes check
 //
 // The section is `u32 n` and the rows: the server's own, then those of clients, least recently moved first.
-import type { Codec, Reader, Writer } from '../../../wire/bytes.ts';
+import { type Codec, type Reader, type Writer, unpooled } from '../../../wire/bytes.ts';
 import {
   HOLD_ORIGIN_SUFFIX,
   isServerOrigin,
@@ -26,7 +26,7 @@ const cursorMove: Codec<CursorMove> = {
   read: (r: Reader): CursorMove => ({
     origin: r.str('origin'),
     next: r.u64('next'),
-    check: ownCopy(r.bytes('check')),
+    check: unpooled(r.bytes('check')),
   }),
 };
 
@@ -112,13 +112,4 @@ export const ORIGINS: StateModule<OriginTable, CursorMove> = {
 /** Returns the source log of a server origin, which has the form `$LOG` or `$LOG/…`. */
 export function sourceOf(origin: string): string {
   return origin.slice(SERVER_ORIGIN_PREFIX.length).split('/', 1)[0]!;
-}
-
-/**
- * Copies bytes outside Node's buffer pool, where each of 10,000 small checks would keep an 8 KiB slab alive.
- */
-export function ownCopy(bytes: Buffer): Buffer {
-  const copy = Buffer.alloc(bytes.length);
-  bytes.copy(copy);
-  return copy;
 }

@@ -10,13 +10,12 @@
 //
 // The snapshot section is a list of SET changes without the type, in order of creation. If any cron has
 // overlapping runs, a list of OVERLAP changes without the type follows.
-import { type Codec, type Reader, readList, type Writer, writeList } from '../../../wire/bytes.ts';
+import { type Codec, type Reader, readList, type Writer, writeList, unpooled } from '../../../wire/bytes.ts';
 import { cronDefinitionFields, cronProgressFields } from '../../../wire/schedules/cron.ts';
 import { FieldError } from '../../../wire/errors.ts';
 import { bytes, listOf, name, struct, u64, type Values } from '../../../wire/layout.ts';
 import { StateError } from '../../control.ts';
 import type { ModuleState, StateModule } from '../module.ts';
-import { ownCopy } from '../forwards/origins.ts';
 
 const progressFields = {
   ...cronProgressFields,
@@ -40,7 +39,7 @@ type CronChange =
 
 function readRow(r: Reader): CronRow {
   const row = rowCodec.read(r);
-  return { ...row, record: ownCopy(row.record) };
+  return { ...row, record: unpooled(row.record) };
 }
 
 const cronChange: Codec<CronChange> = {
