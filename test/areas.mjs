@@ -24,7 +24,7 @@ function onRecordPath({ simulations = [], steps = [], ...area }) {
   return {
     ...area,
     simulations: [...simulations, 'bucket', 'rollouts'],
-    steps: [...steps, 'release', 'chaos', 'chaos-operator'],
+    steps: [...steps, 'release', 'chaos', 'chaos-operator', 'aging'],
     longTestsOf: ['upgrades', 'releases', 'released-programs', 'backup', 'bucket'],
   };
 }
@@ -242,7 +242,7 @@ export const AREAS = {
   },
   node: {
     sources: ['src/node/'],
-    tests: ['test/node/', 'test/faults/', 'test/memory/', 'test/hostile/'],
+    tests: ['test/node/', 'test/faults/', 'test/memory/', 'test/aging/', 'test/hostile/'],
     slow: [
       'test/faults/clock',
       'test/faults/few-descriptors',
@@ -263,10 +263,11 @@ export const AREAS = {
       'test/faults/hung-disk',
       'test/faults/many-logs',
       'test/hostile/small-heap',
+      'test/memory/pinned-buffers',
       'test/memory/responses',
     ],
     simulations: ['worlds', 'partial', 'planted-bugs'],
-    steps: ['crash', 'chaos'],
+    steps: ['crash', 'chaos', 'aging'],
   },
   backup: {
     sources: ['src/node/backup/', 'src/cli/offline/'],
