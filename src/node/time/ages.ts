@@ -165,6 +165,7 @@ export class Ages {
   /** A deleted log was restored as log `to`, or with null was removed for ever. */
   leftTrash(uid: string, to: string | null): void {
     this.#deleted.delete(uid);
+    this.#limited.delete(uid);
     this.#used.delete(uid);
     this.#expiries.delete(uid);
     const marks = this.#logs.get(uid);

@@ -1,4 +1,4 @@
-// A base is completed although logs are trimmed or deleted meanwhile. If such a change abandoned it, a node with many
+// An upload is completed although logs are trimmed or deleted meanwhile. If such a change abandoned it, a node with many
 // busy logs would never compact its bucket.
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
@@ -63,6 +63,28 @@ test('a log is deleted while a base is being planned', async () => {
   const successor = await duringBase(story, ({ logs }) => story.finish(logs.delete({ log: 'busy' })));
   assert.is(successor.node.directory.find('busy'), null);
   assert.equal(await story.finish(valuesOf(successor, 'idle')), ['value']);
+});
+
+test('a log is deleted while its entries are being read for a pack', async () => {
+  const story = new Story(SEED);
+  const host = story.newHost();
+  const life = await story.start(host, 'disk');
+  await story.finish(life.logs.create('busy', DEFAULT_SETTINGS));
+  const { uid } = await story.finish(append(life, 'busy', 'a'));
+  await story.stage.pass(3);
+  const { lastPack } = life.owner!.status;
+  const open = host.disk.open.bind(host.disk);
+  host.disk.open = async (path, mode) => {
+    if (!path.includes(uid) || mode !== 'read') return open(path, mode);
+    host.disk.open = open;
+    await life.logs.delete({ log: 'busy' });
+    return open(path, mode);
+  };
+  await story.finish(append(life, 'busy', 'b'));
+  await story.stage.pass(5);
+  assert.is(life.owner!.status.lastPack, lastPack + 2, 'one pack has the record, and one has the deletion');
+  host.kill();
+  assert.is((await story.start()).node.directory.find('busy'), null);
 });
 
 test.run();

@@ -264,6 +264,7 @@ class TrackedLog implements OffsiteLog {
     this.offsite = tracker;
     this.descriptor = descriptor;
     this.reader = reader;
+    reader.followsDeletion = true;
   }
 
   get neededFromIndex(): number {
