@@ -16,6 +16,8 @@ export const LINK_SECRET: string = '7a'.repeat(32);
 export interface DeploymentOptions {
   readonly nodeCount: number;
   readonly server?: string;
+  /** The address of a single node. */
+  readonly listen?: string;
   readonly args?: readonly string[];
   readonly env?: Readonly<Record<string, string>>;
 }
@@ -44,6 +46,7 @@ async function startEndpoint(delivered: Deployment['delivered']): Promise<string
 export async function deploy({
   nodeCount,
   server = BUILT,
+  listen,
   args = [],
   env,
 }: DeploymentOptions): Promise<Deployment> {
@@ -61,7 +64,7 @@ export async function deploy({
   ];
   const options = { program: [process.execPath, '--require', PROBE, server], env: { ...env, PROBE_DIR } };
   let servers: Server[];
-  if (nodeCount === 1) servers = [await serve({ ...options, args: argsOf(1) })];
+  if (nodeCount === 1) servers = [await serve({ ...options, listen, args: argsOf(1) })];
   else {
     const { nodes } = await TestCluster.prepare(nodeCount, { args: argsOf });
     for (const node of nodes) node.options = options;

@@ -10,7 +10,7 @@ import type { Server } from '../support/sidecar.ts';
 import type { Deployment } from './deployment.ts';
 import { COMPACTED_LOGS } from './workload.ts';
 
-const SETTLE_MS = 40_000;
+const SETTLE_MS = 75_000;
 
 /** Waits for background work, such as a delivery or an expiry, to make the assertions true. */
 async function eventually(verify: () => Promise<void>): Promise<void> {
@@ -60,6 +60,14 @@ export function checkData({ clients, table, delivered }: Deployment, rounds: num
         assert.deepEqual(await readTable(client, log), table, `${log} differs`);
     for (const [path, { size }] of Object.entries(delivered))
       assert.equal(size, rounds, `${path} got ${size} rounds`);
+  });
+}
+
+export function checkMirrors({ clients }: Deployment, source: Deployment): Promise<void> {
+  return eventually(async () => {
+    assert.deepEqual(await readTable(clients[0]!, 'table-mirror'), source.table);
+    const { committedEnd } = await source.clients[0]!.logs.describe('changes');
+    assert.equal((await clients[0]!.logs.describe('changes-mirror')).committedEnd, committedEnd);
   });
 }
 

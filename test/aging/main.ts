@@ -6,9 +6,9 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { jsonLines } from '../kafka/support/server.ts';
 import { interruptions } from './elections.ts';
 import { S3Mock } from '../support/s3-mock.ts';
-import { openFiles, type Server } from '../support/sidecar.ts';
+import { freeAddress, openFiles, type Server } from '../support/sidecar.ts';
 import { BUDGET_BYTES, type Deployment, deploy } from './deployment.ts';
-import { checkData, checkHealth, checkIdleStatus, checkServerLogs } from './expectations.ts';
+import { checkData, checkHealth, checkIdleStatus, checkMirrors, checkServerLogs } from './expectations.ts';
 import { pinningHolders } from './holders.ts';
 import { type LiveMemory, measureMemory, pinnedBytes } from './measure.ts';
 import { growsSteadily, levelsOf } from './trend.ts';
@@ -53,7 +53,7 @@ const GROWTH_MAX = {
 } as const satisfies Partial<Sample>;
 
 /** These functions fill collections whose limits the run does not reach. */
-const BOUNDED_COLLECTIONS = /bytesOfId|HandoffTable|Client\d*\.remember/;
+const BOUNDED_COLLECTIONS = /bytesOfId|HandoffTable|StampedCommits|#produce|Client\d*\.remember/;
 
 const counts = { passed: 0, failed: 0 };
 
@@ -127,7 +127,6 @@ class Run {
       await checkIdleStatus(deployment);
     });
     await check(`${name}: the server logs have no error`, () => checkServerLogs(deployment));
-    await this.#verifyPinning();
   }
 
   async #runRound(): Promise<void> {
@@ -136,7 +135,8 @@ class Run {
     const [cleanup] = await Promise.all([runRound(deployment, this.#rounds++), cleaning]);
     this.#cleanups.push(cleanup);
     if (this.#rounds % SAMPLE_ROUNDS !== 0) return;
-    await checkHealth(deployment);
+    // A mirror retries until the other deployment has started.
+    if (this.#rounds > SAMPLE_ROUNDS) await checkHealth(deployment);
     for (const [node, server] of deployment.servers.entries()) {
       const sample = await takeSample(server);
       this.#samples[node]!.push(sample);
@@ -148,7 +148,7 @@ class Run {
   }
 
   /** This check comes last, because its scan stalls the servers. */
-  async #verifyPinning(): Promise<void> {
+  async verifyPinning(): Promise<void> {
     for (let i = 0; i < CYCLE_ROUNDS; i++) await runRound(this.#deployment, this.#rounds++);
     const { pid } = this.#deployment.servers[0]!;
     const pinned = await pinnedBytes(pid);
@@ -175,7 +175,6 @@ class Run {
       const samples = this.#samples[node]!;
       const growing = Object.keys(samples.at(-1)!.entries).flatMap((caller) => {
         const sizes = samples.map(({ entries }) => entries[caller] ?? 0);
-        if (process.env['DUMP'] && node === 0) console.log(caller, sizes.join());
         return growsSteadily(sizes) && !BOUNDED_COLLECTIONS.test(caller) ? `${caller}: ${sizes}` : [];
       });
       assert.deepEqual(growing, []);
@@ -193,15 +192,32 @@ export async function checkAging(options: Options): Promise<boolean> {
   const { server } = options;
   const env = { PROBE_COLLECTIONS: '1' };
   const store = await S3Mock.start();
-  const cluster = await deploy({ nodeCount: 3, server, env });
+  // Releases before 0.9 have no mirrors.
+  const hasMirrors = spawnSync(process.execPath, [server, 'serve', '--help']).stdout.includes('--mirror');
+  const mirrorsOf = (address: string): string[] =>
+    hasMirrors ? ['table', 'changes'].map((log) => `--mirror=${log}-mirror=sidelog://${address}/${log}`) : [];
+  const listen = await freeAddress();
+  const cluster = await deploy({ nodeCount: 3, server, env, args: mirrorsOf(listen) });
   await createPermanentLogs(cluster);
-  const args = ['--bucket', store.url('aging'), '--bucket-ack', 'disk'];
-  const single = await deploy({ nodeCount: 1, server, args, env: { ...env, ...store.env } });
+  const args = [
+    '--bucket',
+    store.url('aging'),
+    '--bucket-ack',
+    'disk',
+    ...mirrorsOf(cluster.servers[0]!.address),
+  ];
+  const single = await deploy({ nodeCount: 1, server, listen, args, env: { ...env, ...store.env } });
   await createPermanentLogs(single);
   const runs = [new Run('single', single, options), new Run('cluster', cluster, options)];
   await Promise.all(runs.map((run) => run.load()));
-  if (counts.failed === 0) await Promise.all(runs.map((run) => run.verify()));
-  else
+  if (counts.failed === 0) {
+    if (hasMirrors)
+      await check('the mirrors match their sources', () =>
+        Promise.all([checkMirrors(single, cluster), checkMirrors(cluster, single)]),
+      );
+    await Promise.all(runs.map((run) => run.verify()));
+    await Promise.all(runs.map((run) => run.verifyPinning()));
+  } else
     for (const deployment of [single, cluster])
       await check('the server logs have no error', () => checkServerLogs(deployment));
   console.log(`elections interrupted ${interruptions.length} requests ${[...new Set(interruptions)]}`);

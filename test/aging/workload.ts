@@ -42,7 +42,7 @@ export async function createPermanentLogs({ clients, kafkaClients }: Deployment)
   await logs.create('events', { retainMs: RETAIN_MS, idempotencyWindowMs: RETAIN_MS });
   await logs.create('chat', { retainMs: RETAIN_MS, keyIndex: true });
   await logs.create('reminders', { retainMs: RETAIN_MS, idempotencyWindowMs: RETAIN_MS });
-  await logs.create('changes', { retainMs: 3 * RETAIN_MS });
+  await logs.create('changes', { retainMs: 6 * RETAIN_MS });
   await logs.alter('default', { retainMs: 9 * RETAIN_MS });
   await logs.create('jobs', { dropRead: true, idempotencyWindowMs: RETAIN_MS });
   await groups.create('jobs', 'work', { byKey: true, fair: true });
