@@ -1,12 +1,23 @@
 // Finds the memory that the process may use.
 import { readFileSync } from 'node:fs';
 import { totalmem } from 'node:os';
+import { type MemoryPlan, planMemory } from '../node/memory-budget.ts';
 import type { Settings } from './config.ts';
 
 const MIB = 1024 * 1024;
 /** On a device with at most this much RAM, the server leaves half of it to the app and the system. */
 const SMALL_DEVICE_BYTES = 1024 * MIB;
 const BUDGET_BYTES_MIN = 128 * MIB;
+
+/** Other processes share the memory of a parent cgroup or a device, so such a limit never enlarges the caches. */
+export function memoryPlanOf(
+  settings: Pick<Settings, 'memoryBudget'>,
+  limit: number | null = processMemoryLimit(settings),
+): MemoryPlan {
+  const plan = planMemory(limit);
+  if (limit === (settings.memoryBudget ?? process.constrainedMemory())) return plan;
+  return { ...plan, cacheBytes: Math.min(plan.cacheBytes, planMemory(null).cacheBytes) };
+}
 
 /** Returns `--memory-budget`, or else the cgroup's limit, or else a share of a small device, or else null. */
 export function processMemoryLimit(

@@ -5,8 +5,7 @@ import type { OwnCertificate } from '../access/host-names.ts';
 import type { Settings } from '../start/config.ts';
 import type { HttpPorts } from '../http/handler.ts';
 import type { NodeIdentity } from '../node/identity.ts';
-import { planMemory } from '../node/memory-budget.ts';
-import { processMemoryLimit } from '../start/memory-limit.ts';
+import { memoryPlanOf } from '../start/memory-limit.ts';
 import { Quotas } from '../serve/quotas.ts';
 import type { Transport } from '../tls/listener.ts';
 import { isTls } from '../tls/node-tls.ts';
@@ -60,7 +59,7 @@ export function nodeConfig(settings: Settings, identity: NodeIdentity, threadPoo
     logsMax: settings.maxLogs,
     openLogsLimit,
     memoryLimitBytes: settings.writeBuffer,
-    memoryPlan: planMemory(processMemoryLimit(settings)),
+    memoryPlan: memoryPlanOf(settings),
     catchUpRate: settings.catchUpRate,
     trashKeepMs: settings.trashAfter,
     plan: { deadServerAfterMs: settings.deadServerAfter },

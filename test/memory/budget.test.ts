@@ -3,7 +3,7 @@ import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { Budget } from '../../src/memory-gate/budget.ts';
 import { MemoryBudget, planMemory } from '../../src/node/memory-budget.ts';
-import { cgroupLimit, processMemoryLimit } from '../../src/start/memory-limit.ts';
+import { cgroupLimit, memoryPlanOf, processMemoryLimit } from '../../src/start/memory-limit.ts';
 import { records, sized, type TestClient, valuesOf, World } from '../replica/support.ts';
 
 const test = suite('memory/budget');
@@ -39,6 +39,11 @@ test('a small device without a limit gets half of its RAM', () => {
   const limitOn = (mib: number) => processMemoryLimit({ memoryBudget: null }, Infinity, mib * MIB);
   assert.equal([200, 512, 1024, 2048].map(limitOn), [128 * MIB, 256 * MIB, 512 * MIB, null]);
   assert.is(processMemoryLimit({ memoryBudget: null }, 400 * MIB, 512 * MIB), 400 * MIB);
+});
+
+test('a limit that other processes share does not enlarge the caches', () => {
+  assert.is(memoryPlanOf({ memoryBudget: null }, 1106 * MIB).cacheBytes, 64 * MIB);
+  assert.is(memoryPlanOf({ memoryBudget: 1106 * MIB }).cacheBytes, 400 * MIB);
 });
 
 test('the lowest limit among the ancestors of the cgroup counts', () => {
