@@ -30,6 +30,7 @@ run ordered-compaction
 run streams --rounds 3 --redis "$redis"
 run key-streams --rounds 3
 run forwards --rounds 3 --case http,memory,idle
+run mirrors --rounds 3 --nats "$nats"
 run schedules --rounds 3
 run sqs --rounds 3 --elasticmq "$elasticmq"
 run sqs-in-flight

@@ -84,11 +84,11 @@ function portOf(address) {
   return address.split(':')[1];
 }
 
-function versionOf(program) {
+export function versionOf(program) {
   return /\d+\.\d+\.\d+/.exec(execFileSync(program, ['--version'], { encoding: 'utf8' }))[0];
 }
 
-async function listening(port) {
+export async function listening(port) {
   for (let attempt = 0; attempt < 400; attempt++) {
     const socket = connect({ port, host: '127.0.0.1' });
     const isUp = await new Promise((is) => socket.on('connect', () => is(true)).on('error', () => is(false)));
