@@ -867,7 +867,7 @@ export const AREAS = {
   docs: {
     sources: ['docs/', 'tools/site/', 'README.md'],
     tests: ['test/manual/', 'test/site/'],
-    slow: ['test/manual/fleet', 'test/manual/guides', 'test/manual/readme'],
+    slow: ['test/manual/edge', 'test/manual/fleet', 'test/manual/guides', 'test/manual/readme'],
     long: ['test/site/examples', 'test/site/site'],
     needs: ['go', 'chromium', 'pythontools', 'site'],
   },
