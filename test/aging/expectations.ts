@@ -87,7 +87,9 @@ export async function checkIdleStatus(deployment: Deployment): Promise<void> {
       for (const { pending } of schedules) assert.equal(pending, 0);
       for (const { count } of crons) assert.equal(count, 1);
       const { unwritten, http, pushes, lanes } = memory!.usedBytes;
-      assert.deepEqual({ unwritten, http, pushes, lanes }, { unwritten: 0, http: 0, pushes: 0, lanes: 0 });
+      // A long poll that waits at another node counts with the size of its request.
+      assert.ok(unwritten < 1_024, `${unwritten} bytes count as unwritten`);
+      assert.deepEqual({ http, pushes, lanes }, { http: 0, pushes: 0, lanes: 0 });
       const deletedName = /\b(log|stream|group|tasks|sqs|topic|consumers|cron|reader)-\d+/g;
       assert.deepEqual(`${JSON.stringify(status)}${metrics}`.match(deletedName), null);
       assert.equal(await metric(server, 'sidelog_kafka_members'), 0);
