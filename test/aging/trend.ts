@@ -15,5 +15,8 @@ export function growsSteadily(sizes: readonly number[]): boolean {
   // The probe reports 0 until it tracks a collection.
   const steps = sizes.slice(1).map((size, at) => (sizes[at] === 0 ? 0 : size - sizes[at]!));
   const lateSteps = steps.slice(steps.length >> 1);
-  return steps.every((step) => step >= 0) && lateSteps.filter((step) => step > 0).length >= Math.max(4, lateSteps.length / 2);
+  return (
+    steps.every((step) => step >= 0) &&
+    lateSteps.filter((step) => step > 0).length >= Math.max(4, lateSteps.length / 2)
+  );
 }
