@@ -376,7 +376,8 @@ class Call<T> implements AnswerSink, Expiring, LinkListener {
   expire(): void {
     const machine = this.#machine, lastError = this.#lastError, spec = this.#spec;
     // On a slow link, the response to a read is still arriving, or waits behind another one.
-    if (traitsOf(spec.op).effect === 'none' && machine?.isReceiving(performance.now() - spec.timeoutMs)) {
+    const isRead = traitsOf(spec.op).effect === 'none' || spec.op === Op.CLAIM;
+    if (isRead && machine?.isReceivingSlowly(performance.now() - spec.timeoutMs)) {
       this.#deadline.remove(this.#deadlineSlot);
       this.#deadline = this.#link.deadlines.after(spec.timeoutMs);
       this.#deadlineSlot = this.#deadline.add(this);

@@ -207,6 +207,17 @@ test('a client that only receives sends a PING within each idle time of the serv
   assert.equal(r.sent().map(({ op }) => op), [Op.PING, Op.PING, Op.PING]);
 });
 
+test('one slow frame counts as a slow link, but a series of quick frames does not', () => {
+  const r = ready();
+  const [first, second] = [pong(askPing(r, 1)), pong(askPing(r, 2))];
+  r.machine.receive(first.subarray(0, 5), 1000);
+  r.machine.receive(Buffer.concat([first.subarray(5), second.subarray(0, 5)]), 1200);
+  r.machine.receive(second.subarray(5, 6), 1400);
+  assert.is(r.machine.isReceivingSlowly(0), false);
+  r.machine.receive(second.subarray(6, 7), 1600);
+  assert.equal([r.machine.isReceivingSlowly(0), r.machine.isReceivingSlowly(1600)], [true, false]);
+});
+
 test('GOAWAY with class 04 ends the connection; without, open requests are still answered', () => {
   const away = (code: number, classBits: number): Buffer =>
     frame(Op.GOAWAY, 0, 0, 0, (w) => goAway.write(w, { code, class: classBits, graceMs: 9, message: 'm', detail: {} }));

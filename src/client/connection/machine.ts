@@ -29,6 +29,8 @@ const ANY_CLUSTER = Buffer.alloc(ID_SIZE);
 const GREASE_RATE = 16;
 /** How long a retired connection waits for the response to a request that can be resent elsewhere. */
 const RESEND_AFTER_MS = 1_000;
+/** Faster frames indicate a busy connection, which does not extend timeouts. */
+const SLOW_FRAME_MS = 250;
 
 export interface MachineConfig {
   readonly name: string;
@@ -70,6 +72,7 @@ export class ClientMachine {
   #preface: Buffer = Buffer.alloc(0);
   #idleMs = IDLE_NEVER;
   #lastReceivedMs: number;
+  #frameBeganMs = 0;
   #lastTickMs: number;
   /** The time of the first tick after the last frame was sent; null until that tick. */
   #lastSentMs: number | null = null;
@@ -95,9 +98,9 @@ export class ClientMachine {
     return this.phase === 'ready';
   }
 
-  /** Whether a frame is incomplete, and bytes of it have arrived after `sinceMs`. */
-  isReceiving(sinceMs: number): boolean {
-    return this.#frames.buffered > 0 && this.#lastReceivedMs > sinceMs;
+  /** Whether an incomplete frame has been arriving for a while, and bytes of it came after `sinceMs`. */
+  isReceivingSlowly(sinceMs: number): boolean {
+    return this.#lastReceivedMs - this.#frameBeganMs >= SLOW_FRAME_MS && this.#lastReceivedMs > sinceMs;
   }
 
   /** A TLV type to add to the next request: mostly 0 = none. */
@@ -188,6 +191,7 @@ export class ClientMachine {
     if (rest === null) return;
     this.#frames.push(rest);
     while (!this.#hasEnded() && this.#frames.next()) this.#takeFrame();
+    if (this.#frames.buffered <= rest.length) this.#frameBeganMs = nowMs;
     this.#endWhenDrained();
     if (this.#frames.failure !== null && !this.#hasEnded()) this.#violation('a broken frame');
   }
