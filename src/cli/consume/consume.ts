@@ -252,6 +252,11 @@ async function consumeAll(client: Client, asked: AskedPlan, values: OptionValues
 async function consume(client: Client, plan: ConsumePlan, readers: Readers): Promise<void> {
   const position = plan.position === undefined ? null : await ReaderPosition.open(client, plan.log, plan.position);
   try {
+    // Drop-read must also wait for this reader in the partitions from which it prints nothing yet.
+    if (readers.width > 1 && position?.start === 'earliest') {
+      const { logUid, logStart } = await findStart(client, plan.log, 'earliest');
+      await position.storeNow(logUid, logStart);
+    }
     if (plan.exec !== undefined) await consumeInto(plan.exec, client, plan, position!, readers);
     else await read(client, plan, position, readers);
   } catch (error) {

@@ -1,7 +1,7 @@
 // `sidelog group …`: create, change, list, show, purge and delete groups.
 import type { Client, CreateGroupResult, GroupOptions, GroupSummary } from '../../client/client.ts';
 import { nullIf } from '../../wire/errors.ts';
-import { ErrorCode } from '../../client/client.ts';
+import { ErrorCode, type SidelogError } from '../../client/client.ts';
 import { partitionsOf } from '../../client/partitions.ts';
 import type { Command, CommandInput } from '../command.ts';
 import { CliError, Exit } from '../command.ts';
@@ -117,7 +117,6 @@ function create(input: CommandInput): Promise<number> {
   });
 }
 
-/** Partition 0 gets the group last. Once it has the group, a partition without it was added, and skips no record. */
 async function createOnPartitions(
   { groups }: Client,
   logs: readonly string[],
@@ -126,12 +125,13 @@ async function createOnPartitions(
 ): Promise<CreateGroupResult> {
   if (typeof settings.from === 'object' && 'offset' in settings.from)
     throw new CliError('--from must be earliest, next or a time for a topic, not an offset', Exit.usage);
-  const exists = (await groups.list(logs[0]!)).some((one) => one.group === group);
   const total = { created: false, backlog: 0 };
-  for (const log of exists ? logs : logs.toReversed()) {
-    const result = await (exists && log !== logs[0]
-      ? groups.create(log, group, { ...settings, from: 'earliest' }).catch(nullIf(ErrorCode.GROUP_EXISTS))
-      : groups.create(log, group, settings));
+  for (const log of logs) {
+    const result = await groups.create(log, group, settings).catch((error: SidelogError) => {
+      // An added partition knows only the settings that the group had then, and a repeated command must not fail.
+      if (error.code !== ErrorCode.GROUP_EXISTS || log === logs[0] || total.created) throw error;
+      writeStderr(`sidelog: warning: ${error.message}\n`);
+    });
     total.created ||= result?.created === true;
     total.backlog += result?.backlog ?? 0;
   }

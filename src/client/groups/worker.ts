@@ -47,6 +47,8 @@ export class Worker {
    * worker.
    */
   readonly ended: Promise<void>;
+  /** Called when a log turns out to be a topic. It adds the partitions, or rejects. */
+  onTopic = (_rank: number, refusal: ProtocolError): Promise<undefined> => Promise.reject(refusal);
   readonly #link: Link;
   readonly #handler: JobHandler;
   readonly #options: WorkOptions;
@@ -104,14 +106,15 @@ export class Worker {
     this.#stepSoon();
   }
 
-  /** Adds a log that takes turns with the constructor's log at the index `priority`. */
-  add(requests: GroupRequests, priority: number): void {
+  /** Partition 0 replaces the topic that has this rank, and the others take turns with it. */
+  addPartition(rank: number, requests: GroupRequests, index: number): void {
     if (this.#isStopping) return;
     this.#claimer.cancel();
     const claimer =
       this.#claimer instanceof PriorityClaimer ? this.#claimer : new PriorityClaimer(1, this.#claimPorts);
-    this.#sources.push(new Source(requests, this.#sourceEvents));
-    claimer.add(priority);
+    if (index === 0) this.#sources[rank]!.leases.close();
+    else claimer.add(rank);
+    this.#sources[index === 0 ? rank : this.#sources.length] = new Source(requests, this.#sourceEvents);
     this.#claimer = claimer;
     this.#stepSoon();
   }
@@ -231,6 +234,9 @@ export class Worker {
     this.#claims += 1;
     const answer = await source.requests
       .claim({ limit, maxWaitMs, leaseMs, signal })
+      .catch((error) =>
+        error.detail?.reason === 'partitioned' ? this.onTopic(rank, error) : Promise.reject(error),
+      )
       .catch((error: ProtocolError) => void this.#survives(error));
     if (answer && endsIsolation) this.#isolating = null;
     if (answer) this.#take(source, answer, sentMs);

@@ -44,31 +44,23 @@ export class Workers {
     const { name = defaultName() } = options;
     const names = parseLogs(logs);
     const requestsFor = (log: string): GroupRequests => new GroupRequests(this.#context, log, group, name);
-    const start = (first: readonly string[]): Worker => {
-      const requests = first.map(requestsFor);
-      link.demandOpen();
-      if (this.#isClosing) throw new LocalError(LocalCode.CLIENT_CLOSED, 'the client is closing', 'none');
-      const worker = new Worker(link, requests, handler, options);
-      const forget = (): boolean => this.#running.delete(worker);
-      this.#running.add(worker);
-      worker.ended.then(forget, forget);
-      return worker;
-    };
-    try {
-      await forCaller(start(names).ended);
-    } catch (error) {
-      // A worker of plain logs needs no request to learn that they are not topics.
-      if ((error as ProtocolError).detail?.reason !== 'partitioned') throw error;
+    const requests = names.map(requestsFor);
+    link.demandOpen();
+    if (this.#isClosing) throw new LocalError(LocalCode.CLIENT_CLOSED, 'the client is closing', 'none');
+    const worker = new Worker(link, requests, handler, options);
+    const topics = new Set<number>();
+    worker.onTopic = async (rank, refusal): Promise<undefined> => {
       const admin = new LogAdmin(this.#context);
-      const initial = await Promise.all(names.map((log) => partitionsOf(admin, log)));
-      const worker = start(initial.map(([first]) => first!));
-      const watches = initial.map((logs, priority) =>
-        watchPartitions(admin, names[priority]!, logs, (log, index) => {
-          if (index > 0) worker.add(requestsFor(log), priority);
-        }),
-      );
-      await forCaller(worker.ended).finally(() => watches.map((stop) => stop()));
-    }
+      const partitions = await partitionsOf(admin, names[rank]!);
+      if (partitions[0] === names[rank]) throw refusal;
+      if (topics.has(rank)) return;
+      topics.add(rank);
+      const add = (log: string, index: number): void => worker.addPartition(rank, requestsFor(log), index);
+      const stop = watchPartitions(admin, names[rank]!, partitions, add);
+      worker.ended.then(stop, stop);
+    };
+    this.#running.add(worker);
+    await forCaller(worker.ended).finally(() => this.#running.delete(worker));
   }
 
   /**

@@ -1,34 +1,47 @@
 // Gives new partitions the job groups of their topic. The groups exist before a partition is counted, so they miss no
 // record, and drop-read waits for them.
 import type { Place } from '../../node/directory.ts';
+import { nullIf } from '../../wire/errors.ts';
 import { descriptionOf } from '../../wire/groups/described-groups.ts';
 import { GROUP_SETTING_ROWS } from '../../wire/groups/group-setting-table.ts';
+import type { DefineGroupRequest } from '../../wire/groups/group-settings.ts';
 import { isDefaultDeadLog } from '../../wire/groups/log-names.ts';
 import { DEFINE_GROUP, INSPECT_GROUPS } from '../../wire/operations/groups.ts';
 import { From } from '../../wire/ops.ts';
 import type { Logs } from '../../wire/session/logs.ts';
-import { runAll } from './logs.ts';
 
-/** Copies each group that all of the `existing` partitions have, with the settings of the first one. */
-export async function copyGroups(
-  logs: Logs,
-  existing: readonly Place[],
-  added: readonly string[],
-): Promise<void> {
-  const inspect = async (log: string, group = '') =>
-    (await logs.invoke(INSPECT_GROUPS, { log, group })).groups;
-  const has = async (log: string, group: string) => (await inspect(log)).some((one) => one.group === group);
-  const first = existing[0]?.log.name;
-  if (first === undefined) return;
-  for (const { group, flags } of await inspect(first)) {
-    if ((await Promise.all(existing.map(({ log }) => has(log.name, group)))).includes(false)) continue;
-    const model = descriptionOf(first, (await inspect(first, group))[0]!);
+type GroupTemplate = Pick<DefineGroupRequest, 'group' | 'flags' | 'changes'>;
+
+/** Returns the groups that all of these partitions have, with the settings of the first one. */
+export async function sharedGroups(logs: Logs, partitions: readonly Place[]): Promise<GroupTemplate[]> {
+  const [first, ...others] = partitions.map(({ log }) => log.name);
+  if (first === undefined) return [];
+  const templates: GroupTemplate[] = [];
+  for (const { group, flags } of (await logs.invoke(INSPECT_GROUPS, { log: first, group: '' })).groups) {
+    const inspect = (log: string) =>
+      logs.invoke(INSPECT_GROUPS, { log, group }).catch(nullIf('GROUP_NOT_FOUND'));
+    const found = await Promise.all([first, ...others].map(inspect));
+    if (found.includes(null)) continue;
+    const model = descriptionOf(first, found[0]!.groups[0]!);
     const settings = Object.fromEntries(GROUP_SETTING_ROWS.map(([name]) => [name, model[name]]));
     const isShared = model.sharesDeadLog && !isDefaultDeadLog(model.deadLog, first, group);
-    const changes = { ...settings, labels: model.labels, deadLog: isShared ? model.deadLog : undefined };
-    await runAll(added, async (log) => {
-      if (await has(log, group)) return;
-      await logs.invoke(DEFINE_GROUP, { log, group, flags, from: From.EARLIEST, value: 0, changes });
-    });
+    const deadLog = isShared ? model.deadLog : undefined;
+    templates.push({ group, flags, changes: { ...settings, labels: model.labels, deadLog } });
   }
+  return templates;
+}
+
+/** Counts the logs for dead letters and results that these groups need for one partition. */
+export function countOwnLogs(groups: readonly GroupTemplate[]): number {
+  return groups.reduce(
+    (sum, { changes }) => sum + (changes.deadLog ? 0 : 1) + (changes.resultsMs ? 1 : 0),
+    0,
+  );
+}
+
+export async function addGroups(logs: Logs, log: string, groups: readonly GroupTemplate[]): Promise<void> {
+  for (const group of groups)
+    await logs
+      .invoke(DEFINE_GROUP, { log, ...group, from: From.EARLIEST, value: 0 })
+      .catch(nullIf('GROUP_EXISTS'));
 }

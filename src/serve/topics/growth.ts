@@ -18,7 +18,7 @@ import {
 import { faultOfTopic, nameTakenError, partitionName } from '../../wire/partitions.ts';
 import { SERIES_SIZE } from '../../wire/schedules/schedule-log.ts';
 import type { NodeService } from '../service.ts';
-import { copyGroups } from './groups.ts';
+import { addGroups, countOwnLogs, sharedGroups } from './groups.ts';
 import { confirmedHead, indexesBelow, runAll } from './logs.ts';
 import { invalidTopic } from './refusals.ts';
 import { deletePartitions } from './removal.ts';
@@ -106,9 +106,11 @@ async function createPartitions(
   indexes: readonly number[],
 ): Promise<void> {
   const { directory } = service.parts;
-  requireSpace(service, head, indexes, 0);
   const others = indexesBelow(head.settings.partitionCount!).filter((index) => !indexes.includes(index));
   const existing = others.flatMap((index) => findPartition(directory, head, index) ?? []);
+  const groups = await asServer(service, (logs) => sharedGroups(logs, existing));
+  const missing = indexes.filter((index) => findPartition(directory, head, index) === null);
+  requireSpace(service, head, indexes, missing.length * countOwnLogs(groups));
   for (let template = await templateOf(service, head); ; ) {
     const readers = template.stored.dropRead ? await positionNames(service, existing) : [];
     await runAll(indexes, async (index) => {
@@ -122,10 +124,9 @@ async function createPartitions(
       if (place === null)
         throw directory.find(name) ? nameTakenError(name) : new ProtocolError(ErrorCode.LOG_NOT_FOUND);
       await addPositions(service, place.log, readers);
+      await asServer(service, (logs) => addGroups(logs, name, groups));
       await applyTemplate(service, template, place);
     });
-    const added = indexes.map((index) => partitionName(head.name, index));
-    await asServer(service, (logs) => copyGroups(logs, existing, added));
     const applied = template;
     template = await templateOf(service, head);
     if (isDeepStrictEqual(template, applied)) return;

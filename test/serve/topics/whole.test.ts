@@ -12,7 +12,7 @@ let server: Server;
 let user: TopicUser;
 
 test.before(async () => {
-  server = await serve();
+  server = await serve({ args: ['--max-logs', '100'] });
   user = new TopicUser(server);
 });
 test.after(endAll);
@@ -94,9 +94,28 @@ test('an added partition of a drop-read topic gets a group that has no workers',
     [1, true, true, { team: 'a' }, 'queue.p2.stopped.dead'],
   );
   assert.equal(await user.json('position list queue.p2'), []);
+  assert.match(await user.refusal('log alter queue --partitions 63'), 'needs 120 more logs');
 });
 
-test('status reports a group that lacks a partition until it is created again, which skips no record', async () => {
+test('a reader of a topic also gets a position in its empty partitions', async () => {
+  await user.lines('consume queue --position a');
+  assert.is((await user.json('position list queue.p1')).length, 1);
+});
+
+test('a job of a plain log keeps running while its worker discovers a topic', async () => {
+  await user.fill('later', 2);
+  for (const log of ['default', 'later']) await user.lines(`group create ${log} both`);
+  let started = 0;
+  const handler = async (): Promise<void> => {
+    started++;
+    await until(() => started >= 3);
+  };
+  const options = { parallel: 3, untilEmpty: true, shutdownTimeoutMs: 0 };
+  await withClient(server.address, (client) => client.work(['default', 'later'], 'both', handler, options));
+  assert.is(started, 3);
+});
+
+test('status reports a group that lacks a partition until it is created again', async () => {
   await user.fill('jobs', 2);
   assert.match(await user.refusal('group show jobs mail'), 'sidelog group create jobs mail');
   await user.lines('group create jobs.p0 mail --from next');
@@ -107,7 +126,7 @@ test('status reports a group that lacks a partition until it is created again, w
   const worker = await run(['work', 'jobs', 'mail', '--to', server.address, '--', 'true']);
   assert.match(worker.stderr, 'sidelog group create jobs mail');
   await user.lines('group pause jobs mail');
-  await user.lines('group create jobs mail --from next');
+  await user.lines('group create jobs mail');
   assert.not.match(await notes(), 'covers only');
   // The refusal for the last partition's backlog comes before any deletion.
   assert.match(await user.refusal('group delete jobs mail'), '1 record left');
