@@ -99,6 +99,7 @@ export function monitored<Table extends StatisticTable>(
 export interface MirrorStatus {
   readonly log: string;
   readonly state: 'starting' | 'loading' | 'following' | 'retrying' | 'held' | 'standby' | 'promoted';
+  readonly sourceOffset: number;
   readonly behind: number | null;
   readonly staleMs: number | null;
   readonly lost: number;

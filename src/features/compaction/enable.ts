@@ -6,6 +6,7 @@ import { requireWritable } from '../../replica/admission.ts';
 import { COMPACTION, isCompacted } from '../../replica/modules/compaction/compaction.ts';
 import { requireNoGrowth } from '../../replica/modules/kafka/growth.ts';
 import { hasKeyIndex, KEY_INDEX } from '../../replica/modules/key-index.ts';
+import { MIRROR } from '../../replica/modules/mirror.ts';
 import { ORIGINS } from '../../replica/modules/forwards/origins.ts';
 import { moduleReaders } from '../../replica/modules/readers.ts';
 import type { LogReplica } from '../../replica/replica.ts';
@@ -74,7 +75,7 @@ function refusalOf(
     const message = 'a compacted log must have a retention time: add --retain-time, for example 7d';
     return new FieldError('retain_ms', ErrorCode.INVALID_ARGUMENT, { message });
   }
-  if (!isServer && replica.overlay.isMirror && replica.overlay.nextOffset > 0) {
+  if (!isServer && replica.overlay.isMirror && replica.overlay.modules.has(MIRROR)) {
     const message = `${replica.name} cannot be compacted, because it is a mirror: compact its source`;
     return new FieldError('log', ErrorCode.INVALID_ARGUMENT, { message });
   }

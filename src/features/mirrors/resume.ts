@@ -7,6 +7,8 @@ import { alignSettings } from './setup.ts';
 import type { SourceLog } from './source.ts';
 import type { Mirror } from './task.ts';
 
+const OVERTAKEN = 'the source deleted them before they were read';
+
 export async function resume(mirror: Mirror, copy: Copy, source: SourceLog): Promise<void> {
   const { name: log, context, overlay } = copy.replica;
   const settings = await source.describe();
@@ -37,9 +39,14 @@ export async function resume(mirror: Mirror, copy: Copy, source: SourceLog): Pro
     if (old.loadEnd !== NONE && old.next < old.loadEnd)
       return startLoad(copy, source, sourceUid, old.sourceBase);
   } else if (!isSame) {
-    return copy.jump((await source.find(old.lastTime + 1)).offset, { sourceUid });
+    const { offset } = await source.find(old.lastTime + 1);
+    if (old.lastTime > 0 && offset === logStart && offset > old.next) copy.skip(offset, OVERTAKEN);
+    return copy.jump(offset, { sourceUid });
   } else if (old.next < logStart) {
-    copy.skip(logStart, 'the source deleted them before they were read');
+    copy.skip(logStart, OVERTAKEN);
+  } else if (overlay.nextOffset - old.localBase !== old.next - old.sourceBase) {
+    // Damage can take the latest progress from a log, but leave the offsets of its records used.
+    copy.jump(old.next);
   }
   if (old.sourceUid !== sourceUid) copy.store({ sourceUid });
 }

@@ -8,6 +8,7 @@ import { refOf } from '../../serve/topics/settings.ts';
 import { UNCOMPRESSED_ONLY } from '../../wire/keys.ts';
 import { MIRROR_ROLE, MirrorRole, NEEDS_MIRRORS } from '../../wire/operations/mirrors.ts';
 import { ADD_PARTITIONS, CREATE_TOPIC, PartitionAction } from '../../wire/operations/topics.ts';
+import { partitionName } from '../../wire/partitions.ts';
 import { DEFAULT_SETTINGS } from '../../wire/session/logs.ts';
 import { ForwardError } from '../forwards/retries.ts';
 import type { Copy } from './copy.ts';
@@ -58,7 +59,8 @@ export async function alignSettings(mirror: Mirror, copy: Copy, source: SourceSe
     throw new ForwardError('held', 'the positions of a compacted log cannot be copied: remove copyPositions');
   if (!source.compact && isCompacted(replica))
     throw new ForwardError('held', `${log} is compacted, but its source is not: delete ${mirror.log}`);
-  const isNew = copy.progress.sourceUid === '' && overlay.nextOffset === 0;
+  // A partition gets its first settings from its head.
+  const isNew = copy.progress.sourceUid === '' && overlay.nextOffset === 0 && log === mirror.log;
   if (isNew && source.keyIndex && !hasKeyIndex(overlay.modules))
     await mirror.logs.alter({ log, logUid }, { keyIndex: true, compressions: UNCOMPRESSED_ONLY });
   const { budgetBytes, dropRead } = overlay.stream.rules;
@@ -82,9 +84,19 @@ export async function alignTopic(mirror: Mirror, copy: Copy, source: SourceLog):
   const settings = await source.describe();
   if (settings.partitions === undefined)
     throw new ForwardError('held', `${log} is a topic, but its source is not, or runs release 0.8`);
-  await alignSettings(mirror, copy, settings);
-  if (copy.progress.sourceUid === '') copy.store({ sourceUid: settings.logUid.toString('hex') });
+  const [known, sourceUid] = [copy.progress.sourceUid, settings.logUid.toString('hex')];
   const count = copy.replica.descriptor.settings.partitionCount!;
+  // A head has no records to compare, so its partitions decide whether another uid has the same history.
+  for (let index = 0; known !== '' && known !== sourceUid && index < count; index++) {
+    const own = await mirror.logs.invoke(MIRROR_ROLE, { log: partitionName(log, index), promotes: 0 });
+    if (own.sourceUid !== (await source.partition(index).describe()).logUid.toString('hex'))
+      throw new ForwardError(
+        'retrying',
+        `the source was replaced, and partition ${index} does not follow it`,
+      );
+  }
+  await alignSettings(mirror, copy, settings);
+  if (known !== sourceUid) copy.store({ sourceUid });
   const action = count === 0 ? PartitionAction.FINISH : PartitionAction.GROW;
   if (settings.partitions > count)
     await mirror.logs.invoke(ADD_PARTITIONS, { log, logUid, action, value: settings.partitions });

@@ -1,6 +1,6 @@
 // The requests that a mirror sends to its source. They need only the permission `consume`, and release 0.8 serves them.
 import { Reader } from '../../wire/bytes.ts';
-import { ProtocolError } from '../../wire/errors.ts';
+import { ErrorCode, ProtocolError } from '../../wire/errors.ts';
 import type { Layout, Values } from '../../wire/layout.ts';
 import { NONE } from '../../wire/limits.ts';
 import * as messages from '../../wire/messages.ts';
@@ -8,6 +8,7 @@ import type { ResponseOf } from '../../wire/operation.ts';
 import { DESCRIBE_BUDGET } from '../../wire/operations/budget.ts';
 import { DESCRIBE_COMPACTION } from '../../wire/operations/compaction.ts';
 import { FETCH_LINEARIZABLE, From, Op } from '../../wire/ops.ts';
+import { partitionName } from '../../wire/partitions.ts';
 import { ForwardError } from '../forwards/retries.ts';
 import type { SendRequest } from '../forwards/upstream.ts';
 
@@ -31,6 +32,10 @@ export class SourceLog {
   constructor(send: SendRequest, log: string) {
     this.#send = send;
     this.#ref = { log };
+  }
+
+  partition(index: number): SourceLog {
+    return new SourceLog(this.#send, partitionName(this.#ref.log, index));
   }
 
   async describe(): Promise<SourceSettings> {
@@ -68,8 +73,10 @@ export class SourceLog {
     return frames.flatMap((frame) => messages.listPositionsResponse.read(new Reader(frame)).positions);
   }
 
-  async putPosition(name: string, offset: number): Promise<void> {
-    await this.#frames(Op.PUT_POSITION, messages.putPositionRequest, { name, offset, expected: NONE });
+  /** Resolves with false if the source's disk is full. Reading must continue, because that may free the disk. */
+  async putPosition(name: string, offset: number): Promise<boolean> {
+    const fields = { name, offset, expected: NONE };
+    return (await this.#frames(Op.PUT_POSITION, messages.putPositionRequest, fields)).length > 0;
   }
 
   async #ask<Q, A>(op: Op, request: Layout<Q>, fields: Omit<Q, 'log'>, response: Layout<A>): Promise<A> {
@@ -80,6 +87,12 @@ export class SourceLog {
     return this.#send(op, (w) => request.write(w, { ...this.#ref, ...fields } as Q)).catch(
       (error: unknown) => {
         if (!(error instanceof ProtocolError)) throw error;
+        if (op === Op.PUT_POSITION && error.status === ErrorCode.STORAGE_FULL) return [];
+        if (error.status === ErrorCode.DATA_LOSS)
+          throw new ForwardError(
+            'held',
+            `the source is damaged: restore it, or trim past the damage; ${error.message}`,
+          );
         throw new ForwardError(
           'retrying',
           `the source ${this.#ref.log} failed with ${error.code}: ${error.message}`,

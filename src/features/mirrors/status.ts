@@ -10,6 +10,7 @@ import type { Mirrors } from './mirrors.ts';
 
 const UNKNOWN = {
   state: 'starting',
+  sourceOffset: 0,
   behind: null,
   staleMs: null,
   lost: 0,
@@ -32,11 +33,11 @@ function statusOf(replica: LogReplica, mirrors: Mirrors | null): MirrorStatus | 
   const stored = currentOf(replica.state.modules, MIRROR);
   const isConfigured = context.isNamedByMirror?.(descriptor) === true;
   if (!isConfigured && stored?.role !== MirrorRole.MIRROR) return null;
-  const { role, lost, lostMs, currentMs, loadEnd } = stored ?? NO_PROGRESS;
+  const { role, next, lost, lostMs, currentMs, loadEnd } = stored ?? NO_PROGRESS;
   const task = mirrors?.tasks.get(replica);
   if (descriptor.settings.partitionCount !== undefined && !task?.loop.failure) return null;
   const ageOf = (ms: number): number | null => (ms === 0 ? null : Math.max(0, context.clock.latestMs() - ms));
-  const status = { log, ...UNKNOWN, lost, lostAgoMs: ageOf(lostMs) };
+  const status = { log, ...UNKNOWN, sourceOffset: next, lost, lostAgoMs: ageOf(lostMs) };
   if (role === MirrorRole.PROMOTED) return { ...status, state: 'promoted' };
   if (group.office !== 'leading' && !group.core.isSoleVoter) return { ...status, state: 'standby' };
   const staleMs = ageOf(Math.max(currentMs, task?.currentMs ?? 0));

@@ -88,7 +88,8 @@ export class MirrorTask implements LeaderTask {
     const { name, state, descriptor } = copy.replica;
     try {
       if (roleOf(state.modules) === MirrorRole.NONE) await adopt(mirror, copy);
-      if (this.currentMs > copy.progress.currentMs) copy.store({ currentMs: this.currentMs });
+      if (this.currentMs > copy.progress.currentMs && copy.hasRoomForEntry)
+        copy.store({ currentMs: this.currentMs });
       await mirror.upstream.session((send) => {
         const source = new SourceLog(send, mirror.sourceLog + name.slice(mirror.log.length));
         return descriptor.settings.partitionCount === undefined
@@ -126,10 +127,11 @@ export class MirrorTask implements LeaderTask {
       if (service.clockMs >= positionsAtMs) {
         // The source may delete the records before the position.
         await copy.committed();
-        if (position !== null && reported !== next) await source.putPosition(position, next);
+        if (position !== null && reported !== next && (await source.putPosition(position, next)))
+          reported = next;
         if (copiesPositions)
           copy.copyPositions((await source.positions()).filter(({ name }) => name !== position));
-        [positionsAtMs, reported] = [service.clockMs + POSITIONS_EVERY_MS, next];
+        positionsAtMs = service.clockMs + POSITIONS_EVERY_MS;
       }
       const owesPositions = copiesPositions || (position !== null && reported !== next);
       if (loadEnd !== NONE && next >= loadEnd) await this.#finishLoad(source);
@@ -149,7 +151,7 @@ export class MirrorTask implements LeaderTask {
     const { next, loadEnd, currentMs } = copy.progress;
     if (next >= committedEnd && loadEnd === NONE) {
       const nowMs = clock.latestMs();
-      if (nowMs - currentMs >= SETTINGS_EVERY_MS) copy.store({ currentMs: nowMs });
+      if (nowMs - currentMs >= SETTINGS_EVERY_MS && copy.hasRoomForEntry) copy.store({ currentMs: nowMs });
       await copy.committed();
       this.currentMs = nowMs;
     }

@@ -157,7 +157,7 @@ async function markTopic(
   deadlineMs: number,
 ): Promise<ResponseOf<typeof KAFKA_TOPIC>> {
   requireWritable(replica);
-  if (fields.setsMark === 1 && !replica.overlay.modules.has(KAFKA_TOPIC_MARK))
+  if (fields.setsMark === 1 && !replica.overlay.isMirror && !replica.overlay.modules.has(KAFKA_TOPIC_MARK))
     replica.modules.stage(KAFKA_TOPIC_MARK, true);
   await replica.modules.confirmed(deadlineMs);
   return { isMarked: Number(replica.state.modules.has(KAFKA_TOPIC_MARK)) };

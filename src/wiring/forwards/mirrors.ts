@@ -22,6 +22,12 @@ export function prepareMirrors(settings: Settings): AttachMirrors {
     const target = targetOf(values);
     if (target.kind !== 'sidelog') throw values.fault('url', 'the source must be sidelog://HOST:PORT/LOG');
     const options = checkedConnection(values, target);
+    const followsReplaced = values.choice('onReplaced', 'hold or follow', ['hold', 'follow']) === 'follow';
+    if (followsReplaced && values.flag('copyPositions'))
+      throw values.fault(
+        'onReplaced',
+        'it must be hold with copyPositions, or a position could skip records',
+      );
     try {
       const [tls, token, address] = [tlsOf(options), tokenOf(options), target.addresses.map(formatAddress)];
       const connect = () => ({ address, token: token(), tls: options.usesTls ? tls() : undefined });
@@ -29,7 +35,7 @@ export function prepareMirrors(settings: Settings): AttachMirrors {
         log: given.name,
         sourceLog: target.log,
         upstream: new SidelogClientUpstream({ log: target.log, connect, timeoutMs: CONNECT_MS_MAX }),
-        followsReplaced: values.choice('onReplaced', 'hold or follow', ['hold', 'follow']) === 'follow',
+        followsReplaced,
         position: values.log('position') ?? null,
         copiesPositions: values.flag('copyPositions'),
       };

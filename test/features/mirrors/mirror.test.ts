@@ -94,8 +94,8 @@ test('without its source, a mirror has an unknown lag, and keeps the time at whi
   await gateway.server.end('SIGKILL');
   await gateway.start();
   const passedMs = Date.now() - stoppedMs;
-  const { behind, staleMs } = await gateway.untilState('events', 'retrying');
-  assert.is(behind, null);
+  const { behind, staleMs, sourceOffset } = await gateway.untilState('events', 'retrying');
+  assert.equal([behind, sourceOffset], [null, 2]);
   assert.ok(staleMs! >= passedMs);
   assert.ok((await metric(gateway.server, 'sidelog_mirror_stale_seconds{log="events"}')) >= passedMs / 1000);
   assert.not.match(await (await fetch(`http://${gateway.address}/metrics`)).text(), 'mirror_lag_records{');
@@ -119,6 +119,7 @@ test('startup refuses invalid settings', async () => {
   for (const [args, message] of [
     [['--mirror', 'a=http://127.0.0.1:1/a'], 'the source must be sidelog://'],
     [mirrorFlags(hub.address, 'a', 'onReplaced=maybe'), 'hold or follow'],
+    [mirrorFlags(hub.address, 'a', 'onReplaced=follow', 'copyPositions=true'), 'must be hold'],
     [mirrorFlags(hub.address, 'a', 'parallel=2'), 'copyPositions'],
     [[...mirrorFlags(hub.address, 'a'), ...mirrorFlags(gateway.address, 'a')], 'only one source'],
   ] as const)

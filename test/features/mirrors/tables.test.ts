@@ -65,4 +65,19 @@ test('a mirror becomes compacted with its source, and reloads the values that it
   assert.ok((await gateway.ask((client) => client.logs.settings('events'))).compact);
 });
 
+test('a reload finishes although the old and the new keys together exceed the budget', async () => {
+  const settings = '--compact --retain-time 1d --budget 1MiB';
+  const rowsOf = (prefix: string): Record<string, string> =>
+    Object.fromEntries(Array.from({ length: 16 }, (_, i) => [prefix + i, 'x'.repeat(50_000)]));
+  const [hub, gateway] = await startPair(settings, 'onReplaced=follow');
+  await hub.put('events', rowsOf('old'));
+  await untilTable(gateway, rowsOf('old'));
+  await gateway.server.end();
+  await hub.user.lines('log delete events');
+  await hub.user.lines(`log create events ${settings}`);
+  await hub.put('events', rowsOf('new'));
+  await gateway.start();
+  await untilTable(gateway, rowsOf('new'));
+});
+
 test.run();

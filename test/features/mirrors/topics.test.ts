@@ -108,4 +108,37 @@ test('the partitions of a compacted topic are compacted', async () => {
     assert.ok((await gateway.ask((client) => client.logs.settings(log))).compact, log);
 });
 
+test('a topic follows the growth of a restored source, but no setting of a recreated one', async () => {
+  const hub = await Site.start();
+  await hub.user.fill('orders', 2);
+  const gateway = await Site.start(mirrorFlags(hub.address, 'orders'));
+  for (const index of [0, 1]) await gateway.expectValues(`orders.p${index}`, [String(index)]);
+  assert.match(await gateway.user.refusal('log promote orders.p0'), 'promote the topic orders');
+  await (await hub.backUp())();
+  await hub.user.lines('log alter orders --partitions 3');
+  await gateway.restart();
+  await gateway.untilState('orders.p2', 'following');
+  await hub.user.lines('log delete orders');
+  await hub.user.lines('log create orders --partitions 4 --compact --retain-time 1h');
+  await gateway.restart();
+  await gateway.untilState('orders', 'retrying', /partition 0 does not follow/);
+  assert.equal(await gateway.user.contents('orders'), ['0', '1', '']);
+  assert.not.ok((await gateway.ask((client) => client.logs.settings('orders'))).compact);
+});
+
+test('positions are copied to an added partition of a drop-read topic', async () => {
+  const hub = await Site.start();
+  await hub.user.lines('log create orders --partitions 2 --drop-read');
+  for (const name of ['billing', 'slow']) await hub.user.lines(`position put orders.p0 ${name} 0`);
+  const gateway = await Site.start(mirrorFlags(hub.address, 'orders', 'copyPositions=true'));
+  await gateway.untilState('orders.p0', 'following');
+  await gateway.user.lines('position put orders.p0 local 0');
+  await hub.user.lines('log alter orders --partitions 3');
+  await hub.append('orders.p2', 'a');
+  await hub.user.lines('position put orders.p2 billing 1');
+  await gateway.restart();
+  await gateway.untilState('orders.p2', 'following');
+  await untilPositions(gateway, 'orders.p2', 'billing=1,local=0,slow=0');
+});
+
 test.run();

@@ -1,0 +1,89 @@
+// Mirrors with permissions, an earlier release, compressed batches, and the pages that show them.
+import { randomBytes } from 'node:crypto';
+import { writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { gzipSync } from 'node:zlib';
+import { suite } from 'uvu';
+import * as assert from 'uvu/assert';
+import { makeToken, tokenLine } from '../../../src/access/tokens.ts';
+import { describeReports } from '../../../src/cli/status-reports.ts';
+import { BatchBuilder } from '../../../src/wire/batch.ts';
+import { Compression } from '../../../src/wire/ops.ts';
+import { Browser, hasBrowser } from '../../page/browser.ts';
+import { testEachRelease } from '../../releases/release.ts';
+import { TopicUser } from '../../serve/topics/support.ts';
+import { endAll, skipUnless, temporaryFolder } from '../../support/sidecar.ts';
+import { mirrorFlags, Site, startPair } from './support.ts';
+
+const test = suite('features/mirrors/operating');
+test.after.each(endAll);
+
+function fileWith(text: string): string {
+  const path = join(temporaryFolder(), 'file');
+  writeFileSync(path, text, { mode: 0o600 });
+  return path;
+}
+
+test('a mirror from the settings file needs only consume, and reads a replaced token', async () => {
+  const [root, shop, other] = ['root', 'shop', 'other'].map((name) => makeToken(name, Infinity, randomBytes));
+  const tokens = fileWith([root, shop, other].map((made) => `${tokenLine(made!.token).trim()}\n`).join(''));
+  const policy = fileWith('p, root, *, admin\np, root, *, produce\np, shop, orders, consume\n');
+  const hub = await Site.start(['--tokens', tokens, '--policy', policy, '--no-local-identity']);
+  await new TopicUser(hub.server, root!.secret).fill('orders', 2);
+  const tokenFile = fileWith(other!.secret);
+  const copy = { url: `sidelog://${hub.address}/orders`, tokenFile, position: 'shop', copyPositions: true };
+  const gateway = await Site.start(['--config', fileWith(JSON.stringify({ mirrors: { copy } }))]);
+  await gateway.untilState('copy', 'retrying', /FORBIDDEN/);
+  writeFileSync(tokenFile, shop!.secret);
+  await gateway.expectValues('copy.p1', ['1']);
+});
+
+testEachRelease(
+  test,
+  'it serves as a source, and its data directory gets a mirror only after the upgrade',
+  async ({ program }) => {
+    const [hub, old] = await Promise.all([1, 2].map(() => Site.start([], { program, ownProcess: true })));
+    await hub.user.lines('log create prices --compact --retain-time 1d');
+    await hub.user.lines('log create orders --partitions 2');
+    await hub.put('prices', { tea: '1' });
+    await old.server.end();
+    const gateway = Object.assign(new Site(old.address), { dataDir: old.dataDir });
+    await gateway.start(['prices', 'orders', 'default'].flatMap((log) => mirrorFlags(hub.address, log)));
+    for (const log of ['prices', 'default']) await gateway.untilState(log, 'retrying', /version 8/);
+    await gateway.user.lines('upgrade finalize --yes');
+    await gateway.expectValues('prices', ['1']);
+    await gateway.untilState('orders', 'retrying', /is a topic/);
+  },
+  ({ activeVersion }) => activeVersion === 7,
+);
+
+test('compressed records arrive, and a batch that cannot be decompressed counts as lost', async () => {
+  const [hub, gateway] = await startPair();
+  for (const value of ['a', 'broken', 'b']) {
+    const builder = new BatchBuilder();
+    builder.add({ value });
+    const raw = builder.records();
+    const packed = value === 'broken' ? raw : gzipSync(raw);
+    const batch = builder.finish({}, { compression: Compression.GZIP, rawLen: raw.length, packed });
+    await hub.ask((client) => client.produceBatch('events', batch));
+  }
+  await gateway.expectValues('events', ['a', 'b']);
+  assert.match(describeReports(await gateway.status()), /MIRROR +STATE.*\nevents +following +0 .* 1\n/);
+});
+
+test('the dashboard shows a mirror, and an unknown lag without its source', async () => {
+  if (!skipUnless(hasBrowser, 'mirrors in a browser: there is no chromium')) return;
+  const [hub, gateway] = await startPair();
+  const browser = await Browser.start();
+  try {
+    await browser.open(`http://${gateway.address}/`);
+    await browser.sees('#mirrors', /events following 0 .* ago 0$/);
+    await hub.server.end();
+    await browser.sees('#mirrors', /events retrying – /);
+    assert.equal(browser.faults, []);
+  } finally {
+    await browser.close();
+  }
+});
+
+test.run();
