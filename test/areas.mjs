@@ -441,9 +441,12 @@ export const AREAS = {
     long: [
       'test/features/mirrors/histories',
       'test/features/mirrors/kills',
+      'test/features/mirrors/operating',
       'test/features/mirrors/tables',
       'test/features/mirrors/topics',
     ],
+    needs: ['releases'],
+    simulations: ['mirrors', 'planted-bugs'],
   },
   schedules: {
     sources: [

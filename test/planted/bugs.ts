@@ -10,6 +10,7 @@ import { forwardBugs } from './forward-bugs.ts';
 import { groupBugs } from './group-bugs.ts';
 import { journalBugs } from './journal-bugs.ts';
 import { kafkaBugs } from './kafka-bugs.ts';
+import { mirrorBugs } from './mirror-bugs.ts';
 import { mixBugs } from './mix-bugs.ts';
 import { operatorBugs } from './operator-bugs.ts';
 import { partialBugs } from './partial-bugs.ts';
@@ -40,6 +41,7 @@ export const bugs: readonly Patch[] = [
   ...keyStreamBugs,
   ...compactionBugs,
   ...orderedBugs,
+  ...mirrorBugs,
   ...kafkaBugs,
   ...bucketBugs,
   ...forwardBugs,

@@ -34,6 +34,7 @@ which worlds
   --key-streams      apps write, follow, close and delete streams under a key, under faults and trims
   --compaction       apps write, delete and read the keys of a compacted log, under faults
   --ordered          the same with Kafka's mark and Kafka's consumers, so that passes keep the order
+  --mirrors          a gateway that mirrors a table, and a plain log or a topic, from a hub
   --kafka            Kafka's producers and a consumer group use two logs, under faults
   --forwards         an edge delivers to a hub and to an HTTP endpoint, under faults
   --bucket           three machines start, pause and die on one bucket, which fails

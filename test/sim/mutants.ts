@@ -11,6 +11,7 @@ import { KEY_STREAM_MUTANTS } from './key-streams/mutants.ts';
 import { CLUSTER_EVERY, OPENING_EVERY } from './mix/seeds.ts';
 import type { FaultKind, WorldKind } from './options.ts';
 import { PARTIAL_MUTANTS } from './partial/mutants.ts';
+import { MIRROR_MUTANTS } from './mirrors/mutants.ts';
 
 /** Whether the planted bug `name` is the one that is switched on. */
 export function isOn(name: string): boolean {
@@ -162,6 +163,7 @@ export const MUTANTS: readonly Mutant[] = [
   ...KEY_STREAM_MUTANTS.map(([name, what]) => among('key-streams', name, what)),
   ...COMPACTION_MUTANTS.map(([name, what]) => among('compaction', name, what)),
   ...ORDERED_MUTANTS.map(([name, what]) => among('ordered', name, what)),
+  ...MIRROR_MUTANTS.map(([name, what]) => among('mirrors', name, what)),
   ...KAFKA_MUTANTS.map(([name, what]) => among('kafka', name, what)),
   ...BUCKET_MUTANTS.map(([name, what]) => among('bucket', name, what)),
   ...ROLLOUT_MUTANTS.map(([name, what]) => among('rollouts', name, what)),

@@ -93,7 +93,7 @@ export interface SimOptions {
 
 export const WORLD_KINDS = [
   'operator', 'groups', 'fair', 'queues', 'schedules', 'cron', 'forwards', 'keys', 'key-index', 'key-streams',
-  'compaction', 'ordered', 'kafka', 'bucket', 'rollouts', 'partial', 'mix', 'journal', 'damage',
+  'compaction', 'ordered', 'kafka', 'bucket', 'rollouts', 'partial', 'mix', 'journal', 'damage', 'mirrors',
 ] as const;
 export type WorldKind = (typeof WORLD_KINDS)[number];
 

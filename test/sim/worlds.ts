@@ -14,6 +14,7 @@ import { JournalUse, usesJournal } from './journal/use.ts';
 import { JournalWorld } from './journal/world.ts';
 import { KafkaWorld } from './kafka/world.ts';
 import { KeyStreamWorld } from './key-streams/world.ts';
+import { MirrorWorld } from './mirrors/world.ts';
 import { MixWorld } from './mix/world.ts';
 import { OperatorWorld } from './operator/world.ts';
 import { drawOptions, type OptionWishes, type SimOptions } from './options.ts';
@@ -30,6 +31,7 @@ const KINDS = {
   schedules: ScheduleWorld,
   cron: CronWorld,
   forwards: ForwardWorld,
+  mirrors: MirrorWorld,
   keys: KeyWorld,
   'key-index': KeyIndexWorld,
   'key-streams': KeyStreamWorld,

@@ -1,0 +1,75 @@
+// Planted bugs in mirrors. The simulation runs of `--mirrors` must find every one.
+import type { Patch } from './plant.ts';
+
+export const mirrorBugs: readonly Patch[] = [
+  {
+    file: 'src/features/mirrors/copy.ts',
+    find: 'replica.modules.appendWith(MIRROR, progress, batch);',
+    replace: `if (MUT('mirror-progress-lags')) {
+      replica.modules.appendWith(MIRROR, this.progress, batch);
+      replica.modules.view(MIRROR).apply(progress);
+      } else replica.modules.appendWith(MIRROR, progress, batch);`,
+  },
+  {
+    file: 'src/features/mirrors/copy.ts',
+    find: 'if (progress.role === MirrorRole.PROMOTED)',
+    replace: `if (MUT('mirror-ignores-promotion')) return { ...progress, role: MirrorRole.MIRROR };
+      if (progress.role === MirrorRole.PROMOTED)`,
+  },
+  {
+    file: 'src/replica/judge.ts',
+    find: 'if (view.isMirror)',
+    replace: "if (view.isMirror && !MUT('mirror-admits-produce'))",
+  },
+  {
+    file: 'src/features/mirrors/copy.ts',
+    find: 'this.progress.lost + records',
+    replace: "MUT('mirror-loss-not-counted') ? 0 : this.progress.lost + records",
+  },
+  {
+    file: 'src/features/mirrors/copy.ts',
+    find: 'next >= loadEnd',
+    replace: "next >= loadEnd || MUT('mirror-load-skips-copies')",
+  },
+  {
+    file: 'src/features/mirrors/task.ts',
+    find: 'copy.progress.localBase === 0',
+    replace: "copy.progress.localBase === 0 || MUT('mirror-sweep-skipped')",
+  },
+  {
+    file: 'src/features/mirrors/sweep.ts',
+    find: 'liveKeys.start > copy.progress.localBase',
+    replace: "liveKeys.start > copy.progress.localBase && !MUT('mirror-sweep-after-trim')",
+  },
+  {
+    file: 'src/features/mirrors/sweep.ts',
+    find: '!isCopy(bytes, at)',
+    replace: "(!isCopy(bytes, at) || MUT('mirror-sweep-trusts-copies'))",
+  },
+  {
+    file: 'src/features/mirrors/resume.ts',
+    find: '!mirror.followsReplaced',
+    replace: "!mirror.followsReplaced && !MUT('mirror-follows-any-history')",
+  },
+  {
+    file: 'src/features/mirrors/copy.ts',
+    find: 'const local =',
+    replace: "const local = MUT('mirror-position-untranslated') ? offset :",
+  },
+  {
+    file: 'src/features/mirrors/copy.ts',
+    find: 'const mayWrite =',
+    replace: "const mayWrite = MUT('mirror-position-overwrites') ? true :",
+  },
+  {
+    file: 'src/features/mirrors/task.ts',
+    find: 'await copy.committed(); if (position',
+    replace: `if (!MUT('mirror-reports-uncommitted'))
+      await copy.committed(); if (position`,
+  },
+  {
+    file: 'src/features/mirrors/task.ts',
+    find: 'overlay.modules) === MirrorRole.PROMOTED',
+    replace: "overlay.modules) === MirrorRole.PROMOTED && !MUT('mirror-ignores-promotion')",
+  },
+];
