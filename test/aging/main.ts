@@ -53,7 +53,7 @@ const GROWTH_MAX = {
 } as const satisfies Partial<Sample>;
 
 /** These functions fill collections whose limits the run does not reach. */
-const BOUNDED_COLLECTIONS = /bytesOfId|HandoffTable|StampedCommits|#produce|Client\d*\.remember/;
+const BOUNDED_COLLECTIONS = /bytesOfId|HandoffTable|StampedCommits|#produce|#refused|Client\d*\.remember/;
 
 const counts = { passed: 0, failed: 0 };
 

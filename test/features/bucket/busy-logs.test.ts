@@ -2,6 +2,7 @@
 // busy logs would never compact its bucket.
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
+import { LogReader } from '../../../src/features/bucket/local/log-reader.ts';
 import { BUCKET_LIMITS } from '../../../src/features/bucket/ports.ts';
 import { DEFAULT_SETTINGS } from '../../../src/wire/session/logs.ts';
 import { append, roll, trim, valuesOf } from '../../sim/bucket/calls.ts';
@@ -85,6 +86,21 @@ test('a log is deleted while its entries are being read for a pack', async () =>
   assert.is(life.owner!.status.lastPack, lastPack + 2, 'one pack has the record, and one has the deletion');
   host.kill();
   assert.is((await story.start()).node.directory.find('busy'), null);
+});
+
+test('a reader continues after the segment that it has finished is trimmed', async () => {
+  const story = new Story(SEED);
+  const host = story.newHost();
+  const life = await story.start(host);
+  await story.finish(life.logs.create('busy', DEFAULT_SETTINGS));
+  const { uid } = await story.finish(append(life, 'busy', 'a'));
+  const { log } = life.node.directory.find('busy')!.here!.replica!;
+  const reader = new LogReader(host.disk, uid);
+  const end = await story.finish(reader.seek(log.lastIndex));
+  await replaceRecord(story, life, 'b');
+  assert.is(log.firstIndex, end.index + 1);
+  const { part } = await story.finish(reader.read(end.index, log.lastIndex, 65_536));
+  assert.equal([part.from, part.to.index], [end, log.lastIndex]);
 });
 
 test.run();

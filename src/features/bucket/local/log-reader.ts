@@ -98,7 +98,13 @@ export class LogReader {
     sizeMax: number,
   ): Promise<LoadedPart & { part: EntriesPart }> {
     const from = await this.seek(afterIndex);
-    const bytes = await this.#guarded(() => this.#next(toIndex, sizeMax, true));
+    const readNext = (): Promise<Buffer> => this.#guarded(() => this.#next(toIndex, sizeMax, true));
+    const bytes = await readNext().catch(async (error: Error) => {
+      // The cursor may be at the end of a segment that has been trimmed since.
+      const isMissing = error.cause instanceof DiskError && error.cause.code === 'ENOENT';
+      if (!isMissing || !isSamePoint(await this.seek(afterIndex), from)) throw error;
+      return readNext();
+    });
     return { part: { uid: this.#uid, size: bytes.length, from, to: this.#place!.point }, bytes };
   }
 
