@@ -35,7 +35,8 @@ has_budget_of_128_mib() {
 
 # requests COUNT ARGUMENT... sends the requests of a curl pattern, COUNT at a time, and prints their statuses.
 requests() {
-  curl -s --no-progress-meter -Z --parallel-immediate -m 180 -o /dev/null -w '%{http_code}\n' --parallel-max "$@"
+  curl -s --no-progress-meter -Z --parallel-immediate -m 180 -o /dev/null --parallel-max "$@" \
+    -w '%{http_code} after %{time_total} s and %{size_upload} bytes, %{num_connects} new connections %{errormsg}\n'
 }
 
 # 30 clients write 45 MB, and 30 read it. The server may tell a client to retry, but it must respond to each one.
