@@ -18,6 +18,8 @@ const KERNEL_OPTIONS = [
   'systemd.default_timeout_start_sec=600 systemd.default_device_timeout_sec=600',
 ].join(' ');
 const MACHINE = [
+  // The guest's clock advances by 1 ns per instruction, so the shipped timeouts do not depend on the emulator's speed.
+  '-icount shift=0',
   '-accel tcg -cpu Nehalem -smp 1 -m 2G -nic none -nodefaults -display none -no-reboot -device virtio-rng',
   '-drive file=root.img,format=raw,if=virtio,cache=unsafe -drive file=files.img,format=raw,if=virtio,readonly=on',
   '-device virtio-serial -chardev stdio,id=control -device virtserialport,chardev=control,name=control',
