@@ -791,7 +791,7 @@ class Protocol:
         ping_at = self._heard_at + min(SILENCE if self._open else math.inf, self.terms.idle / 2)
         if self._sent_at is None:
             self._sent_at = now
-        # On a slow link, the server's PING waits behind its other output, so a client that only receives sends one.
+        # On a slow link, the server's PING waits behind its other output, so a reader sends its own.
         ping_at = min(ping_at, self._sent_at + self.terms.idle / 2)
         if now >= ping_at and self._pinged_at == math.inf:
             self._pinged_at = now
@@ -1071,22 +1071,24 @@ class Connection(asyncio.Protocol):
             if cancel.done():
                 self.protocol.cancel(request_id)  # the response may be on its way, so it is still awaited
                 limit = SILENCE
-
-        def expire() -> None:
-            nonlocal timer
-            now, is_canceled = time.monotonic(), cancel is not None and cancel.done()
-            # On a slow link, the response is still arriving, or waits behind another one.
-            if now < deadline and not is_canceled and self.protocol.is_receiving(now):
-                timer = self._loop.call_later(min(SILENCE, deadline - now), expire)
-            elif not response.done():
-                response.set_result(None)
-
         # `asyncio.wait` would cost a second future and another iteration of the event loop.
-        timer = self._loop.call_later(limit, expire)
+        timer = self._loop.call_later(limit, self._expire, response, deadline, cancel)
         try:
             await response
         finally:
             timer.cancel()
+
+    def _expire(
+        self, response: asyncio.Future[Any], deadline: float, cancel: asyncio.Future[None] | None
+    ) -> None:
+        if response.done():
+            return
+        now, is_canceled = time.monotonic(), cancel is not None and cancel.done()
+        # On a slow link, the response is still arriving, or waits behind another one.
+        if now < deadline and not is_canceled and self.protocol.is_receiving(now):
+            self._loop.call_later(min(SILENCE, deadline - now), self._expire, response, deadline, cancel)
+        else:
+            response.set_result(None)
 
     def _parse(self, request: Request[T], outcome: bytes | Error) -> T:
         if isinstance(outcome, Error):

@@ -43,12 +43,7 @@ test('log alter asks, and partition 0 then has the uid, records and positions of
 
 test('the old name refuses native use, and partition 0 follows the rules of a partition', async () => {
   await user.grow('old', 2);
-  for (const command of [
-    'produce old a',
-    'consume old --from 0',
-    'job list old mail',
-    'log trim old 0',
-  ])
+  for (const command of ['produce old a', 'consume old --from 0', 'job list old mail', 'log trim old 0'])
     assert.match(await user.refusal(command), 'name one of old.p0 to old.p1', command);
   assert.is((await user.http('GET', 'stream/old?offset=-1')).status, 400);
   assert.match(await user.refusal('log delete old.p0'), 'cannot be deleted alone');

@@ -115,7 +115,7 @@ class Protocol:
         ping_at = self._heard_at + min(SILENCE if self._open else math.inf, self.terms.idle / 2)
         if self._sent_at is None:
             self._sent_at = now
-        # On a slow link, the server's PING waits behind its other output, so a client that only receives sends one.
+        # On a slow link, the server's PING waits behind its other output, so a reader sends its own.
         ping_at = min(ping_at, self._sent_at + self.terms.idle / 2)
         if now >= ping_at and self._pinged_at == math.inf:
             self._pinged_at = now
