@@ -252,7 +252,9 @@ export class LogUpkeep {
     const { log, logStart, state } = this.replica;
     // Control entries alone can use up a budget, or have the keys of expired tombstones.
     const hasManifests = (orderOf(state.modules)?.bounds?.manifestIndex ?? 0) >= log.firstIndex;
-    if (log.firstOffset >= logStart && state.stream.rules.budgetBytes === 0 && !hasManifests) return 0;
+    // A retention time also starts new segments for elections and positions, and no trim follows in an empty log.
+    const expiresAll = log.nextOffset === logStart && this.replica.descriptor.settings.retainMs > 0;
+    if (log.firstOffset >= logStart && state.stream.rules.budgetBytes === 0 && !hasManifests && !expiresAll) return 0;
     const segments = log.segmentSummaries();
     let last = 0;
     for (let i = 0; i + 1 < segments.length && segments[i]!.nextOffset <= logStart; i++) {

@@ -65,6 +65,22 @@ test('a log with retain_ms forgets all that is old at once, an idle one too', as
   assert.ok((await segmentFiles(world, client, 'a')).length <= 2);
 });
 
+test('an empty log with retain_ms deletes the segments that hold only control entries', async () => {
+  const { world, client } = await ready();
+  await client.createLog('a', { retainMs: HOUR_MS });
+  const { producerId } = (await client.initProducer('a', 'first')).value;
+  for (let hour = 1; hour <= 8; hour++) {
+    world.clock.monotonic += HOUR_MS;
+    world.clock.wall += HOUR_MS;
+    await world.advance(1_000);
+    await client.initProducer('a', `p${hour}`);
+    await world.advance(5_000);
+  }
+  assert.is((await segmentFiles(world, client, 'a')).length, 1);
+  const restarted = await (await world.crash({ keep: 'none' })).connect();
+  assert.is((await restarted.initProducer('a', 'first')).value.producerId, producerId);
+});
+
 test('a log that was closed is opened to forget, and closed again', async () => {
   const first = await ready();
   await first.client.createLog('a', { retainMs: HOUR_MS });
