@@ -69,10 +69,13 @@ async function http(url: string, method = 'GET', body?: unknown, headers = {}): 
 
 /** Opens server-sent events, and drops the connection at the cleanup. */
 async function watch({ defer }: Round, url: string): Promise<void> {
-  const request = get(`http://${url}`, { agent: false });
-  const [response] = await once(request, 'response');
-  assert.equal(response.resume().statusCode, 200, url);
-  defer(async () => request.destroy());
+  const open = async (): Promise<number> => {
+    const request = get(`http://${url}`, { agent: false });
+    const [response] = await once(request, 'response');
+    defer(async () => request.destroy());
+    return response.resume().statusCode;
+  };
+  assert.equal(await repeat(open, (status) => (status === 503 ? 'SSE 503' : null)), 200, url);
 }
 
 async function deleteLogs(client: Client, prefix: string): Promise<void> {
