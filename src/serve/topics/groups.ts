@@ -1,5 +1,6 @@
 // Gives new partitions the job groups of their topic. The groups exist before a partition is counted, so they miss no
 // record, and drop-read waits for them.
+import { isDeepStrictEqual } from 'node:util';
 import type { Place } from '../../node/directory.ts';
 import { nullIf } from '../../wire/errors.ts';
 import { descriptionOf } from '../../wire/groups/described-groups.ts';
@@ -12,8 +13,15 @@ import type { Logs } from '../../wire/session/logs.ts';
 
 type GroupTemplate = Pick<DefineGroupRequest, 'group' | 'flags' | 'changes'>;
 
-/** Returns the groups that all of these partitions have, with the settings of the first one. */
-export async function sharedGroups(logs: Logs, partitions: readonly Place[]): Promise<GroupTemplate[]> {
+/**
+ * Returns the groups that all of these partitions have, with the settings of the first one. If the settings differ, the
+ * application creates the group for each partition itself. Such a group is copied only to prevent a loss by drop-read.
+ */
+export async function sharedGroups(
+  logs: Logs,
+  partitions: readonly Place[],
+  dropRead: boolean,
+): Promise<GroupTemplate[]> {
   const [first, ...others] = partitions.map(({ log }) => log.name);
   if (first === undefined) return [];
   const templates: GroupTemplate[] = [];
@@ -22,11 +30,16 @@ export async function sharedGroups(logs: Logs, partitions: readonly Place[]): Pr
       logs.invoke(INSPECT_GROUPS, { log, group }).catch(nullIf('GROUP_NOT_FOUND'));
     const found = await Promise.all([first, ...others].map(inspect));
     if (found.includes(null)) continue;
-    const model = descriptionOf(first, found[0]!.groups[0]!);
-    const settings = Object.fromEntries(GROUP_SETTING_ROWS.map(([name]) => [name, model[name]]));
-    const isShared = model.sharesDeadLog && !isDefaultDeadLog(model.deadLog, first, group);
-    const deadLog = isShared ? model.deadLog : undefined;
-    templates.push({ group, flags, changes: { ...settings, labels: model.labels, deadLog } });
+    const all = [first, ...others].map((log, index): GroupTemplate['changes'] => {
+      const model = descriptionOf(log, found[index]!.groups[0]!);
+      const settings = Object.fromEntries(GROUP_SETTING_ROWS.map(([name]) => [name, model[name]]));
+      const deadLog = isDefaultDeadLog(model.deadLog, log, group) ? undefined : model.deadLog;
+      return { ...settings, labels: model.labels, deadLog };
+    });
+    const changes = all[0]!;
+    const isUniform = all.every((one) => isDeepStrictEqual({ ...one, paused: changes.paused }, changes));
+    const deadLog = changes.sharesDeadLog ? changes.deadLog : undefined;
+    if (isUniform || dropRead) templates.push({ group, flags, changes: { ...changes, deadLog } });
   }
   return templates;
 }

@@ -108,10 +108,10 @@ async function createPartitions(
   const { directory } = service.parts;
   const others = indexesBelow(head.settings.partitionCount!).filter((index) => !indexes.includes(index));
   const existing = others.flatMap((index) => findPartition(directory, head, index) ?? []);
-  const groups = await asServer(service, (logs) => sharedGroups(logs, existing));
-  const missing = indexes.filter((index) => findPartition(directory, head, index) === null);
-  requireSpace(service, head, indexes, missing.length * countOwnLogs(groups));
   for (let template = await templateOf(service, head); ; ) {
+    const groups = await asServer(service, (logs) => sharedGroups(logs, existing, template.stored.dropRead));
+    const missing = indexes.filter((index) => findPartition(directory, head, index) === null);
+    requireSpace(service, head, indexes, missing.length * countOwnLogs(groups));
     const readers = template.stored.dropRead ? await positionNames(service, existing) : [];
     await runAll(indexes, async (index) => {
       const name = partitionName(head.name, index);

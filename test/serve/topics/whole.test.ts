@@ -97,6 +97,16 @@ test('an added partition of a drop-read topic gets a group that has no workers',
   assert.match(await user.refusal('log alter queue --partitions 63'), 'needs 120 more logs');
 });
 
+test('a script can still give the group of each partition its own settings', async () => {
+  const createGroup = (index: number) =>
+    user.lines(`group create own.p${index} mail --dead-log own-dead${index}`);
+  await user.lines('log create own --partitions 2');
+  for (const index of [0, 1]) await createGroup(index);
+  await user.lines('log alter own --partitions 3');
+  await createGroup(2);
+  assert.is((await user.json('group show own.p2 mail'))[0]!['deadLog'], 'own-dead2');
+});
+
 test('a reader of a topic also gets a position in its empty partitions', async () => {
   await user.lines('consume queue --position a');
   assert.is((await user.json('position list queue.p1')).length, 1);
