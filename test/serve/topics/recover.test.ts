@@ -10,6 +10,8 @@ test.after.each(endAll);
 
 test('the topic keeps its other partition and its budget, and partition 0 can be recreated', async () => {
   const cluster = await TestCluster.start(3);
+  // Placement spreads the two partitions only once all nodes hold the same number of replicas.
+  await cluster.voters('default', 3);
   await new TopicUser(cluster.nodes[0]!.server!).lines('log create orders --replication 1');
   const victim = await cluster.leaderOf('orders');
   const user = new TopicUser(cluster.nodes.find((node) => node !== victim)!.server!);
