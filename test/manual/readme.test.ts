@@ -22,11 +22,12 @@ test('its commands work in their order, and its last one stops what they have st
   const folder = readersFolder();
   const [program] = blocksOf('README.md', 'js');
   writeFileSync(join(folder, 'app.mjs'), program);
-  const [first, log, kafka, workers, ...rest] = blocksOf('README.md', 'sh');
+  const [first, edge, log, kafka, workers, ...rest] = blocksOf('README.md', 'sh');
   const stop = rest.pop();
   const hasKcat = skipUnless(hasProgram('kcat'), 'its Kafka example needs kcat');
   const steps = [
     first,
+    `{ ${edge} } > mirrored\n`,
     log,
     ...(hasKcat ? [kafka, 'sidelog consume orders --position billing\n'] : []),
     'node app.mjs\n',
@@ -40,6 +41,7 @@ test('its commands work in their order, and its last one stops what they have st
   const result = await runScript(script, folder, { SIDELOG_TO: server.address });
   assert.is(result.code, 0, result.stderr);
   assert.match(result.stdout, /"records":\[\{"offset":0,.*"value":"hello"/);
+  assert.match(readFileSync(join(folder, 'mirrored'), 'utf8'), /^hello\n/);
   assert.match(result.stdout, promisedBy(program));
   assert.match(result.stdout, /^Hi$/m);
   assert.match(result.stdout, '\ntea\nrice\n');
