@@ -1,8 +1,8 @@
 # A cluster of three nodes on one machine. In this directory:
 #
 #   docker compose up -d --wait
-#   curl -d 'hello' localhost:8401/v1/stream/default
-#   curl 'localhost:8402/v1/stream/default?offset=-1'
+#   curl localhost:8401/v1/logs/default/records -d '{"value":"hello"}'
+#   curl 'localhost:8402/v1/logs/default/records?from=earliest&wait=10s'
 #
 # Every container on this file's network, and every process on this machine, can read and write every log.
 # To use TLS instead, see docs/operating/security.md.
