@@ -9,20 +9,31 @@ const MIB = 1024 * 1024;
 const SMALL_DEVICE_BYTES = 1024 * MIB;
 const BUDGET_BYTES_MIN = 128 * MIB;
 
+let startupLimits: { readonly ownBytes: number | undefined; readonly lowestBytes: number } | undefined;
+
+/** Reads the cgroup files only once, so that every part of the process plans with the same limit. */
+function limitsAtStartup(): NonNullable<typeof startupLimits> {
+  if (startupLimits === undefined) {
+    const ownBytes = process.constrainedMemory();
+    startupLimits = { ownBytes, lowestBytes: cgroupLimit(ownBytes, readOrEmpty) };
+  }
+  return startupLimits;
+}
+
 /** Other processes share the memory of a parent cgroup or a device, so such a limit never enlarges the caches. */
 export function memoryPlanOf(
   settings: Pick<Settings, 'memoryBudget'>,
   limit: number | null = processMemoryLimit(settings),
 ): MemoryPlan {
   const plan = planMemory(limit);
-  if (limit === (settings.memoryBudget ?? process.constrainedMemory())) return plan;
+  if (limit === (settings.memoryBudget ?? limitsAtStartup().ownBytes)) return plan;
   return { ...plan, cacheBytes: Math.min(plan.cacheBytes, planMemory(null).cacheBytes) };
 }
 
 /** Returns `--memory-budget`, or else the cgroup's limit, or else a share of a small device, or else null. */
 export function processMemoryLimit(
   { memoryBudget }: Pick<Settings, 'memoryBudget'>,
-  constrainedBytes: number = cgroupLimit(process.constrainedMemory(), readOrEmpty),
+  constrainedBytes: number = limitsAtStartup().lowestBytes,
   deviceBytes: number = totalmem(),
 ): number | null {
   if (memoryBudget !== null) return memoryBudget;

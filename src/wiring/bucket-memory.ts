@@ -1,8 +1,7 @@
 // Sizes a bucket's transfers for the node's memory budget.
 import { BUCKET_LIMITS, type BucketLimits, DOWNLOADS_MAX } from '../features/bucket/ports.ts';
-import { planMemory } from '../node/memory-budget.ts';
 import type { Settings } from '../start/config.ts';
-import { processMemoryLimit } from '../start/memory-limit.ts';
+import { memoryPlanOf } from '../start/memory-limit.ts';
 
 /**
  * One bucket object may use at most 1/8 of the buffer memory, because an upload and a compaction can run
@@ -13,14 +12,14 @@ const OBJECTS_IN_BUDGET = 8;
 const COPIES_PER_DOWNLOAD = 2;
 
 export function bucketLimitsOf(settings: Settings): BucketLimits {
-  const { bufferBytes } = planMemory(processMemoryLimit(settings));
+  const { bufferBytes } = memoryPlanOf(settings);
   const objectSize = Math.min(BUCKET_LIMITS.objectSize, Math.floor(bufferBytes / OBJECTS_IN_BUDGET));
   return { ...BUCKET_LIMITS, objectSize };
 }
 
 /** The bucket may have been written by a node with more memory, so this assumes objects of the full size. */
 export function downloadsMaxOf(settings: Settings): number {
-  const { bufferBytes } = planMemory(processMemoryLimit(settings));
+  const { bufferBytes } = memoryPlanOf(settings);
   const fitting = Math.floor(bufferBytes / (COPIES_PER_DOWNLOAD * BUCKET_LIMITS.objectSize));
   return Math.max(1, Math.min(DOWNLOADS_MAX, fitting));
 }

@@ -14,9 +14,8 @@ import { CannotLockError, DirectoryInUseError } from '../../segment/lock/lock-ho
 import { startSidecar } from '../../sidecar.ts';
 import type { ReadyInfo, Sidecar } from '../../sidecar.ts';
 import { explainLoopbackInContainer } from '../../start/container.ts';
-import { planMemory } from '../../node/memory-budget.ts';
 import { controlGarbage } from '../../start/garbage.ts';
-import { processMemoryLimit } from '../../start/memory-limit.ts';
+import { memoryPlanOf } from '../../start/memory-limit.ts';
 import { StartError } from '../../start/start-checks.ts';
 import { tuneEngine } from '../../start/v8-flags.ts';
 import { parseAddress } from '../../text/units.ts';
@@ -132,7 +131,7 @@ export async function begin(values: OptionValues, exit: EarlyExit = endAtOnce): 
   crashLoudly(logger);
   logWarnings(logger);
   tuneEngine();
-  controlGarbage(planMemory(processMemoryLimit(settings)));
+  controlGarbage(memoryPlanOf(settings));
   // Until run() listens, SIGHUP would end the process. The certificate it asks for is read now anyway.
   if (process.stderr.isTTY !== true) process.on('SIGHUP', () => undefined);
   const starting = superviseStartup(settings, logger, exit, (onStandby) => start(settings, logger, onStandby));
