@@ -22,15 +22,11 @@ const utf8Rest: Field<string> = {
 
 const bytesRest: Field<Buffer> = { write: (w, v) => w.raw(v), read: (r) => Buffer.from(r.rest()) };
 
-function fromStruct<T>(codec: Codec<T>): Field<T> {
-  return { write: codec.write, read: (r) => codec.read(r) };
-}
-
 const ERROR_TLVS: { [K in keyof Required<ErrorDetail>]: Tlv<NonNullable<ErrorDetail[K]>> } = {
-  leader: tlv(1, false, fromStruct(struct({ node: str, term: u64, address: str }))),
+  leader: tlv(1, false, struct({ node: str, term: u64, address: str })),
   logUid: tlv(2, false, id16),
   fence: tlv(3, false, u64),
-  range: tlv(4, false, fromStruct(struct({ logStart: u64, committedEnd: u64 }))),
+  range: tlv(4, false, struct({ logStart: u64, committedEnd: u64 })),
   expectedSeq: tlv(5, false, u64),
   limit: tlv(6, false, u64),
   field: tlv(7, false, utf8Rest),
@@ -38,7 +34,7 @@ const ERROR_TLVS: { [K in keyof Required<ErrorDetail>]: Tlv<NonNullable<ErrorDet
   nextOffset: tlv(9, false, u64),
   check: tlv(10, false, bytesRest),
   reason: tlv(11, false, utf8Rest as Field<ErrorReason>),
-  conflict: tlv(12, false, fromStruct(struct({ condition: u16, offset: u64 }))),
+  conflict: tlv(12, false, struct({ condition: u16, offset: u64 })),
 };
 const SHAPE: ExtShape = Object.entries(ERROR_TLVS).map(([key, entry]) => ({
   key,

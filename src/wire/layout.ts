@@ -161,6 +161,14 @@ export const bytes: Field<Buffer> = { write: (w, v) => w.bytes(v), read: (r, fie
 /** 16 bytes; read as a copy, because ids often outlive their message. */
 export const id16: Field<Buffer> = { write: (w, v) => w.id16(v), read: (r, field) => unpooled(r.id16(field)) };
 
+/** The same as 32 hexadecimal digits. */
+export const hexId: Field<string> = {
+  write: (w, hex) => w.id16(Buffer.from(hex, 'hex')),
+  read: (r, field) => r.id16(field).toString('hex'),
+};
+/** A u8 in which any value other than 0 is true. */
+export const bool: Field<boolean> = { write: (w, v) => w.u8(Number(v)), read: (r, field) => r.u8(field) !== 0 };
+
 /** Bytes of at most `max`, else INVALID_ARGUMENT with the limit. */
 export function bytesUpTo(max: number): Field<Buffer> {
   return {
@@ -265,6 +273,17 @@ export function listOf<T>(element: Field<T>): Field<T[]> {
   return {
     write: (w, v) => writeList(w, v, (writer, value) => element.write(writer, value)),
     read: (r, field) => readList(r, field, (reader) => element.read(reader, field, {})),
+  };
+}
+
+/** Encodes a nullable value as a u8 presence flag followed by the value. */
+export function orNull<T>(codec: Codec<T>): Field<T | null> {
+  return {
+    write(w, value) {
+      w.u8(Number(value !== null));
+      if (value !== null) codec.write(w, value);
+    },
+    read: (r, field) => (r.u8(field) === 0 ? null : codec.read(r)),
   };
 }
 

@@ -4,6 +4,7 @@ import { TASKS_VERSION } from '../../node/active-version.ts';
 import type { Field, Values } from '../../wire/layout.ts';
 import {
   answer,
+  bool,
   bytes,
   id16,
   layout,
@@ -11,9 +12,9 @@ import {
   name,
   oneOf,
   str,
-  u8,
   u64,
   u64OrNone,
+  u8,
 } from '../../wire/layout.ts';
 import { logUidTlv } from '../../wire/messages.ts';
 import { logOperation, needs } from '../../wire/operation.ts';
@@ -87,11 +88,6 @@ const description: Field<StreamDescription | null> = {
   },
 };
 
-const flag: Field<boolean> = {
-  write: (w, value) => w.u8(Number(value)),
-  read: (r, field) => r.u8(field) !== 0,
-};
-
 const NEEDS_VERSION = needs(TASKS_VERSION, 'a stream under a key');
 
 /** `batch` is empty, or holds records that `dataRecord` (format.ts) has prepared. */
@@ -141,7 +137,7 @@ const readRequest = layout(
     searchFrom: u64,
     /** The replica must have committed the log up to this offset. NONE asks for a linearizable read. */
     after: u64OrNone,
-    renews: flag,
+    renews: bool,
     /** Delays the read by up to this time, until the key may have a record at or after `after`. */
     waitMs: u64,
   },
@@ -162,11 +158,11 @@ const readResponse = answer({
   /** The log's committed end at the time of the read. */
   logEnd: u64,
   /** False if the replica has lost contact with the leader, so that the stream may be longer. */
-  isConfirmed: flag,
+  isConfirmed: bool,
   /** A waiting reader must read again after this time, to renew the TTL or to see the expiry. */
   recheckMs: u64OrNone,
   /** A forwarded read ignores `waitMs`, because a node allows few open requests to another. */
-  isForwarded: flag,
+  isForwarded: bool,
 });
 export type ReadHead = Values<typeof readResponse>;
 

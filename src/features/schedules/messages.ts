@@ -1,6 +1,7 @@
 // The private ops between the leader of a target and that of its schedule log, which may be the same node.
 import {
   answer,
+  bool,
   id16,
   layoutWithTail,
   list,
@@ -8,18 +9,14 @@ import {
   str,
   struct,
   tlv,
-  u8,
   u32,
   u64,
+  u8,
 } from '../../wire/layout.ts';
 import type { Field, Values } from '../../wire/layout.ts';
 import type { ScheduleCursor } from '../../replica/modules/schedules/schedule.ts';
 import { type IdRun, idRun } from '../../replica/modules/schedules/schedule-history.ts';
 
-const flag: Field<boolean> = {
-  write: (w, value) => w.u8(Number(value)),
-  read: (r, field) => r.u8(field) !== 0,
-};
 const cursor: Field<ScheduleCursor> = struct({ next: u64, check: u64 });
 
 /**
@@ -33,11 +30,11 @@ export const askRequest = layoutWithTail(
     targetUid: id16,
     /** The name of the client's identity. */
     by: str,
-    isAdmin: flag,
+    isAdmin: bool,
     /**
      * False if the target refuses new records. Then only a known key gets its result; otherwise `count` is 0.
      */
-    mayStore: flag,
+    mayStore: bool,
     budgetBytes: u64,
     keyWindowMs: u64,
   },
@@ -46,7 +43,7 @@ export const askRequest = layoutWithTail(
 );
 export type AskRequest = Values<typeof askRequest>;
 
-const ENTER_FIELDS = { log: name, series: str, isQuestion: flag, expected: cursor, next: cursor };
+const ENTER_FIELDS = { log: name, series: str, isQuestion: bool, expected: cursor, next: cursor };
 /** The latest due time in the batch. Release 0.5 neither sends nor reads it. */
 const ENTER_TLVS = { due: tlv(0x10, false, u64) };
 

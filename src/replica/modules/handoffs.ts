@@ -7,8 +7,7 @@
 //
 // Invariant: a row is stored no later than the change that releases the records.
 import { type Reader, readList, type Writer, writeList } from '../../wire/bytes.ts';
-import { str, struct, u64 } from '../../wire/layout.ts';
-import { hexId } from './forwards/forwards.ts';
+import { hexId, str, struct, u64 } from '../../wire/layout.ts';
 import type { ModuleState, StateModule } from './module.ts';
 
 /** The most targets that a log remembers. It exceeds the dead-letter and results logs of all its groups. */

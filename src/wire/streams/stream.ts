@@ -13,7 +13,7 @@ import { Reader, type Writer } from '../bytes.ts';
 import type { Codec } from '../bytes.ts';
 import { FieldError } from '../errors.ts';
 import { answer, answerWithTail, id16, layout, layoutWithTail, marker, name, str, struct, tlv, u64, u64OrNone, u8 } from '../layout.ts';
-import type { Field, Values } from '../layout.ts';
+import type { Values } from '../layout.ts';
 import { BATCH_HEADER_SIZE, U64_MAX } from '../limits.ts';
 import { logUidAnswerTlv, logUidTlv } from '../messages.ts';
 import { RecordReader } from '../record.ts';
@@ -137,10 +137,8 @@ export const Outcome = {
 } as const;
 export type Outcome = (typeof Outcome)[keyof typeof Outcome];
 
-const note: Field<StreamNote> = { write: streamNote.write, read: (r) => streamNote.read(r) };
-
 /** `batch` empty: only the note counts; else the batch carries it. */
-export const appendStreamRequest = layoutWithTail({ log: name, expectedOffset: u64OrNone, note }, { logUid: logUidTlv }, 'batch');
+export const appendStreamRequest = layoutWithTail({ log: name, expectedOffset: u64OrNone, note: streamNote }, { logUid: logUidTlv }, 'batch');
 export type AppendStreamRequest = Values<typeof appendStreamRequest>;
 
 /** `epoch` and `seq`: the last accepted ones of this producer; NONE without one. */

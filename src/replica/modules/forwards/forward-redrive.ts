@@ -2,7 +2,7 @@
 // needs active version 3, and exists only after `retry-dead`, `discard-dead` or a restore. The rules are in
 // src/features/forwards/redrive/, and the encoding is in docs/storage-format.md.
 import type { Codec } from '../../../wire/bytes.ts';
-import { type Field, list, str, struct, u64 } from '../../../wire/layout.ts';
+import { type Field, list, orNull, str, struct, u64 } from '../../../wire/layout.ts';
 
 /** A range of offsets in the dead-letter log. `to` is exclusive. */
 export interface Range {
@@ -82,17 +82,6 @@ export const NO_REDRIVE: RedriveState = {
   dying: null,
   restores: [],
 };
-
-/** Encodes a nullable value as a u8 presence flag followed by the value. */
-export function orNull<T>(codec: Codec<T>): Field<T | null> {
-  return {
-    write(w, value) {
-      w.u8(Number(value !== null));
-      if (value !== null) codec.write(w, value);
-    },
-    read: (r, field) => (r.u8(field) === 0 ? null : codec.read(r)),
-  };
-}
 
 const ranges = list(struct({ from: u64, to: u64 })) as Field<Ranges>;
 const letterSets = struct({ queued: ranges, closed: ranges });

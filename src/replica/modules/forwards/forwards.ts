@@ -12,11 +12,11 @@ import { unreachable } from '../../../wire/assert.ts';
 import { readList, writeList } from '../../../wire/bytes.ts';
 import type { Codec, Reader, Writer } from '../../../wire/bytes.ts';
 import { FieldError } from '../../../wire/errors.ts';
-import { id16, list, str, struct, u64 } from '../../../wire/layout.ts';
+import { hexId, list, orNull, str, struct, u64 } from '../../../wire/layout.ts';
 import type { Field } from '../../../wire/layout.ts';
 import { NONE } from '../../../wire/limits.ts';
 import { StateError } from '../../control.ts';
-import { NO_REDRIVE, orNull, redriveCodec } from './forward-redrive.ts';
+import { NO_REDRIVE, redriveCodec } from './forward-redrive.ts';
 import type { RedriveState, Rejection } from './forward-redrive.ts';
 import type { ModuleState, StateModule } from '../module.ts';
 
@@ -80,11 +80,6 @@ export type ForwardChange =
 export function originOf(logUid: string, forward: string): string {
   return `${logUid}/${forward}`;
 }
-
-export const hexId: Field<string> = {
-  write: (w, hex) => id16.write(w, Buffer.from(hex, 'hex')),
-  read: (r, field, sofar) => id16.read(r, field, sofar).toString('hex'),
-};
 
 const rowCodec: Codec<ForwardRow> = struct({
   name: str,

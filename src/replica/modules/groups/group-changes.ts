@@ -5,7 +5,7 @@ import { FieldError } from '../../../wire/errors.ts';
 import { controlFields, labels } from '../../../wire/groups/group-settings.ts';
 import { CLAIM_RECORDS_MAX } from '../../../wire/groups/groups.ts';
 import type { Field, Values } from '../../../wire/layout.ts';
-import { list, listOf, str, struct, u16, u32, u64 } from '../../../wire/layout.ts';
+import { bool, list, listOf, str, struct, u16, u32, u64 } from '../../../wire/layout.ts';
 import { moveTask } from '../../../wire/groups/move-tasks.ts';
 
 /** Numbers are never reused. */
@@ -52,15 +52,6 @@ export const GroupChangeType = {
   SNOOZE_WITH_REASON: 36,
 } as const;
 
-export const bool: Field<boolean> = {
-  write: (w, value) => w.u8(Number(value)),
-  read: (r, field) => r.u8(field) !== 0,
-};
-
-export function nested<T>({ write, read }: Codec<T>): Field<T> {
-  return { write, read };
-}
-
 /** `u16 n`, then n runs of `u64 first, u16 count`. Most claims cover consecutive offsets. */
 const offsets: Field<readonly number[]> = {
   write(w, values) {
@@ -97,8 +88,8 @@ export const groupSettings = struct({
 });
 
 export const groupConfig = struct({
-  settings: nested(groupSettings),
-  controls: nested(struct(controlFields)),
+  settings: groupSettings,
+  controls: struct(controlFields),
   labels,
 });
 
@@ -123,7 +114,7 @@ const ofRow = { groupId: u32, offset: u64 };
 const revivedRows = list(struct({ offset: u64, key: u64, letterOffset: u64 }));
 
 const CODECS = {
-  [GroupChangeType.CREATE]: struct({ name: str, series: str, next: u64, settings: nested(groupSettings) }),
+  [GroupChangeType.CREATE]: struct({ name: str, series: str, next: u64, settings: groupSettings }),
   [GroupChangeType.DELETE]: struct({ groupId: u32 }),
   /** Creates rows for the next `count` records. `keys` is empty, or has one hash per record. */
   [GroupChangeType.OPEN]: struct({ groupId: u32, count: u16, keys: listOf(u64) }),
@@ -134,11 +125,11 @@ const CODECS = {
   [GroupChangeType.DIE]: struct(failure),
   /** Records that the first `count` pending dead letters were written. `lost` of them lack their record. */
   [GroupChangeType.LETTERS_WRITTEN]: struct({ groupId: u32, count: u16, lost: u16 }),
-  [GroupChangeType.RETRY]: struct({ groupId: u32, progress: nested(retryProgress), rows: revivedRows }),
+  [GroupChangeType.RETRY]: struct({ groupId: u32, progress: retryProgress, rows: revivedRows }),
   /** Occurs once, before any other change of active version 3. See `GroupTable.isUpgraded`. */
   [GroupChangeType.UPGRADE]: struct({}),
-  [GroupChangeType.DEFINE]: struct({ name: str, series: str, next: u64, config: nested(groupConfig) }),
-  [GroupChangeType.ALTER]: struct({ groupId: u32, config: nested(groupConfig) }),
+  [GroupChangeType.DEFINE]: struct({ name: str, series: str, next: u64, config: groupConfig }),
+  [GroupChangeType.ALTER]: struct({ groupId: u32, config: groupConfig }),
   [GroupChangeType.DELAY_UNTIL]: struct({ ...failure, ...delay }),
   [GroupChangeType.SNOOZE]: struct({ ...ofRow, ...delay }),
   [GroupChangeType.WAKE]: struct(ofRow),
@@ -149,7 +140,7 @@ const CODECS = {
   [GroupChangeType.PURGE]: struct({ groupId: u32, next: u64 }),
   /** Handles one dead letter out of order: retries it if `rows` has a row, and otherwise discards it. */
   [GroupChangeType.HANDLE_LETTER]: struct({ groupId: u32, number: u64, rows: revivedRows }),
-  [GroupChangeType.DISCARD]: struct({ groupId: u32, progress: nested(retryProgress), count: u64 }),
+  [GroupChangeType.DISCARD]: struct({ groupId: u32, progress: retryProgress, count: u64 }),
   /** Records the log_uid, in hex, that the group's later dead letters carry. */
   [GroupChangeType.NOTE_UID]: struct({ groupId: u32, logUid: str }),
   /** Occurs once, before any other change of active version 4. See `GroupTable.isV4`. */
@@ -157,7 +148,7 @@ const CODECS = {
   /** Stores the length of the leases of held rows, and their end as in `delay`. */
   [GroupChangeType.LEASE_UNTIL]: struct({ groupId: u32, leaseMs: u32, dueAt: u64, offsets }),
   /** Adds a message move task, or replaces the one with the same id. */
-  [GroupChangeType.MOVE_TASK]: struct({ groupId: u32, task: nested(moveTask) }),
+  [GroupChangeType.MOVE_TASK]: struct({ groupId: u32, task: moveTask }),
   /** `isFirst` is true if the change is part of the group's creation. */
   [GroupChangeType.SET_RESULTS]: struct({ groupId: u32, resultsMs: u32, isFirst: bool }),
   /** Occurs once, before any other change of active version 5. See `GroupTable.isV5`. */
@@ -170,7 +161,7 @@ const CODECS = {
   /** Makes a delayed row held again under its latest claim. LEASE_UNTIL follows. */
   [GroupChangeType.RESUME]: struct(ofRow),
   /** `isFirst` is true if the change is part of the group's creation. */
-  [GroupChangeType.SET_FAIRNESS]: struct({ groupId: u32, fairness: nested(fairness), isFirst: bool }),
+  [GroupChangeType.SET_FAIRNESS]: struct({ groupId: u32, fairness, isFirst: bool }),
   /** Creates rows for jobs that have had none. The jobs that `next` moves past become skipped. */
   [GroupChangeType.OPEN_AT]: struct({ groupId: u32, jobs: list(struct({ offset: u64, key: u64 })) }),
   /** Deletes pages of `OutcomePages`. */

@@ -1,9 +1,9 @@
 // The fields of a group and of its rows, and their layout in a snapshot.
 import { RowState } from '../../../wire/groups/groups.ts';
 import type { Values } from '../../../wire/layout.ts';
-import { list, listOf, oneOf, str, struct, u16, u32, u64, u64OrNone } from '../../../wire/layout.ts';
+import { bool, list, listOf, oneOf, str, struct, u16, u32, u64, u64OrNone } from '../../../wire/layout.ts';
 import { moveTask } from '../../../wire/groups/move-tasks.ts';
-import { bool, fairness, groupConfig, nested } from './group-changes.ts';
+import { fairness, groupConfig } from './group-changes.ts';
 
 /** Why a held row will be removed when its attempt ends. Until then, the row blocks its key. */
 export const Ending = { NONE: 0, TRIMMED: 1, CANCELED: 2 } as const;
@@ -53,8 +53,8 @@ export const totalsCodec = struct({
 
 /** The fields that active version 3 adds to a group. */
 export const laterCodec = struct({
-  config: nested(groupConfig),
-  firstConfig: nested(groupConfig),
+  config: groupConfig,
+  firstConfig: groupConfig,
   snoozed: u64,
   canceled: u64,
   discarded: u64,
@@ -65,7 +65,7 @@ export const laterCodec = struct({
 /** The fields that active version 4 adds to a group, apart from its rows. */
 export const v4Codec = struct({ moveTasks: list(moveTask), resultsMs: u32, firstResultsMs: u32 });
 
-export const fairnessCodec = struct({ fairness: nested(fairness), firstFairness: nested(fairness) });
+export const fairnessCodec = struct({ fairness, firstFairness: fairness });
 
 export type Totals = Values<typeof totalsCodec> & { snoozed: number; canceled: number; discarded: number };
 

@@ -4,8 +4,7 @@
 // Invariant: if a finished job has a result that must not count, the job is listed, or its result is voided in the
 // results log, or its offset is inside the span that `isDoneResultValid` or `provesSuccess` checks.
 import type { Reader, Writer } from '../../../wire/bytes.ts';
-import { list, struct, u16, u64, type Values } from '../../../wire/layout.ts';
-import { bool, nested } from './group-changes.ts';
+import { bool, list, struct, u16, u64, type Values } from '../../../wire/layout.ts';
 
 export const PENDING_VOIDS_MAX = 10_000;
 
@@ -19,8 +18,8 @@ const span = struct({ start: u64, end: u64 });
 const snapshot = struct({
   trackedBelow: u64,
   written: u64,
-  unlistedDone: nested(span),
-  unlistedFailed: nested(span),
+  unlistedDone: span,
+  unlistedFailed: span,
   pending: list(pendingVoid),
 });
 
