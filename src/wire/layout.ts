@@ -145,6 +145,33 @@ function tableOf(fields: Fields): FieldTable {
   return Object.entries(fields).map(([key, field]) => ({ key, field, name: wireName(key) }));
 }
 
+type CodecTable = Record<number, Codec<any>>;
+/** The values of a table of codecs, each with its number under the key `Tag`. */
+export type Variant<Tag extends string, Table extends CodecTable> = {
+  [N in keyof Table]: Readonly<Record<Tag, N> & Values<Table[N]>>;
+}[keyof Table];
+
+/** A u8 under the key `tag`, followed by the fields that `table` has for that number. */
+export function variants<Tag extends string, Table extends CodecTable>(
+  tag: Tag,
+  table: Table,
+): Codec<Variant<Tag, Table>> {
+  return {
+    write(w, value) {
+      const number = value[tag] as number;
+      w.u8(number);
+      table[number]!.write(w, value);
+    },
+    read(r) {
+      const number = r.u8(tag);
+      const value = table[number]?.read(r);
+      if (value === undefined) throw new FieldError(tag);
+      value[tag] = number;
+      return value;
+    },
+  };
+}
+
 function wireName(key: string): string {
   return key.replace(/[A-Z]/g, (letter) => `_${letter.toLowerCase()}`);
 }
@@ -158,6 +185,8 @@ export const u64OrNone: Field<number> = { write: (w, v) => w.u64(v), read: (r, f
 export const str: Field<string> = { write: (w, v) => w.str(v), read: (r, field) => r.str(field) };
 /** u32 length and bytes; read as a view. */
 export const bytes: Field<Buffer> = { write: (w, v) => w.bytes(v), read: (r, field) => r.bytes(field) };
+/** The same, read as a copy for state that outlives its entry. */
+export const keptBytes: Field<Buffer> = { write: bytes.write, read: (r, field) => unpooled(r.bytes(field)) };
 /** 16 bytes; read as a copy, because ids often outlive their message. */
 export const id16: Field<Buffer> = { write: (w, v) => w.id16(v), read: (r, field) => unpooled(r.id16(field)) };
 

@@ -11,8 +11,7 @@
 import { unreachable } from '../../../wire/assert.ts';
 import { readList, writeList } from '../../../wire/bytes.ts';
 import type { Codec, Reader, Writer } from '../../../wire/bytes.ts';
-import { FieldError } from '../../../wire/errors.ts';
-import { hexId, list, orNull, str, struct, u64 } from '../../../wire/layout.ts';
+import { hexId, list, orNull, str, struct, u64, type Values, variants } from '../../../wire/layout.ts';
 import type { Field } from '../../../wire/layout.ts';
 import { NONE } from '../../../wire/limits.ts';
 import { StateError } from '../../control.ts';
@@ -68,14 +67,6 @@ export interface ForwardRow {
 }
 
 export const ForwardChangeKind = { PUT: 1, ADVANCE: 2, FORGET: 3, RESTORED: 4, REDRIVE: 5 } as const;
-type Kinds = typeof ForwardChangeKind;
-
-export type ForwardChange =
-  | { readonly kind: Kinds['PUT']; readonly row: ForwardRow }
-  | { readonly kind: Kinds['ADVANCE']; readonly name: string; readonly position: number }
-  | { readonly kind: Kinds['FORGET']; readonly name: string }
-  | { readonly kind: Kinds['RESTORED']; readonly logUid: string; readonly end: number }
-  | { readonly kind: Kinds['REDRIVE']; readonly name: string; readonly state: RedriveState };
 
 export function originOf(logUid: string, forward: string): string {
   return `${logUid}/${forward}`;
@@ -97,29 +88,16 @@ const rowCodec: Codec<ForwardRow> = struct({
   dying: orNull(struct({ next: u64, reason: str, status: str, answer: str })),
 });
 
-const advance = struct({ name: str, position: u64 });
-const restored = struct({ logUid: hexId, end: u64 });
 const redrive = struct({ name: str, state: redriveCodec });
 
-const changeCodec: Codec<ForwardChange> = {
-  write(w: Writer, change: ForwardChange): void {
-    w.u8(change.kind);
-    if (change.kind === ForwardChangeKind.PUT) rowCodec.write(w, change.row);
-    else if (change.kind === ForwardChangeKind.ADVANCE) advance.write(w, change);
-    else if (change.kind === ForwardChangeKind.FORGET) w.str(change.name);
-    else if (change.kind === ForwardChangeKind.REDRIVE) redrive.write(w, change);
-    else restored.write(w, change);
-  },
-  read(r: Reader): ForwardChange {
-    const kind = r.u8('kind');
-    if (kind === ForwardChangeKind.PUT) return { kind, row: rowCodec.read(r) };
-    if (kind === ForwardChangeKind.ADVANCE) return { kind, ...advance.read(r) };
-    if (kind === ForwardChangeKind.FORGET) return { kind, name: r.str('name') };
-    if (kind === ForwardChangeKind.RESTORED) return { kind, ...restored.read(r) };
-    if (kind === ForwardChangeKind.REDRIVE) return { kind, ...redrive.read(r) };
-    throw new FieldError('kind');
-  },
-};
+const changeCodec = variants('kind', {
+  [ForwardChangeKind.PUT]: struct({ row: rowCodec }),
+  [ForwardChangeKind.ADVANCE]: struct({ name: str, position: u64 }),
+  [ForwardChangeKind.FORGET]: struct({ name: str }),
+  [ForwardChangeKind.RESTORED]: struct({ logUid: hexId, end: u64 }),
+  [ForwardChangeKind.REDRIVE]: redrive,
+});
+export type ForwardChange = Values<typeof changeCodec>;
 
 /** The forwards of one log. Rows are immutable: a change replaces the row. */
 class ForwardTable implements ModuleState<ForwardChange> {

@@ -1,11 +1,10 @@
 // The changes to the groups' state (groups.ts) and their encoding: `u8 type`, then the fields of that type.
 // Changes carry results: the leader reads the records and the clock, so applying a change needs neither.
-import type { Codec } from '../../../wire/bytes.ts';
 import { FieldError } from '../../../wire/errors.ts';
 import { controlFields, labels } from '../../../wire/groups/group-settings.ts';
 import { CLAIM_RECORDS_MAX } from '../../../wire/groups/groups.ts';
 import type { Field, Values } from '../../../wire/layout.ts';
-import { bool, list, listOf, str, struct, u16, u32, u64 } from '../../../wire/layout.ts';
+import { bool, list, listOf, str, struct, u16, u32, u64, variants } from '../../../wire/layout.ts';
 import { moveTask } from '../../../wire/groups/move-tasks.ts';
 
 /** Numbers are never reused. */
@@ -168,25 +167,6 @@ const CODECS = {
   [GroupChangeType.FORGET_OUTCOMES]: struct({ groupId: u32, pages: listOf(u64) }),
   [GroupChangeType.SNOOZE_WITH_REASON]: struct({ ...ofRow, ...delay, reason: str }),
 };
-type Codecs = typeof CODECS;
 
-export type GroupChange = {
-  [Type in keyof Codecs]: { readonly type: Type } & Values<Codecs[Type]>;
-}[keyof Codecs];
-
-function codecOf(type: number): Codec<object> | undefined {
-  return (CODECS as Record<number, Codec<object>>)[type];
-}
-
-export const groupChange: Codec<GroupChange> = {
-  write(w, change) {
-    w.u8(change.type);
-    codecOf(change.type)!.write(w, change);
-  },
-  read(r) {
-    const type = r.u8('type');
-    const codec = codecOf(type);
-    if (codec === undefined) throw new FieldError('type');
-    return Object.assign(codec.read(r), { type }) as GroupChange;
-  },
-};
+export const groupChange = variants('type', CODECS);
+export type GroupChange = Values<typeof groupChange>;

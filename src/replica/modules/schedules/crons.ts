@@ -10,10 +10,9 @@
 //
 // The snapshot section is a list of SET changes without the type, in order of creation. If any cron has
 // overlapping runs, a list of OVERLAP changes without the type follows.
-import { type Codec, type Reader, readList, type Writer, writeList, unpooled } from '../../../wire/bytes.ts';
+import { type Reader, readList, type Writer, writeList } from '../../../wire/bytes.ts';
 import { cronDefinitionFields, cronProgressFields } from '../../../wire/schedules/cron.ts';
-import { FieldError } from '../../../wire/errors.ts';
-import { bytes, listOf, name, struct, u64, type Values } from '../../../wire/layout.ts';
+import { keptBytes, listOf, name, str, struct, u64, type Values, variants } from '../../../wire/layout.ts';
 import { StateError } from '../../control.ts';
 import type { ModuleState, StateModule } from '../module.ts';
 
@@ -23,7 +22,7 @@ const progressFields = {
   plannedAt: u64,
 };
 const progressCodec = struct({ name, ...progressFields });
-const rowCodec = struct({ ...cronDefinitionFields, record: bytes, ...progressFields });
+const rowCodec = struct({ ...cronDefinitionFields, record: keptBytes, ...progressFields });
 const overlapCodec = struct({ name, offsets: listOf(u64) });
 
 export type CronProgress = Values<typeof progressCodec>;
@@ -31,34 +30,13 @@ export type CronRow = Readonly<Values<typeof rowCodec>>;
 
 export const CronChangeType = { SET: 1, ADVANCE: 2, DELETE: 3, OVERLAP: 4 } as const;
 
-type CronChange =
-  | { readonly type: typeof CronChangeType.SET; readonly row: CronRow }
-  | { readonly type: typeof CronChangeType.ADVANCE; readonly progress: CronProgress }
-  | { readonly type: typeof CronChangeType.DELETE; readonly name: string }
-  | { readonly type: typeof CronChangeType.OVERLAP; readonly name: string; readonly offsets: number[] };
-
-function readRow(r: Reader): CronRow {
-  const row = rowCodec.read(r);
-  return { ...row, record: unpooled(row.record) };
-}
-
-const cronChange: Codec<CronChange> = {
-  write(w: Writer, change: CronChange): void {
-    w.u8(change.type);
-    if (change.type === CronChangeType.SET) rowCodec.write(w, change.row);
-    else if (change.type === CronChangeType.ADVANCE) progressCodec.write(w, change.progress);
-    else if (change.type === CronChangeType.OVERLAP) overlapCodec.write(w, change);
-    else w.str(change.name);
-  },
-  read(r: Reader): CronChange {
-    const type = r.u8('type');
-    if (type === CronChangeType.SET) return { type, row: readRow(r) };
-    if (type === CronChangeType.ADVANCE) return { type, progress: progressCodec.read(r) };
-    if (type === CronChangeType.DELETE) return { type, name: r.str('name') };
-    if (type === CronChangeType.OVERLAP) return { type, ...overlapCodec.read(r) };
-    throw new FieldError('type');
-  },
-};
+const cronChange = variants('type', {
+  [CronChangeType.SET]: struct({ row: rowCodec }),
+  [CronChangeType.ADVANCE]: struct({ progress: progressCodec }),
+  [CronChangeType.DELETE]: struct({ name: str }),
+  [CronChangeType.OVERLAP]: overlapCodec,
+});
+type CronChange = Values<typeof cronChange>;
 
 export class CronTable implements ModuleState<CronChange> {
   readonly #rows = new Map<string, CronRow>();
@@ -108,7 +86,7 @@ export class CronTable implements ModuleState<CronChange> {
   }
 
   read(r: Reader): void {
-    for (const row of readList(r, 'crons', readRow)) this.#rows.set(row.name, row);
+    for (const row of readList(r, 'crons', rowCodec.read)) this.#rows.set(row.name, row);
     if (r.remaining === 0) return;
     for (const { name, offsets } of readList(r, 'overlaps', overlapCodec.read))
       this.#overlaps.set(name, offsets);
