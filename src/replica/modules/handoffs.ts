@@ -7,36 +7,28 @@
 //
 // Invariant: a row is stored no later than the change that releases the records.
 import { type Reader, readList, type Writer, writeList } from '../../wire/bytes.ts';
-import { hexId, str, struct, u64 } from '../../wire/layout.ts';
+import { hexId, str, struct, u64, type Values } from '../../wire/layout.ts';
 import type { ModuleState, StateModule } from './module.ts';
 
 /** The most targets that a log remembers. It exceeds the dead-letter and results logs of all its groups. */
 export const HANDOFFS_MAX = 1_024;
 
-export interface Handoff {
+export const handoffCodec = struct({
   /** The target's name. */
-  readonly log: string;
-  readonly logUid: string;
+  log: str,
+  logUid: hexId,
   /** The handed-off records are below this offset of the target. */
-  readonly end: number;
+  end: u64,
   /**
    * A term in which the target had those records. A replica whose last entry has an earlier term may have other,
    * uncommitted records at the same offsets.
    */
-  readonly term: number;
-  readonly clusterId: string;
-  /** An index of the cluster's catalog at which the target existed. */
-  readonly catalogIndex: number;
-}
-
-export const handoffCodec = struct({
-  log: str,
-  logUid: hexId,
-  end: u64,
   term: u64,
   clusterId: hexId,
+  /** An index of the cluster's catalog at which the target existed. */
   catalogIndex: u64,
 });
+export type Handoff = Readonly<Values<typeof handoffCodec>>;
 
 class HandoffTable implements ModuleState<Handoff> {
   readonly #rows = new Map<string, Handoff>();

@@ -6,48 +6,27 @@
 //
 // Invariants: a cutoff never changes. A new log_uid stores the previous one's cutoff before any entry other than
 // Raft's own.
-import type { Codec, Reader, Writer } from '../../wire/bytes.ts';
+import type { Reader, Writer } from '../../wire/bytes.ts';
+import { orNull, struct, u64, type Values } from '../../wire/layout.ts';
 import type { ModuleState, StateModule } from './module.ts';
 
 /** The end of the log at the moment when the next log_uid got its first leader. */
-export interface Cutoff {
-  readonly lastIndex: number;
-  readonly nextOffset: number;
+const cutoffCodec = struct({
+  lastIndex: u64,
+  nextOffset: u64,
   /** That leader's wall clock, in Unix milliseconds. */
-  readonly timeMs: number;
-}
-
-interface UidRow {
-  readonly logTag: number;
-  /** Null until the log has a leader under another log_uid. */
-  readonly cutoff: Cutoff | null;
-}
+  timeMs: u64,
+});
+export type Cutoff = Readonly<Values<typeof cutoffCodec>>;
 
 /** Returns the 48 bits that identify a log_uid in the state of a stream. */
 export function tagOf(logUid: Buffer): number {
   return logUid.readUIntBE(0, 6);
 }
 
-const rowCodec: Codec<UidRow> = {
-  write(w: Writer, { logTag, cutoff }: UidRow): void {
-    w.u64(logTag);
-    w.u8(Number(cutoff !== null));
-    if (cutoff === null) return;
-    w.u64(cutoff.lastIndex);
-    w.u64(cutoff.nextOffset);
-    w.u64(cutoff.timeMs);
-  },
-  read(r: Reader): UidRow {
-    const logTag = r.u64('log_tag');
-    if (r.u8('has_cutoff') === 0) return { logTag, cutoff: null };
-    const cutoff = {
-      lastIndex: r.u64('last_index'),
-      nextOffset: r.u64('next_offset'),
-      timeMs: r.u64('time'),
-    };
-    return { logTag, cutoff };
-  },
-};
+/** `cutoff` is null until the log has a leader under another log_uid. */
+const rowCodec = struct({ logTag: u64, cutoff: orNull(cutoffCodec) });
+type UidRow = Values<typeof rowCodec>;
 
 class CutoffTable implements ModuleState<UidRow> {
   readonly #rows = new Map<number, Cutoff | null>();

@@ -1,8 +1,7 @@
 // A forward's redrive state: which dead letters are queued to be resent, and which are closed. The state
 // needs active version 3, and exists only after `retry-dead`, `discard-dead` or a restore. The rules are in
 // src/features/forwards/redrive/, and the encoding is in docs/storage-format.md.
-import type { Codec } from '../../../wire/bytes.ts';
-import { type Field, list, orNull, str, struct, u64 } from '../../../wire/layout.ts';
+import { type Field, list, orNull, str, struct, u64, type Values } from '../../../wire/layout.ts';
 
 /** A range of offsets in the dead-letter log. `to` is exclusive. */
 export interface Range {
@@ -51,24 +50,6 @@ export interface DeadLogMark {
   readonly lastAppendTime: number;
 }
 
-export interface RedriveState {
-  /** Incremented by each change. */
-  readonly revision: number;
-  readonly deadLog: DeadLogMark;
-  readonly ordinary: LetterSets;
-  /** Partly accepted dead letters, which are resent only if requested explicitly. */
-  readonly partial: LetterSets;
-  /** The number of dead letters that the upstream has accepted. */
-  readonly resent: number;
-  /** How many of the forward's dead records are no longer waiting. */
-  readonly settled: number;
-  /** The number of the next dead letter that replaces another. */
-  readonly replacements: number;
-  readonly dying: DyingLetter | null;
-  /** Newest first. */
-  readonly restores: readonly Restore[];
-}
-
 const NO_LETTERS: LetterSets = { queued: [], closed: [] };
 
 export const NO_REDRIVE: RedriveState = {
@@ -86,14 +67,21 @@ export const NO_REDRIVE: RedriveState = {
 const ranges = list(struct({ from: u64, to: u64 })) as Field<Ranges>;
 const letterSets = struct({ queued: ranges, closed: ranges });
 
-export const redriveCodec: Codec<RedriveState> = struct({
+export const redriveCodec = struct({
+  /** Incremented by each change. */
   revision: u64,
   deadLog: struct({ logUid: str, end: u64, lastAppendTime: u64 }),
   ordinary: letterSets,
+  /** Partly accepted dead letters, which are resent only if requested explicitly. */
   partial: letterSets,
+  /** The number of dead letters that the upstream has accepted. */
   resent: u64,
+  /** How many of the forward's dead records are no longer waiting. */
   settled: u64,
+  /** The number of the next dead letter that replaces another. */
   replacements: u64,
   dying: orNull(struct({ letter: u64, reason: str, status: str, answer: str })),
+  /** Newest first. */
   restores: list(struct({ logUid: str, letters: u64, replacements: u64 })) as Field<readonly Restore[]>,
 });
+export type RedriveState = Readonly<Values<typeof redriveCodec>>;

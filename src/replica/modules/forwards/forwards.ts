@@ -10,9 +10,9 @@
 // A state (forward-redrive.ts) needs active version 3.
 import { unreachable } from '../../../wire/assert.ts';
 import { readList, writeList } from '../../../wire/bytes.ts';
-import type { Codec, Reader, Writer } from '../../../wire/bytes.ts';
-import { hexId, list, orNull, str, struct, u64, type Values, variants } from '../../../wire/layout.ts';
-import type { Field } from '../../../wire/layout.ts';
+import type { Reader, Writer } from '../../../wire/bytes.ts';
+import { hexId, list, orNull, str, struct, u64, variants } from '../../../wire/layout.ts';
+import type { Field, Values } from '../../../wire/layout.ts';
 import { NONE } from '../../../wire/limits.ts';
 import { StateError } from '../../control.ts';
 import { NO_REDRIVE, redriveCodec } from './forward-redrive.ts';
@@ -41,52 +41,37 @@ export interface DyingRange extends Rejection {
   readonly next: number;
 }
 
-export interface ForwardRow {
-  readonly name: string;
-  /**
-   * An id in hex that distinguishes its dead letters from those of a forgotten forward with the same name.
-   */
-  readonly series: string;
-  /** Incremented by each change. */
-  readonly revision: number;
-  /** The next offset to send. */
-  readonly position: number;
-  /** The end of the last delivery. The forward gave up on all records from here to the position. */
-  readonly confirmed: number;
-  readonly sent: number;
-  readonly dead: number;
-  readonly lost: number;
-  readonly discarded: number;
-  /** The number of the next dead letter. */
-  readonly letters: number;
-  /** The forward's name at an upstream sidelog. It begins with the log_uid. */
-  readonly origin: string;
-  /** Newest first. */
-  readonly formerOrigins: readonly FormerOrigin[];
-  readonly dying: DyingRange | null;
-}
-
 export const ForwardChangeKind = { PUT: 1, ADVANCE: 2, FORGET: 3, RESTORED: 4, REDRIVE: 5 } as const;
 
 export function originOf(logUid: string, forward: string): string {
   return `${logUid}/${forward}`;
 }
 
-const rowCodec: Codec<ForwardRow> = struct({
+const rowCodec = struct({
   name: str,
+  /**
+   * An id in hex that distinguishes its dead letters from those of a forgotten forward with the same name.
+   */
   series: hexId,
+  /** Incremented by each change. */
   revision: u64,
+  /** The next offset to send. */
   position: u64,
+  /** The end of the last delivery. The forward gave up on all records from here to the position. */
   confirmed: u64,
   sent: u64,
   dead: u64,
   lost: u64,
   discarded: u64,
+  /** The number of the next dead letter. */
   letters: u64,
+  /** The forward's name at an upstream sidelog. It begins with the log_uid. */
   origin: str,
+  /** Newest first. */
   formerOrigins: list(struct({ origin: str, end: u64 })) as Field<readonly FormerOrigin[]>,
   dying: orNull(struct({ next: u64, reason: str, status: str, answer: str })),
 });
+export type ForwardRow = Readonly<Values<typeof rowCodec>>;
 
 const redrive = struct({ name: str, state: redriveCodec });
 

@@ -3,7 +3,7 @@
 //   str origin  u64 next  bytes check
 //
 // The section is `u32 n` and the rows: the server's own, then those of clients, least recently moved first.
-import { type Codec, type Reader, type Writer, unpooled } from '../../../wire/bytes.ts';
+import type { Reader, Writer } from '../../../wire/bytes.ts';
 import {
   HOLD_ORIGIN_SUFFIX,
   isServerOrigin,
@@ -11,24 +11,11 @@ import {
   SERVER_ORIGIN_PREFIX,
 } from '../../../wire/forwards/origin.ts';
 import type { Cursor } from '../../../wire/forwards/origin.ts';
+import { keptBytes, str, struct, u64, type Values } from '../../../wire/layout.ts';
 import type { ModuleState, StateModule } from '../module.ts';
 
-export interface CursorMove extends Cursor {
-  readonly origin: string;
-}
-
-const cursorMove: Codec<CursorMove> = {
-  write(w: Writer, { origin, next, check }: CursorMove): void {
-    w.str(origin);
-    w.u64(next);
-    w.bytes(check);
-  },
-  read: (r: Reader): CursorMove => ({
-    origin: r.str('origin'),
-    next: r.u64('next'),
-    check: unpooled(r.bytes('check')),
-  }),
-};
+const cursorMove = struct({ origin: str, next: u64, check: keptBytes });
+export type CursorMove = Readonly<Values<typeof cursorMove>>;
 
 /**
  * The cursor `$SOURCE/$until/LOG` says that the records of LOG which came through SOURCE are all below `next`.

@@ -4,20 +4,19 @@
 //   str origin  str identity  u64 last_seen      a change with last_seen NONE removes the row
 //
 // The section is a list of the rows, least recently noted first.
-import { type Codec, type Reader, readList, type Writer, writeList } from '../../../wire/bytes.ts';
-import { str, struct, u64OrNone } from '../../../wire/layout.ts';
+import { type Reader, readList, type Writer, writeList } from '../../../wire/bytes.ts';
+import { str, struct, u64OrNone, type Values } from '../../../wire/layout.ts';
 import { NONE } from '../../../wire/limits.ts';
 import { ORIGINS_MAX } from '../../../wire/forwards/origin.ts';
 import type { ModuleState, StateModule } from '../module.ts';
 
-export interface SenderRow {
-  readonly origin: string;
-  readonly identity: string;
+const rowCodec = struct({
+  origin: str,
+  identity: str,
   /** Unix ms. */
-  readonly lastSeen: number;
-}
-
-const rowCodec: Codec<SenderRow> = struct({ origin: str, identity: str, lastSeen: u64OrNone });
+  lastSeen: u64OrNone,
+});
+export type SenderRow = Readonly<Values<typeof rowCodec>>;
 
 export class SenderTable implements ModuleState<SenderRow> {
   readonly #rows = new Map<string, SenderRow>();

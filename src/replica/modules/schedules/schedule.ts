@@ -3,7 +3,8 @@
 // A change is the whole new state, and so is the section of a snapshot:
 //
 //   str series  u64 next  u64 check  u64 next_id
-import type { Codec, Reader, Writer } from '../../../wire/bytes.ts';
+import type { Reader, Writer } from '../../../wire/bytes.ts';
+import { str, struct, u64 } from '../../../wire/layout.ts';
 import type { ModuleState, StateModule } from '../module.ts';
 
 /** A position in the sequence of released records, which are numbered from 0. */
@@ -23,19 +24,7 @@ interface ScheduleChange extends Checkpoint {
   readonly series: string;
 }
 
-const scheduleChange: Codec<ScheduleChange> = {
-  write(w: Writer, { series, entered, nextId }: ScheduleChange): void {
-    w.str(series);
-    w.u64(entered.next);
-    w.u64(entered.check);
-    w.u64(nextId);
-  },
-  read: (r: Reader): ScheduleChange => ({
-    series: r.str('series'),
-    entered: { next: r.u64('next'), check: r.u64('check') },
-    nextId: r.u64('next_id'),
-  }),
-};
+const scheduleChange = struct({ series: str, entered: struct({ next: u64, check: u64 }), nextId: u64 });
 
 export class ScheduleState implements ModuleState<ScheduleChange>, ScheduleChange {
   /** '' if nothing was ever scheduled. */
