@@ -7,7 +7,7 @@
 import { assert } from '../wire/assert.ts';
 import type { Reader, Writer } from '../wire/bytes.ts';
 import { NONE } from '../wire/limits.ts';
-import { bufferRules, NO_RULES, Outcome, readProducer, readProperties, writeProducer, writeProperties } from '../wire/streams/stream.ts';
+import { bufferRules, NO_RULES, Outcome, streamProducer, streamProperties } from '../wire/streams/stream.ts';
 import type { StreamNote, StreamProducer, StreamProperties } from '../wire/streams/stream.ts';
 import type { LogReplica } from './replica.ts';
 
@@ -89,19 +89,19 @@ export class StreamState implements StreamView {
   write(w: Writer): void {
     w.u8((this.properties === null ? 0 : 1) | (this.closed ? 2 : 0) | (this.#hasRules ? 4 : 0));
     w.str(this.streamSeq);
-    if (this.properties !== null) writeProperties(w, this.properties);
+    if (this.properties !== null) streamProperties.write(w, this.properties);
     if (this.#hasRules) bufferRules.write(w, this.rules);
     w.u32(this.#producers.size);
-    for (const producer of this.#producers.values()) writeProducer(w, producer);
+    for (const producer of this.#producers.values()) streamProducer.write(w, producer);
   }
 
   read(r: Reader): void {
     const flags = r.u8('stream_flags');
     this.streamSeq = r.str('stream_seq');
-    if ((flags & 1) !== 0) this.properties = readProperties(r);
+    if ((flags & 1) !== 0) this.properties = streamProperties.read(r);
     this.closed = (flags & 2) !== 0;
     if ((flags & 4) !== 0) this.rules = bufferRules.read(r);
-    for (let left = r.u32('stream_producers'); left > 0; left--) this.#use(readProducer(r));
+    for (let left = r.u32('stream_producers'); left > 0; left--) this.#use(streamProducer.read(r));
   }
 }
 

@@ -8,7 +8,7 @@ import * as batches from '../../wire/batch.ts';
 import { Reader, readU16, Writer } from '../../wire/bytes.ts';
 import { BATCH_HEADER_SIZE, BATCH_RECORDS_MAX, NONE } from '../../wire/limits.ts';
 import { type RecordBytes, RecordReader } from '../../wire/record.ts';
-import { readProducer, type StreamProducer, writeProducer } from '../../wire/streams/stream.ts';
+import { type StreamProducer, streamProducer } from '../../wire/streams/stream.ts';
 import { RESERVED_KEY_PREFIX, STREAM_HEADER } from '../../wire/streams/stream-records.ts';
 import { type Expiry, expiryTimeMs } from './expiry.ts';
 import { STREAM_ID_END } from './operations.ts';
@@ -66,7 +66,7 @@ export function encodeChange(key: Buffer, change: Change, data: Buffer, logUid: 
   const { stream, displaced } = change;
   if (displaced !== null) {
     const w = new Writer();
-    writeProducer(w, displaced);
+    streamProducer.write(w, displaced);
     addMarker(producerKey(stream, displaced.id), w.view());
   }
   const state = encodeState(change, logUid, jumpMs);
@@ -113,7 +113,7 @@ function encodeState({ stream, previousEnd }: Change, logUid: Buffer, jumpMs: nu
   w.str(contentType);
   w.str(stream.streamSeq);
   w.u8(stream.producers.length);
-  for (const producer of stream.producers) writeProducer(w, producer);
+  for (const producer of stream.producers) streamProducer.write(w, producer);
   if (expires) {
     w.u64(tagOf(logUid));
     w.u64(ttlSeconds);
@@ -137,7 +137,7 @@ export function decodeChange(batch: Buffer, logUid: Buffer): Omit<Change, 'displ
   const contentType = r.str('content_type');
   const streamSeq = r.str('stream_seq');
   const producers: StreamProducer[] = [];
-  for (let left = r.u8('producers'); left > 0; left--) producers.push(readProducer(r));
+  for (let left = r.u8('producers'); left > 0; left--) producers.push(streamProducer.read(r));
   const stored = (flags & FLAG_EXPIRES) === 0 ? null : readExpiry(r);
   const isFormer = stored !== null && stored.logTag !== tagOf(logUid);
   const { ttlSeconds, expiresAtMs, usedAtMs } = stored === null || isFormer ? NO_EXPIRY : stored;
@@ -178,7 +178,7 @@ export function decodeHead(batch: Buffer, logUid: Buffer): Head {
 
 /** Decodes the displaced producer of a stream's batch that was found under a `producerKey`. */
 export function decodeDisplaced(batch: Buffer): StreamProducer {
-  return readProducer(openRecord(batch, BATCH_HEADER_SIZE).header);
+  return streamProducer.read(openRecord(batch, BATCH_HEADER_SIZE).header);
 }
 
 function openRecord(batch: Buffer, at: number): { header: Reader; hasValue: boolean } {

@@ -1,7 +1,7 @@
 // The private ops with which the HTTP API changes and reads a stream under a key. A client connection cannot send
 // them.
 import { TASKS_VERSION } from '../../node/active-version.ts';
-import type { Field, Values } from '../../wire/layout.ts';
+import type { Values } from '../../wire/layout.ts';
 import {
   answer,
   bool,
@@ -11,7 +11,9 @@ import {
   layoutWithTail,
   name,
   oneOf,
+  orNull,
   str,
+  struct,
   u64,
   u64OrNone,
   u8,
@@ -19,13 +21,7 @@ import {
 import { logUidTlv } from '../../wire/messages.ts';
 import { logOperation, needs } from '../../wire/operation.ts';
 import { Op } from '../../wire/ops.ts';
-import {
-  Outcome,
-  readProperties,
-  type StreamProperties,
-  streamNote,
-  writeProperties,
-} from '../../wire/streams/stream.ts';
+import { Outcome, streamNote, streamProperties } from '../../wire/streams/stream.ts';
 
 /** Every action first stores the stream's expiry if that is due. */
 export const Action = {
@@ -56,37 +52,16 @@ export const KeyOutcome = {
 /** Stream ids are below this number. */
 export const STREAM_ID_END = 2 ** 48;
 
-export interface StreamDescription {
+const descriptionCodec = struct({
   /** The id in the stream's offsets. It depends on the log_uid. */
-  readonly id: number;
-  readonly start: number;
+  id: u64,
+  start: u64,
   /** The offset after the last data record, or `start` if the stream has no data. */
-  readonly end: number;
-  readonly closed: boolean;
-  readonly properties: StreamProperties;
-}
-
-const description: Field<StreamDescription | null> = {
-  write(w, stream) {
-    w.u8(stream === null ? 0 : 1);
-    if (stream === null) return;
-    w.u64(stream.id);
-    w.u64(stream.start);
-    w.u64(stream.end);
-    w.u8(Number(stream.closed));
-    writeProperties(w, stream.properties);
-  },
-  read(r) {
-    if (r.u8('exists') === 0) return null;
-    return {
-      id: r.u64('id'),
-      start: r.u64('start'),
-      end: r.u64('end'),
-      closed: r.u8('closed') !== 0,
-      properties: readProperties(r),
-    };
-  },
-};
+  end: u64,
+  closed: bool,
+  properties: streamProperties,
+});
+export type StreamDescription = Readonly<Values<typeof descriptionCodec>>;
 
 const NEEDS_VERSION = needs(TASKS_VERSION, 'a stream under a key');
 
@@ -110,7 +85,12 @@ const changeRequest = layoutWithTail(
 export type ChangeRequest = Values<typeof changeRequest>;
 
 /** `epoch` and `seq` are the last accepted ones of the request's producer, or NONE. */
-const changeResponse = answer({ outcome: u8, stream: description, epoch: u64OrNone, seq: u64OrNone });
+const changeResponse = answer({
+  outcome: u8,
+  stream: orNull(descriptionCodec),
+  epoch: u64OrNone,
+  seq: u64OrNone,
+});
 export type ChangeResponse = Values<typeof changeResponse>;
 
 export const CHANGE_KEY_STREAM = logOperation({
@@ -147,7 +127,7 @@ export type ReadRequest = Values<typeof readRequest>;
 
 const readResponse = answer({
   outcome: u8,
-  stream: description,
+  stream: orNull(descriptionCodec),
   /** The offset at which the batches begin. With TRIMMED, it is the first offset that can still be read. */
   offset: u64,
   /** The offset that follows the batches. */

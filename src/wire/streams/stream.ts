@@ -9,10 +9,10 @@
 //
 // The ops below are private (docs/protocol.md §15): only this node's own HTTP side asks them.
 import { batchEnd, producerId } from '../batch.ts';
-import { Reader, type Writer } from '../bytes.ts';
+import { Reader } from '../bytes.ts';
 import type { Codec } from '../bytes.ts';
 import { FieldError } from '../errors.ts';
-import { answer, answerWithTail, id16, layout, layoutWithTail, marker, name, str, struct, tlv, u64, u64OrNone, u8 } from '../layout.ts';
+import { answer, answerWithTail, bool, id16, layout, layoutWithTail, marker, name, str, struct, tlv, u64, u64OrNone, u8 } from '../layout.ts';
 import type { Values } from '../layout.ts';
 import { BATCH_HEADER_SIZE, U64_MAX } from '../limits.ts';
 import { logUidAnswerTlv, logUidTlv } from '../messages.ts';
@@ -25,13 +25,14 @@ export const NOTE_HEADER = 'stream';
 export const STREAM_TEXT_SIZE_MAX = 256;
 
 /** How a log was made over HTTP; it never changes. */
-export interface StreamProperties {
-  readonly contentType: string;
+export const streamProperties = struct({
+  contentType: str,
   /** Seconds without a read or an append after which it is deleted; NONE = never. */
-  readonly ttlSeconds: number;
+  ttlSeconds: u64OrNone,
   /** Unix ms; NONE = never. */
-  readonly expiresAtMs: number;
-}
+  expiresAtMs: u64OrNone,
+});
+export type StreamProperties = Readonly<Values<typeof streamProperties>>;
 
 /** `text/plain` of `Text/Plain; charset=utf-8`: what two content types are compared by. */
 export function mediaTypeOf(contentType: string): string {
@@ -40,11 +41,8 @@ export function mediaTypeOf(contentType: string): string {
 }
 
 /** One request of a producer that names itself, and counts its own restarts. */
-export interface StreamProducer {
-  readonly id: string;
-  readonly epoch: number;
-  readonly seq: number;
-}
+export const streamProducer = struct({ id: str, epoch: u64, seq: u64 });
+export type StreamProducer = Readonly<Values<typeof streamProducer>>;
 
 export interface StreamNote {
   readonly made: StreamProperties | null;
@@ -62,38 +60,18 @@ export const streamNote: Codec<StreamNote> = {
   write(w, { made, producer, streamSeq, closes }) {
     w.u8((made === null ? 0 : FLAG_MADE) | (producer === null ? 0 : FLAG_PRODUCER) | (closes ? FLAG_CLOSES : 0));
     w.str(streamSeq);
-    if (made !== null) writeProperties(w, made);
-    if (producer !== null) writeProducer(w, producer);
+    if (made !== null) streamProperties.write(w, made);
+    if (producer !== null) streamProducer.write(w, producer);
   },
   read(r) {
     const flags = r.u8('flags');
     if ((flags & ~(FLAG_MADE | FLAG_PRODUCER | FLAG_CLOSES)) !== 0) throw new FieldError('flags');
     const streamSeq = r.str('stream_seq');
-    const made = (flags & FLAG_MADE) === 0 ? null : readProperties(r);
-    const producer = (flags & FLAG_PRODUCER) === 0 ? null : readProducer(r);
+    const made = (flags & FLAG_MADE) === 0 ? null : streamProperties.read(r);
+    const producer = (flags & FLAG_PRODUCER) === 0 ? null : streamProducer.read(r);
     return { made, producer, streamSeq, closes: (flags & FLAG_CLOSES) !== 0 };
   },
 };
-
-export function writeProperties(w: Writer, { contentType, ttlSeconds, expiresAtMs }: StreamProperties): void {
-  w.str(contentType);
-  w.u64(ttlSeconds);
-  w.u64(expiresAtMs);
-}
-
-export function readProperties(r: Reader): StreamProperties {
-  return { contentType: r.str('content_type'), ttlSeconds: r.u64OrNone('ttl_seconds'), expiresAtMs: r.u64OrNone('expires_at_ms') };
-}
-
-export function writeProducer(w: Writer, { id, epoch, seq }: StreamProducer): void {
-  w.str(id);
-  w.u64(epoch);
-  w.u64(seq);
-}
-
-export function readProducer(r: Reader): StreamProducer {
-  return { id: r.str('id'), epoch: r.u64('epoch'), seq: r.u64('seq') };
-}
 
 /** Whether the data batch at `at` carries a note. */
 export function isNoted(buffer: Buffer, at: number): boolean {
@@ -156,13 +134,7 @@ export interface BufferRules {
 export const NO_RULES: BufferRules = { budgetBytes: 0, dropRead: false };
 export const BUDGET_BYTES_MIN = 1024 * 1024;
 
-export const bufferRules: Codec<BufferRules> = {
-  write(w, { budgetBytes, dropRead }) {
-    w.u64(budgetBytes);
-    w.u8(Number(dropRead));
-  },
-  read: (r) => ({ budgetBytes: r.u64('budget_bytes'), dropRead: r.u8('drop_read') !== 0 }),
-};
+export const bufferRules: Codec<BufferRules> = struct({ budgetBytes: u64, dropRead: bool });
 
 /** NONE = it stays as it is. The answer is empty. `logUid` is not critical, because releases up to 0.5 lack it. */
 export const alterBufferRequest = layout({ log: name, budgetBytes: u64OrNone, dropRead: u64OrNone }, { logUid: tlv(2, false, id16) });
