@@ -23,8 +23,9 @@
 // Invariant: these messages are about committed entries, or entries that the receiver had before, so they change no
 // promise.
 import { beginMessage, CatchUpKind, endMessage, readMessage } from '../../raft/codec.ts';
-import type { Envelope, Index, Term } from '../../raft/types.ts';
-import type { Reader, Writer } from '../../wire/bytes.ts';
+import type { Envelope } from '../../raft/types.ts';
+import type { Codec, Reader } from '../../wire/bytes.ts';
+import { bytes, oneOf, struct, u64, type Variant } from '../../wire/layout.ts';
 
 /** Kinds from here on do not belong to the core. */
 export const FIRST_CATCH_UP_KIND = CatchUpKind.Offer;
@@ -35,108 +36,56 @@ export const NO_SESSION = 0;
 export const Piece = { SNAPSHOT: 1, ENTRIES: 2 } as const;
 export type Piece = (typeof Piece)[keyof typeof Piece];
 
-/** A snapshot, and all entries up to it that there are. */
-export interface Offer extends Envelope {
-  readonly kind: typeof CatchUpKind.Offer;
-  /** Drawn by the leader; names this attempt in all that follows. */
-  readonly session: number;
-  /** Where its log begins, as a segment's head has it. */
-  readonly firstIndex: Index;
-  readonly firstOffset: number;
-  readonly termBefore: Term;
-  readonly appendTimeBefore: number;
-  /** The entries end here too; committed. */
-  readonly snapshotIndex: Index;
-  readonly snapshotTerm: Term;
-  readonly snapshotSize: number;
-}
+/** Where what is wanted or given begins. `at` is a byte of the snapshot, or an index. */
+const place = { session: u64, piece: oneOf(Piece.SNAPSHOT, Piece.ENTRIES), at: u64 };
 
-/** Where what is wanted or given begins. */
-interface Place {
-  readonly session: number;
-  readonly piece: Piece;
-  /** Byte of the snapshot, or index. */
-  readonly at: number;
-}
+const BODIES = {
+  /** A snapshot, and all entries up to it that there are. */
+  [CatchUpKind.Offer]: struct({
+    /** Drawn by the leader; names this attempt in all that follows. */
+    session: u64,
+    /** Where its log begins, as a segment's head has it. */
+    firstIndex: u64,
+    firstOffset: u64,
+    termBefore: u64,
+    appendTimeBefore: u64,
+    /** The entries end here too; committed. */
+    snapshotIndex: u64,
+    snapshotTerm: u64,
+    snapshotSize: u64,
+  }),
+  [CatchUpKind.Want]: struct(place),
+  /** A part with entries has whole batches. */
+  [CatchUpKind.Part]: struct({ ...place, bytes }),
+  /** The index 0 means that the follower has given up. */
+  [CatchUpKind.Done]: struct({ session: u64, index: u64 }),
+  [CatchUpKind.Ask]: struct({}),
+  [CatchUpKind.Borrow]: struct({
+    /** Drawn by the borrower, so that it can ignore the responses to earlier requests. */
+    session: u64,
+    firstIndex: u64,
+    lastIndex: u64,
+    /** The borrower's own entries up to here are committed. */
+    commitIndex: u64,
+    /** An entry of the borrower, at or after `lastIndex`, whose term it knows exactly. */
+    anchorIndex: u64,
+    anchorTerm: u64,
+  }),
+};
+const BODY_BY_KIND: Partial<Record<number, Codec<object>>> = BODIES;
 
-export interface Want extends Envelope, Place {
-  readonly kind: typeof CatchUpKind.Want;
-}
-
-export interface Part extends Envelope, Place {
-  readonly kind: typeof CatchUpKind.Part;
-  /** Whole batches, where these are entries. */
-  readonly bytes: Buffer;
-}
-
-export interface Done extends Envelope {
-  readonly kind: typeof CatchUpKind.Done;
-  readonly session: number;
-  /** 0 = it was given up. */
-  readonly index: Index;
-}
-
-export interface Ask extends Envelope {
-  readonly kind: typeof CatchUpKind.Ask;
-}
-
-export interface Borrow extends Envelope {
-  readonly kind: typeof CatchUpKind.Borrow;
-  /** Drawn by the borrower, so that it can ignore the responses to earlier requests. */
-  readonly session: number;
-  readonly firstIndex: Index;
-  readonly lastIndex: Index;
-  /** The borrower's own entries up to here are committed. */
-  readonly commitIndex: Index;
-  /** An entry of the borrower, at or after `lastIndex`, whose term it knows exactly. */
-  readonly anchorIndex: Index;
-  readonly anchorTerm: Term;
-}
-
-export type CatchUpMessage = Offer | Want | Part | Done | Ask | Borrow;
+export type CatchUpMessage = Envelope & Variant<'kind', typeof BODIES>;
+export type Offer = Extract<CatchUpMessage, { kind: typeof CatchUpKind.Offer }>;
+export type Want = Extract<CatchUpMessage, { kind: typeof CatchUpKind.Want }>;
+export type Part = Extract<CatchUpMessage, { kind: typeof CatchUpKind.Part }>;
+export type Done = Extract<CatchUpMessage, { kind: typeof CatchUpKind.Done }>;
+export type Ask = Extract<CatchUpMessage, { kind: typeof CatchUpKind.Ask }>;
+export type Borrow = Extract<CatchUpMessage, { kind: typeof CatchUpKind.Borrow }>;
 
 export function encodeCatchUp(message: CatchUpMessage): Buffer {
   const w = beginMessage(message.kind, message, message.kind === CatchUpKind.Part ? 32 + message.bytes.length : 64);
-  switch (message.kind) {
-    case CatchUpKind.Ask:
-      break;
-    case CatchUpKind.Offer:
-      w.u64(message.session);
-      w.u64(message.firstIndex);
-      w.u64(message.firstOffset);
-      w.u64(message.termBefore);
-      w.u64(message.appendTimeBefore);
-      w.u64(message.snapshotIndex);
-      w.u64(message.snapshotTerm);
-      w.u64(message.snapshotSize);
-      break;
-    case CatchUpKind.Want:
-      writePlace(w, message);
-      break;
-    case CatchUpKind.Part:
-      writePlace(w, message);
-      w.bytes(message.bytes);
-      break;
-    case CatchUpKind.Done:
-      w.u64(message.session);
-      w.u64(message.index);
-      break;
-    case CatchUpKind.Borrow:
-      w.u64(message.session);
-      w.u64(message.firstIndex);
-      w.u64(message.lastIndex);
-      w.u64(message.commitIndex);
-      w.u64(message.anchorIndex);
-      w.u64(message.anchorTerm);
-      break;
-  }
+  BODY_BY_KIND[message.kind]!.write(w, message);
   return endMessage(w);
-}
-
-function writePlace(w: Writer, { session, piece, at }: Place): void {
-  w.u64(session);
-  w.u8(piece);
-  w.u64(at);
 }
 
 /** Null when this version does not understand the message. The bytes of a part are a view of the buffer. */
@@ -145,60 +94,19 @@ export function decodeCatchUp(buffer: Buffer): CatchUpMessage | null {
 }
 
 function readFields(r: Reader, kind: number, envelope: Envelope): CatchUpMessage | null {
-  switch (kind) {
-    case CatchUpKind.Offer:
-      return readOffer(r, envelope);
-    case CatchUpKind.Want: {
-      const place = readPlace(r);
-      return place === null ? null : { ...envelope, kind, ...place };
-    }
-    case CatchUpKind.Part: {
-      const place = readPlace(r);
-      const bytes = r.bytes('bytes');
-      return place === null ? null : { ...envelope, kind, ...place, bytes };
-    }
-    case CatchUpKind.Done: {
-      const session = r.u64('session');
-      return { ...envelope, kind, session, index: r.u64('index') };
-    }
-    case CatchUpKind.Ask:
-      return { ...envelope, kind };
-    case CatchUpKind.Borrow:
-      return readBorrow(r, envelope);
-    default:
-      return null;
-  }
+  const body = BODY_BY_KIND[kind];
+  if (body === undefined) return null;
+  const message = { ...envelope, kind, ...body.read(r) } as CatchUpMessage;
+  if (message.kind === CatchUpKind.Offer && !isValidOffer(message)) return null;
+  if (message.kind === CatchUpKind.Borrow && !isValidBorrow(message)) return null;
+  return message;
 }
 
-function readOffer(r: Reader, envelope: Envelope): Offer | null {
-  const session = r.u64('session');
-  const firstIndex = r.u64('first_index');
-  const firstOffset = r.u64('first_offset');
-  const termBefore = r.u64('term_before');
-  const appendTimeBefore = r.u64('append_time_before');
-  const snapshotIndex = r.u64('snapshot_index');
-  const snapshotTerm = r.u64('snapshot_term');
-  const snapshotSize = r.u64('snapshot_size');
-  // A log of at least one entry, which the snapshot is of.
-  if (firstIndex < 1 || snapshotIndex < firstIndex || snapshotTerm < 1 || termBefore > snapshotTerm) return null;
-  const start = { firstIndex, firstOffset, termBefore, appendTimeBefore };
-  return { ...envelope, kind: CatchUpKind.Offer, session, ...start, snapshotIndex, snapshotTerm, snapshotSize };
+/** The log must have at least one entry, and the snapshot must be of that log. */
+function isValidOffer({ firstIndex, termBefore, snapshotIndex, snapshotTerm }: Offer): boolean {
+  return firstIndex >= 1 && snapshotIndex >= firstIndex && snapshotTerm >= 1 && termBefore <= snapshotTerm;
 }
 
-function readBorrow(r: Reader, envelope: Envelope): Borrow | null {
-  const session = r.u64('session');
-  const firstIndex = r.u64('first_index');
-  const lastIndex = r.u64('last_index');
-  const commitIndex = r.u64('commit_index');
-  const anchorIndex = r.u64('anchor_index');
-  const anchorTerm = r.u64('anchor_term');
-  if (firstIndex < 1 || lastIndex < firstIndex || anchorIndex < lastIndex) return null;
-  return { ...envelope, kind: CatchUpKind.Borrow, session, firstIndex, lastIndex, commitIndex, anchorIndex, anchorTerm };
-}
-
-function readPlace(r: Reader): Place | null {
-  const session = r.u64('session');
-  const piece = r.u8('piece');
-  const at = r.u64('at');
-  return piece === Piece.SNAPSHOT || piece === Piece.ENTRIES ? { session, piece, at } : null;
+function isValidBorrow({ firstIndex, lastIndex, anchorIndex }: Borrow): boolean {
+  return firstIndex >= 1 && lastIndex >= firstIndex && anchorIndex >= lastIndex;
 }
