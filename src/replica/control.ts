@@ -20,12 +20,12 @@
 //
 // Invariant: decode(encode(c)) equals c, and a body with a byte too many is refused. The time of a change is the
 // batch's append_time.
-import { assert, unreachable } from '../wire/assert.ts';
+import { assert } from '../wire/assert.ts';
 import { Reader, readList, writeList, Writer } from '../wire/bytes.ts';
 import type { Codec } from '../wire/bytes.ts';
+import { bool, id16, keptBytes, str, struct, u64, type Variant } from '../wire/layout.ts';
 import { ID_SIZE, LIST_LENGTH_MAX } from '../wire/limits.ts';
 import { bufferRules, streamNote } from '../wire/streams/stream.ts';
-import type { BufferRules, StreamNote } from '../wire/streams/stream.ts';
 import { type CommitDetails, readWithDetails, writeDetails } from './commit-details.ts';
 
 /** Append only: the numbers are in every log on disk. DETAILED_POSITIONS has 11, and BLOCK_MANIFEST 12. */
@@ -81,72 +81,35 @@ export const moduleChanges: Codec<readonly ModuleChange[]> = {
   read: (r) => readList(r, 'changes', () => ({ moduleId: r.u8('module'), data: Buffer.from(r.bytes('change')) })),
 };
 
+/** POSITIONS is missing here, because it has two types on disk. */
+const BODIES = {
+  [ControlType.NOOP]: struct({}),
+  [ControlType.CONFIG]: struct({ logUid: id16, data: keptBytes }),
+  [ControlType.INIT_PRODUCER]: struct({ name: str, producerId: u64 }),
+  [ControlType.FENCE]: struct({ token: u64 }),
+  [ControlType.TRIM]: struct({ offset: u64 }),
+  [ControlType.SEAL]: struct({ logUid: id16 }),
+  [ControlType.STREAM]: struct({ note: streamNote }),
+  [ControlType.BUFFER]: struct({ rules: bufferRules }),
+  [ControlType.MODULES]: struct({ isAnnouncement: bool, changes: moduleChanges }),
+  [ControlType.COMMAND]: struct({ data: keptBytes }),
+};
+const BODY_BY_TYPE: Partial<Record<number, Codec<object>>> = BODIES;
+
 export type Control =
   | { readonly type: typeof ControlType.IGNORED }
-  | { readonly type: typeof ControlType.NOOP }
-  | { readonly type: typeof ControlType.CONFIG; readonly logUid: Buffer; readonly data: Buffer }
-  | { readonly type: typeof ControlType.INIT_PRODUCER; readonly name: string; readonly producerId: number }
-  | { readonly type: typeof ControlType.FENCE; readonly token: number }
-  | { readonly type: typeof ControlType.TRIM; readonly offset: number }
   | { readonly type: typeof ControlType.POSITIONS; readonly updates: readonly PositionUpdate[] }
-  | { readonly type: typeof ControlType.SEAL; readonly logUid: Buffer }
-  | { readonly type: typeof ControlType.STREAM; readonly note: StreamNote }
-  | { readonly type: typeof ControlType.BUFFER; readonly rules: BufferRules }
-  | {
-      readonly type: typeof ControlType.MODULES;
-      readonly isAnnouncement: boolean;
-      readonly changes: readonly ModuleChange[];
-    }
-  | { readonly type: typeof ControlType.COMMAND; readonly data: Buffer };
+  | Variant<'type', typeof BODIES>;
 
 /** The body of a control batch; `buildControlBatch` of wire/batch.ts puts the header before it. */
 export function encodeControl(control: Control): Buffer {
+  assert(control.type !== ControlType.IGNORED, 'an ignored control entry has no bytes of its own');
   const w = new Writer();
   const hasDetails = control.type === ControlType.POSITIONS && control.updates.some(({ details }) => details !== undefined);
   w.u8(hasDetails ? DETAILED_POSITIONS : control.type);
   w.u8(0);
-  switch (control.type) {
-    case ControlType.NOOP:
-      break;
-    case ControlType.CONFIG:
-      w.id16(control.logUid);
-      w.bytes(control.data);
-      break;
-    case ControlType.COMMAND:
-      w.bytes(control.data);
-      break;
-    case ControlType.INIT_PRODUCER:
-      w.str(control.name);
-      w.u64(control.producerId);
-      break;
-    case ControlType.FENCE:
-      w.u64(control.token);
-      break;
-    case ControlType.TRIM:
-      w.u64(control.offset);
-      break;
-    case ControlType.POSITIONS:
-      writeUpdates(w, control.updates, hasDetails);
-      break;
-    case ControlType.STREAM:
-      streamNote.write(w, control.note);
-      break;
-    case ControlType.BUFFER:
-      bufferRules.write(w, control.rules);
-      break;
-    case ControlType.MODULES:
-      w.u8(Number(control.isAnnouncement));
-      moduleChanges.write(w, control.changes);
-      break;
-    case ControlType.SEAL:
-      w.id16(control.logUid);
-      break;
-    case ControlType.IGNORED:
-      assert(false, 'an ignored control entry has no bytes of its own');
-      break;
-    default:
-      return unreachable(control);
-  }
+  if (control.type === ControlType.POSITIONS) writeUpdates(w, control.updates, hasDetails);
+  else BODY_BY_TYPE[control.type]!.write(w, control);
   return w.view();
 }
 
@@ -174,33 +137,11 @@ export function decodeControl(buffer: Buffer, start: number, end: number): Contr
 }
 
 function readFields(r: Reader, type: number): Control | null {
-  switch (type) {
-    case ControlType.NOOP:
-      return { type };
-    case ControlType.CONFIG:
-      return { type, logUid: Buffer.from(r.id16('log_uid')), data: Buffer.from(r.bytes('data')) };
-    case ControlType.COMMAND:
-      return { type, data: Buffer.from(r.bytes('data')) };
-    case ControlType.INIT_PRODUCER:
-      return { type, name: r.str('name'), producerId: r.u64('producer_id') };
-    case ControlType.FENCE:
-      return { type, token: r.u64('token') };
-    case ControlType.TRIM:
-      return { type, offset: r.u64('offset') };
-    case ControlType.POSITIONS:
-    case DETAILED_POSITIONS:
-      return { type: ControlType.POSITIONS, updates: readUpdates(r, type === DETAILED_POSITIONS) };
-    case ControlType.STREAM:
-      return { type, note: streamNote.read(r) };
-    case ControlType.BUFFER:
-      return { type, rules: bufferRules.read(r) };
-    case ControlType.MODULES:
-      return { type, isAnnouncement: r.u8('is_announcement') !== 0, changes: moduleChanges.read(r) };
-    case ControlType.SEAL:
-      return { type, logUid: Buffer.from(r.id16('log_uid')) };
-    default:
-      return null;
+  if (type === ControlType.POSITIONS || type === DETAILED_POSITIONS) {
+    return { type: ControlType.POSITIONS, updates: readUpdates(r, type === DETAILED_POSITIONS) };
   }
+  const body = BODY_BY_TYPE[type];
+  return body === undefined ? null : ({ type, ...body.read(r) } as Control);
 }
 
 /** Whether the body buffer[start, end) is that of a CONFIG of the log `logUid`; one that is cut short counts as one. */
@@ -221,13 +162,10 @@ function writeUpdates(w: Writer, updates: readonly PositionUpdate[], hasDetails:
 }
 
 function readUpdates(r: Reader, hasDetails: boolean): PositionUpdate[] {
-  const count = r.u16('count');
-  const updates: PositionUpdate[] = [];
-  for (let i = 0; i < count; i++) {
+  return readList(r, 'count', () => {
     const update = { name: r.str('name'), offset: r.u64OrNone('offset') };
-    updates.push(hasDetails ? readWithDetails(r, update) : update);
-  }
-  return updates;
+    return hasDetails ? readWithDetails(r, update) : update;
+  });
 }
 
 /**
