@@ -159,6 +159,17 @@ export async function unlinkIfThere(disk: Disk, path: string): Promise<void> {
   }
 }
 
+/** Creates an empty file, and replaces any existing one. Throws DiskError. */
+export async function recreateFile(disk: Disk, path: string): Promise<DiskFile> {
+  try {
+    return await disk.open(path, 'create');
+  } catch (error) {
+    if (!(error instanceof DiskError) || error.code !== 'EEXIST') throw error;
+  }
+  await disk.unlink(path);
+  return disk.open(path, 'create');
+}
+
 /** Bytes a path may have in all, and a part of it: below every limit of Linux and macOS. */
 const PATH_BYTES_MAX = 1024;
 const PART_BYTES_MAX = 255;

@@ -9,7 +9,7 @@
 // Invariants: every mapped block has stored bytes behind it, so writing to it never needs space; blocks are
 // unmapped only by `unload` or after the last release.
 import { assert } from '../wire/assert.ts';
-import { DiskError } from './disk.ts';
+import { DiskError, recreateFile } from './disk.ts';
 import type { Disk, DiskFile, Mapping } from './disk.ts';
 
 /** One step of growth. With it, 1,000 logs with a small index each take 64 MiB, not 11 GB. */
@@ -47,7 +47,7 @@ export class MappedFile {
 
   /** Makes an empty file, and replaces an existing one. Throws DiskError. */
   static async create(disk: Disk, path: string): Promise<MappedFile> {
-    return new MappedFile(disk, path, await createAnew(disk, path), 0);
+    return new MappedFile(disk, path, await recreateFile(disk, path), 0);
   }
 
   /** One block of zeros that has no file yet. */
@@ -154,7 +154,7 @@ export class MappedFile {
   }
 
   async #makeFile(): Promise<void> {
-    const file = await createAnew(this.#disk, this.path);
+    const file = await recreateFile(this.#disk, this.path);
     try {
       this.#checkHeld();
       // In one step, so that no change of the block is lost between memory and file.
@@ -201,14 +201,4 @@ export class MappedFile {
     this.#views[number] = view;
     return view;
   }
-}
-
-async function createAnew(disk: Disk, path: string): Promise<DiskFile> {
-  try {
-    return await disk.open(path, 'create');
-  } catch (error) {
-    if (!(error instanceof DiskError) || error.code !== 'EEXIST') throw error;
-  }
-  await disk.unlink(path);
-  return disk.open(path, 'create');
 }

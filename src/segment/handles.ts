@@ -7,7 +7,7 @@
 // Invariants: a file with a segment's name has a whole head; a segment is removed only after every newer one
 // (truncation) or every older one (trim) is durably gone, so that the rest never has a gap.
 import type { BlockCache } from '../index/block-cache.ts';
-import { DiskError } from '../index/disk.ts';
+import { DiskError, recreateFile, unlinkIfThere } from '../index/disk.ts';
 import type { Disk, DiskFile } from '../index/disk.ts';
 import type { OffsetIndex } from '../index/offset-index.ts';
 import { assert } from '../wire/assert.ts';
@@ -176,13 +176,7 @@ export interface UnnamedFile {
 /** Opens an empty temporary file for a segment of the log in `directory`. Rejects with DiskError. */
 export async function createUnnamed(disk: Disk, directory: string): Promise<UnnamedFile> {
   const path = `${directory}/${NEXT_NAME}`;
-  try {
-    return { path, file: await disk.open(path, 'create') };
-  } catch (error) {
-    if (!(error instanceof DiskError) || error.code !== 'EEXIST') throw error;
-  }
-  await disk.unlink(path);
-  return { path, file: await disk.open(path, 'create') };
+  return { path, file: await recreateFile(disk, path) };
 }
 
 /** Writes the head, unsynced. Rejects with DiskError. */
@@ -206,16 +200,7 @@ export async function discardUnnamed(disk: Disk, unnamed: UnnamedFile): Promise<
 
 /** Removes a segment's files, durably. Open files stay readable. Rejects with DiskError. */
 export async function removeSegment(disk: Disk, segment: Segment): Promise<void> {
-  await removeIfThere(disk, segment.indexPath);
-  await removeIfThere(disk, segment.path);
+  await unlinkIfThere(disk, segment.indexPath);
+  await unlinkIfThere(disk, segment.path);
   await disk.syncDirectory(segment.directory);
-}
-
-/** Removes a file that may be missing. Rejects with DiskError. */
-export async function removeIfThere(disk: Disk, path: string): Promise<void> {
-  try {
-    await disk.unlink(path);
-  } catch (error) {
-    if (!(error instanceof DiskError) || error.code !== 'ENOENT') throw error;
-  }
 }

@@ -3,14 +3,14 @@
 //
 // Invariant: when `write` has resolved, the group is as durable as the log promises, and the mark says so or names the
 // write journal. When it has rejected, `inDoubt` tells whether a later start may still find the group.
-import { WRITE_NOW_SIZE_MAX } from '../index/disk.ts';
+import { unlinkIfThere, WRITE_NOW_SIZE_MAX } from '../index/disk.ts';
 import type { DiskFile } from '../index/disk.ts';
 import { OffsetIndex } from '../index/offset-index.ts';
 import { assert } from '../wire/assert.ts';
 import { NONE } from '../wire/limits.ts';
 import type { FlusherParts, WriteGroup } from './flusher.ts';
 import { allOrThrow } from './gates.ts';
-import { createUnnamed, discardUnnamed, giveName, removeIfThere, writeHead } from './handles.ts';
+import { createUnnamed, discardUnnamed, giveName, writeHead } from './handles.ts';
 import type { UnnamedFile } from './handles.ts';
 import { MARK_SLOT_SIZE, SEGMENT_HEAD_SIZE } from './head.ts';
 import { SegmentState } from './segment.ts';
@@ -239,7 +239,7 @@ export class SegmentWriter {
     segment.zeroedTo = 0;
     await segment.dropIndex();
     await discardUnnamed(disk, unnamed);
-    await removeIfThere(disk, segment.indexPath).catch(() => {});
+    await unlinkIfThere(disk, segment.indexPath).catch(() => {});
   }
 
   /** Makes a segment's data and its final mark durable. */

@@ -5,14 +5,13 @@
 //
 // Invariant: when this resolves, every byte that the log will serve is synced, and so is the name of its file. After a
 // crash of the process alone, valid batches above the mark may be in the page cache only.
-import type { DiskFile } from '../../index/disk.ts';
+import { type DiskFile, unlinkIfThere } from '../../index/disk.ts';
 import type { OffsetIndex } from '../../index/offset-index.ts';
 import type { TermTable } from '../../index/terms.ts';
 import { batchIndex, batchTerm } from '../../wire/batch.ts';
 import { NONE } from '../../wire/limits.ts';
 import { DamageError } from '../damage.ts';
 import type { DamageRange } from '../damage.ts';
-import { removeIfThere } from '../handles.ts';
 import type { HandleCache } from '../handles.ts';
 import {
   endBefore, indexFirstIndex, indexName, MARK_SLOT_SIZE, needsJournal, showsEnd, TEMPORARY_SUFFIX,
@@ -168,7 +167,7 @@ async function recoverNewest(recovery: RecoveryOptions, read: ReadSegment): Prom
   }
   if (segment.count === 0) {
     await segment.dropIndex();
-    await removeIfThere(options.disk, segment.indexPath);
+    await unlinkIfThere(options.disk, segment.indexPath);
     segment.firstMs = NONE;
   }
   // The durable end is unknown, so nothing is truncated and no mark is written. The valid batches are served, though.
