@@ -110,6 +110,19 @@ export interface DiskSpace {
   readonly freeFiles: number;
 }
 
+/** Calls `use` with a file or journal once it is open, and closes it afterwards, also after an error. */
+export async function withOpen<Opened extends Pick<DiskFile, 'close'>, Result>(
+  opening: Promise<Opened>,
+  use: (opened: Opened) => Promise<Result>,
+): Promise<Result> {
+  const opened = await opening;
+  try {
+    return await use(opened);
+  } finally {
+    await opened.close();
+  }
+}
+
 /** The ending of an unfinished file. One that a crash left is overwritten by the next. */
 export const TEMPORARY_SUFFIX = '.tmp';
 
@@ -137,17 +150,14 @@ export async function replaceFile(disk: Disk, path: string, bytes: Buffer): Prom
 
 /** All of a file of at most `sizeMax` bytes. Throws DiskError (ENOENT when missing, EFBIG when larger). */
 export async function readWholeFile(disk: Disk, path: string, sizeMax: number): Promise<Buffer> {
-  const file = await disk.open(path, 'read');
-  try {
+  return withOpen(disk.open(path, 'read'), async (file) => {
     const size = await file.size();
     if (size > sizeMax) throw new DiskError('EFBIG', 'read', path);
     const bytes = Buffer.alloc(size);
     const read = await file.read(bytes, 0, size, 0);
     assert(read <= size, 'read more than asked for');
     return bytes.subarray(0, read);
-  } finally {
-    await file.close();
-  }
+  });
 }
 
 /** Removes a file, if it exists. Throws DiskError. */

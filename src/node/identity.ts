@@ -4,7 +4,7 @@
 //
 // The file has a checksum, because a flipped digit of an id would make this another node. Fields that this version does
 // not know are kept when it is written again, because a newer version may have stored a promise there.
-import { DiskError, isShortage, readWholeFile, replaceFile, unlinkIfThere } from '../index/disk.ts';
+import { DiskError, isShortage, readWholeFile, replaceFile, unlinkIfThere, withOpen } from '../index/disk.ts';
 import type { Disk } from '../index/disk.ts';
 import { crc32 } from '../wire/checksum.ts';
 import { ACTIVE_VERSION_MAX } from '../catalog/types.ts';
@@ -145,13 +145,10 @@ function makePlaces(disk: Disk): Promise<void> {
 async function note(disk: Disk, { nodeId, startCount, starts }: NodeIdentity): Promise<void> {
   const bytes = Buffer.alloc(PLACE_SIZE, ' ');
   bytes.write(withChecksum({ nodeId, startCount, starts }, 0));
-  const file = await disk.open(STARTS_PATH, 'write');
-  try {
+  await withOpen(disk.open(STARTS_PATH, 'write'), async (file) => {
     await file.write(bytes, 0, PLACE_SIZE, (startCount % 2) * PLACE_SIZE);
     await file.sync();
-  } finally {
-    await file.close();
-  }
+  });
 }
 
 /** The identity with the number and ids of the last start, which may have found a full disk. */

@@ -5,7 +5,7 @@
 // Invariant: nothing is removed. A file that is in the way (a damaged snapshot, or one of lost entries) is renamed.
 import { Catalog } from '../catalog/catalog.ts';
 import { CLUSTER_LOG } from '../catalog/types.ts';
-import { DiskError, isUnreadable, readWholeFile } from '../index/disk.ts';
+import { DiskError, isUnreadable, readWholeFile, withOpen } from '../index/disk.ts';
 import type { Disk } from '../index/disk.ts';
 import { decodeConfiguration, isSoleVoter } from '../raft/config.ts';
 import { StateError } from '../replica/control.ts';
@@ -69,15 +69,12 @@ export async function findMissing(disk: Disk, entries: readonly RaftStateRecord[
 
 /** Removes those logs from the journal, so that their names are free. Rejects with DiskError. */
 export async function giveUpMissing(disk: Disk): Promise<void> {
-  const journal = await RaftStateJournal.open(disk, undefined, true);
-  try {
+  await withOpen(RaftStateJournal.open(disk, undefined, true), async (journal) => {
     const missing = new Set(missingFolders(journal.list(), await findLogs(disk)));
     for (const entry of journal.list()) {
       if (missing.has(entry.logUid.toString('hex'))) await journal.put({ ...entry, state: 'removed' });
     }
-  } finally {
-    await journal.close();
-  }
+  });
 }
 
 /** Checks one log. */
@@ -266,13 +263,10 @@ async function giveUpReplica(found: FoundLog, disk: Disk, yieldTurn: () => Promi
   // Without the catalog a node does not know what to do; an emptied one is told everything when it joins again.
   if ((faults.length === 0 && report?.damage.length === 0) || name === CLUSTER_LOG) return [];
   const { replicaId } = found.descriptor as LogDescriptor;
-  const journal = await RaftStateJournal.open(disk, undefined, true);
-  try {
+  await withOpen(RaftStateJournal.open(disk, undefined, true), async (journal) => {
     const logUid = Buffer.from(found.uid, 'hex');
     await journal.put({ ...(journal.get(logUid, replicaId) ?? { logUid, replicaId, term: 0, vote: 0 }), state: 'lost' });
-  } finally {
-    await journal.close();
-  }
+  });
   return [`${found.folder}: this replica counts no more; the other nodes of the cluster have the log, and give this one a new replica`];
 }
 

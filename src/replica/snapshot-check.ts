@@ -1,6 +1,6 @@
 // Checks the digests of a log's snapshot files for the scrubber. It reads them in slices, and changes nothing.
 import { sha256 } from '@noble/hashes/sha2.js';
-import { type Disk, DiskError, isUnreadable } from '../index/disk.ts';
+import { type Disk, DiskError, isUnreadable, withOpen } from '../index/disk.ts';
 import { messageOf } from '../segment/damage.ts';
 import { isSnapshotName, snapshotIndex } from './snapshot-store.ts';
 
@@ -32,8 +32,7 @@ export async function checkSnapshots(disk: Disk, directory: string): Promise<Sna
 }
 
 async function matchesDigest(disk: Disk, path: string, findings: SnapshotFindings): Promise<boolean> {
-  const file = await disk.open(path, 'read');
-  try {
+  return withOpen(disk.open(path, 'read'), async (file) => {
     const size = await file.size();
     const end = size - sha256.outputLen;
     if (end < 0) return false;
@@ -44,7 +43,5 @@ async function matchesDigest(disk: Disk, path: string, findings: SnapshotFinding
       hash.update(slice.subarray(0, await file.read(slice, 0, Math.min(slice.length, end - at), at)));
     }
     return slice.subarray(0, await file.read(slice, 0, sha256.outputLen, end)).equals(hash.digest());
-  } finally {
-    await file.close();
-  }
+  });
 }

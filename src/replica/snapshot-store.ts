@@ -3,7 +3,7 @@
 // the older one, so a damaged file loses nothing. Their bytes are in snapshot.ts.
 //
 // Invariant: `indexes` lists exactly the snapshots that are complete and synced, oldest first.
-import { DiskError, readWholeFile, unlinkIfThere } from '../index/disk.ts';
+import { DiskError, readWholeFile, unlinkIfThere, withOpen } from '../index/disk.ts';
 import type { Disk } from '../index/disk.ts';
 import { messageOf } from '../segment/damage.ts';
 import { StateError } from './control.ts';
@@ -163,17 +163,14 @@ export class SnapshotStore {
 
   async #writeFile(path: string, encoder: SnapshotEncoder): Promise<void> {
     if (await this.#disk.exists(path)) await this.#disk.unlink(path);
-    const file = await this.#disk.open(path, 'create');
-    try {
+    await withOpen(this.#disk.open(path, 'create'), async (file) => {
       let position = 0;
       for (let slice = encoder.next(); slice !== null; slice = encoder.next()) {
         await file.write(slice, 0, slice.length, position);
         position += slice.length;
       }
       await file.sync();
-    } finally {
-      await file.close();
-    }
+    });
   }
 
   #path(index: number): string {

@@ -4,7 +4,7 @@
 //
 // Invariant: a summary is exactly what the log would report once opened. There is no summary if only recovery
 // can tell (damage, batches after the durable mark, other voters).
-import { readWholeFile } from '../index/disk.ts';
+import { readWholeFile, withOpen } from '../index/disk.ts';
 import type { Disk, DiskFile } from '../index/disk.ts';
 import type { Configuration } from '../raft/config.ts';
 import { endBefore, showsEnd } from '../segment/head.ts';
@@ -108,8 +108,7 @@ async function replay(
   isNewest: boolean,
 ): Promise<boolean> {
   const { appliedIndex } = scan.rebuild.state;
-  const file = await disk.open(segment.path, 'read');
-  try {
+  return withOpen(disk.open(segment.path, 'read'), async (file) => {
     const size = await file.size();
     const { end } = segment;
     if (size < end.position) return false;
@@ -127,9 +126,7 @@ async function replay(
     });
     await batches.run();
     return batches.end.equals(end);
-  } finally {
-    await file.close();
-  }
+  });
 }
 
 /**

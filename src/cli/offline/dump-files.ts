@@ -1,6 +1,6 @@
 // The files of a data directory as JSON lines (docs/storage-format.md): segments, indexes, snapshots and the
 // two journals. Each function returns whether everything could be read.
-import { readWholeFile } from '../../index/disk.ts';
+import { readWholeFile, withOpen } from '../../index/disk.ts';
 import type { Disk } from '../../index/disk.ts';
 import { BLOCK_SIZE } from '../../index/mapped-file.ts';
 import { ENTRIES_PER_BLOCK, INDEX_MAGIC } from '../../index/offset-index.ts';
@@ -34,8 +34,7 @@ const LINES_HELD_MAX = 10_000;
 /** Head, both slots of the mark, each batch with its position, and why the batches end. */
 export async function dumpSegment(disk: Disk, name: string, emit: Emit): Promise<boolean> {
   const firstIndex = segmentFirstIndex(name);
-  const file = await disk.open(name, 'read');
-  try {
+  return withOpen(disk.open(name, 'read'), async (file) => {
     const size = await file.size();
     const bytes = Buffer.alloc(SEGMENT_HEAD_SIZE + BATCH_HEADER_SIZE);
     const read = await file.read(bytes, 0, bytes.length, 0);
@@ -64,9 +63,7 @@ export async function dumpSegment(disk: Disk, name: string, emit: Emit): Promise
       verdict: verdictOf(mark, holds),
     });
     return head !== null && holds;
-  } finally {
-    await file.close();
-  }
+  });
 }
 
 function verdictOf(mark: DurableMark | null, holds: boolean): string {

@@ -5,7 +5,7 @@
 // or file descriptors: once a write has failed for want of them, only a trial shows that they are there again.
 // Invariant: `free` never counts bytes accepted after the reading on which it rests, nor those that were accepted
 // before it and not yet written.
-import { DiskError, isShortage, unlinkIfThere } from '../../index/disk.ts';
+import { DiskError, isShortage, unlinkIfThere, withOpen } from '../../index/disk.ts';
 import type { Disk } from '../../index/disk.ts';
 import { RoomFor } from '../../replica/context.ts';
 import type { Room } from '../../replica/context.ts';
@@ -266,12 +266,9 @@ export class Space implements Room {
   async #isThere(size: number): Promise<boolean> {
     const { disk } = this.#options;
     if (!(await disk.exists(BALLAST_PATH))) return false;
-    const file = await disk.open(BALLAST_PATH, 'read');
-    try {
+    return withOpen(disk.open(BALLAST_PATH, 'read'), async (file) => {
       return (await file.size()) === size;
-    } finally {
-      await file.close();
-    }
+    });
   }
 
   async #writeBallast(size: number): Promise<void> {
@@ -295,17 +292,14 @@ export class Space implements Room {
 /** Makes a file of written zeros, so that its blocks are really allocated. Rejects with DiskError. */
 async function writeZeros(disk: Disk, path: string, size: number): Promise<void> {
   await unlinkIfThere(disk, path);
-  const file = await disk.open(path, 'create');
-  try {
+  await withOpen(disk.open(path, 'create'), async (file) => {
     const zeros = Buffer.alloc(Math.min(size, ZEROS_SIZE));
     for (let position = 0; position < size; position += zeros.length) {
       await file.write(zeros, 0, Math.min(zeros.length, size - position), position);
     }
     // Some file systems report only at the sync that there was no room.
     if (size > 0) await file.sync();
-  } finally {
-    await file.close();
-  }
+  });
 }
 
 /** The room that the copies of a pass need: two segments of the compacted log whose segments are largest. */

@@ -3,7 +3,7 @@
 //
 // Invariant: it can go on after a crash at any point. A file names the old uid or the new one, never anything else, and
 // the folder gets its place among the other logs only when all files name the new one.
-import { readWholeFile, replaceFile } from '../../index/disk.ts';
+import { readWholeFile, replaceFile, withOpen } from '../../index/disk.ts';
 import type { Disk, DiskFile } from '../../index/disk.ts';
 import { StateError } from '../../replica/control.ts';
 import { decodeSnapshot, encodeSnapshot } from '../../replica/snapshot.ts';
@@ -23,13 +23,10 @@ export async function checkRelabel(disk: Disk, directory: string, from: Buffer):
   for (const name of await disk.list(directory)) {
     const firstIndex = segmentFirstIndex(name);
     if (firstIndex <= 0) continue;
-    const file = await disk.open(`${directory}/${name}`, 'read');
-    try {
+    await withOpen(disk.open(`${directory}/${name}`, 'read'), async (file) => {
       const fault = await readHead(file, firstIndex, from, from);
       if (typeof fault === 'string') throw new RestoreError(fault);
-    } finally {
-      await file.close();
-    }
+    });
   }
 }
 
@@ -46,8 +43,7 @@ export async function relabel(disk: Disk, directory: string, from: Buffer, to: B
 }
 
 async function relabelSegment(disk: Disk, path: string, firstIndex: number, from: Buffer, to: Buffer): Promise<void> {
-  const file = await disk.open(path, 'write');
-  try {
+  await withOpen(disk.open(path, 'write'), async (file) => {
     // A head that has the new uid already is written again, because it may not have been synced.
     const bytes = await readHead(file, firstIndex, from, to);
     // A damaged head names no log, and is handled when the log is opened.
@@ -55,9 +51,7 @@ async function relabelSegment(disk: Disk, path: string, firstIndex: number, from
     relabelHead(bytes, to);
     await file.write(bytes, 0, SECTOR_SIZE, 0);
     await file.sync();
-  } finally {
-    await file.close();
-  }
+  });
 }
 
 /** Resolves with the head's bytes, or with a message if it is damaged. */

@@ -3,7 +3,7 @@
 //
 // Expiry goes by the time that has surely passed since the deletion, as ages do (ages.ts). Invariant: a log that is
 // being restored or removed is not listed.
-import { DiskError, isShortage } from '../../index/disk.ts';
+import { DiskError, isShortage, withOpen } from '../../index/disk.ts';
 import type { Disk } from '../../index/disk.ts';
 import { setAsideLog } from '../../replica/catch-up/set-aside.ts';
 import type { LogDescriptor } from '../../replica/settings.ts';
@@ -244,15 +244,12 @@ export async function endReplicas(journal: RaftStateJournal, uid: string): Promi
 
 /** Removes logs without records while no node runs. Can be repeated. Rejects with DiskError. */
 export async function forgetLogs(disk: Disk, uids: readonly string[]): Promise<void> {
-  const journal = await RaftStateJournal.open(disk);
-  try {
+  await withOpen(RaftStateJournal.open(disk), async (journal) => {
     for (const uid of uids) {
       await endReplicas(journal, uid);
       await new LogFiles(disk).discard(uid);
     }
-  } finally {
-    await journal.close();
-  }
+  });
 }
 
 /**

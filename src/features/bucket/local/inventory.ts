@@ -1,6 +1,6 @@
 // Finds the logs in a data directory and the end of each, before the node starts. It uses the same recovery
 // as opening a log, so the node will find the same ends.
-import { type Disk, DiskError } from '../../../index/disk.ts';
+import { type Disk, DiskError, withOpen } from '../../../index/disk.ts';
 import { type FoundLog, LogFiles, LOGS } from '../../../node/logs/files.ts';
 import { findMissing, stateAt } from '../../../node/offline.ts';
 import { RestoreError, relabel } from '../../../node/logs/restore.ts';
@@ -88,8 +88,7 @@ export async function findRange(
 async function finishRestores(disk: Disk): Promise<string[]> {
   const files = new LogFiles(disk);
   await files.prepare();
-  const journal = await RaftStateJournal.open(disk);
-  try {
+  return withOpen(RaftStateJournal.open(disk), async (journal) => {
     for (const { folder, uid, descriptor } of (await files.findLogs()).restoring) {
       if (typeof descriptor === 'string' || descriptor.formerUid === undefined) continue;
       await files.syncRestoring();
@@ -99,7 +98,5 @@ async function finishRestores(disk: Disk): Promise<string[]> {
       await files.endRestore(folder, uid);
     }
     return await findMissing(disk, journal.list());
-  } finally {
-    await journal.close();
-  }
+  });
 }

@@ -3,7 +3,14 @@
 //
 // Invariant: the returned entries have valid checksums, and each continues the previous one.
 import { createHash } from 'node:crypto';
-import { type Disk, DiskError, type DiskFile, readWholeFile, baseName } from '../../../index/disk.ts';
+import {
+  baseName,
+  type Disk,
+  DiskError,
+  type DiskFile,
+  readWholeFile,
+  withOpen,
+} from '../../../index/disk.ts';
 import { LogFiles, LOGS, TRASH } from '../../../node/logs/files.ts';
 import { RestoreError } from '../../../node/logs/restore.ts';
 import { SNAPSHOT_BYTES_MAX, snapshotIndex, snapshotName } from '../../../replica/snapshot-store.ts';
@@ -136,7 +143,7 @@ export class LogReader {
    * batch begins at `position`.
    */
   #readAt(segment: number, position: number, sizeMax: number): Promise<Buffer> {
-    return this.#withFile(segment, async (file) => {
+    return withOpen(this.#disk.open(this.#pathOf(segment), 'read'), async (file) => {
       const left = (await file.size()) - position;
       const bytes = await readSome(file, position, Math.min(left, Math.max(sizeMax, BATCH_HEADER_SIZE)));
       if (batch.checkHeader(bytes, 0, bytes.length) !== batch.BatchFault.OK) return Buffer.alloc(0);
@@ -147,7 +154,7 @@ export class LogReader {
 
   /** Returns the point just before a segment's first entry, read from the segment header. */
   #before(segment: number): Promise<LogPoint> {
-    return this.#withFile(segment, async (file) => {
+    return withOpen(this.#disk.open(this.#pathOf(segment), 'read'), async (file) => {
       const bytes = Buffer.alloc(SEGMENT_HEAD_SIZE);
       const { head, fault } = decodeHead(bytes, await file.read(bytes, 0, bytes.length, 0), segment);
       if (head === null) throw new LocalReadError(`${file.path}: ${fault}`);
@@ -163,15 +170,6 @@ export class LogReader {
 
   #pathOf(segment: number): string {
     return `${this.#directory}/${segmentName(segment)}`;
-  }
-
-  async #withFile<T>(segment: number, use: (file: DiskFile) => Promise<T>): Promise<T> {
-    const file = await this.#disk.open(this.#pathOf(segment), 'read');
-    try {
-      return await use(file);
-    } finally {
-      await file.close();
-    }
   }
 
   async #guarded<T>(work: () => Promise<T>): Promise<T> {

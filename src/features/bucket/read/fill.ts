@@ -1,6 +1,6 @@
 // Builds log folders from a bucket's objects, under `incoming/` in a data directory. A folder takes effect
 // only when it is moved to `logs/`. The next startup removes anything left in `incoming/`.
-import { type Disk, readWholeFile, replaceFile } from '../../../index/disk.ts';
+import { type Disk, readWholeFile, replaceFile, withOpen } from '../../../index/disk.ts';
 import { relabel } from '../../../node/logs/restore.ts';
 import { CURRENT, FIRST_GENERATION } from '../../../replica/catch-up/staging.ts';
 import { StateError } from '../../../replica/control.ts';
@@ -156,12 +156,9 @@ export class Fill {
    * than memory.
    */
   async putAside(number: number, bytes: Buffer): Promise<void> {
-    const file = await this.#disk.open(`${INCOMING}/pack-${number}`, 'create');
-    try {
-      await file.write(bytes, 0, bytes.length, 0);
-    } finally {
-      await file.close();
-    }
+    await withOpen(this.#disk.open(`${INCOMING}/pack-${number}`, 'create'), (file) =>
+      file.write(bytes, 0, bytes.length, 0),
+    );
   }
 
   async takeBack(number: number): Promise<Buffer> {

@@ -1,6 +1,6 @@
 // Writes entries from a bucket into new segment files. No file stays open between two calls, because a
 // thousand logs may be filled at once.
-import type { Disk } from '../../../index/disk.ts';
+import { type Disk, withOpen } from '../../../index/disk.ts';
 import { isSegmentBreak } from '../../../replica/segment-break.ts';
 import { type LogSettings, segmentAgeMsMax } from '../../../replica/settings.ts';
 import {
@@ -77,15 +77,12 @@ export class SegmentSink {
     const { disk, directory } = this.#target;
     const target = `${directory}/${segmentName(before.index + 1)}`;
     await disk.rename(path, target);
-    const file = await disk.open(target, 'write');
-    try {
+    await withOpen(disk.open(target, 'write'), async (file) => {
       const head = this.#headOf({ before, firstMs: 0, end, size });
       await file.truncate(size);
       await file.write(head, 0, head.length, 0);
       await file.sync();
-    } finally {
-      await file.close();
-    }
+    });
   }
 
   /** Writes the only segment of a log without entries. */
@@ -135,13 +132,10 @@ export class SegmentSink {
     syncs = false,
   ): Promise<void> {
     const { disk, directory } = this.#target;
-    const file = await disk.open(`${directory}/${segmentName(before.index + 1)}`, mode);
-    try {
+    await withOpen(disk.open(`${directory}/${segmentName(before.index + 1)}`, mode), async (file) => {
       await file.write(bytes, 0, bytes.length, position);
       if (syncs) await file.sync();
-    } finally {
-      await file.close();
-    }
+    });
   }
 }
 
