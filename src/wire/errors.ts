@@ -244,6 +244,17 @@ export function hasCode(error: unknown, code: ErrorCode): error is ProtocolError
   return error instanceof ProtocolError && error.status === code;
 }
 
+/** Returns a rejection handler that turns errors of one class into `fallback`, and rethrows all others. */
+export function ignoreError<T = void>(
+  type: new (...args: never[]) => Error,
+  fallback?: T,
+): (error: unknown) => NoInfer<T> {
+  return (error) => {
+    if (!(error instanceof type)) throw error;
+    return fallback as T;
+  };
+}
+
 /** Returns a rejection handler that turns errors with these statuses or names into null. */
 export function nullIf(...codes: (ErrorCode | keyof typeof ErrorCode)[]): (error: unknown) => null {
   return (error) => {

@@ -6,6 +6,7 @@ import { remainders } from '../../catalog/safety.ts';
 import type { Remainder } from '../../catalog/safety.ts';
 import type { LogStatus } from '../../catalog/status.ts';
 import type { ClusterStatus } from '../../node/cluster/report.ts';
+import { ignoreError } from '../../wire/errors.ts';
 import { fetchCluster } from './page.ts';
 import { abridged } from './status.ts';
 import { CliError, Exit } from '../command.ts';
@@ -42,10 +43,7 @@ Without --force the command fails while the node is alive, or if a log depends o
     if (values['dry-run'] === true) return dryRun(values, node);
     // An administrator may have permission to remove a node but not to view the cluster.
     const asked = values.force === true ? fetchCluster(connectOptions(values)) : statusWithLeader(values);
-    const status = await asked.catch((error: unknown) => {
-      if (!(error instanceof CliError)) throw error;
-      return null;
-    });
+    const status = await asked.catch(ignoreError(CliError, null));
     if (status?.catalogLeader === '' && !status.doubt && values.force !== true) {
       const advice = 'start its nodes; if most are permanently lost, see sidelog recover';
       throw new CliError(`the cluster has no majority, so it cannot remove a node: ${advice}`);

@@ -2,21 +2,17 @@
 import { type Client, type CompactionStatus, SidelogError } from '../../client/client.ts';
 import { printable } from '../../text/printable.ts';
 import { formatSize } from '../../text/units.ts';
+import { ignoreError } from '../../wire/errors.ts';
 
 /** Callers only choose their wording by the result, so it is null if the server cannot tell. */
 export async function isCompacted(client: Client, log: string): Promise<boolean | null> {
   if (client.server?.features.compaction !== true) return false;
-  return client.logs.settings(log).then(({ compact }) => compact === true, nullIfRefused);
+  return client.logs.settings(log).then(({ compact }) => compact === true, ignoreError(SidelogError, null));
 }
 
 /** Resolves with null if the log's leader does not respond. */
 export function compactionStatus(client: Client, log: string): Promise<CompactionStatus | null> {
-  return client.logs.compaction(log).catch(nullIfRefused);
-}
-
-function nullIfRefused(error: unknown): null {
-  if (!(error instanceof SidelogError)) throw error;
-  return null;
+  return client.logs.compaction(log).catch(ignoreError(SidelogError, null));
 }
 
 /** Returns the rows of the table of fields. */

@@ -5,7 +5,7 @@ import { DiskError } from '../../index/disk.ts';
 import { readIdentity, versionOf } from '../../node/identity.ts';
 import type { Node } from '../../node/node.ts';
 import type { Offsite } from '../../replica/offsite.ts';
-import { ProtocolError } from '../../wire/errors.ts';
+import { ignoreError, ProtocolError } from '../../wire/errors.ts';
 import { BucketError, DivergedError, EndedError, FencedError, OwnerActiveError } from './errors.ts';
 import { releaseKey } from './format/objects.ts';
 import { hasUnknownEnd, type Inventory, takeInventory } from './local/inventory.ts';
@@ -183,7 +183,7 @@ export class BucketOwner {
   /** Resolves when everything on disk is in the bucket, or when `end` is called. */
   async flush(): Promise<void> {
     this.hurry();
-    if (this.#tracker.unshipped.length > 0) await this.#tracker.confirm().catch(unlessEnded);
+    if (this.#tracker.unshipped.length > 0) await this.#tracker.confirm().catch(ignoreError(ProtocolError));
   }
 
   /** Whether the bucket lacks objects that only this node can replace. After a takeover, the successor can. */
@@ -463,9 +463,7 @@ export class BucketOwner {
       );
       this.#isMarked = true;
     };
-    this.#marking = this.#marking.then(write).catch((error: unknown) => {
-      if (!(error instanceof DiskError)) throw error;
-    });
+    this.#marking = this.#marking.then(write).catch(ignoreError(DiskError));
     return this.#marking;
   }
 }
@@ -479,8 +477,4 @@ async function takeFilled(ports: BucketPorts): Promise<Inventory> {
   const fault = inventory.faults[0] ?? (inventory.logs.some(hasUnknownEnd) ? 'its end is unknown' : null);
   if (fault === null) return inventory;
   throw new BucketError(`a log that came from it cannot be read (${fault})`);
-}
-
-function unlessEnded(error: unknown): void {
-  if (!(error instanceof ProtocolError)) throw error;
 }

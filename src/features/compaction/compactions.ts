@@ -8,7 +8,7 @@ import type { LogReplica } from '../../replica/replica.ts';
 import { SyncGate } from '../../segment/gates.ts';
 import type { NodeService } from '../../serve/service.ts';
 import { hasKafkaMark } from '../../serve/topics/settings.ts';
-import { ProtocolError } from '../../wire/errors.ts';
+import { ignoreError, ProtocolError } from '../../wire/errors.ts';
 import type { KeyIndexes } from '../key-index/indexes.ts';
 import { Compactor, type SharedResources } from './compactor.ts';
 import { enableCompaction } from './enable.ts';
@@ -65,10 +65,7 @@ export class Compactions implements SharedResources {
     const head = place === null ? null : findHead(this.#node.directory, place.log);
     if (head === null) return null;
     // An erasure must not wait for another log. The next count asks again.
-    return hasKafkaMark(this.#service, head.log).catch((error: unknown) => {
-      if (!(error instanceof ProtocolError)) throw error;
-      return false;
-    });
+    return hasKafkaMark(this.#service, head.log).catch(ignoreError(ProtocolError, false));
   }
 
   start(replica: LogReplica, slot: LogSlot): Compactor {

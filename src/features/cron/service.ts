@@ -8,7 +8,7 @@ import { CRONS, CronTable } from '../../replica/modules/schedules/crons.ts';
 import type { LogReplica } from '../../replica/replica.ts';
 import { LogRequest } from '../../serve/request.ts';
 import type { Handlers, NodeService } from '../../serve/service.ts';
-import { ErrorCode, ProtocolError } from '../../wire/errors.ts';
+import { ErrorCode, ignoreError, ProtocolError } from '../../wire/errors.ts';
 import type { LogFields, LogOperation } from '../../wire/operation.ts';
 import { DELETE_CRON, LIST_CRONS, RUN_CRON, SET_CRON } from '../../wire/operations/cron.ts';
 import { Op } from '../../wire/ops.ts';
@@ -80,9 +80,7 @@ export class CronService implements LeaderService<CronLeader> {
     } else if (replica.state.modules.has(CRONS) && slot.changing === null) {
       // Mark the log to be opened at startup, even on a follower, which may later become the only replica. If
       // the write fails, the next call retries it.
-      this.#mark(slot).catch((error: unknown) => {
-        if (!(error instanceof ProtocolError)) throw error;
-      });
+      this.#mark(slot).catch(ignoreError(ProtocolError));
     }
   }
 

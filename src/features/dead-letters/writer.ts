@@ -9,7 +9,7 @@ import { sha256 } from '@noble/hashes/sha2.js';
 import { BatchBuilder } from '../../wire/batch.ts';
 import { deadLetterRecord, letterSizeMax, SHARING_CHECK, sizeAlone } from '../../wire/dead-letter.ts';
 import type { DeadLetter, DeadLetterSource } from '../../wire/dead-letter.ts';
-import { ErrorCode, hasCode, ProtocolError } from '../../wire/errors.ts';
+import { ErrorCode, hasCode, nullIf, ProtocolError } from '../../wire/errors.ts';
 import { BATCH_HEADER_SIZE, NONE } from '../../wire/limits.ts';
 import { SERVER_ORIGIN_PREFIX } from '../../wire/forwards/origin.ts';
 import { DEFAULT_SETTINGS, type Logs } from '../../wire/session/logs.ts';
@@ -84,13 +84,13 @@ export class DeadLetterWriter {
     const origin = SERVER_ORIGIN_PREFIX + this.#source.log;
     const check = this.#source.isShared === true ? SHARING_CHECK : NO_BYTES;
     const claim = { origin, expected: NONE, next: 0, check, batch: NO_BYTES };
-    const bind = (): Promise<void> =>
-      unless(ErrorCode.CURSOR_MISMATCH, this.#logs.appendOrigin({ log }, claim));
+    const bind = (): Promise<unknown> =>
+      this.#logs.appendOrigin({ log }, claim).catch(nullIf(ErrorCode.CURSOR_MISMATCH));
     try {
       await bind();
     } catch (error) {
       if (!hasCode(error, ErrorCode.LOG_NOT_FOUND)) throw error;
-      await unless(ErrorCode.LOG_EXISTS, this.#logs.create(log, DEFAULT_SETTINGS));
+      await this.#logs.create(log, DEFAULT_SETTINGS).catch(nullIf(ErrorCode.LOG_EXISTS));
       await bind();
     }
   }
@@ -206,12 +206,4 @@ function withShorterError(letter: DeadLetter, bytes: number): DeadLetter {
 function checkOf({ series, first, offsets }: Dying, count: number): Buffer {
   const digest = sha256(Buffer.from(`${series} ${first + count} ${offsets[count - 1]}`));
   return Buffer.from(digest.subarray(0, CHECK_SIZE));
-}
-
-async function unless(code: ErrorCode, work: Promise<unknown>): Promise<void> {
-  try {
-    await work;
-  } catch (error) {
-    if (!hasCode(error, code)) throw error;
-  }
 }

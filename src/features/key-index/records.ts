@@ -2,6 +2,7 @@
 // decompressed.
 import { recordEnd, UnreadableError, unpackInBackground } from '../../replica/records/unpack.ts';
 import { appendTime, baseOffset, batchCount, batchTerm, isCopy } from '../../wire/batch.ts';
+import { ignoreError } from '../../wire/errors.ts';
 import type { KeyedRecord } from '../../wire/keys.ts';
 import { RecordReader } from '../../wire/record.ts';
 
@@ -24,10 +25,7 @@ export function hasKey(records: Buffer, start: number, key: Buffer): boolean {
 
 /** Returns the records of a verified batch. Rejects with ProtocolError if its compression is not supported. */
 export function recordsOf(batch: Buffer): Promise<Buffer> {
-  return unpackInBackground(batch, 0).catch((error: unknown) => {
-    if (!(error instanceof UnreadableError)) throw error;
-    return Buffer.alloc(0);
-  });
+  return unpackInBackground(batch, 0).catch(ignoreError(UnreadableError, Buffer.alloc(0)));
 }
 
 /** A verified batch whose records are looked up by offset. Lookups in ascending order take linear time in total. */

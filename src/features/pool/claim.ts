@@ -3,7 +3,7 @@
 //
 // Invariant: a marker is deleted only after a higher marker, or `drained`, has been created. So a prefix with
 // undelivered records can always be found.
-import { StoreError } from '../bucket/store.ts';
+import { unlessStoreError } from '../bucket/errors.ts';
 import { eraseData } from './erase.ts';
 import {
   DRAINED_KEY,
@@ -74,7 +74,7 @@ export class Claim {
   async release(release: Release, reason: string): Promise<void> {
     await this.#end();
     const key = markerKey(this.instance, this.#number, release);
-    await this.#ports.store.create(key, markerBytes(this.#holder, reason)).catch(ignoreStoreError);
+    await this.#ports.store.create(key, markerBytes(this.#holder, reason)).catch(unlessStoreError);
   }
 
   /**
@@ -106,9 +106,9 @@ export class Claim {
       try {
         if (!(await this.#createNext())) return this.#onLost();
         pauseMs = renewalMs();
-        await this.#deleteOlder().catch(ignoreStoreError);
+        await this.#deleteOlder().catch(unlessStoreError);
       } catch (error) {
-        ignoreStoreError(error);
+        unlessStoreError(error);
         this.steadySinceMs = this.#ports.clockMs();
         pauseMs = RETRY_MS;
       }
@@ -136,8 +136,4 @@ export class Claim {
       this.#keys.shift();
     }
   }
-}
-
-function ignoreStoreError(error: unknown): void {
-  if (!(error instanceof StoreError)) throw error;
 }

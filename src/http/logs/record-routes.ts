@@ -2,7 +2,7 @@
 import { readJson } from '../../text/json.ts';
 import type { JsonValue } from '../../text/json.ts';
 import { parseQueryTime } from '../../text/units.ts';
-import { ErrorCode, hasCode, ProtocolError } from '../../wire/errors.ts';
+import { ErrorCode, hasCode, ignoreError, ProtocolError } from '../../wire/errors.ts';
 import { digestOf } from '../../wire/idempotency.ts';
 import { NONE, U16_MAX, U64_MAX } from '../../wire/limits.ts';
 import { From } from '../../wire/ops.ts';
@@ -143,12 +143,8 @@ function jsonEncoder(logUid: Buffer, countMax: number): Encoder {
  * has acknowledged it.
  */
 async function endsAt({ logs }: Call, ref: LogRef, offset: number): Promise<boolean> {
-  try {
-    return (await logs.confirmedState(ref)).nextOffset <= offset;
-  } catch (error) {
-    if (error instanceof ProtocolError) return false;
-    throw error;
-  }
+  const state = await logs.confirmedState(ref).catch(ignoreError(ProtocolError, null));
+  return state !== null && state.nextOffset <= offset;
 }
 
 function readError(error: unknown, start: ReadStart, state: LogState): unknown {

@@ -2,7 +2,7 @@
 // restarted without `--kafka-brokers cluster` must withdraw its address.
 //
 // Invariant: nothing is proposed below the active version that has the command, which would stop an older build.
-import { ProtocolError } from '../../wire/errors.ts';
+import { ignoreError, ProtocolError } from '../../wire/errors.ts';
 import { KAFKA_CLUSTER_VERSION } from '../active-version.ts';
 import type { ClusterParts } from './own-catalog.ts';
 
@@ -32,11 +32,7 @@ export class BrokerEntry {
     const { own, context } = this.#parts;
     const command = { kind: 'setBroker', nodeId: context.raft.nodeId, address } as const;
     this.#nextAttemptMs = Infinity;
-    try {
-      await own.ask({ ask: 'command', command }, deadlineMs);
-    } catch (error) {
-      if (!(error instanceof ProtocolError)) throw error;
-    }
+    await own.ask({ ask: 'command', command }, deadlineMs).catch(ignoreError(ProtocolError));
     this.#nextAttemptMs = context.clock.monotonicMs() + RETRY_MS;
   }
 }

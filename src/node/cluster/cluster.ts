@@ -16,7 +16,7 @@ import { Topic } from '../../peers/topics.ts';
 import type { PeerNode } from '../../peers/peers.ts';
 import type { CommandMachine } from '../../replica/commands.ts';
 import type { LogDescriptor } from '../../replica/settings.ts';
-import { ErrorCode, ProtocolError } from '../../wire/errors.ts';
+import { ErrorCode, ignoreError, ProtocolError } from '../../wire/errors.ts';
 import type { ServerClocks } from '../time/clock.ts';
 import type { NodeContext } from '../context.ts';
 import { IdentityError } from '../identity.ts';
@@ -343,7 +343,7 @@ export class Cluster {
     if (JSON.stringify(nodes) === JSON.stringify(former)) return;
     const kept = (this.#kept = { clusterId, index, nodes });
     // If it fails, it is written again when the nodes change, or at the next start.
-    this.#keeping = this.#keeping.then(() => keepNodes(disk, kept)).catch(onlyDisk);
+    this.#keeping = this.#keeping.then(() => keepNodes(disk, kept)).catch(ignoreError(DiskError));
   }
 
   /** A catalog that was just opened may be older than what this node knew before, and lack the nodes that could tell it more. */
@@ -427,10 +427,6 @@ export class Cluster {
     const effect = 'it stays outside; a cluster that is being founded takes no writes until it has three nodes';
     logEvent('warn', 'node not admitted', { reason, effect, remedy: 'install this release on that node' });
   }
-}
-
-function onlyDisk(error: unknown): void {
-  if (!(error instanceof DiskError)) throw error;
 }
 
 function asJson(answer: object): Buffer {

@@ -3,7 +3,7 @@
 import { ACTIVE_VERSION_MAX } from '../../catalog/types.ts';
 import type { Catalog } from '../../catalog/catalog.ts';
 import { DiskError } from '../../index/disk.ts';
-import { ErrorCode, ProtocolError } from '../../wire/errors.ts';
+import { ErrorCode, nullIf } from '../../wire/errors.ts';
 import { notUpgraded, sayRaised } from '../active-version.ts';
 import type { ActiveVersion, VersionNeed } from '../active-version.ts';
 import type { NodeContext } from '../context.ts';
@@ -56,7 +56,9 @@ export class ClusterVersion implements ActiveVersion {
     if (this.current >= need.version) return;
     await this.#own.refresh(this.#context.clock.monotonicMs() + CONFIRM_MS);
     if (this.current >= need.version) return;
-    if (need.mayRaise && this.#isAlone) await this.raise(need.version).catch(unlessTooOld);
+    // The upgrade is refused if a node with an older build has joined in the meantime.
+    if (need.mayRaise && this.#isAlone)
+      await this.raise(need.version).catch(nullIf(ErrorCode.INVALID_ARGUMENT));
     if (this.current < need.version) throw notUpgraded(need, this.current, this.#steps(need.version));
   }
 
@@ -125,12 +127,4 @@ export class ClusterVersion implements ActiveVersion {
   stop(): void {
     this.#noted = Infinity;
   }
-}
-
-/**
- * Rethrows the error, unless the upgrade failed because a node with an older build has joined in the
- * meantime.
- */
-function unlessTooOld(error: unknown): void {
-  if (!(error instanceof ProtocolError) || error.status !== ErrorCode.INVALID_ARGUMENT) throw error;
 }

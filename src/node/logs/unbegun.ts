@@ -6,6 +6,7 @@ import { isSnapshotName } from '../../replica/snapshot-store.ts';
 import { listSegments } from '../../segment/recovery/heads-read.ts';
 import { JOURNAL_PATHS, readCopy } from '../../segment/raft-state/journal.ts';
 import { type MergedState, mergeCopies } from '../../segment/raft-state/journal-format.ts';
+import { ignoreError } from '../../wire/errors.ts';
 import { type FoundLog, LOGS, LogFiles } from './files.ts';
 import { findIdentity, IdentityError } from '../identity.ts';
 
@@ -38,10 +39,6 @@ export async function isUnbegun(disk: Disk, { folder, uid, descriptor }: FoundLo
 }
 
 async function isFresh(disk: Disk): Promise<boolean> {
-  try {
-    return (await findIdentity(disk))?.fresh === true;
-  } catch (error) {
-    if (error instanceof IdentityError) return false;
-    throw error;
-  }
+  const identity = await findIdentity(disk).catch(ignoreError(IdentityError, null));
+  return identity?.fresh === true;
 }

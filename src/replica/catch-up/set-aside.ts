@@ -11,6 +11,7 @@ import type { Disk } from '../../index/disk.ts';
 import type { Index } from '../../raft/types.ts';
 import { DamageError } from '../../segment/damage.ts';
 import type { SegmentedLog } from '../../segment/log.ts';
+import { ignoreError } from '../../wire/errors.ts';
 
 export const SET_ASIDE = 'set-aside';
 const NOTE = 'set-aside.json';
@@ -189,7 +190,7 @@ async function copy(disk: Disk, from: string, to: string): Promise<void> {
 /** Lists the generations that this node has set aside. Skips unreadable folders. */
 export async function listSetAside(disk: Disk): Promise<SetAside[]> {
   const found: SetAside[] = [];
-  for (const name of await disk.list(SET_ASIDE).catch(noneOnDiskError)) {
+  for (const name of await disk.list(SET_ASIDE).catch(ignoreError(DiskError, []))) {
     const folder = `${SET_ASIDE}/${name}`;
     const note = await readNote(disk, folder);
     if (note !== null) found.push({ ...note, folder });
@@ -208,9 +209,4 @@ async function readNote(disk: Disk, folder: string): Promise<SetAsideNote | Whol
   } catch {
     return null;
   }
-}
-
-export function noneOnDiskError(error: unknown): string[] {
-  if (!(error instanceof DiskError)) throw error;
-  return [];
 }

@@ -11,6 +11,7 @@ import type { Envelope, Index, NodeId, ReplicaId } from '../../raft/types.ts';
 import { DamageError } from '../../segment/damage.ts';
 import type { SegmentedLog } from '../../segment/log.ts';
 import { batchIndex, batchSize } from '../../wire/batch.ts';
+import { ignoreError } from '../../wire/errors.ts';
 import { entriesToLend } from './lending.ts';
 import { encodeCatchUp, NO_SESSION, Piece } from './messages.ts';
 import type { Ask, Borrow, Done, Want } from './messages.ts';
@@ -230,10 +231,7 @@ export class CatchUpSource {
   async #sendNext(session: Session, { piece, starts }: Flow): Promise<void> {
     const at = starts.at(-1)!;
     session.busy = true;
-    const bytes = await this.#part(session, piece, at).catch((error: unknown) => {
-      if (!(error instanceof DiskError)) throw error;
-      return null;
-    });
+    const bytes = await this.#part(session, piece, at).catch(ignoreError(DiskError, null));
     session.busy = false;
     if (this.#isOver(session)) return;
     if (bytes === null) return this.#fail(session);

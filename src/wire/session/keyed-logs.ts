@@ -1,5 +1,5 @@
 // Helpers for callers inside the server that use a log with a key index through the typed service.
-import { ErrorCode, hasCode } from '../errors.ts';
+import { ErrorCode, hasCode, nullIf } from '../errors.ts';
 import { FETCH_KEY_LAST, FETCH_KEY_LINEARIZABLE, type KeyedRecord, UNCOMPRESSED_ONLY } from '../keys.ts';
 import { NONE } from '../limits.ts';
 import { createLogRequest, createLogResponse } from '../messages.ts';
@@ -22,9 +22,7 @@ const CREATE_LOG: Operation<NewSettings & { log: string }, { logUid: Buffer }> =
 
 /** Rejects below the active version that key indexes need. The log need not exist. */
 export async function requireKeyIndexes(logs: Invoker, log: string): Promise<void> {
-  await logs.invoke(DESCRIBE_KEY_INDEX, { log }).catch((error: unknown) => {
-    if (!hasCode(error, ErrorCode.LOG_NOT_FOUND)) throw error;
-  });
+  await logs.invoke(DESCRIBE_KEY_INDEX, { log }).catch(nullIf(ErrorCode.LOG_NOT_FOUND));
 }
 
 /**
@@ -42,9 +40,7 @@ export async function ensureKeyedLog(
   } catch (error) {
     if (!hasCode(error, ErrorCode.LOG_NOT_FOUND)) throw error;
     const request = { ...DEFAULT_SETTINGS, compressions: UNCOMPRESSED_ONLY, ...settings, log };
-    await logs.invoke(CREATE_LOG, request).catch((refusal: unknown) => {
-      if (!hasCode(refusal, ErrorCode.LOG_EXISTS)) throw refusal;
-    });
+    await logs.invoke(CREATE_LOG, request).catch(nullIf(ErrorCode.LOG_EXISTS));
   }
   await logs.invoke(SET_KEY_INDEX, { log, enabled: 1 });
 }

@@ -6,6 +6,7 @@
 import type { Disk } from '../../../index/disk.ts';
 import { LogFiles, LOGS } from '../../../node/logs/files.ts';
 import { segmentName } from '../../../segment/head.ts';
+import { ignoreError } from '../../../wire/errors.ts';
 import { LocalReadError } from '../errors.ts';
 import type { LogPoint } from '../format/contents.ts';
 import type { LocalLog } from '../local/inventory.ts';
@@ -54,7 +55,9 @@ export class ReusedEntries {
   /** Records the entries as reused if the local log has exactly these bytes. Calls may overlap. */
   async match(from: LogPoint, to: LogPoint, bytes: Buffer): Promise<boolean> {
     if (from.index + 1 < this.#log.firstIndex || to.index > this.#log.endIndex) return false;
-    const compared = this.#comparing.then(() => this.#compare(from, to, bytes)).catch(falseIfUnreadable);
+    const compared = this.#comparing
+      .then(() => this.#compare(from, to, bytes))
+      .catch(ignoreError(LocalReadError, false));
     this.#comparing = compared;
     return compared;
   }
@@ -126,9 +129,4 @@ export class ReusedEntries {
 
 function startsSegment({ from, segment }: Extent): boolean {
   return from.index + 1 === segment;
-}
-
-function falseIfUnreadable(error: unknown): false {
-  if (!(error instanceof LocalReadError)) throw error;
-  return false;
 }

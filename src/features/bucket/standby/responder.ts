@@ -1,7 +1,7 @@
 // The owner's responses to other nodes. An owner that uploads checks for pause requests, an idle owner checks for
 // a successor's fence and for a probe, and an owner without clients checks for handover requests. All checks are
 // GETs, so an idle node without a standby makes no PUTs.
-import { ProtocolError } from '../../../wire/errors.ts';
+import { ignoreError, ProtocolError } from '../../../wire/errors.ts';
 import { Alarm } from '../alarm.ts';
 import { unlessStoreError } from '../errors.ts';
 import { FENCE_SIZE, HANDOVERS, PAUSES, packKey, probeKey } from '../format/objects.ts';
@@ -159,14 +159,10 @@ export class Responder {
     if (this.#hasEnded || writer.ledger.number !== number) return;
     // A newer pack is either this node's own upload in flight or another node's takeover. `confirm` finds out
     // which, and fences this node after a takeover.
-    if (hasNext) return tracker.confirm().catch(unlessProtocolError);
+    if (hasNext) return tracker.confirm().catch(ignoreError(ProtocolError));
     if (probe === null) return;
     // A standby of release 0.5 reports its clients only in its probes.
     if (decodeProbe(probe).hasClients && this.#mayHandOver()) await handOver();
     else shipper.forcePack();
   }
-}
-
-function unlessProtocolError(error: unknown): void {
-  if (!(error instanceof ProtocolError)) throw error;
 }

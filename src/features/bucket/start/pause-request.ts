@@ -1,5 +1,6 @@
 // A starting node that is farther from the store than a busy owner loses every race for the next pack number.
 // After a while, the node therefore asks the owner to pause its uploads.
+import { ignoreError } from '../../../wire/errors.ts';
 import { Alarm } from '../alarm.ts';
 import { EndedError } from '../errors.ts';
 import { PAUSES } from '../format/objects.ts';
@@ -40,9 +41,7 @@ export function requestPauses(traffic: Traffic, ledger: Ledger, pollMs: number):
     }
     await signal.withdraw();
   };
-  void run().catch((error: unknown) => {
-    if (!(error instanceof EndedError)) throw error;
-  });
+  void run().catch(ignoreError(EndedError));
   return () => {
     isDone = true;
     alarm.ring();

@@ -1,6 +1,7 @@
 // Tests whether a store's conditional create excludes a second writer. Some stores accept the condition but
 // ignore it. Others check it before the write, not atomically, so two creates can succeed. On such a store,
 // two nodes would both ack writes.
+import { ignoreError } from '../../../wire/errors.ts';
 import { BucketError } from '../errors.ts';
 import { CHECKS } from '../format/objects.ts';
 import { newId } from '../ports.ts';
@@ -20,7 +21,7 @@ export function checkStore({ traffic, retryPolicy }: Requests): Promise<{ mayDel
     const problem = await findProblem(traffic, key);
     const mayDelete = await new Requests(traffic, RETRY_BRIEFLY)
       .delete(key)
-      .then(() => true, unlessStoreError);
+      .then(() => true, ignoreError(StoreError, false));
     if (problem === null) return { mayDelete };
     throw new BucketError(
       `this store cannot keep a second writer out: ${problem}. Use one that honors "If-None-Match: *" on ` +
@@ -52,9 +53,4 @@ async function findProblem(traffic: Traffic, key: string): Promise<string | null
   if (absent !== null) return 'it returned an object that was never created';
   const listed = await traffic.once('list', (store) => store.list(key));
   return listed.length === 1 ? null : 'it did not list the object that was created';
-}
-
-function unlessStoreError(error: unknown): false {
-  if (!(error instanceof StoreError)) throw error;
-  return false;
 }

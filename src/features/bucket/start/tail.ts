@@ -6,6 +6,7 @@ import type { LogDescriptor } from '../../../replica/settings.ts';
 import { SnapshotStore } from '../../../replica/snapshot-store.ts';
 import { listSegments } from '../../../segment/recovery/heads-read.ts';
 import * as batch from '../../../wire/batch.ts';
+import { ignoreError } from '../../../wire/errors.ts';
 import { LocalReadError } from '../errors.ts';
 import { isSamePoint, type LogPoint } from '../format/contents.ts';
 import { holdsPoint, type LogReader, pointAfter } from '../local/log-reader.ts';
@@ -44,7 +45,7 @@ export async function lastCommonPoint(
   }
   let common = await reader.seek(index);
   while (common.index < end.index) {
-    const theirs = await pointsAfter(filled, common.index, end.index).catch(noneIfUnreadable);
+    const theirs = await pointsAfter(filled, common.index, end.index).catch(ignoreError(LocalReadError, []));
     const ours = await pointsAfter(reader, common.index, common.index + Math.max(1, theirs.length));
     for (const [i, point] of ours.entries()) {
       if (theirs[i] === undefined || !isSamePoint(point, theirs[i])) return common;
@@ -85,9 +86,4 @@ async function pointsAfter(reader: LogReader, index: number, toIndex: number): P
   const points: LogPoint[] = [];
   for (let at = 0; at < bytes.length; at += batch.batchSize(bytes, at)) points.push(pointAfter(bytes, at));
   return points;
-}
-
-function noneIfUnreadable(error: unknown): LogPoint[] {
-  if (!(error instanceof LocalReadError)) throw error;
-  return [];
 }

@@ -5,6 +5,7 @@
 // still owned the bucket. The exception is a cut with no new data and no waiters.
 import { DiskError } from '../../../index/disk.ts';
 import { assert } from '../../../wire/assert.ts';
+import { ignoreError } from '../../../wire/errors.ts';
 import { Alarm } from '../alarm.ts';
 import { LocalReadError } from '../errors.ts';
 import type { NoteFile } from '../local/note.ts';
@@ -199,9 +200,7 @@ export class Shipper {
   async #noteOwned(): Promise<void> {
     const { traffic, note, writer } = this.#parts;
     traffic.throwIfEnded();
-    await note.update({ ownedAt: writer.ledger.number }).catch((error: unknown) => {
-      if (!(error instanceof DiskError)) throw error;
-    });
+    await note.update({ ownedAt: writer.ledger.number }).catch(ignoreError(DiskError));
   }
 
   async #readFailed(error: unknown): Promise<void> {

@@ -12,7 +12,7 @@ import { LetterHold } from '../../dead-letters/hold.ts';
 import { DeadLetterWriter, LETTERS_AT_ONCE } from '../../dead-letters/writer.ts';
 import { SERVER_IDENTITY } from '../../../serve/permissions/policy.ts';
 import { inheritedSources } from '../../../serve/permissions/sources.ts';
-import { ErrorCode, hasCode, ProtocolError } from '../../../wire/errors.ts';
+import { ErrorCode, hasCode, nullIf, ProtocolError } from '../../../wire/errors.ts';
 import type { GroupConfig } from '../../../wire/groups/group-settings.ts';
 import { NONE } from '../../../wire/limits.ts';
 import { From } from '../../../wire/ops.ts';
@@ -176,10 +176,9 @@ export class DeadLetters {
    * exist.
    */
   async logState(): Promise<LogState | null> {
-    const state = await this.#logs.confirmedState({ log: this.#group.settings.deadLog }).catch((error) => {
-      if (!hasCode(error, ErrorCode.LOG_NOT_FOUND)) throw error;
-      return null;
-    });
+    const state = await this.#logs
+      .confirmedState({ log: this.#group.settings.deadLog })
+      .catch(nullIf(ErrorCode.LOG_NOT_FOUND));
     // A client that has seen a dead letter expects to find it, so wait until its dying row is removed.
     await this.#writing;
     return state;

@@ -9,7 +9,7 @@ import { ORIGINS } from '../../../replica/modules/forwards/origins.ts';
 import { SERVER_IDENTITY } from '../../../serve/permissions/policy.ts';
 import { sourcesOf } from '../../../serve/permissions/sources.ts';
 import { splitDeadHeaders } from '../../../wire/dead-letter.ts';
-import { ErrorCode, ProtocolError } from '../../../wire/errors.ts';
+import { ErrorCode, ignoreError, ProtocolError } from '../../../wire/errors.ts';
 import { type ClaimedRecord, contentOf, Outcome, QUEUE_GROUP, Settle } from '../../../wire/groups/groups.ts';
 import { readToken } from '../../../wire/groups/tokens.ts';
 import { NONE } from '../../../wire/limits.ts';
@@ -227,9 +227,7 @@ export class MoveTasks {
     if (!this.#leader.leads) return;
     const request = { group: QUEUE_GROUP, action: MoveAction.RECOUNT, id: '', destination: '', rate: 0 };
     for (const log of [...this.#sources]) {
-      await logs.invoke(MOVE_TASKS, { ...request, log }).catch((error: unknown) => {
-        if (!(error instanceof ProtocolError)) throw error;
-      });
+      await logs.invoke(MOVE_TASKS, { ...request, log }).catch(ignoreError(ProtocolError));
     }
   }
 }

@@ -9,7 +9,7 @@ import { bytesOf } from '../../../replica/records/chunk.ts';
 import { describeHandoff, type HandoffTarget, RECORD_HANDOFF } from '../../../serve/handoffs.ts';
 import { SERVER_IDENTITY } from '../../../serve/permissions/policy.ts';
 import { sourcesOf } from '../../../serve/permissions/sources.ts';
-import { ErrorCode, hasCode } from '../../../wire/errors.ts';
+import { ErrorCode, hasCode, nullIf } from '../../../wire/errors.ts';
 import { contentOf, QUEUE_GROUP, type RetryDeadResponse } from '../../../wire/groups/groups.ts';
 import { isDefaultDeadLog } from '../../../wire/groups/log-names.ts';
 import { JobAction, JobState } from '../../../wire/groups/jobs.ts';
@@ -72,12 +72,8 @@ export async function findQueue(logs: Logs, log: string): Promise<LogRef | null>
 }
 
 async function configOf(logs: Logs, log: string): Promise<ResponseOf<typeof ops.GET_GROUP_CONFIG> | null> {
-  try {
-    return await logs.invoke(ops.GET_GROUP_CONFIG, { log, group: QUEUE_GROUP });
-  } catch (error) {
-    if (hasCode(error, ErrorCode.LOG_NOT_FOUND) || hasCode(error, ErrorCode.GROUP_NOT_FOUND)) return null;
-    throw error;
-  }
+  const config = logs.invoke(ops.GET_GROUP_CONFIG, { log, group: QUEUE_GROUP });
+  return config.catch(nullIf(ErrorCode.LOG_NOT_FOUND, ErrorCode.GROUP_NOT_FOUND));
 }
 
 class Redrive {
