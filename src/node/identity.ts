@@ -10,6 +10,7 @@ import { crc32 } from '../wire/checksum.ts';
 import { ACTIVE_VERSION_MAX } from '../catalog/types.ts';
 import type { FoundingRecord } from '../catalog/founding.ts';
 import type { PeerNode } from '../peers/peers.ts';
+import { parseJson } from '../wire/json-shapes.ts';
 import { BALLAST_PATH } from './disk/space.ts';
 
 const PATH = 'node.json';
@@ -231,12 +232,7 @@ const FIELDS_WITHOUT_CHECKSUM = 'format,nodeId,clusterId,startCount,fresh';
 
 /** Null when it is no JSON, or its checksum does not hold. */
 function fieldsOf(text: string): Record<string, unknown> | null {
-  let value: unknown;
-  try {
-    value = JSON.parse(text);
-  } catch {
-    return null;
-  }
+  const value = parseJson(text);
   if (typeof value !== 'object' || value === null) return null;
   const { crc32: stored, ...fields } = value as Record<string, unknown>;
   // A file of another format may have another kind of checksum. `parse` refuses it by its format.

@@ -4,6 +4,7 @@
 // Invariant: a file that decodes has a valid checksum and settings that a CREATE_LOG could have made. Anything else is
 // an error value for the caller, who must never delete a log because of it.
 import { crc32 } from '../wire/checksum.ts';
+import { parseJson } from '../wire/json-shapes.ts';
 import { changedDeclaration, isDeclaredTopic, UNDECLARED } from './declared-topic.ts';
 import type { DeclaredChange, DeclaredTopic } from './declared-topic.ts';
 import { faultOfInterval, faultOfReplication, faultOfSegmentBytes } from '../wire/log-rules.ts';
@@ -216,12 +217,8 @@ export function decodeDescriptor(bytes: Buffer): LogDescriptor | string {
   if (end === -1) return 'no complete line';
   const line = bytes.subarray(0, end + 1);
   if (!isIntactDescriptor(bytes)) return 'checksum does not hold';
-  let value: unknown;
-  try {
-    value = JSON.parse(line.toString('utf8'));
-  } catch {
-    return 'not JSON';
-  }
+  const value = parseJson(line);
+  if (value === undefined) return 'not JSON';
   return descriptorOf(value);
 }
 

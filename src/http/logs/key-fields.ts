@@ -1,6 +1,7 @@
 // The query parameters of reads by key and of conditional appends. Their handlers (key-routes.ts) are loaded at
 // first use.
 import { unpooled } from '../../wire/bytes.ts';
+import { parseJson } from '../../wire/json-shapes.ts';
 import { RECORD_KEY_SIZE_MAX } from '../../wire/limits.ts';
 import { type Field, oneOf, text, whole } from '../fields.ts';
 
@@ -57,10 +58,7 @@ export const CONDITION_QUERY = {
 /** Returns one offset for all keys, or an offset for each key. */
 function parseConditions(given: string): number | Record<string, number> | undefined {
   if (!given.startsWith('{')) return OFFSET.read(Number(given));
-  try {
-    const offsets: Record<string, number> = JSON.parse(given);
-    return Object.values(offsets).every((offset) => OFFSET.read(offset) !== undefined) ? offsets : undefined;
-  } catch {
-    return undefined;
-  }
+  const offsets = parseJson(given) as Record<string, number> | undefined;
+  if (offsets === undefined) return undefined;
+  return Object.values(offsets).every((offset) => OFFSET.read(offset) !== undefined) ? offsets : undefined;
 }

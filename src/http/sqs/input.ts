@@ -1,5 +1,6 @@
 // Parses the JSON parameters of a request. The type of each parameter is checked when it is read.
 import { isUtf8 } from 'node:buffer';
+import { parseJson } from '../../wire/json-shapes.ts';
 import type { Call } from '../call.ts';
 import { jsonOf } from '../json-body.ts';
 import type { JsonValue } from '../../text/json.ts';
@@ -108,15 +109,6 @@ export async function readInput(call: Call): Promise<Input> {
   // `jsonOf` throws an error that gives the position of the mistake.
   if (value === undefined) jsonOf(body, what);
   return new Input(what, value);
-}
-
-/** Returns undefined if the text is not valid JSON. */
-export function parseJson(text: string): unknown {
-  try {
-    return JSON.parse(text);
-  } catch {
-    return undefined;
-  }
 }
 
 /** Counts JSON values recursively. Stops once the count exceeds VALUES_MAX. */

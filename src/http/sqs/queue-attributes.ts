@@ -1,12 +1,13 @@
 // Converts queue attributes to changes of the queue's group and log, and converts their settings back to
 // attributes.
+import { parseJson } from '../../wire/json-shapes.ts';
 import type { Call } from '../call.ts';
 import { GROUP_SETTING_TABLE } from '../../wire/groups/group-setting-table.ts';
 import type { GroupChanges } from '../../wire/groups/group-settings.ts';
 import { ATTEMPTS_MAX } from '../../wire/groups/groups.ts';
 import { invalidValue, SqsError, shown, unsupported } from './errors.ts';
 import { FAIR, MAX_IN_FLIGHT_PER_GROUP } from './fairness.ts';
-import { parseJson, integerOf } from './input.ts';
+import { integerOf } from './input.ts';
 import { arnOf, nameIn } from './names.ts';
 import type { Queue } from './queue.ts';
 import {

@@ -2,10 +2,20 @@
 // validated here, because uids are used in file paths and sizes are used for reads.
 import type { TimeKept } from '../../../node/time/ages.ts';
 import { decodeDescriptor, encodeDescriptor, type LogDescriptor } from '../../../replica/settings.ts';
+import {
+  count,
+  either,
+  id,
+  listOf,
+  oneOf,
+  orNull,
+  record,
+  type Shape,
+  text,
+} from '../../../wire/json-shapes.ts';
 import { BadObjectError } from '../errors.ts';
 import type { AckKind } from '../ports.ts';
 import { type DecodedObject, numberOf, RUNS } from './objects.ts';
-import { count, either, id, listOf, oneOf, orNull, record, type Shape, text } from './shapes.ts';
 
 /** The state of a log after one of its entries. The next entry must continue from this state. */
 export interface LogPoint {

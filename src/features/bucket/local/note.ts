@@ -2,8 +2,8 @@
 // decide whether the directory was that bucket's last writer.
 import { type Disk, readWholeFile, replaceFile } from '../../../index/disk.ts';
 import { BUCKET_NOTE } from '../../../node/bucket-note.ts';
+import { count, either, id, listOf, oneOf, parseJson, record, text } from '../../../wire/json-shapes.ts';
 import { BucketError } from '../errors.ts';
-import { count, either, id, listOf, oneOf, record, text } from '../format/shapes.ts';
 
 const FORMAT = 1;
 const FILE_SIZE_MAX = 64 * 1024;
@@ -77,14 +77,5 @@ export class NoteFile {
     const note = { format: FORMAT, ...(this.current ?? blank), ...fields };
     await replaceFile(this.#disk, BUCKET_NOTE, Buffer.from(`${JSON.stringify(note)}\n`));
     this.current = note;
-  }
-}
-
-/** Returns null if the bytes are not JSON. */
-export function parseJson(bytes: Buffer): unknown {
-  try {
-    return JSON.parse(bytes.toString());
-  } catch {
-    return null;
   }
 }

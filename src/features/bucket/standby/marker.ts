@@ -1,9 +1,9 @@
 // `standby.json`: a data directory has this file from the time it is fenced until it owns the bucket again. A
 // node that finds the file starts as a standby. An operator deletes the file to force a takeover.
 import { type Disk, readWholeFile, replaceFile, unlinkIfThere } from '../../../index/disk.ts';
-import { count, id, listOf, orNull, record } from '../format/shapes.ts';
+import { count, id, listOf, orNull, parseJson, record } from '../../../wire/json-shapes.ts';
 import type { Ledger } from '../ledger.ts';
-import { type NoteFile, parseJson } from '../local/note.ts';
+import type { NoteFile } from '../local/note.ts';
 
 export const STANDBY_FILE = 'standby.json';
 const FILE_SIZE_MAX = 16 * 1024 * 1024;

@@ -1,6 +1,6 @@
 // Probes and releases, the two objects by which a standby and an owner decide who tries to take over. Each names
 // one pack, and any later pack voids it. Neither affects safety, which rests on the fence alone.
-import { parseJson } from '../local/note.ts';
+import { parseJson } from '../../../wire/json-shapes.ts';
 
 export const RELEASE_BYTES = Buffer.from('{}\n');
 
@@ -18,10 +18,10 @@ export const PAUSE_MS_MAX = 9_000;
 
 /** Returns the duration that a pause request asks for, or 0 if the request is invalid. */
 export function decodePauseMs(bytes: Buffer): number {
-  const ms = (parseJson(bytes) as { ms?: unknown } | null)?.ms;
+  const ms = (parseJson(bytes) as { ms?: unknown } | undefined)?.ms;
   return typeof ms === 'number' && ms > 0 ? Math.min(ms, PAUSE_MS_MAX) : 0;
 }
 
 export function decodeProbe(bytes: Buffer): Probe {
-  return { hasClients: (parseJson(bytes) as Partial<Probe> | null)?.hasClients === true };
+  return { hasClients: (parseJson(bytes) as Partial<Probe> | undefined)?.hasClients === true };
 }

@@ -1,4 +1,4 @@
-// Validators for parsed JSON. Fields that a shape does not list are ignored.
+// Parses and validates JSON. Fields that a shape does not list are ignored, so that a newer build can add fields.
 
 export type Shape = (value: unknown) => boolean;
 
@@ -28,4 +28,13 @@ export function record(fields: Readonly<Record<string, Shape>>): Shape {
     typeof value === 'object' &&
     value !== null &&
     entries.every(([name, shape]) => shape((value as Record<string, unknown>)[name]));
+}
+
+/** Returns undefined if the input is not valid JSON. */
+export function parseJson(input: Buffer | string): unknown {
+  try {
+    return JSON.parse(input.toString());
+  } catch {
+    return undefined;
+  }
 }
