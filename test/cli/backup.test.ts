@@ -1,9 +1,9 @@
 // `sidelog backup` and `restore` on the built file: under load with trims, and against slips and damage.
+import { setImmediate as yieldTurn } from 'node:timers/promises';
 import { cpSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
-import { yieldTurn } from '../../src/cli/offline/data-directory.ts';
 import { copyLog } from '../../src/node/backup/log-copy.ts';
 import { connect } from '../../src/client/client.ts';
 import { LogFiles } from '../../src/node/logs/files.ts';

@@ -5,7 +5,7 @@
 // log has a new log_uid, so nobody takes it for the original.
 import { mkdirSync, readdirSync, readFileSync } from 'node:fs';
 import { join, resolve } from 'node:path';
-import { setTimeout as sleep } from 'node:timers/promises';
+import { setImmediate as yieldTurn, setTimeout as sleep } from 'node:timers/promises';
 import { replaceFile } from '../../index/disk.ts';
 import type { Disk } from '../../index/disk.ts';
 import { ACTIVE_VERSION_MAX } from '../../node/active-version.ts';
@@ -24,7 +24,7 @@ import { isBucketUrl } from '../bucket/commands.ts';
 import { CliError, Exit } from '../command.ts';
 import type { Command, CommandInput, ExitCode } from '../command.ts';
 import { counted, JSON_OPTION, printResult } from '../output/output.ts';
-import { DATA_DIR_OPTION, dataDirOf, existingDataDir, newId, yieldTurn } from './data-directory.ts';
+import { DATA_DIR_OPTION, dataDirOf, existingDataDir, newId } from './data-directory.ts';
 
 const MANIFEST = 'backup.json';
 const MANIFEST_SIZE_MAX = 64 * 1024 * 1024;

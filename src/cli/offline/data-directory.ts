@@ -69,8 +69,3 @@ async function lockUnlessReadOnly(path: string): Promise<DirectoryLock | null> {
 export function newId(): string {
   return randomBytes(16).toString('hex');
 }
-
-/** Lets other work of the process run between two parts of a long task. */
-export function yieldTurn(): Promise<void> {
-  return new Promise((resolve) => setImmediate(resolve));
-}

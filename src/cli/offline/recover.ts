@@ -1,4 +1,5 @@
 // `sidelog recover`: goes on with what one node has, when the majority of its cluster is permanently lost.
+import { setImmediate as yieldTurn } from 'node:timers/promises';
 import { appendFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { environmentName } from '../../start/config.ts';
@@ -7,7 +8,7 @@ import { syncParentDirectory } from '../../start/durable-directory.ts';
 import { CliError, Exit } from '../command.ts';
 import type { Command } from '../command.ts';
 import { JSON_OPTION, printResult } from '../output/output.ts';
-import { DATA_DIR_OPTION, newId, withDataDirectory, yieldTurn } from './data-directory.ts';
+import { DATA_DIR_OPTION, newId, withDataDirectory } from './data-directory.ts';
 
 export const recoverCommand: Command = {
   name: 'recover',

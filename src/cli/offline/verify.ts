@@ -1,5 +1,6 @@
 // `sidelog verify`: reads every byte of a data directory and checks every checksum and index entry. Each
 // finding is one line with file, position and offsets; the exit code tells whether there was any.
+import { setImmediate as yieldTurn } from 'node:timers/promises';
 import { DiskError } from '../../index/disk.ts';
 import { IdentityError, readIdentity } from '../../node/identity.ts';
 import { checkLog, excuseUnbegun, findLogs, findMissing, giveUpMissing, tryAcceptLossOf } from '../../node/offline.ts';
@@ -13,7 +14,7 @@ import { JournalOverlay } from '../../segment/write-journal/overlay.ts';
 import { formatSize } from '../../text/units.ts';
 import { Exit } from '../command.ts';
 import type { Command, ExitCode, OptionValues } from '../command.ts';
-import { DATA_DIR_OPTION, withDataDirectory, yieldTurn } from './data-directory.ts';
+import { DATA_DIR_OPTION, withDataDirectory } from './data-directory.ts';
 import { isStdoutGone, printJson, writeStdout } from '../output/stdout.ts';
 import { Progress } from '../output/terminal.ts';
 

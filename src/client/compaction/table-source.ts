@@ -6,9 +6,9 @@ import { type ClientContext, LogPins } from '../call.ts';
 import { LocalCode } from '../errors.ts';
 import { whenAborted } from '../groups/shared-signal.ts';
 import type { Way } from '../connection/link.ts';
+import { sleep } from '../groups/timeout.ts';
 import { Backoff } from '../retry.ts';
 import { Subscription } from '../subscription.ts';
-import { clearTimeout, setTimeout } from '../timers.ts';
 import type { LogRecord } from '../types.ts';
 import { type Checkpoint, formatCheckpoint } from './checkpoint.ts';
 import type { TableChunk, TableRecord } from './table-events.ts';
@@ -118,15 +118,8 @@ export class TableSource {
   }
 
   /** Ends early if the reader is closed, or moves to another link. */
-  async #pause(): Promise<void> {
-    let timer: NodeJS.Timeout | undefined;
-    let removeListener: (() => void) | undefined;
-    await new Promise<void>((resume) => {
-      timer = setTimeout(resume, this.#pauses.nextMs());
-      removeListener = whenAborted(this.#attempt.signal, resume);
-    });
-    clearTimeout(timer);
-    removeListener?.();
+  #pause(): Promise<void> {
+    return sleep(this.#pauses.nextMs(), this.#attempt.signal);
   }
 }
 

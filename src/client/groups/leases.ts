@@ -39,7 +39,7 @@ export interface LeaseControl {
    * Delays the end of an attempt whose handler has thrown. Resolves when `work` does, after `maxMs`, at the attempt's
    * timeout, or at the shutdown's deadline.
    */
-  waitFor(work: Promise<void>, maxMs: number): Promise<void>;
+  waitFor(work: Promise<void>, maxMs: number): Promise<unknown>;
 }
 
 /** One record that the worker holds. */

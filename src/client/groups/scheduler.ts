@@ -1,7 +1,8 @@
 // Shares the event loop among all workers of the process. A handler may block the loop, and while it does, no
 // worker can extend a lease or send a settlement. So only one worker starts handlers at a time, and after each
 // time slice all workers extend the leases that are due.
-import { clearInterval, clearTimeout, nextTurn, performance, setInterval, setTimeout } from '../timers.ts';
+import { clearInterval, nextTurn, performance, setInterval } from '../timers.ts';
+import { waitAtMost } from './timeout.ts';
 
 const HEARTBEAT_MS = 250;
 /** The longest time for which one slow server delays the workers of other servers. */
@@ -84,11 +85,5 @@ export const scheduler = new Scheduler();
 
 /** Waits for a response while other workers wait for the lock. False if the response takes too long. */
 export function resolvesSoon(response: Promise<unknown>): Promise<boolean> {
-  return new Promise((resolve) => {
-    const timer = setTimeout(resolve, RESPONSE_WAIT_MS, false);
-    void response.then(() => {
-      clearTimeout(timer);
-      resolve(true);
-    });
-  });
+  return waitAtMost(response, RESPONSE_WAIT_MS);
 }

@@ -1,6 +1,7 @@
 // Enforces the group's timeout for one attempt. A handler cannot be killed, so it is signaled to stop and
 // abandoned if it does not. Otherwise a promise that never settles would occupy a handler slot forever.
 import { clearTimeout, setTimeout } from '../timers.ts';
+import { whenAborted } from './shared-signal.ts';
 
 /**
  * The time from the timeout until a handler is abandoned. `sidelog work` needs up to 5 s to stop a command.
@@ -29,12 +30,25 @@ export async function withTimeout(work: unknown, { afterMs, graceMs, expire }: T
   }
 }
 
-/** Resolves when `work` does, or after `maxMs`. */
-export async function waitAtMost(work: Promise<void>, maxMs: number): Promise<void> {
+/** Resolves with true when `work` resolves, or with false after `maxMs`. */
+export function waitAtMost(work: Promise<unknown>, maxMs: number): Promise<boolean> {
+  return new Promise((resolve) => {
+    const timer = setTimeout(resolve, maxMs, false);
+    void work.then(() => {
+      clearTimeout(timer);
+      resolve(true);
+    });
+  });
+}
+
+/** Resolves after `ms`, or as soon as the signal is aborted. */
+export async function sleep(ms: number, signal: AbortSignal | undefined): Promise<void> {
   let timer: NodeJS.Timeout | undefined;
+  let unsubscribe: (() => void) | undefined;
   await new Promise<void>((resolve) => {
-    timer = setTimeout(resolve, maxMs);
-    void work.then(resolve);
+    timer = setTimeout(resolve, ms);
+    unsubscribe = signal && whenAborted(signal, resolve);
   });
   clearTimeout(timer);
+  unsubscribe?.();
 }

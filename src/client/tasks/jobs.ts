@@ -2,9 +2,9 @@
 import { ErrorCode, nullIf, ProtocolError } from '../../wire/errors.ts';
 import { decodeJobId, type JobRef } from '../../wire/groups/job-id.ts';
 import { TASK_GROUP } from '../../wire/groups/task-format.ts';
-import { whenAborted } from '../groups/shared-signal.ts';
+import { sleep } from '../groups/timeout.ts';
 import type { JobStatus, WaitForJobOptions } from '../groups/types.ts';
-import { clearTimeout, performance, setTimeout } from '../timers.ts';
+import { performance } from '../timers.ts';
 import { NO_RESULTS } from './backend.ts';
 import { permanentId } from './runner.ts';
 import type { Session } from './session.ts';
@@ -25,18 +25,6 @@ const STATES: Readonly<Record<JobStatus['state'], TaskState | 'unknown'>> = {
   dead: 'dead',
   finished: 'unknown',
 };
-
-/** Resolves after `ms`, or as soon as the signal is aborted. */
-export async function sleep(ms: number, signal: AbortSignal | undefined): Promise<void> {
-  let timer: NodeJS.Timeout | undefined;
-  let unsubscribe: (() => void) | undefined;
-  await new Promise<void>((resolve) => {
-    timer = setTimeout(resolve, ms);
-    unsubscribe = signal && whenAborted(signal, resolve);
-  });
-  clearTimeout(timer);
-  unsubscribe?.();
-}
 
 /** Returns null if the id is malformed or belongs to another log. */
 async function refOf(session: Session, id: string): Promise<JobRef | null> {

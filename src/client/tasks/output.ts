@@ -5,8 +5,9 @@
 import { ErrorCode, nullIf, ProtocolError } from '../../wire/errors.ts';
 import { journalLogOf, outputKeyOf, outputTypeOf } from '../../wire/groups/task-format.ts';
 import { whenAborted } from '../groups/shared-signal.ts';
+import { sleep } from '../groups/timeout.ts';
 import type { StoredRecord } from './history.ts';
-import { locate, sleep, statusOf } from './jobs.ts';
+import { locate, statusOf } from './jobs.ts';
 import type { Session } from './session.ts';
 import { isError } from './setup.ts';
 import type { OutputEvent, TaskStatus } from './types.ts';

@@ -1,6 +1,7 @@
 // A push: an ordinary worker of one group, whose handler POSTs each job to an HTTP endpoint. Retries, rate
 // limits and dead letters are the group's.
 import { type ClientContext, LogPins } from '../../client/call.ts';
+import { sleep } from '../../client/groups/timeout.ts';
 import type { Job } from '../../client/groups/types.ts';
 import { Worker } from '../../client/groups/worker.ts';
 import type { Link } from '../../client/connection/link.ts';
@@ -261,16 +262,4 @@ export class Push {
     const { event, effect, remedy } = WARNINGS[state];
     this.#ports.logEvent('warn', event, { log, group, reason, effect, remedy });
   }
-}
-
-function sleep(ms: number, signal: AbortSignal): Promise<void> {
-  return new Promise((resolve) => {
-    const done = (): void => {
-      clearTimeout(timer);
-      signal.removeEventListener('abort', done);
-      resolve();
-    };
-    const timer = setTimeout(done, ms);
-    signal.addEventListener('abort', done);
-  });
 }

@@ -1,8 +1,7 @@
 // A backup is whole across logs: a record that moves from one to another while it runs is in one of the copies.
-import { setTimeout as sleep } from 'node:timers/promises';
+import { setImmediate as yieldTurn, setTimeout as sleep } from 'node:timers/promises';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
-import { yieldTurn } from '../../../src/cli/offline/data-directory.ts';
 import { connect } from '../../../src/client/client.ts';
 import { CopyOrder } from '../../../src/node/backup/copy-order.ts';
 import { linksOf, linkTo } from '../../../src/node/backup/feeds.ts';

@@ -1,8 +1,8 @@
 // A backup contains every message of two SQS queues while the messages move in both directions between them.
-import { setTimeout as sleep } from 'node:timers/promises';
+import { setImmediate as yieldTurn, setTimeout as sleep } from 'node:timers/promises';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
-import { newId, yieldTurn } from '../../../src/cli/offline/data-directory.ts';
+import { newId } from '../../../src/cli/offline/data-directory.ts';
 import { connect } from '../../../src/client/client.ts';
 import { nameOf, tryCopy } from '../../../src/node/backup/copy-logs.ts';
 import { LogFiles } from '../../../src/node/logs/files.ts';
