@@ -2,6 +2,7 @@
 // change at any time, and a change also applies to open connections. Invariant: a client with an invalid
 // certificate or token is refused. It never falls back to another identity, not even the local user.
 import type { IncomingMessage, ServerResponse } from 'node:http';
+import type { PageRefusal } from '../http/handler.ts';
 import type { Audit } from './audit.ts';
 import { readSettingFile } from './setting-file.ts';
 import type { TlsFiles } from './certificate.ts';
@@ -92,12 +93,6 @@ function watch<T extends { readonly size: number }>(
 /** A connected client whose access can be revoked: a session, or an HTTP read that waits for records. */
 type Admitted = Pick<Connection, 'identity' | 'shown'>;
 type ReasonFor = (client: Admitted) => Withdrawal | null;
-
-export interface PageRefusal {
-  /** 401 if the client has not authenticated, 403 if it lacks the permission. */
-  readonly status: 401 | 403;
-  readonly message: string;
-}
 
 export class Access {
   readonly policy: Policy;

@@ -3,7 +3,7 @@
 //   createLog → founding → live → deleting → deleted → gone → (forgotten, once nobody has files of it)
 //                  └ withdraw → gone (or deleted, if it was being restored)
 import { alteredSettings, asFirstPartition, isFault, SEGMENT_BYTES_DEFAULT } from '../replica/settings.ts';
-import type { LogFigures, LogSettings } from '../replica/settings.ts';
+import type { LogSettings } from '../replica/settings.ts';
 import { ErrorCode, optionsOf } from '../wire/errors.ts';
 import { tooManyLogs } from '../wire/log-rules.ts';
 import { COMPRESSIONS_DEFAULT, Durability } from '../wire/ops.ts';
@@ -14,7 +14,7 @@ import type { Anew, Commands, MemberWish, Outcome, Refusal } from './commands.ts
 import { firstMembers, holdersOf, isOnlyVoter, withMembers, withoutHolders } from './members.ts';
 import { countReplicas, isFull } from './placement.ts';
 import { holdsName, takesReplicas } from './types.ts';
-import type { CatalogLog, Id, LogPhase, Member } from './types.ts';
+import type { CatalogLog, Deletion, Id, LogPhase, Member } from './types.ts';
 
 /** Of `$cluster`. */
 export const OWN_SETTINGS: LogSettings = {
@@ -168,11 +168,7 @@ export function sealed(catalog: Catalog, { uid, sealedBy, figures, keepMs }: Com
   return done(end(catalog, log, { keepMs, figures, sealedBy }, timeMs));
 }
 
-interface End {
-  readonly keepMs: number;
-  readonly figures: LogFigures | null;
-  readonly sealedBy: readonly number[];
-}
+type End = Pick<Deletion, 'keepMs' | 'figures' | 'sealedBy'>;
 
 function end(catalog: Catalog, log: CatalogLog, how: End, timeMs: number): CatalogLog {
   const { keepMs, figures, sealedBy } = how;

@@ -5,7 +5,7 @@ import { connectOptions } from './connection.ts';
 import { fetchPage } from './page.ts';
 import { writeStderr } from './output/stdout.ts';
 
-interface Versions {
+export interface Versions {
   readonly activeVersion: number;
   readonly newestVersion: number;
 }

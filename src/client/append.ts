@@ -5,7 +5,7 @@ import { NONE, TIMEOUT_MS_DEFAULT } from '../wire/limits.ts';
 import { Op } from '../wire/ops.ts';
 import { readProduceResponse, writeProduceHead } from '../wire/produce-codec.ts';
 import { type CallSpec, type ClientContext, call, type LogPins, uidFor } from './call.ts';
-import { withKey } from './idempotency.ts';
+import { type Append, withKey } from './idempotency.ts';
 import { checkBatch, checkName } from './options.ts';
 import { receiptOf } from './producer/producer-batch.ts';
 import type { AppendOptions, Receipt } from './types.ts';
@@ -14,14 +14,10 @@ import type { AppendOptions, Receipt } from './types.ts';
 const PRODUCE_EXTRA_MS = 10_000;
 const NO_BYTES = Buffer.alloc(0);
 
-interface Request {
-  readonly log: string;
+interface Request extends Append {
   readonly flags: number;
   readonly timeoutMs: number;
-  readonly expectedOffset: number;
-  readonly fence: number;
   logUid: Buffer | undefined;
-  readonly batch: Buffer;
 }
 
 class Produce implements CallSpec<Receipt> {

@@ -11,7 +11,7 @@ import type { CallSpec, ClientContext } from './call.ts';
 import { TIMEOUT_MS_DEFAULT } from '../wire/limits.ts';
 import { invoke } from './invoke.ts';
 
-interface Append {
+export interface Append {
   readonly log: string;
   readonly logUid: Buffer | undefined;
   readonly expectedOffset: number;

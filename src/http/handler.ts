@@ -24,6 +24,7 @@ const WRONG_PORT = 'links are served only on the port of --link-listen';
 const ALONE = 'this node runs alone: it takes no other nodes without --cluster-secret-file or --cluster-ca';
 
 export interface PageRefusal {
+  /** 401 if the client has not authenticated, 403 if it lacks the permission. */
   readonly status: 401 | 403;
   readonly message: string;
 }

@@ -8,6 +8,7 @@ import { ACTIVE_VERSION_MAX } from '../catalog/types.ts';
 import { DiskError, isShortage } from '../index/disk.ts';
 import { withOffsite } from '../replica/offsite.ts';
 import { ErrorCode, hasCode, ProtocolError } from '../wire/errors.ts';
+import type { RequiredVersion } from '../wire/operation.ts';
 import type { NodeContext } from './context.ts';
 import { findIdentity, storeVersion, versionOf } from './identity.ts';
 
@@ -40,17 +41,6 @@ export const DAMAGE_VERSION = 8;
 /** From this version on, Kafka's brokers have ids, its commits keep their metadata, and its groups are stored in parts. */
 export const KAFKA_CLUSTER_VERSION = 8;
 
-export interface VersionNeed {
-  readonly version: number;
-  /** The feature that needs the version, phrased as the subject of a sentence: "a group". */
-  readonly what: string;
-  /**
-   * True if a setting or an administrator needs the version. A single node then raises its active version
-   * automatically, up to `JOBS_VERSION`.
-   */
-  readonly mayRaise: boolean;
-}
-
 export interface ActiveVersion {
   /**
    * The active version as this node knows it. In a cluster it may lag behind the catalog, but it is never
@@ -61,7 +51,7 @@ export interface ActiveVersion {
    * Resolves once `current` has reached the required version. Rejects with ProtocolError: UNSUPPORTED_FEATURE
    * if an upgrade is needed, or another code if the version cannot be determined or stored at the moment.
    */
-  require(need: VersionNeed): Promise<void>;
+  require(need: RequiredVersion): Promise<void>;
   /** Implements `sidelog upgrade finalize`. Rejects with ProtocolError. */
   raise(version: number): Promise<void>;
 }
@@ -84,7 +74,11 @@ export async function hasVersion(active: ActiveVersion, version: number): Promis
 /**
  * Builds the error for a feature that needs a higher active version. `steps` tells the operator what to do.
  */
-export function notUpgraded({ what, version }: VersionNeed, current: number, steps: string): ProtocolError {
+export function notUpgraded(
+  { what, version }: RequiredVersion,
+  current: number,
+  steps: string,
+): ProtocolError {
   const message = `${what} needs active version ${version}, but the active version is ${current}: ${steps}`;
   return new ProtocolError(ErrorCode.UNSUPPORTED_FEATURE, { message });
 }
@@ -112,7 +106,7 @@ export class LocalVersion implements ActiveVersion {
     this.#current = identity === null || isNew ? ACTIVE_VERSION_MAX : versionOf(identity);
   }
 
-  async require(need: VersionNeed): Promise<void> {
+  async require(need: RequiredVersion): Promise<void> {
     if (this.#current >= need.version) return;
     if (need.mayRaise && need.version <= JOBS_VERSION) return this.#raiseInTurn(need.version, need.what);
     await this.#storing;

@@ -15,7 +15,7 @@ import { beginMessage, endMessage, readMessage } from '../raft/codec.ts';
 import type { Transport } from '../raft/driver/ports.ts';
 import type { RaftSettings } from '../raft/settings.ts';
 import { bytesOfId, idOfBytes } from '../raft/types.ts';
-import type { Envelope, NodeId, ReplicaId, Term } from '../raft/types.ts';
+import type { Envelope, NodeId } from '../raft/types.ts';
 import type { IdleGroup, IdleWatch, WatchedGroup } from '../replica/group/ports.ts';
 import type { Reader } from '../wire/bytes.ts';
 import { isBeatBetween } from './lane.ts';
@@ -216,12 +216,7 @@ export const FIRST_WATCH_KIND = WatchKind.Digest;
 const NO_LOG = '0'.repeat(32);
 const NAME_SIZE = 40;
 
-export interface Name {
-  readonly logUid: string;
-  readonly leader: ReplicaId;
-  readonly follower: ReplicaId;
-  readonly term: Term;
-}
+export type Name = Omit<IdleGroup, 'group'>;
 
 interface Head {
   readonly clusterId: string;

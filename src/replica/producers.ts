@@ -309,12 +309,9 @@ export class BatchWindow {
 }
 
 /** A producer as a judgment sees it; committed producers satisfy it, too. */
-export interface ProducerView {
-  readonly id: number;
+export interface ProducerView extends Incarnation {
   readonly name: string;
-  readonly epoch: number;
   readonly firstSeq: number;
-  readonly nextSeq: number;
 }
 
 /** A producer that an uncommitted entry touched. */

@@ -87,14 +87,8 @@ export interface SettingsFault {
 }
 
 /** Settings as CREATE_LOG names them: zeros mean the default. */
-export interface SettingsWish {
+export interface SettingsWish extends Omit<LogSettings, 'durability' | 'declared' | keyof TopicFields> {
   durability: number;
-  replication: number;
-  intervalMs: number;
-  retainBytes: number;
-  retainMs: number;
-  segmentBytes: number;
-  compressions: number;
 }
 
 /** Applies defaults and checks; a fault names the field as docs/protocol.md does. */

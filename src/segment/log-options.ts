@@ -2,6 +2,7 @@
 import type { Disk, DiskError } from '../index/disk.ts';
 import type { SyncGate } from './gates.ts';
 import type { HandleCache } from './handles.ts';
+import type { SegmentHead } from './head.ts';
 import type { SlabPool } from './tail.ts';
 import type { WriteJournal } from './write-journal/journal.ts';
 
@@ -38,12 +39,7 @@ export interface LogOptions {
 }
 
 /** Where a new log begins; all zero but `index` for one that was never written. */
-export interface LogStart {
-  readonly firstIndex: number;
-  readonly firstOffset: number;
-  readonly termBefore: number;
-  readonly appendTimeBefore: number;
-}
+export type LogStart = Omit<SegmentHead, 'logUid'>;
 
 export const BEGINNING: LogStart = { firstIndex: 1, firstOffset: 0, termBefore: 0, appendTimeBefore: 0 };
 

@@ -3,6 +3,7 @@
 import { DiskError, isShortage } from '../index/disk.ts';
 import { DAMAGE_VERSION } from '../node/active-version.ts';
 import type { DeletedLog, LogFacts, Place } from '../node/directory.ts';
+import type { NodeConfig } from '../node/node.ts';
 import { grownHeadOf } from '../node/topics.ts';
 import { RoomFor } from '../replica/context.ts';
 import { notWhileCompacted } from '../replica/modules/compaction/compaction.ts';
@@ -40,18 +41,10 @@ export const ADMIN: Handlers = {
 };
 
 /** What this node reports about its cluster. */
-export interface ClusterView {
-  /** 16 bytes each. */
-  readonly clusterId: Buffer;
-  readonly nodeId: Buffer;
-  readonly nodeName: string;
-  /** Where clients reach this node. */
-  readonly address: string;
-  readonly zone: string;
-  readonly version: string;
-  /** Segment size of logs that do not set their own. */
-  readonly segmentBytes: number;
-}
+export type ClusterView = Pick<
+  NodeConfig,
+  'clusterId' | 'nodeId' | 'nodeName' | 'address' | 'zone' | 'version' | 'segmentBytes'
+>;
 
 /** The catalog of one node never changes its leader. */
 const CATALOG_TERM = 1;

@@ -1,7 +1,7 @@
 // Delays a request until the active version that its entries require (node/active-version.ts) has been
 // reached.
-import type { VersionNeed } from '../node/active-version.ts';
 import { ProtocolError } from '../wire/errors.ts';
+import type { RequiredVersion } from '../wire/operation.ts';
 import type { Op } from '../wire/ops.ts';
 import type { Client } from './client.ts';
 import type { NodeService } from './service.ts';
@@ -24,7 +24,7 @@ export function withVersion(
   client: Client,
   op: Op,
   id: number,
-  need: VersionNeed,
+  need: RequiredVersion,
   then: () => void,
 ): void {
   if (!lacksVersion(service, need.version)) {

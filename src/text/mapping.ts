@@ -6,7 +6,7 @@ export const NESTING_MAX = 4;
 export interface MappingEntry {
   readonly line: number;
   readonly key: string;
-  /** A plain value, a list or a Mapping, or null if the value is not set. */
+  /** A plain value, a list or a Mapping, or null if the value is not set. Plain YAML values are strings. */
   readonly value: unknown;
 }
 

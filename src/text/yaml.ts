@@ -4,17 +4,8 @@
 //
 // Values that YAML forbids but that are unambiguous here are read as strings: `*`, `[::1]:8400`, `"C:\data"`.
 import { checkCharacters, type Line, linesOf } from './lines.ts';
+import type { MappingEntry } from './mapping.ts';
 import { nestedValue } from './yaml-nested.ts';
-
-interface YamlEntry {
-  readonly line: number;
-  readonly key: string;
-  /**
-   * Null for `~` and `null`. Numbers and booleans remain strings. Only a nested setting can contain a
-   * Mapping.
-   */
-  readonly value: unknown;
-}
 
 type FlatValue = string | string[] | null;
 
@@ -38,7 +29,7 @@ const ESCAPE = /\\(x[0-9a-fA-F]{2}|u[0-9a-fA-F]{4}|U00(?:0[0-9a-fA-F]|10)[0-9a-f
 const ESCAPED: Readonly<Record<string, string>> = { '"': '"', '\\': '\\', '/': '/', ' ': ' ' };
 
 /** `nests` says which keys may have mappings below them. Throws RangeError that names the line. */
-export function* yamlEntries(text: string, nests = (_key: string) => false): Generator<YamlEntry> {
+export function* yamlEntries(text: string, nests = (_key: string) => false): Generator<MappingEntry> {
   for (const block of blocksOf(text, nests)) {
     const { line, key, head, body } = block;
     yield {

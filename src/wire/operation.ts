@@ -41,7 +41,7 @@ export interface RequiredVersion {
   readonly version: number;
   /** The subject of the error message "... needs active version N", for example "a group". */
   readonly what: string;
-  /** True if a valid request may raise the active version of a single node. */
+  /** True if a setting or a valid request may raise the active version of a single node, up to `JOBS_VERSION`. */
   readonly mayRaise: boolean;
 }
 

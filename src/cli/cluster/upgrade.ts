@@ -1,4 +1,5 @@
 // `sidelog upgrade finalize`: raises the active version of a cluster or of a single node.
+import type { Versions } from '../version-notice.ts';
 import { fetchCluster } from './page.ts';
 import { Exit } from '../command.ts';
 import type { Command } from '../command.ts';
@@ -7,11 +8,6 @@ import type { ServerOptions } from '../connection.ts';
 import { confirm } from '../log/log.ts';
 import { JSON_OPTION, printResult } from '../output/output.ts';
 import { fetchPage } from '../page.ts';
-
-interface Versions {
-  readonly activeVersion: number;
-  readonly newestVersion: number;
-}
 
 export const finalizeUpgradeCommand: Command = {
   name: 'upgrade finalize',

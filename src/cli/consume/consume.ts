@@ -95,7 +95,7 @@ none: it runs COMMAND once per chunk of about 1 MiB, and repeats a failed chunk 
   },
 };
 
-interface ConsumePlan {
+export interface ConsumePlan {
   readonly log: string;
   readonly from: ReadFrom;
   /** Begin this many records before the end. */
@@ -111,7 +111,7 @@ interface ConsumePlan {
 }
 
 /** Before the server was asked for its time and the end of the log. */
-interface AskedPlan extends Omit<ConsumePlan, 'untilOffset' | 'untilMs'> {
+export interface AskedPlan extends Omit<ConsumePlan, 'untilOffset' | 'untilMs'> {
   readonly since: Moment | undefined;
   readonly until: Until;
 }

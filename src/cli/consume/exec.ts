@@ -4,6 +4,7 @@
 import { spawn } from 'node:child_process';
 import type { Client, LogRecord } from '../../client/client.ts';
 import { CliError } from '../command.ts';
+import type { ConsumePlan } from './consume.ts';
 import type { ReaderPosition } from './reader-position.ts';
 import type { Readers } from './readers.ts';
 import { findStart } from './start.ts';
@@ -20,18 +21,10 @@ const NEWLINE = Buffer.from('\n');
 /** The partitions of a topic share one, because it starts a process. */
 let sharedWatchdog: Watchdog | undefined;
 
-interface ExecPlan {
-  readonly log: string;
-  readonly follow: boolean;
-  readonly format: (record: LogRecord) => Buffer | string;
-  readonly untilOffset: number;
-  readonly untilMs: number;
-}
-
 export async function consumeInto(
   command: string,
   client: Client,
-  plan: ExecPlan,
+  plan: ConsumePlan,
   position: ReaderPosition,
   readers: Readers,
 ): Promise<void> {
@@ -63,7 +56,7 @@ async function deliver(
   command: string,
   readers: Readers,
   portion: readonly LogRecord[],
-  { log, format }: ExecPlan,
+  { log, format }: ConsumePlan,
 ): Promise<boolean> {
   sharedWatchdog ??= new Watchdog(ORPHAN_GRACE_MS);
   const watchdog = sharedWatchdog;
@@ -102,7 +95,7 @@ async function deliver(
   return true;
 }
 
-function inputOf(records: readonly LogRecord[], format: ExecPlan['format']): Buffer {
+function inputOf(records: readonly LogRecord[], format: ConsumePlan['format']): Buffer {
   const lines = records.map(format);
   let size = 0;
   for (const line of lines) size += Buffer.byteLength(line) + 1;

@@ -1,24 +1,15 @@
 // `sidelog consume --key`: prints the records of one key from a log that has a key index.
-import { type Client, ErrorCode, type LogRecord, type ReadFrom, SidelogError } from '../../client/client.ts';
+import { type Client, ErrorCode, type LogRecord, SidelogError } from '../../client/client.ts';
 import { CliError, Exit, type ExitCode, type OptionValues } from '../command.ts';
+import type { AskedPlan } from './consume.ts';
 import { scanPages } from './scan.ts';
 import { isStdoutGone, whenStdoutGone, writeStdout } from '../output/stdout.ts';
 
 const PAGE_RECORDS = 1_000;
 const NEWLINE = Buffer.from('\n');
 
-interface KeyPlan {
-  readonly log: string;
-  readonly from: ReadFrom;
-  /** Print only this many of the newest records. */
-  readonly last: number | undefined;
-  readonly count: number;
-  readonly follow: boolean;
-  readonly format: (record: LogRecord) => Buffer | string;
-}
-
 /** Throws CliError if the other options do not suit a read by key. */
-export function checkKeyOptions(values: OptionValues, { from, follow }: KeyPlan): void {
+export function checkKeyOptions(values: OptionValues, { from, follow }: AskedPlan): void {
   const other = ['since', 'until', 'position'].find((name) => values[name] !== undefined);
   if (other !== undefined) throw new CliError(`--key cannot be combined with --${other}`, Exit.usage);
   if (follow && values['scan'] === true) {
@@ -38,7 +29,7 @@ interface Cursor {
   logUid?: string;
 }
 
-export async function consumeKey(client: Client, plan: KeyPlan, values: OptionValues): Promise<ExitCode> {
+export async function consumeKey(client: Client, plan: AskedPlan, values: OptionValues): Promise<ExitCode> {
   const key = values['key'] as string;
   const cursor: Cursor = { from: startOf(plan, values) };
   if (plan.from === 'next') {
@@ -55,7 +46,7 @@ export async function consumeKey(client: Client, plan: KeyPlan, values: OptionVa
 }
 
 /** Returns how many more records --count allows. */
-async function printPages(pages: AsyncIterable<LogRecord[]>, plan: KeyPlan): Promise<number> {
+async function printPages(pages: AsyncIterable<LogRecord[]>, plan: AskedPlan): Promise<number> {
   let newest: LogRecord[] = [];
   let left = plan.count;
   for await (const page of pages) {
@@ -73,7 +64,7 @@ async function printPages(pages: AsyncIterable<LogRecord[]>, plan: KeyPlan): Pro
 
 async function follow(
   follower: ReturnType<Client['followKey']>,
-  plan: KeyPlan,
+  plan: AskedPlan,
   count: number,
 ): Promise<void> {
   if (count <= 0 || isStdoutGone()) return follower.close();
@@ -85,7 +76,7 @@ async function follow(
   }
 }
 
-function startOf({ from }: KeyPlan, values: OptionValues): Cursor['from'] {
+function startOf({ from }: AskedPlan, values: OptionValues): Cursor['from'] {
   if (typeof from === 'object' && 'offset' in from) return from.offset;
   return values['from'] !== undefined || values['offset'] !== undefined ? 'earliest' : undefined;
 }
@@ -93,7 +84,7 @@ function startOf({ from }: KeyPlan, values: OptionValues): Cursor['from'] {
 /** Reads up to the end of the log, and advances the cursor. */
 async function* pagesOf(
   client: Client,
-  { log, last }: KeyPlan,
+  { log, last }: AskedPlan,
   key: string,
   cursor: Cursor,
 ): AsyncGenerator<LogRecord[]> {
@@ -111,14 +102,14 @@ async function* pagesOf(
   }
 }
 
-function explainTrimmed({ log, last }: Pick<KeyPlan, 'log' | 'last'>, error: unknown): unknown {
+function explainTrimmed({ log, last }: Pick<AskedPlan, 'log' | 'last'>, error: unknown): unknown {
   if (!(error instanceof SidelogError) || error.code !== ErrorCode.OFFSET_OUT_OF_RANGE) return error;
   const problem = `log "${log}" was trimmed at offset ${error.detail.range?.logStart}, so the key may have had older records`;
   const rest = `--from earliest${last === undefined ? '' : ', instead of --last,'} prints those that are left`;
   return new CliError(`${problem}; ${rest}`, Exit.failed, { cause: error });
 }
 
-async function print(records: readonly LogRecord[], { format }: KeyPlan): Promise<void> {
+async function print(records: readonly LogRecord[], { format }: AskedPlan): Promise<void> {
   if (records.length === 0) return;
   await writeStdout(Buffer.concat(records.flatMap((record) => [Buffer.from(format(record)), NEWLINE])));
 }

@@ -19,7 +19,7 @@ import { CONDITION_OPTIONS, conditionsOption, produceIfUnchanged } from './condi
 import { KEY_FIELD_DETAILS, KEY_FIELD_OPTION, keyFieldOption } from './key-field/keyed-input.ts';
 import { DUE_DETAILS, DUE_OPTIONS, dueOption, produceLater, REPLACE_OPTION } from './later.ts';
 import { MissingKeys } from './missing-keys.ts';
-import { idempotencyKeyOption, produceOnce } from './once.ts';
+import { idempotencyKeyOption, type OncePlan, produceOnce } from './once.ts';
 import { StreamProducer } from './stream-producer.ts';
 import { parseJsonRecord } from '../record-json.ts';
 import { ResumedInput, resumingProducer, tellUnfinished } from './resumed-input.ts';
@@ -115,21 +115,13 @@ ${DUE_DETAILS}`,
 };
 
 /** What was asked for, checked. */
-interface ProducePlan {
-  readonly log: string;
+interface ProducePlan extends OncePlan {
   readonly batchRecords: number;
   readonly producer: string | undefined;
   /** Name of an input that may have been stored in part. */
   readonly resume: string | undefined;
-  readonly expect: number | undefined;
-  readonly fence: number | undefined;
   readonly compression: CompressionName;
-  readonly timeoutMs: number;
-  /** Given as an argument; undefined: the records come from stdin. */
-  readonly value: string | undefined;
   readonly split: typeof textLines;
-  /** Null for an empty line. */
-  readonly parse: (line: Buffer, number: number) => RecordInput | null;
 }
 
 function planOf({ values, operands, literals }: CommandInput): ProducePlan {

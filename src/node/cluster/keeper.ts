@@ -20,14 +20,11 @@ import { Topic } from '../../peers/topics.ts';
 import type { LogReplica } from '../../replica/replica.ts';
 import { DamageError } from '../../segment/damage.ts';
 import { ErrorCode, ProtocolError } from '../../wire/errors.ts';
-import type { NodeContext } from '../context.ts';
 import type { LogSlot } from '../logs/opener.ts';
-import type { Replicas } from '../logs/replicas.ts';
 import { keepMsOf } from '../logs/scratch-logs.ts';
 import { descriptorOf } from './directory.ts';
 import { isLost } from './own-catalog.ts';
-import type { OwnCatalog } from './own-catalog.ts';
-import type { ClusterPeers } from './ports.ts';
+import type { ClusterParts } from './own-catalog.ts';
 
 const STEP_EVERY_MS = 100;
 /** After so many looks without a step or a change of the catalog, it looks less often. */
@@ -47,11 +44,7 @@ const STEPS_MAX = 16;
 const PROOF_MS = 3_000;
 const ASK_MS = 10_000;
 
-export interface KeeperOptions {
-  readonly context: NodeContext;
-  readonly replicas: Replicas;
-  readonly own: OwnCatalog;
-  readonly peers: ClusterPeers;
+export interface KeeperOptions extends ClusterParts {
   readonly trashKeepMs: number;
 }
 

@@ -4,8 +4,9 @@ import { ACTIVE_VERSION_MAX } from '../../catalog/types.ts';
 import type { Catalog } from '../../catalog/catalog.ts';
 import { DiskError } from '../../index/disk.ts';
 import { ErrorCode, nullIf } from '../../wire/errors.ts';
+import type { RequiredVersion } from '../../wire/operation.ts';
 import { notUpgraded, sayRaised } from '../active-version.ts';
-import type { ActiveVersion, VersionNeed } from '../active-version.ts';
+import type { ActiveVersion } from '../active-version.ts';
 import type { NodeContext } from '../context.ts';
 import { findIdentity, IdentityError, storeVersion, versionOf } from '../identity.ts';
 import type { OwnCatalog } from './own-catalog.ts';
@@ -52,7 +53,7 @@ export class ClusterVersion implements ActiveVersion {
     if (!identity.fresh || founded !== null) this.#founding = this.#noted;
   }
 
-  async require(need: VersionNeed): Promise<void> {
+  async require(need: RequiredVersion): Promise<void> {
     if (this.current >= need.version) return;
     await this.#own.refresh(this.#context.clock.monotonicMs() + CONFIRM_MS);
     if (this.current >= need.version) return;

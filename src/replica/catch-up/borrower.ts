@@ -1,6 +1,7 @@
 // Fetches the entries of a damaged span from the other replicas, each part from the first one that has it. It needs no
 // leader: the request says what the lender must check (lending.ts).
 import { CatchUpKind } from '../../raft/codec.ts';
+import type { Member } from '../../raft/config.ts';
 import type { Envelope, Index, NodeId, ReplicaId } from '../../raft/types.ts';
 import { DamageError } from '../../segment/damage.ts';
 import type { SegmentedLog } from '../../segment/log.ts';
@@ -8,7 +9,6 @@ import type { DamageSpan } from '../../segment/lookup.ts';
 import { TrimmedError } from '../../segment/reader.ts';
 import type { SpanEntries } from '../../segment/recovery/range-repair.ts';
 import { batchEnd, batchIndex, batchTerm } from '../../wire/batch.ts';
-import type { Other } from './lost-start.ts';
 import { type Borrow, encodeCatchUp, NO_SESSION, type Part, Piece } from './messages.ts';
 import { Pull } from './pull.ts';
 
@@ -19,9 +19,9 @@ export interface BorrowPorts {
   /** Committed, and in the files. */
   commitIndex(): Index;
   /** The leader, if that is another replica. */
-  leader(): Other | null;
+  leader(): Member | null;
   /** The other replicas. */
-  lenders(): readonly Other[];
+  lenders(): readonly Member[];
   /** 1 … 2^31 − 1. */
   drawSession(): number;
 }
@@ -37,16 +37,16 @@ interface Request {
   readonly session: number;
   readonly firstIndex: Index;
   /** The lenders that have not refused. The first one is asked next. */
-  waiting: Other[];
+  waiting: Member[];
   /** The leader, once it was also asked as a peer of release 0.8. */
-  olderPeer: Other | null;
+  olderPeer: Member | null;
 }
 
 export class Borrower {
   readonly #ports: BorrowPorts;
   readonly #pull = new Pull();
   /** The lenders of this round, without those that have not responded. The last one that has helped comes first. */
-  #lenders: Other[] = [];
+  #lenders: Member[] = [];
   #request: Request | null = null;
   #ask: () => void = () => {};
   #isEnded = false;
@@ -90,7 +90,7 @@ export class Borrower {
   receive(part: Part): void {
     const request = this.#request;
     if (request?.firstIndex !== part.at) return;
-    const isSender = ({ replicaId, nodeId }: Other): boolean =>
+    const isSender = ({ replicaId, nodeId }: Member): boolean =>
       replicaId === part.from && nodeId === part.fromNode;
     const isOlderReply =
       part.session === NO_SESSION && request.olderPeer !== null && isSender(request.olderPeer);

@@ -3,7 +3,8 @@
 // The replica requests the entry before its first one, as a repair does. Only a response triggers a new copy
 // or a leader change. If every replica lacks those records, either action would gain nothing and repeat
 // forever.
-import type { Index, NodeId, ReplicaId } from '../../raft/types.ts';
+import type { Member } from '../../raft/config.ts';
+import type { Index } from '../../raft/types.ts';
 
 /** The interval between requests. It is no shorter because a failed leader change stalls writes. */
 const ASK_EVERY_MS = 2_000;
@@ -14,19 +15,14 @@ const ASK_EVERY_MS = 2_000;
 const ROUNDS_MAX = 3;
 const ASK_RARELY_MS = 30_000;
 
-export interface Other {
-  readonly replicaId: ReplicaId;
-  readonly nodeId: NodeId;
-}
-
 export interface LostStartPorts {
   /** The index of the last missing entry before the first local one, or 0 if no record is missing. */
   missingIndex(): Index;
   /** The replicas to ask. A follower asks its leader, and a leader asks the other reachable voters. */
-  sources(): { readonly others: readonly Other[]; readonly areAll: boolean };
-  askFor(index: Index, other: Other): void;
+  sources(): { readonly others: readonly Member[]; readonly areAll: boolean };
+  askFor(index: Index, other: Member): void;
   /** A follower requests a new copy from `other`. A leader transfers leadership to `other`. */
-  healFrom(other: Other): void;
+  healFrom(other: Member): void;
 }
 
 export class LostStart {
@@ -69,7 +65,7 @@ export class LostStart {
   }
 
   /** Called when another replica has sent entries starting at `index`. */
-  answered(index: Index, other: Other): void {
+  answered(index: Index, other: Member): void {
     if (index === 0 || index !== this.#ports.missingIndex()) return;
     if (!this.isPending) this.#askAtMs = 0;
     this.#rounds = 0;

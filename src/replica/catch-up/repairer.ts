@@ -6,6 +6,7 @@
 // entries are checked before that, and the whole log again when it is opened.
 import { DiskError } from '../../index/disk.ts';
 import { CatchUpKind } from '../../raft/codec.ts';
+import type { Member } from '../../raft/config.ts';
 import { messageOf } from '../../segment/damage.ts';
 import type { DamageRange } from '../../segment/damage.ts';
 import type { SegmentedLog } from '../../segment/log.ts';
@@ -13,7 +14,6 @@ import type { DamageSpan } from '../../segment/lookup.ts';
 import type { SpanEntries } from '../../segment/recovery/range-repair.ts';
 import { Borrower } from './borrower.ts';
 import type { BorrowPorts } from './borrower.ts';
-import type { Other } from './lost-start.ts';
 import { encodeCatchUp } from './messages.ts';
 import type { Part } from './messages.ts';
 import type { Replacement } from './staging.ts';
@@ -109,7 +109,7 @@ export class Repairer {
     this.#borrower.end();
   }
 
-  #askForAll(leader: Other): void {
+  #askForAll(leader: Member): void {
     this.wantsAll = true;
     const envelope = this.#ports.envelope(leader.replicaId, leader.nodeId);
     this.#ports.send(leader.nodeId, encodeCatchUp({ ...envelope, kind: CatchUpKind.Ask }));

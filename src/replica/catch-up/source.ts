@@ -9,10 +9,9 @@ import { CatchUpKind } from '../../raft/codec.ts';
 import type { CatchUp } from '../../raft/effects.ts';
 import type { Envelope, Index, NodeId, ReplicaId } from '../../raft/types.ts';
 import { DamageError } from '../../segment/damage.ts';
-import type { SegmentedLog } from '../../segment/log.ts';
 import { batchIndex, batchSize } from '../../wire/batch.ts';
 import { ignoreError } from '../../wire/errors.ts';
-import { entriesToLend } from './lending.ts';
+import { entriesToLend, type LendPorts } from './lending.ts';
 import { encodeCatchUp, NO_SESSION, Piece } from './messages.ts';
 import type { Ask, Borrow, Done, Want } from './messages.ts';
 import type { CatchUpPace } from './pace.ts';
@@ -21,20 +20,15 @@ import { PARTS_AHEAD, PATIENCE_MS, REPEAT_MS, SILENCE_MS } from './pull.ts';
 /** Bytes of one part. */
 const PART_SIZE = 512 * 1024;
 
-export interface SourcePorts {
-  readonly log: SegmentedLog;
+export interface SourcePorts extends LendPorts {
   readonly disk: Disk;
   readonly pace: CatchUpPace;
   envelope(to: ReplicaId, toNode: NodeId): Envelope;
   send(toNode: NodeId, message: Buffer): void;
   /** Makes a snapshot of now, on disk; null when the log is being closed. Rejects with DiskError. */
   snapshot(): Promise<{ readonly path: string; readonly index: Index } | null>;
-  /** Entries from `from` on, about so many bytes, none above `to`; null when they cannot be had. */
-  loadSome(from: Index, bytesMax: number, to: Index): Promise<readonly Buffer[] | null>;
   /** 1 … 2^31 − 1. */
   drawSession(): number;
-  /** Committed, and on this disk. */
-  commitIndex(): Index;
   /** Whether this replica leads a group that has `from` as a member on `fromNode`. */
   mayOffer(from: ReplicaId, fromNode: NodeId): boolean;
   done(wanted: CatchUp, index: Index): void;

@@ -1,12 +1,12 @@
 // Connects catching up (replica/catch-up) with one group: its messages, its log, and what the core is told. It has no
 // rules of its own.
 import { CatchUpKind } from '../../raft/codec.ts';
-import { memberOf } from '../../raft/config.ts';
+import { type Member, memberOf } from '../../raft/config.ts';
 import type { RaftLoop } from '../../raft/driver/loop.ts';
 import { NOBODY } from '../../raft/types.ts';
 import type { Envelope, Index, NodeId, ReplicaId } from '../../raft/types.ts';
 import { CatchUpPeer } from '../catch-up/catch-up.ts';
-import type { LostStartPorts, Other } from '../catch-up/lost-start.ts';
+import type { LostStartPorts } from '../catch-up/lost-start.ts';
 import { encodeCatchUp, NO_SESSION, Piece } from '../catch-up/messages.ts';
 import { explainSetAside } from '../catch-up/set-aside.ts';
 import type { Replacement, Staging } from '../catch-up/staging.ts';
@@ -113,13 +113,13 @@ function lostStartPorts(
 }
 
 /** The leader comes first. A replica that is being added may not know a configuration that has it. */
-function lendersOf(loop: RaftLoop, self: ReplicaId): Other[] {
+function lendersOf(loop: RaftLoop, self: ReplicaId): Member[] {
   const leader = leaderOf(loop);
   const { voters, learners } = loop.core.config.config;
   const members = [...voters, ...learners].filter(({ replicaId }) => replicaId !== self && replicaId !== leader?.replicaId);
   return leader === null ? members : [leader, ...members];
 }
 
-function leaderOf({ core }: RaftLoop): Other | null {
+function leaderOf({ core }: RaftLoop): Member | null {
   return core.role === 'leader' || core.leader === NOBODY ? null : { replicaId: core.leader, nodeId: core.leaderNode };
 }

@@ -1,27 +1,22 @@
 // Serves the node's port while it does not own its bucket: during the download, and as a standby. Health checks and
 // metrics are answered, and clients are rejected at once, so that they can try another instance.
 import type { Server as HttpServer } from 'node:http';
-import type { Access } from '../../access/access.ts';
 import type { BucketStatus } from '../../features/bucket/status.ts';
 import { READY_METRIC } from '../../monitor/metrics/node.ts';
 import { BUCKET_METRICS } from '../../monitor/reports/bucket.ts';
 import { HttpDeadlines } from '../../http/deadlines.ts';
 import { MetricsText } from '../../monitor/metrics/text.ts';
-import type { ProbePort } from '../../http/probe-port.ts';
 import type { Status } from '../../monitor/status.ts';
-import type { Settings } from '../../start/config.ts';
 import { listenError } from '../../start/start-checks.ts';
-import type { Logger } from '../../text/logger.ts';
 import { formatAddress } from '../../text/units.ts';
 import { Listener } from '../../tls/listener.ts';
 import { Turn } from '../../tls/turn.ts';
 import { ErrorCode } from '../../wire/errors.ts';
 import { Session } from '../../wire/session/session.ts';
 import { httpPorts, sessionConfig, transportOf } from '../from-settings.ts';
-import type { PeerTrust } from '../peering.ts';
 import { createHttp, isClientRequest } from '../main-port.ts';
 import { monotonicMs } from '../monotonic.ts';
-import type { Lock } from '../parts.ts';
+import type { Parts } from '../parts.ts';
 import type { StandbyState } from './state.ts';
 
 const TICK_MS = 250;
@@ -38,13 +33,8 @@ const NO_SERVICE = {
   closed: IGNORE,
 };
 
-export interface WaitingRoomParts {
-  readonly settings: Settings;
-  readonly logger: Logger;
-  readonly trust: PeerTrust;
-  readonly access: Access;
-  readonly probes: ProbePort;
-  readonly lock: Lock;
+export interface WaitingRoomParts
+  extends Pick<Parts, 'settings' | 'logger' | 'trust' | 'access' | 'probes' | 'lock'> {
   /** Undefined for a pool instance, which never becomes a standby. */
   readonly state: StandbyState | undefined;
   /** The status at the time the node was fenced, or null if this process has not served yet. */
