@@ -4,6 +4,7 @@
 // FETCH and SUBSCRIBE share these rules (docs/protocol.md §10), and judge in this order: start, range, prev_term. This
 // file does not wait and does not handle `after`; the callers do (src/serve). If a rule needs a segment whose files are
 // closed, it throws ColdError: the caller waits for its `load` and asks again.
+import { sizeOf } from '../raft/codec.ts';
 import { DamageError } from '../segment/damage.ts';
 import type { DamageRange } from '../segment/damage.ts';
 import type { SegmentedLog } from '../segment/log.ts';
@@ -254,12 +255,6 @@ function holdsNoRecord({ firstIndex, lastIndex, firstOffset, lastOffset }: Damag
 
 function wantsMore(run: DataRun, bytesMax: number, limitIndex: number): boolean {
   return run.nextIndex <= limitIndex && (run.bytes < bytesMax || run.bytes === 0);
-}
-
-function sizeOf(buffers: readonly Buffer[]): number {
-  let size = 0;
-  for (const buffer of buffers) size += buffer.length;
-  return size;
 }
 
 function dataSize(buffers: readonly Buffer[]): number {

@@ -57,10 +57,6 @@ export class HandleCache {
     this.#limit = options.limit ?? HANDLES_DEFAULT;
   }
 
-  get openCount(): number {
-    return this.#open.size;
-  }
-
   /**
    * Null when `segment`, which the caller has pinned, is open; else a promise, after which the caller asks again.
    * Rejects with DiskError.

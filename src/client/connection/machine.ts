@@ -94,10 +94,6 @@ export class ClientMachine {
     this.#sendHello();
   }
 
-  get isReady(): boolean {
-    return this.phase === 'ready';
-  }
-
   /** Whether an incomplete frame has been arriving for a while, and bytes of it came after `sinceMs`. */
   isReceivingSlowly(sinceMs: number): boolean {
     return this.#lastReceivedMs - this.#frameBeganMs >= SLOW_FRAME_MS && this.#lastReceivedMs > sinceMs;

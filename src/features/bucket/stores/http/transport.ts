@@ -35,7 +35,6 @@ export interface StoreOptions {
   readonly warn?: ((message: string) => void) | undefined;
   // The other options are overrides for tests.
   readonly timeoutMs?: number;
-  readonly hedgeAfterMs?: number;
   readonly throttleRetryMs?: number;
   readonly lookUp?: Lookup;
 }
@@ -108,18 +107,16 @@ export class Transport {
   readonly #origin: URL;
   readonly #route: ProxyChoice;
   readonly #timeoutMs: number;
-  readonly #hedgeAfterMs: number;
   readonly #advice: Advice;
   readonly #connections: Connections;
   readonly #inFlight = new Map<HttpExchange, { readonly pool: Pool; readonly stalledAtMs: number }>();
   readonly #closed: AbortSignal;
 
   constructor(origin: URL, route: ProxyChoice, options: TransportOptions, closed: AbortSignal) {
-    const { tls = {}, timeoutMs = TIMEOUT_MS, hedgeAfterMs = HEDGE_AFTER_MS, advice = [], lookUp } = options;
+    const { tls = {}, timeoutMs = TIMEOUT_MS, advice = [], lookUp } = options;
     this.#origin = origin;
     this.#route = route;
     this.#timeoutMs = timeoutMs;
-    this.#hedgeAfterMs = hedgeAfterMs;
     this.#advice = [...advice, ...ADVICE];
     const { proxy } = route;
     this.#connections = new Connections({ url: origin, proxy, tls: () => tls, ...(lookUp && { lookUp }) });
@@ -133,7 +130,7 @@ export class Transport {
     const attempt = (): Promise<HttpResponse> => this.#exchange(request, attempts);
     const startTimer = (hedge: () => void): (() => void) => {
       // Send a duplicate request only if no response has begun, however long the download then takes.
-      const timer = setTimeout(() => attempts[0]!.hasResponse || hedge(), this.#hedgeAfterMs);
+      const timer = setTimeout(() => attempts[0]!.hasResponse || hedge(), HEDGE_AFTER_MS);
       return () => clearTimeout(timer);
     };
     try {
@@ -160,7 +157,7 @@ export class Transport {
     const pool = this.#usablePool();
     const exchange = this.#start(request, pool);
     attempts.push(exchange);
-    const timeoutMs = body.length <= HEDGE_SIZE_MAX ? STALLED_SHARE * this.#hedgeAfterMs : Infinity;
+    const timeoutMs = body.length <= HEDGE_SIZE_MAX ? STALLED_SHARE * HEDGE_AFTER_MS : Infinity;
     this.#inFlight.set(exchange, { pool, stalledAtMs: performance.now() + timeoutMs });
     try {
       const response = await exchange.answer;
