@@ -2,7 +2,7 @@
 // then stores and counts it. PRODUCE applies the same rules without allocating an error (judge.ts).
 //
 // The order is: the batch, whether the log accepts writes, the log's state, free space.
-import { ErrorCode, FieldError, ProtocolError } from '../wire/errors.ts';
+import { ErrorCode, invalidField, ProtocolError } from '../wire/errors.ts';
 import { NONE } from '../wire/limits.ts';
 import { Durability } from '../wire/ops.ts';
 import type { LogReplica } from './replica.ts';
@@ -24,8 +24,7 @@ export function requireValidBatch(replica: LogReplica, batch: Buffer): void {
 export function requireFsync(replica: LogReplica, risk: string): void {
   if (replica.descriptor.settings.durability === Durability.FSYNC) return;
   const problem = `${replica.name} acknowledges before it syncs, so it could ${risk}`;
-  const message = `${problem}: use a log with the durability fsync`;
-  throw new FieldError('log', ErrorCode.INVALID_ARGUMENT, { message });
+  throw invalidField('log', `${problem}: use a log with the durability fsync`);
 }
 
 /** Throws unless this replica is the leader and accepts writes now. */

@@ -16,7 +16,7 @@ import { GROUP_POSITION_PREFIX } from '../replica/modules/readers.ts';
 import { propertiesOf } from '../replica/streams.ts';
 import type { LogReplica } from '../replica/replica.ts';
 import type { Codec } from '../wire/bytes.ts';
-import { ErrorCode, hasCode, optionsOf, ProtocolError } from '../wire/errors.ts';
+import { ErrorCode, hasCode, invalidArgument, optionsOf, ProtocolError } from '../wire/errors.ts';
 import * as keys from '../wire/idempotency.ts';
 import { NONE } from '../wire/limits.ts';
 import * as messages from '../wire/messages.ts';
@@ -180,7 +180,7 @@ export class Caller extends Exchange implements Logs {
     ) {
       const message =
         'a compacted log must have a key index and a retention time, and no dropRead or retainBytes';
-      throw new ProtocolError(ErrorCode.INVALID_ARGUMENT, { message });
+      throw invalidArgument(message);
     }
     // DESCRIBE_COMPACTION fails below the required active version, before anything has changed.
     await this.invoke(DESCRIBE_COMPACTION, { log, logUid });

@@ -13,7 +13,7 @@ import { ORIGINS, sourceOf } from '../replica/modules/forwards/origins.ts';
 import type { LogReplica } from '../replica/replica.ts';
 import { checkClientBatch } from '../wire/batch.ts';
 import { letterSizeMax, SHARING_CHECK } from '../wire/dead-letter.ts';
-import { ErrorCode, FieldError, ProtocolError } from '../wire/errors.ts';
+import { ErrorCode, invalidField, ProtocolError } from '../wire/errors.ts';
 import { NONE } from '../wire/limits.ts';
 import { APPEND_ORIGIN } from '../wire/operations/origins.ts';
 import { isServerOrigin } from '../wire/forwards/origin.ts';
@@ -48,17 +48,16 @@ function checkRequest({ origin, expected, next, batch }: AppendOriginRequest, id
   const hasRecords = batch.length > 0;
   if (isServerOrigin(origin)) {
     if (identity.isServer === true) return;
-    throw invalid('origin', "origins that begin with $ are the server's own: choose another name");
+    throw invalidField('origin', "origins that begin with $ are the server's own: choose another name");
   }
   if (next === NONE) {
-    if (hasRecords) throw invalid('next', 'an append with records must say where the cursor goes');
+    if (hasRecords) throw invalidField('next', 'an append with records must say where the cursor goes');
   } else if (next < expected || (hasRecords && next === expected)) {
-    throw invalid('next', `next must be above the expected cursor ${expected}: a cursor only moves forward`);
+    throw invalidField(
+      'next',
+      `next must be above the expected cursor ${expected}: a cursor only moves forward`,
+    );
   }
-}
-
-function invalid(field: string, message: string): FieldError {
-  return new FieldError(field, ErrorCode.INVALID_ARGUMENT, { message });
 }
 
 async function append(
@@ -121,7 +120,7 @@ function refusalByState(replica: LogReplica, request: AppendOriginRequest): Prot
   const isOfOther = isServerOrigin(origin) && source !== undefined && !origins.sources.has(sourceOf(origin));
   if (isOfOther && !check.equals(SHARING_CHECK)) {
     const message = `${replica.name} holds the dead letters of ${source}: name another dead-letter log`;
-    return invalid('log', message);
+    return invalidField('log', message);
   }
   if (next === NONE) return null;
   const stored = origins.get(origin);

@@ -300,3 +300,11 @@ export class FieldError extends ProtocolError {
     this.limit = options.limit;
   }
 }
+
+export function invalidField(field: string, message: string): FieldError {
+  return new FieldError(field, ErrorCode.INVALID_ARGUMENT, { message });
+}
+
+export function invalidArgument(message: string): ProtocolError {
+  return new ProtocolError(ErrorCode.INVALID_ARGUMENT, { message });
+}

@@ -12,7 +12,7 @@ import { moduleReaders } from '../../replica/modules/readers.ts';
 import type { LogReplica } from '../../replica/replica.ts';
 import { Errand } from '../../serve/client.ts';
 import type { RequestFor } from '../../serve/request.ts';
-import { ErrorCode, FieldError } from '../../wire/errors.ts';
+import { type FieldError, invalidField } from '../../wire/errors.ts';
 import { NONE } from '../../wire/limits.ts';
 import { alterLogRequest } from '../../wire/messages.ts';
 import type { ENABLE_COMPACTION } from '../../wire/operations/compaction.ts';
@@ -73,18 +73,17 @@ function refusalOf(
   const { settings } = service.find(replica.name, null)?.log ?? replica.descriptor;
   if (fields.retainMs === 0 && settings.retainMs === 0) {
     const message = 'a compacted log must have a retention time: add --retain-time, for example 7d';
-    return new FieldError('retain_ms', ErrorCode.INVALID_ARGUMENT, { message });
+    return invalidField('retain_ms', message);
   }
   if (!isServer && replica.overlay.isMirror && replica.overlay.modules.has(MIRROR)) {
     const message = `${replica.name} cannot be compacted, because it is a mirror: compact its source`;
-    return new FieldError('log', ErrorCode.INVALID_ARGUMENT, { message });
+    return invalidField('log', message);
   }
   const obstacle = hasKeyedStreams
     ? 'holds streams: use another log'
     : obstacleOf(replica, settings.retainBytes);
   if (obstacle === null) return null;
-  const message = `${replica.name} cannot be compacted, because it ${obstacle}`;
-  return new FieldError('log', ErrorCode.INVALID_ARGUMENT, { message });
+  return invalidField('log', `${replica.name} cannot be compacted, because it ${obstacle}`);
 }
 
 /** Returns the end of the sentence "the log cannot be compacted, because it …", or null. */

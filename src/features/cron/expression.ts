@@ -2,7 +2,7 @@
 //
 // A wall-clock time is a count of minutes since 1970-01-01 00:00 on the local calendar. This file knows
 // nothing about time zones.
-import { ErrorCode, FieldError } from '../../wire/errors.ts';
+import { FieldError, invalidField } from '../../wire/errors.ts';
 
 export const DAY_MS = 86_400_000;
 const DAY_MINUTES = 1440;
@@ -121,8 +121,7 @@ export function isExpression(text: string): boolean {
 }
 
 export function invalidExpression(problem: string): FieldError {
-  const message = `invalid cron expression: ${problem}`;
-  return new FieldError('expression', ErrorCode.INVALID_ARGUMENT, { message });
+  return invalidField('expression', `invalid cron expression: ${problem}`);
 }
 
 function countBelow(sorted: readonly number[], limit: number): number {

@@ -3,7 +3,7 @@
 // Invariant: only SET_CRON rewrites expressions, and the result has the syntax of expression.ts. Every release
 // with crons can therefore run it. An expression that already has that syntax keeps its spelling.
 import { type CronSchedule, EXPRESSION_SIZE_MAX } from '../../wire/schedules/cron.ts';
-import { ErrorCode, FieldError } from '../../wire/errors.ts';
+import { invalidField } from '../../wire/errors.ts';
 import { adviceFor } from './dialects.ts';
 import { invalidExpression, isExpression } from './expression.ts';
 import { normalized } from './timetable.ts';
@@ -18,8 +18,7 @@ export function storedSchedule(typed: CronSchedule): CronSchedule {
   const [prefix = '', zone = typed.zone] = /^(?:CRON_)?TZ ?= ?([^ ;]+);? /i.exec(text) ?? [];
   if (typed.zone !== '' && typed.zone.toLowerCase() !== zone.toLowerCase()) {
     const zones = `${JSON.stringify(zone)} and ${JSON.stringify(typed.zone)}`;
-    const message = `the cron has two time zones, ${zones}: remove one of them`;
-    throw new FieldError('zone', ErrorCode.INVALID_ARGUMENT, { message });
+    throw invalidField('zone', `the cron has two time zones, ${zones}: remove one of them`);
   }
   const written = withStandardNames(text.slice(prefix.length));
   const expression = withStandardDays(written);

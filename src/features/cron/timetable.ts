@@ -3,7 +3,7 @@
 // Daylight saving follows Debian's cron. A fixed time that the clock skips is due at the end of the gap, and
 // one that the clock repeats is due only the first time. Other expressions follow the wall clock.
 import { type CronSchedule, EVERY_MS_MAX, EVERY_MS_MIN, UTC } from '../../wire/schedules/cron.ts';
-import { ErrorCode, FieldError } from '../../wire/errors.ts';
+import { invalidField } from '../../wire/errors.ts';
 import { DAY_MS, Expression, invalidExpression, type Matches } from './expression.ts';
 import { type Zone, zoneNamed } from './zone.ts';
 
@@ -28,20 +28,16 @@ export function normalized({ expression, everyMs, zone }: CronSchedule): CronSch
 /** `schedule` must be normalized. @throws FieldError if it is invalid */
 export function timetableOf({ expression, everyMs, zone }: CronSchedule): Timetable {
   if ((expression === '') === (everyMs === 0)) {
-    throw invalid('expression', 'a cron needs either an expression or an interval, but not both');
+    throw invalidField('expression', 'a cron needs either an expression or an interval, but not both');
   }
   if (expression !== '') return new CalendarTimetable(new Expression(expression), zoneNamed(zone));
   if (everyMs < EVERY_MS_MIN || everyMs > EVERY_MS_MAX) {
-    throw invalid('every_ms', 'the interval of a cron must be between 1 second and 366 days');
+    throw invalidField('every_ms', 'the interval of a cron must be between 1 second and 366 days');
   }
   if (zone !== UTC) {
-    throw invalid('zone', 'an interval has no time zone: remove the zone, or use an expression');
+    throw invalidField('zone', 'an interval has no time zone: remove the zone, or use an expression');
   }
   return intervalTimetable(everyMs);
-}
-
-function invalid(field: string, message: string): FieldError {
-  return new FieldError(field, ErrorCode.INVALID_ARGUMENT, { message });
 }
 
 /** The due times are the multiples of the interval, so they do not depend on when the cron was set. */

@@ -2,7 +2,7 @@
 //
 // UTC never uses `Intl`, because its first use costs about 8 MiB of memory.
 import { UTC } from '../../wire/schedules/cron.ts';
-import { ErrorCode, FieldError } from '../../wire/errors.ts';
+import { invalidField } from '../../wire/errors.ts';
 import { DAY_MS } from './expression.ts';
 
 /** How a zone's offset changes during one UTC day. No zone changes twice within two days. */
@@ -46,8 +46,7 @@ function formatFor(name: string): Intl.DateTimeFormat {
     }
   }
   const advice = 'use UTC or an IANA name such as Europe/Berlin or America/New_York';
-  const message = `unknown time zone ${JSON.stringify(name)}: ${advice}`;
-  throw new FieldError('zone', ErrorCode.INVALID_ARGUMENT, { message });
+  throw invalidField('zone', `unknown time zone ${JSON.stringify(name)}: ${advice}`);
 }
 
 class NamedZone implements Zone {

@@ -7,7 +7,7 @@ import { GROUPS } from '../../replica/modules/groups/groups.ts';
 import { refusalByGrowth } from '../../replica/modules/kafka/growth.ts';
 import { offsetOfTime } from '../../replica/read.ts';
 import type { LogReplica } from '../../replica/replica.ts';
-import { ErrorCode, FieldError, ProtocolError } from '../../wire/errors.ts';
+import { ErrorCode, FieldError, invalidField, ProtocolError } from '../../wire/errors.ts';
 import type { DefineGroupRequest, GroupConfig } from '../../wire/groups/group-settings.ts';
 import { CONTROL_NAMES, newConfig } from '../../wire/groups/group-settings.ts';
 import type { GroupSettings } from '../../wire/groups/groups.ts';
@@ -102,8 +102,7 @@ async function withDeadLog({ request, asked, config, replica }: Creation): Promi
 function checkSyncs(replica: LogReplica): void {
   if (replica.descriptor.settings.durability !== Durability.FSYNC) {
     const why = `${replica.name} acknowledges before it syncs, so a crash could undo claims and settlements`;
-    const message = `${why}: use a log with the durability fsync`;
-    throw new FieldError('log', ErrorCode.INVALID_ARGUMENT, { message });
+    throw invalidField('log', `${why}: use a log with the durability fsync`);
   }
 }
 

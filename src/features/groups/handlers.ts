@@ -3,7 +3,7 @@ import { RoomFor } from '../../replica/context.ts';
 import { GroupChangeType } from '../../replica/modules/groups/group-changes.ts';
 import type { Handlers } from '../../serve/service.ts';
 import { Writer } from '../../wire/bytes.ts';
-import { ErrorCode, FieldError } from '../../wire/errors.ts';
+import { invalidField } from '../../wire/errors.ts';
 import { asDefineGroup } from '../../wire/groups/group-settings.ts';
 import { Outcome } from '../../wire/groups/groups.ts';
 import { readToken } from '../../wire/groups/tokens.ts';
@@ -54,8 +54,7 @@ export function groupHandlers(groups: GroupService): Handlers {
 /** @throws FieldError if the client uses SNOOZE without having offered the feature `jobs` */
 function validateSettle({ fields, client }: RequestOf<typeof ops.SETTLE>): void {
   if (!client.session.lacksFeature?.(ops.SETTLE.feature!(fields))) return;
-  const message = 'the action SNOOZE needs the feature "jobs": offer it in HELLO';
-  throw new FieldError('action', ErrorCode.INVALID_ARGUMENT, { message });
+  throw invalidField('action', 'the action SNOOZE needs the feature "jobs": offer it in HELLO');
 }
 
 function create(request: RequestOf<typeof ops.CREATE_GROUP>): void {

@@ -10,7 +10,7 @@ import { recordEnd, unpack } from '../../replica/records/unpack.ts';
 import type { LogReplica } from '../../replica/replica.ts';
 import { TrimmedError } from '../../segment/reader.ts';
 import * as batches from '../../wire/batch.ts';
-import { ErrorCode, FieldError, ProtocolError } from '../../wire/errors.ts';
+import { ErrorCode, invalidField, ProtocolError } from '../../wire/errors.ts';
 import { type AppendIfRequest, type KeyCondition, quoteKey } from '../../wire/keys.ts';
 import type { ProduceResponse } from '../../wire/messages.ts';
 import { Compression, PRODUCE_DUPLICATE } from '../../wire/ops.ts';
@@ -271,9 +271,8 @@ function requireCoveredKeys({ batch, conditions }: AppendIfRequest): void {
     hasKey = true;
     if (covered.has(key.toString('latin1'))) continue;
     const message = `a record has the key ${quoteKey(key)}, but no condition names that key: add one`;
-    throw new FieldError('conditions', ErrorCode.INVALID_ARGUMENT, { message });
+    throw invalidField('conditions', message);
   }
   if (hasKey) return;
-  const message = 'a conditional append needs at least one record that has a key';
-  throw new FieldError('batch', ErrorCode.INVALID_ARGUMENT, { message });
+  throw invalidField('batch', 'a conditional append needs at least one record that has a key');
 }

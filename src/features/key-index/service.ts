@@ -13,7 +13,7 @@ import { handler, type Incoming, LogRequest, type RequestFor } from '../../serve
 import type { NodeService } from '../../serve/service.ts';
 import { sourcesOf } from '../../serve/permissions/sources.ts';
 import { ServiceTask } from '../../serve/tasks.ts';
-import { ErrorCode, FieldError } from '../../wire/errors.ts';
+import { invalidField } from '../../wire/errors.ts';
 import { FEATURE } from '../../wire/features.ts';
 import { FETCH_KEY_LAST, KEY_PAGE_BYTES_MAX, type KeyIndexDescription } from '../../wire/keys.ts';
 import * as ops from '../../wire/operations/keys.ts';
@@ -113,7 +113,7 @@ export class KeyIndexService implements LeaderService {
     if ((fields.flags & FETCH_KEY_LAST) !== 0) {
       const message =
         "a read of a key's last record cannot wait: follow the key from that read's next offset";
-      throw new FieldError('max_wait_ms', ErrorCode.INVALID_ARGUMENT, { message });
+      throw invalidField('max_wait_ms', message);
     }
     if (indexes === null) {
       // The task lets CANCEL find the request while the feature loads.
@@ -170,6 +170,5 @@ export function requireIndexable(replica: LogReplica): void {
   if (replica.descriptor.settings.compressions === 1 << Compression.NONE) return;
   const advice =
     'set its compressions to none (--compressions none), and turn compression off in its producers';
-  const message = `a log with a key index cannot accept compressed batches: ${advice}`;
-  throw new FieldError('compressions', ErrorCode.INVALID_ARGUMENT, { message });
+  throw invalidField('compressions', `a log with a key index cannot accept compressed batches: ${advice}`);
 }

@@ -2,20 +2,20 @@
 // remaining records. No worker could reach its jobs, and its scheduled records would keep that other instance
 // busy until the last one is due.
 import type { Handlers } from '../../serve/service.ts';
-import { ErrorCode, ProtocolError } from '../../wire/errors.ts';
+import { invalidArgument } from '../../wire/errors.ts';
 import { Op } from '../../wire/ops.ts';
 
 function refuse(what: string): () => never {
   return () => {
     const message = `this node is in a pool, which has no ${what}: use --bucket with one instance, or a volume`;
-    throw new ProtocolError(ErrorCode.INVALID_ARGUMENT, { message });
+    throw invalidArgument(message);
   };
 }
 
 function refuseUpgrade(): never {
   const message =
     'pool instances stay at active version 3, so that the previous release can adopt their backlog';
-  throw new ProtocolError(ErrorCode.INVALID_ARGUMENT, { message });
+  throw invalidArgument(message);
 }
 
 export const POOL_REFUSALS: Handlers = {

@@ -13,7 +13,7 @@ import type { Client } from '../../serve/client.ts';
 import { type HandlerSteps, handler, type LogRequest, type Reply } from '../../serve/request.ts';
 import type { Handlers } from '../../serve/service.ts';
 import { Reader, Writer } from '../../wire/bytes.ts';
-import { ErrorCode, FieldError, ProtocolError } from '../../wire/errors.ts';
+import { ErrorCode, FieldError, invalidField, ProtocolError } from '../../wire/errors.ts';
 import { FEATURE } from '../../wire/features.ts';
 import { NONE } from '../../wire/limits.ts';
 import type { LogOperation, Requester } from '../../wire/operation.ts';
@@ -80,8 +80,7 @@ function checkReplace({ fields, client }: LogRequest<wire.ScheduleRequest, wire.
   if (!wire.isReplace(fields)) return;
   if (client.session.lacksFeature?.(FEATURE.scheduleIds)) throw new FieldError('flags');
   if (fields.idempotencyKey !== undefined) return;
-  const message = 'replacing a scheduled record needs its idempotency key';
-  throw new FieldError('flags', ErrorCode.INVALID_ARGUMENT, { message });
+  throw invalidField('flags', 'replacing a scheduled record needs its idempotency key');
 }
 
 function requireServer({ isServer }: Requester): void {

@@ -9,7 +9,7 @@ import { DeadLetterWriter } from '../../dead-letters/writer.ts';
 import { SERVER_IDENTITY } from '../../../serve/permissions/policy.ts';
 import { lacksVersion } from '../../../serve/version.ts';
 import { SHARING_CHECK } from '../../../wire/dead-letter.ts';
-import { ErrorCode, FieldError, hasCode, optionsOf, ProtocolError } from '../../../wire/errors.ts';
+import { ErrorCode, hasCode, invalidField, optionsOf, ProtocolError } from '../../../wire/errors.ts';
 import type { GroupConfig } from '../../../wire/groups/group-settings.ts';
 import { GROUPS_MAX } from '../../../wire/groups/groups.ts';
 import { alternateLogName, defaultDeadLog, isDefaultDeadLog } from '../../../wire/groups/log-names.ts';
@@ -95,8 +95,7 @@ export function checkDeadLog(request: Request, deadLog: string): Promise<void> {
     await checkPermission(request, logs, deadLog);
     const existing = request.service.find(deadLog, null)?.log;
     if (existing === undefined || existing.settings.durability === Durability.FSYNC) return;
-    const message = 'it acknowledges before it syncs: use a log with the durability fsync';
-    throw new FieldError('log', ErrorCode.INVALID_ARGUMENT, { message });
+    throw invalidField('log', 'it acknowledges before it syncs: use a log with the durability fsync');
   });
 }
 

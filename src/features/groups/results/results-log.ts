@@ -7,7 +7,7 @@ import { GROUPS } from '../../../replica/modules/groups/groups.ts';
 import type { LogReplica } from '../../../replica/replica.ts';
 import { SERVER_IDENTITY } from '../../../serve/permissions/policy.ts';
 import { lacksVersion } from '../../../serve/version.ts';
-import { ErrorCode, optionsOf, ProtocolError } from '../../../wire/errors.ts';
+import { invalidArgument, optionsOf, ProtocolError } from '../../../wire/errors.ts';
 import { resultsLogOf, resultsLogsOf } from '../../../wire/groups/job-outcomes.ts';
 import { NAME_SIZE_MAX, NONE } from '../../../wire/limits.ts';
 import { SERVER_ORIGIN_PREFIX } from '../../../wire/forwards/origin.ts';
@@ -83,10 +83,10 @@ async function checkName(
 ): Promise<void> {
   const { service, client, fields } = request;
   if (name.length > NAME_SIZE_MAX)
-    throw invalid(`its name has over ${NAME_SIZE_MAX} characters: use a shorter group name`);
+    throw invalidArgument(`its name has over ${NAME_SIZE_MAX} characters: use a shorter group name`);
   const groups = [...replica.modules.view(GROUPS).groups()];
   if (plan.deadLog === name || groups.some(({ settings }) => settings.deadLog === name)) {
-    throw invalid('it is a dead-letter log: give that group another one');
+    throw invalidArgument('it is a dead-letter log: give that group another one');
   }
   const isAdmin = service.parts.policy.allows(client.session.identity, 'manage', name);
   const use = await useOf(logs, name, fields.log);
@@ -98,10 +98,6 @@ async function checkName(
   const isTaken = use === 'other' || use === 'foreign';
   if (isTaken && !(isAdmin && (await logs.confirmedState({ log: name })).nextOffset === 0)) {
     if (!isAdmin) service.parts.judged(client.session.identity, request.op, name, false);
-    throw invalid('another log has that name: delete it, or use another group name');
+    throw invalidArgument('another log has that name: delete it, or use another group name');
   }
-}
-
-function invalid(message: string): ProtocolError {
-  return new ProtocolError(ErrorCode.INVALID_ARGUMENT, { message });
 }

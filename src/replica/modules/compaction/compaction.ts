@@ -1,6 +1,6 @@
 // The state module of a compacted log (features/compaction/). The state is never removed, because retention would
 // then delete current values.
-import { ErrorCode, FieldError } from '../../../wire/errors.ts';
+import { type FieldError, invalidField } from '../../../wire/errors.ts';
 import { listOf, str, struct, u64, type Values } from '../../../wire/layout.ts';
 import { COMPACTION_VERSION } from '../../../wire/operations/compaction.ts';
 import { currentOf, type ModuleViews, type WholeModule, wholeModule } from '../whole-state.ts';
@@ -69,6 +69,5 @@ export function isCompacted({ condition, state, overlay }: Views): boolean {
 
 /** `what` completes the sentence "the log is compacted, so it cannot …". */
 export function notWhileCompacted(log: string, what: string, field = 'log'): FieldError {
-  const message = `${log} is compacted, so it cannot ${what}`;
-  return new FieldError(field, ErrorCode.INVALID_ARGUMENT, { message });
+  return invalidField(field, `${log} is compacted, so it cannot ${what}`);
 }

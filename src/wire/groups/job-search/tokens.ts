@@ -4,7 +4,7 @@
 // offset is never reused under one log_uid (I8), so a selection cannot come to mean other jobs.
 import { type Codec, Reader, Writer } from '../../bytes.ts';
 import { crc32 } from '../../checksum.ts';
-import { ErrorCode, FieldError } from '../../errors.ts';
+import { invalidField } from '../../errors.ts';
 import { listOf, str, struct, u64, type Values } from '../../layout.ts';
 
 const CHECKSUM_SIZE = 4;
@@ -47,8 +47,7 @@ function tokenFormat<T>(field: string, number: number, codec: Codec<T>): TokenFo
       if (end > 0 && token[0] === number && token.readUInt32BE(end) === crc32(token, 0, end)) {
         return codec.read(new Reader(token, 1, end));
       }
-      const message = `${field} must be the unchanged value that a job search returned`;
-      throw new FieldError(field, ErrorCode.INVALID_ARGUMENT, { message });
+      throw invalidField(field, `${field} must be the unchanged value that a job search returned`);
     },
   };
 }
