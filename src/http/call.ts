@@ -9,7 +9,7 @@ import { BATCH_HEADER_SIZE, NAME_SIZE_MAX } from '../wire/limits.ts';
 import { From } from '../wire/ops.ts';
 import type { Logs, LogService, ReadResult, ReadStart } from '../wire/session/logs.ts';
 import type { Admission, Identity } from '../wire/session/ports.ts';
-import { answer, beginAnswer } from './answer.ts';
+import { answer, beginAnswer, JSON_TYPE } from './answer.ts';
 import { readBody, TOO_MUCH_AT_ONCE } from './body.ts';
 import type { Receiver } from './body.ts';
 import { type Budget, SMALL_SIZE } from '../memory-gate/budget.ts';
@@ -286,6 +286,11 @@ export class Call implements Receiver {
     this.response.once('close', () => ticket.release(size));
     this.ports.allow(this.request.socket, body.length / ANSWER_BYTES_PER_MS);
     answer(this.response, 200, headers, body);
+  }
+
+  /** Like `answerRecords`, for a JSON body that may be large. */
+  answerLargeJson(body: object): void {
+    this.answerRecords({ 'Content-Type': JSON_TYPE }, Buffer.from(`${JSON.stringify(body)}\n`));
   }
 
   /** Releases the request's resources. Call it once, when the handler is done. */

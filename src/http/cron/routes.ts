@@ -6,7 +6,7 @@ import { cronStatusOf } from '../../wire/schedules/described-cron.ts';
 import { contentOf } from '../../wire/groups/groups.ts';
 import * as ops from '../../wire/operations/cron.ts';
 import { encodeRecord, recordBytes } from '../../wire/record.ts';
-import { answer, answerJson, JSON_TYPE } from '../answer.ts';
+import { answer, answerJson } from '../answer.ts';
 import type { Call, Methods } from '../call.ts';
 import { LOG_UID, oneOf, queryOf, refuseBody, text, valuesOf, whole } from '../fields.ts';
 import { refuseOptionsInBody } from '../groups/group-routes.ts';
@@ -62,12 +62,12 @@ async function list(call: Call): Promise<void> {
   const crons = await ops.allCrons((after) =>
     call.logs.invoke(ops.LIST_CRONS, { ...fields, name: '', after }),
   );
-  answerCrons(call, { crons: crons.map(cronJson) });
+  call.answerLargeJson({ crons: crons.map(cronJson) });
 }
 
 async function get(call: Call): Promise<void> {
   const fields = { ...readFields(call), after: '', name: call.names['cron']! };
-  answerCrons(call, cronJson((await call.logs.invoke(ops.LIST_CRONS, fields)).crons[0]!));
+  call.answerLargeJson(cronJson((await call.logs.invoke(ops.LIST_CRONS, fields)).crons[0]!));
 }
 
 async function set(call: Call): Promise<void> {
@@ -133,9 +133,4 @@ function encode(json: JsonValue): Buffer {
 function cronJson(info: wire.CronInfo): object {
   const content = contentOf(info.record);
   return { ...cronStatusOf(info), ...(content !== null && { record: jsonContentOf(content) }) };
-}
-
-/** These responses can be large, so they count against the memory limit for readers. */
-function answerCrons(call: Call, body: object): void {
-  call.answerRecords({ 'Content-Type': JSON_TYPE }, Buffer.from(`${JSON.stringify(body)}\n`));
 }

@@ -3,6 +3,7 @@
 import { descriptionOf, summaryOf } from '../../wire/groups/described-groups.ts';
 import { U32_MAX } from '../../wire/limits.ts';
 import * as ops from '../../wire/operations/groups.ts';
+import type { FieldsOf, Operation } from '../../wire/operation.ts';
 import { answer, answerJson } from '../answer.ts';
 import type { Call, Methods } from '../call.ts';
 import { refuseConditions } from '../conditions.ts';
@@ -21,8 +22,8 @@ export const DEAD_QUERY = {
 
 export const GROUPS: Methods = { GET: list, HEAD: list };
 export const GROUP: Methods = { GET: get, HEAD: get, PUT: create, PATCH: alter, DELETE: remove };
-export const RETRY_DEAD: Methods = { POST: retryDead };
-export const DISCARD_DEAD: Methods = { POST: discardDead };
+export const RETRY_DEAD: Methods = { POST: (call) => changeDead(call, ops.RETRY_DEAD) };
+export const DISCARD_DEAD: Methods = { POST: (call) => changeDead(call, ops.DISCARD_DEAD) };
 export const PURGE: Methods = { POST: purge };
 
 export function groupOf({ names }: Call): string {
@@ -69,20 +70,12 @@ async function remove(call: Call): Promise<void> {
   answer(call.response, 204);
 }
 
-async function retryDead(call: Call): Promise<void> {
+async function changeDead(call: Call, op: Operation<FieldsOf<typeof ops.RETRY_DEAD>, object>): Promise<void> {
   const { logs, log } = call;
   const { limit = 0, logUid } = queryOf(call, DEAD_QUERY);
   await refuseOptionsInBody(call);
   const fields = { log, logUid, group: groupOf(call), maxRecords: limit };
-  answerJson(call.response, 200, await logs.invoke(ops.RETRY_DEAD, fields));
-}
-
-async function discardDead(call: Call): Promise<void> {
-  const { logs, log } = call;
-  const { limit = 0, logUid } = queryOf(call, DEAD_QUERY);
-  await refuseOptionsInBody(call);
-  const fields = { log, logUid, group: groupOf(call), maxRecords: limit };
-  answerJson(call.response, 200, await logs.invoke(ops.DISCARD_DEAD, fields));
+  answerJson(call.response, 200, await logs.invoke(op, fields));
 }
 
 async function purge(call: Call): Promise<void> {

@@ -18,7 +18,7 @@ import {
   ScheduledOutcome,
 } from '../../wire/schedules/schedules.ts';
 import type { LogRef } from '../../wire/session/logs.ts';
-import { answer, answerJson, JSON_TYPE } from '../answer.ts';
+import { answer, answerJson } from '../answer.ts';
 import type { Call, Methods } from '../call.ts';
 import { LOG_UID, queryOf, refuseBody, text, whole } from '../fields.ts';
 import { refuseOptionsInBody } from '../groups/group-routes.ts';
@@ -67,7 +67,7 @@ async function list(call: Call): Promise<void> {
   call.requireRoomToSend(page.records.reduce((size, { record }) => size + record.length, 0));
   const last = page.flags === LIST_HAS_MORE ? page.records.at(-1) : undefined;
   const cursor = last === undefined ? null : `${last.due}-${last.id}`;
-  answerRecords(call, { ...summaryOf(page), records: page.records.map(jsonOf), cursor });
+  call.answerLargeJson({ ...summaryOf(page), records: page.records.map(jsonOf), cursor });
 }
 
 async function get(call: Call): Promise<void> {
@@ -76,7 +76,7 @@ async function get(call: Call): Promise<void> {
   const [record] = (await call.logs.invoke(ops.LIST_SCHEDULED, fields)).records;
   if (record === undefined) throw await notListed(call, id);
   call.requireRoomToSend(record.record.length);
-  answerRecords(call, jsonOf(record));
+  call.answerLargeJson(jsonOf(record));
 }
 
 async function status(call: Call): Promise<void> {
@@ -159,11 +159,6 @@ function idIn({ names }: Call): number {
 function jsonOf({ record, ...facts }: ScheduledRecord): object {
   const content = contentOf(record);
   return { ...facts, ...(content === null ? { value: null, damaged: true } : jsonContentOf(content)) };
-}
-
-/** Responses with records can be large, so they count against the outgoing budget. */
-function answerRecords(call: Call, body: object): void {
-  call.answerRecords({ 'Content-Type': JSON_TYPE }, Buffer.from(`${JSON.stringify(body)}\n`));
 }
 
 function answerOutcome({ response }: Call, id: number, [outcome]: number[]): void {
