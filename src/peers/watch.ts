@@ -18,6 +18,7 @@ import { bytesOfId, idOfBytes } from '../raft/types.ts';
 import type { Envelope, NodeId } from '../raft/types.ts';
 import type { IdleGroup, IdleWatch, WatchedGroup } from '../replica/group/ports.ts';
 import type { Reader } from '../wire/bytes.ts';
+import { hexId, struct, u32, u64, type Values } from '../wire/layout.ts';
 import { isBeatBetween } from './lane.ts';
 
 export interface WatchOptions {
@@ -216,7 +217,11 @@ export const FIRST_WATCH_KIND = WatchKind.Digest;
 const NO_LOG = '0'.repeat(32);
 const NAME_SIZE = 40;
 
-export type Name = Omit<IdleGroup, 'group'>;
+const nameCodec = struct({ logUid: hexId, leader: u64, follower: u64, term: u64 });
+export type Name = Readonly<Values<typeof nameCodec>>;
+
+const digestCodec = struct({ count: u32, xor: u32, sum: u32 });
+export type Digest = Readonly<Values<typeof digestCodec>>;
 
 interface Head {
   readonly clusterId: string;
@@ -241,21 +246,14 @@ export function encodeWatch(message: WatchMessage): Buffer {
   w.u64(round);
   switch (kind) {
     case WatchKind.Digest:
-      w.u32(message.digest.count);
-      w.u32(message.digest.xor);
-      w.u32(message.digest.sum);
+      digestCodec.write(w, message.digest);
       break;
     case WatchKind.DigestAck:
       w.u8(message.agrees ? 1 : 0);
       break;
     case WatchKind.Names:
       w.u32(message.names.length);
-      for (const { logUid, leader, follower, term } of message.names) {
-        w.id16(bytesOfId(logUid));
-        w.u64(leader);
-        w.u64(follower);
-        w.u64(term);
-      }
+      for (const name of message.names) nameCodec.write(w, name);
       break;
     case WatchKind.NamesAck:
       w.u32(message.unknown.length);
@@ -273,15 +271,12 @@ export function decodeWatch(buffer: Buffer): WatchMessage | null {
 function readFields(r: Reader, kind: number, { clusterId, fromNode, toNode }: Envelope): WatchMessage | null {
   const head = { clusterId, fromNode, toNode, round: r.u64('round') };
   switch (kind) {
-    case WatchKind.Digest: {
-      const count = r.u32('count');
-      const xor = r.u32('xor');
-      return { kind, ...head, digest: { count, xor, sum: r.u32('sum') } };
-    }
+    case WatchKind.Digest:
+      return { kind, ...head, digest: digestCodec.read(r) };
     case WatchKind.DigestAck:
       return { kind, ...head, agrees: r.u8('agrees') !== 0 };
     case WatchKind.Names:
-      return { kind, ...head, names: readMany(r, readName) };
+      return { kind, ...head, names: readMany(r, nameCodec.read) };
     case WatchKind.NamesAck:
       return { kind, ...head, unknown: readMany(r, (reader) => idOfBytes(reader.id16('log_uid'))) };
     default:
@@ -297,22 +292,9 @@ function readMany<T>(r: Reader, readOne: (r: Reader) => T): T[] {
   return list;
 }
 
-function readName(r: Reader): Name {
-  const logUid = idOfBytes(r.id16('log_uid'));
-  const leader = r.u64('leader');
-  const follower = r.u64('follower');
-  return { logUid, leader, follower, term: r.u64('term') };
-}
-
 export interface Sleeper extends IdleGroup {
   /** When both sides last agreed on this group by name, or it fell asleep. */
   sinceMs: number;
-}
-
-export interface Digest {
-  readonly count: number;
-  readonly xor: number;
-  readonly sum: number;
 }
 
 /**
