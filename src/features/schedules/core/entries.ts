@@ -5,8 +5,8 @@
 //   u8 2  u64 first_number  u64 check  u64 entered  list u64 ids
 //   u8 3  list u64 ids
 //   u8 4  u64 delay_ms or NONE  u64 replaced_id  u32 replaced_count, and then the fields of kind 1
-import { readList, Reader, writeList, Writer } from '../../../wire/bytes.ts';
-import { FieldError } from '../../../wire/errors.ts';
+import { Reader, Writer } from '../../../wire/bytes.ts';
+import { type Field, listOf, struct, u64, type Values, variants } from '../../../wire/layout.ts';
 import { NONE } from '../../../wire/limits.ts';
 import type { RequestKey } from './keys.ts';
 
@@ -35,23 +35,21 @@ export interface ScheduledEntry {
   readonly replaces?: Pick<RequestKey, 'firstId' | 'count'> | undefined;
 }
 
+const ids: Field<readonly number[]> = listOf(u64);
+
 /** Releases `ids` for delivery, numbered consecutively from `firstNumber`. */
-export interface ReleasedEntry {
-  readonly kind: typeof EntryKind.RELEASED;
-  readonly firstNumber: number;
+const released = struct({
+  firstNumber: u64,
   /** The running hash of all ids that were released before. */
-  readonly check: number;
+  check: u64,
   /** Records numbered below this were known to be in the target when the entry was written. */
-  readonly entered: number;
-  readonly ids: readonly number[];
-}
+  entered: u64,
+  ids,
+});
+const idsEntry = variants('kind', { [EntryKind.RELEASED]: released, [EntryKind.CANCELED]: struct({ ids }) });
 
-interface CanceledEntry {
-  readonly kind: typeof EntryKind.CANCELED;
-  readonly ids: readonly number[];
-}
-
-export type Entry = ScheduledEntry | ReleasedEntry | CanceledEntry;
+export type Entry = ScheduledEntry | Values<typeof idsEntry>;
+export type ReleasedEntry = Extract<Entry, { kind: typeof EntryKind.RELEASED }>;
 
 export function encodeEntry(entry: Entry): Buffer {
   const w = new Writer(
@@ -60,15 +58,9 @@ export function encodeEntry(entry: Entry): Buffer {
   if (entry.kind === EntryKind.SCHEDULED) {
     writeScheduledKind(w, entry);
     writeScheduled(w, entry);
-    return w.view();
+  } else {
+    idsEntry.write(w, entry);
   }
-  w.u8(entry.kind);
-  if (entry.kind === EntryKind.RELEASED) {
-    w.u64(entry.firstNumber);
-    w.u64(entry.check);
-    w.u64(entry.entered);
-  }
-  writeList(w, entry.ids, (_, id) => w.u64(id));
   return w.view();
 }
 
@@ -97,25 +89,14 @@ function writeScheduled(w: Writer, { firstId, count, due, by, key, records }: Sc
 /** The `records` of the result is a view of `buffer`. @throws FieldError */
 export function decodeEntry(buffer: Buffer, start: number, end: number): Entry {
   const r = new Reader(buffer, start, end);
-  const ids = (): number[] => readList(r, 'ids', () => r.u64('id'));
   const kind = r.u8('kind');
   switch (kind) {
     case EntryKind.SCHEDULED:
       return readScheduled(r);
     case SCHEDULED_V4:
       return readScheduledV4(r);
-    case EntryKind.RELEASED:
-      return {
-        kind,
-        firstNumber: r.u64('number'),
-        check: r.u64('check'),
-        entered: r.u64('entered'),
-        ids: ids(),
-      };
-    case EntryKind.CANCELED:
-      return { kind, ids: ids() };
     default:
-      throw new FieldError('kind');
+      return idsEntry.read(r.reset(buffer, start, end));
   }
 }
 
