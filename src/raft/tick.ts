@@ -15,6 +15,9 @@ import { becomeFollower, restartElectionTimer, stepDown } from './transitions.ts
 import { NOBODY } from './types.ts';
 import type { NodeId } from './types.ts';
 
+/** Slow syncs extend an election to at most this multiple of the longest timeout. */
+const SLOW_ELECTION_FACTOR = 3;
+
 export function tick(s: RaftState, elapsedMs: number): void {
   assert(elapsedMs >= 0, 'time does not run backwards');
   s.clockMs += elapsedMs;
@@ -39,9 +42,14 @@ function tickLeader(s: RaftState, elapsedMs: number): void {
 }
 
 function tickElection(s: RaftState, elapsedMs: number): void {
-  // The requests for votes still wait for the disk. A disk slower than the timeout must not raise the term repeatedly.
-  if (s.role === 'candidate' && !s.hardStateDurable) return;
-  s.electionElapsedMs += Math.min(elapsedMs, s.settings.tickMs);
+  const countedMs = Math.min(elapsedMs, s.settings.tickMs);
+  // A vote, or the request for one, still waits for the disk. A campaign that began now would depose the winner. The
+  // other voters must sync too, so this election gets as much extra time as the local sync takes.
+  if (s.leader === NOBODY && !s.hardStateDurable) {
+    s.electionTimeoutMs = Math.min(s.electionTimeoutMs + countedMs, SLOW_ELECTION_FACTOR * s.settings.electionMaxMs);
+    return;
+  }
+  s.electionElapsedMs += countedMs;
   if (s.electionElapsedMs < s.electionTimeoutMs) return;
   // The leader is not heard any more. This holds for replicas that may not campaign, too.
   if (s.role === 'follower') becomeFollower(s, s.term, NOBODY, '');

@@ -37,6 +37,17 @@ test('ABA: not even when the same entries came back: the generation differs', ()
   assert.is(lone.node.persisted(2, 1, lone.node.generation), true);
 });
 
+test('a voter does not campaign because its own vote took long to reach the disk', () => {
+  const lone = new Lone();
+  lone.receive(vote({ from: 2, term: 1 }));
+  for (let i = 0; i < 100; i++) lone.node.tick(50);
+  lone.replica.persistHard();
+  assert.equal(lone.sent().map(({ kind }) => kind), [MessageKind.VoteReply]);
+  assert.is(lone.node.role, 'follower');
+  for (let i = 0; i < 60; i++) lone.node.tick(50);
+  assert.is(lone.node.role, 'preCandidate');
+});
+
 test('the messages that wait for a stalled disk are limited', () => {
   const lone = new Lone();
   for (let i = 0; i < 1000; i++) lone.receive(heartbeat({ from: 2, term: 1 }));

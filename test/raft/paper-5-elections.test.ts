@@ -253,10 +253,10 @@ elections('§5.2: each candidate restarts its timeout, drawn anew, at the start 
 
 elections('§5.2: giving a vote restarts the timeout, refusing one does not', () => {
   const granting = new Lone({ random: () => 0 });
-  granting.tick(350).receive(vote({ term: 1 })).tick(350);
+  granting.tick(350).receive(vote({ term: 1 })).persist().tick(350);
   assert.is(granting.node.role, 'follower');
   const refusing = new Lone({ log: [1], random: () => 0 });
-  refusing.tick(350).receive(vote({ term: 2 })).tick(50);
+  refusing.tick(350).receive(vote({ term: 2 })).persist().tick(50);
   assert.is(refusing.node.role, 'preCandidate');
 });
 
