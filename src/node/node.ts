@@ -265,6 +265,7 @@ export class Node {
       machineOf: (descriptor) => node.cluster?.machineOf(descriptor) ?? null,
       ledAnew: () => {
         node.leaderWork.sweepSoon();
+        node.cluster?.advanceFoundings();
         node.onLed();
       },
     };
@@ -571,7 +572,8 @@ function tickSlot(slot: LogSlot, nowMs: number): void {
   replica.pending.expire(nowMs, replica);
   replica.modules.tick(nowMs);
   replica.log.tick(nowMs);
-  replica.group.tick(nowMs, replica.readers.count > 0);
+  // Every node acts on the catalog, so its followers always wait for commits.
+  replica.group.tick(nowMs, replica.readers.count > 0 || replica.state.machine !== null);
   upkeep.tick(nowMs);
   slot.resting = replica.group.core.asleep ? replica.group.core : null;
 }

@@ -150,6 +150,7 @@ export class Cluster {
     this.own.onChange = () => {
       this.#leader.hurry();
       this.#keeper.hurry();
+      this.advanceFoundings();
       this.#setNodes();
     };
   }
@@ -317,6 +318,11 @@ export class Cluster {
     const reason = await leave(this.#parts, this.#readiness, self());
     if (reason === '') logEvent('info', 'left the cluster');
     else logEvent('warn', 'cannot leave the cluster', { reason, effect: 'it stays a member: start it again, or see sidelog cluster remove' });
+  }
+
+  /** Call this when the catalog or the role of a local replica has changed. */
+  advanceFoundings(): void {
+    if (!this.standing.isRetired) this.#keeper.advanceFoundings();
   }
 
   stop(): void {

@@ -17,6 +17,7 @@ import type { CatalogLog, Id } from '../../catalog/types.ts';
 import { DiskError } from '../../index/disk.ts';
 import { CallError } from '../../peers/calls.ts';
 import { Topic } from '../../peers/topics.ts';
+import { confirmed as readConfirmed } from '../../replica/read.ts';
 import type { LogReplica } from '../../replica/replica.ts';
 import { DamageError } from '../../segment/damage.ts';
 import { ErrorCode, ProtocolError } from '../../wire/errors.ts';
@@ -61,6 +62,7 @@ export class Keeper {
   #sweptMs = -Infinity;
   /** The steps that one look begins share one confirmation of the catalog. */
   #confirming: Promise<void> | null = null;
+  #isAdvancing = false;
   #stopped = false;
 
   constructor(options: KeeperOptions) {
@@ -105,6 +107,38 @@ export class Keeper {
   hurry(): void {
     this.#steppedMs = -Infinity;
     this.#looks = 0;
+  }
+
+  /** A client waits for each new log, so its next step begins in this turn. Ticks retry a step that fails. */
+  advanceFoundings(): void {
+    // Before the first tick, the node is still starting.
+    if (this.#isAdvancing || this.#sweptMs === -Infinity) return;
+    this.#isAdvancing = true;
+    this.#options.context.defer(() => {
+      this.#isAdvancing = false;
+      if (!this.#stopped) this.#beginFoundingSteps();
+    });
+  }
+
+  #beginFoundingSteps(): void {
+    const { own: { catalog, changedLogs }, context, replicas } = this.#options;
+    const nowMs = context.clock.monotonicMs();
+    const changed = [...changedLogs].flatMap((uid) => catalog.logs.get(uid) ?? []);
+    const logs = changed.filter(({ phase }) => phase === 'founding');
+    this.#confirming = null;
+    for (const step of this.#replicaSteps(logs)) this.begin(keyOf(step), nowMs, () => this.#replicaStep(step));
+    for (const { uid } of logs) {
+      const replica = replicas.get(uid)?.replica;
+      if (replica?.group.office !== 'leading' || this.#busy.has(`lead ${uid}`)) continue;
+      // A read is confirmed once the leader's first entry is committed.
+      this.begin(`confirm ${uid}`, nowMs, () => readConfirmed(replica).then(() => this.#leadNow(uid)));
+    }
+  }
+
+  #leadNow(uid: Id): void {
+    const { own, context } = this.#options;
+    const log = own.catalog.logs.get(uid);
+    if (log !== undefined && !this.#stopped) this.#lead(log, context.clock.monotonicMs());
   }
 
   stop(): void {
@@ -198,6 +232,7 @@ export class Keeper {
       case 'found':
         // A log with one founder needs no agreement on who votes.
         await replicas.make(descriptorOf(log, step.replicaId, step.founders.length === 1 ? undefined : step.founders));
+        this.#leadNow(log.uid);
         break;
       case 'join':
         await replicas.make(descriptorOf(log, step.replicaId, []));
