@@ -1,11 +1,11 @@
-// The `sidelog` command of the npm package. It runs sidelog.cjs from the same directory with Node's compile
-// cache enabled. Node can enable the cache only for files that it has not loaded yet, so the program cannot
-// enable it for itself.
+// The `sidelog` command of the npm package, and the image's entry point. It runs sidelog.cjs from the same directory
+// with a cache of compiled code, which the program cannot enable for itself. A server gets the cache of
+// start/code-cache.ts, and other commands get Node's compile cache.
 //
 // Invariant: the cache holds code, so it is used only in a directory that no other user can write to or
 // replace.
 import { existsSync, mkdirSync, realpathSync, statSync } from 'node:fs';
-import { enableCompileCache, runMain } from 'node:module';
+import { createRequire, enableCompileCache, runMain } from 'node:module';
 import { dirname, isAbsolute, join } from 'node:path';
 
 declare const __dirname: string;
@@ -38,22 +38,39 @@ function isPrivate(folder: string, isAbove = false): boolean {
   return dirname(folder) === folder || isPrivate(dirname(folder), true);
 }
 
-function useCompileCache(): void {
+/** Creates the cache directory, and returns its real path. Returns null if there is none that can be trusted. */
+function privateCacheFolder(): string | null {
   const { env, platform } = process;
-  const isChosen = env.NODE_COMPILE_CACHE !== undefined || env.NODE_DISABLE_COMPILE_CACHE !== undefined;
-  // `enableCompileCache` exists from Node 22.8. On Windows, the file mode does not show who can write.
-  if (isChosen || enableCompileCache === undefined || platform === 'win32') return;
-  const folder = cacheFolder(env);
-  // Under sudo, HOME may belong to another user, and nothing must be created there.
-  if (folder === null || !isPrivate(folder)) return;
-  mkdirSync(folder, { recursive: true, mode: 0o700 });
-  const real = realpathSync(folder);
-  if (isPrivate(real)) enableCompileCache(real);
+  // On Windows, the file mode does not show who can write.
+  if (env.NODE_DISABLE_COMPILE_CACHE !== undefined || platform === 'win32') return null;
+  try {
+    const folder = env.NODE_COMPILE_CACHE ?? cacheFolder(env);
+    // Under sudo, HOME may belong to another user, and nothing must be created there.
+    if (folder === null || !isPrivate(folder)) return null;
+    mkdirSync(folder, { recursive: true, mode: 0o700 });
+    const real = realpathSync(folder);
+    return isPrivate(real) ? real : null;
+  } catch {
+    // An unwritable home directory only makes startup slower.
+    return null;
+  }
 }
 
-try {
-  useCompileCache();
-} catch {
-  // An unwritable home directory only makes startup slower.
+function startsServer([command, ...options]: string[]): boolean {
+  return (
+    (command === 'serve' || command === 'run') &&
+    !options.some((option) => /^(--check|--help|-h)$/.test(option))
+  );
 }
-runMain(join(__dirname, 'sidelog.cjs'));
+
+const program = join(__dirname, 'sidelog.cjs');
+const folder = privateCacheFolder();
+// Node applies source maps only to the files that it loads itself.
+if (folder !== null && startsServer(process.argv.slice(2)) && !process.sourceMapsEnabled) {
+  const { compileWithCache } = require('./start/code-cache.ts') as typeof import('./start/code-cache.ts');
+  compileWithCache(program, folder)({}, createRequire(program), require.main, program);
+} else {
+  // `enableCompileCache` exists from Node 22.8.
+  if (folder !== null && process.env.NODE_COMPILE_CACHE === undefined) enableCompileCache?.(folder);
+  runMain(program);
+}

@@ -19,15 +19,18 @@ RUN node build.mjs
 FROM node:26-slim
 COPY --from=build /sidelog/dist/sidelog.cjs /usr/local/bin/sidelog
 COPY --from=build /sidelog/dist/health.cjs /usr/local/bin/sidelog-health
+COPY --from=build /sidelog/dist/launcher.cjs /usr/local/lib/sidelog/sidelog
+COPY deploy/docker/warm-up.mjs /usr/local/lib/sidelog/
+RUN ln -s ../../bin/sidelog /usr/local/lib/sidelog/sidelog.cjs
 # A new volume inherits the owner and mode of /data. This mode lets the image run under any uid.
 RUN install -d -o node -g node -m 1777 /data && install -d -o node /var/cache/sidelog
 # By number, so that Kubernetes knows that it is not root.
 USER 1000:1000
 ENV SIDELOG_DATA_DIR=/data NODE_COMPILE_CACHE=/var/cache/sidelog container=oci
-# This fills Node's compile cache, which spares each start the scan of the program.
-RUN sidelog --version
+# The launcher starts a server with the code that this run compiles.
+RUN node /usr/local/lib/sidelog/warm-up.mjs /usr/local/lib/sidelog/sidelog
 VOLUME /data
 EXPOSE 8400/tcp 8400/udp
 HEALTHCHECK --interval=10s --start-period=60s CMD ["sidelog-health", "--or-standby"]
-ENTRYPOINT ["sidelog"]
+ENTRYPOINT ["/usr/local/lib/sidelog/sidelog"]
 CMD ["serve"]

@@ -45,6 +45,9 @@ for name in bin sbin lib lib64; do [ ! -e /$name ] || ln -s usr/$name $name; don
 mount -t tmpfs tmpfs usr/local/bin
 cp "$BUILT" usr/local/bin/sidelog
 cp "$HEALTH" usr/local/bin/sidelog-health
+mount -t tmpfs tmpfs usr/local/lib
+install -D "$LAUNCHER" usr/local/lib/sidelog/sidelog
+ln -s ../../bin/sidelog usr/local/lib/sidelog/sidelog.cjs
 touch usr/local/bin/node
 mount --bind "$NODE" usr/local/bin/node
 mount --rbind /dev dev
@@ -63,7 +66,7 @@ test('it serves as its user with a read-only root, is found healthy, and stops i
   chownSync(data, uid, gid);
   const entry = command(given('ENTRYPOINT'));
   const child = spawn('unshare', ['--mount', '--net', '--pid', '--fork', '--kill-child', 'sh', '-c', CONTAINER, 'sh', ...entry, ...command(given('CMD'))], {
-    env: { PATH: process.env['PATH'], ROOT: folder, DATA: data, OWNER: user, VARIABLES: given('ENV'), BUILT, HEALTH: resolve('dist/health.cjs'), NODE: process.execPath },
+    env: { PATH: process.env['PATH'], ROOT: folder, DATA: data, OWNER: user, VARIABLES: given('ENV'), BUILT, HEALTH: resolve('dist/health.cjs'), LAUNCHER: resolve('dist/launcher.cjs'), NODE: process.execPath },
   });
   let output = '';
   for (const stream of [child.stdout, child.stderr]) stream.on('data', (chunk: Buffer) => (output += chunk.toString('utf8')));

@@ -90,4 +90,40 @@ test('a server that it starts has its thread pool, and stops well', async () => 
   assert.is(await server.end(), 0);
 });
 
+/** Starts and stops a server, which writes its code cache unless it has loaded a valid one. */
+async function runServer(cache: string, launcher = LAUNCHER) {
+  const server = await serve({ program: [process.execPath, launcher], env: { XDG_CACHE_HOME: cache } });
+  assert.is(await server.end(), 0);
+  return server.ready;
+}
+
+test('a server reuses its code cache, and replaces one that is damaged or belongs to other source', async () => {
+  const cache = folderWithMode(0o700);
+  await runServer(cache);
+  const path = join(cache, 'sidelog', `server-${process.version}-${process.arch}`);
+  const { mtimeMs } = statSync(path);
+  await runServer(cache);
+  assert.is(statSync(path).mtimeMs, mtimeMs, 'V8 accepts the cache');
+
+  const damaged = readFileSync(path).fill(0xff, 1000, 100_000);
+  writeFileSync(path, damaged);
+  await runServer(cache);
+  assert.not(readFileSync(path).equals(damaged));
+
+  // V8 itself would accept the cache for any source of the same length.
+  const other = temporaryFolder();
+  const otherVersion = version.replace(/\d/g, '7');
+  const source = readFileSync('dist/sidelog.cjs', 'latin1');
+  writeFileSync(join(other, 'sidelog.cjs'), source.replaceAll(`"${version}"`, `"${otherVersion}"`));
+  writeFileSync(join(other, 'launcher.cjs'), readFileSync(LAUNCHER));
+  assert.is((await runServer(cache, join(other, 'launcher.cjs'))).version, otherVersion);
+});
+
+test('a server has no code cache where others can write', async () => {
+  const cache = folderWithMode(0o700);
+  const shared = folderWithMode(0o1777, join(cache, 'sidelog'));
+  await runServer(cache);
+  assert.equal(readdirSync(shared), []);
+});
+
 test.run();

@@ -1,0 +1,76 @@
+// Compiles the program for a server, with a V8 code cache that includes the functions that a server runs at
+// startup. Node writes its own compile cache before any function has run, so that one only saves the first scan.
+//
+// The file has a CRC-32 of the source and the cached data, followed by that data. V8 itself compares only the length
+// of the source, and can crash on damaged data.
+import { readFileSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { Script } from 'node:vm';
+import { crc32 } from 'node:zlib';
+
+/** By then, a server has usually started and handled its first requests. */
+const WRITE_AFTER_MS = 3000;
+const CHECKSUM_SIZE = 4;
+/** The position of the hash of V8's flags in the header of cached data. */
+const FLAGS_HASH_AT = 12;
+/** The wrapper turns the `#!` line into a comment, so line numbers do not change. */
+const WRAPPER_START = '(function (exports, require, module, __filename) {//';
+const WRAPPER_END = '\n})';
+
+type ModuleFunction = (exports: unknown, require: unknown, module: unknown, filename: string) => void;
+
+/** Replaces a missing, stale or damaged cache later. Only this user and root may control `folder`. */
+export function compileWithCache(filename: string, folder: string): ModuleFunction {
+  const source = Buffer.concat([
+    Buffer.from(WRAPPER_START),
+    readFileSync(filename),
+    Buffer.from(WRAPPER_END),
+  ]);
+  const sourceChecksum = crc32(source);
+  const path = join(folder, `server-${process.version}-${process.arch}`);
+  const cachedData = readCache(path, sourceChecksum);
+  // The build escapes every character beyond ASCII.
+  const script = new Script(source.toString('latin1'), { filename, cachedData });
+  if (cachedData === undefined || script.cachedDataRejected) writeCacheLater(script, path, sourceChecksum);
+  return script.runInThisContext();
+}
+
+function readCache(path: string, sourceChecksum: number): Buffer | undefined {
+  try {
+    const file = readFileSync(path);
+    const data = file.subarray(CHECKSUM_SIZE);
+    return file.readUInt32BE(0) === crc32(data, sourceChecksum) ? data : undefined;
+  } catch {
+    return undefined;
+  }
+}
+
+function writeCacheLater(script: Script, path: string, sourceChecksum: number): void {
+  // V8 accepts a cache only under the flags that its header names. A server changes some flags after it has been
+  // loaded, but only those of the optimizer and the garbage collector, and the cache holds only bytecode.
+  const flagsHash = new Script('').createCachedData().readUInt32BE(FLAGS_HASH_AT);
+  const write = (exitCode = 0): void => {
+    process.off('exit', write);
+    if (exitCode !== 0) return;
+    replaceIfPossible(path, () => {
+      const file = Buffer.concat([Buffer.alloc(CHECKSUM_SIZE), script.createCachedData()]);
+      const data = file.subarray(CHECKSUM_SIZE);
+      data.writeUInt32BE(flagsHash, FLAGS_HASH_AT);
+      file.writeUInt32BE(crc32(data, sourceChecksum));
+      return file;
+    });
+  };
+  process.on('exit', write);
+  setTimeout(write, WRITE_AFTER_MS).unref();
+}
+
+/** Concurrent or interrupted writes leave a wrong checksum, so the file needs no lock and no rename. */
+function replaceIfPossible(path: string, contents: () => Buffer): void {
+  try {
+    // In a read-only directory, this fails before the data has been serialized.
+    writeFileSync(path, '', { mode: 0o644 });
+    writeFileSync(path, contents());
+  } catch {
+    // The next startup is only slower.
+  }
+}
