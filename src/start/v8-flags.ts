@@ -12,6 +12,7 @@ export function tuneEngine(): void {
   // Once a flag has changed, V8 rejects the code cache of Node's modules and compiles them from source.
   for (const name of STARTUP_MODULES) process.getBuiltinModule(name);
   avoidFastApiAbort();
+  detachFirstBuffer();
   const major = Number.parseInt(process.versions.node, 10);
   if (major > NODE_MAJOR_TESTED) return;
   // The heap is small compared with the buffers that pass through it, so by default V8 would collect garbage
@@ -21,6 +22,15 @@ export function tuneEngine(): void {
   setFlagsFromString('--max-inlined-bytecode-size-cumulative=2500');
   // Optimize sooner, because code that runs once per sync would otherwise stay unoptimized for a long time.
   setFlagsFromString(major === 20 ? '--interrupt-budget=30000' : '--invocation-count-for-turbofan=1000');
+}
+
+/**
+ * Optimized code assumes that no ArrayBuffer has ever been detached. The first one therefore discards nearly all of
+ * that code, which would delay the requests of a busy server by tens of milliseconds.
+ */
+function detachFirstBuffer(): void {
+  const buffer = new ArrayBuffer(1);
+  structuredClone(buffer, { transfer: [buffer] });
 }
 
 /**
