@@ -19,6 +19,7 @@ run() {
 
 run rivals --rounds 3 --redis "$redis" --nats "$nats"
 run busy-logs --rounds 3 --redis "$redis" --nats "$nats"
+run ordinary --redis "$redis" --nats "$nats"
 run groups --rounds 3 --redis "$redis" --nats "$nats" --case one,three
 run builds --rounds 3
 run apps --rounds 3 --redis "$redis"

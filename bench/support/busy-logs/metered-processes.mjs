@@ -47,13 +47,13 @@ export class MeteredProcesses {
     return this.#processes.stop(...servers);
   }
 
+  /** Unlike `usage`, this does not wake the servers. */
+  cpuUs = () => this.#servers.reduce((sum, server) => sum + cpuMicroseconds(server), 0);
+
   /** The totals of all servers so far. `syncs` is NaN if they are not counted. */
   async usage() {
-    const totals = { cpuUs: 0, syncs: 0 };
-    for (const server of this.#servers) {
-      totals.cpuUs += cpuMicroseconds(server);
-      totals.syncs += await server.syncs();
-    }
+    const totals = { cpuUs: this.cpuUs(), syncs: 0 };
+    for (const server of this.#servers) totals.syncs += await server.syncs();
     return totals;
   }
 

@@ -1,5 +1,6 @@
 // Starts the systems of bench/busy-logs.mjs, and creates their logs. Each side has a `label`, its `ports`,
-// `connect(port)`, `leaders()` with the index of each log's leader among the ports, `counters()` and `end()`.
+// `connect(port)`, `leaders()` with the index of each log's leader among the ports, `cpuUs()`, `counters()` and
+// `end()`.
 import { setTimeout as delay } from 'node:timers/promises';
 import { journalCounts } from '../journal-metrics.mjs';
 import { createReplicated, NatsConnection } from '../nats.mjs';
@@ -25,6 +26,7 @@ export async function sidelogSide({ processes, isCloud, nodeCount, logs }, label
     connect: sidelogClient,
     leaders: () => (cluster === null ? logs.map(() => 0) : clusterLeaders(cluster, logs)),
     counters: async () => ({ ...(await metered.usage()), ...(await journalCounts(addresses)) }),
+    cpuUs: metered.cpuUs,
     end: () => system.end(),
   };
 }
@@ -34,7 +36,14 @@ export async function redisSide({ processes, isCloud, logs }, program) {
   const redis = await startRedis(metered, program);
   const ports = await redis.ports();
   const leaders = () => logs.map(() => 0);
-  return { ...redis, ports, connect: redisClient, leaders, counters: () => metered.usage() };
+  return {
+    ...redis,
+    ports,
+    connect: redisClient,
+    leaders,
+    cpuUs: metered.cpuUs,
+    counters: () => metered.usage(),
+  };
 }
 
 export async function jetStreamSide({ processes, isCloud, nodeCount, logs }, program) {
@@ -54,7 +63,14 @@ export async function jetStreamSide({ processes, isCloud, nodeCount, logs }, pro
   };
   const leaders = () => forEachLog(logs, leaderOf);
   await leaders();
-  return { ...jetStream, ports, connect: jetStreamClient, leaders, counters: () => metered.usage() };
+  return {
+    ...jetStream,
+    ports,
+    connect: jetStreamClient,
+    leaders,
+    cpuUs: metered.cpuUs,
+    counters: () => metered.usage(),
+  };
 }
 
 /** Resolves with the results in the order of `logs`. */
