@@ -14,14 +14,17 @@ export class PeerInbox {
   dropped = 0;
   readonly #replicas: Replicas;
   readonly #watch: PeerWatch;
+  /** Reading the clock begins a turn, and the digests of an idle node need none. */
+  readonly #monotonicMs: () => number;
 
-  constructor(replicas: Replicas, watch: PeerWatch) {
+  constructor(replicas: Replicas, watch: PeerWatch, monotonicMs: () => number) {
+    this.#monotonicMs = monotonicMs;
     this.#replicas = replicas;
     this.#watch = watch;
   }
 
   /** Takes a frame, which holds any number of whole messages. The buffer is kept until its entries are written. */
-  receive(frame: Buffer, nowMs: number): void {
+  receive(frame: Buffer): void {
     for (let at = 0; at < frame.length; ) {
       const end = messageEnd(frame, at);
       if (end === -1) {
@@ -29,7 +32,7 @@ export class PeerInbox {
         return;
       }
       if (kindOf(frame, at) >= FIRST_WATCH_KIND) this.#watch.receive(frame.subarray(at, end));
-      else this.#deliver(logUidOf(frame, at), frame.subarray(at, end), nowMs);
+      else this.#deliver(logUidOf(frame, at), frame.subarray(at, end), this.#monotonicMs());
       at = end;
     }
   }

@@ -215,7 +215,7 @@ export class Node {
     if (this.cluster !== null) this.leaderWork.add(new AgeHandover(context, this.directory.activeVersion));
     const { clock, ages, disk, logEvent } = context;
     this.#timeFile = new TimeFile(disk, () => ({ clock: clock.store(), ages: ages.store(), scrub: this.scrub.store() }), logEvent);
-    this.#inbox = new PeerInbox(this.replicas, context.raft.watch);
+    this.#inbox = new PeerInbox(this.replicas, context.raft.watch, () => clock.monotonicMs());
   }
 
   /**
@@ -326,7 +326,7 @@ export class Node {
   /** A frame of Raft messages from another node. */
   receive(frame: Buffer): void {
     // Also while the node stops, because accepted entries may still be committed.
-    this.#inbox.receive(frame, this.context.clock.monotonicMs());
+    this.#inbox.receive(frame);
   }
 
   /** The connection to another node broke, so its process has probably died. */
@@ -351,11 +351,14 @@ export class Node {
     return bytes;
   }
 
-  /** While this is false, a tick once a second is enough. It becomes true only in a turn that reads the clock. */
+  /**
+   * While this is false, one tick per second is enough, or in a cluster one per heartbeat interval. It becomes true only
+   * in a turn that reads the clock.
+   */
   get isBusy(): boolean {
-    if (this.cluster !== null || this.#stopped || this.context.space.stale || this.leaderWork.isBusy) return true;
+    if (this.#stopped || this.context.space.stale || this.leaderWork.isBusy) return true;
     const { oldestMs, isSuspect } = this.context.diskHealth;
-    return oldestMs > 0 || isSuspect || this.replicas.slots().some(needsTicks);
+    return oldestMs > 0 || isSuspect || this.#awakeSlots().some(needsTicks);
   }
 
   /** Checks deadlines, retention and disk space. Called about every 50 ms while busy, after input was read. */
@@ -560,7 +563,9 @@ function awaitsFollowers({ group, log, state }: LogReplica): boolean {
 
 function needsTicks({ replica, upkeep, changing, waitingTasks }: LogSlot): boolean {
   if (changing !== null || waitingTasks > 0) return true;
-  return replica !== null && (replica.isWriting || replica.log.awaitsInterval || upkeep?.idle === false);
+  if (replica === null) return false;
+  const { isAlone, asleep } = replica.group.core;
+  return !(isAlone || asleep) || replica.isWriting || replica.log.awaitsInterval || upkeep?.idle === false;
 }
 
 function tickSlot(slot: LogSlot, nowMs: number): void {

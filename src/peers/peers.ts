@@ -493,6 +493,16 @@ export class Peers implements Transport {
 
   // Time
 
+  /** When `tick` is next needed: for the next beat, or now if a peer is late, so that its failure is noticed on time. */
+  dueMs(nowMs: number): number {
+    const { heartbeatMs } = this.#options;
+    for (const peer of this.#peers.values()) {
+      if (!peer.isDialed || this.#nowMs - peer.heardMs > 2 * heartbeatMs) return nowMs;
+    }
+    // A timer may fire a millisecond early.
+    return (Math.floor(this.#lastTickMs / heartbeatMs) + 1) * heartbeatMs + 2;
+  }
+
   /** To be called about every 50 ms with a monotonic time, after what waits in the sockets was read. */
   tick(nowMs: number): void {
     if (this.#lastTickMs >= 0) this.#nowMs += Math.min(nowMs - this.#lastTickMs, TICK_MS_MAX);

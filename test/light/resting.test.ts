@@ -4,6 +4,7 @@ import { groupCalls } from '../features/groups/calls.ts';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { connect } from '../../src/client/client.ts';
+import { RAFT_DEFAULTS } from '../../src/raft/settings.ts';
 import { Turn } from '../../src/tls/turn.ts';
 import { buildBatch } from '../../src/wire/batch.ts';
 import { NONE } from '../../src/wire/limits.ts';
@@ -142,10 +143,30 @@ test('a worker that waits leaves its node at rest until the wait ends, and a lea
   assert.ok(node.isBusy);
 });
 
-test('a node of a cluster never rests', async () => {
+test('a node of a cluster is busy only while one of its Raft groups is awake', async () => {
   const story = await new Story(3).start();
+  const busyCount = () => story.nodes.filter(({ node }) => node!.isBusy).length;
   await story.pass(30);
-  assert.ok(story.nodes.every(({ node }) => node!.isBusy));
+  assert.is(busyCount(), 0);
+  await story.produce(story.nodes[0]!, 'default', 'a');
+  await story.pass(0.02);
+  assert.is(busyCount(), 3);
+});
+
+test('an idle cluster replaces a silent leader within the longest election timeout', async () => {
+  const story = await new Story(3).start();
+  const times = [];
+  for (let round = 0; round < 9; round++) {
+    await story.pass(5.011);
+    const leader = story.leaderOf('default')!;
+    const beganUs = story.scheduler.nowUs;
+    story.cutOff(leader);
+    await story.until(() => (story.leaderOf('default') ?? leader) !== leader);
+    times.push((story.scheduler.nowUs - beganUs) / 1000);
+    story.network.heal();
+  }
+  // A split vote takes a second timeout, so this checks the median.
+  assert.ok(times.sort((a, b) => a - b)[4]! < RAFT_DEFAULTS.electionMaxMs, times.join());
 });
 
 test('a real server rests beside a forward, a waiting worker and a record for tomorrow', async () => {

@@ -349,6 +349,9 @@ export class SimNode {
       const { node } = this;
       if (node === null) return;
       const nowMs = this.clock.monotonicMs();
+      // Like the real ticker, an idle node of a cluster waits for its next beat.
+      const beatMs = this.#others === null || this.#others instanceof MessagePeers ? nowMs : this.#others.dueMs(nowMs);
+      if (beatMs - nowMs > 2 && !node.isBusy) return this.#tick(process);
       for (const connection of [...this.#connections]) connection.tick(nowMs);
       this.#others?.tick(nowMs);
       this.gossip?.tick(nowMs);
