@@ -48,10 +48,9 @@ async function createLogs(story, clientCount, logsPerClient) {
 }
 
 test('no step of a creation waits for a tick', async () => {
-  const results = await createLogs(await new Story(3).start(), 3, 8);
+  const results = await createLogs(await new Story(3).start(), 1, 20);
   const times = results.map(({ ms }) => ms).sort((a, b) => a - b);
-  // The syncs of a creation take about as long as one tick.
-  assert.ok(times[times.length >> 1] < 1.5 * RAFT_DEFAULTS.tickMs, times.join());
+  assert.ok(times[times.length >> 1] < 0.8 * RAFT_DEFAULTS.tickMs, times.join());
 });
 
 test('syncs that take most of an election timeout fail no first append, and seldom repeat an election', async () => {

@@ -232,7 +232,9 @@ export class Keeper {
       case 'found':
         // A log with one founder needs no agreement on who votes.
         await replicas.make(descriptorOf(log, step.replicaId, step.founders.length === 1 ? undefined : step.founders));
-        this.#leadNow(log.uid);
+        // A replica campaigns only once its first term is on disk.
+        await replicas.get(log.uid)?.replica?.group.termSettled;
+        this.#options.context.defer(() => this.#leadNow(log.uid));
         break;
       case 'join':
         await replicas.make(descriptorOf(log, step.replicaId, []));

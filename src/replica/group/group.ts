@@ -350,6 +350,11 @@ export class RaftGroup implements LoopSink, LogEvents, WatchedGroup {
     this.#loop.input((core) => core.resign());
   }
 
+  /** Resolves when the latest term and vote are on disk, or could not be stored. Never rejects. */
+  get termSettled(): Promise<unknown> {
+    return this.#terms.settled;
+  }
+
   /** Asks for votes now instead of after the election timeout. Voters that hear a leader refuse. */
   campaign(): void {
     this.#loop.campaign();
