@@ -3,7 +3,7 @@
 //
 // The file has a CRC-32 of the source and the cached data, followed by that data. V8 itself compares only the length
 // of the source, and can crash on damaged data.
-import { readFileSync, writeFileSync } from 'node:fs';
+import { closeSync, fstatSync, openSync, readFileSync, readSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { Script } from 'node:vm';
 import { crc32 } from 'node:zlib';
@@ -21,11 +21,7 @@ type ModuleFunction = (exports: unknown, require: unknown, module: unknown, file
 
 /** Replaces a missing, stale or damaged cache later. Only this user and root may control `folder`. */
 export function compileWithCache(filename: string, folder: string): ModuleFunction {
-  const source = Buffer.concat([
-    Buffer.from(WRAPPER_START),
-    readFileSync(filename),
-    Buffer.from(WRAPPER_END),
-  ]);
+  const source = readWrapped(filename);
   const sourceChecksum = crc32(source);
   const path = join(folder, `server-${process.version}-${process.arch}`);
   const cachedData = readCache(path, sourceChecksum);
@@ -33,6 +29,17 @@ export function compileWithCache(filename: string, folder: string): ModuleFuncti
   const script = new Script(source.toString('latin1'), { filename, cachedData });
   if (cachedData === undefined || script.cachedDataRejected) writeCacheLater(script, path, sourceChecksum);
   return script.runInThisContext();
+}
+
+/** Reads the file directly into its wrapper, because another copy would take a few percent of the startup time. */
+function readWrapped(filename: string): Buffer {
+  const file = openSync(filename, 'r');
+  const { size } = fstatSync(file);
+  const source = Buffer.allocUnsafe(WRAPPER_START.length + size + WRAPPER_END.length);
+  let end = source.write(WRAPPER_START);
+  for (let count = -1; count !== 0; end += count) count = readSync(file, source.subarray(end));
+  closeSync(file);
+  return source.subarray(0, end + source.write(WRAPPER_END, end));
 }
 
 function readCache(path: string, sourceChecksum: number): Buffer | undefined {
