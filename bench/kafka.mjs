@@ -2,8 +2,10 @@
 // settings, which does not sync. The client is franz-go. Linux only; it needs Go, Java, and the jars that
 // `.ci/long kafka-broker` fetches.
 //
-//   node bench/kafka.mjs [--records 500000] [--rate 2000]
-//     [--case one,many,spread,small,snappy,plain,read,latency,topics,create]
+//   node bench/kafka.mjs [--records 500000] [--rate 2000] [--baseline OLD.cjs]
+//     [--case one,many,spread,small,snappy,plain,read,latency,topics,budget,create]
+//
+// `--baseline` adds another build of sidelog. The case `budget` compares sidelog with and without a memory budget.
 import { execFileSync, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { join } from 'node:path';
@@ -25,6 +27,7 @@ const JVM_OPTIONS = [
 /** The JVM compiles during these rounds. */
 const WARM_ROUNDS = 2;
 const LATENCY_SECONDS = 3;
+const BUDGET_MIB = 256;
 /** With many topics, a measured turn of sidelog is long enough to include a checkpoint of its write journal. */
 const TOPICS_SECONDS = { sidelog: 11, other: 3 };
 
@@ -50,23 +53,39 @@ const CASES = {
 };
 
 const sizes = { records: 500_000, rate: 2000 };
-const { values, wanted, processes, rounds } = begin('kafka', [...Object.keys(CASES), 'create'], [], sizes);
+const caseNames = [...Object.keys(CASES), 'budget', 'create'];
+const { values, wanted, processes, rounds } = begin('kafka', caseNames, ['baseline'], sizes);
+const warmRounds = values.quick ? 0 : WARM_ROUNDS;
 const program = join(processes.folder('programs'), 'load');
 execFileSync('go', ['build', '-o', program], { cwd: join(here, 'support/kafka'), stdio: 'inherit' });
 
-const sides = [
-  await timed('sidelog', () => startNode(processes, { flags: ['--kafka'] })),
-  await timed('Kafka, flush.messages=1', () => startKafka({ 'log.flush.interval.messages': 1 })),
-  await timed('Kafka, default (no sync)', () => startKafka({})),
-];
 let topicCount = 0;
+if (wanted.includes('budget')) await runBudget();
+const sides = wanted.some((name) => name !== 'budget') ? await startSides() : [];
 for (const name of Object.keys(CASES))
-  if (wanted.includes(name)) await (name === 'topics' ? runTopics() : runCase(name));
+  if (wanted.includes(name)) await (name === 'topics' ? runTopics() : runCase(name, sides));
 if (wanted.includes('create')) await runCreation();
-console.log('Peak resident memory');
-for (const side of sides)
-  console.log(`  ${side.label.padEnd(36)}${rounded(residentMiB(side, 'VmHWM')).padStart(10)} MiB`);
-await Promise.all(sides.map((side) => side.end()));
+if (sides.length > 0) await reportMemoryAndStop(sides);
+
+async function startSides() {
+  return [
+    await startSidelog('sidelog'),
+    await timed('Kafka, flush.messages=1', () => startKafka({ 'log.flush.interval.messages': 1 })),
+    await timed('Kafka, default (no sync)', () => startKafka({})),
+    ...(values.baseline ? [await startSidelog('sidelog, baseline', { build: values.baseline })] : []),
+  ];
+}
+
+async function reportMemoryAndStop(servers) {
+  console.log('Peak resident memory');
+  for (const server of servers)
+    console.log(`  ${server.label.padEnd(36)}${rounded(residentMiB(server, 'VmHWM')).padStart(10)} MiB`);
+  await Promise.all(servers.map((server) => server.end()));
+}
+
+function startSidelog(label, { flags = [], build } = {}) {
+  return timed(label, () => startNode(processes, { flags: ['--kafka', ...flags], build }));
+}
 
 /** Kafka's time includes formatting its data directory. */
 async function timed(label, start) {
@@ -83,12 +102,11 @@ async function startKafka(properties) {
   return { address, child: { pid }, end: stop };
 }
 
-async function runCase(name) {
+async function runCase(name, servers) {
   const { title, flags } = CASES[name];
-  if (name === 'read') for (const side of sides) await runLoad(side, 'read', CASES.plain.flags);
-  const warmRounds = values.quick ? 0 : WARM_ROUNDS;
+  if (name === 'read') for (const side of servers) await runLoad(side, 'read', CASES.plain.flags);
   const measure = (side) => runLoad(side, name === 'read' ? 'read' : `topic-${topicCount++}`, flags);
-  const results = await inTurns(sides, { rounds, warmRounds }, measure);
+  const results = await inTurns(servers, { rounds, warmRounds }, measure);
   if (name === 'latency') {
     report(`${title} of ${values.rate} records/s, median`, results, 'p50Ms', 'ms');
     report(`${title}, p99`, results, 'p99Ms', 'ms');
@@ -98,13 +116,23 @@ async function runCase(name) {
   }
 }
 
+/** Both servers are new, so that earlier cases affect neither their compiled code nor their peak memory. */
+async function runBudget() {
+  const flags = ['--memory-budget', `${BUDGET_MIB}MiB`];
+  const servers = [
+    await startSidelog(`sidelog, budget of ${BUDGET_MIB} MiB`, { flags }),
+    await startSidelog('sidelog, no budget'),
+  ];
+  await runCase('plain', servers);
+  await reportMemoryAndStop(servers);
+}
+
 /** All rounds use the same topics, and leave out the broker that does not sync. */
 async function runTopics() {
   const { title, flags } = CASES.topics;
   const synced = sides.slice(0, 2);
   const run = (side, seconds) =>
     runLoad(side, 'many', [...flags, '-duration', `${values.quick ? 1 : seconds}s`]);
-  const warmRounds = values.quick ? 0 : WARM_ROUNDS;
   await inTurns(synced, { rounds: 0, warmRounds }, (side) => run(side, TOPICS_SECONDS.other));
   const before = await journalCounts([sides[0].address]);
   const measure = (side) => run(side, side === sides[0] ? TOPICS_SECONDS.sidelog : TOPICS_SECONDS.other);
