@@ -22,13 +22,11 @@ export function decodeSnappy(packed: Buffer, out: OutputWindow): void {
 
 function decodeBlock(input: Bytes, start: number, end: number, out: OutputWindow): void {
   const { view } = input;
-  let at = start;
-  let rawSize = 0;
-  for (let unit = 1, byte = 128; byte >= 128; unit *= 128) {
-    if (unit > 2 ** 28) throw new MalformedError('a snappy block has an invalid size');
-    byte = littleEndian(view, at++, 1, end);
-    rawSize += (byte & 127) * unit;
-  }
+  const r = new MessageReader(input.buffer);
+  r.skip(start);
+  const rawSize = r.unsignedVarint();
+  let at = r.position;
+  if (at > end) throw truncated();
   out.makeRoom(rawSize);
   const raw = inflateSnappy(input.buffer, at, end, rawSize);
   if (raw !== null) {
@@ -44,7 +42,8 @@ function decodeBlock(input: Bytes, start: number, end: number, out: OutputWindow
     if (at === end) throw truncated();
     if (kind === Tag.LITERAL) {
       const lengthSize = upper < LONG_LITERAL ? 0 : upper - LONG_LITERAL + 1;
-      const size = 1 + (lengthSize === 0 ? upper : littleEndian(view, at, lengthSize, end));
+      if (at + lengthSize > end) throw truncated();
+      const size = 1 + (lengthSize === 0 ? upper : input.buffer.readUIntLE(at, lengthSize));
       out.literal(input, at + lengthSize, size, end);
       at += lengthSize + size;
     } else if (kind === Tag.SHORT_MATCH) {
@@ -60,10 +59,3 @@ function decodeBlock(input: Bytes, start: number, end: number, out: OutputWindow
 }
 
 const truncated = (): MalformedError => new MalformedError('a snappy block is truncated');
-
-function littleEndian(view: DataView, at: number, size: number, end: number): number {
-  if (at + size > end) throw truncated();
-  let value = 0;
-  for (let i = size - 1; i >= 0; i--) value = value * 256 + view.getUint8(at + i);
-  return value;
-}
