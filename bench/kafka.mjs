@@ -28,6 +28,7 @@ const JVM_OPTIONS = [
 const WARM_ROUNDS = 2;
 const LATENCY_SECONDS = 3;
 const BUDGET_MIB = 256;
+const BUDGET_TOPICS = 256;
 /** With many topics, a measured turn of sidelog is long enough to include a checkpoint of its write journal. */
 const TOPICS_SECONDS = { sidelog: 11, other: 3 };
 
@@ -116,13 +117,22 @@ async function runCase(name, servers) {
   }
 }
 
-/** Both servers are new, so that earlier cases affect neither their compiled code nor their peak memory. */
+/**
+ * The servers first write to many topics. Their heap then leaves less of the budget for garbage, and a full
+ * collection takes longer. A new server with one topic would hide that cost.
+ */
 async function runBudget() {
   const flags = ['--memory-budget', `${BUDGET_MIB}MiB`];
   const servers = [
     await startSidelog(`sidelog, budget of ${BUDGET_MIB} MiB`, { flags }),
     await startSidelog('sidelog, no budget'),
   ];
+  if (values.baseline)
+    servers.push(
+      await startSidelog(`baseline, budget of ${BUDGET_MIB} MiB`, { flags, build: values.baseline }),
+    );
+  for (const server of servers)
+    await runLoad(server, 'many', ['-mode', 'await', '-senders', BUDGET_TOPICS, '-topics', BUDGET_TOPICS]);
   await runCase('plain', servers);
   await reportMemoryAndStop(servers);
 }
