@@ -5,6 +5,7 @@ import type { LogReplica } from '../../replica/replica.ts';
 import { handler, type RequestFor } from '../../serve/request.ts';
 import type { NodeService } from '../../serve/service.ts';
 import { lacksVersion } from '../../serve/version.ts';
+import { assert } from '../../wire/assert.ts';
 import { ErrorCode, ProtocolError } from '../../wire/errors.ts';
 import { NONE } from '../../wire/limits.ts';
 import type { ResponseOf } from '../../wire/operation.ts';
@@ -51,7 +52,14 @@ export function addKafkaHandlers(service: NodeService): CoordinatorService {
   service.directHandlers.set(KAFKA_APPEND.op, {
     permission: 'produce',
     accepts: () => !lacksVersion(service, KAFKA_VERSION.version),
-    run: (replica, fields, deadlineMs) => appendBatches(replica, fields as AppendRequest, deadlineMs),
+    run(replica, fields, deadlineMs) {
+      const request = fields as AppendRequest;
+      for (const { parts } of request.batches) assert(parts.length > 0, 'a batch is submitted only once');
+      const response = appendBatches(replica, request, deadlineMs);
+      // The log has copied or refused the parts. Keeping them until the commit would cause full garbage collections.
+      for (const batch of request.batches) batch.parts = [];
+      return response;
+    },
   });
   return COORDINATORS.get(service)!;
 }

@@ -1,10 +1,14 @@
 // The memory of requests and responses on a node with a small budget, on simulated time.
+import { setFlagsFromString } from 'node:v8';
+import { runInNewContext } from 'node:vm';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
+import type { AppendRequest } from '../../../src/kafka/leader/operations.ts';
 import { KafkaCode } from '../../../src/kafka/protocol/errors.ts';
 import { FETCH } from '../../../src/kafka/requests/fetch.ts';
 import { PRODUCE } from '../../../src/kafka/requests/produce.ts';
 import { Quotas } from '../../../src/serve/quotas.ts';
+import { Op } from '../../../src/wire/ops.ts';
 import { Prng, testSeed } from '../../support/prng.ts';
 import { encodeBatch } from '../support/batches.ts';
 import { encodeRequest, fetchRequest, produceRequest } from '../support/client.ts';
@@ -61,6 +65,32 @@ test('a request above the whole budget is served while consumers wait for record
   const produced = track(node.connect().client.produce('default', recordsOf(2 * BUDGET)));
   await node.advance(1_000);
   assert.is(produced.value?.offset, 0);
+});
+
+test('a converted batch can be garbage collected while its request waits for the commit', async () => {
+  const node = await start();
+  const { directHandlers } = node.world.service;
+  const direct = directHandlers.get(Op.KAFKA_APPEND)!;
+  const buffers: WeakRef<ArrayBufferLike>[] = [];
+  let resume = (): void => {};
+  const resumed = new Promise<void>((resolve) => {
+    resume = resolve;
+  });
+  directHandlers.set(Op.KAFKA_APPEND, {
+    ...direct,
+    run(replica, fields, deadlineMs) {
+      buffers.push(new WeakRef((fields as AppendRequest).batches[0]!.parts[0]!.buffer));
+      return direct.run(replica, fields, deadlineMs).finally(() => resumed);
+    },
+  });
+  const produced = node.connect().client.produce('default', recordsOf(128 * KIB));
+  await node.settle();
+  setFlagsFromString('--expose-gc');
+  runInNewContext('gc()');
+  assert.is(buffers.length, 1);
+  assert.ok(buffers[0]!.deref() === undefined, 'the converted batch is still reachable');
+  resume();
+  assert.equal([(await node.run(produced)).offset, node.chargedBytes], [0, 0]);
 });
 
 /** Returns a connection that reads nothing, and the function that lets its batches be stored. */
