@@ -48,7 +48,7 @@ export async function startPooledSidecar(settings: Settings, logger: Logger): Pr
 export function checkPoolDirectory(dataDir: string): void {
   if (existsSync(join(dataDir, 'node.json'))) {
     throw new SettingError(
-      `--data-dir ${dataDir} holds a node, and an instance of a pool begins empty: give another`,
+      `--data-dir ${dataDir} holds a node, and an instance of a pool must start empty: use another directory`,
     );
   }
 }

@@ -22,7 +22,7 @@ export async function readClusterSecret(path: string | null, logger: Logger): Pr
   const secret = Buffer.from(content.toString('latin1').trim(), 'latin1');
   if (secret.length < SECRET_SIZE_MIN) {
     const fault = `has ${secret.length} characters, and needs ${SECRET_SIZE_MIN}`;
-    throw new SettingError(`${FLAG} ${path}: ${fault}; make one with: openssl rand -hex 32`);
+    throw new SettingError(`${FLAG} ${path}: ${fault}; generate one with: openssl rand -hex 32`);
   }
   const reason = additionIn(secret);
   if (reason !== null) {

@@ -78,7 +78,7 @@ function outageOf(catalog: Catalog, sight: StatusSight, judged: JudgedLog): Find
   const leader = replicas.find(({ nodeId }) => nodeId === report.leader);
   if (report.refusal) {
     const remedy = `if this stays, read the log of ${leader?.node ?? 'its leader'}`;
-    return { problem: `its leader takes no records: ${report.refusal}`, remedy };
+    return { problem: `its leader accepts no records: ${report.refusal}`, remedy };
   }
   // The catalog's log is exempt: its entries are small and may use the disk reserve.
   if (leader?.disk !== undefined && log !== catalog.own) {
@@ -163,7 +163,7 @@ function faultOf({ node, fault, found, disk }: JudgedReplica): Finding {
   }
   if (fault === 'stopped') {
     const remedy = `if this stays, read the log of ${node}`;
-    return { problem: `the replica on ${node} takes no entries: ${found?.detail}`, remedy };
+    return { problem: `the replica on ${node} accepts no entries: ${found?.detail}`, remedy };
   }
   return { problem: `${node} has no room for records: ${disk?.reason}`, remedy: MAKE_ROOM };
 }

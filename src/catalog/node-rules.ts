@@ -151,7 +151,7 @@ export function upgrade(catalog: Catalog, { activeVersion }: Commands['upgrade']
 /** Why a node cannot be in a cluster of that version; null = it can. */
 export function faultOfBuild({ name, version, activeVersionMax }: Pick<CatalogNode, 'name' | 'version' | 'activeVersionMax'>, activeVersion: number): Refusal | null {
   if (activeVersionMax >= activeVersion) return null;
-  const message = `${name} runs ${version}, which is too old for version ${activeVersion} of the cluster`;
+  const message = `${name} runs ${version}, which is too old for active version ${activeVersion} of the cluster`;
   return refuse(ErrorCode.INVALID_ARGUMENT, { field: 'version', message, limit: activeVersionMax });
 }
 

@@ -83,9 +83,9 @@ export function remainders(logs: readonly LogStatus[], node: string): Remainder[
     if (going.votes && voters.length === 0) {
       danger = `${node} has the only vote of ${name}`;
     } else if (leader === '') {
-      danger = `${name} has no leader, so nobody knows which of its replicas are whole`;
+      danger = `${name} has no leader, so it is unknown which of its replicas are in sync`;
     } else if (whole.length === 0) {
-      danger = `${name} would have no whole replica`;
+      danger = `${name} would have no in-sync replica`;
     } else if (going.votes && !keepsMajority) {
       const why = slow.length > 0 ? `${names(slow)} down or behind` : 'only two voters';
       danger = `${name} would have no majority, with ${why}`;

@@ -39,7 +39,7 @@ export const readyCommand: Command = {
       return Exit.ok;
     }
     if (status === 503) throw new CliError(`${address} is not ${state}; see: sidelog status`);
-    if (status !== 200) throw new CliError(`${address} is no sidelog server: ${path} answered ${status}`);
+    if (status !== 200) throw new CliError(`${address} is not a sidelog server: ${path} answered ${status}`);
     void writeStdout(`${address} is ${state}\n`);
     return Exit.ok;
   },

@@ -170,7 +170,7 @@ export class Call implements Receiver {
     if (shared.waiting >= shared.waitingMax) {
       this.response.setHeader('Connection', 'close');
       const advice = 'try again, or give the server more heap';
-      throw notNow(`${shared.waitingMax} readers wait here already, which is the most: ${advice}`);
+      throw notNow(`${shared.waitingMax} readers are already waiting, which is the limit: ${advice}`);
     }
     shared.waiting++;
     this.#isWaiting = true;

@@ -32,7 +32,7 @@ export function preconditionFailed(message: string): HttpError {
 export function isUnchanged(headers: IncomingHttpHeaders, isCurrent: IsCurrent): boolean {
   const { 'if-match': wanted, 'if-none-match': unwanted } = headers;
   if (wanted !== undefined && !matches(wanted, isCurrent, false)) {
-    throw preconditionFailed('the log is not as If-Match says: HEAD shows its ETag');
+    throw preconditionFailed('the log does not match If-Match: HEAD shows its ETag');
   }
   return unwanted !== undefined && matches(unwanted, isCurrent, true);
 }

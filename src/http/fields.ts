@@ -139,7 +139,7 @@ export function valuesOf<F extends Fields>(members: readonly [JsonValue, JsonVal
  */
 export async function refuseBody(call: Call): Promise<void> {
   if ((await call.body(FIELDS_SIZE_MAX)).length === 0) return;
-  throw new HttpError(400, `${call.request.method} takes no body: give conditions in the query`);
+  throw new HttpError(400, `${call.request.method} must have no body: put conditions in the query`);
 }
 
 function fieldOf(fields: Fields, name: string, kind: string): Field<unknown> {

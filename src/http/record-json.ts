@@ -118,7 +118,7 @@ function base64In(value: JsonValue): string | null {
 function utf8Of(text: JsonValue, what: string): Buffer {
   const bytes = stringBytes(text);
   if (bytes === null)
-    throw new RangeError(`${what} contains half of a surrogate pair, which is no character`);
+    throw new RangeError(`${what} contains half of a surrogate pair, which is not a character`);
   return bytes;
 }
 

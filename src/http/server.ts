@@ -27,12 +27,12 @@ export function createHttpServer(handler: RequestListener, more: ServerOptions =
 /** node:http delivers a CONNECT request with only the raw socket. */
 function refuseConnect(socket: Duplex): void {
   socket.on('error', () => socket.destroy());
-  refuseRaw(socket, 405, 'this is no proxy: CONNECT is not offered', 'Allow: GET, HEAD\r\n');
+  refuseRaw(socket, 405, 'this server is not a proxy: CONNECT is not supported', 'Allow: GET, HEAD\r\n');
 }
 
 function refuseExpectation(request: IncomingMessage, response: ServerResponse): void {
   response.setHeader('Connection', 'close');
-  refuse(request, response, new HttpError(417, 'Expect takes only 100-continue: leave the header out'));
+  refuse(request, response, new HttpError(417, 'Expect must be 100-continue: omit the header'));
 }
 
 /**
@@ -52,7 +52,7 @@ function refuseUnparsed(error: NodeJS.ErrnoException, socket: Answering): void {
     refuseRaw(socket, 408, 'the request did not arrive in time: send it again');
   } else if (error.code?.startsWith('HPE_')) {
     const reason = error.message.replace('Parse Error: ', '');
-    refuseRaw(socket, 400, `this is not a whole request of HTTP/1.1 (${reason}): check the client`);
+    refuseRaw(socket, 400, `this is not a complete HTTP/1.1 request (${reason}): check the client`);
   } else {
     socket.destroy();
   }

@@ -29,7 +29,7 @@ export const WARNINGS: readonly Warning[] = [
     explanation: 'The disk has no space or inodes above the reserve. Free space, or trim or delete logs.',
   },
   {
-    phrases: ['stopped', 'takes no entries', 'its leader takes no records'],
+    phrases: ['stopped', 'accepts no entries', 'its leader accepts no records'],
     explanation:
       'A replica refuses writes, usually after a disk error. The server log has the cause and the remedy.',
   },

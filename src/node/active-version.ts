@@ -116,7 +116,7 @@ export class LocalVersion implements ActiveVersion {
 
   async raise(version: number): Promise<void> {
     if (version <= ACTIVE_VERSION_MAX) return this.#raiseInTurn(version, 'cluster upgrade');
-    const message = `the build of this node is too old for version ${version}`;
+    const message = `the build of this node is too old for active version ${version}`;
     throw new ProtocolError(ErrorCode.INVALID_ARGUMENT, {
       field: 'version',
       message,

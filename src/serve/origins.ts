@@ -51,7 +51,7 @@ function checkRequest({ origin, expected, next, batch }: AppendOriginRequest, id
     throw invalidField('origin', "origins that begin with $ are the server's own: choose another name");
   }
   if (next === NONE) {
-    if (hasRecords) throw invalidField('next', 'an append with records must say where the cursor goes');
+    if (hasRecords) throw invalidField('next', 'an append with records must specify the next cursor');
   } else if (next < expected || (hasRecords && next === expected)) {
     throw invalidField(
       'next',
@@ -125,7 +125,7 @@ function refusalByState(replica: LogReplica, request: AppendOriginRequest): Prot
   if (next === NONE) return null;
   const stored = origins.get(origin);
   if ((stored?.next ?? NONE) !== expected) {
-    const message = `the cursor of this origin is ${stored?.next ?? 'not set'}: go on from there`;
+    const message = `the cursor of this origin is ${stored?.next ?? 'not set'}: continue from there`;
     const detail = { nextOffset: stored?.next, check: stored?.check };
     return new ProtocolError(ErrorCode.CURSOR_MISMATCH, { message, ...detail });
   }

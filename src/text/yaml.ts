@@ -115,10 +115,10 @@ function flowValue(lines: readonly string[]): FlatValue {
   if (/^(~|null|Null|NULL)$/.test(plain)) return null;
   if (/^("[^"]*|'[^']*)$/.test(plain)) throw new RangeError('a quote is not closed');
   if (plain.startsWith('{'))
-    throw new RangeError('a value begins with {; if that is meant, put it in quotes');
+    throw new RangeError('a value begins with {; if that is intended, put it in quotes');
   if (/^(!|&\S|\*\w+$)/.test(plain)) throw new RangeError('YAML tags, anchors and aliases are not supported');
   if (lines.length > 1 && /(^|\s)[\w-]+[:=]/.test(lines.at(-1)!) && !lines.at(-2)!.endsWith(',')) {
-    throw new RangeError('the value goes on in an indented line; if that is meant, put it in quotes');
+    throw new RangeError('the value continues on an indented line; if that is intended, put it in quotes');
   }
   return checked(plain);
 }

@@ -41,7 +41,7 @@ const SENTENCES: Readonly<Record<string, string>> = {
   STORAGE_FULL: "the disk or the log's budget is full; free some space, then try again",
   SEQ_REUSED: 'this producer has already stored other records under this sequence number',
   POSITION_MISMATCH: 'the position is not at the expected offset, so it was not changed',
-  LOG_STOPPED: 'the log takes no records on this node; "sidelog status" says why',
+  LOG_STOPPED: 'the log accepts no records on this node; "sidelog status" says why',
   CURSOR_MISMATCH: "the origin's cursor is not the expected one, so nothing was appended",
   IDEMPOTENCY_KEY_REUSED:
     'this idempotency key came with another request before, so nothing was stored; give each its own key',
@@ -51,7 +51,7 @@ const SENTENCES: Readonly<Record<string, string>> = {
   NO_LEADER: 'the log has no leader at the moment; try again, and see "sidelog cluster status"',
   TIMEOUT: 'the request was not finished in time',
   LEADERSHIP_LOST: "the log's leader changed during the request",
-  OVERLOADED: 'the server cannot take this request at the moment; try again',
+  OVERLOADED: 'the server cannot accept this request at the moment; try again',
   BEHIND: 'this node does not have those records yet; try again, or use another node',
   INTERNAL: "the server failed unexpectedly; see the server's log",
 };

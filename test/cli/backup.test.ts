@@ -122,7 +122,7 @@ test('a backup names the logs that lie only on other nodes', async () => {
     return client.logs.describe('single');
   });
   const { dataDir } = nodes.find(({ name }) => name !== replicas[0]!.node)!;
-  await until(async () => /not whole: log "single" lies only on other nodes/.test((await run(['backup', fresh(), '--data-dir', dataDir])).stderr), 60_000);
+  await until(async () => /not whole: log "single" is stored only on other nodes/.test((await run(['backup', fresh(), '--data-dir', dataDir])).stderr), 60_000);
 });
 
 test.run();

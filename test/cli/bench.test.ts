@@ -95,7 +95,7 @@ test("a user's log with a similar name is left alone, and goes to the trash as a
 test('wrong options and a missing server are told in one line; the disk alone needs no server', async () => {
   const nobody = ['--to', `127.0.0.1:${await freePort()}`];
   const cases = [
-    [['--size', '1GiB', '--to', server.address], 2, /--size: this server takes records of at most \d+/],
+    [['--size', '1GiB', '--to', server.address], 2, /--size: this server accepts records of at most \d+/],
     [['--duration', '2h'], 2, /--duration: expected 1ms to 1m/],
     [['--disk-only', '--dir', join(folder, 'none')], 1, /no such file or directory; name a writable folder/],
     [nobody, 3, /sidelog bench --disk-only/],

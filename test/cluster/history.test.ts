@@ -43,7 +43,7 @@ async function assertAcksNothing(node) {
   await until(async () => {
     const outcome = await tryToProduce(node);
     assert.is.not(outcome, 'acked');
-    return /takes no writes|cannot take this request/.test(outcome);
+    return /takes no writes|cannot accept this request/.test(outcome);
   }, PATIENCE_MS);
   assert.is((await post(node)).status, 503);
 }

@@ -175,7 +175,7 @@ test('--force does not take a living node out without a question', async () => {
   const [first, second] = (await TestCluster.start(3)).nodes as [ClusterNode, ClusterNode];
   const remove = (...flags: string[]): ReturnType<typeof run> => run(['cluster', 'remove', second.name, '--force', ...flags, '--to', first.address]);
   const asked = await remove();
-  assert.match(asked.stderr, /n2 is alive.*for good.*add --yes/);
+  assert.match(asked.stderr, /n2 is alive.*permanently.*add --yes/);
   assert.is(asked.code, 1);
   assert.is((await first.ask((client) => client.describeCluster())).nodes.length, 3);
   await until(async () => (await remove('--yes')).code === 0, 20_000);

@@ -41,14 +41,14 @@ test('an older build follows a newer leader until the upgrade, and is refused by
   await until(async () => (await run(['cluster', 'transfer', 'default', 'n1', '--to', first.address])).stdout.includes('"n1"'), WAIT_MS);
   assert.is((await run(['produce', 'default', '--to', first.address], { input: 'a\n' })).code, 0);
   await until(async () => (await third.ask((client) => client.fetch('default', { from: 'earliest' }))).records.length === 1, WAIT_MS);
-  const tooOld = new RegExp(`n3 runs \\S+, which is too old for version ${NEXT}`);
+  const tooOld = new RegExp(`n3 runs \\S+, which is too old for active version ${NEXT}`);
   await until(async () => tooOld.test((await upgrade('--yes')).stderr), WAIT_MS);
   assert.not.match(third.log, '"level":"error"');
 
   await renew(third);
   await third.end();
   assert.not((await fetch(`http://${first.address}/v1/stream/$upgrade`, { method: 'POST' })).ok);
-  assert.match((await upgrade()).stderr, /no way back.*--yes/);
+  assert.match((await upgrade()).stderr, /cannot be undone.*--yes/);
   await until(async () => (await upgrade('--yes')).stdout.includes(`"activeVersion":${NEXT}`), WAIT_MS);
   await until(async () => (await statusAt(second)).activeVersion === NEXT, WAIT_MS);
 
@@ -59,7 +59,7 @@ test('an older build follows a newer leader until the upgrade, and is refused by
   const problemOfThird = async () => (await statusAt(first)).nodes.find(({ node }) => node === 'n3').problem;
   await until(async () => /^it is refused; .*a build from before/.test(await problemOfThird()), WAIT_MS);
   await second.end();
-  await second.says(new RegExp(`(too old for|has active) version ${NEXT}.* a newer sidelog|a build from before`));
+  await second.says(new RegExp(`(too old for|has) active version ${NEXT}.* a newer sidelog|a build from before`));
 });
 
 test('a node whose two fellow founders are permanently lost is freed, and founds a cluster with others', async () => {

@@ -71,7 +71,7 @@ test('what cannot be read is refused with its line and its cause', () => {
     ['idle: 45s\n---\nmaxLogs: 5', /line 3: a second YAML document/],
     ['sidelog:\n  idle: 45s', /line 2: .*settings do not nest/],
     ['dataDir: store\n  idle: 45s', /line 2: it is indented more/],
-    ['dataDir: store\n  idle:45s', /line 1: the value goes on in an indented line/],
+    ['dataDir: store\n  idle:45s', /line 1: the value continues on an indented line/],
     ['dataDir: store\ndata-dir: other', /line 2: data-dir is there twice/],
     ['dataDir: [a, b]', /line 1: dataDir: \["a","b"\] is not accepted/],
     ['\ndataDir: "store', /line 2: a quote is not closed/],

@@ -85,7 +85,7 @@ async function restartInTurn(release, cluster, { client, writer, modules }) {
       const { stderr } = await versions.upgrade(node.address, '--yes');
       assert.match(
         stderr,
-        new RegExp(`n[23] runs \\S+, which is too old for version ${current.activeVersion}`),
+        new RegExp(`n[23] runs \\S+, which is too old for (active )?version ${current.activeVersion}`),
       );
     }
     // The catalog takes changes while the builds are mixed.

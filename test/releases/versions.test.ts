@@ -46,7 +46,7 @@ testWithLowerVersion('its directory can go back until "upgrade finalize", and no
   const dataDir = await directoryOf(release);
   const before = await serve({ dataDir });
   await checkNotUpgraded(release, before.address, 'default');
-  assert.match((await upgrade(before.address)).stderr, /no way back.*--yes/);
+  assert.match((await upgrade(before.address)).stderr, /cannot be undone.*--yes/);
   await before.end();
   await (await serve({ dataDir, program: release.program })).end();
 
@@ -163,7 +163,9 @@ testWithClusters(
     await third.end();
     third.wipe();
     third.options = { program: release.program };
-    await third.says(new RegExp(`n3 runs \\S+, which is too old for version ${current.activeVersion}`));
+    await third.says(
+      new RegExp(`n3 runs \\S+, which is too old for (active )?version ${current.activeVersion}`),
+    );
     await until(() => /node not admitted.*too old/.test(first.log + second.log));
 
     await first.end();

@@ -66,7 +66,7 @@ test('wrong requests are refused in words and change nothing', async () => {
   const refusals = [
     [await append(client, 5, 5, ['b']), /only moves forward/],
     [await append(client, 5, 4), /only moves forward/],
-    [await append(client, 5, NONE, ['b']), /where the cursor goes/],
+    [await append(client, 5, NONE, ['b']), /specify the next cursor/],
     [await append(client, NONE, 1, ['b'], { origin: '$default' }), /the server's own/],
     [await append(client, NONE, 1, ['b'], { origin: 'two words' }), /visible ASCII/],
     [await append(client, NONE, 1, ['b'], { log: 'soft' }), /durability fsync/],

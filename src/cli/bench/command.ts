@@ -124,7 +124,9 @@ async function withinFreeSpace(values: OptionValues, limits: Limits): Promise<Li
   const freeBytes = Math.max(0, status.freeBytes - status.reserveBytes);
   if (freeBytes * FREE_SHARE < STEP_SIZE_MIN) {
     const needed = formatSize(STEP_SIZE_MIN / FREE_SHARE);
-    throw new CliError(`the server has room for ${formatSize(freeBytes)}; the bench wants ${needed} free`);
+    throw new CliError(
+      `the server has room for ${formatSize(freeBytes)}; the benchmark needs ${needed} free`,
+    );
   }
   return { ...limits, bytesMax: Math.min(limits.bytesMax, freeBytes * FREE_SHARE) };
 }

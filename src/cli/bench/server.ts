@@ -40,7 +40,7 @@ export class ServerBench {
     this.#limits = limits;
     const sizeMax = (client.server?.maxBatch ?? 0) - buildBatch([{ value: '' }]).length;
     if (recordBytes > sizeMax) {
-      throw new CliError(`--size: this server takes records of at most ${sizeMax} bytes`, Exit.usage);
+      throw new CliError(`--size: this server accepts records of at most ${sizeMax} bytes`, Exit.usage);
     }
     this.#value = randomBytes(recordBytes);
   }

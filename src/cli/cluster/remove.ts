@@ -57,7 +57,7 @@ Without --force the command fails while the node is alive, or if a log depends o
         (force && (await client.describeCluster()).nodes.find((one) => one.node === node)) || {};
       if (state === 'alive' || state === 'suspect') {
         const is = state === 'alive' ? 'is' : 'may be';
-        await confirm(values, `${node} ${is} alive, and would be out of the cluster for good`);
+        await confirm(values, `${node} ${is} alive, and would be removed from the cluster permanently`);
       }
       await client.removeNode(node, { force });
     });

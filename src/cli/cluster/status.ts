@@ -189,7 +189,7 @@ export function describe(status: Shown): string {
   }
   const { catalogLeader, doubt, nodes, logs } = status;
   if (doubt) return `Ask another node: ${doubt}\n`;
-  if (logs.length === 0) return 'This node has just joined, and does not know the cluster yet: ask again.\n';
+  if (logs.length === 0) return 'This node has just joined, and does not know the cluster yet: try again.\n';
   const nodeRows = nodes.map(({ node, address, state, leads, freeBytes, version }) => [
     node === catalogLeader ? `${node} *` : node,
     address,

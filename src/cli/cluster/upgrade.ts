@@ -27,7 +27,10 @@ newer formats are refused. The command fails while any node, even a dead one, ru
       printResult(values, { activeVersion, upgraded: false }, sentence);
       return Exit.ok;
     }
-    await confirm(values, `there is no way back: from version ${newestVersion} on, older builds are refused`);
+    await confirm(
+      values,
+      `this cannot be undone: from active version ${newestVersion} on, older builds are refused`,
+    );
     await withClient(values, (client) => client.upgradeCluster(newestVersion));
     const sentence = `The active version is now ${newestVersion}.`;
     printResult(values, { activeVersion: newestVersion, upgraded: true }, sentence);

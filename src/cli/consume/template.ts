@@ -74,7 +74,7 @@ function fieldOf(placeholder: string): Field {
   }
   if (encoding === undefined) return field;
   const encode = ENCODINGS.get(encoding);
-  if (encode === undefined) throw refusal(`"${encoding}" is no encoding; expected hex, base64 or json`);
+  if (encode === undefined) throw refusal(`"${encoding}" is not an encoding; expected hex, base64 or json`);
   return (record) => Buffer.from(encode(field(record)));
 }
 

@@ -184,7 +184,7 @@ function move(input: CommandInput): Promise<ExitCode> {
     const to = place === 'next' ? end : place;
     if (to !== 'earliest' && to > end) {
       throw new CliError(
-        `offset ${to} is beyond the end of log "${log}", which is ${end}; to mean that, say next`,
+        `offset ${to} is beyond the end of log "${log}", which is ${end}; to select the end, use next`,
       );
     }
     if (to === 'earliest' || to < position) {

@@ -87,7 +87,7 @@ function list(input: CommandInput): Promise<ExitCode> {
       from = page.next;
     }
     printRows(input.values, letters, COLUMNS, `No dead letter of forward ${name} waits.`);
-    if (from !== null) writeStderr(`There may be more: go on with --from ${from}\n`);
+    if (from !== null) writeStderr(`There may be more: continue with --from ${from}\n`);
   });
 }
 
@@ -111,7 +111,7 @@ function retry(input: CommandInput): Promise<ExitCode> {
 function discard(input: CommandInput): Promise<ExitCode> {
   const letters = namedLetters(input);
   if ((letters === undefined) !== (input.values.all === true)) {
-    throw new CliError('name the letters to discard, or give --all', Exit.usage);
+    throw new CliError('name the dead letters to discard, or use --all', Exit.usage);
   }
   return withForward(input, async (client, name) => {
     if (letters === undefined) {

@@ -56,7 +56,7 @@ function retryDead(input: CommandInput): Promise<number> {
     const before = await client.groups.describe(log, group);
     const result = await client.groups.retryDead(log, group, { limit });
     const { retried, skipped, left } = result;
-    const sentences = [`Brought back ${counted(retried, 'dead letter')}.`];
+    const sentences = [`Retried ${counted(retried, 'dead letter')}.`];
     if (skipped > 0) sentences.push(`Skipped ${number(skipped)} whose record was lost.`);
     if (left > 0) sentences.push(`${number(left)} left: run this again when the workers have caught up.`);
     printResult(values, { log, group, ...result }, ...sentences);
@@ -70,12 +70,12 @@ async function whyNoneCameBack(client: Client, group: GroupDescription): Promise
   const { dead, deadWaiting, lost, deadLog } = group;
   if (deadWaiting > 0) {
     const letters = counted(deadWaiting, 'dead letter');
-    return `${letters} of this group cannot come back: trimmed or deleted from ${deadLog}`;
+    return `${letters} of this group cannot be retried: trimmed or deleted from ${deadLog}`;
   }
   if (dead + lost > 0) return null;
   // The dead-letter log may have been deleted, or this user may lack permission for it.
   const letters = await client.logs.describe(deadLog).catch(() => null);
   if (letters === null || letters.committedEnd === letters.logStart) return null;
-  const rule = 'those of a deleted group do not come back, even under the same name';
-  return `the letters in ${deadLog} are not this group's; ${rule}`;
+  const rule = 'those of a deleted group cannot be retried, even under the same name';
+  return `the dead letters in ${deadLog} are not this group's; ${rule}`;
 }

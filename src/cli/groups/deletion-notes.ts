@@ -13,7 +13,7 @@ export function notesAfterDeletion(
     notes.push(`its ${counted(deadWaiting, 'dead letter')} can be read, but no longer retried`);
   if (lowestOffset > logStart) {
     const passed = `${counted(lowestOffset - logStart, 'record')} that this one had passed`;
-    notes.push(`a new group would run ${passed}, unless it is made with ${from}`);
+    notes.push(`a new group would run ${passed}, unless it is created with ${from}`);
   }
   // Only retried dead letters can be unfinished below the lowest offset.
   const retried = open.filter(({ offset }) => offset < lowestOffset).length;

@@ -37,7 +37,7 @@ export const workCommand: Command = {
     'dead-on-exit': {
       type: 'string',
       hint: 'CODE',
-      help: 'this exit code makes the record a dead letter at once',
+      help: 'this exit code makes the record a dead letter immediately',
     },
     'snooze-on-exit': {
       type: 'string',

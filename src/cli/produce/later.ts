@@ -68,7 +68,7 @@ export async function produceLater(
   const { firstId, count: records, due, duplicate, canceled, replaced } = receipt;
   const ids = records === 1 ? `id ${firstId}` : `ids ${firstId} to ${firstId + records - 1}`;
   const hasPassed = 'at' in when && when.at < due;
-  const place = `due ${hasPassed ? 'at once, since that time has passed' : formatDue(due)}: ${ids}`;
+  const place = `due ${hasPassed ? 'immediately, since that time has passed' : formatDue(due)}: ${ids}`;
   let summary = `Scheduled ${counted(records, 'record')} for log "${log}", ${place}.`;
   if (replaced) summary += ' The earlier request with this key was canceled.';
   if (duplicate) summary = `Nothing was scheduled: log "${log}" has this request already, ${place}.`;

@@ -99,7 +99,7 @@ function list({ values, operands }: CommandInput): Promise<ExitCode> {
     });
     const onTheirWay = last.blocked !== null && last.next === null ? last.pending - listed : 0;
     if (!wantsJson(values) && (listed > 0 || onTheirWay <= 0))
-      printRows(values, rows, SCHEDULED_COLUMNS, `Log "${log}" has no record that waits.`);
+      printRows(values, rows, SCHEDULED_COLUMNS, `Log "${log}" has no scheduled records.`);
     if (last.next !== null) {
       writeStderr(`sidelog: ${counted(last.pending, 'record')} are pending; raise --limit to see more\n`);
     }
@@ -114,7 +114,8 @@ function list({ values, operands }: CommandInput): Promise<ExitCode> {
  * appends. They count as pending, but are not listed.
  */
 function tellOnTheirWay(log: string, count: number): void {
-  const effect = 'such records are not listed, cannot be canceled, and enter as soon as the log takes them';
+  const effect =
+    'such records are not listed, cannot be canceled, and are appended as soon as the log accepts them';
   writeStderr(`sidelog: on the way into ${log} already: ${counted(count, 'record')}; ${effect}\n`);
 }
 
@@ -209,7 +210,7 @@ function cancelAll({ values, operands }: CommandInput): Promise<ExitCode> {
   if (id !== undefined) throw new CliError('--all and an ID do not go together', Exit.usage);
   return withClient(values, async (client) => {
     const { pending } = await client.schedules.describe(log);
-    const loss = `log "${log}" has ${counted(pending, 'scheduled record')}, which will never enter it`;
+    const loss = `log "${log}" has ${counted(pending, 'scheduled record')}, which will never be appended`;
     if (pending > 0) await confirm(values, loss);
     const canceled = pending > 0 ? await client.schedules.cancelAll(log) : 0;
     printResult(values, { log, canceled }, `Canceled ${counted(canceled, 'record')}.`);

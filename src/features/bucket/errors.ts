@@ -14,7 +14,7 @@ export class BucketError extends Error {
  * has replaced it.
  */
 export class BadObjectError extends BucketError {
-  static readonly ADVICE = 'put the object back, or take the rest with "sidelog restore --accept-loss"';
+  static readonly ADVICE = 'put the object back, or restore the rest with "sidelog restore --accept-loss"';
 
   constructor(key: string, problem: string) {
     super(`${key} ${problem}`);

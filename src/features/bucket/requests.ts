@@ -161,7 +161,7 @@ export class Traffic {
     logEvent('warn', 'bucket does not answer', {
       bucket: store.url,
       reason: message,
-      effect: 'the request is repeated; a start waits for it, and so do appends with --bucket-ack bucket',
+      effect: 'the request is retried; startup waits for it, and so do appends with --bucket-ack bucket',
       remedy: 'check the network, the credentials and their permissions with "sidelog bucket check"',
     });
   }

@@ -31,7 +31,7 @@ export class LoopGuard {
   /** Throws ForwardError if the target has sent to this log since it was identified. */
   check(): void {
     if (this.#received() <= this.#receivedAtFirst) return;
-    const problem = `the target is forwarded to ${this.#replica.name}, so records would go round for ever`;
+    const problem = `the target is forwarded to ${this.#replica.name}, so records would circulate forever`;
     throw new ForwardError('held', `${problem}: remove this forward, or give one of the two another target`);
   }
 

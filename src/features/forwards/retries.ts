@@ -97,7 +97,7 @@ export class FailureLog {
     if (atMs - this.#logged.atMs < quietMs) return;
     this.#logged = { message, atMs };
     this.#owesRecovery = true;
-    const effect = 'records wait in the log, which takes more while it has room';
+    const effect = 'records wait in the log, which accepts more while it has room';
     const fields = { forward: this.#forward, log: this.#replica.name, reason: this.lastMessage, effect };
     if (kind === 'retrying') {
       const remedy = advice === '' ? RETRY_REMEDY : `none if the cause passes. ${advice}`;

@@ -55,7 +55,7 @@ export interface RunnerPorts {
 }
 
 export function mustSync(log: string): string {
-  const problem = `${log} acknowledges records before it syncs, so it could give an offset out twice`;
+  const problem = `${log} acknowledges records before it syncs, so it could assign an offset twice`;
   return `${problem}: use a log with the durability fsync`;
 }
 

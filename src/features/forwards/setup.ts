@@ -231,7 +231,7 @@ export class LogSetup {
     context.logEvent('warn', 'forwarded log has no limit', {
       log,
       effect: 'it existed before and keeps its settings: records stay after they are forwarded',
-      remedy: `none if that is meant; else make it a buffer with "${command}"`,
+      remedy: `none if that is intended; otherwise make it a buffer with "${command}"`,
     });
     return true;
   }

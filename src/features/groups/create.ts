@@ -169,7 +169,7 @@ function otherSettings({ asked: { log, group }, config }: Creation, existing: Gr
   const remedy =
     existing.settings.byKey === config.settings.byKey
       ? `"sidelog group alter ${log} ${group}" changes them`
-      : 'order by key cannot change, and a new group does finished jobs again unless --from says where it starts';
+      : 'order by key cannot change, and a new group runs finished jobs again unless --from says where it starts';
   const problem = `the log ${log} has a group ${group} with other settings`;
   const message = `${problem}: "sidelog group show ${log} ${group}" shows them; ${remedy}`;
   return new ProtocolError(ErrorCode.GROUP_EXISTS, { field: 'group', message });

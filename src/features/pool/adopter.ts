@@ -99,7 +99,7 @@ export class Adopter {
     logEvent('warn', 'adopted instance is parked', {
       instance,
       reason,
-      effect: 'its data stays in the bucket, and no instance takes it up again',
+      effect: 'its data stays in the bucket, and no instance adopts it again',
       remedy: `see "sidelog bucket drain --help", for ${store.url}`,
     });
   }

@@ -169,7 +169,7 @@ export class Delivery {
     context.logEvent('warn', 'a log and its scheduled records are of different moments', {
       log: target,
       sentAgain: ids.length,
-      effect: 'records that were due around the backup or the recovery may enter twice',
+      effect: 'records that were due around the backup or the recovery may be appended twice',
       remedy: 'none is needed after a restore or a recovery',
     });
   }
@@ -231,7 +231,7 @@ export class Delivery {
     context.logEvent('warn', 'scheduled records cannot enter their log', {
       log: target,
       reason: error.message,
-      effect: 'they stay pending, and will enter late',
+      effect: 'they stay pending, and will be appended late',
       remedy: `make the log ${target} writable; it is tried again every second`,
     });
   }
@@ -240,7 +240,7 @@ export class Delivery {
     this.#journal.context.logEvent('error', 'scheduled records are lost', {
       log: this.#journal.target,
       records,
-      effect: 'they are damaged on disk, or were trimmed before a recovery; the others enter',
+      effect: 'they are damaged on disk, or were trimmed before a recovery; the others are appended',
       remedy: 'check the disk, and schedule them again',
     });
   }

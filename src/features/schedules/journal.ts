@@ -226,7 +226,8 @@ export class ScheduleJournal {
       log: this.target,
       entries: end - from,
       reason,
-      effect: 'records that they scheduled are lost; those that they released or canceled may enter again',
+      effect:
+        'records that they scheduled are lost; those that they released or canceled may be appended again',
       remedy: 'check the disk, and look at "sidelog schedule list"',
     });
   }

@@ -141,7 +141,7 @@ function refusalOf(error: unknown): unknown {
   }
   if (!(error instanceof ProtocolError) || error.status === ErrorCode.STORAGE_FULL) return error;
   if (error.status === ErrorCode.INVALID_ARGUMENT || error.status === ErrorCode.LOG_STOPPED) {
-    const message = `scheduled records take a log of their own, which cannot be had: ${error.message}`;
+    const message = `scheduled records need a log of their own, which is unavailable: ${error.message}`;
     return new ProtocolError(error.status, { ...error.detail, message });
   }
   return new ProtocolError(ErrorCode.NO_LEADER, {

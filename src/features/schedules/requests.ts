@@ -217,7 +217,7 @@ export function run(
 ): Promise<wire.ScheduledOutcomes> {
   return change(journal, ask, ids, (granted) => {
     if (!delivery.hasRoomFor(granted.length)) {
-      const message = `too many records wait to enter ${journal.target}: ${delivery.failure || 'try again'}`;
+      const message = `too many records are waiting for ${journal.target}: ${delivery.failure || 'try again'}`;
       throw new ProtocolError(ErrorCode.STORAGE_FULL, { message, retryAfterMs: 1_000 });
     }
     journal.append([journal.book.releaseOf(granted)]);

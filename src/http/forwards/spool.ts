@@ -40,7 +40,7 @@ async function spool(call: Call): Promise<void> {
   const forwarded = call.spool.settingsOf(log);
   const settings = forwarded ?? DEFAULT_SPOOL;
   if (request.method === 'PUT' && !settings.allowsPut) {
-    throw new HttpError(409, `log ${log} takes no PUT: send a POST, or set its forward's allowPut`);
+    throw new HttpError(409, `log ${log} does not accept PUT: send a POST, or set its forward's allowPut`);
   }
   const due = dueInHeaders(request.headers);
   const value = await call.bodyAsSent();

@@ -46,7 +46,7 @@ const STATUS = {
   // `behind` and `oldestAgeMs` are null while the forward's state is `unknown`.
   behind: orNull(STATISTICS.behind),
   oldestAgeMs: orNull(STATISTICS.oldestAgeMs),
-  lastError: described('Why it retries or holds, or else a warning. The words of the upstream take consume.'),
+  lastError: described('Why it retries or holds, or else a warning. Seeing the response needs consume.'),
   lastErrorAt: count('Unix milliseconds; 0 = never.'),
 };
 

@@ -91,5 +91,5 @@ async function purge(call: Call): Promise<void> {
 export async function refuseOptionsInBody(call: Call): Promise<void> {
   const body = await call.body(BODY_SIZE_MAX);
   if (/^\s*(\{\s*\}\s*)?$/.test(body.toString())) return;
-  throw new HttpError(400, 'this request takes no body: give its options in the query, as in ?limit=10');
+  throw new HttpError(400, 'this request must have no body: put its options in the query, as in ?limit=10');
 }

@@ -24,7 +24,7 @@ export const JOBS_QUERY = {
 };
 
 export const JOB_QUERY = {
-  letterOffset: whole('As the list gave it for a dead job, which spares a search.'),
+  letterOffset: whole('The value from the list of dead jobs, which avoids a search.'),
   logUid: LOG_UID,
 };
 

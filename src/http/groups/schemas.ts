@@ -210,6 +210,6 @@ export const SCHEMAS = {
   Retried: answerOf({
     retried: count('Dead letters that get new attempts.'),
     skipped: count('Dead letters that do not hold their record.'),
-    left: count('Dead letters beyond the limit, or beyond the bound on open records: ask again later.'),
+    left: count('Dead letters beyond the limit, or beyond the bound on open records: retry later.'),
   }),
 };

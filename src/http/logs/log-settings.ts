@@ -52,7 +52,7 @@ const SETTING_FIELDS = {
   retainMs: whole('Milliseconds to keep records; 0 keeps them forever.'),
   compressions,
   budgetBytes: wholeOrZero(
-    'Records are refused while the log takes this much; 0 is no limit.',
+    'Records are refused while the log has this many bytes; 0 means no limit.',
     BUDGET_BYTES_MIN,
   ),
   dropRead: flag('Records are deleted once all positions have passed them.'),
@@ -124,7 +124,7 @@ export type FullDescription = LogDescription & StreamDescription & TopicDescript
  */
 export function newSettingsOf(wanted: Wanted): NewSettings {
   if ((wanted.intervalMs !== undefined) !== (wanted.durability === 'interval')) {
-    throw new HttpError(400, 'durability interval and intervalMs go together: give both or neither');
+    throw new HttpError(400, 'durability interval and intervalMs must be set together');
   }
   const { compact = false, partitions = 1 } = wanted;
   if (partitions > 1 && wanted.contentType !== undefined)

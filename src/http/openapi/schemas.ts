@@ -79,7 +79,7 @@ const RECORD_SCHEMAS: Properties = {
       value: { description: `${ANY_BYTES} null is a tombstone, which differs from an empty value.` },
       key: { description: `${ANY_BYTES} At most ${U16_MAX} bytes.` },
       headers: {
-        description: 'An object, or a list of pairs where a name comes twice.',
+        description: 'An object, or a list of pairs if a name is repeated.',
         anyOf: [
           { type: 'object', additionalProperties: HEADER_VALUE },
           listOf(pairOf(STRING, HEADER_VALUE)),
@@ -160,7 +160,7 @@ const LOG_SCHEMAS: Properties = {
       contentType: orNull(STRING),
       ttlSeconds: orNull(COUNT),
       expiresAtMs: orNull(COUNT),
-      closed: flag('It takes no more records.'),
+      closed: flag('The log accepts no more records.'),
       bytes: count('Of its segments.'),
       created: count('Unix milliseconds.'),
       fence: COUNT,

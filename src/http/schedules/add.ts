@@ -58,7 +58,7 @@ export function hasDueHeader(headers: IncomingHttpHeaders): boolean {
 function dueOf(at: number | undefined, afterMs: number | undefined): DueTime | null {
   if (at === undefined) return afterMs === undefined ? null : { afterMs };
   if (afterMs === undefined) return { at };
-  throw new HttpError(400, 'a record is due either at a time or after one: give one of the two');
+  throw new HttpError(400, 'a record must have either a due time or a delay, not both');
 }
 
 /** Like `dueOf`, but reads the query of an append. */

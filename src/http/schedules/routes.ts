@@ -173,6 +173,6 @@ function answerOutcome({ response }: Call, id: number, [outcome]: number[]): voi
 }
 
 function notPending(id: number): HttpError {
-  const message = `record ${id} is not pending: it has entered the log, was canceled, or never existed`;
+  const message = `record ${id} is not pending: it was appended, was canceled, or never existed`;
   return new HttpError(404, message, {}, { code: errorName(ErrorCode.WRONG_STATE) });
 }

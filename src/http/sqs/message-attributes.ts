@@ -92,7 +92,7 @@ function parseAttribute(name: string, given: unknown): Attribute {
   if (value.length === 0) throw invalid(`${what} must contain a non-empty ${member}.`);
   if (isBinary(type) && NOT_BASE64.test(text)) throw invalid(`${what} has a BinaryValue that is not base64.`);
   if (type.startsWith('Number') && !NUMBER.test(text))
-    throw invalid(`${what} has a value that is no number.`);
+    throw invalid(`${what} has a value that is not a number.`);
   return { name, type, value };
 }
 

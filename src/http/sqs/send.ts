@@ -224,5 +224,5 @@ function batchOf(call: Call, messages: readonly Outgoing[]): Buffer {
 function checkStored({ outcome }: { outcome: number }): void {
   if (outcome === Outcome.APPENDED) return;
   const state = outcome === Outcome.CLOSED ? 'closed' : outcome === Outcome.MIRROR ? 'a mirror' : 'fenced';
-  throw unsupported(`The log of this queue is ${state}, and takes no messages.`);
+  throw unsupported(`The log of this queue is ${state}, and accepts no messages.`);
 }

@@ -42,7 +42,10 @@ export const STREAM: Methods = {
   },
   async DELETE(call) {
     if (call.query.has('buffer') || call.query.has('offset')) {
-      throw new HttpError(400, 'DELETE takes the whole log; for less, see sidelog log trim and log buffer');
+      throw new HttpError(
+        400,
+        'DELETE deletes the entire log; to delete a part, see sidelog log trim and log buffer',
+      );
     }
     await call.logs.delete(await targetOf(call));
     answer(call.response, 204);

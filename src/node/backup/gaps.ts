@@ -34,7 +34,7 @@ function missingLog(copies: Copies, uid: string): Gap[] {
   if (log.members.some(({ nodeId }) => copies.isThisNode(nodeId))) {
     return [{ kind: 'lag', uid, message: `this node has not created its replica of log "${log.name}" yet` }];
   }
-  return [{ kind: 'absent', uid: null, message: `log "${log.name}" lies only on other nodes` }];
+  return [{ kind: 'absent', uid: null, message: `log "${log.name}" is stored only on other nodes` }];
 }
 
 /**

@@ -53,7 +53,7 @@ export class SettingsWatch {
     context.logEvent('warn', 'a setting differs between nodes', {
       peer,
       reason: found.map((difference) => `${difference} here`).join('; '),
-      effect: 'the value of whichever node leads applies: give all nodes the same',
+      effect: 'the value of whichever node leads applies: set the same value on all nodes',
     });
   }
 }

@@ -47,7 +47,7 @@ export function explainLimit(
   const { limit = maxBatchBytes } = error.detail;
   if (limit === BATCH_RECORDS_MAX || limit >= maxBatchBytes) return error;
   const message =
-    `${leader} leads this log and takes batches of ${limit} bytes, though ${nodeName} takes ` +
+    `${leader} leads this log and accepts batches of ${limit} bytes, though ${nodeName} accepts ` +
     `${maxBatchBytes}: give all nodes the same --max-batch`;
   return new ProtocolError(error.status, { ...optionsOf(error), message });
 }

@@ -95,7 +95,7 @@ export function checkedForward(given: GivenForward): ForwardOptions {
 
 export function checkedConnection(values: Values, target: Target): ConnectionOptions {
   if (values.has('tlsCert') !== values.has('tlsKey')) {
-    throw values.fault('url', 'tlsCert and tlsKey go together: give both or neither');
+    throw values.fault('url', 'tlsCert and tlsKey must be set together');
   }
   const mediaType = /^[\w.+-]+\/[\w.+-]+( *;[\x20-\x7e]{1,200})?$/;
   return {

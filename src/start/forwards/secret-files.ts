@@ -144,7 +144,7 @@ export function parseToken(text: string): string {
 /** Parses one key per line, in the Standard Webhooks format: `whsec_` followed by base64. */
 export function parseSigningKeys(text: string): Buffer[] {
   const keys: Buffer[] = [];
-  const advice = 'make one with: echo "whsec_$(openssl rand -base64 32)"';
+  const advice = 'generate one with: echo "whsec_$(openssl rand -base64 32)"';
   let above = '';
   for (const { number, text: line } of contentLines(text)) {
     const written = plainValue(number, line);

@@ -42,7 +42,7 @@ export const STORAGE_EVENTS: EventTable = {
     message: 'Records that a crash had left in the write journal were written to their logs.',
   },
   'write journal stopped': {
-    message: 'The write journal takes no more writes after a disk error.',
+    message: 'The write journal accepts no more writes after a disk error.',
     effect: 'each log syncs its own file, which is slower; writes continue',
     remedy: 'check the disk and restart sidelog; do not delete the files of the journal',
   },

@@ -240,7 +240,7 @@ export function changedConfig(before: GroupConfig, { log, group, changes }: Alte
     const message = `LOG.GROUP.dead would have over ${NAME_SIZE_MAX} characters: name a dead-letter log`;
     throw invalid('dead_log', message);
   }
-  if (deadLog === log) throw invalid('dead_log', 'a log cannot take its own dead letters: name another log');
+  if (deadLog === log) throw invalid('dead_log', 'a log cannot store its own dead letters: name another log');
   if (maxDelayMs < delayMs) {
     throw invalid('max_delay_ms', 'the longest delay cannot be shorter than the first');
   }

@@ -16,7 +16,7 @@ import {
 import { Op } from '../ops.ts';
 
 const NEEDS_GROUPS = needs(2, 'a group');
-const NEEDS_JOBS = needs(3, 'a look at single jobs');
+const NEEDS_JOBS = needs(3, 'inspecting individual jobs');
 const NEEDS_RESULTS = needs(4, 'a group with results');
 
 /** Returns the active version that the settings need, or null if version 3 can store them. */

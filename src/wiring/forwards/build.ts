@@ -86,7 +86,7 @@ function checkLoop(first: ForwardOptions, all: readonly ForwardOptions[], settin
     throw new RangeError(`its target leads back to log ${log} of this node; choose another target`);
   }
   if (leadsBack(deadLetterLog, (next) => [ownLogOf(next, settings), next.settings.deadLetterLog])) {
-    const problem = `its dead letters in ${deadLetterLog} would come back to log ${log} and circle for ever`;
+    const problem = `its dead letters in ${deadLetterLog} would come back to log ${log} and circulate forever`;
     throw new RangeError(`${problem}; choose another deadLetterLog`);
   }
 }

@@ -269,7 +269,7 @@ test('retry-dead says why nothing came back', async ({ client, server, jobs }) =
   await giveUp();
   await client.groups.delete(log, 'g');
   await client.groups.create(log, 'g');
-  assert.match(await retry(), /deleted group do not come back/);
+  assert.match(await retry(), /deleted group cannot be retried/);
   await giveUp();
   await client.logs.delete(`${log}.g.dead`);
   assert.match(await retry(), /1 dead letter .*trimmed or deleted/);

@@ -227,7 +227,7 @@ test('two logs that are forwarded to each other do not copy a record for ever', 
   await first.settle();
   await first.produce(['a']);
   assert.equal([await first.values(), await toSecond.values()], [['a'], ['a']]);
-  assert.match(second.local()[0].lastError, 'go round for ever');
+  assert.match(second.local()[0].lastError, 'circulate forever');
 });
 
 test('a wait is done only once the upstream has answered since it began', async () => {

@@ -346,7 +346,7 @@ scenario('an undeleted target is no fault, with one replica or with three', asyn
     for (const node of story.nodes) {
       const hasReplica = members.some(({ nodeId }) => nodeId === node.nodeId);
       const { faults, warnings, seconds } = await site.backUp(node);
-      const expected = hasReplica ? [] : ['log "dead" lies only on other nodes'];
+      const expected = hasReplica ? [] : ['log "dead" is stored only on other nodes'];
       assert.equal([faults, warnings, seconds < 1], [expected, [], true]);
     }
   }

@@ -93,6 +93,6 @@ function isRepeatedHeader(columns: readonly string[], fields: readonly string[])
   const names = new Set(fields);
   if (!columns.every((column) => names.has(column))) return false;
   throw new RangeError(
-    'the header is repeated with its columns in another order; import each file by itself',
+    'the header is repeated with its columns in another order; import each file separately',
   );
 }

@@ -6,7 +6,7 @@ import { CliError } from '../../command.ts';
 
 /** Bounds the memory of one object. */
 const MEMBERS_MAX = 65_536;
-const ONE_PER_LINE = 'each line must be one whole JSON object';
+const ONE_PER_LINE = 'each line must be one complete JSON object';
 
 /** `name` is a field, or a path such as `customer.id`. Throws CliError that names the line. */
 export function jsonKey(line: Buffer, number: number, name: string): Buffer {

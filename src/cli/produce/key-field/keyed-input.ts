@@ -31,7 +31,7 @@ export function keyFieldOption(values: OptionValues, value: string | undefined):
   const other = ['key', 'tombstone'].find((flag) => values[flag] !== undefined);
   if (other !== undefined) throw new CliError(`--${OPTION} cannot be combined with --${other}`, Exit.usage);
   if (values['input'] !== undefined && values['input'] !== 'text') {
-    const advice = 'it recognizes NDJSON and CSV by itself, so leave --input out';
+    const advice = 'it detects NDJSON and CSV automatically, so omit --input';
     throw new CliError(`--${OPTION} cannot be combined with --input; ${advice}`, Exit.usage);
   }
   return new KeyedInput(name, value !== undefined);

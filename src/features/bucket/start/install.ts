@@ -103,7 +103,7 @@ async function removeOrSetAside(
     folder: `${SET_ASIDE}/${uid}-*`,
     reason: 'it is damaged or has entries that the bucket lacks',
     effect:
-      'the node goes on without such entries; with --bucket-ack disk they may have been acked, else they never were',
+      'the node continues without such entries; with --bucket-ack disk they may have been acked, else they never were',
     remedy:
       'read them with "sidelog restore FOLDER --data-dir copy", with --accept-loss if they are damaged, and then delete the folder',
   });

@@ -105,7 +105,7 @@ export class DeadLetters {
       if (!(error instanceof ProtocolError) || !position.isLeading) throw error;
       const { name, deadLetterLog } = this.#settings;
       const problem = `the dead letter of offset ${row.position} cannot be written to ${deadLetterLog}`;
-      const remedy = `Mend that, or go on without it: "sidelog forward skip ${name} --discard"`;
+      const remedy = `Fix that, or continue without it: "sidelog forward skip ${name} --discard"`;
       throw new ForwardError('held', `${problem}: ${error.message}. ${remedy}`);
     }
     await position.committed();

@@ -180,7 +180,7 @@ function infoOf(own: OwnLetter, state: RedriveState): ForwardDeadLetter {
 
 function tooScattered(): ProtocolError {
   const message =
-    `the dead letters that were handled out of order would lie in more than ${rules.RANGES_MAX} places: ` +
+    `the dead letters that were handled out of order would form more than ${rules.RANGES_MAX} ranges: ` +
     'handle those between them first, or retry or discard all';
   return new ProtocolError(ErrorCode.INVALID_ARGUMENT, {
     field: 'letters',

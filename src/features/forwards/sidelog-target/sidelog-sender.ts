@@ -122,7 +122,7 @@ export class SidelogSender implements Sender {
     const { logStart } = this.#parts.replica;
     const reason =
       `the upstream has no cursor of this forward, so it lacks what was sent before offset ${confirmed}: ` +
-      `it is another target, or its log is new or was restored. The forward went on at ${position}`;
+      `it is another target, or its log is new or was restored. The forward continued at ${position}`;
     const resend = `"sidelog forward move ${name} ${logStart}"`;
     const remedy =
       logStart < confirmed
@@ -265,6 +265,6 @@ export class SidelogSender implements Sender {
 function twoLogs(forward: string, cursor: number): string {
   return (
     `two logs share one identity: the upstream has other records up to offset ${cursor} under this origin, ` +
-    `as when a data directory was copied. To go on from here, run "sidelog forward new-origin ${forward}"`
+    `as when a data directory was copied. To continue from here, run "sidelog forward new-origin ${forward}"`
   );
 }

@@ -79,7 +79,7 @@ test('Amazon gets the host style where its certificate allows it, and other stor
 test('nothing is guessed, and only loopback goes without TLS', () => {
   const cases: [Environment, string][] = [
     [{}, 'set AWS_REGION'],
-    [{ AWS_REGION: 'store.test/' }, 'is no region'],
+    [{ AWS_REGION: 'store.test/' }, 'the region must be'],
     [{ AWS_ENDPOINT_URL: 'http://store.test' }, 'not encrypted'],
     [{ AWS_ENDPOINT_URL: 'http://127.0.0.1.store.test' }, 'not encrypted'],
     [{ AWS_ENDPOINT_URL: 'http://localhost', AWS_S3_ADDRESSING_STYLE: 'virtual' }, 'needs an https'],

@@ -130,7 +130,7 @@ const MISTAKES = [
   [{ a: { url: HTTPS, proxy: true } }, /expected env, or http:/],
   [{ a: { url: 'http://localhost:1', proxy: 'http://p.example:3128' } }, /to the proxy unencrypted/],
   [{ a: { url: 'sidelog://hub', proxy: 'env' } }, /HTTP targets only/],
-  [{ a: { url: HTTPS, tlsCert: 'c.pem' } }, /go together/],
+  [{ a: { url: HTTPS, tlsCert: 'c.pem' } }, /must be set together/],
   [{ a: { url: HTTPS, deadLetterLog: 'a' } }, /choose another/],
   [{ a: HTTPS, b: { url: HTTPS, deadLetterLog: 'a.dead' } }, /same deadLetterLog/],
   [{ a: { url: HTTPS, deadLetterLog: 'b' }, b: { url: HTTPS, deadLetterLog: 'a' } }, /dead letters.*back/],

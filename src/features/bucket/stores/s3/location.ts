@@ -72,7 +72,9 @@ function amazonEndpoint(service: 's3' | 'sts', env: Environment, profile: Profil
 export function regionOf(env: Environment, profile: Profile): string | undefined {
   const region = env.AWS_REGION || env.AWS_DEFAULT_REGION || profile.get('region');
   if (region === undefined || /^[a-z][\w-]{0,62}$/i.test(region)) return region;
-  throw new StoreSettingError(`${printable(region.slice(0, 64))} is no region; expected one like eu-west-1`);
+  throw new StoreSettingError(
+    `the region must be a name such as eu-west-1, not ${printable(region.slice(0, 64))}`,
+  );
 }
 
 /** Whether virtual-hosted addressing is configured. Undefined if the style is `auto` or not set. */
