@@ -2,12 +2,11 @@
 import type { Client } from '../../client/client.ts';
 import { excerpt } from '../../text/lines.ts';
 import { KEY_CONDITIONS_MAX } from '../../wire/keys.ts';
-import { BATCH_HEADER_SIZE, TIMEOUT_MS_MAX } from '../../wire/limits.ts';
+import { BATCH_HEADER_SIZE } from '../../wire/limits.ts';
 import { RecordReader } from '../../wire/record.ts';
 import { CliError, Exit, type ExitCode, type OptionSpecs, type OptionValues } from '../command.ts';
-import { counted, printResult } from '../output/output.ts';
 import { DUE_OPTIONS } from './later.ts';
-import { batchOfInput, OF_STREAMS, type OncePlan } from './once.ts';
+import { OF_STREAMS, type OncePlan, produceOnce } from './once.ts';
 
 const OPTION = 'unchanged-since';
 
@@ -46,32 +45,16 @@ export function conditionsOption(values: OptionValues): Conditions | undefined {
   return { fallback, byKey: offsets as Map<string, number> };
 }
 
-export async function produceIfUnchanged(
+export function produceIfUnchanged(
   client: Client,
   plan: OncePlan,
   conditions: Conditions,
   values: OptionValues,
 ): Promise<ExitCode> {
-  const startedMs = performance.now();
-  const { log, fence } = plan;
-  const batch = await batchOfInput(
-    plan,
-    client.server!.maxBatch,
-    `with --${OPTION} all of the input is one batch`,
-  );
-  const timeoutMs = Math.min(plan.timeoutMs, TIMEOUT_MS_MAX);
-  const unchangedSince = pairsOf(conditions, batch);
-  const { baseOffset: firstOffset, nextOffset } = await client.produceBatch(log, batch, {
-    unchangedSince,
-    fence,
-    timeoutMs,
-  });
-  const [records, lastOffset] = [nextOffset - firstOffset, nextOffset - 1];
-  const seconds = Number(((performance.now() - startedMs) / 1000).toFixed(3));
-  const place = records === 1 ? `offset ${firstOffset}` : `offsets ${firstOffset} to ${lastOffset}`;
-  const summary = `Appended ${counted(records, 'record')} to log "${log}", at ${place}.`;
-  printResult(values, { records, firstOffset, lastOffset, seconds }, summary);
-  return Exit.ok;
+  const advice = `with --${OPTION} all of the input is one batch`;
+  return produceOnce(client, plan, values, advice, (batch) => ({
+    unchangedSince: pairsOf(conditions, batch),
+  }));
 }
 
 function pairsOf({ fallback, byKey }: Conditions, batch: Buffer): [Buffer, number][] {

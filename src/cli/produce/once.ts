@@ -2,6 +2,7 @@
 // identifies one request, so nothing is sent until the input ends.
 import type { Client, RecordInput } from '../../client/client.ts';
 import { checkIdempotencyKey } from '../../client/idempotency.ts';
+import type { AppendOptions } from '../../client/types.ts';
 import { formatSize } from '../../text/units.ts';
 import { BatchBuilder } from '../../wire/batch.ts';
 import { TIMEOUT_MS_MAX } from '../../wire/limits.ts';
@@ -36,19 +37,24 @@ export function idempotencyKeyOption(values: OptionValues): Buffer | undefined {
   }
 }
 
+export const ONCE_ADVICE = `with --${OPTION} all of the input is one batch; for a long input see --resume`;
+
+/** Appends all of the input as one batch, with the conditions from `optionsFor`, and prints the result. */
 export async function produceOnce(
   client: Client,
   plan: OncePlan,
-  idempotencyKey: Buffer,
   values: OptionValues,
+  advice: string,
+  optionsFor: (batch: Buffer) => AppendOptions,
 ): Promise<ExitCode> {
   const startedMs = performance.now();
   const { log, fence, expect: expectedOffset } = plan;
-  const advice = `with --${OPTION} all of the input is one batch; for a long input see --resume`;
   const batch = await batchOfInput(plan, client.server!.maxBatch, advice);
   const timeoutMs = Math.min(plan.timeoutMs, TIMEOUT_MS_MAX);
-  const receipt = await client.produceBatch(log, batch, { idempotencyKey, expectedOffset, fence, timeoutMs });
-  const { baseOffset: firstOffset, nextOffset, duplicate } = receipt;
+  const options = { ...optionsFor(batch), expectedOffset, fence, timeoutMs };
+  const receipt = await client.produceBatch(log, batch, options);
+  const { baseOffset: firstOffset, nextOffset } = receipt;
+  const duplicate = options.idempotencyKey === undefined ? undefined : receipt.duplicate;
   const [records, lastOffset] = [nextOffset - firstOffset, nextOffset - 1];
   const seconds = Number(((performance.now() - startedMs) / 1000).toFixed(3));
   const place = records === 1 ? `offset ${firstOffset}` : `offsets ${firstOffset} to ${lastOffset}`;

@@ -19,7 +19,7 @@ import { CONDITION_OPTIONS, conditionsOption, produceIfUnchanged } from './condi
 import { KEY_FIELD_DETAILS, KEY_FIELD_OPTION, keyFieldOption } from './key-field/keyed-input.ts';
 import { DUE_DETAILS, DUE_OPTIONS, dueOption, produceLater, REPLACE_OPTION } from './later.ts';
 import { MissingKeys } from './missing-keys.ts';
-import { idempotencyKeyOption, type OncePlan, produceOnce } from './once.ts';
+import { idempotencyKeyOption, ONCE_ADVICE, type OncePlan, produceOnce } from './once.ts';
 import { StreamProducer } from './stream-producer.ts';
 import { parseJsonRecord } from '../record-json.ts';
 import { ResumedInput, resumingProducer, tellUnfinished } from './resumed-input.ts';
@@ -108,7 +108,8 @@ ${DUE_DETAILS}`,
     const send = (client: Client, plan: ProducePlan): Promise<ExitCode> => {
       if (conditions !== undefined) return produceIfUnchanged(client, plan, conditions, input.values);
       if (due !== undefined) return produceLater(client, plan, due, key, input.values);
-      return key === undefined ? produce(client, plan, input.values) : produceOnce(client, plan, key, input.values);
+      if (key === undefined) return produce(client, plan, input.values);
+      return produceOnce(client, plan, input.values, ONCE_ADVICE, () => ({ idempotencyKey: key }));
     };
     return withClient(input.values, (client) => checkingKeys(client, plan, send), { connectTimeoutMs });
   },
