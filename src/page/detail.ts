@@ -4,6 +4,7 @@ import { fetchOfLog } from './api.ts';
 import { COPY_TEXT, isTombstone, TOMBSTONE_TEXT } from './compaction.ts';
 import { byId, type Child, element, facts, show, small } from './dom.ts';
 import { counted, isoTime, number, size, visible } from './format.ts';
+import type { Content } from './jobs/responses.ts';
 import { queryOf } from './route.ts';
 import type { RecordView } from './sight.ts';
 import { bytesOf, type Encoded, hexOf, isText, render, SHOWN_SIZE_MAX, type View, viewsOf } from './value.ts';
@@ -13,13 +14,10 @@ const HEADERS_SHOWN = 200;
 /** The maximum characters shown of a key or header. A binary one shows a quarter as many bytes, in hex. */
 const FIELD_LENGTH_MAX = 2048;
 
-interface FullRecord {
+interface FullRecord extends Content {
   readonly appendTime: number;
   readonly clientTime?: number;
   readonly copy?: boolean;
-  readonly key?: Encoded;
-  readonly headers?: readonly (readonly [string, Encoded])[];
-  readonly value: Encoded | null;
 }
 
 /** Set if the record is shown as a job, whose page already has its key and times. */

@@ -33,7 +33,7 @@ export interface Stretch {
 }
 
 /** Where the batch with the record `offset` is in its segment file. */
-interface BatchPlace {
+export interface BatchPlace {
   readonly offset: number;
   readonly position: number;
   readonly size: number;

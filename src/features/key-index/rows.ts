@@ -4,17 +4,14 @@
 //   u32 hash_high  u32 hash_low  f64 offset  u32 position  u32 size
 //
 // `position` and `size` locate the record's batch in its segment file.
+import type { BatchPlace } from '../../segment/direct-reader.ts';
 import type { KeyHash } from './hash.ts';
 
 export const ROW_SIZE = 24;
 const ROW_WORDS = ROW_SIZE / 4;
 
 /** A record whose key has the wanted hash. Only the record itself tells whether it has the wanted key. */
-export interface Candidate {
-  readonly offset: number;
-  readonly position: number;
-  readonly size: number;
-}
+export type Candidate = BatchPlace;
 
 export class Rows {
   readonly bytes: Buffer;

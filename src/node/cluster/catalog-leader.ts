@@ -13,10 +13,9 @@ import { logsMaxFor } from '../../wire/hidden-logs.ts';
 import { takesReplicas } from '../../catalog/types.ts';
 import type { CatalogLog, Id } from '../../catalog/types.ts';
 import { ErrorCode, ProtocolError } from '../../wire/errors.ts';
-import type { NodeContext } from '../context.ts';
 import type { Silences } from './inspector.ts';
-import type { OwnCatalog } from './own-catalog.ts';
-import type { CatalogRequest, ClusterPeers } from './ports.ts';
+import type { ClusterParts } from './own-catalog.ts';
+import type { CatalogRequest } from './ports.ts';
 import { reportsStuckDisk } from './ports.ts';
 
 /** Between two looks of the planner. */
@@ -25,10 +24,7 @@ const PLAN_EVERY_MS = 500;
 const REST_PER_LOG_MS = 0.25;
 const REST_MAX_MS = 2_000;
 
-export interface CatalogLeaderOptions {
-  readonly context: NodeContext;
-  readonly own: OwnCatalog;
-  readonly peers: ClusterPeers;
+export interface CatalogLeaderOptions extends Omit<ClusterParts, 'replicas'> {
   readonly logsMax: number;
   readonly plan: PlanSettings | undefined;
 }

@@ -18,11 +18,9 @@ import type { CommandMachine } from '../../replica/commands.ts';
 import type { LogDescriptor } from '../../replica/settings.ts';
 import { ErrorCode, ignoreError, ProtocolError } from '../../wire/errors.ts';
 import type { ServerClocks } from '../time/clock.ts';
-import type { NodeContext } from '../context.ts';
 import { IdentityError } from '../identity.ts';
 import { logLimitNote } from '../logs/log-limit.ts';
 import { FIRST_REPLICA } from '../logs/replicas.ts';
-import type { Replicas } from '../logs/replicas.ts';
 import { ownUid } from './belonging.ts';
 import { BrokerEntry } from './broker-entry.ts';
 import { CatalogLeader } from './catalog-leader.ts';
@@ -37,10 +35,9 @@ import { Leads } from './leads.ts';
 import { leave } from './leaving.ts';
 import { MajorityWatch } from './majority-watch.ts';
 import { encodeReport } from './node-report.ts';
-import { OwnCatalog } from './own-catalog.ts';
-import type { ClusterParts } from './own-catalog.ts';
+import { type ClusterParts, OwnCatalog } from './own-catalog.ts';
 import { Paths } from './paths.ts';
-import type { ClusterPeers, JoinAnswer, JoinQuestion } from './ports.ts';
+import type { JoinAnswer, JoinQuestion } from './ports.ts';
 import { reportsStuckDisk } from './ports.ts';
 import { Readiness } from './readiness.ts';
 import { isCurrent, keepNodes, readNodes, Renewal } from './renewal.ts';
@@ -61,10 +58,7 @@ const ADMIT_MS = 5_000;
 const SAY_TOO_OLD_EVERY_MS = 60_000;
 const CATALOG_LOST = `its replica of ${CLUSTER_LOG} is lost, and it waits for a new one. If most nodes report this: ${RECOVER_CLUSTER}`;
 
-export interface ClusterOptions {
-  readonly context: NodeContext;
-  readonly replicas: Replicas;
-  readonly peers: ClusterPeers;
+export interface ClusterOptions extends Omit<ClusterParts, 'own'> {
   /** What this node says of itself. */
   readonly self: () => NodeFacts;
   /** Where Kafka's clients reach this node, or null if the other nodes must not list it. */

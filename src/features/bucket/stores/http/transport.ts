@@ -1,11 +1,10 @@
 // Sends HTTP requests to one origin. A response is returned complete or not at all.
 //
 // Invariant: only GET and DELETE are hedged here. The caller decides whether a create may be sent twice.
-import type { IncomingHttpHeaders } from 'node:http';
 import type { TlsOptions } from '../../../../client/types.ts';
 import type { Lookup } from '../../../../outbound/dial.ts';
 import { Connections, type Pool } from '../../../../outbound/http-connections.ts';
-import { type Advice, explain, HttpExchange } from '../../../../outbound/http-exchange.ts';
+import { type Advice, explain, HttpExchange, type RawAnswer } from '../../../../outbound/http-exchange.ts';
 import { proxyHeadersOf } from '../../../../outbound/proxy.ts';
 import { printable } from '../../../../text/printable.ts';
 import { HEDGE_AFTER_MS, HEDGE_SIZE_MAX, hedged } from '../../hedge.ts';
@@ -54,11 +53,7 @@ export interface HttpRequest {
   readonly responseSizeMax: number;
 }
 
-export interface HttpResponse {
-  readonly status: number;
-  readonly headers: IncomingHttpHeaders;
-  readonly body: Buffer;
-}
+export type HttpResponse = RawAnswer;
 
 /** Sends one request to a credential service. Rejects with StoreError or StoreSettingError. */
 export type Send = (what: string, origin: URL, request: HttpRequest) => Promise<HttpResponse>;
