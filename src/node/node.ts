@@ -140,8 +140,8 @@ const CACHE_BYTES_DEFAULT = 4 * 1024 * 1024;
 /** Openings of replicas in one start of a node. That leaves numbers for 2^21 starts. */
 const OPENINGS_MAX = 2 ** 32;
 
-/** A log whose group sleeps gets only one of this many ticks. */
-const RESTING_TICKS = 10;
+/** A log whose group sleeps is ticked twice a second. This is slightly less, because a tick may be early. */
+const RESTING_TICK_MS = 480;
 /** The share of a shutdown's time for which a leader waits for its followers. The rest is for the disk. */
 const COMMIT_SHARE = 0.1;
 const SPACE_EVERY_MS = 1_000;
@@ -180,7 +180,7 @@ export class Node {
   #tending: Promise<void> | null = null;
   /** A reading of the free space that runs while `#tending` waits for one of its writes. */
   #reading: Promise<void> | null = null;
-  #ticks = 0;
+  #allTickedMs = -Infinity;
   #awake: { readonly slots: readonly LogSlot[]; readonly among: readonly LogSlot[]; readonly wakeCount: number } | null = null;
   /** Open logs that it led when all were ticked last. */
   #leads = 0;
@@ -373,10 +373,13 @@ export class Node {
     if (this.#stopped) return this.#tickGroups(nowMs);
     this.onTick(nowMs);
     this.context.raft.watch.tick(nowMs);
-    const isForAll = ++this.#ticks % RESTING_TICKS === 0 || this.context.catchUpPace.sessionCount > 0;
+    const isForAll = nowMs - this.#allTickedMs >= RESTING_TICK_MS || this.context.catchUpPace.sessionCount > 0;
     for (const slot of isForAll ? this.replicas.slots() : this.#awakeSlots()) tickSlot(slot, nowMs);
-    if (isForAll) this.#awake = null;
-    if (isForAll) this.#leads = this.replicas.slots().filter(({ replica }) => replica?.group.office === 'leading').length;
+    if (isForAll) {
+      this.#allTickedMs = nowMs;
+      this.#awake = null;
+      this.#leads = this.replicas.slots().filter(({ replica }) => replica?.group.office === 'leading').length;
+    }
     this.cluster?.tick(nowMs);
     if (this.context.memory.paused && this.context.diskHealth.isStuck) this.#releaseFormerLeads();
     this.leaderWork.tick(nowMs);
