@@ -14,7 +14,7 @@ import {
 import { join, resolve } from 'node:path';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
-import { cleanEnvironment, endAll, serve, temporaryFolder } from '../support/sidecar.ts';
+import { cleanEnvironment, endAll, serve, temporaryFolder, until } from '../support/sidecar.ts';
 
 const test = suite('light/launcher');
 test.after.each(endAll);
@@ -105,6 +105,10 @@ test('a server reuses its code cache, and replaces one that is damaged or belong
   await runServer(cache);
   assert.is(statSync(path).mtimeMs, mtimeMs, 'V8 accepts the cache');
 
+  chmodSync(path, 0o666);
+  await runServer(cache);
+  assert.is(statSync(path).mode & 0o022, 0, 'a file that others can write is replaced');
+
   const damaged = readFileSync(path).fill(0xff, 1000, 100_000);
   writeFileSync(path, damaged);
   await runServer(cache);
@@ -117,6 +121,13 @@ test('a server reuses its code cache, and replaces one that is damaged or belong
   writeFileSync(join(other, 'sidelog.cjs'), source.replaceAll(`"${version}"`, `"${otherVersion}"`));
   writeFileSync(join(other, 'launcher.cjs'), readFileSync(LAUNCHER));
   assert.is((await runServer(cache, join(other, 'launcher.cjs'))).version, otherVersion);
+});
+
+test('a running server writes its code cache, so a kill does not lose it', async () => {
+  const cache = folderWithMode(0o700);
+  await serve({ program: [process.execPath, LAUNCHER], env: { XDG_CACHE_HOME: cache } });
+  const path = join(cache, 'sidelog', `server-${process.version}-${process.arch}`);
+  await until(() => (statSync(path, { throwIfNoEntry: false })?.size ?? 0) > 0, 20_000);
 });
 
 test('a server has no code cache where others can write', async () => {
