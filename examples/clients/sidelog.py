@@ -692,6 +692,7 @@ class Failover:
 PREFACE = b"\xfaSLGC\x01\x01\x00"
 ANY_CLUSTER = bytes(16)
 SILENCE = 5.0  # seconds until a silent server gets a PING, and again until it counts as dead
+SLOW_FRAME = 0.25  # seconds; faster frames indicate a busy connection, which does not extend timeouts
 
 
 class Terms(NamedTuple):
@@ -762,15 +763,16 @@ class Protocol:
         self._input = bytearray()
         self._has_preface = False
         self._heard_at, self._pinged_at = now, math.inf
+        self._frame_began_at = now
         self._sent_at: float | None = None  # None until `keep_alive` has noticed the last frame
 
     @property
     def is_finished(self) -> bool:
         return self.is_draining and not self._open
 
-    def is_receiving(self, now: float) -> bool:
-        """True while a frame is incomplete, unless the server has fallen silent."""
-        return len(self._input) > 0 and now < self._heard_at + 2 * SILENCE
+    def is_receiving_slowly(self, now: float) -> bool:
+        """True while a slow frame is arriving, unless the server has fallen silent."""
+        return self._heard_at - self._frame_began_at >= SLOW_FRAME and now < self._heard_at + 2 * SILENCE
 
     def send(self, op: int, payload: bytes) -> int:
         """Returns the id of the request."""
@@ -801,6 +803,8 @@ class Protocol:
     def receive(self, data: bytes, now: float) -> Iterator[tuple[int, bytes | Refused]]:
         """Yields each complete response with its id. Raises Error or struct.error to end the connection."""
         self._heard_at, self._pinged_at = now, math.inf
+        if not self._input:
+            self._frame_began_at = now
         self._input += data
         if not self._has_preface and len(self._input) >= len(PREFACE):
             check_preface(self._take(len(PREFACE)))
@@ -834,6 +838,7 @@ class Protocol:
     def _take(self, size: int) -> bytes:
         data = bytes(self._input[:size])
         del self._input[:size]
+        self._frame_began_at = self._heard_at
         return data
 
     def _match(self, op: int, request_id: int, outcome: bytes | Refused) -> tuple[int, bytes | Refused]:
@@ -1085,7 +1090,7 @@ class Connection(asyncio.Protocol):
             return
         now, is_canceled = time.monotonic(), cancel is not None and cancel.done()
         # On a slow link, the response is still arriving, or waits behind another one.
-        if now < deadline and not is_canceled and self.protocol.is_receiving(now):
+        if now < deadline and not is_canceled and self.protocol.is_receiving_slowly(now):
             self._loop.call_later(min(SILENCE, deadline - now), self._expire, response, deadline, cancel)
         else:
             response.set_result(None)

@@ -377,7 +377,7 @@ class Call<T> implements AnswerSink, Expiring, LinkListener {
     const machine = this.#machine, lastError = this.#lastError, spec = this.#spec;
     // On a slow link, the response to a read is still arriving, or waits behind another one.
     const isRead = traitsOf(spec.op).effect === 'none' || spec.op === Op.CLAIM;
-    if (isRead && machine?.isReceivingSlowly(performance.now() - spec.timeoutMs)) {
+    if (isRead && this.#link.extendsReads && machine?.isReceivingSlowly(performance.now() - spec.timeoutMs)) {
       this.#deadline.remove(this.#deadlineSlot);
       this.#deadline = this.#link.deadlines.after(spec.timeoutMs);
       this.#deadlineSlot = this.#deadline.add(this);

@@ -54,8 +54,8 @@ export interface ConnectOptions {
   /** How long the first connect is tried, and how long a request waits for a connection. Default 10,000. */
   connectTimeoutMs?: number | undefined;
   /**
-   * How long a request is tried, retries included, before it fails with TIMED_OUT. Default 40,000. A read waits longer
-   * while a response is still arriving. `produce` has its own `timeoutMs`.
+   * How long a request is tried, retries included, before it fails with TIMED_OUT. The default is 40,000, and longer
+   * for a read whose response is still arriving. `produce` has its own `timeoutMs`.
    */
   requestTimeoutMs?: number | undefined;
   /** First and longest pause between attempts to connect. Default 25 and 2,000. */

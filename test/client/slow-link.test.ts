@@ -13,11 +13,13 @@ const SIZE = 100_000;
 test.after(endAll);
 
 /** Returns the size of the fetched value, or the error's code. */
-async function fetchThrough(impair: (proxy: TcpProxy) => void): Promise<number | string> {
+async function fetchThrough(impair: (proxy: TcpProxy) => void, isExplicit = false): Promise<number | string> {
   const { address } = await serve();
   await withClient(address, (client) => client.produce('default', [{ value: 'x'.repeat(SIZE) }]));
   const proxy = await proxyTo(address);
-  const client = await connect({ address: proxy.address, requestTimeoutMs: 700 });
+  const client = await connect({ address: proxy.address, ...(isExplicit && { requestTimeoutMs: 700 }) });
+  // This shortens the default timeout.
+  Object.assign(client.context, { requestTimeoutMs: 700 });
   impair(proxy);
   try {
     return (await client.fetch('default')).records[0]!.value!.length;
@@ -29,7 +31,7 @@ async function fetchThrough(impair: (proxy: TcpProxy) => void): Promise<number |
   }
 }
 
-test('a read outlasts its timeout while its response is arriving', async () => {
+test('a read outlasts the default timeout while its response is arriving', async () => {
   assert.is(await fetchThrough((proxy) => proxy.throttle(SIZE / 1.5)), SIZE);
 });
 
@@ -38,6 +40,10 @@ test('a read times out if its response stops halfway', async () => {
     proxy.onResponse = (chunk, { client }) => client.write(chunk.subarray(0, 100));
   };
   assert.is(await fetchThrough(truncate), 'TIMED_OUT');
+});
+
+test('a timeout that the application has set is not extended', async () => {
+  assert.is(await fetchThrough((proxy) => proxy.throttle(SIZE / 1.5), true), 'TIMED_OUT');
 });
 
 test.run();

@@ -2,6 +2,7 @@
 import type { Socket } from 'node:net';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
+import { Op } from '../../src/wire/ops.ts';
 import { withClient } from '../support/clients.ts';
 import { proxyTo } from '../support/proxy.ts';
 import { BUILT, endAll, hasProgram, serve, skipUnless } from '../support/sidecar.ts';
@@ -41,5 +42,38 @@ test('each library reads a batch that takes 42 s over one connection, with an id
   const results = await Promise.all(programs.map((program) => read(program).catch(String)));
   assert.equal(results, [1, 1, 1]);
 });
+
+test('a series of quick frames does not extend the timeout of a read in Python or Go', async () => {
+  if (!skipUnless(hasProgram('python3') && hasProgram('go'), 'it needs python3 and go')) return;
+  const server = await serve({ args: ['--idle', '5m'] });
+  await withClient(server.address, (client) =>
+    client.logs.create('prices', { compact: true, retainMs: 3_600_000 }),
+  );
+  const read = async (program: string[]): Promise<string> => {
+    const proxy = await proxyTo(server.address);
+    let stalled: Socket | undefined;
+    proxy.onRequest = (chunk, { client, upstream }) => {
+      if (stalled === undefined && chunk.includes('prices')) {
+        stalled = client;
+        sendSplitPings(client);
+      }
+      if (client !== stalled) upstream.write(chunk);
+    };
+    proxy.onResponse = (chunk, { client }) => void (client === stalled || client.write(chunk));
+    await new Program(program, ['read_table', 'prices', ''], { SIDELOG_TO: proxy.address }).says('caught up');
+    return 'retried';
+  };
+  const programs = [await PYTHON.build(), await GO.build()];
+  const results = await Promise.all(programs.map((program) => read(program).catch(String)));
+  assert.equal(results, ['retried', 'retried']);
+});
+
+/** Sends a PING every 10 ms. Each write ends inside a frame, as on a saturated connection. */
+function sendSplitPings(socket: Socket): void {
+  const header = Buffer.from([0, 0, 0, 14, Op.PING, 0, 0, 0, 0, 0, 0, 1]);
+  socket.setNoDelay().write(header);
+  const timer = setInterval(() => socket.write(Buffer.concat([Buffer.alloc(6), header])), 10);
+  socket.on('close', () => clearInterval(timer));
+}
 
 test.run();

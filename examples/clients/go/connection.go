@@ -14,6 +14,9 @@ import (
 // A server that is silent for so long while answers are due gets a PING, and after as long again counts as dead.
 const silence = 5 * time.Second
 
+// A frame that takes slowFrame indicates a slow link. Faster ones do not extend timeouts.
+const slowFrame = 250 * time.Millisecond
+
 // A connection carries the requests of any number of goroutines. One goroutine reads and another writes,
 // so no caller is ever stuck in a write, and the server's answers are taken whatever the callers do.
 type connection struct {
@@ -30,7 +33,7 @@ type connection struct {
 	wake   chan struct{} // there is output
 	ended  chan struct{}
 
-	isReceiving atomic.Bool // a frame has arrived only in part
+	frameEdges atomic.Uint64 // counts the starts and ends of frames, so it is odd while one is arriving
 
 	mu       sync.Mutex
 	slots    map[uint32]*slot
@@ -219,11 +222,11 @@ func (c *connection) readFrames() error {
 			return violation("a frame of %d bytes", length)
 		}
 		payload := make([]byte, length-8)
-		c.isReceiving.Store(true)
+		c.frameEdges.Add(1)
 		if _, err := io.ReadFull(in, payload); err != nil {
 			return temporary(ConnectionLost, "no answer from the server: %w", err)
 		}
-		c.isReceiving.Store(false)
+		c.frameEdges.Add(1)
 		var err error
 		if flags&flagResponse != 0 {
 			err = c.takeAnswer(op, flags, status, id, payload)

@@ -160,16 +160,22 @@ func (r *request) sendOnce(ctx context.Context, on *connection) error {
 	return nil
 }
 
-// timeOut ends the connection because a response is overdue. It first waits while a frame is arriving, which on a slow
-// link is that response or one before it.
+// timeOut ends the connection because a response is overdue. It first waits while slow frames are arriving, which are
+// that response or those before it.
 func (c *connection) timeOut(ctx context.Context, s *slot) {
-	for c.isReceiving.Load() && ctx.Err() == nil {
+	const edgesPerFrame = 2
+	for edges := c.frameEdges.Load(); edges%edgesPerFrame == 1 && ctx.Err() == nil; {
 		select {
 		case <-s.filled:
 			return
 		case <-ctx.Done():
 			return // sendOnce restarts the timer if it still needs the response.
 		case <-time.After(silence):
+		}
+		before := edges
+		edges = c.frameEdges.Load()
+		if (edges-before)/edgesPerFrame > uint64(silence/slowFrame) {
+			break
 		}
 	}
 	c.end(temporary(TimedOut, "no answer from the server in time"))

@@ -87,6 +87,8 @@ export class Link {
   isClosed = false;
   /** Accept a new cluster once every address belongs to another cluster than the last connection did. */
   followsNewCluster = false;
+  /** Whether a read may outlast its timeout on a slow link. A timeout that the application has set is final. */
+  extendsReads = true;
 
   readonly #options: LinkOptions;
   readonly #listeners = new Listeners<LinkListener>();

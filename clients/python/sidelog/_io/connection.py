@@ -145,7 +145,7 @@ class Connection(asyncio.Protocol):
             return
         now, is_canceled = time.monotonic(), cancel is not None and cancel.done()
         # On a slow link, the response is still arriving, or waits behind another one.
-        if now < deadline and not is_canceled and self.protocol.is_receiving(now):
+        if now < deadline and not is_canceled and self.protocol.is_receiving_slowly(now):
             self._loop.call_later(min(SILENCE, deadline - now), self._expire, response, deadline, cancel)
         else:
             response.set_result(None)
