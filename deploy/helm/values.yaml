@@ -69,6 +69,10 @@ links:
 #   orders: { url: "sidelog://hub.example:8400/orders", secret: hub-client, tlsDir: "." }
 forwards: {}
 
+# Read-only copies of logs on another sidelog, with the keys of docs/reference/mirrors.md, and `secret` as above.
+#   prices: { url: "sidelog://hub.example:8400/prices", secret: hub-client, tlsDir: "." }
+mirrors: {}
+
 # Further settings, by their keys in the file (docs/reference/generated/settings.md).
 settings:
   shutdownGrace: 10s

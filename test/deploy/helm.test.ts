@@ -1,6 +1,7 @@
 // The chart of deploy/helm: helm accepts it, it is closed by default, and what it renders runs.
 import { X509Certificate } from 'node:crypto';
 import { readFileSync } from 'node:fs';
+import { inspect } from 'node:util';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { loadSettings } from '../../src/start/config.ts';
@@ -46,6 +47,20 @@ rendered('helm lint accepts each variant, and slips in the values are refused by
   assert.throws(() => new Release({ tls: { existingsecret: 'a' } }), /existingsecret/);
   assert.throws(() => new Release({ clients: { a: { write: ['*'] } } }), /write/);
   assert.throws(() => new Release({ clients: { local: { admin: ['*'] } } }), /clients.local: this name is reserved/);
+});
+
+rendered('a mirror gets its own secret, also beside a forward of the same name', () => {
+  const prices = { url: 'sidelog://hub.example:8400/prices', secret: 'hub', tokenFile: 'token' };
+  const forwards = { prices: { ...prices, secret: 'other' } };
+  const release = new Release({ mirrors: { prices: { ...prices, copyPositions: true } }, forwards });
+  const config = `${release.mount('ConfigMap', 'sidelog')}/settings.json`;
+  const mount = release.container.volumeMounts.find((one) => one.mountPath === '/etc/sidelog/mirrors/prices');
+  assert.match(inspect(loadSettings({ config }, {}).mirror, { depth: null }), `${mount.mountPath}/token`);
+  assert.is(release.pod.volumes.find(({ name }) => name === mount.name).secret.secretName, 'hub');
+  assert.throws(() => new Release({ mirrors: { prices: { url: prices.url, tlsDir: '.' } } }), /mirrors.prices.secret/);
+  assert.throws(() => new Release({ mirrors: { prices }, settings: { mirrors: { prices } } }), /two places/);
+  const bucket = { url: 's3://acme/spools', pool: true };
+  assert.throws(() => new Release({ mirrors: { prices }, forwards, bucket }), /cannot have mirrors/);
 });
 
 rendered('a forward gets its secret as files, and a change of it restarts the pods', () => {

@@ -95,11 +95,13 @@
     {{- if (.Values.links).existingSecret }}
     - { name: sidelog-links, mountPath: /etc/sidelog/links, readOnly: true }
     {{- end }}
-    {{- range $forward, $given := .Values.forwards }}
+    {{- range $kind, $all := dict "forward" .Values.forwards "mirror" .Values.mirrors }}
+    {{- range $entry, $given := $all }}
     {{- if $given.secret }}
-    - name: {{ include "sidelog.forwardVolume" $forward }}
-      mountPath: /etc/sidelog/forwards/{{ $forward }}
+    - name: {{ include "sidelog.secretVolume" (list $kind $entry) }}
+      mountPath: /etc/sidelog/{{ $kind }}s/{{ $entry }}
       readOnly: true
+    {{- end }}
     {{- end }}
     {{- end }}
 {{- end }}

@@ -1,27 +1,30 @@
-{{/* The file of settings: `settings`, and `forwards` with the paths at which their secrets are mounted. */}}
+{{/* The file of settings: `settings`, and `forwards` and `mirrors` with the paths of their mounted secrets. */}}
 {{- define "sidelog.settings" -}}
 {{- $settings := deepCopy .Values.settings }}
-{{- if and .Values.forwards (or $settings.forward $settings.forwards) }}
-{{- fail "settings.forward: forwards are set in two places; move these into the value forwards" }}
+{{- range $kind, $all := dict "forward" .Values.forwards "mirror" .Values.mirrors }}
+{{- $plural := printf "%ss" $kind }}
+{{- if and $all (or (get $settings $kind) (get $settings $plural)) }}
+{{- fail (printf "settings.%s: %s are set in two places; move these into the value %s" $kind $plural $plural) }}
 {{- end }}
-{{- $forwards := dict }}
-{{- range $name, $given := .Values.forwards }}
-{{- $forward := omit $given "secret" }}
+{{- $entries := dict }}
+{{- range $name, $given := $all }}
+{{- $entry := omit $given "secret" }}
 {{- range $key, $path := pick $given "tokenFile" "headersFile" "signingKeyFile" "tlsDir" "tlsCa" "tlsCert" "tlsKey" }}
 {{- if not (isAbs $path) }}
 {{- if not $given.secret }}
-{{- fail (printf "forwards.%s.%s: set forwards.%s.secret to the secret that has this file" $name $key $name) }}
+{{- fail (printf "%s.%s.%s: set %s.%s.secret to the secret that has this file" $plural $name $key $plural $name) }}
 {{- end }}
-{{- $_ := set $forward $key (printf "/etc/sidelog/forwards/%s/%s" $name $path) }}
+{{- $_ := set $entry $key (printf "/etc/sidelog/%s/%s/%s" $plural $name $path) }}
 {{- end }}
 {{- end }}
-{{- $_ := set $forwards $name $forward }}
+{{- $_ := set $entries $name $entry }}
 {{- end }}
-{{- if $forwards }}{{ $_ := set $settings "forward" $forwards }}{{ end }}
+{{- if $entries }}{{ $_ := set $settings $kind $entries }}{{ end }}
+{{- end }}
 {{- toJson $settings }}
 {{- end }}
 
-{{/* A forward's name may have characters that a volume's may not. */}}
-{{- define "sidelog.forwardVolume" -}}
-sidelog-forward-{{ sha256sum . | trunc 8 }}
+{{/* Takes a kind and a name. The name of a forward or mirror may have characters that a volume's may not. */}}
+{{- define "sidelog.secretVolume" -}}
+sidelog-{{ first . }}-{{ last . | sha256sum | trunc 8 }}
 {{- end }}

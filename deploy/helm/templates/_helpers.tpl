@@ -54,6 +54,7 @@ app.kubernetes.io/managed-by: {{ .Release.Service }}
 {{- if $bucket.pool }}
 {{- if not $bucket.url }}{{ fail "bucket.pool: set bucket.url to the location of the pool" }}{{ end }}
 {{- if eq ($bucket.ack | default "") "disk" }}{{ fail "bucket.ack: a pool always acknowledges from the bucket" }}{{ end }}
+{{- if .Values.mirrors }}{{ fail "mirrors: a pool cannot have mirrors; remove bucket.pool" }}{{ end }}
 {{- if not (or .Values.forwards .Values.settings.forward .Values.settings.forwards) }}
 {{- fail "bucket.pool: a pool only delivers forwards; add one to the value forwards" }}
 {{- end }}

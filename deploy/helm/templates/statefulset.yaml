@@ -103,10 +103,12 @@ spec:
         - name: sidelog-links
           secret: { secretName: {{ quote . }}, defaultMode: 0440 }
         {{- end }}
-        {{- range $forward, $given := .Values.forwards }}
+        {{- range $kind, $all := dict "forward" .Values.forwards "mirror" .Values.mirrors }}
+        {{- range $entry, $given := $all }}
         {{- if $given.secret }}
-        - name: {{ include "sidelog.forwardVolume" $forward }}
+        - name: {{ include "sidelog.secretVolume" (list $kind $entry) }}
           secret: { secretName: {{ quote $given.secret }}, defaultMode: 0440 }
+        {{- end }}
         {{- end }}
         {{- end }}
         {{- with .Values.app.volumes }}
