@@ -368,6 +368,14 @@ groups:
           description: >-
             The source deleted them first, or they were unreadable. The mirror and other writes continue. Raise
             the source's retention, or give the mirror a position.
+      - alert: SidelogMirrorCertificateEnds
+        expr: sidelog_mirror_certificate_expiry_timestamp_seconds - time() < 14 * 86400
+        labels: { severity: warning }
+        annotations:
+          summary: "The certificate of mirror {{ $labels.mirror }} expires within two weeks"
+          description: >-
+            The source rejects an expired certificate, and readers on {{ $labels.instance }} get old data. Renew it
+            with `sidelog certs renew NAME`, and copy it there; no restart is needed.
 
       - alert: SidelogCompactedLogLacksRecords
         expr: >-

@@ -1,14 +1,16 @@
-// Tracks the expiry of the client certificates of this node's forwards. The upstream may reject an expired
+// Tracks the expiry of the client certificates of this node's forwards and mirrors. The upstream may reject an expired
 // certificate without giving a reason, and the node cannot fetch a new one by itself.
 import { X509Certificate } from 'node:crypto';
 import type { Forward } from '../features/forwards/upstream.ts';
 import type { Logger } from '../text/logger.ts';
-import { ExpiryWatch } from './expiry-watch.ts';
+import { type CertificateUser, ExpiryWatch } from './expiry-watch.ts';
 
 const LOOK_EVERY_MS = 2000;
 
+export type CertificateSource = CertificateUser & Pick<Forward, 'certificate'>;
+
 class ForwardCertificate {
-  readonly forward: string;
+  readonly user: CertificateUser;
   readonly watch: ExpiryWatch;
   /**
    * The current certificate. The object is replaced when the certificate changes, which `ExpiryWatch` detects
@@ -17,9 +19,9 @@ class ForwardCertificate {
   present = { pem: '', expiresMs: Number.POSITIVE_INFINITY };
   readonly #read: () => string;
 
-  constructor(forward: string, read: () => string) {
-    this.forward = forward;
-    this.watch = new ExpiryWatch(forward);
+  constructor(user: CertificateUser, read: () => string) {
+    this.user = user;
+    this.watch = new ExpiryWatch(user);
     this.#read = read;
   }
 
@@ -29,7 +31,7 @@ class ForwardCertificate {
       if (pem === this.present.pem) return;
       this.present = { pem, expiresMs: Date.parse(new X509Certificate(pem).validTo) };
     } catch (error) {
-      // The forward itself reports an invalid certificate file.
+      // The forward or mirror itself reports an invalid certificate file.
       if (!(error instanceof RangeError)) throw error;
     }
   }
@@ -39,9 +41,12 @@ export class ForwardCertificates {
   readonly #certificates: readonly ForwardCertificate[];
   #lookedMs = Number.NEGATIVE_INFINITY;
 
-  constructor(forwards: readonly Forward[]) {
-    this.#certificates = forwards.flatMap(({ settings, certificate }) =>
-      certificate === undefined ? [] : [new ForwardCertificate(settings.name, certificate)],
+  constructor(forwards: readonly Forward[], mirrors: readonly CertificateSource[] = []) {
+    const sources = forwards.map(
+      (one): CertificateSource => ({ ...one, kind: 'forward', name: one.settings.name }),
+    );
+    this.#certificates = [...sources, ...mirrors].flatMap(({ kind, name, certificate }) =>
+      certificate === undefined ? [] : [new ForwardCertificate({ kind, name }, certificate)],
     );
     for (const certificate of this.#certificates) certificate.look();
   }
@@ -56,8 +61,8 @@ export class ForwardCertificates {
     }
   }
 
-  /** Returns the expiry time of each forward's certificate, in Unix milliseconds. */
-  expiries(): { readonly forward: string; readonly expiresMs: number }[] {
-    return this.#certificates.map(({ forward, present }) => ({ forward, expiresMs: present.expiresMs }));
+  /** Returns the expiry time of each certificate, in Unix milliseconds. */
+  expiries(): (CertificateUser & { readonly expiresMs: number })[] {
+    return this.#certificates.map(({ user, present }) => ({ ...user, expiresMs: present.expiresMs }));
   }
 }

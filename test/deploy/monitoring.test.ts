@@ -94,6 +94,7 @@ const HOURS: [Course, ...string[]][] = [
   // It was lost while the node was down.
   [{ sidelog_forward_lost: '0x50 stale _x4 9x5' }, 'ForwardLostRecords'],
   [{ sidelog_mirror_stale: '0+60x60' }, 'MirrorStale'],
+  [{ sidelog_mirror_certificate: '86400x60' }, 'MirrorCertificateEnds'],
   [{ sidelog_mirror_lost: '0x55 9x5' }, 'MirrorLostRecords'],
   [{ sidelog_forward_certificate: '86400x60' }, 'ForwardCertificateEnds'],
   [{ sidelog_forward_compacted: '1x60' }],
@@ -170,7 +171,7 @@ test('a node of a cluster with TLS, a reader and an error can be scraped', async
 async function samplesOfWork(certs: string): Promise<string> {
   const args = ['--forward', `out=https://127.0.0.1:${await freePort()}`, '--forward-option', `out.tlsDir=${certs}`];
   const store = await S3Mock.start();
-  args.push('--mirror', `copy=sidelog://127.0.0.1:${await freePort()}/default`);
+  args.push('--mirror', `copy=sidelog://127.0.0.1:${await freePort()}/default`, `--mirror-option=copy.tlsDir=${certs}`);
   args.push('--forward', 'events=local://table', '--push', `out/mail=${store.env['AWS_ENDPOINT_URL']}`);
   const { address } = await serve({ args: [...args, '--bucket', store.url('shop')], env: store.env });
   const client = await connect(address);

@@ -33,6 +33,7 @@ async function busyNode(program) {
     ...['--forward', `out=https://127.0.0.1:${await freePort()}`, '--forward-option', `out.tlsDir=${certs}`],
     ...['--push', `out/mail=${store.env['AWS_ENDPOINT_URL']}`, '--bucket', store.url('shop')],
     ...['--forward', 'events=local://table'],
+    ...['--mirror', `far=sidelog://127.0.0.1:${await freePort()}/far`, `--mirror-option=far.tlsDir=${certs}`],
     ...['--mirror', `copy=sidelog://${(await serve({ program })).address}/default`],
     ...linkFlags(),
     '--kafka',

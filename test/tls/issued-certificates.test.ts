@@ -97,25 +97,28 @@ test('where no copy can be kept the certificate is issued, with a warning', asyn
   assert.match(stderr, 'cannot be renewed or revoked by name');
 });
 
-test('a forward warns of the end of its certificate, and its metric follows a renewal', async () => {
-  const { certs, path, read } = await authority();
-  await certs('issue client box --out out --valid-for 2d');
-  const target = `https://127.0.0.1:${await freePort()}`;
-  const args = ['--forward', `up=${target}`, '--forward-option', `up.tlsDir=${path('out')}`];
-  const { address, output } = await serve({ args: [...args, '--log-format', 'json'] });
-  const isInMetrics = async () => {
-    const seconds = Date.parse(read('out/client.pem').validTo) / 1000;
-    const scrape = await (await fetch(`http://${address}/metrics`)).text();
-    return scrape.includes(`sidelog_forward_certificate_expiry_timestamp_seconds{forward="up"} ${seconds}\n`);
-  };
-  await until(
-    () => /"forward certificate expires soon".*"forward":"up","days":1,/.test(output.stderr),
-    30_000,
-  );
-  assert.ok(await isInMetrics());
-  await certs('renew box --valid-for 90d');
-  await until(isInMetrics, 30_000);
-  assert.is(output.stderr.match(/forward certificate/g).length, 1);
-});
+for (const kind of ['forward', 'mirror'])
+  test(`a ${kind} warns of the end of its certificate, and its metric follows a renewal`, async () => {
+    const { certs, path, read } = await authority();
+    await certs('issue client box --out out --valid-for 2d');
+    const target = `${kind === 'mirror' ? 'sidelog' : 'https'}://127.0.0.1:${await freePort()}/up`;
+    const args = [`--${kind}`, `up=${target}`, `--${kind}-option`, `up.tlsDir=${path('out')}`];
+    const { address, output } = await serve({ args: [...args, '--log-format', 'json'] });
+    const isInMetrics = async () => {
+      const seconds = Date.parse(read('out/client.pem').validTo) / 1000;
+      const scrape = await (await fetch(`http://${address}/metrics`)).text();
+      return scrape.includes(
+        `sidelog_${kind}_certificate_expiry_timestamp_seconds{${kind}="up"} ${seconds}\n`,
+      );
+    };
+    await until(
+      () => output.stderr.match(`"${kind} certificate expires soon".*"${kind}":"up","days":1,`),
+      30_000,
+    );
+    assert.ok(await isInMetrics());
+    await certs('renew box --valid-for 90d');
+    await until(isInMetrics, 30_000);
+    assert.is(output.stderr.match(/(forward|mirror) certificate/g).length, 1);
+  });
 
 test.run();

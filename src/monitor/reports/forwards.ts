@@ -62,7 +62,9 @@ const METRICS = metricsOf((facts: SidecarFacts) => ({
     ),
   )
   .gauge('sidelog_forward_compacted_target', '1 for a forward whose target is a compacted log.', () => 1)
-  .per(['forward'], ({ facts }) => facts.forwardCertificates)
+  .per(['forward'], ({ facts }) =>
+    facts.forwardCertificates.flatMap((one) => (one.kind === 'forward' ? { ...one, forward: one.name } : [])),
+  )
   .gauge(
     'sidelog_forward_certificate_expiry_timestamp_seconds',
     "When a forward's client certificate expires, in Unix time.",

@@ -1,6 +1,11 @@
 // Log events about certificates, tokens and policies.
 import { CHECK_DISK, type EventTable } from './declaration.ts';
 
+const RENEW_CLIENT = {
+  message: 'The client certificate of a forward or mirror needs renewal.',
+  remedy: 'run "sidelog certs renew NAME" at the authority, and copy client.pem here; no restart is needed',
+};
+
 export const SECURITY_EVENTS: EventTable = {
   'certificate renewed': { message: 'The server reloaded its certificate.' },
   'authorities or revocations changed': { message: 'The server reloaded its CAs and CRLs.' },
@@ -58,16 +63,13 @@ export const SECURITY_EVENTS: EventTable = {
     effect: 'new TLS connections fail',
     remedy: 'run "sidelog certs renew", or replace the files; no restart is needed',
   },
-  'forward certificate expires soon': {
-    message: "A forward's client certificate needs renewal.",
-    effect: 'the forward delivers until then',
-    remedy: 'run "sidelog certs renew NAME" at the authority, and copy client.pem here; no restart is needed',
-  },
+  'forward certificate expires soon': { ...RENEW_CLIENT, effect: 'the forward delivers until then' },
   'forward certificate expired': {
-    message: "A forward's client certificate needs renewal.",
+    ...RENEW_CLIENT,
     effect: 'writes continue, but the upstream refuses the forward, so records wait here',
-    remedy: 'run "sidelog certs renew NAME" at the authority, and copy client.pem here; no restart is needed',
   },
+  'mirror certificate expires soon': { ...RENEW_CLIENT, effect: 'the mirror and other writes continue' },
+  'mirror certificate expired': { ...RENEW_CLIENT, effect: 'the mirror stops, and other writes continue' },
   'cluster secret includes formatting': {
     message: 'The secret has quotes, whitespace, comments or an unusual encoding.',
     remedy: 'copy this file to every node unchanged',

@@ -9,14 +9,19 @@ import { checkedConnection, targetOf } from '../../start/forwards/options.ts';
 import { Values } from '../../start/forwards/values.ts';
 import { SidelogClientUpstream } from '../../features/forwards/targets/sidelog.ts';
 import { formatAddress } from '../../text/units.ts';
+import type { CertificateSource } from '../../access/forward-certificates.ts';
 
 const CONNECT_MS_MAX = 30_000;
 
-export type AttachMirrors = (service: NodeService, compaction: CompactionService) => Mirrors;
+export interface PreparedMirrors {
+  readonly certificates: readonly CertificateSource[];
+  attach(service: NodeService, compaction: CompactionService): Mirrors;
+}
 
 /** Throws SettingError. */
-export function prepareMirrors(settings: Settings): AttachMirrors {
+export function prepareMirrors(settings: Settings): PreparedMirrors {
   if (settings.bucketPool !== null) throw new SettingError('--mirror needs a volume or --bucket, not a pool');
+  const certificates: CertificateSource[] = [];
   const configured = settings.mirror.map((given): MirrorSettings => {
     const values = new Values(given, 'mirror');
     const target = targetOf(values);
@@ -31,6 +36,8 @@ export function prepareMirrors(settings: Settings): AttachMirrors {
     try {
       const [tls, token, address] = [tlsOf(options), tokenOf(options), target.addresses.map(formatAddress)];
       const connect = () => ({ address, token: token(), tls: options.usesTls ? tls() : undefined });
+      if (options.usesTls && tls().cert !== undefined)
+        certificates.push({ kind: 'mirror', name: given.name, certificate: () => String(tls().cert) });
       return {
         log: given.name,
         sourceLog: target.log,
@@ -43,5 +50,5 @@ export function prepareMirrors(settings: Settings): AttachMirrors {
       throw error instanceof RangeError ? new SettingError(`${options.source}: ${error.message}`) : error;
     }
   });
-  return (service, compaction) => new Mirrors(service, compaction, configured);
+  return { certificates, attach: (service, compaction) => new Mirrors(service, compaction, configured) };
 }
