@@ -85,6 +85,17 @@ export const forwardCommands: readonly Command[] = [
     run: move,
   },
   {
+    name: 'forward dismiss',
+    operands: 'FORWARD',
+    arity: [1, 1],
+    summary: "remove the note that a forward's target may lack records",
+    options: COMMON,
+    run: (input) =>
+      withForward(input, async (client, name) =>
+        printResult(input.values, await client.forwards.dismiss(name), `Dismissed the note of ${name}.`),
+      ),
+  },
+  {
     name: 'forward new-origin',
     operands: 'FORWARD',
     arity: [1, 1],

@@ -126,6 +126,11 @@ export class Forwards {
     return this.#ask(ForwardAction.NEW_ORIGIN, checkName('name', name));
   }
 
+  /** Removes the note that the target may lack records. The position does not change. */
+  async dismiss(name: string): Promise<ForwardStatus> {
+    return this.#ask(ForwardAction.DISMISS, checkName('name', name));
+  }
+
   /**
    * Moves the forward's position. Moving forward skips records permanently, and moving back resends them.
    * Requires `admin`.

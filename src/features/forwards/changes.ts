@@ -13,6 +13,7 @@ import type { ChangeRequest } from './messages.ts';
 import type { ForwardPosition } from './position.ts';
 import { ForwardError } from './retries.ts';
 import type { Runner } from './runner.ts';
+import { storedGap } from '../../replica/modules/forwards/gaps.ts';
 
 export class PositionChange {
   readonly #replica: LogReplica;
@@ -58,11 +59,15 @@ export class PositionChange {
       case Change.MOVE_TO_START:
       case Change.MOVE_TO_END:
         this.#checkRange(offset);
-        this.#move(row, this.#destination());
+        await this.#move(row, this.#destination());
         break;
       case Change.NEW_ORIGIN:
         this.#renewOrigin(row);
         break;
+      case Change.DISMISS:
+        await position.putGap(null);
+        this.#runner?.failures.dropWarning();
+        return row.position;
       case Change.FORGET:
         await this.#forget();
         return row.position;
@@ -120,12 +125,14 @@ export class PositionChange {
     throw new ProtocolError(ErrorCode.OFFSET_OUT_OF_RANGE, { message, range: { logStart, committedEnd } });
   }
 
-  #move(row: ForwardRow, destination: number): void {
+  async #move(row: ForwardRow, destination: number): Promise<void> {
     if (destination >= row.position) {
       this.#position.move(row, destination);
       return;
     }
     this.#position.sendAgain(row, destination);
+    const gap = storedGap(this.#replica.overlay.modules, row.series);
+    if (gap !== null && destination < gap.before) await this.#position.putGap(null);
     this.#runner?.failures.dropWarning();
   }
 

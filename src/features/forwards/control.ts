@@ -85,6 +85,7 @@ export interface ForwardControl {
    * identity".
    */
   newOrigin(identity: Identity, name: string): Promise<ForwardStatus>;
+  dismiss(identity: Identity, name: string): Promise<ForwardStatus>;
   /**
    * Moves the position. Moving forward counts the skipped records as discarded; moving back resends records.
    */

@@ -177,6 +177,10 @@ export class Forwards implements ForwardControl {
     return this.#change(identity, name, options.discard ? Change.DISCARD : Change.SKIP, options.offset);
   }
 
+  async dismiss(identity: Identity, name: string): Promise<ForwardStatus> {
+    return (await this.#change(identity, name, Change.DISMISS)).status;
+  }
+
   async newOrigin(identity: Identity, name: string): Promise<ForwardStatus> {
     return (await this.#change(identity, name, Change.NEW_ORIGIN)).status;
   }

@@ -28,6 +28,7 @@ const EFFECTS: Record<Change, string> = {
   [Change.MOVE_TO_END]: 'move',
   [Change.NEW_ORIGIN]: 'new-origin',
   [Change.FORGET]: 'forget',
+  [Change.DISMISS]: 'dismiss',
 };
 
 export function forwardHandlers(leaderService: ForwardService): Handlers {

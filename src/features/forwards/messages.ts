@@ -26,6 +26,7 @@ export const Change = {
   MOVE_TO_END: 6,
   NEW_ORIGIN: 7,
   FORGET: 8,
+  DISMISS: 9,
 } as const;
 export type Change = (typeof Change)[keyof typeof Change];
 

@@ -3,6 +3,7 @@
 // Invariants: every record that the position passes is counted as sent, dead, lost or discarded. A dead
 // record also counts as lost if its dead letter is deleted while it is queued for resending. A change
 // carries the row that it was based on, and is dropped if another change came first.
+import { isDeepStrictEqual } from 'node:util';
 import { type ActiveVersion, JOBS_VERSION } from '../../node/active-version.ts';
 import type { RedriveState } from '../../replica/modules/forwards/forward-redrive.ts';
 import { isCompacted, notWhileCompacted } from '../../replica/modules/compaction/compaction.ts';
@@ -17,6 +18,7 @@ import { dyingLetters, LOST } from './dead-letters/dying.ts';
 import type { LetterOwner } from './dead-letters/letter-format.ts';
 import { lacksRestore, noteRestore, queuedCount } from './redrive/state.ts';
 import { uidOf } from './sidelog-target/resume.ts';
+import { FORWARD_GAPS, type Gap, storedGap } from '../../replica/modules/forwards/gaps.ts';
 
 const ORIGIN_SUFFIX_SIZE = 8;
 const SENT_AND_DELETED =
@@ -214,6 +216,23 @@ export class ForwardPosition {
 
   renewOrigin(seen: ForwardRow): void {
     this.#change(seen, this.#newOrigins(seen));
+  }
+
+  /** Stores or removes the note about missing records. Below its active version, only the runner has that note. */
+  async putGap(gap: Gap | null): Promise<void> {
+    const { series } = this.row;
+    const { modules, state, overlay, condition } = this.#replica;
+    const isStored = [state, overlay].every((view) =>
+      isDeepStrictEqual(storedGap(view.modules, series), gap),
+    );
+    if (isStored || this.#version.current < FORWARD_GAPS.activeVersion) return;
+    if (condition.writes !== 0) throw this.#refusal();
+    const rows = modules.view(FORWARDS).list();
+    const gaps = rows.flatMap(
+      (row) => (row.series === series ? gap : storedGap(overlay.modules, row.series)) ?? [],
+    );
+    modules.stage(FORWARD_GAPS, { gaps });
+    await modules.committed(this.#deadlineMs());
   }
 
   async forget(): Promise<void> {

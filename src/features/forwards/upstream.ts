@@ -106,6 +106,8 @@ export interface SidelogUpstream {
   attach?(logs: Logs): void;
   /** The log_uid of the target log, in hex. Later appends go to that log or reject. */
   identify(): Promise<string>;
+  /** Whether the target log is or was a mirror, and so has records without their cursors. */
+  wasMirror?(): Promise<boolean>;
   /** The stored cursor of an origin; null = none. Changes nothing. */
   cursor(origin: string): Promise<UpstreamCursor | null>;
   append(request: CursorAppend): Promise<CursorAnswer>;

@@ -152,12 +152,12 @@ const WARNINGS: readonly Warning[] = [
       })),
   },
   {
-    phrases: ['lacks the records that were sent before'],
+    phrases: ['may lack records that were sent before'],
     explanation:
-      "A forward's target was recreated, restored or changed. `sidelog forward move` resends records.",
+      "A forward's target was recreated, restored or changed. `sidelog forward list` has the remedy.",
     notes: ({ work }) =>
       work.forwards.local().flatMap(({ name, missingBefore }) => {
-        const problem = `the target of the forward ${name} lacks the records that were sent before offset`;
+        const problem = `the target of the forward ${name} may lack records that were sent before offset`;
         return missingBefore ? `${problem} ${missingBefore}: see sidelog forward list` : [];
       }),
   },

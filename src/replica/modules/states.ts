@@ -26,6 +26,7 @@ import { KEYS } from './idempotency/keys.ts';
 import { COPIED_POSITIONS, MIRROR } from './mirror.ts';
 import { LIFTED_FENCE } from './lifted-fence.ts';
 import type { AnyModule, ModuleState, StateModule } from './module.ts';
+import { FORWARD_GAPS } from './forwards/gaps.ts';
 import { ORIGINS } from './forwards/origins.ts';
 import { RECORD_AGES } from './record-ages.ts';
 import { SCHEDULE } from './schedules/schedule.ts';
@@ -57,6 +58,7 @@ export const MODULES: readonly AnyModule[] = [
   MIRROR,
   COPIED_POSITIONS,
   LIFTED_FENCE,
+  FORWARD_GAPS,
 ];
 
 export class ModuleStates {

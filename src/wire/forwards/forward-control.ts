@@ -23,6 +23,7 @@ export const ForwardAction = {
   RETRY_DEAD: 12,
   DISCARD_DEAD: 13,
   DISCARD_ALL_DEAD: 14,
+  DISMISS: 15,
 } as const;
 export type ForwardAction = (typeof ForwardAction)[keyof typeof ForwardAction];
 

@@ -68,6 +68,8 @@ async function carryOut(
     case ForwardAction.SKIP:
     case ForwardAction.DISCARD:
       return control.skip(identity, forward, { discard: action === ForwardAction.DISCARD, offset });
+    case ForwardAction.DISMISS:
+      return control.dismiss(identity, forward);
     case ForwardAction.NEW_ORIGIN:
       return control.newOrigin(identity, forward);
     case ForwardAction.MOVE_TO_OFFSET:

@@ -5,6 +5,7 @@ import { TopicUser } from '../../serve/topics/support.ts';
 import { withClient } from '../../support/clients.ts';
 import { serve } from '../../support/in-process.ts';
 import { endAll, type Server, temporaryFolder, until } from '../../support/sidecar.ts';
+import { Site } from '../mirrors/support.ts';
 
 const test = suite('features/forwards/notes');
 test.after.each(endAll);
@@ -36,10 +37,10 @@ test('a forward reports a recreated target until it is moved back', async () => 
     await atBox.lines(command);
   for (const command of ['log delete default', 'log create default']) await atHub.lines(command);
   for (const command of ['produce default b', 'forward wait default']) await atBox.lines(command);
-  assert.match(await notesOf(box), 'lacks the records that were sent before offset 1');
+  assert.match(await notesOf(box), 'may lack records that were sent before offset 1');
   assert.is((await atBox.http('GET', 'forwards/default'))['missingBefore'], 1);
   for (const command of ['forward move default 0 --yes', 'forward wait default']) await atBox.lines(command);
-  assert.not.match(await notesOf(box), 'lacks');
+  assert.not.match(await notesOf(box), 'may lack');
 });
 
 test('partial coverage is reported, and a plain log with the name of a partition causes a warning', async () => {
@@ -60,6 +61,22 @@ test('partial coverage is reported, and a plain log with the name of a partition
     String((await user.http('GET', 'forwards/t.p0'))['lastError']);
   await until(async () => (await lastError()).includes('sidelog log create t --partitions N'));
   assert.is(server.output.stderr.match(/log has the name of a partition/g)?.length, 2);
+});
+
+test('the note about missing records lasts across restarts, until it is dismissed', async () => {
+  const hub = await Site.start();
+  const box = await Site.start(['--forward', `default=sidelog://${hub.address}`]);
+  for (const command of ['produce default a', 'forward wait default']) await box.user.lines(command);
+  for (const command of ['log delete default', 'log create default']) await hub.user.lines(command);
+  for (const command of ['produce default b', 'forward wait default']) await box.user.lines(command);
+  const afterRestart = async (): Promise<unknown> => {
+    await box.restart();
+    return (await box.user.json('forward wait default'))[0]!['missingBefore'];
+  };
+  assert.is(await afterRestart(), 1);
+  assert.is((await box.user.json('forward dismiss default'))[0]!['lastError'], '');
+  assert.is(await afterRestart(), undefined);
+  assert.equal(await hub.values('default'), ['b']);
 });
 
 test.run();

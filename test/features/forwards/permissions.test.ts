@@ -35,6 +35,7 @@ const changes = (forwards, who, name) => [
   forwards.skip(who, name, { discard: true }),
   forwards.move(who, name, 'next'),
   forwards.newOrigin(who, name),
+  forwards.dismiss(who, name),
   forwards.forget(who, name),
 ];
 
@@ -80,7 +81,7 @@ test('to a stranger, a forward is like one that does not exist, and each try is 
   };
   assert.equal(await ask('out'), await ask('nothing'));
   assert.equal(refusals.toSorted(), [
-    ...Array(4).fill('stranger CHANGE_FORWARD orders'),
+    ...Array(5).fill('stranger CHANGE_FORWARD orders'),
     ...Array(2).fill('stranger DESCRIBE_FORWARDS orders'),
   ]);
 });
@@ -90,9 +91,9 @@ test('a change without admin is refused for that reason before any other, and au
   const results = await edge.run(Promise.allSettled(changes(forwards, producer, 'out')));
   assert.equal(
     results.map(({ reason }) => reason.code),
-    Array(4).fill('FORBIDDEN'),
+    Array(5).fill('FORBIDDEN'),
   );
-  assert.equal(refusals, Array(4).fill('producer CHANGE_FORWARD orders'));
+  assert.equal(refusals, Array(5).fill('producer CHANGE_FORWARD orders'));
 });
 
 test('a wait ends when its permission is taken away', async () => {

@@ -20,6 +20,7 @@ import type { TargetWatch } from './target-watch.ts';
 import { batchAt, TRIMMED } from '../source.ts';
 import type { UpstreamCheck } from './upstream-check.ts';
 import type { SidelogUpstream, UpstreamCursor } from '../upstream.ts';
+import { explainGap } from '../status/gaps.ts';
 
 /** An idle forward asks this often whether the upstream still has everything. */
 const RECHECK_EVERY_MS = 30_000;
@@ -108,7 +109,7 @@ export class SidelogSender implements Sender {
     const found = await this.#newestCursor(row);
     if (found !== null) await this.#resumeAt(row, found);
     if (!position.isAt(row)) return;
-    if (found === null && row.sent > 0 && row.confirmed > 0) this.#warnOfGap(row);
+    if (found === null && row.sent > 0 && row.confirmed > 0) await this.#warnOfGap(row);
     if (found?.isFormer === true && found.next > found.end)
       warnOfDoubles(this.#parts, found.next - found.end);
     this.#know(row, found?.origin === originAt(row, row.position).origin ? found.next : null);
@@ -118,18 +119,15 @@ export class SidelogSender implements Sender {
    * Warns that the upstream lacks records that were sent earlier. The forward continues, because that may be
    * intended after a change of target.
    */
-  #warnOfGap({ name, confirmed, position }: ForwardRow): void {
-    const { logStart } = this.#parts.replica;
-    const reason =
-      `the upstream has no cursor of this forward, so it lacks what was sent before offset ${confirmed}: ` +
-      `it is another target, or its log is new or was restored. The forward continued at ${position}`;
-    const resend = `"sidelog forward move ${name} ${logStart}"`;
-    const remedy =
-      logStart < confirmed
-        ? `To send the offsets ${logStart} to ${confirmed - 1} and all later ones again, run ${resend}`
-        : 'This log has deleted those records: only the former upstream or a backup has them';
-    this.#parts.failures.missingBefore = confirmed;
-    this.#parts.failures.warn('forward has no cursor at its upstream', reason, remedy);
+  async #warnOfGap(row: ForwardRow): Promise<void> {
+    const { position, failures, replica } = this.#parts;
+    const wasMirror = await this.#call(async () => this.#upstream.wasMirror?.());
+    if (!position.isAt(row)) return;
+    const gap = { series: row.series, before: row.confirmed, wasMirror: wasMirror ? 1 : 0 };
+    failures.missingBefore = gap.before;
+    failures.warn('forward has no cursor at its upstream', ...explainGap(row.name, gap, replica.logStart));
+    // The next append creates a cursor, which hides the gap from a later leader.
+    await position.putGap(gap);
   }
 
   async #newestCursor(row: ForwardRow): Promise<OriginCursor | null> {

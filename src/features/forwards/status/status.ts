@@ -7,6 +7,8 @@ import { queuedCount } from '../redrive/state.ts';
 import { describeFailure, type Failure, oneLine } from '../retries.ts';
 import type { Runner } from '../runner.ts';
 import type { ForwardSettings } from '../settings.ts';
+import { storedGap } from '../../../replica/modules/forwards/gaps.ts';
+import { explainGap } from './gaps.ts';
 
 type Names = Pick<ForwardSettings, 'name' | 'log'> &
   Partial<Pick<ForwardSettings, 'target' | 'deadLetterLog'>>;
@@ -83,11 +85,13 @@ export function leaderStatus(facts: LeaderFacts): QuotingStatus {
   const [state, why] = stateOf(facts, resending);
   const sources = why.quote ? inheritedSources(replica) : [];
   const names = settings ?? { name, log: replica.name };
+  const missingBefore =
+    runner?.failures.missingBefore || storedGap(replica.state.modules, row.series)?.before;
   const compactedTarget = runner?.target?.compactedLog;
   return {
     ...bareStatus(names, state, '', { position, end: replica.committedEnd }),
     ...(compactedTarget === undefined ? {} : { compactedTarget }),
-    ...(runner?.failures.missingBefore && { missingBefore: runner.failures.missingBefore }),
+    ...(missingBefore && { missingBefore }),
     leader: replica.context.nodeName,
     oldestAgeMs,
     sent,
@@ -137,7 +141,9 @@ function stateOf(facts: LeaderFacts, resending: number): [ForwardState, Omit<Fai
     return [failure.kind === 'retrying' ? 'retrying' : 'held', { message, quote, advice }];
   }
   const state = row.position < committedEnd || resending > 0 ? 'sending' : 'idle';
-  return [state, refusals.problem ?? { message: failures.warning || (runner.target?.warning ?? '') }];
+  const gap = storedGap(replica.state.modules, row.series);
+  const note = gap === null ? '' : explainGap(row.name, gap, replica.logStart).join('. ');
+  return [state, refusals.problem ?? { message: failures.warning || runner.target?.warning || note }];
 }
 
 export function notInSettings(node: string, names: Names, isReplicated: boolean): string {
