@@ -5,7 +5,9 @@ import { PARTIAL_COVERAGE } from './coverage.ts';
 import { LOST_RECORDS } from './lost-records.ts';
 import type { Warning } from './report.ts';
 import { REPORTS } from './reports/all.ts';
+import type { SidecarFacts } from './status.ts';
 
+const CLUSTER_NOTES_MAX = 10;
 const CLOCK_NOTE =
   "the clock jumped or differs from the other nodes' clocks, or the node was down for over 4 days, so " +
   "record times may be inaccurate and retention by age may be delayed → check the host's clock";
@@ -174,4 +176,9 @@ export const WARNINGS: readonly Warning[] = [
 
 export function findingsOf(snapshot: Snapshot): Finding[] {
   return WARNINGS.flatMap((warning) => warning.findings?.(snapshot) ?? []);
+}
+
+/** Returns the notes that a node adds to the cluster's status. Its own status has all of them. */
+export function clusterNotes(facts: SidecarFacts): string[] {
+  return WARNINGS.flatMap((warning) => warning.notes?.(facts).slice(0, CLUSTER_NOTES_MAX) ?? []);
 }

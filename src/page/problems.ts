@@ -34,7 +34,8 @@ export function showProblems(snapshot: Snapshot): void {
     for (const what of [notReady, storageReason, diskProblem]) add(problems, node, what);
     for (const { log, reason } of status.stopped) add(problems, log, reason);
   }
-  for (const note of status.notes ?? []) if (!notes.has(note)) add(notes, status.node, note);
+  for (const note of status.notes ?? [])
+    if (!subjects.some((one) => one.note?.includes(note))) add(notes, status.node, note);
   for (const { subject, message, isNote } of findings)
     add(isNote ? notes : problems, nameOf(subject), message);
   show('problems', ...section('Problems', problems), ...section('Notes', notes));

@@ -128,6 +128,9 @@ export interface ReplicaContext {
   isUsedByForward?: (log: string) => boolean;
   /** Whether a mirror in this node's settings names the log or its topic. */
   isNamedByMirror?: (log: Pick<LogDescriptor, 'name' | 'settings'>) => boolean;
+  isMirrorHeld?: (replica: LogReplica) => boolean;
+  /** The notes that features add to this node's part of the cluster's status. */
+  featureNotes?: () => readonly string[];
 }
 
 /**

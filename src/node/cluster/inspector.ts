@@ -151,7 +151,7 @@ export class Inspector {
       disk: full ? { reason, isExhausted } : null,
       diskProblem: context.diskHealth.problem,
       notReady: notReady(),
-      notes: notes(),
+      notes: [...notes(), ...(context.featureNotes?.() ?? [])],
       overdueErasures: this.#options.overdueErasures(),
       unreached: Object.fromEntries(unreached.map((peer) => [peer.nodeId, peer.unreachable ?? ''])),
       refused: unreached.filter(({ wasRefused }) => wasRefused).map(({ nodeId }) => nodeId),
