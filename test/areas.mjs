@@ -439,9 +439,11 @@ export const AREAS = {
     ],
     tests: ['test/features/mirrors/'],
     long: [
+      'test/features/mirrors/clusters',
       'test/features/mirrors/histories',
       'test/features/mirrors/kills',
       'test/features/mirrors/operating',
+      'test/features/mirrors/resources',
       'test/features/mirrors/tables',
       'test/features/mirrors/topics',
     ],

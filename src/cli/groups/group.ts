@@ -1,7 +1,7 @@
 // `sidelog group …`: create, change, list, show, purge and delete groups.
 import type { Client, CreateGroupResult, GroupOptions, GroupSummary } from '../../client/client.ts';
 import { nullIf } from '../../wire/errors.ts';
-import { ErrorCode, type SidelogError } from '../../client/client.ts';
+import { ErrorCode } from '../../client/client.ts';
 import { partitionsOf } from '../../client/partitions.ts';
 import type { Command, CommandInput } from '../command.ts';
 import { CliError, Exit } from '../command.ts';
@@ -15,6 +15,7 @@ import { notesAfterDeletion } from './deletion-notes.ts';
 import { describeGroup, GROUP_COLUMNS } from './describe.ts';
 import { jobCommands } from './job.ts';
 import { CHANGE_OPTIONS, CREATE_OPTIONS, changesOf, settingsOf } from './settings.ts';
+import { COPIED_LABEL } from '../../wire/groups/group-settings.ts';
 
 /** Number of logs that `group list` queries concurrently. */
 const LOGS_AT_ONCE = 32;
@@ -127,13 +128,14 @@ async function createOnPartitions(
     throw new CliError('--from must be earliest, next or a time for a topic, not an offset', Exit.usage);
   const total = { created: false, backlog: 0 };
   for (const log of logs) {
-    const result = await groups.create(log, group, settings).catch((error: SidelogError) => {
-      // An added partition knows only the settings that the group had then, and a repeated command must not fail.
-      if (error.code !== ErrorCode.GROUP_EXISTS || log === logs[0] || total.created) throw error;
-      writeStderr(`sidelog: warning: ${error.message}\n`);
-    });
-    total.created ||= result?.created === true;
-    total.backlog += result?.backlog ?? 0;
+    // An added partition has the group's current settings, which a repeated command must not replace.
+    if (log !== logs[0] && !total.created) {
+      const existing = await groups.describe(log, group).catch(nullIf('GROUP_NOT_FOUND'));
+      if (existing?.labels[COPIED_LABEL]) continue;
+    }
+    const result = await groups.create(log, group, settings);
+    total.created ||= result.created;
+    total.backlog += result.backlog ?? 0;
   }
   return total;
 }

@@ -166,8 +166,8 @@ const COMMANDS: readonly LogCommand[] = [
     summary: 'end a mirror permanently, and make its log or topic writable', options: {},
     details: 'It does not contact the source. Records that the mirror has not read yet never arrive.',
     prepare: ({ values, operands: [log] }) => async (client) => {
-      const { isLoading } = await invoke(client.context, MIRROR_ROLE, { log: log!, promotes: 1 });
-      if (isLoading) process.stderr.write(`sidelog: "${log}" was loading, so its keys may be missing or outdated\n`);
+      const { warnings } = await invoke(client.context, MIRROR_ROLE, { log: log!, promotes: 1 });
+      for (const warning of warnings) process.stderr.write(`sidelog: warning: ${warning}\n`);
       printResult(values, { log, promoted: true }, `Promoted "${log}". It now accepts appends.`);
     },
   },

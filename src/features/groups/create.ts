@@ -1,4 +1,5 @@
 // Handles CREATE_GROUP and DEFINE_GROUP on the log's leader.
+import { isDeepStrictEqual } from 'node:util';
 import { RoomFor } from '../../replica/context.ts';
 import { isCompacted, notWhileCompacted } from '../../replica/modules/compaction/compaction.ts';
 import { type Fairness, GroupChangeType } from '../../replica/modules/groups/group-changes.ts';
@@ -9,7 +10,7 @@ import { offsetOfTime } from '../../replica/read.ts';
 import type { LogReplica } from '../../replica/replica.ts';
 import { ErrorCode, FieldError, invalidField, ProtocolError } from '../../wire/errors.ts';
 import type { DefineGroupRequest, GroupConfig } from '../../wire/groups/group-settings.ts';
-import { CONTROL_NAMES, newConfig } from '../../wire/groups/group-settings.ts';
+import { CONTROL_NAMES, COPIED_LABEL, newConfig } from '../../wire/groups/group-settings.ts';
 import type { GroupSettings } from '../../wire/groups/groups.ts';
 import { GROUPS_MAX } from '../../wire/groups/groups.ts';
 import { isDefaultDeadLog } from '../../wire/groups/log-names.ts';
@@ -67,7 +68,15 @@ async function create(creation: Creation): Promise<Response> {
   const { logStart, nextOffset } = replica.overlay;
   const start = asked.from === From.EARLIEST ? logStart : asked.from === From.NEXT ? nextOffset : value;
   const series = replica.context.randomBytes(SERIES_SIZE).toString('hex');
-  const group = { name: asked.group, series, next: Math.max(logStart, start) };
+  const copy = replica.modules.view(GROUPS).get(asked.group);
+  if (copy !== undefined) {
+    const leader = request.groups.of(replica);
+    leader?.forget(leader.get(asked.group)!);
+    // The deletion and the creation must share an entry, so that drop-read always waits for one of the groups.
+    replica.modules.flushNow();
+    stageChange(service, replica, { type: GroupChangeType.DELETE, groupId: copy.id });
+  }
+  const group = { name: asked.group, series, next: copy ? logStart : Math.max(logStart, start) };
   const change =
     request.op === Op.DEFINE_GROUP
       ? { type: GroupChangeType.DEFINE, ...group, config }
@@ -121,6 +130,7 @@ function obstacleOf(creation: Creation): ProtocolError | 'same' | null {
   const { log, group, from, value } = asked;
   const existing = table.get(group);
   if (existing !== undefined) {
+    if (replacesCopy(creation, existing)) return null;
     const isSame =
       isAskedFor(creation, existing.firstConfig, existing.firstResultsMs, existing.firstFairness) ||
       isAskedFor(creation, existing.config, existing.resultsMs, existing.fairness);
@@ -141,6 +151,15 @@ function obstacleOf(creation: Creation): ProtocolError | 'same' | null {
     message,
     range: { logStart, committedEnd: nextOffset },
   });
+}
+
+/** A client's creation replaces the group that an added partition got from its topic, unless that has been used. */
+function replacesCopy({ request, replica }: Creation, group: GroupRows): boolean {
+  if (request.isServer || !(COPIED_LABEL in group.config.labels)) return false;
+  const first = [group.firstConfig, group.firstResultsMs, group.firstFairness];
+  const isAltered = !isDeepStrictEqual([group.config, group.resultsMs, group.fairness], first);
+  const hasHistory = group.size > 0 || Object.values(group.totals).some((count) => count > 0);
+  return !isAltered && !hasHistory && !request.groups.of(replica)?.get(group.name)?.dispatcher.waitingClaims;
 }
 
 /**

@@ -40,6 +40,7 @@ export class Mirrors implements LeaderService {
         turns: new SyncGate(TURNS_MAX),
       });
     service.parts.context.isNamedByMirror = (log) => this.#mirrorOf(log) !== undefined;
+    service.parts.context.isMirrorHeld = (replica) => this.tasks.get(replica)?.loop.failure?.state === 'held';
   }
 
   /** Call it once the node knows its cluster. */

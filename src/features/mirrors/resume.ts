@@ -13,11 +13,10 @@ export async function resume(mirror: Mirror, copy: Copy, source: SourceLog): Pro
   const { name: log, context, overlay } = copy.replica;
   const settings = await source.describe();
   const sourceUid = settings.logUid.toString('hex');
-  if (settings.partitions !== undefined)
-    throw new ForwardError(
-      'held',
-      `the source is a topic, but ${log} is not: delete ${log} to mirror the topic`,
-    );
+  if (settings.partitions !== undefined) {
+    const remedy = `change its source to ${mirror.sourceLog}.p0, and add a mirror for each other partition`;
+    throw new ForwardError('held', `the source is a topic, but ${log} is not: ${remedy}`);
+  }
   const { logStart, committedEnd } = await source.range();
   const old = copy.progress;
   const isSame = await hasSameHistory(source, old, sourceUid, committedEnd);
@@ -25,7 +24,7 @@ export async function resume(mirror: Mirror, copy: Copy, source: SourceLog): Pro
     // The uid must not count as evidence once the source has trimmed the records that differ.
     if (old.sourceUid === sourceUid) copy.store({ sourceUid: '' });
     if (!mirror.followsReplaced) {
-      const remedy = `set onReplaced=follow, or promote or delete ${log}`;
+      const remedy = `set onReplaced=follow, or promote or delete ${mirror.log}`;
       throw new ForwardError(
         'held',
         `the source was recreated or restored, and may lack mirrored records: ${remedy}`,
@@ -34,7 +33,13 @@ export async function resume(mirror: Mirror, copy: Copy, source: SourceLog): Pro
     context.logEvent('warn', 'mirror follows a replaced log', { log });
   }
   await alignSettings(mirror, copy, settings);
+  const isAligned = overlay.nextOffset - old.localBase === old.next - old.sourceBase;
   if (settings.compact) {
+    // A plain mirror with exactly the source's records continues, because a replay would revive deleted values.
+    if (isSame && !old.isTable && (await source.tableStart()) <= logStart) {
+      const hasSameStart = logStart === old.sourceBase && overlay.logStart === old.localBase;
+      if (hasSameStart && isAligned) return copy.store({ sourceUid, isTable: 1, loadEnd: committedEnd });
+    }
     if (!isSame || !old.isTable || old.next < logStart) return startLoad(copy, source, sourceUid);
     if (old.loadEnd !== NONE && old.next < old.loadEnd)
       return startLoad(copy, source, sourceUid, old.sourceBase);
@@ -44,7 +49,7 @@ export async function resume(mirror: Mirror, copy: Copy, source: SourceLog): Pro
     return copy.jump(offset, { sourceUid });
   } else if (old.next < logStart) {
     copy.skip(logStart, OVERTAKEN);
-  } else if (overlay.nextOffset - old.localBase !== old.next - old.sourceBase) {
+  } else if (!isAligned) {
     // Damage can take the latest progress from a log, but leave the offsets of its records used.
     copy.jump(old.next);
   }

@@ -1,5 +1,5 @@
 // The requests that a mirror sends to its source. They need only the permission `consume`, and release 0.8 serves them.
-import { Reader } from '../../wire/bytes.ts';
+import { Reader, type Writer } from '../../wire/bytes.ts';
 import { ErrorCode, ProtocolError } from '../../wire/errors.ts';
 import type { Layout, Values } from '../../wire/layout.ts';
 import { NONE } from '../../wire/limits.ts';
@@ -13,6 +13,9 @@ import { ForwardError } from '../forwards/retries.ts';
 import type { SendRequest } from '../forwards/upstream.ts';
 
 export type SourceSettings = Values<typeof messages.describeLogResponse> & ResponseOf<typeof DESCRIBE_BUDGET>;
+
+const DAMAGED = 'the source is damaged: restore it, or trim past the damage';
+const OLD_TOPIC = 'the source is a topic on release 0.8: upgrade its server, or mirror each partition';
 
 const READ = {
   from: From.OFFSET,
@@ -28,6 +31,8 @@ const READ = {
 export class SourceLog {
   readonly #send: SendRequest;
   readonly #ref: { readonly log: string; logUid?: Buffer };
+  /** Release 0.8 describes a topic like a plain log, and only the first read shows the difference. */
+  #isUnverified = false;
 
   constructor(send: SendRequest, log: string) {
     this.#send = send;
@@ -46,6 +51,7 @@ export class SourceLog {
       messages.describeLogResponse,
     );
     this.#ref.logUid = info.logUid;
+    this.#isUnverified = info.partitions === undefined;
     const { op, request, response } = DESCRIBE_BUDGET;
     return { ...info, ...(await this.#ask(op, request, {}, response)) };
   }
@@ -56,6 +62,7 @@ export class SourceLog {
   }
 
   fetch(fields: Partial<messages.FetchRequest>): Promise<messages.FetchResponse> {
+    if (fields.from !== From.NEXT) this.#isUnverified = false;
     return this.#ask(Op.FETCH, messages.fetchRequest, { ...READ, ...fields }, messages.fetchResponse);
   }
 
@@ -84,20 +91,15 @@ export class SourceLog {
   }
 
   #frames<Q>(op: Op, request: Layout<Q>, fields: Omit<Q, 'log'>): Promise<Buffer[]> {
-    return this.#send(op, (w) => request.write(w, { ...this.#ref, ...fields } as Q)).catch(
-      (error: unknown) => {
-        if (!(error instanceof ProtocolError)) throw error;
-        if (op === Op.PUT_POSITION && error.status === ErrorCode.STORAGE_FULL) return [];
-        if (error.status === ErrorCode.DATA_LOSS)
-          throw new ForwardError(
-            'held',
-            `the source is damaged: restore it, or trim past the damage; ${error.message}`,
-          );
-        throw new ForwardError(
-          'retrying',
-          `the source ${this.#ref.log} failed with ${error.code}: ${error.message}`,
-        );
-      },
-    );
+    const { log } = this.#ref;
+    const write = (w: Writer): void => request.write(w, { ...this.#ref, ...fields } as Q);
+    return this.#send(op, write).catch((error: unknown) => {
+      if (!(error instanceof ProtocolError)) throw error;
+      const { status, code, message, detail } = error;
+      if (op === Op.PUT_POSITION && status === ErrorCode.STORAGE_FULL) return [];
+      if (status === ErrorCode.DATA_LOSS) throw new ForwardError('held', `${DAMAGED}; ${message}`);
+      if (detail.reason === 'partitioned' && this.#isUnverified) throw new ForwardError('held', OLD_TOPIC);
+      throw new ForwardError('retrying', `the source ${log} failed with ${code}: ${message}`);
+    });
   }
 }

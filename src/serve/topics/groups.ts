@@ -2,39 +2,55 @@
 // record, and drop-read waits for them.
 import { isDeepStrictEqual } from 'node:util';
 import type { Place } from '../../node/directory.ts';
-import { nullIf } from '../../wire/errors.ts';
+import { nullIf, type ProtocolError } from '../../wire/errors.ts';
 import { descriptionOf } from '../../wire/groups/described-groups.ts';
 import { GROUP_SETTING_ROWS } from '../../wire/groups/group-setting-table.ts';
-import type { DefineGroupRequest } from '../../wire/groups/group-settings.ts';
+import { COPIED_LABEL, type DefineGroupRequest } from '../../wire/groups/group-settings.ts';
 import { isDefaultDeadLog } from '../../wire/groups/log-names.ts';
 import { DEFINE_GROUP, INSPECT_GROUPS } from '../../wire/operations/groups.ts';
 import { From } from '../../wire/ops.ts';
 import type { Logs } from '../../wire/session/logs.ts';
+import type { NodeService } from '../service.ts';
+import { NOT_QUEUED } from '../tasks.ts';
 
 type GroupTemplate = Pick<DefineGroupRequest, 'group' | 'flags' | 'changes'>;
+
+const RESPONSE_MS = 5_000;
 
 /**
  * Returns the groups that all of these partitions have, with the settings of the first one. If the settings differ, the
  * application creates the group for each partition itself. Such a group is copied only to prevent a loss by drop-read.
+ * Without drop-read, a missing group loses nothing, so partitions that do not respond are ignored.
  */
 export async function sharedGroups(
+  service: NodeService,
   logs: Logs,
   partitions: readonly Place[],
   dropRead: boolean,
 ): Promise<GroupTemplate[]> {
-  const [first, ...others] = partitions.map(({ log }) => log.name);
-  if (first === undefined) return [];
+  if (partitions.length === 0) return [];
+  const deadlineMs = service.clockMs + RESPONSE_MS;
+  const late = new Promise<null>((resolve) =>
+    service.parts.deadlines.add({ bucket: NOT_QUEUED, deadlineMs, expire: () => resolve(null) }),
+  );
+  const lists = await Promise.all(
+    partitions.map(({ log }) => {
+      const listing = logs.invoke(INSPECT_GROUPS, { log: log.name, group: '' });
+      return dropRead ? listing : Promise.race([listing.catch(() => null), late]);
+    }),
+  );
+  const names = partitions.flatMap(({ log }, index) => (lists[index] ? log.name : []));
   const templates: GroupTemplate[] = [];
-  for (const { group, flags } of (await logs.invoke(INSPECT_GROUPS, { log: first, group: '' })).groups) {
+  for (const { group, flags } of lists.find(Boolean)?.groups ?? []) {
     const inspect = (log: string) =>
       logs.invoke(INSPECT_GROUPS, { log, group }).catch(nullIf('GROUP_NOT_FOUND'));
-    const found = await Promise.all([first, ...others].map(inspect));
+    const found = await Promise.all(names.map(inspect));
     if (found.includes(null)) continue;
-    const all = [first, ...others].map((log, index): GroupTemplate['changes'] => {
+    const all = names.map((log, index): GroupTemplate['changes'] => {
       const model = descriptionOf(log, found[index]!.groups[0]!);
       const settings = Object.fromEntries(GROUP_SETTING_ROWS.map(([name]) => [name, model[name]]));
       const deadLog = isDefaultDeadLog(model.deadLog, log, group) ? undefined : model.deadLog;
-      return { ...settings, labels: model.labels, deadLog };
+      return { ...settings, labels: { ...model.labels, [COPIED_LABEL]: null }, deadLog };
     });
     const changes = all[0]!;
     const isUniform = all.every((one) => isDeepStrictEqual({ ...one, paused: changes.paused }, changes));
@@ -53,8 +69,15 @@ export function countOwnLogs(groups: readonly GroupTemplate[]): number {
 }
 
 export async function addGroups(logs: Logs, log: string, groups: readonly GroupTemplate[]): Promise<void> {
-  for (const group of groups)
+  for (const group of groups) {
+    const request = { log, ...group, from: From.EARLIEST, value: 0 };
+    const changes = { ...group.changes, labels: { ...group.changes.labels, [COPIED_LABEL]: 'true' } };
     await logs
-      .invoke(DEFINE_GROUP, { log, ...group, from: From.EARLIEST, value: 0 })
+      .invoke(DEFINE_GROUP, { ...request, changes })
+      // The group's own labels may leave no room for the mark.
+      .catch((error: ProtocolError) =>
+        error.detail?.field === 'labels' ? logs.invoke(DEFINE_GROUP, request) : Promise.reject(error),
+      )
       .catch(nullIf('GROUP_EXISTS'));
+  }
 }

@@ -6,7 +6,7 @@ import { isDeepStrictEqual } from 'node:util';
 import type { LogFacts, Place } from '../../node/directory.ts';
 import { findPartition, partitionOfLog } from '../../node/topics.ts';
 import { type LogSettings, NO_CHANGE } from '../../replica/settings.ts';
-import { ErrorCode, hasCode, ProtocolError } from '../../wire/errors.ts';
+import { ErrorCode, hasCode, nullIf, ProtocolError } from '../../wire/errors.ts';
 import { tooManyLogs } from '../../wire/log-rules.ts';
 import type { FieldsOf } from '../../wire/operation.ts';
 import {
@@ -23,6 +23,8 @@ import { confirmedHead, indexesBelow, runAll } from './logs.ts';
 import { invalidTopic } from './refusals.ts';
 import { deletePartitions } from './removal.ts';
 import { applyTemplate, asServer, refOf, restoreHeadSettings, templateOf } from './settings.ts';
+import { mirrorRole, promote } from './mirrors.ts';
+import { MirrorRole } from '../../wire/operations/mirrors.ts';
 
 const ATTEMPTS_MAX = 3;
 
@@ -108,8 +110,11 @@ async function createPartitions(
   const { directory } = service.parts;
   const others = indexesBelow(head.settings.partitionCount!).filter((index) => !indexes.includes(index));
   const existing = others.flatMap((index) => findPartition(directory, head, index) ?? []);
+  const isPromoted = (await mirrorRole(service, head)) === MirrorRole.PROMOTED;
   for (let template = await templateOf(service, head); ; ) {
-    const groups = await asServer(service, (logs) => sharedGroups(logs, existing, template.stored.dropRead));
+    const groups = await asServer(service, (logs) =>
+      sharedGroups(service, logs, existing, template.stored.dropRead),
+    );
     const missing = indexes.filter((index) => findPartition(directory, head, index) === null);
     requireSpace(service, head, indexes, missing.length * countOwnLogs(groups));
     const readers = template.stored.dropRead ? await positionNames(service, existing) : [];
@@ -123,6 +128,7 @@ async function createPartitions(
       const place = findPartition(directory, head, index);
       if (place === null)
         throw directory.find(name) ? nameTakenError(name) : new ProtocolError(ErrorCode.LOG_NOT_FOUND);
+      if (isPromoted) await promote(service, place.log);
       await addPositions(service, place.log, readers);
       await asServer(service, (logs) => addGroups(logs, name, groups));
       await applyTemplate(service, template, place);
@@ -145,9 +151,7 @@ async function positionNames(service: NodeService, partitions: readonly Place[])
 function addPositions(service: NodeService, partition: LogFacts, names: readonly string[]): Promise<void> {
   return asServer(service, (logs) =>
     runAll(names, (name) =>
-      logs.putPosition(refOf(partition), name, 0, 0).catch((error: unknown) => {
-        if (!hasCode(error, ErrorCode.POSITION_MISMATCH)) throw error;
-      }),
+      logs.putPosition(refOf(partition), name, 0, 0).catch(nullIf('POSITION_MISMATCH')),
     ),
   );
 }

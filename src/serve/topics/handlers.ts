@@ -52,7 +52,7 @@ export const TOPIC_HANDLERS: Handlers = {
     work(service, client, request.op, id, async () => {
       requireRoomForLog(service);
       if (!request.isServer && request.fields.action === PartitionAction.GROW)
-        await (await import('./obstacles.ts')).requireNoMirror(service, head.log);
+        await (await import('./mirrors.ts')).requireNoMirror(service, head.log);
       await (await import('./growth.ts')).addPartitions(service, head.log, request.fields);
       return (w) => emptyResponse.write(w, {});
     });

@@ -21,9 +21,6 @@ import { type CHECK_GROWTH, GrowthStep } from '../../wire/operations/topics.ts';
 import type { RequestFor } from '../request.ts';
 import { invalidTopic } from './refusals.ts';
 import { asServer, refOf } from './settings.ts';
-import type { LogFacts } from '../../node/directory.ts';
-import { MIRROR_ROLE, MirrorRole } from '../../wire/operations/mirrors.ts';
-import type { NodeService } from '../service.ts';
 
 /** The first lock expires, because the log stays plain if the growth fails before its settings change. */
 const FIRST_LOCK_MS = 10_000;
@@ -79,14 +76,4 @@ function obstacleOf(replica: LogReplica): string | null {
   // A fence is valid for a partition, so it does not stop a growth that has begun.
   if (replica.descriptor.settings.isGrown) return null;
   return replica.overlay.fence > 0 ? 'has a fence, which new partitions would lack' : null;
-}
-
-/** A mirrored topic gets its partitions from its source. Rejects with ProtocolError. */
-export async function requireNoMirror(service: NodeService, head: LogFacts): Promise<void> {
-  if (!service.parts.context.isNamedByMirror?.(head)) return;
-  const { role } = await asServer(service, (logs) =>
-    logs.invoke(MIRROR_ROLE, { ...refOf(head), promotes: 0 }),
-  );
-  if (role === MirrorRole.MIRROR)
-    throw invalidTopic(`${head.name} cannot get more partitions, because it is a mirror: promote it first`);
 }

@@ -14,6 +14,8 @@ import { logUidTlv } from '../messages.ts';
 export const LABELS_MAX = 100;
 /** The maximum total size of a group's label keys and values, in bytes. */
 export const LABELS_SIZE_MAX = 4_096;
+/** Marks a group that an added partition got from its topic. */
+export const COPIED_LABEL = 'sidelog.copied';
 
 /** The settings that were added after the layout of the others was released. Each travels in a TLV. */
 const TLV_SETTINGS = ['resultsMs', 'fair', 'maxHeldPerKey'] as const;

@@ -1,5 +1,5 @@
 // The private op with which `sidelog log promote` ends a mirror, and with which a node asks for a log's role.
-import { answer, layout, name, oneOf, str, u8 } from '../layout.ts';
+import { answer, layout, listOf, name, oneOf, str } from '../layout.ts';
 import { logUidTlv } from '../messages.ts';
 import { logOperation, needs } from '../operation.ts';
 import { Op } from '../ops.ts';
@@ -14,7 +14,7 @@ export type MirrorRole = (typeof MirrorRole)[keyof typeof MirrorRole];
 export const MIRROR_ROLE = logOperation({
   op: Op.MIRROR_ROLE,
   request: layout({ log: name, promotes: oneOf(0, 1) }, { logUid: logUidTlv }),
-  response: answer({ role: oneOf(...Object.values(MirrorRole)), sourceUid: str, isLoading: u8 }),
+  response: answer({ role: oneOf(...Object.values(MirrorRole)), sourceUid: str, warnings: listOf(str) }),
   permission: ({ promotes }) => (promotes === 1 ? 'manage' : 'describe'),
   version: NEEDS_MIRRORS,
   retry: 'always',

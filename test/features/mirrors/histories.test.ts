@@ -4,7 +4,8 @@ import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { S3Mock } from '../../support/s3-mock.ts';
 import { endAll, until } from '../../support/sidecar.ts';
-import { mirrorFlags, PATIENCE_MS, Site, startPair } from './support.ts';
+import { expectLiftedFence, mirrorFlags, PATIENCE_MS, Site, startPair } from './support.ts';
+import { proxyTo } from '../../support/proxy.ts';
 
 const test = suite('features/mirrors/histories');
 test.after.each(endAll);
@@ -150,6 +151,61 @@ test('crons, due records and dead letters wait for the promotion of an adopted l
   await gateway.expectValues('default', ['remote']);
   await gateway.user.lines('log promote default');
   await until(async () => new Set(await gateway.values('default')).size === 4, PATIENCE_MS);
+});
+
+test('a lifted fence survives a restore from a backup, and from a bucket', async () => {
+  const mock = await S3Mock.start();
+  const plain = await Site.start();
+  const backed = await Site.start(['--bucket', mock.url('hub')], { env: mock.env, ownProcess: true });
+  for (const site of [plain, backed]) {
+    await site.ask((client) => client.fence('default', 5));
+    await site.user.lines('log unfence default');
+  }
+  await (await plain.backUp())();
+  await backed.server.end('SIGKILL');
+  backed.dataDir += '-new';
+  await backed.start();
+  for (const site of [plain, backed]) await expectLiftedFence(site, 5);
+});
+
+test("on a silently cut link, sourceOffset shows that the mirror is before the source's end", async () => {
+  const hub = await Site.start();
+  await hub.append('default', 'a', 'b');
+  await hub.user.lines('log trim default 1');
+  const proxy = await proxyTo(hub.address);
+  const gateway = await Site.start(mirrorFlags(proxy.address, 'default'));
+  await gateway.untilState('default', 'following');
+  proxy.onResponse = () => {};
+  await hub.append('default', 'c');
+  const { behind, sourceOffset } = await gateway.untilState('default', 'following');
+  assert.equal([behind, sourceOffset], [0, 2]);
+});
+
+test('the promotion of a held mirror warns', async () => {
+  const [hub, gateway] = await startPair();
+  await gateway.restart([...mirrorFlags(hub.address, 'events'), '--max-batch', '64KiB']);
+  await hub.append('events', 'x'.repeat(100_000));
+  await gateway.untilState('events', 'held');
+  const { code, stderr } = await gateway.user.run('log promote events');
+  assert.is(code, 0);
+  assert.match(stderr, 'events was held, so it may lack records');
+});
+
+test('a forward to a promoted mirror is not advised to resend its whole log', async () => {
+  const [hub, site] = await startPair();
+  const shop = await Site.start([`--forward=default=sidelog://${hub.address}/events`]);
+  for (const command of ['position put default keep 0', 'produce default a', 'forward wait default'])
+    await shop.user.lines(command);
+  await site.expectValues('events', ['a']);
+  assert.is((await site.user.run('log promote events')).stderr, '');
+  for (const value of ['b', 'c']) {
+    await shop.restart([`--forward=default=sidelog://${site.address}/events`]);
+    await shop.append('default', value);
+    const advice = String((await shop.user.json('forward wait default'))[0]!['lastError']);
+    assert.not.match(advice, 'forward move default 0');
+    assert.match(advice, /promoted mirror.*forward dismiss default/);
+  }
+  assert.equal(await site.values('events'), ['a', 'b', 'c']);
 });
 
 test.run();

@@ -52,7 +52,7 @@ testEachRelease(
     for (const log of ['prices', 'default']) await gateway.untilState(log, 'retrying', /version 8/);
     await gateway.user.lines('upgrade finalize --yes');
     await gateway.expectValues('prices', ['1']);
-    await gateway.untilState('orders', 'retrying', /is a topic/);
+    await gateway.untilState('orders', 'held', /topic on release 0.8: upgrade/);
   },
   ({ activeVersion }) => activeVersion === 7,
 );

@@ -1,7 +1,7 @@
 // A hub or a gateway that keeps its address and its data across restarts.
 import { join } from 'node:path';
 import * as assert from 'uvu/assert';
-import type { Client } from '../../../src/client/client.ts';
+import type { Client, SidelogError } from '../../../src/client/client.ts';
 import type { MirrorStatus } from '../../../src/wire/statistics.ts';
 import { TopicUser } from '../../serve/topics/support.ts';
 import { readAll, readValues, withClient } from '../../support/clients.ts';
@@ -119,4 +119,14 @@ export async function startPair(settings = '', ...options: string[]): Promise<[S
   const gateway = await Site.start(mirrorFlags(hub.address, 'events', ...options));
   await gateway.untilState('events', 'following');
   return [hub, gateway];
+}
+
+/** Checks that the log `default` accepts appends without a token, and still refuses the lifted one. */
+export function expectLiftedFence(site: Site, token: number): Promise<void> {
+  return site.ask(async (client) => {
+    const codeOf = ({ code }: SidelogError): unknown => code;
+    await client.produce('default', [{ value: 'open' }]);
+    assert.is(await client.produce('default', [{ value: 'old' }], { fence: token }).catch(codeOf), 'FENCED');
+    assert.is(await client.fence('default', token).catch(codeOf), 'FENCED');
+  });
 }

@@ -80,4 +80,29 @@ test('a reload finishes although the old and the new keys together exceed the bu
   await untilTable(gateway, rowsOf('new'));
 });
 
+test('a complete mirror whose source becomes compacted does not replay a deleted value', async () => {
+  const [hub, gateway] = await startPair('--compressions none');
+  await hub.put('events', { tea: '1', ada: 'deleted' });
+  await hub.put('events', { ada: null });
+  await untilTable(gateway, { tea: '1' });
+  await gateway.server.end();
+  await hub.user.lines('log alter events --compact --retain-time 1d --yes');
+  await hub.put('events', { milk: '2' });
+  await gateway.start();
+  await untilTable(gateway, { tea: '1', milk: '2' });
+  await gateway.untilState('events', 'following');
+  const { committedEnd, compact } = await gateway.user.http('GET', 'logs/events');
+  assert.equal([committedEnd, compact], [4, true]);
+});
+
+test('a mirror whose source becomes compacted deletes the keys that the source had trimmed', async () => {
+  const [hub, gateway] = await startPair('--compressions none');
+  for (const key of ['tea', 'milk']) await hub.put('events', { [key]: '1' });
+  await untilTable(gateway, { tea: '1', milk: '1' });
+  await hub.user.lines('log trim events 1');
+  await hub.user.lines('log alter events --compact --retain-time 1d --yes');
+  await gateway.restart();
+  await untilTable(gateway, { milk: '1' });
+});
+
 test.run();

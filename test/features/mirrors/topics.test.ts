@@ -71,7 +71,7 @@ test('after a promotion, a Kafka group continues on six partitions without skipp
   }
   after.close();
   await site.user.lines('log alter orders --partitions 7');
-  await until(async () => (await site.user.run('produce orders.p6 new')).code === 0);
+  await site.append('orders.p6', 'new');
 });
 
 test("a copied position follows its source, but never replaces a local client's", async () => {
@@ -88,14 +88,22 @@ test("a copied position follows its source, but never replaces a local client's"
   await untilPositions(hub, 'events', 'local=3,rewound=1,site=3');
 });
 
-test('a source that becomes a topic holds its mirror, and a deletion then mirrors the topic', async () => {
+test('a source that becomes a topic holds its mirror, and the advice keeps every record', async () => {
   const [hub, gateway] = await startPair();
   await hub.append('events', 'a');
+  await gateway.expectValues('events', ['a']);
+  await hub.user.lines('log trim events end');
   await hub.user.lines('log alter events --partitions 2 --yes');
   await hub.append('events.p0', 'b');
-  await gateway.untilState('events', 'held', /the source is a topic/);
-  await gateway.user.lines('log delete events');
-  await gateway.expectValues('events.p0', ['a', 'b']);
+  await hub.append('events.p1', 'c');
+  const { lastError } = await gateway.untilState('events', 'held', /the source is a topic/);
+  assert.match(lastError, 'change its source to events.p0');
+  const source = `sidelog://${hub.address}/events`;
+  await gateway.restart(
+    [`events=${source}.p0`, `second=${source}.p1`, `all=${source}`].map((one) => `--mirror=${one}`),
+  );
+  await gateway.expectValues('events', ['a', 'b']);
+  for (const log of ['second', 'all.p1']) await gateway.expectValues(log, ['c']);
 });
 
 test('the partitions of a compacted topic are compacted', async () => {
@@ -122,6 +130,7 @@ test('a topic follows the growth of a restored source, but no setting of a recre
   await hub.user.lines('log create orders --partitions 4 --compact --retain-time 1h');
   await gateway.restart();
   await gateway.untilState('orders', 'retrying', /partition 0 does not follow/);
+  await gateway.untilState('orders.p0', 'held', /promote or delete orders$/);
   assert.equal(await gateway.user.contents('orders'), ['0', '1', '']);
   assert.not.ok((await gateway.ask((client) => client.logs.settings('orders'))).compact);
 });
@@ -139,6 +148,43 @@ test('positions are copied to an added partition of a drop-read topic', async ()
   await gateway.restart();
   await gateway.untilState('orders.p2', 'following');
   await untilPositions(gateway, 'orders.p2', 'billing=1,local=0,slow=0');
+});
+
+async function startMirroredTopic(): Promise<[Site, Site]> {
+  const hub = await Site.start();
+  await hub.user.lines('log create orders --partitions 2');
+  const gateway = await Site.start(mirrorFlags(hub.address, 'orders'));
+  for (const log of ['orders.p0', 'orders.p1']) await gateway.untilState(log, 'following');
+  return [hub, gateway];
+}
+
+test('without its setting, a mirrored topic still refuses growth and the promotion of one partition', async () => {
+  const [, gateway] = await startMirroredTopic();
+  await gateway.restart([]);
+  assert.match(await gateway.user.refusal('log alter orders --partitions 3'), 'is a mirror');
+  assert.match(await gateway.user.refusal('log promote orders.p0'), 'promote the topic orders');
+});
+
+test('a partition that is added after a promotion accepts appends at once', async () => {
+  const [, gateway] = await startMirroredTopic();
+  await gateway.user.lines('log promote orders');
+  for (const index of [2, 3, 4]) {
+    await gateway.user.lines(`log alter orders --partitions ${index + 1}`);
+    await gateway.user.lines(`produce orders.p${index} new`);
+  }
+});
+
+test('the promotion of a topic warns about a partition that was loading', async () => {
+  const hub = await Site.start();
+  await hub.user.lines('log create prices --partitions 2 --compact --retain-time 1d');
+  await hub.put('prices.p1', { tea: 'x'.repeat(100_000) });
+  const gateway = await Site.start([...mirrorFlags(hub.address, 'prices'), '--max-batch', '64KiB']);
+  await gateway.untilState('prices.p0', 'following');
+  await gateway.untilState('prices.p1', 'held');
+  assert.match(
+    (await gateway.user.run('log promote prices')).stderr,
+    /^sidelog: warning: prices.p1 was loading.*\n$/,
+  );
 });
 
 test.run();

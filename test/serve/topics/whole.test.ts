@@ -91,7 +91,7 @@ test('an added partition of a drop-read topic gets a group that has no workers',
   const { backlog, paused, fair, labels, deadLog } = (await user.json('group show queue stopped'))[2]!;
   assert.equal(
     [backlog, paused, fair, labels, deadLog],
-    [1, true, true, { team: 'a' }, 'queue.p2.stopped.dead'],
+    [1, true, true, { team: 'a', 'sidelog.copied': 'true' }, 'queue.p2.stopped.dead'],
   );
   assert.equal(await user.json('position list queue.p2'), []);
   assert.match(await user.refusal('log alter queue --partitions 63'), 'needs 120 more logs');
@@ -157,6 +157,43 @@ test('partitions take turns, and a log of lower priority waits for all of them',
   const options = ['--then-log', 'default', '--until-empty', '--to', server.address];
   const logs = (await run(['work', 'busy', 'turns', ...options, '--', ...command])).stdout.trim().split('\n');
   assert.equal([logs.length, ...logs.slice(-2)], [8, 'busy.p0', 'default']);
+});
+
+test('the first creation replaces a copied group, and keeps its backlog', async () => {
+  await user.lines('log create script --partitions 2 --drop-read');
+  for (const index of [0, 1]) await user.lines(`group create script.p${index} mail`);
+  await user.lines('log alter script --partitions 3');
+  await append('script.p2', 'ab');
+  await user.lines('position put script.p2 reader 2');
+  const [result] = await user.json('group create script.p2 mail --by-key --dead-log dlq --from next');
+  const { byKey, deadLog, backlog, labels } = (await user.json('group show script.p2 mail'))[0]!;
+  assert.equal([result!['created'], byKey, deadLog, backlog, labels], [true, true, 'dlq', 2, {}]);
+  assert.match(await user.refusal('group create script.p2 mail'), 'GROUP_EXISTS');
+});
+
+test('a copy is kept if it is in use or was altered, or if the creation for its topic is repeated', async () => {
+  await user.lines('log create kept --partitions 2');
+  await user.lines('group create kept mail');
+  await user.lines('group alter kept mail --attempts 7');
+  for (const count of [3, 6]) await user.lines(`log alter kept --partitions ${count}`);
+  await user.lines('group pause kept.p2 mail');
+  await append('kept.p3', 'a');
+  await withClient(server.address, async (client) => {
+    await client.work('kept.p3', 'mail', () => {}, { untilEmpty: true });
+    void client.work('kept.p4', 'mail', () => {});
+    await until(async () => (await client.groups.describe('kept.p4', 'mail')).workers.length > 0);
+    for (const index of [2, 3, 4])
+      assert.match(await user.refusal(`group create kept.p${index} mail`), 'GROUP_EXISTS');
+  });
+  await user.lines('group create kept mail');
+  assert.is((await user.json('group show kept.p5 mail'))[0]!['maxAttempts'], 7);
+});
+
+test('a group with the maximum size of labels is copied', async () => {
+  await user.lines('log create full --partitions 2');
+  await user.lines(`group create full mail --label a=${'x'.repeat(4095)}`);
+  await user.lines('log alter full --partitions 3');
+  assert.equal((await user.json('group show full.p2 mail'))[0]!['labels'], { a: 'x'.repeat(4095) });
 });
 
 test.run();

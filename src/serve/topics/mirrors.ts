@@ -1,0 +1,30 @@
+// Keeps the logs of a mirrored topic in one role. The functions reject with ProtocolError.
+import type { LogFacts } from '../../node/directory.ts';
+import { MIRROR_ROLE, MirrorRole, NEEDS_MIRRORS } from '../../wire/operations/mirrors.ts';
+import type { NodeService } from '../service.ts';
+import { confirmedHead, existingPartitions } from './logs.ts';
+import { invalidTopic } from './refusals.ts';
+import { asServer, refOf } from './settings.ts';
+
+export async function mirrorRole(service: NodeService, log: LogFacts): Promise<MirrorRole> {
+  if (service.parts.directory.activeVersion.current < NEEDS_MIRRORS.version) return MirrorRole.NONE;
+  return (await asServer(service, (logs) => logs.invoke(MIRROR_ROLE, { ...refOf(log), promotes: 0 }))).role;
+}
+
+/** Resolves with the warnings. */
+export async function promote(service: NodeService, log: LogFacts): Promise<readonly string[]> {
+  const request = { ...refOf(log), promotes: 1 } as const;
+  return (await asServer(service, (logs) => logs.invoke(MIRROR_ROLE, request))).warnings;
+}
+
+export async function promotePartitions(service: NodeService, head: LogFacts): Promise<string[]> {
+  const { directory } = service.parts;
+  const partitions = existingPartitions(directory, (await confirmedHead(directory, head)).log);
+  return (await Promise.all(partitions.map(({ log }) => promote(service, log)))).flat();
+}
+
+/** A mirrored topic gets its partitions from its source. */
+export async function requireNoMirror(service: NodeService, head: LogFacts): Promise<void> {
+  if ((await mirrorRole(service, head)) === MirrorRole.MIRROR)
+    throw invalidTopic(`${head.name} cannot get more partitions, because it is a mirror: promote it first`);
+}
