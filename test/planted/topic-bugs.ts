@@ -48,7 +48,7 @@ export const topicBugs: readonly (Patch & { readonly scenario: string })[] = [
     file: GROWTH,
     find: 'if (isDeleted(error) &&',
     replace: "if (!MUT('partition-outlives-topic') && isDeleted(error) &&",
-    scenario: 'deletion during growth',
+    scenario: 'created after a deletion',
   },
   {
     file: REMOVAL,

@@ -103,6 +103,21 @@ async function growthAndDeletion(story: TopicStory): Promise<Race> {
   return { name, changes: [story.growth(name, 3), story.deletion(name)], allowed: ANY, check };
 }
 
+/** The race at each step reaches this order only if the deletion needs fewer requests than the growth. */
+async function deletionBeforeCreation(): Promise<void> {
+  const story = await new TopicStory(3).start();
+  const name = await story.newTopic(2, []);
+  const { directory, first } = story;
+  const create = directory.create.bind(directory);
+  directory.create = async (...args) => {
+    await story.deletion(name)(first);
+    return create(...args);
+  };
+  assert.is.not(await story.finish(story.growth(name, 3)(first)), 0);
+  await story.pass(5);
+  assert.equal(story.logsNamed(name), []);
+}
+
 /** A restore can lack any log, and can have an unrelated log of its name. */
 async function missingPartition(nodeCount: 1 | 3): Promise<void> {
   const story = await new TopicStory(nodeCount).start();
@@ -160,6 +175,7 @@ export const SCENARIOS: ReadonlyMap<string, () => Promise<void>> = new Map([
   ['only one of two concurrent creations succeeds', () => raceAtEachStep(twoCreations)],
   ['a new partition gets a setting that is changed concurrently', () => raceAtEachStep(growthAndSettings)],
   ['a deletion during growth leaves no partition', () => raceAtEachStep(growthAndDeletion)],
+  ['growth removes a partition that it created after a deletion', deletionBeforeCreation],
   ['no node appends to a head', headStoresNothing],
   ...GROWTH_SCENARIOS,
 ]);
