@@ -32,7 +32,7 @@ import { KEY_HANDLERS, keySweeper } from './idempotency.ts';
 import { optionsOfRefusal } from './relay/lane.ts';
 import type { Entry } from './relay/lane.ts';
 import { ORIGIN_HANDLERS } from './origins.ts';
-import { OPEN_POLICY, withServer } from './permissions/policy.ts';
+import { OPEN_POLICY, SERVER_IDENTITY, withServer } from './permissions/policy.ts';
 import type { Action, Policy } from './permissions/policy.ts';
 import type { Excess, Quotas } from './quotas.ts';
 import { READS } from './reads/reads.ts';
@@ -127,6 +127,16 @@ export class NodeService implements Service, LogService {
   /** The typed service for one identity. */
   open(identity: Identity): Logs {
     return new Caller(this, identity);
+  }
+
+  /** Calls `use` with the typed service for the server's own identity, and ends that service afterwards. */
+  async asServer<Result>(use: (logs: Logs) => Promise<Result>): Promise<Result> {
+    const logs = this.open(SERVER_IDENTITY);
+    try {
+      return await use(logs);
+    } finally {
+      logs.end();
+    }
   }
 
   produce(session: Session, id: number, buffer: Buffer, start: number, end: number): void {

@@ -2,7 +2,6 @@
 import type { LogReplica } from '../../replica/replica.ts';
 import { SyncGate } from '../../segment/gates.ts';
 import type { Client } from '../../serve/client.ts';
-import { SERVER_IDENTITY } from '../../serve/permissions/policy.ts';
 import type { NodeService } from '../../serve/service.ts';
 import { ProtocolError } from '../../wire/errors.ts';
 import type { KeyIndexes } from '../key-index/indexes.ts';
@@ -100,9 +99,8 @@ export class KeyStreams implements ReadPorts {
     expectedId: number,
     action: Action,
   ): Promise<ChangeResponse> {
-    const logs = this.#service.open(SERVER_IDENTITY);
     const request = { ...emptyRequest(replica.name, key, action), logUid: replica.uid, expectedId };
-    return logs.invoke(CHANGE_KEY_STREAM, request).finally(() => logs.end());
+    return this.#service.asServer((logs) => logs.invoke(CHANGE_KEY_STREAM, request));
   }
 
   #logOf(replica: LogReplica): StreamLog {

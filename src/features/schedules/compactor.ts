@@ -12,7 +12,6 @@ import { DiskError } from '../../index/disk.ts';
 import { SEGMENT_BREAK } from '../../replica/segment-break.ts';
 import { DamageError } from '../../segment/damage.ts';
 import { describeHandoff, stageHandoff } from '../../serve/handoffs.ts';
-import { SERVER_IDENTITY } from '../../serve/permissions/policy.ts';
 import { ErrorCode, ProtocolError } from '../../wire/errors.ts';
 import { seriesOf } from '../../wire/schedules/schedule-log.ts';
 import { SMALL_GAIN_EVERY_MS, urgencyOfCompaction } from './core/compaction.ts';
@@ -179,11 +178,6 @@ export class ScheduleCompactor {
   async #describeTarget({ entered }: Checkpoint): Promise<Handoff | null> {
     const { service, replica, target } = this.#journal;
     if (entered.next === replica.modules.view(SCHEDULE).entered.next) return null;
-    const logs = service.open(SERVER_IDENTITY);
-    try {
-      return await describeHandoff(service, replica, logs, { log: target });
-    } finally {
-      logs.end();
-    }
+    return service.asServer((logs) => describeHandoff(service, replica, logs, { log: target }));
   }
 }

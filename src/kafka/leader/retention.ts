@@ -11,7 +11,6 @@ import type { LeaderService } from '../../node/leader-work.ts';
 import type { LogSlot } from '../../node/logs/opener.ts';
 import { CLOCK_SET_MS } from '../../node/time/clock.ts';
 import type { LogReplica } from '../../replica/replica.ts';
-import { SERVER_IDENTITY } from '../../serve/permissions/policy.ts';
 import type { NodeService } from '../../serve/service.ts';
 import { ProtocolError } from '../../wire/errors.ts';
 import { KAFKA_GROUPS_LOG } from '../../wire/hidden-logs.ts';
@@ -146,16 +145,15 @@ export class OffsetRetention implements LeaderService {
 
   /** Resolves with null if the coordinator is unavailable. */
   async #subscribedTopics(group: string): Promise<ReadonlySet<string> | null> {
-    const logs = this.#service.open(SERVER_IDENTITY);
     const request = { log: KAFKA_GROUPS_LOG, group, identity: '', call: 'fence', body: NO_BYTES };
     try {
-      const { outcome, body } = await logs.invoke(KAFKA_COORDINATE, request);
+      const { outcome, body } = await this.#service.asServer((logs) =>
+        logs.invoke(KAFKA_COORDINATE, request),
+      );
       return outcome === CallOutcome.DONE ? new Set(decodeMessage(CALLS.fence.response, body).topics) : null;
     } catch (error) {
       if (!(error instanceof ProtocolError)) throw error;
       return null;
-    } finally {
-      logs.end();
     }
   }
 }

@@ -1,5 +1,4 @@
 // The group members that are connected to this node. A member outlives its connection, because clients reconnect.
-import { SERVER_IDENTITY } from '../../serve/permissions/policy.ts';
 import type { NodeService } from '../../serve/service.ts';
 import { KafkaCode, KafkaError, KafkaRefusal } from '../protocol/errors.ts';
 import { GroupMember } from './member.ts';
@@ -65,9 +64,7 @@ export class Members {
   async remove(member: GroupMember, releaseDelayMs = 0): Promise<void> {
     const key = keyOf(member.owner, member.claimant.group, member.claimant.memberId);
     if (this.#members.get(key) === member) this.#members.delete(key);
-    const logs = this.#service.open(SERVER_IDENTITY);
-    await member.subscribe(logs, NO_LOGS, releaseDelayMs);
-    logs.end();
+    await this.#service.asServer((logs) => member.subscribe(logs, NO_LOGS, releaseDelayMs));
   }
 
   tick(nowMs: number): void {

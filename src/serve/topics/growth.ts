@@ -22,7 +22,7 @@ import { addGroups, countOwnLogs, sharedGroups } from './groups.ts';
 import { confirmedHead, indexesBelow, runAll } from './logs.ts';
 import { invalidTopic } from './refusals.ts';
 import { deletePartitions } from './removal.ts';
-import { applyTemplate, asServer, refOf, restoreHeadSettings, templateOf } from './settings.ts';
+import { applyTemplate, refOf, restoreHeadSettings, templateOf } from './settings.ts';
 import { mirrorRole, promote } from './mirrors.ts';
 import { MirrorRole } from '../../wire/operations/mirrors.ts';
 
@@ -83,7 +83,7 @@ async function makeHead(service: NodeService, log: LogFacts, count: number): Pro
 }
 
 async function checkGrowth(service: NodeService, log: LogFacts, step: GrowthStep): Promise<void> {
-  await asServer(service, (logs) => logs.invoke(CHECK_GROWTH, { ...refOf(log), step }));
+  await service.asServer((logs) => logs.invoke(CHECK_GROWTH, { ...refOf(log), step }));
 }
 
 /** An election in any one of the new logs would otherwise leave the topic unfinished, and not every client retries. */
@@ -112,7 +112,7 @@ async function createPartitions(
   const existing = others.flatMap((index) => findPartition(directory, head, index) ?? []);
   const isPromoted = (await mirrorRole(service, head)) === MirrorRole.PROMOTED;
   for (let template = await templateOf(service, head); ; ) {
-    const groups = await asServer(service, (logs) =>
+    const groups = await service.asServer((logs) =>
       sharedGroups(service, logs, existing, template.stored.dropRead),
     );
     const missing = indexes.filter((index) => findPartition(directory, head, index) === null);
@@ -130,7 +130,7 @@ async function createPartitions(
         throw directory.find(name) ? nameTakenError(name) : new ProtocolError(ErrorCode.LOG_NOT_FOUND);
       if (isPromoted) await promote(service, place.log);
       await addPositions(service, place.log, readers);
-      await asServer(service, (logs) => addGroups(logs, name, groups));
+      await service.asServer((logs) => addGroups(logs, name, groups));
       await applyTemplate(service, template, place);
     });
     const applied = template;
@@ -141,7 +141,7 @@ async function createPartitions(
 
 /** Returns the names of the positions in any partition of a topic. */
 async function positionNames(service: NodeService, partitions: readonly Place[]): Promise<string[]> {
-  const lists = await asServer(service, (logs) =>
+  const lists = await service.asServer((logs) =>
     Promise.all(partitions.map(({ log }) => logs.positions(refOf(log)))),
   );
   return [...new Set(lists.flat().map(({ name }) => name))];
@@ -149,7 +149,7 @@ async function positionNames(service: NodeService, partitions: readonly Place[])
 
 /** Without these positions, drop-read would delete the records of a new partition before a stopped reader gets them. */
 function addPositions(service: NodeService, partition: LogFacts, names: readonly string[]): Promise<void> {
-  return asServer(service, (logs) =>
+  return service.asServer((logs) =>
     runAll(names, (name) =>
       logs.putPosition(refOf(partition), name, 0, 0).catch(nullIf('POSITION_MISMATCH')),
     ),

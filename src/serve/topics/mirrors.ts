@@ -4,17 +4,17 @@ import { MIRROR_ROLE, MirrorRole, NEEDS_MIRRORS } from '../../wire/operations/mi
 import type { NodeService } from '../service.ts';
 import { confirmedHead, existingPartitions } from './logs.ts';
 import { invalidTopic } from './refusals.ts';
-import { asServer, refOf } from './settings.ts';
+import { refOf } from './settings.ts';
 
 export async function mirrorRole(service: NodeService, log: LogFacts): Promise<MirrorRole> {
   if (service.parts.directory.activeVersion.current < NEEDS_MIRRORS.version) return MirrorRole.NONE;
-  return (await asServer(service, (logs) => logs.invoke(MIRROR_ROLE, { ...refOf(log), promotes: 0 }))).role;
+  return (await service.asServer((logs) => logs.invoke(MIRROR_ROLE, { ...refOf(log), promotes: 0 }))).role;
 }
 
 /** Resolves with the warnings. */
 export async function promote(service: NodeService, log: LogFacts): Promise<readonly string[]> {
   const request = { ...refOf(log), promotes: 1 } as const;
-  return (await asServer(service, (logs) => logs.invoke(MIRROR_ROLE, request))).warnings;
+  return (await service.asServer((logs) => logs.invoke(MIRROR_ROLE, request))).warnings;
 }
 
 export async function promotePartitions(service: NodeService, head: LogFacts): Promise<string[]> {

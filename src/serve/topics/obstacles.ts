@@ -20,7 +20,7 @@ import { LIST_SCHEDULED } from '../../wire/operations/schedules.ts';
 import { type CHECK_GROWTH, GrowthStep } from '../../wire/operations/topics.ts';
 import type { RequestFor } from '../request.ts';
 import { invalidTopic } from './refusals.ts';
-import { asServer, refOf } from './settings.ts';
+import { refOf } from './settings.ts';
 
 /** The first lock expires, because the log stays plain if the growth fails before its settings change. */
 const FIRST_LOCK_MS = 10_000;
@@ -38,7 +38,7 @@ export async function checkGrowth(
   const requireNothingPending = async (): Promise<void> => {
     if (!replica.state.modules.has(SCHEDULE)) return;
     const request = { ...refOf(descriptor), afterDue: 0, afterId: 0, maxRecords: 0 };
-    const { pending } = await asServer(service, (logs) => logs.invoke(LIST_SCHEDULED, request));
+    const { pending } = await service.asServer((logs) => logs.invoke(LIST_SCHEDULED, request));
     if (pending > 0) throw refusal('has pending scheduled records: wait for them, or cancel them');
   };
   await requireNothingPending();

@@ -12,11 +12,10 @@ import { SET_KEY_WINDOW } from '../../wire/operations/idempotency.ts';
 import { SET_KEY_INDEX } from '../../wire/operations/keys.ts';
 import { Op } from '../../wire/ops.ts';
 import { describeOffline, headError, servedNameOf } from '../../wire/partitions.ts';
-import type { LogRef, Logs, LogState } from '../../wire/session/logs.ts';
+import type { LogRef, LogState } from '../../wire/session/logs.ts';
 import type { Identity } from '../../wire/session/ports.ts';
 import { alterBufferRequest } from '../../wire/streams/stream.ts';
 import { Errand } from '../client.ts';
-import { SERVER_IDENTITY } from '../permissions/policy.ts';
 import type { NodeService } from '../service.ts';
 import { absenceOf, confirmedHead, existingPartitions, indexesBelow, runAll } from './logs.ts';
 import { invalidTopic, type SettingOp } from './refusals.ts';
@@ -97,13 +96,13 @@ export async function changeTopicLogs(
 export async function templateOf(service: NodeService, head: LogFacts): Promise<Template> {
   // The retention time is read first. If it was meant for a compacted topic, the state then shows that.
   const settings = plainSettings((await confirmedHead(service.parts.directory, head)).log.settings);
-  const stored = storedOf(await asServer(service, (logs) => logs.confirmedState(refOf(head))));
+  const stored = storedOf(await service.asServer((logs) => logs.confirmedState(refOf(head))));
   return { settings, stored, isMarked: stored.compact && (await hasKafkaMark(service, head)) };
 }
 
 /** Whether the log was compacted through Kafka's protocol. Rejects with ProtocolError. */
 export async function hasKafkaMark(service: NodeService, log: LogFacts): Promise<boolean> {
-  const { isMarked } = await asServer(service, (logs) =>
+  const { isMarked } = await service.asServer((logs) =>
     logs.invoke(KAFKA_TOPIC, { ...refOf(log), setsMark: 0 }),
   );
   return isMarked === 1;
@@ -114,7 +113,7 @@ export async function applyTemplate(service: NodeService, template: Template, pl
   const { retainMs, retainBytes, compressions, replication } = template.settings;
   const { settings } = place.log;
   const ref = refOf(place.log);
-  await asServer(service, async (logs) => {
+  await service.asServer(async (logs) => {
     if (template.isMarked) await logs.invoke(KAFKA_TOPIC, { ...ref, setsMark: 1 });
     await logs.alter(ref, {
       ...differences(template.stored, storedOf(await logs.confirmedState(ref))),
@@ -153,12 +152,4 @@ function differences<Values extends object>(wanted: Values, current: NoInfer<Val
 
 export function refOf({ name, uid }: LogFacts): LogRef {
   return { log: name, logUid: Buffer.from(uid, 'hex') };
-}
-
-export function asServer<Result>(
-  service: NodeService,
-  use: (logs: Logs) => Promise<Result>,
-): Promise<Result> {
-  const logs = service.open(SERVER_IDENTITY);
-  return use(logs).finally(() => logs.end());
 }

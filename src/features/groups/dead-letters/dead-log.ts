@@ -6,7 +6,6 @@
 import { GROUPS } from '../../../replica/modules/groups/groups.ts';
 import type { LogReplica } from '../../../replica/replica.ts';
 import { DeadLetterWriter } from '../../dead-letters/writer.ts';
-import { SERVER_IDENTITY } from '../../../serve/permissions/policy.ts';
 import { lacksVersion } from '../../../serve/version.ts';
 import { SHARING_CHECK } from '../../../wire/dead-letter.ts';
 import { ErrorCode, hasCode, invalidField, optionsOf, ProtocolError } from '../../../wire/errors.ts';
@@ -49,26 +48,21 @@ export async function prepareFreeName(
   prepare: (name: string) => Promise<void>,
 ): Promise<string> {
   const alternate = alternateLogName(usual, fields.group);
-  const logs = service.open(SERVER_IDENTITY);
   const mustAvoid = async (): Promise<boolean> =>
     alternate.length <= NAME_SIZE_MAX &&
     service.find(usual, null) !== null &&
-    (await useOf(logs, usual, fields.log)) === 'foreign';
-  try {
-    if (!(await mustAvoid())) {
-      try {
-        await prepare(usual);
-        return usual;
-      } catch (error) {
-        // A concurrent request for another log may have taken the name.
-        if (!(error instanceof ProtocolError) || error.retriable || !(await mustAvoid())) throw error;
-      }
+    (await service.asServer((logs) => useOf(logs, usual, fields.log))) === 'foreign';
+  if (!(await mustAvoid())) {
+    try {
+      await prepare(usual);
+      return usual;
+    } catch (error) {
+      // A concurrent request for another log may have taken the name.
+      if (!(error instanceof ProtocolError) || error.retriable || !(await mustAvoid())) throw error;
     }
-    await prepare(alternate);
-    return alternate;
-  } finally {
-    logs.end();
   }
+  await prepare(alternate);
+  return alternate;
 }
 
 /**
@@ -104,15 +98,12 @@ async function withLogs(
   deadLog: string,
   work: (logs: Logs) => Promise<void>,
 ): Promise<void> {
-  const logs = request.service.open(SERVER_IDENTITY);
   try {
-    await work(logs);
+    await request.service.asServer(work);
   } catch (error) {
     if (!(error instanceof ProtocolError)) throw error;
     const message = `the dead-letter log ${deadLog} cannot be used: ${error.message}`;
     throw new ProtocolError(error.status, { ...optionsOf(error), field: 'dead_log', message });
-  } finally {
-    logs.end();
   }
 }
 

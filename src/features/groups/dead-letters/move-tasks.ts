@@ -6,7 +6,6 @@
 import { GroupChangeType } from '../../../replica/modules/groups/group-changes.ts';
 import { withMoveTask } from '../../../replica/modules/groups/group-rows.ts';
 import { ORIGINS } from '../../../replica/modules/forwards/origins.ts';
-import { SERVER_IDENTITY } from '../../../serve/permissions/policy.ts';
 import { sourcesOf } from '../../../serve/permissions/sources.ts';
 import { splitDeadHeaders } from '../../../wire/dead-letter.ts';
 import { ErrorCode, ignoreError, ProtocolError } from '../../../wire/errors.ts';
@@ -74,29 +73,22 @@ export class MoveTasks {
     const [task] = this.#tasks;
     if (task?.id !== id || !this.isRunning) throw wrongState('only a running move task can be canceled');
     this.#save({ ...task, status: MoveStatus.CANCELLED });
-    if (!this.#isStepping) void this.#withLogs((logs) => this.#recountSources(logs));
+    if (!this.#isStepping) void this.#leader.service.asServer((logs) => this.#recountSources(logs));
   }
 
   tick(): void {
     if (!this.isRunning || this.#isStepping || !this.#mayStage || this.#leader.nowMs < this.#stepAtMs) return;
     this.#isStepping = true;
-    void this.#withLogs((logs) => this.#step(logs, this.#tasks[0]!)).then(() => {
-      this.#isStepping = false;
-      this.tick();
-    });
+    void this.#leader.service
+      .asServer((logs) => this.#step(logs, this.#tasks[0]!))
+      .then(() => {
+        this.#isStepping = false;
+        this.tick();
+      });
   }
 
   get #mayStage(): boolean {
     return this.#dispatcher.letters.mayStage;
-  }
-
-  async #withLogs(work: (logs: Logs) => Promise<void>): Promise<void> {
-    const logs = this.#leader.service.open(SERVER_IDENTITY);
-    try {
-      await work(logs);
-    } finally {
-      logs.end();
-    }
   }
 
   async #step(logs: Logs, task: MoveTask): Promise<void> {

@@ -7,7 +7,6 @@ import { GROUPS } from '../../../replica/modules/groups/groups.ts';
 import { ORIGINS } from '../../../replica/modules/forwards/origins.ts';
 import { bytesOf } from '../../../replica/records/chunk.ts';
 import { describeHandoff, type HandoffTarget, RECORD_HANDOFF } from '../../../serve/handoffs.ts';
-import { SERVER_IDENTITY } from '../../../serve/permissions/policy.ts';
 import { sourcesOf } from '../../../serve/permissions/sources.ts';
 import { ErrorCode, hasCode, nullIf } from '../../../wire/errors.ts';
 import { contentOf, QUEUE_GROUP, type RetryDeadResponse } from '../../../wire/groups/groups.ts';
@@ -43,27 +42,21 @@ export async function withRedrive<T>(
   dispatcher: Dispatcher,
   work: (redrive: Redrive) => Promise<T>,
 ): Promise<T | null> {
-  const logs = leader.service.open(SERVER_IDENTITY);
-  try {
+  return leader.service.asServer(async (logs) => {
     const deadQueue = await findQueue(logs, dispatcher.group.settings.deadLog);
     return deadQueue === null ? null : await work(new Redrive(leader, dispatcher, logs, deadQueue));
-  } finally {
-    logs.end();
-  }
+  });
 }
 
 /** Whether this queue may still hold dead letters, or the redrive policy of another queue names it. */
 export async function isDeadLetterQueue({ replica, service }: Leader): Promise<boolean> {
   if (sourcesOf(replica).length > 0) return true;
-  const logs = service.open(SERVER_IDENTITY);
-  try {
+  return service.asServer(async (logs) => {
     for (const source of [...replica.modules.view(ORIGINS).sources]) {
       if ((await configOf(logs, source))?.settings.deadLog === replica.name) return true;
     }
     return false;
-  } finally {
-    logs.end();
-  }
+  });
 }
 
 export async function findQueue(logs: Logs, log: string): Promise<LogRef | null> {

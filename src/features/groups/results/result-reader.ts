@@ -1,7 +1,6 @@
 // Reads the result of a finished job from its group's results log, and decides whether that result counts.
 import type { GroupRows } from '../../../replica/modules/groups/group-rows.ts';
 import { READ_ONE_SIZE } from '../../../replica/records/log-records.ts';
-import { SERVER_IDENTITY } from '../../../serve/permissions/policy.ts';
 import { ProtocolError } from '../../../wire/errors.ts';
 import { JobOutcome, type JobResult, missingResult } from '../../../wire/groups/job-outcomes.ts';
 import type { JobCompletion } from '../../../wire/groups/job-status.ts';
@@ -35,9 +34,8 @@ export async function readResult(
   // The list must be checked before the log is read, because a void moves from the list to the log.
   const pending = voids?.get(offset);
   const { appendTime } = await leader.records.load(offset, READ_ONE_SIZE);
-  const logs = leader.service.open(SERVER_IDENTITY);
   try {
-    const found = await readRetained(logs, { log }, resultKey(offset));
+    const found = await leader.service.asServer((logs) => readRetained(logs, { log }, resultKey(offset)));
     const all = found.flatMap(({ record }) => parseResult(record) ?? []);
     if (pending !== undefined) all.push(voidOf(pending, series, leader.replica.descriptor.uid));
     const stored = selectResult({ series, appendTime }, all);
@@ -49,8 +47,6 @@ export async function readResult(
   } catch (error) {
     if (!(error instanceof ProtocolError) || error.retriable) throw error;
     return missing(`${log} cannot be read: ${error.message}`);
-  } finally {
-    logs.end();
   }
 }
 

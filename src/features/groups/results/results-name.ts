@@ -1,5 +1,4 @@
 // Finds the name of a group's results log, which is not stored with the group.
-import { SERVER_IDENTITY } from '../../../serve/permissions/policy.ts';
 import type { NodeService } from '../../../serve/service.ts';
 import { resultsLogsOf } from '../../../wire/groups/job-outcomes.ts';
 import { useOf } from '../dead-letters/dead-log.ts';
@@ -11,10 +10,5 @@ import { useOf } from '../dead-letters/dead-log.ts';
 export async function findResultsLog(service: NodeService, log: string, group: string): Promise<string> {
   const [usual, alternate] = resultsLogsOf(log, group);
   if (service.find(alternate, null) === null) return usual;
-  const logs = service.open(SERVER_IDENTITY);
-  try {
-    return (await useOf(logs, alternate, log)) === 'own' ? alternate : usual;
-  } finally {
-    logs.end();
-  }
+  return (await service.asServer((logs) => useOf(logs, alternate, log))) === 'own' ? alternate : usual;
 }
