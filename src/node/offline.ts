@@ -29,6 +29,7 @@ import { acceptLoss, mendHeads } from '../segment/recovery/repair.ts';
 import { verifyLog } from '../segment/recovery/verify.ts';
 import type { VerifyReport } from '../segment/recovery/verify.ts';
 import { batchIndex } from '../wire/batch.ts';
+import { ignoreError } from '../wire/errors.ts';
 import { LogFiles, LOGS, missingFolders, TRASH } from './logs/files.ts';
 import type { FoundLog } from './logs/files.ts';
 import { RestoreError } from './logs/restore.ts';
@@ -226,12 +227,7 @@ export async function acceptLossOf(found: FoundLog, disk: Disk, yieldTurn: () =>
 
 /** Like `acceptLossOf`, but leaves a log that cannot be opened as it is. The next check or startup reports that log. */
 export async function tryAcceptLossOf(...args: Parameters<typeof acceptLossOf>): Promise<string[]> {
-  try {
-    return await acceptLossOf(...args);
-  } catch (error) {
-    if (error instanceof DamageError || error instanceof RestoreError || error instanceof DiskError) return [];
-    throw error;
-  }
+  return acceptLossOf(...args).catch(ignoreError([DamageError, RestoreError, DiskError], []));
 }
 
 /** Turns bad blocks in snapshots and heads into ordinary corruption, which no later step fails on. */

@@ -244,13 +244,15 @@ export function hasCode(error: unknown, code: ErrorCode): error is ProtocolError
   return error instanceof ProtocolError && error.status === code;
 }
 
-/** Returns a rejection handler that turns errors of one class into `fallback`, and rethrows all others. */
+type ErrorClass = new (...args: never[]) => Error;
+
+/** Returns a rejection handler that turns errors of the given classes into `fallback`, and rethrows all others. */
 export function ignoreError<T = void>(
-  type: new (...args: never[]) => Error,
+  expected: ErrorClass | ErrorClass[],
   fallback?: T,
 ): (error: unknown) => NoInfer<T> {
   return (error) => {
-    if (!(error instanceof type)) throw error;
+    if (![expected].flat().some((type) => error instanceof type)) throw error;
     return fallback as T;
   };
 }

@@ -1,5 +1,6 @@
 // Fetches the cluster status from a node whose view of the cluster is reliable.
 import type { ClusterStatus } from '../../node/cluster/report.ts';
+import { ignoreError } from '../../wire/errors.ts';
 import { CliError } from '../command.ts';
 import type { ServerOptions } from '../connection.ts';
 import { fetchPage } from '../page.ts';
@@ -11,11 +12,7 @@ import { fetchPage } from '../page.ts';
 export async function fetchCluster(server: ServerOptions): Promise<ClusterStatus> {
   const first = await fetchPage<ClusterStatus>(server, '/cluster', 'nodes');
   if (!first.doubt || server.address.length === 1) return first;
-  try {
-    const later = await fetchCluster({ ...server, address: [...server.address].slice(1) });
-    return later.doubt ? first : later;
-  } catch (error) {
-    if (error instanceof CliError) return first;
-    throw error;
-  }
+  const others = { ...server, address: [...server.address].slice(1) };
+  const later = await fetchCluster(others).catch(ignoreError(CliError, first));
+  return later.doubt ? first : later;
 }

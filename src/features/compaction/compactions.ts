@@ -111,9 +111,7 @@ export class Compactions implements SharedResources {
     this.#marking.add(slot);
     void this.#node.replicas
       .mark(slot, 'isCompacted')
-      .catch((error: unknown) => {
-        if (!(error instanceof DiskError || error instanceof ProtocolError)) throw error;
-      })
+      .catch(ignoreError([DiskError, ProtocolError]))
       .finally(() => this.#marking.delete(slot));
   }
 }

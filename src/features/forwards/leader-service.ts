@@ -6,7 +6,7 @@ import type { LogSlot } from '../../node/logs/opener.ts';
 import { FORWARDS } from '../../replica/modules/forwards/forwards.ts';
 import type { ForwardRow } from '../../replica/modules/forwards/forwards.ts';
 import type { LogReplica } from '../../replica/replica.ts';
-import { ProtocolError } from '../../wire/errors.ts';
+import { ignoreError, ProtocolError } from '../../wire/errors.ts';
 import { BacklogAges } from './status/ages.ts';
 import type { Engine } from './engine.ts';
 import { OrphanWarnings, warnOfRename } from './status/orphans.ts';
@@ -111,9 +111,7 @@ export class ForwardService implements LeaderService<LogTask> {
       return here === null || here?.descriptor.isCompacted === true;
     });
     if (!mayFeed) return;
-    void this.#node.replicas.mark(slot, 'feedsCompacted').catch((error: unknown) => {
-      if (!(error instanceof DiskError || error instanceof ProtocolError)) throw error;
-    });
+    void this.#node.replicas.mark(slot, 'feedsCompacted').catch(ignoreError([DiskError, ProtocolError]));
   }
 
   #orphansIn(replica: LogReplica): ForwardRow[] {

@@ -8,7 +8,7 @@ import type { LogDescriptor } from '../../replica/settings.ts';
 import { SERVER_IDENTITY } from '../../serve/permissions/policy.ts';
 import type { NodeService } from '../../serve/service.ts';
 import { exactSize, formatSize } from '../../text/units.ts';
-import { ErrorCode, ProtocolError } from '../../wire/errors.ts';
+import { ErrorCode, ignoreError, ProtocolError } from '../../wire/errors.ts';
 import { NONE } from '../../wire/limits.ts';
 import { Durability } from '../../wire/ops.ts';
 import { DEFAULT_SETTINGS, type Logs } from '../../wire/session/logs.ts';
@@ -119,13 +119,7 @@ export class LogSetup {
   }
 
   async #succeeds(): Promise<boolean> {
-    try {
-      await this.ensure();
-      return true;
-    } catch (error) {
-      if (!(error instanceof ProtocolError)) throw error;
-      return false;
-    }
+    return this.ensure().then(() => true, ignoreError(ProtocolError, false));
   }
 
   async #tryOnce(): Promise<void> {
@@ -261,12 +255,8 @@ export class LogSetup {
 
   /** Resolves with null if the log's leader does not respond. */
   async #rules(): Promise<{ readonly budgetBytes: number; readonly dropRead: boolean } | null> {
-    try {
-      return (await this.#logs.confirmedState({ log: this.#log })).rules;
-    } catch (error) {
-      if (!(error instanceof ProtocolError)) throw error;
-      return null;
-    }
+    const state = await this.#logs.confirmedState({ log: this.#log }).catch(ignoreError(ProtocolError, null));
+    return state?.rules ?? null;
   }
 
   /**

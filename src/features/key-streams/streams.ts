@@ -3,7 +3,7 @@ import type { LogReplica } from '../../replica/replica.ts';
 import { SyncGate } from '../../segment/gates.ts';
 import type { Client } from '../../serve/client.ts';
 import type { NodeService } from '../../serve/service.ts';
-import { ProtocolError } from '../../wire/errors.ts';
+import { ignoreError, ProtocolError } from '../../wire/errors.ts';
 import type { KeyIndexes } from '../key-index/indexes.ts';
 import { HeadCache } from './cache.ts';
 import { Cutoffs } from './cutoffs.ts';
@@ -86,9 +86,7 @@ export class KeyStreams implements ReadPorts {
     if (this.#renewing.has(name) || this.#renewing.size >= RENEWALS_AT_ONCE) return;
     this.#renewing.add(name);
     void this.#askLeader(log, key, id, Action.RENEW)
-      .catch((error: unknown) => {
-        if (!(error instanceof ProtocolError)) throw error;
-      })
+      .catch(ignoreError(ProtocolError))
       .finally(() => this.#renewing.delete(name));
   }
 

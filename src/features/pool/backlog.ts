@@ -6,7 +6,7 @@ import type { ForwardStatus } from '../../wire/forwards/described-forwards.ts';
 import type { Forwards } from '../forwards/forwards.ts';
 import type { Node } from '../../node/node.ts';
 import { SERVER_IDENTITY } from '../../serve/permissions/policy.ts';
-import { ProtocolError } from '../../wire/errors.ts';
+import { ignoreError, ProtocolError } from '../../wire/errors.ts';
 import type { Backlog } from './ports.ts';
 
 export interface LogExtent {
@@ -42,13 +42,9 @@ export async function measure(
 ): Promise<{ backlog: Backlog; extents: LogExtent[] } | null> {
   await node.replicas.opener.makeKnown(node.replicas.slots());
   const extents = extentsOf(node);
-  try {
-    // Unlike `local`, `list` opens the logs, so it can count their dead letters.
-    return { backlog: backlogOf(extents, await forwards.list(SERVER_IDENTITY)), extents };
-  } catch (error) {
-    if (error instanceof ProtocolError) return null;
-    throw error;
-  }
+  // Unlike `local`, `list` opens the logs, so it can count their dead letters.
+  const statuses = await forwards.list(SERVER_IDENTITY).catch(ignoreError(ProtocolError, null));
+  return statuses === null ? null : { backlog: backlogOf(extents, statuses), extents };
 }
 
 /** Returns the number of records appended between `before` and `now`, or NaN if that is unknown. */

@@ -7,7 +7,7 @@ import { requireWritable, writeError } from '../../replica/admission.ts';
 import type { LogReplica } from '../../replica/replica.ts';
 import type { NodeService } from '../../serve/service.ts';
 import { assert } from '../../wire/assert.ts';
-import { ErrorCode, ProtocolError } from '../../wire/errors.ts';
+import { ErrorCode, ignoreError, ProtocolError } from '../../wire/errors.ts';
 import { KafkaError } from '../protocol/errors.ts';
 import { contextOf, mayDivideGroups } from './context.ts';
 import { Coordinator, type CoordinatorContext, type Origin } from './coordinator.ts';
@@ -95,7 +95,7 @@ export class CoordinatorTask implements LeaderTask {
       // A node with many logs closes the unused ones, which would end this task.
       this.#replica.activity++;
       coordinator.tick(this.#context);
-      if (coordinator.unstored.size > 0) this.#write().catch(ignoreRefusal);
+      if (coordinator.unstored.size > 0) this.#write().catch(ignoreError(ProtocolError));
     }
     this.#wakeWaiters();
   }
@@ -148,7 +148,7 @@ export class CoordinatorTask implements LeaderTask {
     };
     if (this.#nextWrite === null) {
       this.#nextWrite = this.#currentWrite.then(write);
-      this.#currentWrite = this.#nextWrite.catch(ignoreRefusal);
+      this.#currentWrite = this.#nextWrite.catch(ignoreError(ProtocolError));
     }
     return this.#nextWrite;
   }
@@ -170,8 +170,4 @@ export class CoordinatorTask implements LeaderTask {
       waiter.wake();
     }
   }
-}
-
-function ignoreRefusal(error: unknown): void {
-  if (!(error instanceof ProtocolError)) throw error;
 }

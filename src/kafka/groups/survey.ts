@@ -1,6 +1,6 @@
 // Finds consumer groups below active version 7. A group is then not stored anywhere: it consists of the positions with
 // its name and of its members, so a survey asks the leader of every log that the client may consume.
-import { ErrorCode, hasCode } from '../../wire/errors.ts';
+import { ErrorCode, nullIf } from '../../wire/errors.ts';
 import type { KafkaCaller } from '../connection/caller.ts';
 import { KAFKA_GROUPS, type LeaseHolder } from '../leader/operations.ts';
 import { KafkaCode, KafkaRefusal } from '../protocol/errors.ts';
@@ -20,12 +20,7 @@ const SKIPPED_CODES = [
 
 /** Resolves with `fallback` if the request fails with one of SKIPPED_CODES. */
 export async function unlessGone<T>(request: Promise<T>, fallback: T): Promise<T> {
-  try {
-    return await request;
-  } catch (error) {
-    if (SKIPPED_CODES.some((code) => hasCode(error, code))) return fallback;
-    throw error;
-  }
+  return (await request.catch(nullIf(...SKIPPED_CODES))) ?? fallback;
 }
 
 interface SurveyedMember extends LeaseHolder {

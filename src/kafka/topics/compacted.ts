@@ -3,7 +3,7 @@
 // that was compacted through Kafka's protocol therefore has a mark. From active version 8 on, its passes keep the
 // order and the offsets of its records. Before that, its consumers continue at its start.
 import { indexesBelow, runAll } from '../../serve/topics/logs.ts';
-import { ErrorCode, hasCode } from '../../wire/errors.ts';
+import { nullIf } from '../../wire/errors.ts';
 import { UNCOMPRESSED_ONLY } from '../../wire/keys.ts';
 import { COMPACTED_TOPICS_VERSION, KAFKA_TOPIC } from '../../wire/operations/compaction.ts';
 import { partitionName } from '../../wire/partitions.ts';
@@ -33,10 +33,8 @@ export async function isCompactedTopic(logs: Logs, ref: LogRef): Promise<boolean
   if (!(await logs.state(ref)).compact) return false;
   const role = logs.topicRoleOf(ref.log);
   const marked = role !== null && 'topic' in role ? { log: role.topic } : ref;
-  try {
-    return (await logs.invoke(KAFKA_TOPIC, { ...marked, setsMark: 0 })).isMarked === 1;
-  } catch (error) {
-    if (hasCode(error, ErrorCode.UNSUPPORTED_FEATURE)) return false;
-    throw error;
-  }
+  const topic = await logs
+    .invoke(KAFKA_TOPIC, { ...marked, setsMark: 0 })
+    .catch(nullIf('UNSUPPORTED_FEATURE'));
+  return topic?.isMarked === 1;
 }

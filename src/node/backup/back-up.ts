@@ -7,6 +7,7 @@ import type { Catalog } from '../../catalog/catalog.ts';
 import { CLUSTER_LOG } from '../../catalog/types.ts';
 import { DiskError } from '../../index/disk.ts';
 import { JournalOverlay } from '../../segment/write-journal/overlay.ts';
+import { ignoreError } from '../../wire/errors.ts';
 import { hasKnownNodes } from '../cluster/renewal.ts';
 import { type FoundLog, LogFiles } from '../logs/files.ts';
 import { findIdentity, IdentityError, type NodeIdentity } from '../identity.ts';
@@ -108,10 +109,5 @@ async function faultsWithoutCatalog(ports: CopyPorts, logs: readonly CopiedLog[]
 }
 
 async function identityOf({ source }: CopyPorts): Promise<NodeIdentity | null> {
-  try {
-    return await findIdentity(source);
-  } catch (error) {
-    if (error instanceof IdentityError || error instanceof DiskError) return null;
-    throw error;
-  }
+  return findIdentity(source).catch(ignoreError([IdentityError, DiskError], null));
 }

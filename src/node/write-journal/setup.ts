@@ -3,6 +3,7 @@ import type { Disk } from '../../index/disk.ts';
 import type { LogEvent } from '../../replica/context.ts';
 import { type JournalPorts, type KeptJournal, WriteJournal } from '../../segment/write-journal/journal.ts';
 import { type JournalLimits, journalLimits } from '../../segment/write-journal/limits.ts';
+import { ignoreError } from '../../wire/errors.ts';
 import { DAMAGE_VERSION, WRITE_JOURNAL_VERSION } from '../active-version.ts';
 import { findIdentity, IdentityError, versionOf } from '../identity.ts';
 import type { MemoryBudget } from '../memory-budget.ts';
@@ -59,11 +60,6 @@ export function createWriteJournal(parts: JournalParts, config: JournalConfig | 
 
 /** A cluster node stores its version a moment after it learns it. Creating the files syncs the directory. */
 async function isVersionStored(disk: Disk, version: number): Promise<boolean> {
-  try {
-    const identity = await findIdentity(disk);
-    return identity !== null && !identity.fresh && versionOf(identity) >= version;
-  } catch (error) {
-    if (error instanceof IdentityError) return false;
-    throw error;
-  }
+  const identity = await findIdentity(disk).catch(ignoreError(IdentityError, null));
+  return identity !== null && !identity.fresh && versionOf(identity) >= version;
 }

@@ -18,6 +18,7 @@ import { decodeHead, SEGMENT_HEAD_SIZE, segmentName } from '../../../segment/hea
 import { listSegments } from '../../../segment/recovery/heads-read.ts';
 import * as batch from '../../../wire/batch.ts';
 import { readU32 } from '../../../wire/bytes.ts';
+import { ignoreError } from '../../../wire/errors.ts';
 import { BATCH_HEADER_SIZE } from '../../../wire/limits.ts';
 import { LocalReadError } from '../errors.ts';
 import {
@@ -210,12 +211,8 @@ function isIntact(bytes: Buffer, at: number, index: number, checksBody: boolean)
 
 /** Whether the log's files contain exactly the entry that `point` describes. */
 export async function holdsPoint(reader: LogReader, point: LogPoint): Promise<boolean> {
-  try {
-    return isSamePoint(await reader.seek(point.index), point);
-  } catch (error) {
-    if (!(error instanceof LocalReadError)) throw error;
-    return false;
-  }
+  const found = await reader.seek(point.index).catch(ignoreError(LocalReadError, null));
+  return found !== null && isSamePoint(found, point);
 }
 
 /**

@@ -5,7 +5,7 @@ import {
   type RedriveState,
 } from '../../../replica/modules/forwards/forward-redrive.ts';
 import { type Chunk, chunkOf, unreadableChunk } from '../../../replica/records/chunk.ts';
-import { ErrorCode, hasCode, ProtocolError } from '../../../wire/errors.ts';
+import { ErrorCode, hasCode, nullIf, ProtocolError } from '../../../wire/errors.ts';
 import { From } from '../../../wire/ops.ts';
 import type { LogRef, Logs, LogState } from '../../../wire/session/logs.ts';
 import { type LetterOwner, type OwnLetter, readLetter } from '../dead-letters/letter-format.ts';
@@ -45,13 +45,9 @@ export class LetterLog {
    * refers to.
    */
   static async open(logs: Logs, log: string, known: DeadLogMark): Promise<LetterLog | null> {
-    let opened: LetterLog;
-    try {
-      opened = new LetterLog(logs, await logs.confirmedState({ log }));
-    } catch (error) {
-      if (hasCode(error, ErrorCode.LOG_NOT_FOUND)) return null;
-      throw error;
-    }
+    const state = await logs.confirmedState({ log }).catch(nullIf('LOG_NOT_FOUND'));
+    if (state === null) return null;
+    const opened = new LetterLog(logs, state);
     await opened.#compare(known);
     return opened;
   }

@@ -8,7 +8,7 @@ import type { Place } from '../../../node/directory.ts';
 import { FORWARDS, type ForwardRow } from '../../../replica/modules/forwards/forwards.ts';
 import type { LogReplica } from '../../../replica/replica.ts';
 import { exactDuration } from '../../../text/units.ts';
-import { ProtocolError } from '../../../wire/errors.ts';
+import { ignoreError, ProtocolError } from '../../../wire/errors.ts';
 import { letterWriter } from '../dead-letters/dead-letters.ts';
 import type { RunnerPorts } from '../runner.ts';
 import { bufferBytesOf, type ForwardSettings } from '../settings.ts';
@@ -90,9 +90,7 @@ export class TargetWatch {
     const target = this.#localTarget;
     if (target === null || this.#kind === 'plain') return Promise.resolve();
     this.#checking ??= this.#prepare(target)
-      .catch((error: unknown) => {
-        if (!(error instanceof ProtocolError || error instanceof DiskError)) throw error;
-      })
+      .catch(ignoreError([ProtocolError, DiskError]))
       .finally(() => {
         this.#checking = null;
       });
