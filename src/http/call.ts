@@ -5,6 +5,7 @@ import type { ForwardControl } from '../features/forwards/control.ts';
 import type { MemoryBudget } from '../node/memory-budget.ts';
 import type { Logger } from '../text/logger.ts';
 import { isTls } from '../tls/node-tls.ts';
+import { tryOr } from '../wire/errors.ts';
 import { BATCH_HEADER_SIZE, NAME_SIZE_MAX } from '../wire/limits.ts';
 import { From } from '../wire/ops.ts';
 import type { Logs, LogService, ReadResult, ReadStart } from '../wire/session/logs.ts';
@@ -320,11 +321,7 @@ export function checkName(what: string, name: string): string {
 
 export function nameInPath(what: string, segment: string): string {
   if (!segment.includes('%')) return checkName(what, segment);
-  let name = segment;
-  try {
-    name = decodeURIComponent(segment);
-  } catch {
-    // `checkName` rejects the name below, because it contains a percent sign.
-  }
+  // `checkName` rejects a segment that cannot be decoded, because it contains a percent sign.
+  const name = tryOr(() => decodeURIComponent(segment), segment);
   return checkName(what, name);
 }

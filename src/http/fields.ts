@@ -1,6 +1,7 @@
 // The fields of a JSON body and the parameters of a query. One table says how each is checked, and how the
 // OpenAPI document describes it, so the two cannot drift apart.
 import { type JsonValue, membersOf, parsed } from '../text/json.ts';
+import { tryOr } from '../wire/errors.ts';
 import { U64_MAX } from '../wire/limits.ts';
 import type { Call } from './call.ts';
 import { HttpError, quoted } from './http-error.ts';
@@ -70,12 +71,11 @@ export function text<T>(
     schema: { type: 'string', pattern: pattern.source, description },
     expected,
     read(value) {
-      try {
-        return typeof value === 'string' && pattern.test(value) ? convert(value) : undefined;
-      } catch (error) {
-        if (!(error instanceof RangeError)) throw error;
-        return undefined;
-      }
+      return tryOr(
+        () => (typeof value === 'string' && pattern.test(value) ? convert(value) : undefined),
+        undefined,
+        RangeError,
+      );
     },
   };
 }

@@ -1,6 +1,7 @@
 // `standing.json` marks a data directory that must not acknowledge records. Without it, a retired node would
 // acknowledge records again after a restart, unless another node happened to reach it.
 import { type Disk, readWholeFile, replaceFile, unlinkIfThere } from '../index/disk.ts';
+import { tryOr } from '../wire/errors.ts';
 
 const PATH = 'standing.json';
 const BYTES_MAX = 64 * 1024;
@@ -27,15 +28,11 @@ export type StandingNote = Retirement | { readonly state: 'restored' } | { reado
 export async function readStanding(disk: Disk): Promise<StandingNote | null> {
   if (!(await disk.exists(PATH))) return null;
   const text = (await readWholeFile(disk, PATH, BYTES_MAX)).toString();
-  try {
-    const { state, address, peer } = JSON.parse(text) ?? {};
-    if (state === 'restored') return { state };
-    const isRetirement = ['gave-way', 'superseded', 'removed'].includes(state);
-    if (isRetirement && typeof address === 'string' && typeof peer === 'string') {
-      return { state, address, peer };
-    }
-  } catch (error) {
-    if (!(error instanceof SyntaxError)) throw error;
+  const { state, address, peer } = tryOr(() => JSON.parse(text), null, SyntaxError) ?? {};
+  if (state === 'restored') return { state };
+  const isRetirement = ['gave-way', 'superseded', 'removed'].includes(state);
+  if (isRetirement && typeof address === 'string' && typeof peer === 'string') {
+    return { state, address, peer };
   }
   return { state: 'damaged' };
 }

@@ -1,5 +1,6 @@
 // Removes secrets from an upstream's response text before it reaches status, the server's log or a dead
 // letter. Servers may echo what they were sent in full, truncated, escaped or encoded.
+import { tryOr } from '../wire/errors.ts';
 
 /**
  * Any run of this many characters from a secret is hidden, so that truncated or split secrets are also found.
@@ -75,9 +76,5 @@ function longSegmentsOf(url: URL): string[] {
 }
 
 export function percentDecoded(text: string): string {
-  try {
-    return decodeURIComponent(text);
-  } catch {
-    return text;
-  }
+  return tryOr(() => decodeURIComponent(text), text);
 }

@@ -2,6 +2,7 @@
 // error names the setting that helps; nothing here stays open.
 import { existsSync, mkdirSync, readdirSync, readFileSync, statfsSync, statSync } from 'node:fs';
 import { dirname, join, resolve } from 'node:path';
+import { tryOr } from '../wire/errors.ts';
 import { SettingError } from './config.ts';
 import type { Settings } from './config.ts';
 import { syncParentDirectory } from './durable-directory.ts';
@@ -140,21 +141,14 @@ export function threadPoolSize(variable: string | undefined): number {
 
 /** The process's limit of open files; null if the system does not tell. */
 export function descriptorLimit(): number | null {
-  try {
-    const match = /^Max open files\s+(\d+)/m.exec(readFileSync('/proc/self/limits', 'utf8'));
-    return match === null ? null : Number(match[1]);
-  } catch {
-    return null;
-  }
+  const limits = tryOr(() => readFileSync('/proc/self/limits', 'utf8'), '');
+  const match = /^Max open files\s+(\d+)/m.exec(limits);
+  return match === null ? null : Number(match[1]);
 }
 
 /** Descriptors that the process has open; null if the system does not tell. */
 export function openDescriptors(): number | null {
-  try {
-    return readdirSync('/proc/self/fd').length;
-  } catch {
-    return null;
-  }
+  return tryOr(() => readdirSync('/proc/self/fd').length, null);
 }
 
 /** Turns an error of listening into one for the operator. */

@@ -5,6 +5,7 @@
 // Invariant: only the authority of the nodes vouches for a node, whatever else a certificate of another one says.
 import type { X509Certificate } from 'node:crypto';
 import { printable } from '../text/printable.ts';
+import { tryOr } from '../wire/errors.ts';
 import { asTrustAnchor, hasIssued, hasPath } from './chain.ts';
 import type { Shown } from './shown.ts';
 import { nameKey, partsOf, urisIn } from './x509.ts';
@@ -135,10 +136,5 @@ export function nodeUriOf(certificate: X509Certificate): string {
 }
 
 function uris({ raw }: X509Certificate): string[] {
-  try {
-    return urisIn(raw);
-  } catch (error) {
-    if (!(error instanceof RangeError)) throw error;
-    return [];
-  }
+  return tryOr(() => urisIn(raw), [], RangeError);
 }

@@ -257,6 +257,16 @@ export function ignoreError<T = void>(
   };
 }
 
+/** Returns `fallback` if the synchronous `work` throws. If `expected` is given, all other errors are rethrown. */
+export function tryOr<T, Fallback = T>(work: () => T, fallback: Fallback, expected?: ErrorClass): T | Fallback {
+  try {
+    return work();
+  } catch (error) {
+    if (expected !== undefined && !(error instanceof expected)) throw error;
+    return fallback;
+  }
+}
+
 /** Returns a rejection handler that turns errors with these statuses or names into null. */
 export function nullIf(...codes: (ErrorCode | keyof typeof ErrorCode)[]): (error: unknown) => null {
   return (error) => {

@@ -1,4 +1,5 @@
 // Parses and validates JSON. Fields that a shape does not list are ignored, so that a newer build can add fields.
+import { tryOr } from './errors.ts';
 
 export type Shape = (value: unknown) => boolean;
 
@@ -32,9 +33,5 @@ export function record(fields: Readonly<Record<string, Shape>>): Shape {
 
 /** Returns undefined if the input is not valid JSON. */
 export function parseJson(input: Buffer | string): unknown {
-  try {
-    return JSON.parse(input.toString());
-  } catch {
-    return undefined;
-  }
+  return tryOr(() => JSON.parse(input.toString()), undefined);
 }

@@ -21,6 +21,7 @@ import { makeDurableDirectory, syncParentDirectory } from '../../start/durable-d
 import { FILE_SIZE_MAX, readInputFileSync } from '../../files/input-file.ts';
 import { decodeText } from '../../text/lines.ts';
 import { printable } from '../../text/printable.ts';
+import { tryOr } from '../../wire/errors.ts';
 import { copiesOf, copyOf, originalOf, renewedFiles } from './issued.ts';
 import { CliError, Exit } from '../command.ts';
 import type { Command, CommandInput, ExitCode, OptionSpecs, OptionValues } from '../command.ts';
@@ -451,11 +452,7 @@ function readCertificate(path: string): X509Certificate {
 /** A damaged file of somebody else must not hold up a revocation. */
 function readableIn(dir: string): X509Certificate[] {
   return certificatesIn(dir).flatMap((path) => {
-    try {
-      return [readCertificate(path)];
-    } catch {
-      return [];
-    }
+    return tryOr(() => [readCertificate(path)], []);
   });
 }
 

@@ -2,7 +2,7 @@
 import type { LogRecord } from '../../client/client.ts';
 import { printable } from '../../text/printable.ts';
 import { Reader } from '../../wire/bytes.ts';
-import { FieldError } from '../../wire/errors.ts';
+import { FieldError, tryOr } from '../../wire/errors.ts';
 import { streamNote } from '../../wire/streams/stream.ts';
 import { NOTE_HEADER } from '../../http/new-batch.ts';
 import { CliError, Exit } from '../command.ts';
@@ -105,14 +105,8 @@ export function ownHeaders({ headers }: LogRecord): LogRecord['headers'] {
  * decoding the value. No text value decodes successfully.
  */
 function isNote(bytes: Buffer): boolean {
-  try {
-    const reader = new Reader(bytes);
-    streamNote.read(reader);
-    return reader.rest().length === 0;
-  } catch (error) {
-    if (error instanceof FieldError) return false;
-    throw error;
-  }
+  const reader = new Reader(bytes);
+  return tryOr(() => streamNote.read(reader), undefined, FieldError) !== undefined && reader.remaining === 0;
 }
 
 /**

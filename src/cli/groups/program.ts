@@ -8,6 +8,7 @@ import { accessSync, constants, existsSync, statSync } from 'node:fs';
 import { constants as system } from 'node:os';
 import { delimiter, join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
+import { tryOr } from '../../wire/errors.ts';
 import { CliError, Exit } from '../command.ts';
 import type { Watchdog } from '../run/watchdog.ts';
 
@@ -125,11 +126,7 @@ export class RunningProgram {
   signal(signal: NodeJS.Signals | 0): boolean {
     const { pid } = this.#child;
     this.#wasKilled ||= signal === 'SIGKILL';
-    try {
-      return pid !== undefined && process.kill(HAS_PROCESS_GROUPS ? -pid : pid, signal);
-    } catch {
-      return false;
-    }
+    return tryOr(() => pid !== undefined && process.kill(HAS_PROCESS_GROUPS ? -pid : pid, signal), false);
   }
 
   async #endingOf(code: number | null, signal: string | null): Promise<Ending> {

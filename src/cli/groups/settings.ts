@@ -1,6 +1,7 @@
 // The settings of a group as options of `group create` and `group alter`.
 import type { GroupChanges, GroupOptions } from '../../client/client.ts';
 import { exactDuration, parseDuration } from '../../text/units.ts';
+import { tryOr } from '../../wire/errors.ts';
 import {
   GROUP_SETTING_ROWS,
   RATE_LIMIT_MAX,
@@ -147,11 +148,7 @@ function parseRate(text: string): Pick<GroupChanges, 'rateLimit' | 'ratePerMs'> 
  * text is not a duration.
  */
 function parsePeriod(text: string): number {
-  try {
-    return parseDuration(/^\d/.test(text) ? text : `1${text}`);
-  } catch {
-    return Number.NaN;
-  }
+  return tryOr(() => parseDuration(/^\d/.test(text) ? text : `1${text}`), Number.NaN);
 }
 
 function labelsOf(given: readonly string[] | undefined): GroupChanges['labels'] {

@@ -5,6 +5,7 @@ import { fdatasync, fstatSync, writeSync } from 'node:fs';
 import { promisify } from 'node:util';
 import { Latch } from '../../segment/gates.ts';
 import { printableLines } from '../../text/printable.ts';
+import { tryOr } from '../../wire/errors.ts';
 import { CliError, Exit } from '../command.ts';
 
 const STDOUT = 1;
@@ -113,9 +114,5 @@ function writeFully(bytes: Buffer): boolean {
 }
 
 function isRegularFile(): boolean {
-  try {
-    return fstatSync(STDOUT).isFile();
-  } catch {
-    return false;
-  }
+  return tryOr(() => fstatSync(STDOUT).isFile(), false);
 }

@@ -4,6 +4,7 @@ import { fstatSync } from 'node:fs';
 import { ErrorCode, SidelogError } from '../../client/client.ts';
 import type { Client, CompressionName, Producer, Receipt, RecordInput } from '../../client/client.ts';
 import { excerpt } from '../../text/lines.ts';
+import { tryOr } from '../../wire/errors.ts';
 import { BATCH_RECORDS_MAX } from '../../wire/limits.ts';
 import { durationOption } from '../amounts.ts';
 import { CliError, Exit } from '../command.ts';
@@ -374,10 +375,6 @@ function withMore(error: unknown, more: string): unknown {
 
 /** Size of stdin when it is a file, for the progress bar. */
 function stdinSize(): number | null {
-  try {
-    const stats = fstatSync(0);
-    return stats.isFile() && stats.size > 0 ? stats.size : null;
-  } catch {
-    return null;
-  }
+  const stats = tryOr(() => fstatSync(0), null);
+  return stats?.isFile() && stats.size > 0 ? stats.size : null;
 }

@@ -19,6 +19,7 @@ import { memoryPlanOf } from '../../start/memory-limit.ts';
 import { StartError } from '../../start/start-checks.ts';
 import { tuneEngine } from '../../start/v8-flags.ts';
 import { parseAddress } from '../../text/units.ts';
+import { tryOr } from '../../wire/errors.ts';
 import type { OnStandby } from '../../wiring/standby/sidecar.ts';
 import { CliError, Exit } from '../command.ts';
 import type { Command, CommandInput, ExitCode, OptionSpec, OptionSpecs, OptionValues } from '../command.ts';
@@ -282,10 +283,6 @@ function toStream(): (line: string) => boolean {
 
 function isFile(): boolean {
   if (process.stderr.isTTY === true) return false;
-  try {
-    const stats = fstatSync(STDERR);
-    return stats.isFile() || stats.isCharacterDevice();
-  } catch {
-    return false;
-  }
+  const stats = tryOr(() => fstatSync(STDERR), null);
+  return stats !== null && (stats.isFile() || stats.isCharacterDevice());
 }

@@ -1,6 +1,7 @@
 // Formats a value thrown by a handler as the error text of its dead letter. `String(error)` is not enough:
 // for a failed `fetch` it gives only "fetch failed", and the reason is in `cause`.
 import { inspect, types } from 'node:util';
+import { tryOr } from '../../wire/errors.ts';
 import { ERROR_SIZE_MAX } from '../../wire/groups/groups.ts';
 import { shortened } from '../../wire/shortened.ts';
 import { JobError } from './job-error.ts';
@@ -11,11 +12,7 @@ const ONE_LINE = { breakLength: Number.POSITIVE_INFINITY, compact: true, maxArra
 
 /** Never throws, although a handler may throw a value that cannot be converted to a string. */
 export function errorText(thrown: unknown): string {
-  try {
-    return withCauses(thrown, new Set());
-  } catch {
-    return 'the handler threw a value that has no text';
-  }
+  return tryOr(() => withCauses(thrown, new Set()), 'the handler threw a value that has no text');
 }
 
 /** The error text of a failed attempt: the message, then as many stack frames as the protocol has room for. */

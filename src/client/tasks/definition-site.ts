@@ -2,6 +2,7 @@
 // again, while the module that holds the queue stays loaded.
 import { statSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
+import { tryOr } from '../../wire/errors.ts';
 import { queueMicrotask } from '../timers.ts';
 
 const FRAMES_MAX = 10;
@@ -65,9 +66,5 @@ function fileOf(frame: NodeJS.CallSite): string {
 
 /** Returns null for a module that is not a readable file. */
 function versionOf(file: string): number | null {
-  try {
-    return statSync(file.startsWith('file:') ? fileURLToPath(file) : file).mtimeMs;
-  } catch {
-    return null;
-  }
+  return tryOr(() => statSync(file.startsWith('file:') ? fileURLToPath(file) : file).mtimeMs, null);
 }

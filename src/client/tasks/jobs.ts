@@ -1,5 +1,5 @@
 // The status and the cancellation of a job on a server, by id.
-import { ErrorCode, nullIf, ProtocolError } from '../../wire/errors.ts';
+import { ErrorCode, nullIf, ProtocolError, tryOr } from '../../wire/errors.ts';
 import { decodeJobId, type JobRef } from '../../wire/groups/job-id.ts';
 import { TASK_GROUP } from '../../wire/groups/task-format.ts';
 import { sleep } from '../groups/timeout.ts';
@@ -28,12 +28,8 @@ const STATES: Readonly<Record<JobStatus['state'], TaskState | 'unknown'>> = {
 
 /** Returns null if the id is malformed or belongs to another log. */
 async function refOf(session: Session, id: string): Promise<JobRef | null> {
-  let ref: JobRef;
-  try {
-    ref = decodeJobId(id);
-  } catch {
-    return null;
-  }
+  const ref = tryOr(() => decodeJobId(id), null);
+  if (ref === null) return null;
   if (ref.logUid !== session.logUid) await session.describe().catch(nullIf('LOG_NOT_FOUND'));
   return ref.logUid === session.logUid ? ref : null;
 }

@@ -2,7 +2,7 @@
 //
 // A wall-clock time is a count of minutes since 1970-01-01 00:00 on the local calendar. This file knows
 // nothing about time zones.
-import { FieldError, invalidField } from '../../wire/errors.ts';
+import { FieldError, invalidField, tryOr } from '../../wire/errors.ts';
 
 export const DAY_MS = 86_400_000;
 const DAY_MINUTES = 1440;
@@ -111,13 +111,7 @@ export class Expression {
 }
 
 export function isExpression(text: string): boolean {
-  try {
-    new Expression(text);
-    return true;
-  } catch (error) {
-    if (!(error instanceof FieldError)) throw error;
-    return false;
-  }
+  return tryOr(() => new Expression(text), null, FieldError) !== null;
 }
 
 export function invalidExpression(problem: string): FieldError {

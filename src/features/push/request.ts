@@ -3,6 +3,7 @@
 import { createHash } from 'node:crypto';
 import type { LogRecord } from '../../client/types.ts';
 import { JsonError, readJson } from '../../text/json.ts';
+import { tryOr } from '../../wire/errors.ts';
 import { DEFAULT_SPOOL } from '../../wire/forwards/spooled.ts';
 import type { HttpCredentials } from '../forwards/targets/http.ts';
 import { headersOf, headOf, identify, percentEncoded, Unsendable } from '../forwards/targets/http-request.ts';
@@ -68,12 +69,7 @@ export function jobIdOf({ log, group, record }: PushedJob): string {
 /** Returns null if HTTP cannot carry the record's headers. */
 function keptHeadersOf(record: LogRecord, keptHeaders: readonly string[]): Record<string, string> | null {
   if (record.headers.length === 0) return {};
-  try {
-    return headersOf(headOf(record, { ...DEFAULT_SPOOL, keptHeaders }, false));
-  } catch (error) {
-    if (error instanceof Unsendable) return null;
-    throw error;
-  }
+  return tryOr(() => headersOf(headOf(record, { ...DEFAULT_SPOOL, keptHeaders }, false)), null, Unsendable);
 }
 
 /** Returns false, and adds nothing, if the value is too long. */

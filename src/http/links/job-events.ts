@@ -8,7 +8,7 @@
 // checkpoints, result or error.
 import { setTimeout as sleep } from 'node:timers/promises';
 import { OUTCOME_OF_JOB_NAMES } from '../../wire/groups/described-groups.ts';
-import { ErrorCode, hasCode } from '../../wire/errors.ts';
+import { ErrorCode, hasCode, tryOr } from '../../wire/errors.ts';
 import { type AppendedJobRef, decodeJobId, JobIdError } from '../../wire/groups/job-id.ts';
 import { JobOutcome } from '../../wire/groups/job-outcomes.ts';
 import type { FetchKeyResponse } from '../../wire/keys.ts';
@@ -34,12 +34,8 @@ export function sendJobEvents(call: Call, id: string, query: ReadQuery): Promise
 }
 
 function jobOf(id: string): AppendedJobRef {
-  try {
-    const job = decodeJobId(id);
-    if (job.kind === 'appended') return job;
-  } catch (error) {
-    if (!(error instanceof JobIdError)) throw error;
-  }
+  const job = tryOr(() => decodeJobId(id), null, JobIdError);
+  if (job?.kind === 'appended') return job;
   throw new HttpError(400, "a link to a job must contain the permanent id from the job's status");
 }
 

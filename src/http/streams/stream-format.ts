@@ -3,6 +3,7 @@
 import { isUtf8 } from 'node:buffer';
 import { readJson } from '../../text/json.ts';
 import { Writer } from '../../wire/bytes.ts';
+import { tryOr } from '../../wire/errors.ts';
 import { mediaTypeOf } from '../../wire/streams/stream.ts';
 import { itemsOf, jsonOf } from '../json-body.ts';
 import type { RecordSource } from '../new-batch.ts';
@@ -67,11 +68,7 @@ function splitJson(body: Buffer): RecordSource {
 }
 
 function isJson(value: Buffer): boolean {
-  try {
-    return isUtf8(value) && readJson(value) !== null;
-  } catch {
-    return false;
-  }
+  return tryOr(() => isUtf8(value) && readJson(value) !== null, false);
 }
 
 /** Other clients can append anything. What is no JSON becomes a string, so that the array can be read. */

@@ -1,4 +1,5 @@
 // The subscriptions and assignments that consumers embed in the requests of the group protocol.
+import { tryOr } from '../../wire/errors.ts';
 import { isNameText } from '../../wire/layout.ts';
 import type { TopicPartition } from '../../wire/partitions.ts';
 import { MalformedError } from '../protocol/errors.ts';
@@ -55,12 +56,8 @@ export function encodeSubscription(topics: readonly string[]): Buffer {
 
 /** Returns no partitions for bytes that are not an assignment, because only the members have to understand them. */
 export function decodeAssignment(assignment: Buffer): TopicPartition[] {
-  try {
-    return partitionsIn(assignmentSchema.read(new MessageReader(assignment)).topics);
-  } catch (error) {
-    if (error instanceof MalformedError) return [];
-    throw error;
-  }
+  const reader = new MessageReader(assignment);
+  return tryOr(() => partitionsIn(assignmentSchema.read(reader).topics), [], MalformedError);
 }
 
 export function encodeAssignment(partitions: readonly TopicPartition[]): Buffer {

@@ -7,6 +7,7 @@ import { statSync } from 'node:fs';
 import { checkCharacters, decodeText, excerpt, type Line, linesOf } from '../../text/lines.ts';
 import { percentDecoded } from '../../outbound/redact.ts';
 import { FILE_SIZE_MAX, readInputFileSync } from '../../files/input-file.ts';
+import { tryOr } from '../../wire/errors.ts';
 
 const LOOK_EVERY_MS = 1000;
 /** Maximum bytes for all headers in a file, and for a token. Servers do not accept more. */
@@ -173,11 +174,8 @@ function pemOf(text: string): string {
 
 export function parseCertificates(text: string): string {
   const blocks = pemOf(text).match(/-----BEGIN CERTIFICATE-----[^-]+-----END CERTIFICATE-----\n/g) ?? [];
-  try {
-    if (blocks.map((block) => new X509Certificate(block)).length > 0) return blocks.join('');
-  } catch {
-    // The error is thrown below.
-  }
+  const certificates = tryOr(() => blocks.map((block) => new X509Certificate(block)), []);
+  if (certificates.length > 0) return blocks.join('');
   throw new RangeError('expected certificates in PEM');
 }
 

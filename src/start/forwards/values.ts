@@ -1,5 +1,6 @@
 // The values of one forward or push, read by their kind. Throws SettingError, with one line that repeats no value.
 import { exactSize, parseSize } from '../../text/units.ts';
+import { tryOr } from '../../wire/errors.ts';
 import { FALSE_WORDS, SettingError, TRUE_WORDS } from '../config.ts';
 import type { ForwardKey, GivenForward, Syntax } from './given.ts';
 import { LOG_NAME } from './target.ts';
@@ -26,12 +27,8 @@ export class Values {
   read<T>(key: ForwardKey, expected: string, parse: (text: string) => T | undefined): T | undefined {
     const text = this.given.values[key]?.text;
     if (text === undefined) return undefined;
-    try {
-      const value = parse(text);
-      if (value !== undefined) return value;
-    } catch (error) {
-      if (!(error instanceof RangeError)) throw error;
-    }
+    const value = tryOr(() => parse(text), undefined, RangeError);
+    if (value !== undefined) return value;
     throw this.fault(key, `${key} is not accepted; expected ${expected}`);
   }
 

@@ -1,6 +1,6 @@
 // A job's status as the client, the HTTP API and the command show it, and the requests that obtain it.
 import { type JobDescription, jobOf, OUTCOME_OF_JOB_NAMES } from './described-groups.ts';
-import { ErrorCode, hasCode } from '../errors.ts';
+import { ErrorCode, hasCode, tryOr } from '../errors.ts';
 import { JobOutcome, type JobResult, NO_RESULT, ResultKind } from './job-outcomes.ts';
 import { type JobStatusResponse, STATUS_WAIT_MS_MAX } from './job-status.ts';
 import { type JobInfo, outcomeOfState } from './jobs.ts';
@@ -59,11 +59,10 @@ export function statusFactsOf({
 export function valueOfResult({ resultKind, result }: JobResult): unknown {
   if (resultKind === ResultKind.BYTES) return result;
   if (resultKind !== ResultKind.JSON) return undefined;
-  try {
-    return JSON.parse(new TextDecoder('utf-8', { fatal: true, ignoreBOM: true }).decode(result));
-  } catch {
-    return result;
-  }
+  return tryOr(
+    () => JSON.parse(new TextDecoder('utf-8', { fatal: true, ignoreBOM: true }).decode(result)),
+    result,
+  );
 }
 
 export interface StatusRequests {

@@ -10,7 +10,7 @@
 // answer unless the connection ends first; `closed` is called exactly once.
 import { Reader } from '../bytes.ts';
 import { goAway } from '../error-body.ts';
-import { ErrorCode, ProtocolError } from '../errors.ts';
+import { ErrorCode, ProtocolError, tryOr } from '../errors.ts';
 import { FrameReader } from '../frame.ts';
 import { cancelRequest, creditRequest, encodePrefaceResponse } from '../messages.ts';
 import { FLAG_RESPONSE, MAJOR_VERSION, Op, opKind, OpKind, PLANE_CLIENT, traitsOf } from '../ops.ts';
@@ -196,12 +196,7 @@ export class Session extends SessionLife implements ConnectedSession {
 
   /** A GOAWAY with a broken payload counts too. */
   #onGoAway(): void {
-    let graceMs = 0;
-    try {
-      graceMs = goAway.read(payload).graceMs;
-    } catch (error) {
-      if (!(error instanceof ProtocolError)) throw error;
-    }
+    const graceMs = tryOr(() => goAway.read(payload).graceMs, 0, ProtocolError);
     this.onPeerGoAway(graceMs);
   }
 

@@ -1,6 +1,7 @@
 // Finds the separator and the key's column in the header row of CSV input.
 import { excerpt } from '../../../text/lines.ts';
 import { didYouMean } from '../../../text/nearest.ts';
+import { tryOr } from '../../../wire/errors.ts';
 import { CsvRow } from './csv-row.ts';
 
 export const SEPARATORS = ',;\t|';
@@ -41,12 +42,7 @@ function indexOfColumn(columns: readonly string[], name: string): number {
 /** Returns no columns if the quotes do not fit this separator. */
 function columnsOf(text: string, separator: string): string[] {
   const row = new CsvRow(separator);
-  try {
-    return row.add(text) ? row.fields : [];
-  } catch (error) {
-    if (error instanceof RangeError) return [];
-    throw error;
-  }
+  return tryOr(() => (row.add(text) ? row.fields : []), [], RangeError);
 }
 
 function missingColumn(keyName: string, columns: readonly string[]): RangeError {

@@ -1,6 +1,7 @@
 // The body of a request: one record's value as it is, or the values of several records joined.
 import { isUtf8 } from 'node:buffer';
 import { gunzipSync, gzipSync } from 'node:zlib';
+import { tryOr } from '../../../wire/errors.ts';
 import type { SourceRecord } from '../upstream.ts';
 import { JsonError, readJson } from '../../../text/json.ts';
 import { METHOD_HEADER } from '../../../wire/forwards/spooled.ts';
@@ -124,12 +125,7 @@ function onOneLine(json: Buffer): Buffer {
 
 /** Validates the value as JSON, because an invalid value could corrupt the neighboring array elements. */
 function checkedJson(value: Buffer): Buffer {
-  try {
-    readJson(value);
-    if (isUtf8(value)) return value;
-  } catch (error) {
-    if (!(error instanceof JsonError)) throw error;
-  }
+  if (tryOr(() => readJson(value), null, JsonError) !== null && isUtf8(value)) return value;
   throw new Unsendable('the value is not JSON, and the forward joins records into a JSON array');
 }
 

@@ -3,6 +3,7 @@
 // searched rather than parsed.
 import { constants, gunzipSync } from 'node:zlib';
 import type { RawAnswer } from '../../../outbound/http-exchange.ts';
+import { tryOr } from '../../../wire/errors.ts';
 
 /** Returns the rejection that a response body reports, or null if it reports none. */
 export type RejectionReader = (body: Buffer) => string | null;
@@ -21,11 +22,10 @@ export function rejectionReaderFor(path: string): RejectionReader | null {
 /** Returns the start of a response body, decompressed if it is gzipped. */
 export function plainBodyOf({ headers, body }: RawAnswer): Buffer {
   if (!/^(x-)?gzip$/i.test(headers['content-encoding'] ?? '')) return body;
-  try {
-    return gunzipSync(body.subarray(0, PACKED_SIZE_MAX), { finishFlush: constants.Z_SYNC_FLUSH });
-  } catch {
-    return body;
-  }
+  return tryOr(
+    () => gunzipSync(body.subarray(0, PACKED_SIZE_MAX), { finishFlush: constants.Z_SYNC_FLUSH }),
+    body,
+  );
 }
 
 /**
