@@ -7,7 +7,7 @@
 import { ACTIVE_VERSION_MAX } from '../catalog/types.ts';
 import { DiskError, isShortage } from '../index/disk.ts';
 import { withOffsite } from '../replica/offsite.ts';
-import { ErrorCode, hasCode, ProtocolError } from '../wire/errors.ts';
+import { ErrorCode, nullIf, ProtocolError } from '../wire/errors.ts';
 import type { RequiredVersion } from '../wire/operation.ts';
 import type { NodeContext } from './context.ts';
 import { findIdentity, storeVersion, versionOf } from './identity.ts';
@@ -62,13 +62,8 @@ export interface ActiveVersion {
  * cluster does not respond.
  */
 export async function hasVersion(active: ActiveVersion, version: number): Promise<boolean> {
-  try {
-    await active.require({ version, what: 'this request', mayRaise: false });
-    return true;
-  } catch (error) {
-    if (hasCode(error, ErrorCode.UNSUPPORTED_FEATURE)) return false;
-    throw error;
-  }
+  const need = { version, what: 'this request', mayRaise: false };
+  return (await active.require(need).catch(nullIf('UNSUPPORTED_FEATURE'))) !== null;
 }
 
 /**

@@ -1,6 +1,7 @@
 // Reads what `job show` adds to a job's status: the task and key from its record, and its stored steps. The reads
 // use the caller's permissions. If one fails, the command still shows the status.
 import { type Client, ErrorCode, type JobStatus, type LogRecord, SidelogError } from '../../client/client.ts';
+import { nullIf } from '../../wire/errors.ts';
 import { checkpointKeyOf, headerText, journalLogOf, TASK_GROUP } from '../../wire/groups/task-format.ts';
 import { CHECKPOINTS_PER_PAGE, listSteps, type StepList } from '../../wire/groups/task-steps.ts';
 
@@ -71,13 +72,9 @@ async function recordOf(
 }
 
 async function recordAt(client: Client, log: string, offset: number): Promise<LogRecord | null> {
-  try {
-    const { records } = await client.fetch(log, { from: { offset }, maxBytes: 1, linearizable: true });
-    return records.find((record) => record.offset === offset) ?? null;
-  } catch (error) {
-    if (error instanceof SidelogError && error.code === ErrorCode.OFFSET_OUT_OF_RANGE) return null;
-    throw error;
-  }
+  const options = { from: { offset }, maxBytes: 1, linearizable: true };
+  const page = await client.fetch(log, options).catch(nullIf('OFFSET_OUT_OF_RANGE'));
+  return page?.records.find((record) => record.offset === offset) ?? null;
 }
 
 /** Returns null if the queue has no journal log. */

@@ -2,7 +2,7 @@
 // returns, so requests made in the same event loop turn are sent together. All three are retried after any
 // transient failure. If the response to a claim is lost, the claim ends when its lease expires.
 import { OUTCOME_NAMES } from '../../wire/groups/described-groups.ts';
-import { ErrorCode, FieldError } from '../../wire/errors.ts';
+import { FieldError, nullIf } from '../../wire/errors.ts';
 import * as wire from '../../wire/groups/groups.ts';
 import { TOKEN_SIZE } from '../../wire/groups/tokens.ts';
 import { type JobResult, missingResult } from '../../wire/groups/job-outcomes.ts';
@@ -68,12 +68,7 @@ export class GroupRequests {
     const timeoutMs = this.#context.requestTimeoutMs + maxWaitMs;
     const how = { map: claimAnswerOf, timeoutMs, signal, withJobs: { workerName } };
     const request = this.#named({ maxRecords: limit, maxBytes, waitMs: maxWaitMs, leaseMs, keyLimits });
-    try {
-      return await invoke(this.#context, CLAIM, request, how);
-    } catch (error) {
-      if ((error as { status?: number }).status === ErrorCode.CANCELED) return null;
-      throw error;
-    }
+    return invoke(this.#context, CLAIM, request, how).catch(nullIf('CANCELED'));
   }
 
   settle(all: readonly wire.Settlement[]): Promise<TokenOutcome[]> {

@@ -1,7 +1,7 @@
 // `groups.describeJob` and `groups.waitForJob`: the state, outcome and result of one job.
 import type { Reader } from '../../wire/bytes.ts';
 import { requestStatus, statusFactsOf, valueOfResult } from '../../wire/groups/described-status.ts';
-import { ErrorCode, hasCode } from '../../wire/errors.ts';
+import { ErrorCode, nullIf } from '../../wire/errors.ts';
 import type { JobStatusResponse } from '../../wire/groups/job-status.ts';
 import { describeLogRequest, describeLogResponse } from '../../wire/messages.ts';
 import type { FieldsOf } from '../../wire/operation.ts';
@@ -72,10 +72,5 @@ async function currentUid(
 ): Promise<Buffer | undefined> {
   const answer = { read: (r: Reader) => describeLogResponse.read(r).logUid };
   const how = { op: Op.DESCRIBE_LOG, request: describeLogRequest, answer, retry: 'always' as const, signal };
-  try {
-    return await exchange(context, how, { log });
-  } catch (error) {
-    if (hasCode(error, ErrorCode.LOG_NOT_FOUND)) return undefined;
-    throw error;
-  }
+  return (await exchange(context, how, { log }).catch(nullIf('LOG_NOT_FOUND'))) ?? undefined;
 }

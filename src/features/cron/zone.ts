@@ -2,7 +2,7 @@
 //
 // UTC never uses `Intl`, because its first use costs about 8 MiB of memory.
 import { UTC } from '../../wire/schedules/cron.ts';
-import { invalidField } from '../../wire/errors.ts';
+import { invalidField, tryOr } from '../../wire/errors.ts';
 import { DAY_MS } from './expression.ts';
 
 /** How a zone's offset changes during one UTC day. No zone changes twice within two days. */
@@ -39,11 +39,9 @@ export function zoneNamed(name: string): Zone {
 function formatFor(name: string): Intl.DateTimeFormat {
   // Intl also accepts abbreviations, but it reads BST as Bangladesh and IST as India.
   if (/^[A-Za-z]+(\/[\w+-]+)+$/.test(name)) {
-    try {
-      return new Intl.DateTimeFormat('en-US', { timeZone: name, timeZoneName: 'longOffset' });
-    } catch (error) {
-      if (!(error instanceof RangeError)) throw error;
-    }
+    const options = { timeZone: name, timeZoneName: 'longOffset' } as const;
+    const format = tryOr(() => new Intl.DateTimeFormat('en-US', options), null, RangeError);
+    if (format !== null) return format;
   }
   const advice = 'use UTC or an IANA name such as Europe/Berlin or America/New_York';
   throw invalidField('zone', `unknown time zone ${JSON.stringify(name)}: ${advice}`);

@@ -9,7 +9,7 @@ import type { Client } from '../../serve/client.ts';
 import { Errand } from '../../serve/client.ts';
 import { SERVER_IDENTITY } from '../../serve/permissions/policy.ts';
 import type { NodeService } from '../../serve/service.ts';
-import { ErrorCode, ProtocolError } from '../../wire/errors.ts';
+import { ErrorCode, ignoreError, ProtocolError } from '../../wire/errors.ts';
 import type { GroupDetails } from '../../wire/groups/jobs.ts';
 import { WORKER_GONE } from '../../wire/operations/groups.ts';
 import { Exchange } from '../../wire/session/exchange.ts';
@@ -197,9 +197,7 @@ export class GroupService implements LeaderService<LogGroups> {
       const errand = new Errand(this.service, SERVER_IDENTITY);
       errand
         .invoke(WORKER_GONE, { log, worker: worker.id })
-        .catch((error: unknown) => {
-          if (!(error instanceof ProtocolError)) throw error;
-        })
+        .catch(ignoreError(ProtocolError))
         .finally(() => errand.end());
     }
   }

@@ -5,7 +5,7 @@
 // with its leader, the next leader reuses the claim number.
 import { Errand } from '../../serve/client.ts';
 import { SERVER_IDENTITY } from '../../serve/permissions/policy.ts';
-import { ProtocolError } from '../../wire/errors.ts';
+import { ignoreError, ProtocolError } from '../../wire/errors.ts';
 import type { TokenParts } from '../../wire/groups/tokens.ts';
 import { CLAIM_RECORDS_MAX, Settle } from '../../wire/groups/groups.ts';
 import { makeToken } from '../../wire/groups/tokens.ts';
@@ -65,9 +65,7 @@ export class UnseenClaims {
       const errand = new Errand(service, SERVER_IDENTITY);
       errand
         .invoke(RELEASE_UNSEEN, request)
-        .catch((error: unknown) => {
-          if (!(error instanceof ProtocolError)) throw error;
-        })
+        .catch(ignoreError(ProtocolError))
         .finally(() => errand.end());
     }
   }

@@ -6,7 +6,7 @@ import type { LogReplica } from '../../replica/replica.ts';
 import type { NodeService } from '../../serve/service.ts';
 import type { Writer } from '../../wire/bytes.ts';
 import { Reader } from '../../wire/bytes.ts';
-import { ProtocolError } from '../../wire/errors.ts';
+import { ignoreError, ProtocolError } from '../../wire/errors.ts';
 import { NONE } from '../../wire/limits.ts';
 import { Op } from '../../wire/ops.ts';
 import * as wire from '../../wire/schedules/schedules.ts';
@@ -224,12 +224,9 @@ export class ScheduleLeader implements LeaderTask {
   }
 
   async #deleteLog(): Promise<void> {
-    try {
-      if (!this.#isStopped) await this.#ports.deleteOrphan(this.#replica);
-    } catch (error) {
-      // The next delivery attempt finds the target missing again and retries the deletion.
-      if (!(error instanceof ProtocolError || error instanceof DiskError)) throw error;
-    }
+    // After a failure, the next delivery attempt finds the target missing again and retries the deletion.
+    if (!this.#isStopped)
+      await this.#ports.deleteOrphan(this.#replica).catch(ignoreError([ProtocolError, DiskError]));
   }
 
   #setPinned(isPinned: boolean): void {

@@ -2,7 +2,7 @@
 import { readJson } from '../../text/json.ts';
 import type { JsonValue } from '../../text/json.ts';
 import { parseQueryTime } from '../../text/units.ts';
-import { ErrorCode, hasCode, ignoreError, ProtocolError } from '../../wire/errors.ts';
+import { ErrorCode, hasCode, ignoreError, ProtocolError, tryOr } from '../../wire/errors.ts';
 import { digestOf } from '../../wire/idempotency.ts';
 import { NONE, U16_MAX, U64_MAX } from '../../wire/limits.ts';
 import { From } from '../../wire/ops.ts';
@@ -231,12 +231,7 @@ function hasLinesOfJson(bytes: Buffer): boolean {
   const end = bytes.indexOf(NEWLINE, start);
   if (start < 0) return true;
   if (end < 0 || isBlank(bytes.subarray(end))) return false;
-  try {
-    readJson(bytes.subarray(start, end));
-    return true;
-  } catch {
-    return false;
-  }
+  return tryOr(() => readJson(bytes.subarray(start, end)), null) !== null;
 }
 
 const SPACE = 0x20;

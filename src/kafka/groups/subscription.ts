@@ -4,7 +4,7 @@
 // the moment before each request.
 import { unpooled } from '../../wire/bytes.ts';
 import type { NodeService } from '../../serve/service.ts';
-import { ErrorCode, hasCode, ProtocolError } from '../../wire/errors.ts';
+import { ErrorCode, hasCode, ignoreError, ProtocolError } from '../../wire/errors.ts';
 import { NONE } from '../../wire/limits.ts';
 import type { Logs } from '../../wire/session/logs.ts';
 import { KAFKA_COMMIT, KAFKA_LEASE, LeaseAction, type LeaseClaim } from '../leader/operations.ts';
@@ -92,15 +92,8 @@ export class LogSubscription {
     this.#isCanceled = true;
     this.#lease = null;
     if (lease === null) return;
-    try {
-      await logs.invoke(KAFKA_LEASE, {
-        ...this.#claim(lease),
-        action: LeaseAction.RELEASE,
-        leaseMs: delayMs,
-      });
-    } catch (error) {
-      if (!(error instanceof ProtocolError)) throw error;
-    }
+    const request = { ...this.#claim(lease), action: LeaseAction.RELEASE, leaseMs: delayMs };
+    await logs.invoke(KAFKA_LEASE, request).catch(ignoreError(ProtocolError));
   }
 
   async #refresh(logs: Logs): Promise<void> {

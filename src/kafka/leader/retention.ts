@@ -12,7 +12,7 @@ import type { LogSlot } from '../../node/logs/opener.ts';
 import { CLOCK_SET_MS } from '../../node/time/clock.ts';
 import type { LogReplica } from '../../replica/replica.ts';
 import type { NodeService } from '../../serve/service.ts';
-import { ProtocolError } from '../../wire/errors.ts';
+import { ignoreError, ProtocolError } from '../../wire/errors.ts';
 import { KAFKA_GROUPS_LOG } from '../../wire/hidden-logs.ts';
 import { NONE } from '../../wire/limits.ts';
 import { CALLS, decodeMessage } from '../coordinator/messages.ts';
@@ -146,14 +146,9 @@ export class OffsetRetention implements LeaderService {
   /** Resolves with null if the coordinator is unavailable. */
   async #subscribedTopics(group: string): Promise<ReadonlySet<string> | null> {
     const request = { log: KAFKA_GROUPS_LOG, group, identity: '', call: 'fence', body: NO_BYTES };
-    try {
-      const { outcome, body } = await this.#service.asServer((logs) =>
-        logs.invoke(KAFKA_COORDINATE, request),
-      );
-      return outcome === CallOutcome.DONE ? new Set(decodeMessage(CALLS.fence.response, body).topics) : null;
-    } catch (error) {
-      if (!(error instanceof ProtocolError)) throw error;
-      return null;
-    }
+    const call = this.#service.asServer((logs) => logs.invoke(KAFKA_COORDINATE, request));
+    const response = await call.catch(ignoreError(ProtocolError, null));
+    if (response?.outcome !== CallOutcome.DONE) return null;
+    return new Set(decodeMessage(CALLS.fence.response, response.body).topics);
   }
 }

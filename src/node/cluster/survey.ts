@@ -9,6 +9,7 @@ import type { Id } from '../../catalog/types.ts';
 import { CallError } from '../../peers/calls.ts';
 import { Topic } from '../../peers/topics.ts';
 import type { LogFigures } from '../../replica/settings.ts';
+import { ignoreError } from '../../wire/errors.ts';
 import type { Inspector, NodeReport } from './inspector.ts';
 import { decodeReport } from './node-report.ts';
 import type { ClusterParts } from './own-catalog.ts';
@@ -69,12 +70,8 @@ export async function survey({ own, peers, context }: ClusterParts, inspector: I
 
 /** Resolves with null if the node does not respond in time or its response is not a valid report. */
 export async function askReport(peers: ClusterPeers, nodeId: Id): Promise<NodeReport | null> {
-  try {
-    return decodeReport(await peers.ask(nodeId, Topic.STATUS, Buffer.alloc(0), ASK_MS));
-  } catch (error) {
-    if (!(error instanceof CallError)) throw error;
-    return null;
-  }
+  const answer = peers.ask(nodeId, Topic.STATUS, Buffer.alloc(0), ASK_MS);
+  return answer.then(decodeReport).catch(ignoreError(CallError, null));
 }
 
 function leaderReports(catalog: Catalog, answers: ReadonlyMap<Id, NodeReport>) {

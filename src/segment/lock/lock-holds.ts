@@ -3,6 +3,7 @@
 import { spawn } from 'node:child_process';
 import * as fs from 'node:fs';
 import { createConnection } from 'node:net';
+import { tryOr } from '../../wire/errors.ts';
 import { loadMmap } from '../disk/node-disk-map.ts';
 
 /** Time for a holder to answer. A stopped or busy one still holds the lock, but is not named. */
@@ -55,11 +56,7 @@ export function askSocket(path: string, connectPath: string): Promise<'dead' | '
 
 /** Also false for a link to nowhere or to itself. */
 function leadsToSocket(path: string): boolean {
-  try {
-    return fs.statSync(path, { throwIfNoEntry: false })?.isSocket() ?? false;
-  } catch {
-    return false;
-  }
+  return tryOr(() => fs.statSync(path, { throwIfNoEntry: false })?.isSocket() ?? false, false);
 }
 
 function parseHolder(answer: string): LockHolder | null {

@@ -15,6 +15,7 @@ import * as fs from 'node:fs';
 import { hostname } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
+import { tryOr } from '../../wire/errors.ts';
 import type { LockHolder } from './lock-holds.ts';
 import { CannotLockError, DirectoryInUseError } from './lock-holds.ts';
 
@@ -297,9 +298,5 @@ function mountOf(directory: string): string {
 }
 
 function kernelId(): string {
-  try {
-    return fs.readFileSync('/proc/sys/kernel/random/boot_id', 'latin1').trim();
-  } catch {
-    return hostname();
-  }
+  return tryOr(() => fs.readFileSync('/proc/sys/kernel/random/boot_id', 'latin1').trim(), null) ?? hostname();
 }

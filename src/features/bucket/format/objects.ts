@@ -8,6 +8,7 @@
 // which packs must never be deleted.
 import { readU16, readU32, readU64, writeU16, writeU32, writeU64 } from '../../../wire/bytes.ts';
 import { crc32 } from '../../../wire/checksum.ts';
+import { parseJson } from '../../../wire/json-shapes.ts';
 import { ID_SIZE } from '../../../wire/limits.ts';
 import { BadObjectError, BucketError } from '../errors.ts';
 
@@ -152,9 +153,7 @@ export function decodeObject(key: string, bytes: Buffer | null, kinds: readonly 
 }
 
 function parseContents(key: string, json: Buffer): unknown {
-  try {
-    return JSON.parse(json.toString());
-  } catch {
-    throw new BadObjectError(key, 'is damaged');
-  }
+  const value = parseJson(json);
+  if (value === undefined) throw new BadObjectError(key, 'is damaged');
+  return value;
 }

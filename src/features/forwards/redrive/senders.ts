@@ -1,7 +1,7 @@
 // Sends the record of one dead letter to either kind of upstream.
 import { BatchBuilder } from '../../../wire/batch.ts';
 import { Reader, Writer } from '../../../wire/bytes.ts';
-import { ProtocolError } from '../../../wire/errors.ts';
+import { ProtocolError, tryOr } from '../../../wire/errors.ts';
 import { LETTER_ORIGIN_SUFFIX } from '../../../wire/forwards/origin.ts';
 import { DELIVERED, deliver, type Outcome, rejected, unanswered } from '../http-target/http-outcome.ts';
 import { deliveryOf } from '../http-target/http-sender.ts';
@@ -74,13 +74,8 @@ class SidelogLetterSender implements LetterSender {
     // after this check, the upstream's cursor changes and the upstream rejects this node's append.
     await this.#parts.position.confirm();
     if (cursor === null || cursor instanceof Error || cursor.check.length !== CHECK_SIZE) return null;
-    try {
-      const r = new Reader(cursor.check);
-      return { letter: r.u64('letter'), deadAt: r.u64('deadAt') };
-    } catch (error) {
-      if (error instanceof ProtocolError) return null;
-      throw error;
-    }
+    const r = new Reader(cursor.check);
+    return tryOr(() => ({ letter: r.u64('letter'), deadAt: r.u64('deadAt') }), null, ProtocolError);
   }
 
   async send({ letter, deadAt, record: { key, value, headers, clientTime } }: OwnLetter): Promise<Outcome> {
