@@ -25,7 +25,7 @@ import type { Shown } from '../tls/shown.ts';
 import { parseTokens, Tokens } from './tokens.ts';
 import type { Token } from './tokens.ts';
 import { isLoopback } from '../text/units.ts';
-import { ErrorCode } from '../wire/errors.ts';
+import { ErrorCode, withErrorLabel } from '../wire/errors.ts';
 import type { Admission, Identity, SessionConfig } from '../wire/session/ports.ts';
 import { Watched } from '../start/watched.ts';
 
@@ -80,11 +80,7 @@ function watch<T extends { readonly size: number }>(
     what, file,
     read: async () => [await readSettingFile(flag, file, FILE_SIZE_MAX[what])],
     parse([content]) {
-      try {
-        return parse(decodeText(content!));
-      } catch (error) {
-        throw new SettingError(`${flag} ${file}: ${(error as Error).message}`, { cause: error });
-      }
+      return withErrorLabel(SettingError, `${flag} ${file}`, () => parse(decodeText(content!)));
     },
     describe: ({ size }) => ({ lines: size }),
   }, logger);

@@ -17,6 +17,7 @@ import { readRevocationLists } from '../tls/revocation.ts';
 import { nodeUriOf, revocationKey, Trust } from '../tls/trust.ts';
 import { nameKey, partsOf } from '../tls/x509.ts';
 import type { Source } from '../start/watched.ts';
+import { withErrorLabel } from '../wire/errors.ts';
 import { isoTime } from './expiry-watch.ts';
 import { readSettingFile } from './setting-file.ts';
 
@@ -155,9 +156,5 @@ function revokedIn(place: Place | null, content: Buffer, authorities: readonly X
 }
 
 function attempt<T>(wrong: string, parse: () => T): T {
-  try {
-    return parse();
-  } catch (error) {
-    throw new SettingError(`${wrong}: ${(error as Error).message}`, { cause: error });
-  }
+  return withErrorLabel(SettingError, wrong, parse);
 }

@@ -5,6 +5,7 @@ import { SettingError } from '../start/config.ts';
 import { FILE_SIZE_MAX } from '../files/input-file.ts';
 import type { Source } from '../start/watched.ts';
 import { checkCharacters, decodeText, linesOf } from '../text/lines.ts';
+import { withErrorLabel } from '../wire/errors.ts';
 import {
   isLinkSecret,
   isSignedWith,
@@ -33,11 +34,7 @@ export class LinkSecrets {
     for (const { number, text } of linesOf(decodeText(content))) {
       const line = text.replace(/(^|\s)#.*/s, '').trim();
       if (line === '') continue;
-      try {
-        this.#entries.push(parseEntry(line));
-      } catch (error) {
-        throw new RangeError(`line ${number}: ${(error as Error).message}`);
-      }
+      this.#entries.push(withErrorLabel(RangeError, `line ${number}`, () => parseEntry(line)));
       if (this.size > SECRETS_MAX) throw new RangeError(`the file must have at most ${SECRETS_MAX} secrets`);
     }
     // A file is briefly empty while it is rewritten, and that must not revoke every link.

@@ -2,7 +2,7 @@
 // error names the setting that helps; nothing here stays open.
 import { existsSync, mkdirSync, readdirSync, readFileSync, statfsSync, statSync } from 'node:fs';
 import { dirname, join, resolve } from 'node:path';
-import { tryOr } from '../wire/errors.ts';
+import { tryOr, withErrorLabel } from '../wire/errors.ts';
 import { SettingError } from './config.ts';
 import type { Settings } from './config.ts';
 import { syncParentDirectory } from './durable-directory.ts';
@@ -17,11 +17,7 @@ export class StartError extends Error {
 
 /** Makes the data directory if it is missing, readable by its owner only. Throws StartError. */
 export function makeDataDirectory(path: string): void {
-  try {
-    makeFolders(resolve(path));
-  } catch (error) {
-    throw new StartError(`--data-dir ${path}: cannot be made: ${(error as Error).message}`, { cause: error });
-  }
+  withErrorLabel(StartError, `--data-dir ${path}: cannot be made`, () => makeFolders(resolve(path)));
   if (!statSync(path).isDirectory()) throw new StartError(`--data-dir ${path}: there is a file at this path`);
 }
 

@@ -267,6 +267,19 @@ export function tryOr<T, Fallback = T>(work: () => T, fallback: Fallback, expect
   }
 }
 
+/** Rethrows an error of the synchronous `work` as a `type` whose message begins with `label`. */
+export function withErrorLabel<T>(
+  type: new (message: string, options: { cause: unknown }) => Error,
+  label: string,
+  work: () => T,
+): T {
+  try {
+    return work();
+  } catch (error) {
+    throw new type(`${label}: ${(error as Error).message}`, { cause: error });
+  }
+}
+
 /** Returns a rejection handler that turns errors with these statuses or names into null. */
 export function nullIf(...codes: (ErrorCode | keyof typeof ErrorCode)[]): (error: unknown) => null {
   return (error) => {

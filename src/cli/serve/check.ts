@@ -20,6 +20,7 @@ import { Watched } from '../../start/watched.ts';
 import type { Logger } from '../../text/logger.ts';
 import { type Address, formatAddress } from '../../text/units.ts';
 import { checkSocketPath } from '../../tls/unix-socket.ts';
+import { withErrorLabel } from '../../wire/errors.ts';
 import { storeAt } from '../../wiring/bucket.ts';
 import { checkForwards } from '../../wiring/bucket-preflight.ts';
 import type { PeerTrust } from '../../wiring/peering.ts';
@@ -46,11 +47,7 @@ export async function checkStartup(given: Settings, logger: Logger): Promise<voi
 }
 
 function checkPath<T>(flag: string, path: string, check: (path: string) => T): T {
-  try {
-    return check(path);
-  } catch (error) {
-    throw new StartError(`${flag} ${path}: ${(error as Error).message}`, { cause: error });
-  }
+  return withErrorLabel(StartError, `${flag} ${path}`, () => check(path));
 }
 
 /** Returns the directory, or its nearest ancestor that exists. Throws unless files can be created there. */

@@ -2,6 +2,7 @@
 import { connect as connectTcp, isIP } from 'node:net';
 import type { Socket } from 'node:net';
 import { connect as connectTls } from 'node:tls';
+import { withErrorLabel } from '../../wire/errors.ts';
 import { serverAddress } from './server-address.ts';
 import type { TlsOptions } from '../types.ts';
 import { queueMicrotask } from '../timers.ts';
@@ -28,11 +29,7 @@ const SERVER_FORMS =
 export function defaultServers(): { targets: Target[]; isTls: boolean } {
   // SIDELOG_FROM is an older name of SIDELOG_TO.
   const name = process.env['SIDELOG_TO'] ? 'SIDELOG_TO' : 'SIDELOG_FROM';
-  try {
-    return parseServers(process.env[name] || ADDRESS_DEFAULT);
-  } catch (error) {
-    throw new TypeError(`${name}: ${(error as Error).message}`, { cause: error });
-  }
+  return withErrorLabel(TypeError, name, () => parseServers(process.env[name] || ADDRESS_DEFAULT));
 }
 
 /** Servers as people name them, with commas between. `isTls`: one is an https URL. @throws TypeError */

@@ -7,7 +7,7 @@ import { statSync } from 'node:fs';
 import { checkCharacters, decodeText, excerpt, type Line, linesOf } from '../../text/lines.ts';
 import { percentDecoded } from '../../outbound/redact.ts';
 import { FILE_SIZE_MAX, readInputFileSync } from '../../files/input-file.ts';
-import { tryOr } from '../../wire/errors.ts';
+import { tryOr, withErrorLabel } from '../../wire/errors.ts';
 
 const LOOK_EVERY_MS = 1000;
 /** Maximum bytes for all headers in a file, and for a token. Servers do not accept more. */
@@ -72,11 +72,7 @@ function* contentLines(text: string): Generator<Line> {
 }
 
 function plainValue(number: number, written: string): string {
-  try {
-    checkCharacters(written);
-  } catch (error) {
-    throw new RangeError(`line ${number}: ${(error as Error).message}`);
-  }
+  withErrorLabel(RangeError, `line ${number}`, () => checkCharacters(written));
   const value = /^("[^"]*"|'[^']*')$/.test(written) ? written.slice(1, -1) : written;
   if (/[^\t\x20-\x7e]/.test(value)) throw new RangeError(`line ${number}: it has a character outside ASCII`);
   return value;
