@@ -6,6 +6,7 @@ import type { MemoryBudget } from '../node/memory-budget.ts';
 import type { Logger } from '../text/logger.ts';
 import { isTls } from '../tls/node-tls.ts';
 import { tryOr } from '../wire/errors.ts';
+import { isNameText } from '../wire/layout.ts';
 import { BATCH_HEADER_SIZE, NAME_SIZE_MAX } from '../wire/limits.ts';
 import { From } from '../wire/ops.ts';
 import type { Logs, LogService, ReadResult, ReadStart } from '../wire/session/logs.ts';
@@ -305,15 +306,9 @@ export class Call implements Receiver {
   }
 }
 
-const NAME = /^[\w-][\w.-]*$/;
-
-export function isName(name: string): boolean {
-  return name.length <= NAME_SIZE_MAX && NAME.test(name);
-}
-
 /** Validates a log or position name from a path or query. Throws HttpError 400. */
 export function checkName(what: string, name: string): string {
-  if (isName(name)) return name;
+  if (isNameText(name)) return name;
   const rule = `1 to ${NAME_SIZE_MAX} of the characters A-Z a-z 0-9 . _ - and no dot in front`;
   const advice = name.includes('/') ? '; write a dot in the place of each slash' : '';
   throw new HttpError(400, `${quoted(name)} is not a name for a ${what}: expected ${rule}${advice}`);

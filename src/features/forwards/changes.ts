@@ -5,7 +5,7 @@
 import type { ForwardRow } from '../../replica/modules/forwards/forwards.ts';
 import type { LogReplica } from '../../replica/replica.ts';
 import { unreachable } from '../../wire/assert.ts';
-import { ErrorCode, ProtocolError } from '../../wire/errors.ts';
+import { ErrorCode, invalidArgument, ProtocolError } from '../../wire/errors.ts';
 import { NONE } from '../../wire/limits.ts';
 import type { ForwardService } from './leader-service.ts';
 import { Change } from './messages.ts';
@@ -84,7 +84,7 @@ export class PositionChange {
     this.#checkSkip(row);
     if (runner === undefined) {
       const problem = `${this.#replica.context.nodeName} leads the log and does not run this forward`;
-      throw invalid(`${problem}, so it cannot write a dead letter: skip with --discard`);
+      throw invalidArgument(`${problem}, so it cannot write a dead letter: skip with --discard`);
     }
     if (row.dying === null) {
       const answer = runner.failure === null ? '' : runner.failures.lastMessage;
@@ -139,7 +139,7 @@ export class PositionChange {
   #renewOrigin(row: ForwardRow): void {
     if (this.#runner?.failure?.kind !== 'cloned') {
       const problem = `the forward ${row.name} is not held because two logs share one identity`;
-      throw invalid(`${problem}, and under a new origin a record could arrive twice`);
+      throw invalidArgument(`${problem}, and under a new origin a record could arrive twice`);
     }
     this.#position.renewOrigin(row);
   }
@@ -151,9 +151,7 @@ export class PositionChange {
 }
 
 export function stillConfigured(node: string, forward: string): ProtocolError {
-  return invalid(`${node} has the forward ${forward} in its settings: remove it there and restart first`);
-}
-
-function invalid(message: string): ProtocolError {
-  return new ProtocolError(ErrorCode.INVALID_ARGUMENT, { message });
+  return invalidArgument(
+    `${node} has the forward ${forward} in its settings: remove it there and restart first`,
+  );
 }

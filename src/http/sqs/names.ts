@@ -1,8 +1,8 @@
 // Queue names, URLs and ARNs. Only the last part of a URL or ARN is used: it is the name of the queue's log.
 import type { TLSSocket } from 'node:tls';
 import { QUEUE_GROUP } from '../../wire/groups/groups.ts';
+import { isNameText } from '../../wire/layout.ts';
 import type { Call } from '../call.ts';
-import { isName } from '../call.ts';
 import { regionOf } from './credentials.ts';
 import { noSuchQueue } from './errors.ts';
 import type { Input } from './input.ts';
@@ -32,7 +32,7 @@ export function arnOf({ request }: Call, name: string): string {
 export function nameIn(address: string): string | null {
   const path = address.endsWith('/') ? address.slice(0, -1) : address;
   const name = path.slice(Math.max(path.lastIndexOf('/'), path.lastIndexOf(':')) + 1);
-  return isName(name) ? name : null;
+  return isNameText(name) ? name : null;
 }
 
 /** The log that a request is about. Throws SqsError. */
