@@ -1,7 +1,8 @@
 // The node's bucket, on the overview.
+import type { BucketStatus } from '../features/bucket/status.ts';
 import { badge, heading, numberColumn, row, show, stacked, table, textColumn } from './dom.ts';
 import { duration, number, size, sum, visible } from './format.ts';
-import type { BucketView, Snapshot } from './sight.ts';
+import type { Snapshot } from './sight.ts';
 
 const COLUMNS = [
   textColumn('Bucket'),
@@ -17,7 +18,7 @@ export function showBucket({ status: { bucket } }: Snapshot, log: string): void 
   else show('bucket');
 }
 
-function rowOf({ url, ack, state, lagSeconds, requests, errors, sentBytes }: BucketView): Element {
+function rowOf({ url, ack, state, lagSeconds, requests, errors, sentBytes }: BucketStatus): Element {
   return row(COLUMNS, [
     stacked(visible(url), `appends are acknowledged from the ${ack}`),
     state === 'ok' ? badge('good', 'ok') : badge('warn', state === 'away' ? 'unreachable' : state),

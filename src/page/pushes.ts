@@ -1,12 +1,12 @@
 // The table of pushes. A node reports only its own pushes.
+import type { PushStatus } from '../features/push/status.ts';
 import { badge, type Mood, numberColumn, stacked, textColumn } from './dom.ts';
 import { number, UNKNOWN, visible } from './format.ts';
 import { errorSummary } from './jobs/list.ts';
 import { showSection } from './readers.ts';
 import { linkTo } from './route.ts';
-import type { PushView } from './sight.ts';
 
-const MOODS: Readonly<Record<PushView['state'], Mood>> = {
+const MOODS: Readonly<Record<PushStatus['state'], Mood>> = {
   starting: 'warn',
   active: 'good',
   unreachable: 'bad',
@@ -20,7 +20,7 @@ const COLUMNS = [
   ...['Running', 'Done', 'Failed attempts'].map(numberColumn),
 ];
 
-export function showPushes(id: string, pushes: readonly PushView[]): void {
+export function showPushes(id: string, pushes: readonly PushStatus[]): void {
   const rows = pushes.map((push) => {
     const { log, group, target, state, lastError } = push;
     return [

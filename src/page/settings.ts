@@ -1,4 +1,5 @@
 // A log's settings, from the JSON API.
+import type { LogDescription } from '../client/types.ts';
 import { fetchOfLog } from './api.ts';
 import { facts, heading, show, small } from './dom.ts';
 import { duration, isoTime, size } from './format.ts';
@@ -6,17 +7,7 @@ import { currentRoute } from './route.ts';
 
 const REFRESH_MS = 5000;
 
-interface Description {
-  readonly logUid: string;
-  readonly created: number;
-  readonly leader: string;
-  readonly replicas: readonly { readonly node: string; readonly role: string }[];
-  readonly durability: string;
-  readonly intervalMs: number;
-  readonly retainBytes: number;
-  readonly retainMs: number;
-  readonly segmentBytes: number;
-  readonly compressions: readonly string[];
+interface Description extends LogDescription {
   readonly contentType: string | null;
   readonly ttlSeconds: number | null;
   readonly expiresAtMs: number | null;

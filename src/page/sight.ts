@@ -1,5 +1,7 @@
 // What the server tells the page, as the events of /events (http/live.ts). It is no interface for other programs: page and
 // server are built together.
+import type { BucketStatus } from '../features/bucket/status.ts';
+import type { PushStatus } from '../features/push/status.ts';
 import type { ScheduleSummary } from '../wire/schedules/described-schedules.ts';
 import type { FORWARD_STATISTICS, GROUP_STATISTICS, MirrorStatus, Monitored } from '../wire/statistics.ts';
 
@@ -140,29 +142,6 @@ export interface OvertakenPosition {
   readonly compact?: boolean;
 }
 
-export interface PushView {
-  readonly log: string;
-  readonly group: string;
-  readonly target: string;
-  readonly state: 'starting' | 'active' | 'unreachable' | 'blocked' | 'backing-off';
-  readonly openRequests: number;
-  readonly done: number;
-  readonly failed: number;
-  readonly dead: number;
-  readonly lastError: string;
-}
-
-export interface BucketView {
-  readonly url: string;
-  readonly ack: 'bucket' | 'disk';
-  readonly state: 'ok' | 'away' | 'fenced';
-  readonly lagSeconds: number;
-  readonly requests: Readonly<Record<string, number>>;
-  readonly errors: number;
-  readonly sentBytes: number;
-  readonly problem: string;
-}
-
 /** An entry in the list of problems, or in the list of notes. */
 export interface Finding {
   /** The name of a node or a log, or a queue or a forward to link to. */
@@ -193,8 +172,8 @@ export interface Snapshot extends ReportRows {
     readonly notes?: readonly string[] | undefined;
     readonly storageReason: string;
     readonly diskProblem?: string | undefined;
-    readonly bucket?: BucketView | null | undefined;
-    readonly pushes: readonly PushView[];
+    readonly bucket?: BucketStatus | null | undefined;
+    readonly pushes: readonly PushStatus[];
     readonly mirrors: readonly MirrorStatus[];
     readonly clockSuspect: boolean;
     readonly timeMs?: number | undefined;

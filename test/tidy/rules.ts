@@ -15,6 +15,7 @@ export const LAYERS: readonly string[] = [
 export const PAGE_TYPES: readonly string[] = [
   'wire/forwards/described-', 'wire/groups/described-', 'wire/schedules/described-',
   'wire/groups/job-search/described.ts', 'wire/groups/job-locator.ts', 'wire/groups/lanes.ts',
+  'client/types.ts', 'features/bucket/status.ts', 'features/push/status.ts',
 ];
 
 /** Folder (or file) of src → what it may import from src, as prefixes. The longest match counts. */
