@@ -30,8 +30,9 @@ import type {
 import type { Engine } from './engine.ts';
 import { ForwardService } from './leader-service.ts';
 import { forwardHandlers, runningForward } from './handlers.ts';
-import { changeAtLeader, changeLettersAtLeader, listLettersAtLeader } from './leaders.ts';
+import { askLeader } from './leaders.ts';
 import { Change, LetterChange } from './messages.ts';
+import { CHANGE_FORWARD, CHANGE_FORWARD_LETTERS, LIST_FORWARD_LETTERS } from './operations.ts';
 import { ForwardPermissions, noSuchForward } from './permissions.ts';
 import type { ForwardSettings } from './settings.ts';
 import type { LogSetup } from './setup.ts';
@@ -201,7 +202,8 @@ export class Forwards implements ForwardControl {
       const { nodeName } = node.context;
       throw stillConfigured(isOwn ? nodeName : named(listed, name).leader || nodeName, name);
     }
-    await changeAtLeader(service, identity, { log, forward: name, change: Change.FORGET, offset: NONE });
+    const request = { log, forward: name, change: Change.FORGET, offset: NONE };
+    await askLeader(service, identity, CHANGE_FORWARD, request);
   }
 
   async deadLetters(
@@ -216,7 +218,8 @@ export class Forwards implements ForwardControl {
     const need = { version: JOBS_VERSION, what: "the list of a forward's dead letters", mayRaise: false };
     await node.directory.activeVersion.require(need);
     const limit = Math.min(most, LETTERS_LISTED_MAX);
-    return listLettersAtLeader(service, identity, { log, forward: name, from, limit });
+    const request = { log, forward: name, from, limit };
+    return (await askLeader(service, identity, LIST_FORWARD_LETTERS, request)).page!;
   }
 
   retryDead(
@@ -253,7 +256,7 @@ export class Forwards implements ForwardControl {
     if (mayRaise && lacksVersion(service, JOBS_VERSION)) await this.#checkBeforeRaise(log, forward);
     await node.directory.activeVersion.require({ version: JOBS_VERSION, what, mayRaise });
     const request = { log, forward, change, limit, letters: [...letters] };
-    const { forwards, counts } = await changeLettersAtLeader(service, identity, request);
+    const { forwards, counts } = await askLeader(service, identity, CHANGE_FORWARD_LETTERS, request);
     return { ...permissions.shown(identity, named(forwards, forward)), ...counts! };
   }
 
@@ -299,7 +302,8 @@ export class Forwards implements ForwardControl {
     offset = NONE,
   ): Promise<ForwardSkipResult> {
     const log = await this.#logToChange(identity, forward);
-    const report = await changeAtLeader(this.#options.service, identity, { log, forward, change, offset });
+    const request = { log, forward, change, offset };
+    const report = await askLeader(this.#options.service, identity, CHANGE_FORWARD, request);
     return {
       offset: report.before!,
       status: this.#permissions.shown(identity, named(report.forwards, forward)),

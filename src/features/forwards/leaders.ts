@@ -5,14 +5,7 @@ import type { Operation } from '../../wire/operation.ts';
 import { Exchange } from '../../wire/session/exchange.ts';
 import type { Identity } from '../../wire/session/ports.ts';
 import { Alarm } from './alarm.ts';
-import type { ForwardDeadLetterPage } from '../../wire/forwards/described-forwards.ts';
-import type {
-  ChangeLettersRequest,
-  ChangeRequest,
-  DescribeRequest,
-  LeaderReport,
-  ListLettersRequest,
-} from './messages.ts';
+import type { DescribeRequest, LeaderReport } from './messages.ts';
 import * as ops from './operations.ts';
 
 /** Rejects with ProtocolError. The code is NO_LEADER if there is no response within `timeoutMs`. */
@@ -23,7 +16,7 @@ export async function describeAtLeader(
   timeoutMs: number,
 ): Promise<LeaderReport> {
   const alarm = new Alarm(service.parts.deadlines);
-  const asking = ask(service, identity, ops.DESCRIBE_FORWARDS, request);
+  const asking = askLeader(service, identity, ops.DESCRIBE_FORWARDS, request);
   try {
     const report = await Promise.race([asking, alarm.sleep(service.clockMs + timeoutMs)]);
     if (report !== undefined) return report;
@@ -34,37 +27,11 @@ export async function describeAtLeader(
 }
 
 /** Rejects with ProtocolError. */
-export function changeAtLeader(
-  service: NodeService,
-  identity: Identity,
-  request: ChangeRequest,
-): Promise<LeaderReport> {
-  return ask(service, identity, ops.CHANGE_FORWARD, request);
-}
-
-/** Rejects with ProtocolError. */
-export async function listLettersAtLeader(
-  service: NodeService,
-  identity: Identity,
-  request: ListLettersRequest,
-): Promise<ForwardDeadLetterPage> {
-  return (await ask(service, identity, ops.LIST_FORWARD_LETTERS, request)).page!;
-}
-
-/** Rejects with ProtocolError. */
-export function changeLettersAtLeader(
-  service: NodeService,
-  identity: Identity,
-  request: ChangeLettersRequest,
-): Promise<LeaderReport> {
-  return ask(service, identity, ops.CHANGE_FORWARD_LETTERS, request);
-}
-
-async function ask<Fields>(
+export async function askLeader<Fields>(
   service: NodeService,
   identity: Identity,
   operation: Operation<Fields, { report: LeaderReport }>,
-  fields: Fields,
+  fields: NoInfer<Fields>,
 ): Promise<LeaderReport> {
   const session = new Exchange(service, identity);
   try {

@@ -14,9 +14,10 @@ import { Durability } from '../../wire/ops.ts';
 import { DEFAULT_SETTINGS, type Logs } from '../../wire/session/logs.ts';
 import { Alarm } from './alarm.ts';
 import { describeHead } from '../../wire/partitions.ts';
-import { changeAtLeader } from './leaders.ts';
+import { askLeader } from './leaders.ts';
 import { letterWriter } from './dead-letters/dead-letters.ts';
 import { Change } from './messages.ts';
+import { CHANGE_FORWARD } from './operations.ts';
 import { AS_SOURCE } from './position.ts';
 import { pauseMs } from './retries.ts';
 import { mustSync } from './runner.ts';
@@ -179,7 +180,12 @@ export class LogSetup {
     }
     const reports = await Promise.all(
       this.#forwards.map(({ name: forward }) =>
-        changeAtLeader(this.#service, SERVER_IDENTITY, { log, forward, change: Change.CREATE, offset: NONE }),
+        askLeader(this.#service, SERVER_IDENTITY, CHANGE_FORWARD, {
+          log,
+          forward,
+          change: Change.CREATE,
+          offset: NONE,
+        }),
       ),
     );
     return reports[0]!.logUid;
