@@ -13,7 +13,7 @@ import type { Keyring } from '../membership/keyring.ts';
 import type { MemberRecord } from '../membership/member.ts';
 import { SWIM_DEFAULTS } from '../membership/settings.ts';
 import type { MemberEvent } from '../membership/swim.ts';
-import { STATE_NAMES } from '../node/cluster/report.ts';
+import { type NodeStatus, STATE_NAMES } from '../node/cluster/report.ts';
 import type { NodeIdentity } from '../node/identity.ts';
 import type { PeerNode, Peers } from '../peers/peers.ts';
 import { Topic } from '../peers/topics.ts';
@@ -39,10 +39,7 @@ const COMMANDS_MAX = 100;
 const LEVELS: Readonly<Partial<Record<MemberEvent, LogLevel>>> = { fail: 'warn', deaf: 'warn', suspect: 'debug' };
 
 /** A line of `sidelog members`. */
-export interface MemberView {
-  readonly node: string;
-  readonly address: string;
-  readonly state: 'alive' | 'suspect' | 'dead' | 'left';
+export interface MemberView extends Pick<NodeStatus, 'node' | 'address' | 'state'> {
   /** For so long it has been in this state. */
   readonly seconds: number;
 }

@@ -7,7 +7,7 @@ import { SMALL_SIZE } from '../../memory-gate/budget.ts';
 import { ErrorCode } from '../../wire/errors.ts';
 import { FRAME_SIZE_BEFORE_READY_MAX } from '../../wire/limits.ts';
 import { AUTH_DEADLINE_MS } from '../../wire/session/life.ts';
-import type { Identity } from '../../wire/session/ports.ts';
+import type { Identity, SessionHost } from '../../wire/session/ports.ts';
 import type { KafkaFront } from '../front.ts';
 import { FatalRequestError, MalformedError } from '../protocol/errors.ts';
 import { ELEMENTS_MAX } from '../protocol/schema.ts';
@@ -39,12 +39,8 @@ const IDLE_MS = 600_000;
 const LINGER_MS = 5_000;
 
 /** The transport of a session. See SessionHost for the contract of each method. */
-export interface KafkaHost {
+export interface KafkaHost extends Omit<SessionHost, 'outputReady'> {
   outputReady(): void;
-  pauseReading(): void;
-  resumeReading(): void;
-  finish(): void;
-  destroy(): void;
 }
 
 /**

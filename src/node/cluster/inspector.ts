@@ -5,7 +5,7 @@
 // Invariant: the previous release reads `logs` and `silences`, and reports no other fields.
 import { memberOn } from '../../catalog/members.ts';
 import type { ReplicaEnd } from '../../catalog/recovery.ts';
-import type { FullDisk, ReplicaFault } from '../../catalog/status.ts';
+import type { FullDisk, LogReport, ReplicaFault } from '../../catalog/status.ts';
 import type { CatalogLog, Id } from '../../catalog/types.ts';
 import type { RaftNode } from '../../raft/node.ts';
 import { explainSetAside, listSetAside } from '../../replica/catch-up/set-aside.ts';
@@ -29,15 +29,11 @@ export type Silences = Readonly<Record<Id, { readonly silentMs: number; readonly
 /** The settings that should be the same on all nodes, keyed by flag. */
 export type SharedSettings = Readonly<Record<string, number>>;
 
-interface LedLog {
+interface LedLog extends Omit<LogReport, 'leader' | 'behind'> {
   readonly uid: Id;
   readonly figures: LogFigures | undefined;
-  readonly voters: readonly number[];
-  readonly learners: readonly number[];
   /** Pairs of a replica id and the number of committed entries that the replica lacks. */
   readonly behind: readonly (readonly [number, number])[];
-  readonly lagging?: readonly number[];
-  readonly refusal?: string | undefined;
 }
 
 /** A compacted log, and the nodes that may still have its erased values after the deadline. */

@@ -30,13 +30,7 @@ const REQUESTS: Readonly<Record<SettingOp, Layout<LogRef>>> = {
 };
 
 /** The settings that a log stores as entries, and not in the directory. */
-interface StoredSettings {
-  readonly budgetBytes: number;
-  readonly dropRead: boolean;
-  readonly idempotencyWindowMs: number;
-  readonly keyIndex: boolean;
-  readonly compact: boolean;
-}
+type StoredSettings = LogState['rules'] & Pick<LogState, 'idempotencyWindowMs' | 'keyIndex' | 'compact'>;
 
 export interface Template {
   readonly settings: LogSettings;
