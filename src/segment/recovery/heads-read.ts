@@ -3,7 +3,7 @@
 // for one read only, and nothing is changed.
 //
 // Invariant: the returned segments are in order, and every gap between them is reported as damage.
-import type { Disk } from '../../index/disk.ts';
+import { type Disk, withOpen } from '../../index/disk.ts';
 import { baseOffset } from '../../wire/batch.ts';
 import { BATCH_HEADER_SIZE, NONE } from '../../wire/limits.ts';
 import { DamageError } from '../damage.ts';
@@ -175,12 +175,7 @@ function agrees(end: LogEnd, wanted: LogEnd): boolean {
 }
 
 async function sizeOf(disk: Disk, path: string): Promise<number> {
-  const file = await disk.open(path, 'read');
-  try {
-    return await file.size();
-  } finally {
-    await file.close();
-  }
+  return withOpen(disk.open(path, 'read'), (file) => file.size());
 }
 
 export const NO_SEGMENT = 'no segment file';
