@@ -833,6 +833,7 @@ export const AREAS = {
     ],
     long: [
       'test/releases/budget',
+      'test/releases/recover',
       'test/releases/rolling',
       'test/releases/surface-complete',
       'test/releases/versions',

@@ -2,6 +2,7 @@
 import { names } from '../../catalog/diagnosis.ts';
 import type { LogStatus } from '../../catalog/status.ts';
 import { CLUSTER_LOG } from '../../catalog/types.ts';
+import { DAMAGE_VERSION } from '../../node/active-version.ts';
 import { describeOffline, parsePartitionName } from '../../wire/partitions.ts';
 import type { MemberView } from '../../wiring/gossiping.ts';
 import { KEYRING_PATH } from '../../http/handler.ts';
@@ -85,11 +86,11 @@ const recoverCommand: Command = {
   },
   details: `Continues the log from a remaining replica, under a new log_uid. Acknowledged records that this
 replica lacks are lost. If most of the log's nodes are unreachable, they are removed from the cluster.
-If replicas are lost or damaged on living nodes, no node is removed: the log continues from the replica
+If replicas are lost or damaged on living nodes, those nodes stay: the log continues from the replica
 with the newest records, and the others are kept in set-aside/ of their data directories.
 A log without a readable replica is deleted. If the cluster itself has no majority, see sidelog recover.`,
   async run({ values, operands: [name] }) {
-    const { logs, catalogLeader, doubt } = await fetchCluster(connectOptions(values));
+    const { logs, catalogLeader, doubt, activeVersion } = await fetchCluster(connectOptions(values));
     if (doubt) throw new CliError(`ask another node: ${doubt}`);
     const find = (stored = ''): LogStatus | undefined => logs.find((one) => one.name === stored && !one.isDeleted);
     // A head must not be taken for a plain log because the listing has failed.
@@ -98,14 +99,19 @@ A log without a readable replica is deleted. If the cluster itself has no majori
     const { topic = name! } = roles.get(name!) ?? {};
     // The cluster knows partition 0 of a grown log by its topic's name.
     const log = find(name) ?? find(topic);
-    if (log?.recovery !== undefined || (name!.startsWith('$') && log?.isServed === false)) {
-      if (catalogLeader === '' && name !== CLUSTER_LOG) throw new CliError(NO_MAJORITY);
-      return replaceReplicas(log, values);
-    }
     const voters = log?.replicas.filter(({ votes }) => votes) ?? [];
     const silent = voters.filter(({ isAlive }) => !isAlive);
     // The name of one that is out already may be that of a new, healthy node.
     const removed = silent.filter(({ isRemoved }) => !isRemoved).map(({ node }) => node);
+    const isHidden = name!.startsWith('$');
+    const hasSurvivor = voters.some(({ isAlive, fault }) => isAlive && fault !== 'stopped');
+    const needsRemoval = !isHidden && hasSurvivor && silent.length * 2 >= voters.length;
+    // Below that version, only a deletion and an undelete can continue from a damaged replica.
+    const usesTrash = needsRemoval && activeVersion < DAMAGE_VERSION;
+    if ((log?.recovery !== undefined && !usesTrash) || (isHidden && log?.isServed === false)) {
+      if (catalogLeader === '' && name !== CLUSTER_LOG) throw new CliError(NO_MAJORITY);
+      return replaceReplicas(log, needsRemoval ? removed : [], values);
+    }
     if (log === undefined || voters.length === 0) throw new CliError(`there is no log "${name}"`);
     if (silent.length * 2 < voters.length) {
       const advice = log.problem && `; ${log.problem}: ${log.remedy}`;
@@ -124,29 +130,40 @@ A log without a readable replica is deleted. If the cluster itself has no majori
         return printResult(values, { log: name, deleted: true }, sentence, ...advice);
       }
       const { logUid } = await client.logs.describe(log.name);
+      // Only release 0.8 has topics and lacks RECOVER_LOG.
+      if (roles.has(name!) && client.server?.server.startsWith('sidelog/0.8.'))
+        throw new CliError('nothing was changed. Release 0.8 cannot recover one log of a topic: upgrade the nodes');
       for (const node of removed) await client.removeNode(node, { force: true });
       // The deletion of a head would take its healthy partitions along, and a partition cannot be deleted alone.
       const restored = roles.has(name!)
         ? { logUid: (await client.logs.recover(log.name)).logUid }
         : await client.logs.delete(log.name, { logUid }).then(() => client.logs.restore(log.name, logUid));
       const sentence = `Recovered log "${name}", under the new log_uid ${restored.logUid}.`;
-      const gone = removed.length > 0 ? [`Removed ${removed.join(', ')} from the cluster.`] : [];
-      printResult(values, { log: name, ...restored, removed }, sentence, ...gone);
+      printResult(values, { log: name, ...restored, removed }, sentence, ...describeRemoval(removed));
     });
     return Exit.ok;
   },
 };
 
+function describeRemoval(nodes: readonly string[]): string[] {
+  return nodes.length > 0 ? [`Removed ${nodes.join(', ')} from the cluster.`] : [];
+}
+
 /** Recovers a log whose replicas are lost or damaged on living nodes. */
-async function replaceReplicas({ name, problem, remedy, recovery }: LogStatus, values: OptionValues): Promise<ExitCode> {
+async function replaceReplicas(log: LogStatus, removed: readonly string[], values: OptionValues): Promise<ExitCode> {
+  const { name, problem, remedy, recovery } = log;
   if (values['accept-loss'] !== true || recovery === undefined) {
-    const outcome = recovery === undefined ? '' : ` --accept-loss\nThen ${recovery}.`;
+    const removal = removed.length > 0 ? ` The command also removes ${removed.join(', ')} from the cluster.` : '';
+    const outcome = recovery === undefined ? '' : ` --accept-loss\nThen ${recovery}.${removal}`;
     throw new CliError(`nothing was changed. Log "${name}": ${problem}.\nRemedy: ${remedy}${outcome}`);
   }
-  const { logUid, effect } = await withClient(values, (client) => client.logs.recover(name));
-  const result = logUid === '' ? { log: name, deleted: true, effect } : { log: name, logUid, removed: [], effect };
+  const { logUid, effect } = await withClient(values, async (client) => {
+    for (const node of removed) await client.removeNode(node, { force: true });
+    return client.logs.recover(name);
+  });
+  const result = logUid === '' ? { log: name, deleted: true, effect } : { log: name, logUid, removed, effect };
   const advice = logUid === '' ? [] : ['Restart its clients, because offsets may be reused.'];
-  printResult(values, result, `Log "${name}": ${effect}.`, ...advice);
+  printResult(values, result, `Log "${name}": ${effect}.`, ...describeRemoval(removed), ...advice);
   return Exit.ok;
 }
 
