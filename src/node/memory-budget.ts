@@ -29,6 +29,8 @@ export interface MemoryPlan {
   readonly bufferBytes: number;
   /** The limit for caches while no data is in flight. */
   readonly cacheBytes: number;
+  /** Replaces `bufferBytes` for limits that refuse clients, if other processes share the memory limit. */
+  readonly admissionBytes?: number;
 }
 
 export function planMemory(processBytes: number | null): MemoryPlan {

@@ -20,14 +20,19 @@ function limitsAtStartup(): NonNullable<typeof startupLimits> {
   return startupLimits;
 }
 
-/** Other processes share the memory of a parent cgroup or a device, so such a limit never enlarges the caches. */
+/**
+ * Other processes share the memory of a parent cgroup or a device. Such a limit is only an estimate, so it neither
+ * enlarges the caches nor lowers admission limits.
+ */
 export function memoryPlanOf(
   settings: Pick<Settings, 'memoryBudget'>,
   limit: number | null = processMemoryLimit(settings),
+  ownBytes: number = limitsAtStartup().ownBytes ?? 0,
 ): MemoryPlan {
   const plan = planMemory(limit);
-  if (limit === (settings.memoryBudget ?? limitsAtStartup().ownBytes)) return plan;
-  return { ...plan, cacheBytes: Math.min(plan.cacheBytes, planMemory(null).cacheBytes) };
+  if (limit === (settings.memoryBudget ?? ownBytes)) return plan;
+  const admissionBytes = planMemory(ownBytes > 0 && ownBytes < totalmem() ? ownBytes : null).bufferBytes;
+  return { ...plan, admissionBytes, cacheBytes: Math.min(plan.cacheBytes, planMemory(null).cacheBytes) };
 }
 
 /** Returns `--memory-budget`, or else the cgroup's limit, or else a share of a small device, or else null. */

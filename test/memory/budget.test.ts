@@ -2,7 +2,9 @@
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { Budget } from '../../src/memory-gate/budget.ts';
+import { contextOf, MEMORY_PER_RECORD_BYTE } from '../../src/kafka/coordinator/context.ts';
 import { MemoryBudget, planMemory } from '../../src/node/memory-budget.ts';
+import type { LogReplica } from '../../src/replica/replica.ts';
 import { cgroupLimit, memoryPlanOf, processMemoryLimit } from '../../src/start/memory-limit.ts';
 import { records, sized, type TestClient, valuesOf, World } from '../replica/support.ts';
 
@@ -44,6 +46,15 @@ test('a small device without a limit gets half of its RAM', () => {
 test('a limit that other processes share does not enlarge the caches', () => {
   assert.is(memoryPlanOf({ memoryBudget: null }, 1106 * MIB).cacheBytes, 64 * MIB);
   assert.is(memoryPlanOf({ memoryBudget: 1106 * MIB }).cacheBytes, 400 * MIB);
+});
+
+test("a limit that other processes share does not lower the limit of Kafka's groups", async () => {
+  const groupBytesMax = async (memoryBudget: number | null): Promise<number> => {
+    const world = await World.start({ memoryPlan: memoryPlanOf({ memoryBudget }, 256 * MIB, 0) });
+    const replica = { overlay: { nextOffset: 0 }, group: { term: 1 } } as LogReplica;
+    return contextOf(world.service, replica).totalSizeMax * MEMORY_PER_RECORD_BYTE;
+  };
+  assert.equal([await groupBytesMax(null), await groupBytesMax(256 * MIB)], [128 * MIB, 15 * MIB]);
 });
 
 test('the lowest limit among the ancestors of the cgroup counts', () => {

@@ -28,10 +28,8 @@ export function mayDivideGroups(service: NodeService): boolean {
 export function contextOf(service: NodeService, replica: LogReplica): CoordinatorContext {
   const { parts, clockMs } = service;
   const { directory, policy, context } = parts;
-  const memoryBytes = Math.min(
-    MEMORY_BYTES_MAX,
-    Math.max(MEMORY_BYTES_MIN, context.memoryBudget.plan.bufferBytes / 4),
-  );
+  const { bufferBytes, admissionBytes = bufferBytes } = context.memoryBudget.plan;
+  const memoryBytes = Math.min(MEMORY_BYTES_MAX, Math.max(MEMORY_BYTES_MIN, admissionBytes / 4));
   return {
     nowMs: clockMs,
     version: directory.version + policy.version,
