@@ -35,7 +35,6 @@ import {
   growTopic,
   isAbandoned,
   partitionsFor,
-  refuseInternalTopic,
   storesDeclarations,
 } from '../topics/creation.ts';
 import { partitionCountOf, requireTopic } from '../topics/partitions.ts';
@@ -186,7 +185,6 @@ async function createTopic(
     throw new KafkaError(KafkaCode.TOPIC_ALREADY_EXISTS, `the topic ${log} already exists`);
   }
   requireAdmin(caller, Op.CREATE_LOG, log);
-  refuseInternalTopic(log, KafkaCode.INVALID_TOPIC_EXCEPTION);
   const partitions = await partitionsFor(caller, log, asked);
   const { settings, values, ignored } = applyConfigs(caller, null, configs);
   const replication = replicationOf(caller, topic.replicationFactor);

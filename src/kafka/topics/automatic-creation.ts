@@ -5,8 +5,10 @@ import { ErrorCode, hasCode } from '../../wire/errors.ts';
 import { describeHead } from '../../wire/partitions.ts';
 import type { KafkaCaller } from '../connection/caller.ts';
 import { KafkaCode, type KafkaError, KafkaRefusal } from '../protocol/errors.ts';
-import { BY_DEFAULT, createLogs, partitionsFor, refuseInternalTopic } from './creation.ts';
+import { BY_DEFAULT, createLogs, partitionsFor } from './creation.ts';
 
+/** A tool that found an empty topic of such a name would report that no group has committed anything. */
+const INTERNAL_TOPICS = ['__consumer_offsets', '__transaction_state', '__share_group_state'];
 const NO_LIMITS = { isCompacted: false, retainMs: 0, retainBytes: 0, segmentBytes: 0 };
 
 const unknownTopic = (message: string): KafkaError =>
@@ -15,7 +17,8 @@ const unknownTopic = (message: string): KafkaError =>
 /** Also finishes an abandoned creation that may have been automatic. Rejects with KafkaError or ProtocolError. */
 export async function createAutomatically(caller: KafkaCaller, name: string): Promise<void> {
   const { directory } = caller.front.service.parts;
-  refuseInternalTopic(name, KafkaCode.UNKNOWN_TOPIC_OR_PARTITION);
+  if (INTERNAL_TOPICS.includes(name))
+    throw unknownTopic(`sidelog does not have Kafka's internal topic ${name}: use the admin API instead`);
   if (!caller.may('manage', name))
     throw unknownTopic(
       `the topic ${name} does not exist, and "${caller.identity.name}" needs admin to create it`,

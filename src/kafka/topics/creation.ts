@@ -26,7 +26,6 @@ import { requireTopic } from './partitions.ts';
 export const BY_DEFAULT = -1;
 /** A topic that has no partitions after this time is reported as unknown, so that its clients create it again. */
 const ABANDONED_AFTER_MS = 10_000;
-const INTERNAL_TOPICS = ['__consumer_offsets', '__transaction_state', '__share_group_state'];
 
 export interface NewTopic {
   readonly name: string;
@@ -37,15 +36,6 @@ export interface NewTopic {
 }
 
 const invalidCount = (message: string): KafkaError => new KafkaRefusal(KafkaCode.INVALID_PARTITIONS, message);
-
-/** A tool that found an empty topic of such a name would report that no group has committed anything. */
-export function refuseInternalTopic(name: string, code: KafkaCode): void {
-  if (!INTERNAL_TOPICS.includes(name)) return;
-  throw new KafkaRefusal(
-    code,
-    `sidelog does not have Kafka's internal topic ${name}: use the admin API instead`,
-  );
-}
 
 export function isAbandoned({ front }: KafkaCaller, topic: string): boolean {
   const { directory, context } = front.service.parts;
@@ -72,7 +62,7 @@ export async function partitionsFor(caller: KafkaCaller, topic: string, count: n
   const fault = faultOfTopic(topic, asked);
   if (fault !== null) throw invalidCount(fault);
   try {
-    await caller.front.service.parts.directory.activeVersion.require(versionForPartitions(asked));
+    await caller.front.service.parts.directory.activeVersion.require(versionForPartitions(topic, asked));
   } catch (error) {
     if (!hasCode(error, ErrorCode.UNSUPPORTED_FEATURE)) throw error;
     throw invalidCount(

@@ -26,8 +26,15 @@ import { FORMER_PARTITIONS_MAX, GROWTH_VERSION } from '../partitions.ts';
 export const NEEDS_PARTITIONS = needs(7, 'a topic with several partitions');
 export const NEEDS_DECLARATIONS = needs(8, "storing a topic's configs");
 const NEEDS_MANY_PARTITIONS = needs(8, `a topic with more than ${FORMER_PARTITIONS_MAX} partitions`);
+/** Release 0.8 can neither undelete nor grow a topic with a longer name. */
+const FORMER_NAME_SIZE_MAX = 196;
+const NEEDS_LONG_NAME = needs(
+  8,
+  `a partitioned topic's name of more than ${FORMER_NAME_SIZE_MAX} characters`,
+);
 
-export function versionForPartitions(count: number): RequiredVersion {
+export function versionForPartitions(topic: string, count: number): RequiredVersion {
+  if (topic.length > FORMER_NAME_SIZE_MAX) return NEEDS_LONG_NAME;
   return count > FORMER_PARTITIONS_MAX ? NEEDS_MANY_PARTITIONS : NEEDS_PARTITIONS;
 }
 
@@ -71,7 +78,7 @@ export const CREATE_TOPIC = logOperation({
   }),
   response: answer({ logUid: id16 }),
   permission: 'manage',
-  version: ({ partitions }) => versionForPartitions(partitions),
+  version: ({ log, partitions }) => versionForPartitions(log, partitions),
   retry: 'always',
   audit: ({ partitions }) => ({ partitions }),
 });
@@ -94,7 +101,7 @@ export const ADD_PARTITIONS = logOperation({
   ),
   response: emptyResponse,
   permission: 'manage',
-  version: ({ value }) => versionForPartitions(value),
+  version: ({ log, value }) => versionForPartitions(log, value),
   retry: 'always',
   audit: ({ action, value }) => ({ action: actionName(PartitionAction, action), value }),
 });

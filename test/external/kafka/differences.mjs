@@ -127,7 +127,7 @@ export const DIFFERENCES = [
   {
     subject: '`__consumer_offsets` and other internal topics',
     kafka: 'Readable',
-    sidelog: 'Error 3; CreateTopics gets error 17',
+    sidelog: 'Error 3; CreateTopics creates an ordinary topic',
     reason: 'Each partition stores its own committed offsets.',
     matches: ({ step, sidelog }) => step === 'internal topic' && sidelog.error === 3,
   },
