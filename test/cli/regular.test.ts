@@ -82,7 +82,7 @@ test('log create and log alter accept every setting that HTTP accepts', async ()
   const third = { compact: true };
   // test/serve/topics/commands.test.ts checks these options.
   const topic = { partitions: 2 };
-  const alterable = { ...changed, ...third, ...topic, recreatePartition: 0 };
+  const alterable = { ...changed, ...third, ...topic, recreatePartition: 0, convert: true };
   assert.equal(Object.keys(alterable).sort(), Object.keys(CHANGE_FIELDS).sort());
   assert.equal(
     Object.keys({ ...first, ...second, ...third, ...topic }).sort(),

@@ -203,4 +203,10 @@ test('anything else is a TypeError from the call itself, and the record is not t
   });
 });
 
+test('an application can store its own "context" on a client', async () => {
+  await withClient(async (client) => {
+    assert.equal(Object.assign(client, { context: { tenant: 1 } }).context, { tenant: 1 });
+  });
+});
+
 test.run();

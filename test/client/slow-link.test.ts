@@ -1,7 +1,7 @@
 // The timeout of a read whose response arrives slowly.
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
-import { connect, type SidelogError } from '../../src/client/client.ts';
+import { Client, connect, type SidelogError } from '../../src/client/client.ts';
 import { withClient } from '../support/clients.ts';
 import { serve } from '../support/in-process.ts';
 import { proxyTo, type TcpProxy } from '../support/proxy.ts';
@@ -19,7 +19,7 @@ async function fetchThrough(impair: (proxy: TcpProxy) => void, isExplicit = fals
   const proxy = await proxyTo(address);
   const client = await connect({ address: proxy.address, ...(isExplicit && { requestTimeoutMs: 700 }) });
   // This shortens the default timeout.
-  Object.assign(client.context, { requestTimeoutMs: 700 });
+  Object.assign(Client.contextOf(client), { requestTimeoutMs: 700 });
   impair(proxy);
   try {
     return (await client.fetch('default')).records[0]!.value!.length;

@@ -1,7 +1,7 @@
 // `sidelog log …`: create, list, describe, alter, delete, undelete and trim named logs, and make buffers of them. Answers are JSON
 // lines for scripts, and sentences or tables on a terminal. `alter` and `buffer` ask before they delete anything.
-import type { Client, CompactionStatus, LogAlteration, LogDescription } from '../../client/client.ts';
-import { ErrorCode, SidelogError } from '../../client/client.ts';
+import type { CompactionStatus, LogAlteration, LogDescription } from '../../client/client.ts';
+import { Client, ErrorCode, SidelogError } from '../../client/client.ts';
 import { invoke } from '../../client/invoke.ts';
 import type { BufferPage } from '../../http/streams/stream-buffer.ts';
 import { exactDuration, exactSize, formatSize } from '../../text/units.ts';
@@ -23,7 +23,7 @@ import { consumerTable, findConsumerGroups } from '../topics/consumers.ts';
 import {
   foldTopics, partitionsCell, partitionTable, recordLogsOf, type TopicSummary, withPartitions,
 } from '../topics/listing.ts';
-import { changeTopic, createTopic, findTopicLogs, partitionChanges } from '../topics/requests.ts';
+import { changeTopic, createTopic, findTopicLogs, growTopic, partitionChanges } from '../topics/requests.ts';
 
 const YES_OPTION = { type: 'boolean', help: 'delete without confirmation' } as const;
 
@@ -166,7 +166,7 @@ const COMMANDS: readonly LogCommand[] = [
     summary: 'end a mirror permanently, and make its log or topic writable', options: {},
     details: 'It does not contact the source. Records that the mirror has not read yet never arrive.',
     prepare: ({ values, operands: [log] }) => async (client) => {
-      const { warnings } = await invoke(client.context, MIRROR_ROLE, { log: log!, promotes: 1 });
+      const { warnings } = await invoke(Client.contextOf(client), MIRROR_ROLE, { log: log!, promotes: 1 });
       for (const warning of warnings) process.stderr.write(`sidelog: warning: ${warning}\n`);
       printResult(values, { log, promoted: true }, `Promoted "${log}". It now accepts appends.`);
     },
@@ -219,7 +219,7 @@ function prepareAlter({ values, operands }: CommandInput): (client: Client) => P
     printLibraryWarnings();
     if (recreatePartition !== undefined) await changeTopic(values, log, 'PATCH', { recreatePartition });
     if (Object.values(changes).some((change) => change !== undefined)) await client.logs.alter(log, changes);
-    if (partitions !== undefined) await changeTopic(values, log, 'PATCH', { partitions });
+    if (partitions !== undefined) await growTopic(values, log, partitions);
     const now = await client.logs.describe(log);
     const settings = changed.map(([name, value]) => `  ${LABELS[name] ?? name}: ${shown(name, value)}`);
     printResult(values, now, `Changed log "${log}":`, ...settings);

@@ -45,14 +45,13 @@ export const LOG: Methods = {
   HEAD: get,
   PUT: create,
   async PATCH(call) {
-    const { partitions, recreatePartition, ...change } = await bodyOf(call, CHANGE_FIELDS);
+    const { partitions, convert, recreatePartition, ...change } = await bodyOf(call, CHANGE_FIELDS);
     const target = await targetOf(call);
     if (recreatePartition !== undefined) await recreateOffline(call, target, recreatePartition);
     const warning = change.compact === true ? await positionsWarning(call.logs, target) : undefined;
     await call.logs.alter(target, change);
     // Growth cannot be undone, so it comes after the changes that may be refused.
-    if (partitions !== undefined && partitions !== ((await describe(call, target)).partitions ?? 1))
-      await addPartitions(call, target, PartitionAction.GROW, partitions);
+    if (partitions !== undefined) await grow(call, target, partitions, convert === true);
     answerJson(call.response, 200, { ...(await describe(call, target)), warning });
   },
   async DELETE(call) {
@@ -123,6 +122,18 @@ async function addPartitions(
   value: number,
 ): Promise<void> {
   await logs.invoke(ADD_PARTITIONS, { log: ref.log, logUid: ref.logUid, action, value });
+}
+
+/** A conversion disconnects the log's native clients, so the request must ask for it. */
+async function grow(call: Call, ref: LogRef, count: number, mayConvert: boolean): Promise<void> {
+  const { partitions, topic } = await describe(call, ref);
+  if (count === (partitions ?? 1)) return;
+  if (partitions === undefined && topic === undefined && !mayConvert) {
+    const effect = "all clients except Kafka's must then name a partition";
+    const message = `${ref.log} is a plain log: add "convert": true to make it a topic permanently; ${effect}`;
+    throw new ProtocolError(ErrorCode.INVALID_ARGUMENT, { message });
+  }
+  await addPartitions(call, ref, PartitionAction.GROW, count);
 }
 
 /** The op also runs for a partition that exists, because it then finishes an interrupted attempt. */

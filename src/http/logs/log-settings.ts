@@ -71,11 +71,8 @@ const SETTING_FIELDS = {
 
 export const CHANGE_FIELDS = {
   ...SETTING_FIELDS,
-  partitions: whole(
-    'Raises the number of partitions. A plain log permanently becomes a topic.',
-    1,
-    PARTITIONS_MAX,
-  ),
+  partitions: whole('Raises the number of partitions.', 1, PARTITIONS_MAX),
+  convert: flag('Lets `partitions` permanently convert a plain log to a topic.'),
   recreatePartition: whole('Replaces this offline partition with an empty one.', 0, PARTITIONS_MAX - 1),
 };
 

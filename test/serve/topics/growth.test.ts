@@ -41,6 +41,16 @@ test('log alter asks, and partition 0 then has the uid, records and positions of
   assert.match(metrics, /log="orders\.p0",position="billing"\} 1/);
 });
 
+test('PATCH converts a plain log only with "convert"', async () => {
+  await user.lines('log create bare');
+  const refusal = await user.http('PATCH', 'logs/bare', { partitions: 2 });
+  assert.is(refusal.status, 400);
+  assert.match(JSON.stringify(refusal), 'convert');
+  await user.lines('produce bare a');
+  assert.is((await user.http('PATCH', 'logs/bare', { partitions: 2, convert: true }))['partitions'], 2);
+  await user.lines('log delete bare');
+});
+
 test('the old name refuses native use, and partition 0 follows the rules of a partition', async () => {
   await user.grow('old', 2);
   for (const command of ['produce old a', 'consume old --from 0', 'job list old mail', 'log trim old 0'])

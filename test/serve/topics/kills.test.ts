@@ -80,7 +80,9 @@ async function growUnderKills(nodes: readonly ClusterNode[]): Promise<void> {
     );
     await until(async () => (await ask('GET'))['committedEnd'] !== 0);
     const startMs = performance.now();
-    const growing = user.http('PATCH', `logs/${name}`, { partitions: PARTITIONS }).catch(() => null);
+    const growing = user
+      .http('PATCH', `logs/${name}`, { partitions: PARTITIONS, convert: true })
+      .catch(() => null);
     // The first round measures how long a growth takes.
     if (round > 0) {
       await delay((prng.next(100) / 100) * growthMs);
@@ -91,7 +93,7 @@ async function growUnderKills(nodes: readonly ClusterNode[]): Promise<void> {
     }
     await growing;
     growthMs ||= performance.now() - startMs;
-    await ask('PATCH', { partitions: PARTITIONS });
+    await ask('PATCH', { partitions: PARTITIONS, convert: true });
     stop.abort();
     const acknowledged = await producing;
     assert.equal(await user.contents(name), acknowledged, name);
