@@ -10,14 +10,19 @@ test.after.each(endAll);
 
 test('the topic keeps its other partition and its budget, and partition 0 can be recreated', async () => {
   const cluster = await TestCluster.start(3);
-  // Placement spreads the two partitions only once all nodes hold the same number of replicas.
   await cluster.voters('default', 3);
-  await new TopicUser(cluster.nodes[0]!.server!).lines('log create orders --replication 1');
-  const victim = await cluster.leaderOf('orders');
+  const creator = new TopicUser(cluster.nodes[0]!.server!);
+  // The topic's random series decides the node of partition 1, and this test needs the partitions on two nodes.
+  const victim = await until(async () => {
+    await creator.lines('log create orders --replication 1');
+    const holder = await cluster.leaderOf('orders');
+    await creator.lines('log alter orders --budget 1GiB --partitions 2 --yes');
+    if ((await cluster.leaderOf('orders.p1')) !== holder) return holder;
+    await creator.lines('log delete orders');
+    return null;
+  }, 60_000);
   const user = new TopicUser(cluster.nodes.find((node) => node !== victim)!.server!);
-  await user.lines('log alter orders --budget 1GiB --partitions 2 --yes');
   await user.lines('produce orders.p1 kept');
-  assert.is.not(await cluster.leaderOf('orders.p1'), victim);
   await victim.end('SIGKILL');
   await until(async () => /add --accept-loss/.test(await user.refusal('cluster recover orders.p0')), 60_000);
   await user.lines('cluster recover orders.p0 --accept-loss');
