@@ -10,9 +10,9 @@ import {
 } from '../wire/messages.ts';
 import type { CreateLogRequest, LogInfo } from '../wire/messages.ts';
 import { UNFENCE } from '../wire/operations/fence.ts';
-import { Op, Role } from '../wire/ops.ts';
+import { Op } from '../wire/ops.ts';
 import { checkNumber } from '../wire/record.ts';
-import { compressionMask, compressionNames } from './batches.ts';
+import { compressionMask } from './batches.ts';
 import { describeBudget, hasBudgetSettings, requireBudgets, setBudget } from './budget.ts';
 import { exchange, exchangeList, uidFor } from './call.ts';
 import type { ClientContext } from './call.ts';
@@ -20,8 +20,9 @@ import { type CompactionStatus, describeCompaction, enableCompaction, requireCom
 import { setKeyWindow } from './idempotency.ts';
 import { invoke } from './invoke.ts';
 import { describeKeyIndex, type KeyIndexStatus, requireKeyIndexes, setKeyIndex } from './keys.ts';
+import { logDescriptionOf } from './log-description.ts';
 import { checkName, checkOptions, LIST_LOGS, LOG_ALTERATION, LOG_SETTINGS, LOG_UID, parseUid, POSITION, text } from './options.ts';
-import { durabilityCode, durabilityName } from './producer/producer-batch.ts';
+import { durabilityCode } from './producer/producer-batch.ts';
 import type { CurrentLogSettings, LogAlteration, LogDescription, LogSettings, PositionEntry } from './types.ts';
 
 /** Creates, lists, describes, alters, trims, deletes and restores logs. */
@@ -332,25 +333,5 @@ const DESCRIBED = { read: (r: Reader): LogDescription => descriptionOf(describeL
 const LISTED = { read: (r: Reader): LogDescription[] => listLogsResponse.read(r).logs.map(descriptionOf) };
 
 function descriptionOf(info: LogInfo & { partitions?: number | undefined }): LogDescription {
-  const { logUid, replicas, durability, compressions, ...rest } = info;
-  return {
-    log: rest.log,
-    logUid: logUid.toString('hex'),
-    logStart: rest.logStart,
-    committedEnd: rest.committedEnd,
-    fence: rest.fence,
-    bytes: rest.bytes,
-    created: rest.created,
-    term: rest.term,
-    leader: rest.leader,
-    replicas: replicas.map(({ node, role }) => ({ node, role: role === Role.VOTER ? 'voter' : 'learner' })),
-    durability: durabilityName(durability),
-    replication: rest.replication,
-    intervalMs: rest.intervalMs,
-    retainBytes: rest.retainBytes,
-    retainMs: rest.retainMs,
-    segmentBytes: rest.segmentBytes,
-    compressions: compressionNames(compressions),
-    ...(rest.partitions !== undefined && { partitions: rest.partitions }),
-  };
+  return { ...logDescriptionOf(info), ...(info.partitions !== undefined && { partitions: info.partitions }) };
 }

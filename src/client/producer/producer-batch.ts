@@ -8,7 +8,8 @@ import { BATCH_HEADER_SIZE, NONE } from '../../wire/limits.ts';
 import type { ProduceResponse } from '../../wire/messages.ts';
 import { Durability, PRODUCE_DUPLICATE } from '../../wire/ops.ts';
 import { refused } from '../../wire/record.ts';
-import type { DurabilityName, Receipt, RecordReceipt } from '../types.ts';
+import { DURABILITY_NAMES } from '../log-description.ts';
+import type { Receipt, RecordReceipt } from '../types.ts';
 
 /** Who waits for one record of a batch. */
 export interface RecordWaiter {
@@ -109,16 +110,6 @@ export class ProducerBatch {
   }
 }
 
-const DURABILITY_NAMES: Readonly<Record<Durability, DurabilityName>> = {
-  [Durability.FSYNC]: 'fsync',
-  [Durability.INTERVAL]: 'interval',
-  [Durability.MEMORY]: 'memory',
-};
-
-export function durabilityName(code: Durability): DurabilityName {
-  return DURABILITY_NAMES[code];
-}
-
 /** @throws TypeError */
 export function durabilityCode(name: unknown): Durability {
   for (const code of Object.values(Durability)) if (DURABILITY_NAMES[code] === name) return code;
@@ -131,7 +122,7 @@ export function receiptOf(answer: ProduceResponse): Receipt {
     nextOffset: answer.nextOffset,
     appendTime: answer.appendTime,
     term: answer.term,
-    durability: durabilityName(answer.durability),
+    durability: DURABILITY_NAMES[answer.durability],
     copies: answer.copies,
     duplicate: (answer.flags & PRODUCE_DUPLICATE) !== 0,
   };

@@ -1,11 +1,12 @@
 // A log's settings as the JSON API takes and shows them. The names are those of `sidelog log describe`.
-import { COMPRESSION_NAMES, compressionMask, compressionNames } from '../../client/batches.ts';
+import { COMPRESSION_NAMES, compressionMask } from '../../client/batches.ts';
+import { logDescriptionOf } from '../../client/log-description.ts';
 import type { CompressionName, LogDescription } from '../../client/types.ts';
 import { KEY_WINDOW_MS_MAX, KEY_WINDOW_MS_MIN } from '../../wire/idempotency.ts';
 import { UNCOMPRESSED_ONLY } from '../../wire/keys.ts';
 import { NONE } from '../../wire/limits.ts';
 import type { LogInfo } from '../../wire/messages.ts';
-import { Durability, Role } from '../../wire/ops.ts';
+import { Durability } from '../../wire/ops.ts';
 import { PARTITIONS_MAX, type TopicRole } from '../../wire/partitions.ts';
 import type { LogState, NewSettings } from '../../wire/session/logs.ts';
 import { BUDGET_BYTES_MIN } from '../../wire/streams/stream.ts';
@@ -175,28 +176,8 @@ export function newPropertiesOf({
 }
 
 export function descriptionOf(info: LogInfo, state: LogState, role: TopicRole | null): FullDescription {
-  const names = Object.keys(DURABILITIES) as (keyof typeof DURABILITIES)[];
   return {
-    log: info.log,
-    logUid: info.logUid.toString('hex'),
-    logStart: info.logStart,
-    committedEnd: info.committedEnd,
-    fence: info.fence,
-    bytes: info.bytes,
-    created: info.created,
-    term: info.term,
-    leader: info.leader,
-    replicas: info.replicas.map(({ node, role }) => ({
-      node,
-      role: role === Role.VOTER ? 'voter' : 'learner',
-    })),
-    durability: names.find((name) => DURABILITIES[name] === info.durability)!,
-    replication: info.replication,
-    intervalMs: info.intervalMs,
-    retainBytes: info.retainBytes,
-    retainMs: info.retainMs,
-    segmentBytes: info.segmentBytes,
-    compressions: compressionNames(info.compressions),
+    ...logDescriptionOf(info),
     contentType: state.contentType || null,
     ttlSeconds: state.ttlSeconds === NONE ? null : state.ttlSeconds,
     expiresAtMs: state.expiresAtMs === NONE ? null : state.expiresAtMs,
