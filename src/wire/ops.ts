@@ -242,6 +242,14 @@ export type Role = (typeof Role)[keyof typeof Role];
 export const NodeState = { ALIVE: 1, SUSPECT: 2, DEAD: 3, LEFT: 4 } as const;
 export type NodeState = (typeof NodeState)[keyof typeof NodeState];
 
+/** For people. */
+export const NODE_STATE_NAMES = {
+  [NodeState.ALIVE]: 'alive',
+  [NodeState.SUSPECT]: 'suspect',
+  [NodeState.DEAD]: 'dead',
+  [NodeState.LEFT]: 'left',
+} as const;
+
 /** Bits 0–3 of a batch's attributes. */
 export const Compression = { NONE: 0, GZIP: 1, ZSTD: 2 } as const;
 export type Compression = (typeof Compression)[keyof typeof Compression];

@@ -13,7 +13,7 @@ import type { Keyring } from '../membership/keyring.ts';
 import type { MemberRecord } from '../membership/member.ts';
 import { SWIM_DEFAULTS } from '../membership/settings.ts';
 import type { MemberEvent } from '../membership/swim.ts';
-import { type NodeStatus, STATE_NAMES } from '../node/cluster/report.ts';
+import type { NodeStatus } from '../node/cluster/report.ts';
 import type { NodeIdentity } from '../node/identity.ts';
 import type { PeerNode, Peers } from '../peers/peers.ts';
 import { Topic } from '../peers/topics.ts';
@@ -21,6 +21,7 @@ import { Datagrams } from '../tls/datagrams.ts';
 import { resolveAddress } from '../tls/dial.ts';
 import { formatAddress } from '../text/units.ts';
 import type { Address } from '../text/units.ts';
+import { NODE_STATE_NAMES } from '../wire/ops.ts';
 
 const RING_PATH = 'gossip-keys.json';
 const RING_SIZE_MAX = 4096;
@@ -102,7 +103,7 @@ export class Gossiping {
   /** The nodes of the cluster, by name. */
   members(): MemberView[] {
     const members = this.gossip.members().sort((a, b) => (a.name < b.name ? -1 : 1));
-    return members.map(({ name, address, state, forMs }) => ({ node: name, address, state: STATE_NAMES[state], seconds: Math.floor(forMs / 1000) }));
+    return members.map(({ name, address, state, forMs }) => ({ node: name, address, state: NODE_STATE_NAMES[state], seconds: Math.floor(forMs / 1000) }));
   }
 
   /** Rejects with an error for whoever asked. */

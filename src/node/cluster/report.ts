@@ -8,20 +8,12 @@ import type { CatalogNode, Id } from '../../catalog/types.ts';
 import { hasMajority } from '../../catalog/wishes.ts';
 import type { LogFigures } from '../../replica/settings.ts';
 import { tellsOfRefusedHandshake } from '../../wire/older-sentences.ts';
-import { NodeState } from '../../wire/ops.ts';
+import { NODE_STATE_NAMES, NodeState } from '../../wire/ops.ts';
 import type { ClusterFacts, NodeFigures } from './facts.ts';
 import type { OverdueErasure } from './inspector.ts';
 import type { ClusterParts } from './own-catalog.ts';
 import { differences } from './shared-settings.ts';
 import type { Survey } from './survey.ts';
-
-/** For people. */
-export const STATE_NAMES = {
-  [NodeState.ALIVE]: 'alive',
-  [NodeState.SUSPECT]: 'suspect',
-  [NodeState.DEAD]: 'dead',
-  [NodeState.LEFT]: 'left',
-} as const;
 
 export interface NodeStatus extends Finding {
   readonly node: string;
@@ -102,7 +94,7 @@ function nodeStatus(survey: Survey, figures: NodeFigures, asker: Id): NodeStatus
   return {
     node,
     address,
-    state: STATE_NAMES[state],
+    state: NODE_STATE_NAMES[state],
     role: known?.role ?? '',
     zone,
     version,
