@@ -850,10 +850,14 @@ export const AREAS = {
   },
   upgrades: {
     sources: ['test/releases/release.ts', 'test/releases/versions.ts', 'test/releases/builds.mjs'],
-    tests: ['test/releases/mixed-load/'],
+    tests: ['test/releases/mixed-load/', 'test/releases/kafka-topics/'],
     slow: ['test/releases/rolling-latest'],
-    long: ['test/releases/mixed-load'],
-    needs: ['go', 'gocache', 'releases', 'pythontools', 'javac', 'mvn', 'kafka_long'],
+    long: [
+      'test/releases/mixed-load',
+      'test/releases/kafka-topics-node',
+      'test/releases/kafka-topics-cluster',
+    ],
+    needs: ['go', 'gocache', 'releases', 'pythontools', 'javac', 'mvn', 'kcat', 'kafka_long'],
   },
   deploy: {
     sources: ['deploy/', 'test/platforms/'],
