@@ -33,6 +33,7 @@ import { vectorCases } from './vectors.ts';
 import { idempotencyKeyCases } from './idempotency-keys.ts';
 import { keyIndexCases } from './keys/index.ts';
 import { likeProduceCases } from './appends/like-produce.ts';
+import { logStateCases } from './appends/log-states.ts';
 import { extensionOpCases } from './extension-ops.ts';
 
 export const allCases: readonly Case[] = [
@@ -42,7 +43,7 @@ export const allCases: readonly Case[] = [
   ...idempotenceCases, ...expectedOffsetCases, ...fenceCases, ...positionCases, ...streamingCases,
   ...originCases, ...groupCases, ...jobCases,
   ...idempotencyKeyCases, ...keyIndexCases, ...scheduleCases, ...budgetCases, ...compactionCases,
-  ...likeProduceCases, ...extensionOpCases,
+  ...likeProduceCases, ...logStateCases, ...extensionOpCases,
   ...httpCases, ...tlsCases, ...peerCases, ...authCases, ...stopCases, ...durabilityCases, ...clusterCases,
   ...clusterFeatureCases, ...alwaysCases,
 ];

@@ -158,7 +158,7 @@ export const frameCases = [
     { kills: ['status:UNKNOWN_OP', 'srv:private-op-served'] }, async (t) => {
       for (const hello of [{}, { minor: 1, features: ALL_FEATURE_BITS }]) {
         const client = await t.ready({ hello });
-        for (const op of [0x3b, 0x4b, 0x4c, 0x4d, 0x4e, 0x4f, 0x58, 0x59, 0x5a]) {
+        for (const op of [0x0c, 0x0d, 0x0e, 0x0f, 0x1f, 0x3b, 0x49, 0x4a, 0x4b, 0x4c, 0x4d, 0x4e, 0x4f, 0x58, 0x59, 0x5a]) {
           const id = client.sendOp(op, Buffer.alloc(2));
           const frame = await client.conn.takeFrame(`the response to op ${op.toString(16)}`, (f) => f.id === id);
           t.equal(statusName(frame.status), 'UNKNOWN_OP', `the response to op ${op.toString(16)}`);

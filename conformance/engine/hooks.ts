@@ -6,6 +6,7 @@ import { HarnessError, Skip } from './failure.ts';
 
 export const HOOK_NAMES = [
   'start', 'stop', 'kill', 'wipe', 'powerloss', 'pause', 'resume', 'partition', 'heal', 'damage', 'fill', 'free', 'failsync', 'slowsync', 'clock',
+  'topic', 'unfence', 'mirror',
 ] as const;
 export type HookName = (typeof HOOK_NAMES)[number];
 export type HookVars = Readonly<Record<string, string | number>>;

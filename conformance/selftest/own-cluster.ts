@@ -46,6 +46,8 @@ export class OwnCluster implements Hooks {
   }
 
   has(name: HookName): boolean {
+    // Every node would need the mirror's flag, and the case restarts only one.
+    if (name === 'mirror') return false;
     return name === 'partition' || name === 'heal' ? this.options.isTestBuild : this.nodes[0]!.has(name);
   }
 

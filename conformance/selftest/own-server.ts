@@ -1,9 +1,10 @@
 // Our own server as a target: starts, stops, kills and damages one process, and answers the suite's
 // hooks. Used by the selftest in this process, and by targets/sidelog.ts as a command for hooks.
-import { spawn } from 'node:child_process';
+import { execFile, spawn } from 'node:child_process';
 import { createHash } from 'node:crypto';
 import { existsSync, mkdirSync, openSync, closeSync, readFileSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { promisify } from 'node:util';
 import { onExit } from '../engine/ending.ts';
 import { HarnessError } from '../engine/failure.ts';
 import type { HookName, HookVars, Hooks } from '../engine/hooks.ts';
@@ -42,6 +43,8 @@ interface State {
   port: number;
   /** Faults now in force, as the test build reads them. */
   faults: Record<string, unknown>;
+  /** Flags of `serve` for the next start only. */
+  nextFlags?: string[];
 }
 
 /** Declared, so that a mutant which answers wrongly is not taken for one that offers less. */
@@ -57,6 +60,8 @@ export const TOKENS = {
 };
 const FAULT_HOOKS: readonly HookName[] = ['powerloss', 'slowsync', 'failsync', 'fill', 'free', 'clock'];
 const HOOKS: readonly HookName[] = ['start', 'stop', 'kill', 'wipe', 'pause', 'resume', 'damage'];
+/** These hooks connect to the server without a token. */
+const CLIENT_HOOKS: readonly HookName[] = ['topic', 'unfence', 'mirror'];
 
 export class OwnServer implements Hooks {
   private readonly options: OwnServerOptions;
@@ -82,6 +87,7 @@ export class OwnServer implements Hooks {
   }
 
   has(name: HookName): boolean {
+    if (CLIENT_HOOKS.includes(name)) return this.options.isGuarded !== true;
     return HOOKS.includes(name) || (this.options.isTestBuild && FAULT_HOOKS.includes(name));
   }
 
@@ -96,6 +102,9 @@ export class OwnServer implements Hooks {
       case 'resume': return this.signal('SIGCONT');
       case 'wipe': rmSync(this.path('data'), { recursive: true, force: true }); return {};
       case 'damage': return this.damage(String(vars.log));
+      case 'topic': return this.command('log', 'create', String(vars.log), '--partitions', '3');
+      case 'unfence': return this.command('log', 'unfence', String(vars.log));
+      case 'mirror': return this.mirror(vars);
       case 'slowsync': return this.fault({ syncDelayMs: Number(vars.ms) });
       case 'failsync': return this.fault({ failSync: Number(vars.on) === 1 });
       case 'fill': return this.fault({ full: true });
@@ -133,6 +142,7 @@ export class OwnServer implements Hooks {
       program, 'serve', '--data-dir', this.path('data'), '--listen', `127.0.0.1:${previous?.port ?? this.options.port ?? 0}`, '--node-name', this.options.name ?? 'one', '--shutdown-grace', '3s',
       '--log-format', 'json', ...(this.options.flags ?? []), ...(isGuarded ? ['--no-local-identity', '--tokens', this.path('tokens.csv'), '--policy', this.path('policy.csv'), '--cluster-secret-file', this.path('secret')] : ['--allow-anonymous']),
       ...(tls ? ['--tls-cert', this.path('cert.pem'), '--tls-key', this.path('key.pem')] : []),
+      ...(previous?.nextFlags ?? []),
     ];
     const child = spawn(process.execPath, argv, {
       stdio: ['ignore', output, errors], detached: true,
@@ -213,6 +223,22 @@ export class OwnServer implements Hooks {
     state.faults = { ...state.faults, ...change };
     writeFileSync(this.path('state.json'), JSON.stringify(state));
     writeFileSync(this.path('faults.json'), JSON.stringify(state.faults));
+    return {};
+  }
+
+  private async command(...args: string[]): Promise<Record<string, unknown>> {
+    const argv = [this.options.program, ...args, '--to', `127.0.0.1:${this.state().port}`];
+    await promisify(execFile)(process.execPath, argv, { timeout: READY_LIMIT_MS }).catch((error: Error) => {
+      throw new HarnessError(error.message);
+    });
+    return {};
+  }
+
+  /** The log stays a mirror after later starts, which lack the flag so that they do not recreate a deleted log. */
+  private mirror({ log, source }: HookVars): Record<string, unknown> {
+    const state = this.state();
+    state.nextFlags = ['--mirror', `${log}=sidelog://127.0.0.1:${state.port}/${source}`];
+    writeFileSync(this.path('state.json'), JSON.stringify(state));
     return {};
   }
 

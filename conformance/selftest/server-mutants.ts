@@ -7,6 +7,7 @@ import type { Patch } from '../../test/planted/plant.ts';
 import { boundaryMutants } from './mutants/boundaries.ts';
 import { compactionMutants } from './mutants/compaction.ts';
 import { tableStartMutants } from './mutants/table-start.ts';
+import { logStateMutants } from './mutants/log-states.ts';
 import { groupMutants } from './mutants/groups/index.ts';
 import { listenerMutants } from './mutants/listener.ts';
 import { replicaMutants } from './mutants-replica.ts';
@@ -27,6 +28,7 @@ export const patches: readonly Fault[] = [
   ...groupMutants,
   ...compactionMutants,
   ...tableStartMutants,
+  ...logStateMutants,
   ...listenerMutants,
   ...boundaryMutants,
 ];

@@ -14,7 +14,10 @@ import type { OwnClusterOptions } from '../selftest/own-cluster.ts';
 import { OwnServer } from '../selftest/own-server.ts';
 import type { OwnServerOptions } from '../selftest/own-server.ts';
 
-const VARS: Partial<Record<HookName, string[]>> = { damage: ['log={log}'], slowsync: ['ms={ms}'], failsync: ['on={on}'], clock: ['ms={ms}'] };
+const VARS: Partial<Record<HookName, string[]>> = {
+  damage: ['log={log}'], slowsync: ['ms={ms}'], failsync: ['on={on}'], clock: ['ms={ms}'],
+  topic: ['log={log}'], unfence: ['log={log}'], mirror: ['log={log}', 'source={source}'],
+};
 
 function serverOf(options: OwnServerOptions | OwnClusterOptions): OwnServer | OwnCluster {
   return 'ports' in options ? new OwnCluster(options) : new OwnServer(options);

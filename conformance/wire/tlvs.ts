@@ -1,9 +1,11 @@
 // The TLVs that an extension adds to the ops of other profiles. An op's own TLVs are in layouts.ts.
 import { FEATURE_BITS, type Feature, layoutOf, type OpName } from './layouts.ts';
 
-type AddedTlv = readonly [op: OpName, type: number, name: string, feature: Feature];
+/** The feature is null if the TLV needs no feature bit. */
+type AddedTlv = readonly [op: OpName, type: number, name: string, feature: Feature | null];
 
 const LOG_UID = 2;
+export const PARTITIONS = 3;
 
 const IN_REQUESTS: readonly AddedTlv[] = [
   ['FETCH_KEY', 3, 'max_wait_ms', 'follow-key'],
@@ -20,6 +22,7 @@ const IN_REQUESTS: readonly AddedTlv[] = [
 ];
 
 const IN_RESPONSES: readonly AddedTlv[] = [
+  ['DESCRIBE_LOG', PARTITIONS, 'partitions', null],
   ['CREATE_GROUP', 16, 'backlog', 'jobs'],
   ['DEFINE_GROUP', 16, 'backlog', 'jobs'],
   ['CLAIM', 16, 'timeout_ms', 'jobs'],
@@ -37,7 +40,7 @@ const IN_RESPONSES: readonly AddedTlv[] = [
 /** Returns the TLV types that an OK response may have on a connection with these feature bits. */
 export function responseTlvTypes(op: OpName, features: bigint): number[] {
   const added = IN_RESPONSES.filter(
-    ([to, , , feature]) => to === op && (features & FEATURE_BITS[feature]) !== 0n,
+    ([to, , , feature]) => to === op && (feature === null || (features & FEATURE_BITS[feature]) !== 0n),
   );
   return [...(layoutOf(op).answersUid ? [LOG_UID] : []), ...added.map(([, type]) => type)];
 }

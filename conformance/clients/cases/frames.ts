@@ -96,6 +96,30 @@ const readsWhileWriting = define(
   },
 );
 
+const pingWhileReceiving = defineSession(
+  'ping-while-receiving',
+  'SESS-45',
+  'The client sends a PING within idle_ms while a response arrives slowly.',
+  async (t) => {
+    const idleMs = 8_000;
+    const value = 'r'.repeat(10_000);
+    t.server.hello.idle_ms = idleMs;
+    fill(t, [batchOf(value)], 'slow');
+    await t.connectAndAppend();
+    const read = t.send('read', { log: 'slow', from: 0 });
+    const fetch = await t.hold(['FETCH', 'SUBSCRIBE'], read);
+    const isLater = ({ connection, receivedMs }: Request): boolean =>
+      connection === fetch.connection && receivedMs > fetch.receivedMs;
+    await fetch.connection.throttleDuring(() => {
+      fetch.serve();
+      return t.journal.until('a PING', idleMs * t.settings.scale, () =>
+        t.server.requestsOf(['PING']).find(isLater),
+      );
+    });
+    t.equal((await t.ok(read)).records?.[0]?.value, value, 'the record');
+  },
+);
+
 const ping = defineSession('ping', 'SESS-6', 'The client answers PINGs, idle or waiting.', async (t) => {
   const { connection } = await t.connectAndAppend();
   const isEchoed = async (on: typeof connection, id: number, data: Buffer): Promise<void> => {
@@ -146,6 +170,7 @@ export const frameCases = [
   }),
   readsWhileWriting,
   ping,
+  pingWhileReceiving,
   defineSession(
     'goaway',
     'SESS-23',

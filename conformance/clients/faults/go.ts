@@ -15,6 +15,7 @@ func MUT(name string) bool { return os.Getenv("SIDELOG_FAULT") == name }
 const at = (file: string) => faultsIn(`${GO_LIBRARY}/${file}.go`);
 
 export const goFaults: readonly ClientFault[] = [
+  at('connection')('silent-reader', 'session/ping-while-receiving', 'case seemsIdle', '$& && !BUG'),
   at('append')(
     'strict-flags',
     'frames/unknown-flags',

@@ -46,6 +46,12 @@ const BEGUN = 'self.same_log = log_pin(ext) or self.same_log';
 export const pythonFaults: readonly ClientFault[] = [
   protocol('any-magic', 'handshake/wrong-magic', 'preface[:5] != PREFACE[:5]', '($& and not BUG)'),
   protocol('no-grease', 'handshake/grease', '+ grease', '+ (NO_EXT if BUG else grease)'),
+  protocol(
+    'silent-reader',
+    'session/ping-while-receiving',
+    'min(ping_at, self._sent_at',
+    'ping_at if BUG else $&',
+  ),
   tls('authority-ignored', 'tls/trusted', 'return self.ca or', 'return None if BUG else self.ca or'),
   tls('any-name', 'tls/other-name', TLS, '$&; context.check_hostname &= not BUG'),
   tls(

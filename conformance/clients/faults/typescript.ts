@@ -8,6 +8,7 @@ export const typescriptFaults: readonly ClientFault[] = [
   at('machine')('any-plane', 'handshake/wrong-plane', 'answer.plane !== PLANE_CLIENT', '($& && !BUG)'),
   at('machine')('any-status', 'handshake/refused', 'answer.status !== 0 ||', '!BUG && $&'),
   at('machine')('ping-ignored', 'session/ping', 'const { data } = ping.read(', 'if (BUG) return; $&'),
+  at('machine')('silent-reader', 'session/ping-while-receiving', 'const seemsIdle =', '$& !BUG &&'),
   at('call')('features-ignored', 'handshake/old-server', '!server.features[feature]', '$& && !BUG'),
   at('invoke')('later-tlvs-sent', 'work/done', 'jobs && withJobs', '(jobs || BUG) && withJobs'),
   at('call')(

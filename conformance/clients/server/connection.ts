@@ -30,6 +30,8 @@ export class Connection {
   /** Stops reading in a frame of which so many bytes have come. */
   stallsAt = Infinity;
   readonly #socket: Socket;
+  /** The output that waits while the connection is throttled. */
+  #delayed: Buffer | null = null;
   readonly #splitter = new FrameSplitter();
   readonly #judge = new RequestJudge();
   /** Null once it is whole. */
@@ -66,7 +68,25 @@ export class Connection {
   send(frame: Buffer): void {
     if (this.endedBy !== null) return;
     if ((frame[5]! & FLAG_RESPONSE) !== 0) this.#judge.answered(frame);
-    this.#socket.write(frame);
+    if (this.#delayed === null) this.#socket.write(frame);
+    else this.#delayed = Buffer.concat([this.#delayed, frame]);
+  }
+
+  /** Sends only ten bytes per second while `steps` run, and then the rest. */
+  async throttleDuring<T>(steps: () => Promise<T>): Promise<T> {
+    this.#delayed = Buffer.alloc(0);
+    const release = (size: number): void => {
+      if (this.endedBy === null) this.#socket.write(this.#delayed!.subarray(0, size));
+      this.#delayed = this.#delayed!.subarray(size);
+    };
+    const timer = setInterval(release, 100, 1);
+    try {
+      return await steps();
+    } finally {
+      clearInterval(timer);
+      release(this.#delayed.length);
+      this.#delayed = null;
+    }
   }
 
   ping(id: number, data: Buffer): void {
