@@ -127,6 +127,7 @@ test('a member notices neither a crash of the coordinator nor an election in its
   assert.equal([await member.heartbeat(), await member.commit(2)], [0, 0]);
   coordinator.start();
   await story.until(() => story.cluster.unfinished() === '');
+  await story.until(() => story.leadingReplica(log).group.core.peers.every(({ alive }) => alive));
   await member.heartbeat();
   await story.transfer(log, story.followersOf(log)[0]);
   assert.equal([await member.commit(3), await member.heartbeat(), await member.position()], [0, 0, 3]);
