@@ -40,8 +40,11 @@ function forgetLastVote({ disk, uid }: Files): void {
 }
 
 const loseOldest = ({ disk, segments }: Files): void => disk.vanish(segments[0]!);
-/** NOT_LEADER: the read has waited for a leader's word at a replica that was then given up. */
-const PASSING: readonly number[] = [ErrorCode.OVERLOADED, ErrorCode.NOT_LEADER];
+/**
+ * NOT_LEADER: the read has waited for a leader's word at a replica that was then given up.
+ * NO_LEADER: the replica stopped without a snapshot, so it has no state until it gets a new copy.
+ */
+const PASSING: readonly number[] = [ErrorCode.OVERLOADED, ErrorCode.NOT_LEADER, ErrorCode.NO_LEADER];
 const isPassing = ({ status, message }: ProtocolError): void => assert.ok(PASSING.includes(status), message);
 const loseFolder = ({ disk, uid }: Files): void => disk.vanish(`logs/${uid}`);
 const loseJournal = ({ disk }: Files): void => JOURNAL_PATHS.forEach((path) => disk.vanish(path));
@@ -67,6 +70,11 @@ async function written(config = {}) {
   for (const value of VALUES) await story.produce(leader, LOG, value);
   await story.pass(1);
   return { story, uid, node: story.nodes.find((one) => one !== leader)! };
+}
+
+/** A simulated shutdown sometimes skips its snapshot. The next startup then reads every segment, and needs all of them. */
+function writeSnapshots(story: Story, uid: string): Promise<unknown> {
+  return story.finish(Promise.all(story.nodes.map(({ node }) => node!.replicas.get(uid)!.upkeep!.snapshot())));
 }
 
 async function filesOf(story: Story, { disk }: SimNode, uid: string): Promise<Files> {
@@ -140,6 +148,7 @@ for (const whole of [0, 1, 2]) {
 
 test('where all lack the oldest segment the log goes on, nothing is copied, and readers are told', async () => {
   const { story, uid } = await written();
+  await writeSnapshots(story, uid);
   story.cutOff(story.nodes[0]!);
   story.cutOff(story.nodes[1]!);
   for (const node of story.nodes) await restartAfter(story, node, uid, loseOldest);
@@ -195,6 +204,7 @@ for (const which of [0, 1]) {
     const { story, uid } = await written(NO_SCRUB);
     const leader = story.leaderOf(LOG)!;
     const damaged = [story.nodes.filter((node) => node !== leader)[which]!, leader];
+    await writeSnapshots(story, uid);
     // After a start neither has the batch in memory.
     for (const node of damaged) await restartAfter(story, node, uid, loseLateBit);
     await story.pass(3);
