@@ -17,6 +17,7 @@ import { describeBudget, hasBudgetSettings, requireBudgets, setBudget } from './
 import { exchange, exchangeList, uidFor } from './call.ts';
 import type { ClientContext } from './call.ts';
 import { type CompactionStatus, describeCompaction, enableCompaction, requireCompaction, requirePlainLog } from './compaction/settings.ts';
+import { fetchRecords } from './fetch.ts';
 import { setKeyWindow } from './idempotency.ts';
 import { invoke } from './invoke.ts';
 import { describeKeyIndex, type KeyIndexStatus, requireKeyIndexes, setKeyIndex } from './keys.ts';
@@ -234,7 +235,10 @@ export class LogAdmin {
     const { logUid } = checkOptions('options', options, LOG_UID);
     checkNumber('offset', offset);
     // A server takes any offset beyond the end for all records; here it is a slip, such as a time in the place of an offset.
-    const { committedEnd } = await this.describe(log);
+    const known = await this.describe(log);
+    // A follower's description may lag. The read fails without the permission to consume.
+    const readEnd = () => fetchRecords(this.#context, log, { from: 'next', linearizable: true }).catch(() => known);
+    const { committedEnd } = offset > known.committedEnd ? await readEnd() : known;
     if (offset > committedEnd) {
       const message = `offset ${offset} is beyond the end, ${committedEnd}: no record was deleted (log ${log})`;
       throw new ProtocolError(ErrorCode.OFFSET_OUT_OF_RANGE, { message });

@@ -83,6 +83,16 @@ test('every operation does what it says', async () => {
   });
 });
 
+test('trim accepts an offset that a lagging follower does not describe yet', async () => {
+  await withSidecar(async ({ client }) => {
+    await client.logs.create('lagging');
+    const outdated = await client.logs.describe('lagging');
+    await client.produce('lagging', value('a'));
+    client.logs.describe = async () => outdated;
+    assert.is(await client.logs.trim('lagging', 1), 1);
+  });
+});
+
 test('a deleted log is LOG_CHANGED under its new namesake, and comes back under a new uid', async () => {
   await withSidecar(async ({ client }) => {
     const other = await connect({ address: (await client.describeCluster()).nodes[0]!.address });
