@@ -40,12 +40,9 @@ function forgetLastVote({ disk, uid }: Files): void {
 }
 
 const loseOldest = ({ disk, segments }: Files): void => disk.vanish(segments[0]!);
-/**
- * NOT_LEADER: the read has waited for a leader's word at a replica that was then given up.
- * NO_LEADER: the replica stopped without a snapshot, so it has no state until it gets a new copy.
- */
-const PASSING: readonly number[] = [ErrorCode.OVERLOADED, ErrorCode.NOT_LEADER, ErrorCode.NO_LEADER];
-const isPassing = ({ status, message }: ProtocolError): void => assert.ok(PASSING.includes(status), message);
+/** NOT_LEADER: the read has waited for a leader's word at a replica that was then given up. */
+const PASSING: readonly number[] = [ErrorCode.OVERLOADED, ErrorCode.NOT_LEADER];
+const isPassing = ({ status, message }: ProtocolError): void => assert.ok(PASSING.includes(status), `${status}: ${message}`);
 const loseFolder = ({ disk, uid }: Files): void => disk.vanish(`logs/${uid}`);
 const loseJournal = ({ disk }: Files): void => JOURNAL_PATHS.forEach((path) => disk.vanish(path));
 const loseBit = ({ disk, segments: [path] }: Files): void => disk.corrupt(path!, disk.contents(path!).indexOf('record 0'));
@@ -94,6 +91,7 @@ for (const [what, losses, isRenewed] of LOSSES) {
   test(`a follower has lost ${what}`, async () => {
     const { story, uid, node } = await written();
     const { replicaId } = replicaOn(node, LOG)!.descriptor;
+    if (losses.includes(loseOldest)) await writeSnapshots(story, uid);
     await restartAfter(story, node, uid, ...losses);
     await story.read(node, LOG).catch(isPassing);
     await story.read(node, LOG).catch(isPassing);

@@ -1,7 +1,8 @@
 // The load of the Go library: go/main.go, built once with the library of each release. See logs.ts for the form.
-import { execFileSync } from 'node:child_process';
+import { execFile } from 'node:child_process';
 import { copyFileSync, writeFileSync } from 'node:fs';
 import { join, resolve } from 'node:path';
+import { promisify } from 'node:util';
 import { createInterface } from 'node:readline';
 import * as assert from 'uvu/assert';
 import { readValues } from '../../support/clients.ts';
@@ -10,7 +11,8 @@ import { hasProgram, skipUnless, temporaryFolder, until } from '../../support/si
 import { numbers, WAIT_MS } from './loops.ts';
 import { TABLE } from './table.ts';
 
-function compile({ file }) {
+/** Must not block, because the clients in this process would be closed as idle on a busy machine. */
+async function compile({ file }) {
   const folder = temporaryFolder();
   const library = resolve(file, '../../examples/clients/go');
   copyFileSync('test/releases/mixed-load/go/main.go', join(folder, 'main.go'));
@@ -18,7 +20,7 @@ function compile({ file }) {
     join(folder, 'go.mod'),
     `module app\ngo 1.22\nrequire sidelog v0.0.0\nreplace sidelog => ${JSON.stringify(library)}\n`,
   );
-  execFileSync('go', ['build', '-buildvcs=false', '-o', 'app'], { cwd: folder });
+  await promisify(execFile)('go', ['build', '-buildvcs=false', '-o', 'app'], { cwd: folder });
   return join(folder, 'app');
 }
 
@@ -27,7 +29,7 @@ export async function goApps(scenario, table) {
   if (!skipUnless(hasProgram('go'), 'Go is not installed')) return () => {};
   const names = Object.keys(scenario.builds);
   for (const name of names) await scenario.clients.old.logs.create(`go-${name}`);
-  const apps = names.map((name, at) => startApp(scenario, name, names[1 - at], table));
+  const apps = await Promise.all(names.map((name, at) => startApp(scenario, name, names[1 - at], table)));
   return async (client) => {
     for (const [at, { log, sent }] of apps.entries()) {
       const { received } = apps[1 - at];
@@ -38,10 +40,10 @@ export async function goApps(scenario, table) {
   };
 }
 
-function startApp({ loops, builds, addresses, onClose }, name, other, table) {
+async function startApp({ loops, builds, addresses, onClose }, name, other, table) {
   const log = `go-${name}`;
   const env = { ...process.env, SIDELOG_TO: addresses.join(',') };
-  const child = launch(compile(builds[name]), [log, `go-${other}`, TABLE], { env, stdio: 'pipe' });
+  const child = launch(await compile(builds[name]), [log, `go-${other}`, TABLE], { env, stdio: 'pipe' });
   const state = table.addReader(`the ${name} Go table reader`);
   const received = [];
   let storedCount = 0;
