@@ -75,7 +75,6 @@ export abstract class Group<M extends Member = Member> {
 
   /** Removes the members that are late, or whose topics have changed under them. */
   advance(context: GroupContext): void {
-    if (this.#checkedVersion === null) this.#refuseOlderCommits();
     const isChanged = this.#checkedVersion !== context.version;
     this.#checkedVersion = context.version;
     const removed = [...this.members.values()].filter(
@@ -111,7 +110,10 @@ export abstract class Group<M extends Member = Member> {
       holding === undefined
         ? generation === current && ![...this.members.values()].some(({ holdings }) => holdings.has(key))
         : holding.since <= generation && generation <= current;
-    if (isAllowed && holding !== undefined) holding.since = generation;
+    if (isAllowed && holding !== undefined && holding.since < generation) {
+      holding.since = generation;
+      this.revision++;
+    }
     if (isAllowed) return { code: KafkaCode.NONE, logUid: holding?.logUid ?? '' };
     const isIgnored = holding === undefined && generation === current;
     return { code: this.staleCommitCode(generation === current), logUid: isIgnored ? IGNORED_COMMIT : '' };
@@ -219,13 +221,6 @@ export abstract class Group<M extends Member = Member> {
         if (state === HoldingState.FORMER && (assigned.has(key) || !topics.has(topic)))
           member.holdings.delete(key);
     }
-  }
-
-  /** A commit does not store the group, so a new coordinator assumes that every member has committed in its generation. */
-  #refuseOlderCommits(): void {
-    for (const member of this.members.values())
-      for (const holding of member.holdings.values())
-        holding.since = Math.max(holding.since, this.generationOf(member));
   }
 
   #has(member: M): boolean {

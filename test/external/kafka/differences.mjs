@@ -244,8 +244,8 @@ export const DIFFERENCES = [
     subject: "A member's commit from an older generation",
     kafka: 'Error 22',
     sidelog:
-      'Stored, unless the partition has since gone to another member, the member has committed it in ' +
-      'a later generation, or the coordinator has moved',
+      'Stored, unless the partition has since gone to another member, or the member has committed it in ' +
+      'a later generation',
     reason: 'The next reader would repeat records.',
   },
   {

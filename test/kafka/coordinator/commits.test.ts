@@ -32,6 +32,13 @@ test('a new coordinator also refuses the commit from the older generation', () =
   assert.equal([a.commit('orders:0', 1), a.commit('orders:0', 2)], [ILLEGAL_GENERATION, 0]);
 });
 
+test('a new coordinator accepts a commit from the older generation if no later one exists', () => {
+  const [h, a] = inSecondGeneration();
+  assert.is(a.commit('orders:0', 2), 0);
+  h.failOver();
+  assert.is(a.commit('orders:1', 1), 0);
+});
+
 test('two commits in the same millisecond have an order', () => {
   const [h] = inSecondGeneration();
   const request = { memberId: 'a', instanceId: null, partitions: parse('orders:0') };
