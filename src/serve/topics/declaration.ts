@@ -9,6 +9,20 @@ import type { LogSettings } from '../../replica/settings.ts';
 import { NEEDS_DECLARATIONS, type NewDeclaration } from '../../wire/operations/topics.ts';
 import { PARTITIONS_MAX } from '../../wire/partitions.ts';
 
+const DELETED_HEADS_MAX = 256;
+
+/** The partitioned topics that each node deleted last, by name. With `--trash-after 0s`, the trash has none of them. */
+const deletedHeads = new WeakMap<Directory, Map<string, LogFacts>>();
+
+export function rememberDeletedHead(directory: Directory, head: LogFacts): void {
+  if (head.settings.partitionCount === 0) return;
+  const heads = deletedHeads.get(directory) ?? new Map<string, LogFacts>();
+  heads.delete(head.name);
+  heads.set(head.name, head);
+  if (heads.size > DELETED_HEADS_MAX) heads.delete(heads.keys().next().value!);
+  deletedHeads.set(directory, heads);
+}
+
 /** Returns the latest deleted topic of this name that clients may have seen, if the trash still has it. */
 export function predecessorOf(directory: Directory, topic: string): LogFacts | null {
   const deleted = directory.listDeleted(topic, true);
@@ -23,14 +37,13 @@ export function newDeclaration(
   asked: NewDeclaration | null = null,
 ): Pick<LogSettings, 'declared'> {
   if (directory.activeVersion.current < NEEDS_DECLARATIONS.version) return {};
-  const idSalt = idSaltAfter(predecessorOf(directory, topic), count);
+  const predecessor = predecessorOf(directory, topic) ?? deletedHeads.get(directory)?.get(topic);
+  const idSalt = idSaltAfter(predecessor, count);
   const declared = changedDeclaration(UNDECLARED, { configs: [], ...asked, idSalt, removed: [] });
   return isDeepStrictEqual(declared, UNDECLARED) ? {} : { declared };
 }
 
-function idSaltAfter(predecessor: LogFacts | null, count: number): number {
-  // The trash may have dropped a predecessor, so different counts must give different ids.
-  if (predecessor === null) return count - 1;
-  const { partitionCount = 1, declared = UNDECLARED } = predecessor.settings;
+function idSaltAfter(predecessor: LogFacts | undefined, count: number): number {
+  const { partitionCount = 1, declared = UNDECLARED } = predecessor?.settings ?? {};
   return count < partitionCount ? declared.idSalt + PARTITIONS_MAX : declared.idSalt;
 }

@@ -8,6 +8,7 @@ import { versionForPartitions } from '../../wire/operations/topics.ts';
 import { faultOfTopic, partitionName } from '../../wire/partitions.ts';
 import { whyUndeletable } from '../relay/explain.ts';
 import type { NodeService } from '../service.ts';
+import { rememberDeletedHead } from './declaration.ts';
 import { confirmedHead, existingPartitions, indexesBelow, requireAbsent, runAll } from './logs.ts';
 import { invalidTopic } from './refusals.ts';
 
@@ -19,6 +20,7 @@ export async function deleteTopic({ parts: { directory } }: NodeService, head: L
     if (message !== '') throw new ProtocolError(ErrorCode.LOG_STOPPED, { message });
   }
   await deletePartitions(directory, head);
+  rememberDeletedHead(directory, place.log);
   await directory.delete(place);
   // A concurrent request may have added partitions meanwhile.
   await deletePartitions(directory, head);

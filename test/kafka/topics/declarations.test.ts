@@ -132,18 +132,19 @@ test('the id changes only when a topic returns with fewer partitions, and the ol
   assert.is(topics[0]!.error, KafkaCode.UNKNOWN_TOPIC_ID);
 });
 
-test('without the trash, the id depends on the number of partitions', async () => {
+test('without the trash, the id also changes only with fewer partitions', async () => {
   const ids: string[] = [];
   node.world.node.directory.listDeleted = () => [];
-  for (const count of [4, 4, 3, 1]) {
+  for (const count of [4, 4, 5, 3, 3, 1]) {
     await create(count);
     ids.push(await id());
     await remove();
   }
   assert.equal(
     ids.map((one) => ids.indexOf(one)),
-    [0, 0, 2, 3],
+    [0, 0, 0, 3, 3, 5],
   );
+  assert.is(ids[0], topicIdOf(log), 'a topic without a known predecessor has the id of release 0.8');
 });
 
 test('an abandoned creation is an unknown topic, which CreateTopics finishes with its own configs', async () => {
