@@ -19,8 +19,8 @@ export async function deleteTopic({ parts: { directory } }: NodeService, head: L
     const message = whyUndeletable(directory.cluster, partition);
     if (message !== '') throw new ProtocolError(ErrorCode.LOG_STOPPED, { message });
   }
-  await deletePartitions(directory, head);
   rememberDeletedHead(directory, place.log);
+  await deletePartitions(directory, head);
   await directory.delete(place);
   // A concurrent request may have added partitions meanwhile.
   await deletePartitions(directory, head);
