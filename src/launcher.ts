@@ -65,8 +65,9 @@ function startsServer([command, ...options]: string[]): boolean {
 
 const program = join(__dirname, 'sidelog.cjs');
 const folder = privateCacheFolder();
-// Node applies source maps only to the files that it loads itself.
-if (folder !== null && startsServer(process.argv.slice(2)) && !process.sourceMapsEnabled) {
+// Node applies source maps only to the files that it loads itself. On an outdated Node, the program reports the error.
+const canUseCodeCache = !process.sourceMapsEnabled && process.getBuiltinModule !== undefined;
+if (folder !== null && startsServer(process.argv.slice(2)) && canUseCodeCache) {
   const { compileWithCache } = require('./start/code-cache.ts') as typeof import('./start/code-cache.ts');
   compileWithCache(program, folder)({}, createRequire(program), require.main, program);
 } else {

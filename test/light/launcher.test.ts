@@ -137,4 +137,13 @@ test('a server has no code cache where others can write', async () => {
   assert.equal(readdirSync(shared), []);
 });
 
+test('a server on an outdated Node.js names the version that it needs', () => {
+  const cwd = folderWithMode(0o700);
+  writeFileSync(join(cwd, 'old.cjs'), "delete process.getBuiltinModule; delete require('node:zlib').crc32;");
+  const args = ['-r', './old.cjs', LAUNCHER, 'serve', '--listen', '127.0.0.1:0'];
+  const env = { ...cleanEnvironment(), XDG_CACHE_HOME: cwd };
+  const { stderr } = spawnSync(process.execPath, args, { cwd, env, encoding: 'utf8', timeout: 60_000 });
+  assert.match(stderr, /^sidelog: this command needs Node.js 20.19.*\n$/);
+});
+
 test.run();
