@@ -17,28 +17,29 @@ run() {
   echo "=== $1 took $((SECONDS - began)) s"
 }
 
-run rivals --rounds 3 --redis "$redis" --nats "$nats"
-run busy-logs --rounds 3 --redis "$redis" --nats "$nats"
-run ordinary --redis "$redis" --nats "$nats"
-run groups --rounds 3 --redis "$redis" --nats "$nats" --case one,three
-run builds --rounds 3
-run apps --rounds 3 --redis "$redis"
-run fair --rounds 3 --redis "$redis"
-run push --rounds 3
-run keys --rounds 3 --nats "$nats" --postgres "$postgres"
-run compaction --rounds 3 --nats "$nats"
+run rivals --rounds 7 --redis "$redis" --nats "$nats"
+run busy-logs --redis "$redis" --nats "$nats"
+run ordinary --seconds 5 --redis "$redis" --nats "$nats"
+run groups --rounds 7 --redis "$redis" --nats "$nats" --case one,three
+run builds --rounds 7 --case start,version,idle,logs,H1,H2,H5 dist/sidelog.cjs
+run apps --rounds 5 --redis "$redis"
+run fair --redis "$redis"
+run push
+run keys --nats "$nats" --postgres "$postgres"
+run compaction --nats "$nats"
 run ordered-compaction
-run streams --rounds 3 --redis "$redis"
-run key-streams --rounds 3
-run forwards --rounds 3 --case http,memory,idle
-run mirrors --rounds 3 --nats "$nats"
-run schedules --rounds 3
-run sqs --rounds 3 --elasticmq "$elasticmq"
+run streams --redis "$redis"
+run key-streams
+run forwards --case http,memory,idle
+run mirrors --records 10000 --nats "$nats"
+run schedules
+run sqs --rounds 7 --elasticmq "$elasticmq"
 run sqs-in-flight
-run kafka --rounds 3
+run kafka --rounds 7
+run kafka-groups
 run kafka-recovery --rounds 1
-run bucket --rounds 1
+run bucket
 run memory
-run scrub
-run cluster --rounds 3 --case hung,cut
+run scrub --rounds 7
+run cluster --case hung,cut
 exit $status

@@ -102,7 +102,7 @@ async function rate() {
     { label: '8 x 1,024 single records in flight', shape: PRODUCE.P3 },
     { label: '256 batches of 100 in flight', shape: { ...PRODUCE.B1, window: 256 } },
   ];
-  const results = await inTurns(sides, { rounds: 1, warmRounds: 0 }, ({ shape }) => produce(node, shape));
+  const results = await inTurns(sides, { rounds }, ({ shape }) => produce(node, shape));
   report('appends that wait for the bucket', results, 'records', 'records/s');
   await node.end();
 }
@@ -112,7 +112,7 @@ async function disk() {
     { label: '--bucket-ack disk', ack: 'disk' },
     { label: 'no bucket', ack: null },
   ];
-  const results = await inTurns(sides, { rounds: Math.min(rounds, 3), warmRounds: 0 }, async ({ ack }) => {
+  const results = await inTurns(sides, { rounds, warmRounds: 0 }, async ({ ack }) => {
     const node = await start(ack);
     const result = await produce(node, PRODUCE.P2);
     await node.end();

@@ -1,5 +1,5 @@
 // Compares builds of the server in turn, in one run: what a process costs that does nothing, single requests,
-// jobs, HTTP, and many logs. Prints medians, and the median of the round-by-round ratios to the first build.
+// jobs, HTTP, and many logs. Prints medians and their ratios to the first build, with ranges.
 // Bare Node, the bare HTTP loop and, with --redis, Redis stand beside them. It reads /proc, so it needs Linux.
 //
 //   node bench/builds.mjs                                  the last release, and dist/sidelog.cjs
@@ -13,7 +13,7 @@ import { FOOTPRINT_CASES } from './support/builds/footprint.mjs';
 import { LOG_CASES } from './support/builds/logs.mjs';
 import { REQUEST_CASES } from './support/builds/requests.mjs';
 import { median, Processes, product } from './support/processes.mjs';
-import { inTurns, rounded } from './support/rounds.mjs';
+import { formatRange, formatRatio, inTurns, rounded } from './support/rounds.mjs';
 
 /**
  * Each has a `title`, and `sides(builds, tools)`, which resolves with what takes turns: a `label`, `measure` and
@@ -69,11 +69,12 @@ function report(title, results) {
     console.log(`  ${figure}`);
     for (const [index, { label, samples }] of results.entries()) {
       if (!(figure in samples[0])) continue;
-      const ratios = samples.map((sample, round) => sample[figure] / results[0].samples[round][figure]);
-      ratios.sort((a, b) => a - b);
-      const [low, middle, high] = [0, ratios.length >> 1, -1].map((at) => ratios.at(at).toFixed(2));
-      const ratio = index > 0 && ratios.every(Number.isFinite) ? `${middle} (${low} to ${high})` : '';
-      console.log(`${rounded(median(samples, figure)).padStart(12)}  ${ratio.padEnd(21)} ${label}`);
+      const range = formatRange(samples.map((sample) => sample[figure]));
+      const hasRatio = index > 0 && results[0].samples.every((sample) => sample[figure] > 0);
+      const ratio = hasRatio ? formatRatio(samples, results[0].samples, figure) : '';
+      console.log(
+        `${rounded(median(samples, figure)).padStart(12)}${range.padEnd(24)}${ratio.padEnd(25)}${label}`,
+      );
     }
   }
 }

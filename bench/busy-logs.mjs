@@ -1,13 +1,12 @@
-// Appends to many busy logs, which share syncs through the write journal. This build takes turns with the last release
-// and, if their paths are given, with Redis and JetStream, both of which sync before they acknowledge. Linux only.
+// Appends to many busy logs, which share syncs through the write journal. This build takes turns with the programs
+// whose paths are given: another build, Redis and JetStream. All of them sync before they acknowledge. Linux only.
 //
 //   node bench/busy-logs.mjs --redis PATH --nats PATH [--case 16,three-cloud-128] [--baseline OLD.cjs]
 //
 // A case is named [three-][cloud-]LOAD. `three` runs three nodes, without Redis. `cloud` puts each server on a modelled
-// volume with 1 ms per sync and 3,000 syncs per second, and needs `cc`. With many logs, a turn of this build lasts
+// volume with 1 ms per sync and 3,000 syncs per second, and needs `cc`. With many logs, a turn of sidelog lasts
 // --seconds, which by default includes a checkpoint. Every other turn lasts --short-seconds.
-import { join, resolve } from 'node:path';
-import { buildRelease, RELEASES } from '../test/releases/builds.mjs';
+import { resolve } from 'node:path';
 import { median, product } from './support/processes.mjs';
 import { jetStreamSide, redisSide, sidelogSide } from './support/busy-logs/sides.mjs';
 import { runWriters } from './support/busy-logs/writers.mjs';
@@ -29,7 +28,7 @@ const SETUPS = [
   { prefix: 'three-cloud-', title: 'three nodes, cloud disk', nodeCount: 3, isCloud: true },
 ];
 const CASES = SETUPS.flatMap(({ prefix }) => LOAD_ORDER.map((load) => prefix + load));
-const DEFAULT_CASES = [...LOAD_ORDER, 'cloud-128', 'three-128', 'three-cloud-128'];
+const DEFAULT_CASES = ['16', '128', 'cloud-128', 'three-128', 'three-cloud-128'];
 /** V8 compiles during this time, before the first round of a case. */
 const WARM_UP_MS = 2000;
 const WARM_UPS_MAX = 15;
@@ -48,40 +47,51 @@ const { values, wanted, processes, rounds, runMs } = begin(
   DEFAULT_CASES,
 );
 
-for (const setup of SETUPS) {
-  const loads = LOAD_ORDER.filter((name) => wanted.includes(setup.prefix + name)).map((name) => LOADS[name]);
-  if (loads.length === 0) continue;
-  const logs = Array.from({ length: loads.at(-1).logCount }, (_, index) => `log-${index}`);
-  const beganMs = performance.now();
-  const sides = await startSides({ ...setup, processes, logs }, loads.at(-1).isBuildsOnly);
-  console.log(`\nThe servers started in ${rounded((performance.now() - beganMs) / 1000)} s: ${setup.title}`);
-  for (const load of loads) {
-    const results = await runLoad(load.isBuildsOnly ? sides.slice(0, 2) : sides, load, logs);
+for (const nodeCount of [1, 3]) {
+  const started = [];
+  for (const setup of SETUPS.filter((one) => one.nodeCount === nodeCount)) {
+    const largest = LOADS[LOAD_ORDER.findLast((name) => wanted.includes(setup.prefix + name))];
+    if (largest === undefined) continue;
+    const logs = logNames(largest.logCount);
+    started.push({ ...setup, sides: await startSides({ ...setup, processes, logs }, largest.isBuildsOnly) });
+  }
+  for (const name of LOAD_ORDER) {
+    const setups = started.filter(({ prefix }) => wanted.includes(prefix + name));
+    await compare(setups, LOADS[name]);
+  }
+  await Promise.all(started.flatMap(({ sides }) => sides.map((side) => side.end())));
+}
+
+function logNames(count) {
+  return Array.from({ length: count }, (_, index) => `log-${index}`);
+}
+
+/** Both disks take turns in the same rounds, so that their figures can be compared. */
+async function compare(setups, load) {
+  const sidesOf = ({ sides }) => sides.filter((side) => side.hasTerms || !load.isBuildsOnly);
+  const allResults = await runLoad(setups.flatMap(sidesOf), load);
+  for (const setup of setups) {
+    const results = allResults.splice(0, sidesOf(setup).length);
     report(`\n${load.title}; ${setup.title}`, results, 'rate', 'appends/s');
     reportDetails(results);
   }
-  await Promise.all(sides.map((side) => side.end()));
 }
 
 async function startSides(setup, isBuildsOnly) {
-  const { version, commit } = RELEASES.at(-1);
-  const baseline = resolve(values.baseline ?? join(buildRelease(commit), 'dist', 'sidelog.cjs'));
-  const sides = [
-    await sidelogSide(setup, 'this build', product),
-    await sidelogSide(setup, values.baseline ?? `sidelog ${version}`, baseline),
-  ];
+  const { baseline } = values;
+  const sides = [await sidelogSide(setup, 'this build', product)];
+  if (baseline !== undefined) sides.push(await sidelogSide(setup, baseline, resolve(baseline)));
   if (isBuildsOnly) return sides;
   if (values.redis !== undefined && setup.nodeCount === 1) sides.push(await redisSide(setup, values.redis));
   if (values.nats !== undefined) sides.push(await jetStreamSide(setup, values.nats));
   return sides;
 }
 
-async function runLoad(sides, { writerCount, logCount }, allLogs) {
-  const logs = allLogs.slice(0, logCount);
+async function runLoad(sides, { writerCount, logCount }) {
+  const logs = logNames(logCount);
   const turnMs = (side) => {
     if (values.quick) return runMs;
-    const mayUseJournal = side === sides[0] || (side === sides[1] && values.baseline !== undefined);
-    return 1000 * (mayUseJournal && logCount > 1 ? values.seconds : values['short-seconds']);
+    return 1000 * (side.hasTerms && logCount > 1 ? values.seconds : values['short-seconds']);
   };
   for (const side of values.quick ? [] : sides) await warmUp(side, logs, writerCount);
   return inTurns(sides, { rounds, warmRounds: 0 }, (side) => takeTurn(side, logs, writerCount, turnMs(side)));

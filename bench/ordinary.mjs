@@ -1,5 +1,5 @@
 // A sidecar's ordinary load: it starts, waits, takes a few requests per second and creates logs. This build is compared
-// with the last release and, if their paths are given, with Redis and JetStream, both of which sync. Linux only.
+// with the programs whose paths are given: another build, Redis and JetStream. All of them sync. Linux only.
 //
 //   node bench/ordinary.mjs --redis PATH --nats PATH [--case start,cost,latency,longest,create] [--baseline OLD.cjs]
 //
@@ -7,7 +7,6 @@
 // for several minutes at such low rates.
 import { join, resolve } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
-import { buildRelease, RELEASES } from '../test/releases/builds.mjs';
 import { jetStreamSide, redisSide, sidelogSide } from './support/busy-logs/sides.mjs';
 import { runWriters } from './support/busy-logs/writers.mjs';
 import { logCreator } from './support/ordinary/creations.mjs';
@@ -24,19 +23,14 @@ const programs = ['redis', 'nats', 'baseline'];
 const sizes = { seconds: 10, 'warm-seconds': 300 };
 const { values, wanted, processes, rounds, runMs } = begin('ordinary', Object.keys(CASES), programs, sizes);
 const turnMs = values.quick ? runMs : 1000 * values.seconds;
-const baseline = resolve(
-  values.baseline ?? join(buildRelease(RELEASES.at(-1).commit), 'dist', 'sidelog.cjs'),
-);
-const baselineLabel = values.baseline ?? `sidelog ${RELEASES.at(-1).version}`;
+const { baseline } = values;
 
 for (const name of wanted) await CASES[name]();
 
 async function withSides(nodeCount, work, { redis, nats } = values) {
   const setup = { processes, isCloud: false, nodeCount, logs: [LOG] };
-  const sides = [
-    await sidelogSide(setup, 'this build', product),
-    await sidelogSide(setup, baselineLabel, baseline),
-  ];
+  const sides = [await sidelogSide(setup, 'this build', product)];
+  if (baseline !== undefined) sides.push(await sidelogSide(setup, baseline, resolve(baseline)));
   if (redis !== undefined && nodeCount === 1) sides.push(await redisSide(setup, redis));
   if (nats !== undefined) sides.push(await jetStreamSide(setup, nats));
   await work(sides);
@@ -52,8 +46,9 @@ async function withClient(side, work) {
 async function start() {
   const sides = [
     { label: 'this build', program: join(product, '..', 'launcher.cjs'), cache: processes.newFolder() },
-    { label: baselineLabel, program: baseline, cache: processes.newFolder() },
   ];
+  if (baseline !== undefined)
+    sides.push({ label: baseline, program: resolve(baseline), cache: processes.newFolder() });
   const results = await inTurns(sides, { rounds: 5 * rounds }, (side) => measureStart(processes, side));
   report('\nCPU time from the start to the first append', results, 'cpuMs', 'ms');
   report('Memory at that time', results, 'residentMiB', 'MiB');

@@ -17,8 +17,8 @@ const BODY = 'x'.repeat(200);
 const START_MS_MAX = 120_000;
 const CASES = {
   // First, since it also warms the compilers of both servers for the others.
-  tens: () => throughput('in tens', 10, 4),
-  single: () => throughput('singly', 1, 2),
+  tens: () => throughput('in tens', 10, 20),
+  single: () => throughput('singly', 1, 10),
   wake: wakeCase,
 };
 

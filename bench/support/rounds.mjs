@@ -63,17 +63,25 @@ export async function inTurns(sides, { rounds, warmRounds = 1 }, measure) {
   return results;
 }
 
-/** Prints each side's median of `key`, and the first side's ratio to it, as median and range. */
+/** Prints each side's median of `key`, and the first side's ratio to it, each with the range of the rounds. */
 export function report(title, results, key, unit) {
   console.log(title);
   for (const [index, { label, samples }] of results.entries()) {
-    const ratios = samples.map((sample, round) => results[0].samples[round][key] / sample[key]);
-    ratios.sort((a, b) => a - b);
-    const [low, middle, high] = [0, ratios.length >> 1, -1].map((at) => ratios.at(at).toFixed(2));
     const figure = `${rounded(median(samples, key)).padStart(10)} ${unit}`;
-    const ratio = index === 0 ? '' : `   first / this: ${middle} (${low} to ${high})`;
-    console.log(`  ${label.padEnd(36)}${figure}${ratio}`);
+    const range = formatRange(samples.map((sample) => sample[key]));
+    const ratio = index === 0 ? '' : `   first / this: ${formatRatio(results[0].samples, samples, key)}`;
+    console.log(`  ${label.padEnd(36)}${figure}${range}${ratio}`);
   }
+}
+
+/** Returns the quotient of the two medians, with the lowest and the highest ratio of a round. */
+export function formatRatio(dividends, divisors, key) {
+  const ratios = divisors.map((sample, round) => dividends[round][key] / sample[key]);
+  return rounded(median(dividends, key) / median(divisors, key)) + formatRange(ratios);
+}
+
+export function formatRange(values) {
+  return values.length < 2 ? '' : ` (${rounded(Math.min(...values))} to ${rounded(Math.max(...values))})`;
 }
 
 export function rounded(value) {
