@@ -24,6 +24,8 @@ const PLAN_EVERY_MS = 500;
 const REST_PER_LOG_MS = 0.25;
 const REST_MAX_MS = 2_000;
 
+export const UNKNOWN_NODE = 'no node has this name';
+
 export interface CatalogLeaderOptions extends Omit<ClusterParts, 'replicas'> {
   readonly logsMax: number;
   readonly plan: PlanSettings | undefined;
@@ -130,7 +132,7 @@ export class CatalogLeader {
         return joinCommand(catalog, this.#health(), request.node);
       case 'remove': {
         const node = catalog.nodeNamed(request.node);
-        if (node === null) return refuse(ErrorCode.INVALID_ARGUMENT, { field: 'node', message: 'no node has this name' });
+        if (node === null) return refuse(ErrorCode.INVALID_ARGUMENT, { field: 'node', message: UNKNOWN_NODE });
         const health = this.#health();
         const dead = [...catalog.nodes.keys()].filter((nodeId) => health.get(nodeId)?.isAlive !== true);
         return { kind: 'removeNode', nodeId: node.nodeId, dead, force: request.force, acceptOneCopy: request.acceptOneCopy };

@@ -15,6 +15,7 @@ import type { LeaderHint } from '../../wire/errors.ts';
 import { NodeState, Role } from '../../wire/ops.ts';
 import type { NodeContext } from '../context.ts';
 import type { Place } from '../directory.ts';
+import { UNKNOWN_NODE } from './catalog-leader.ts';
 import type { Leads } from './leads.ts';
 import type { OwnCatalog } from './own-catalog.ts';
 import type { ClusterPeers } from './ports.ts';
@@ -252,7 +253,14 @@ export class ClusterFacts {
     const nodeId = this.#own.catalog.nodeNamed(node)?.nodeId;
     const deadlineMs = this.#context.clock.monotonicMs() + REMOVE_MS;
     if (!force) await this.#checkRemoval(node, deadlineMs);
-    await this.#own.ask({ ask: 'remove', node, force, acceptOneCopy }, deadlineMs);
+    try {
+      await this.#own.ask({ ask: 'remove', node, force, acceptOneCopy }, deadlineMs);
+    } catch (error) {
+      // The request is repeated if its response is lost, and the first attempt may have removed the node.
+      const isRemoved = nodeId !== undefined && error instanceof ProtocolError && error.ownMessage === UNKNOWN_NODE;
+      if (!isRemoved) throw error;
+      await this.#own.refresh(deadlineMs);
+    }
     // A log that it has ended can change nothing any more.
     if (!force) await this.#own.until((catalog) => ![...catalog.logs.values()].some((log) => votesOf(log).some((voter) => voter === nodeId)), deadlineMs);
   }
