@@ -5,7 +5,7 @@ import { connect } from '../../src/client/client.ts';
 import type { SidelogError } from '../../src/client/client.ts';
 import { buildBatch } from '../../src/wire/batch.ts';
 import { CLASS_OUTCOME_UNKNOWN } from '../../src/wire/errors.ts';
-import { TestCluster } from '../support/cluster.ts';
+import { TestCluster, transferLeader } from '../support/cluster.ts';
 import type { ClusterNode } from '../support/cluster.ts';
 import { endAll, run, serve, skipUnless, until } from '../support/sidecar.ts';
 import { hasTerminal, onTerminal } from '../support/terminal.ts';
@@ -43,12 +43,12 @@ class Appender {
       onAck: (tag, baseOffset) => this.#answered(() => this.acked.set(tag, baseOffset)),
       onError: (tag, error) => this.#answered(() => this.#failed(tag, error)),
     });
-    while (!isDone()) {
-      for (; this.#open < WINDOW; this.#open++) {
-        producer.produce(buildBatch([{ value: String(this.#next) }]), this.#next);
-        this.#next++;
-      }
-      await this.#answer();
+    // Without a connection, produce() calls onError synchronously, so the window never fills.
+    while (!isDone() && !this.codes.has('CONNECTION_LOST')) {
+      this.#open++;
+      producer.produce(buildBatch([{ value: String(this.#next) }]), this.#next);
+      this.#next++;
+      if (this.#open === WINDOW) await this.#answer();
     }
     while (this.#open > 0) await this.#answer();
     await client.close();
@@ -196,7 +196,7 @@ test('an app loses nothing while the leaders behind its own sidecar are killed, 
   await more();
   for (const signal of ['SIGKILL', 'SIGTERM'] as const) {
     for (const node of others) {
-      await own.ask((client) => client.logs.transferLeader(LOG, node.name));
+      await own.ask((client) => transferLeader(client, LOG, node.name));
       await more();
       await node.end(signal);
       await more();

@@ -107,7 +107,8 @@ test('a backup that is restored into one member acks nothing, also with certific
   assert.is((await run(['restore', join(cwd, 'backup'), '--data-dir', node.dataDir])).code, 0);
   await node.start();
   // The start is over only when it has listened.
-  assert.match(await whyUnready(node), 'gave way');
+  const reason = await whyUnready(node);
+  assert.match(reason, 'gave way', `the restored node is not fenced: ${reason || 'it is ready'}`);
   await assertAcksNothing(node);
   assert.is(await valuesAt(other), 'first\nsecond\n');
 });
