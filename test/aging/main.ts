@@ -53,7 +53,8 @@ const GROWTH_MAX = {
 } as const satisfies Partial<Sample>;
 
 /** These functions fill collections whose limits the run does not reach. */
-const BOUNDED_COLLECTIONS = /bytesOfId|HandoffTable|StampedCommits|#produce|#refused|Client\d*\.remember/;
+const BOUNDED_COLLECTIONS =
+  /bytesOfId|HandoffTable|StampedCommits|#produce|#refused|Client\d*\.remember|rememberDeletedHead/;
 
 const counts = { passed: 0, failed: 0 };
 
