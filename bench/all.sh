@@ -34,7 +34,8 @@ run forwards --case http,memory,idle
 run mirrors --records 10000 --nats "$nats"
 run schedules
 run sqs --rounds 7 --elasticmq "$elasticmq"
-run sqs-in-flight
+# docs/limits.md recommends this flag for so many messages in a small heap.
+NODE_OPTIONS=--max-semi-space-size=4 run sqs-in-flight
 run kafka --rounds 7
 run kafka-groups
 run kafka-recovery --rounds 1
