@@ -18,6 +18,7 @@ export const RELEASES = [
   { version: '0.6.0', commit: 'fe9bfc0e', isSingleNode: false, activeVersion: 5 },
   { version: '0.7.0', commit: '42bd4e4f', isSingleNode: false, activeVersion: 6 },
   { version: '0.8.0', commit: 'fc78a6b6', isSingleNode: false, activeVersion: 7 },
+  { version: '0.9.0', commit: '01b3d0e1', isSingleNode: false, activeVersion: 8 },
 ];
 
 export const NO_HISTORY = 'the releases are built from the git history, which this checkout lacks';
