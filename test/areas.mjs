@@ -50,6 +50,7 @@ export const AREAS = {
       'test/crash/',
       'test/sim/journal/',
       'test/sim/damage/',
+      'test/sim/remedies/',
     ],
     slow: [
       'test/disk/lock',
@@ -61,7 +62,7 @@ export const AREAS = {
       'test/segment/flip',
     ],
     long: ['test/crash/power-cut', 'test/deploy/power-cut'],
-    simulations: ['worlds', 'journal', 'damage', 'planted-bugs'],
+    simulations: ['worlds', 'journal', 'damage', 'remedies', 'planted-bugs'],
     steps: ['crash', 'node-26'],
   }),
   raft: onRecordPath({
@@ -69,7 +70,7 @@ export const AREAS = {
     tests: ['test/raft/'],
     slow: ['test/raft/driver/catch-up', 'test/raft/driver/catch-up-flow', 'test/raft/driver/repair'],
     long: ['test/raft/driver/soak'],
-    simulations: ['worlds', 'links-3', 'links-5', 'partial', 'damage', 'planted-bugs'],
+    simulations: ['worlds', 'links-3', 'links-5', 'partial', 'damage', 'remedies', 'planted-bugs'],
   }),
   replica: onRecordPath({
     // Without its slash, the second entry also covers the subfolders that belong to features.

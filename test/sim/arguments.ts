@@ -23,6 +23,7 @@ which worlds
   --partial          disks stall or fail, and paths between nodes break, for longer than a client waits
   --journal          busy logs share the write journal, under crashes, failed syncs and corruption
   --damage           files of all nodes get flipped bits, zeroed and unreadable blocks, or are absent for a while
+  --remedies         an operator applies a remedy after damage, and every feature is compared with an undamaged twin
   --groups           workers share a log, under faults
   --fair             tenants share a group with fairness, order by key or a limit per key, under faults
   --mix              all features together, with restores, takeovers, replaced logs and stalls

@@ -24,8 +24,8 @@ import { SimNode } from './node/sim-node.ts';
 import type { SimNodeOptions } from './node/sim-node.ts';
 
 const SECOND_US = 1_000_000;
-const NETWORK = { delayMinUs: 100, delayMaxUs: 500, delayRareUs: 0, splitChance: 0, windowBytes: 1 << 20, lossChance: 0, repeatChance: 0, reorderChance: 0 };
-const NODE: SimNodeOptions = {
+export const NETWORK = { delayMinUs: 100, delayMaxUs: 500, delayRareUs: 0, splitChance: 0, windowBytes: 1 << 20, lossChance: 0, repeatChance: 0, reorderChance: 0 };
+export const NODE: SimNodeOptions = {
   pace: { syncMinUs: 500, syncMaxUs: 2000, syncRareChance: 0, syncRareUs: 0 },
   mapBackend: 'mirror', diskBytes: Number.MAX_SAFE_INTEGER, turnMaxUs: 50, idleMs: 60_000,
   config: {

@@ -20,6 +20,7 @@ import { OperatorWorld } from './operator/world.ts';
 import { drawOptions, type OptionWishes, type SimOptions } from './options.ts';
 import { PartialWorld } from './partial/world.ts';
 import { QueueWorld } from './queues/world.ts';
+import { RemedyWorld } from './remedies/world.ts';
 import { ScheduleWorld } from './schedules/world.ts';
 import { World, type WorldResult } from './world.ts';
 
@@ -44,6 +45,7 @@ const KINDS = {
   partial: PartialWorld,
   journal: JournalWorld,
   damage: DamageWorld,
+  remedies: RemedyWorld,
 };
 
 export interface WorldWishes extends OptionWishes {
@@ -58,7 +60,7 @@ export function optionsOf(seed: number, wishes: WorldWishes): SimOptions {
 
 export function worldOf(seed: number, wishes: WorldWishes, lines: ((line: string) => void) | null) {
   const world = wishes.kind ? new KINDS[wishes.kind](seed, lines) : new World(optionsOf(seed, wishes), lines);
-  if (!usesJournal(seed) || wishes.kind === 'damage') return world;
+  if (!usesJournal(seed) || wishes.kind === 'damage' || wishes.kind === 'remedies') return world;
   const journal = new JournalUse(world.scheduler, seed);
   const run = async (): Promise<WorldResult> => {
     const result = await world.run();

@@ -33,7 +33,7 @@ export class HubUpstream implements SidelogUpstream {
   readonly #watcher: HubWatcher;
   readonly #prng: Prng;
 
-  constructor(stage: Stage, hub: Installation, process: SimProcess, watcher: HubWatcher) {
+  constructor(stage: Stage, hub: Pick<Installation, 'nodes'>, process: SimProcess, watcher: HubWatcher) {
     this.#app = new App(stage, `${process.name}>hub`, hub.nodes);
     this.#process = process;
     this.#watcher = watcher;

@@ -36,11 +36,11 @@ export class Stage {
   readonly clientNames: string[] = [];
   violation: Violation | null = null;
 
-  constructor(seed: number, lines: ((line: string) => void) | null) {
+  constructor(seed: number, lines: ((line: string) => void) | null, network?: SimOptions['network']) {
     this.trace = new Trace(() => this.scheduler.nowUs, lines);
     this.prng = new Prng(seed ^ 0xde11);
     this.options = drawOptions(seed, { nodeCount: 3, links: true });
-    this.network = new Network(this.scheduler, this.prng.fork(), this.options.network);
+    this.network = new Network(this.scheduler, this.prng.fork(), network ?? this.options.network);
   }
 
   get nowMs(): number {

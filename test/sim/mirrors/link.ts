@@ -25,7 +25,7 @@ export class HubLink implements SessionUpstream {
   readonly #process: SimProcess;
   readonly #watcher: LinkWatcher;
 
-  constructor(stage: Stage, hub: Installation, process: SimProcess, watcher: LinkWatcher) {
+  constructor(stage: Stage, hub: Pick<Installation, 'nodes'>, process: SimProcess, watcher: LinkWatcher) {
     this.#app = new App(stage, `${process.name}>hub`, hub.nodes);
     this.#process = process;
     this.#watcher = watcher;
