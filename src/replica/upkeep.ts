@@ -165,9 +165,11 @@ export class LogUpkeep {
   }
 
   #trimTo(wanted: number, cause: 'retention' | 'drop-read'): void {
-    const { logStart, committedEnd, overlay: { modules } } = this.replica;
+    const { descriptor, logStart, committedEnd, overlay: { modules } } = this.replica;
     // Only a pass trims a compacted log, after it has copied the current values.
     if (modules.has(COMPACTION)) return;
+    // Damage may have destroyed the module's state.
+    if (descriptor.isCompacted === true) return;
     // Dead letters that are being retried must stay.
     const offset = modules.has(ORIGINS) ? Math.min(wanted, modules.of(ORIGINS).heldFrom(this.#context.clock.nowMs())) : wanted;
     if (offset <= logStart || offset > committedEnd) return;

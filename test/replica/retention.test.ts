@@ -50,6 +50,18 @@ test('a log with retain_bytes loses its oldest segments, logically first and the
   assert.ok((await segmentFiles(world, client, 'b')).length <= 4);
 });
 
+test('retention does not trim a log that only log.json calls compacted', async () => {
+  const { world, client } = await ready();
+  await client.createLog('b', { retainBytes: 1 });
+  const { replicas } = world.node;
+  const marked = replicas.mark(replicas.slots().find(({ name }) => name === 'b')!, 'isCompacted');
+  await world.advance(1_000);
+  await marked;
+  for (let i = 0; i < 3; i++) await client.produce('b', sized(900_000));
+  await world.advance(15_000);
+  assert.is((await client.describe('b')).value.logStart, 0);
+});
+
 test('a log with retain_ms forgets all that is old at once, an idle one too', async () => {
   const { world, client } = await ready();
   await client.createLog('a', { retainMs: HOUR_MS });
