@@ -118,7 +118,7 @@ export interface CatalogLog {
 }
 
 /** What this build understands at most, and what a new cluster begins with. */
-export const ACTIVE_VERSION_MAX = 8;
+export const ACTIVE_VERSION_MAX = 9;
 
 /** The name of the catalog's own log. No client can use it, because names that begin with `$` are the server's. */
 export const CLUSTER_LOG = '$cluster';

@@ -40,6 +40,8 @@ export const WRITE_JOURNAL_VERSION = 7;
 export const DAMAGE_VERSION = 8;
 /** From this version on, Kafka's brokers have ids, its commits keep their metadata, and its groups are stored in parts. */
 export const KAFKA_CLUSTER_VERSION = 8;
+/** From this version on, a sealed segment records that it has a successor. Earlier releases would not clear that flag. */
+export const SUCCESSOR_FLAG_VERSION = 9;
 
 export interface ActiveVersion {
   /**

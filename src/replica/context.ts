@@ -107,6 +107,8 @@ export interface ReplicaContext {
   readonly syncGate: SyncGate;
   /** Lets the small writes of many logs share one sync. */
   readonly writeJournal?: WriteJournal;
+  /** Whether the active version permits the flag of segment/successor-flag.ts. */
+  readonly flagsSuccessors?: () => boolean;
   /** Disk reads at once, over all connections. */
   readonly readGate: SyncGate;
   /** Runs a task at the end of this turn, before answers are written. */

@@ -186,6 +186,7 @@ function logOptions(context: ReplicaContext, descriptor: LogDescriptor, uid: Buf
     cacheBytes: context.cacheBytes,
     syncGate: context.syncGate,
     writeJournal: context.writeJournal,
+    flagsSuccessors: context.flagsSuccessors,
     defer: context.defer,
     yieldTurn: context.yieldTurn,
     slabs: context.slabs,
@@ -236,6 +237,7 @@ function whyStopped(context: ReplicaContext, descriptor: LogDescriptor, log: Seg
   for (const damage of log.damage) {
     context.logEvent('error', 'damage found', { log: descriptor.name, damage: describeDamage(damage) });
   }
+  if (log.lacksNewestSegment) return `its newest segment file is missing, so its end is not known; put the file back, or ${repair}`;
   if (log.isEndUnknown) return `how much of the log was durable is not known; ${repair}`;
   if (scan.fault !== '') return `${scan.fault}; ${repair}`;
   // Other replicas have the damaged entries.

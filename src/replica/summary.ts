@@ -7,8 +7,8 @@
 import { readWholeFile, withOpen } from '../index/disk.ts';
 import type { Disk, DiskFile } from '../index/disk.ts';
 import type { Configuration } from '../raft/config.ts';
-import { endBefore, showsEnd } from '../segment/head.ts';
-import { listSegments, readHeads } from '../segment/recovery/heads-read.ts';
+import { endBefore } from '../segment/head.ts';
+import { listSegments, marksShowEnd, readHeads } from '../segment/recovery/heads-read.ts';
 import { Scan } from '../segment/scan.ts';
 import type { Segment } from '../segment/segment.ts';
 import { batchIndex } from '../wire/batch.ts';
@@ -80,7 +80,7 @@ async function wholeSegments(
   const heads = await readHeads(disk, directory, uid, listSegments(names), () => {
     isDamaged = true;
   });
-  if (isDamaged || heads.length === 0 || heads.some(({ decoded }) => !showsEnd(decoded.mark))) return null;
+  if (isDamaged || !marksShowEnd(heads)) return null;
   return heads.map(({ segment }) => segment);
 }
 

@@ -50,7 +50,7 @@ export class LogUpkeep {
   #retentionAtMs = 0;
   #workAtMs = 0;
   #rolledSeen = 0;
-  /** `appendedBytes` of the replica at the last snapshot. */
+  /** `writtenBytes` of the log at the last snapshot. */
   #snapshotBytes = 0;
   /** `appendedBytes` of the replica at the last look. */
   #bytesSeen = -1;
@@ -243,10 +243,10 @@ export class LogUpkeep {
   }
 
   #snapshotIsDue(): boolean {
-    const { log, appendedBytes } = this.replica;
+    const { log } = this.replica;
     if (this.snapshots.lacksOne && this.#canReplaceSnapshot()) return true;
     if (log.rolledCount === this.#rolledSeen) return false;
-    return appendedBytes - this.#snapshotBytes >= SNAPSHOT_WORTH * this.snapshots.newestBytes;
+    return log.writtenBytes - this.#snapshotBytes >= SNAPSHOT_WORTH * this.snapshots.newestBytes;
   }
 
   /** The last index that lies in a segment of which no record is kept; 0 when there is none. */
@@ -302,7 +302,7 @@ export class LogUpkeep {
   async snapshot(): Promise<void> {
     const { descriptor, log, state } = this.replica;
     this.#rolledSeen = log.rolledCount;
-    this.#snapshotBytes = this.replica.appendedBytes;
+    this.#snapshotBytes = log.writtenBytes;
     if (!this.snapshots.isWanted(state.appliedIndex)) return;
     if (descriptor.settings.durability !== Durability.FSYNC) {
       await log.sync();

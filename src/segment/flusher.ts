@@ -46,6 +46,8 @@ export class Flusher {
   error: DiskError | null = null;
   /** Raised by every truncation. */
   generation = 0;
+  /** Bytes of the groups written since the log was opened. */
+  writtenBytes = 0;
   /** Known to be committed; the mark carries it as a hint. */
   commitIndex: number;
   readonly #parts: FlusherParts;
@@ -59,6 +61,8 @@ export class Flusher {
   #cutWaiters: Waiter[] = [];
   /** Readers that wait for the active segment's index to be rebuilt. */
   readonly #indexWaiters: Waiter[] = [];
+  /** The queue of `betweenWrites`. */
+  readonly #tasks: Array<{ run(): Promise<void>; skip(): void }> = [];
   #retriedMs = -Infinity;
   /** The marks for a checkpoint found no space, and wait for `retry`. */
   #isSettleDelayed = false;
@@ -161,6 +165,18 @@ export class Flusher {
     });
   }
 
+  /**
+   * Runs `task` while no write or truncation changes the files. Resolves with null instead if the log is closed, or if
+   * a truncation waits for a shortage to end.
+   */
+  betweenWrites<T>(task: () => Promise<T>): Promise<T | null> {
+    if (this.state === LogState.CLOSED || (this.#cut !== null && !this.#running)) return Promise.resolve(null);
+    return new Promise((resolve, reject) => {
+      this.#tasks.push({ run: () => task().then(resolve, reject), skip: () => resolve(null) });
+      if (!this.#running) void this.#run();
+    });
+  }
+
   /** Stops all writing for good. A write in flight ends and reports nothing. */
   fail(error: DiskError): void {
     if (this.state === LogState.FAILED || this.state === LogState.CLOSED) return;
@@ -192,9 +208,11 @@ export class Flusher {
         else if (this.#syncWanted) await this.#syncNewest();
         else if (this.#mustSettle) await this.#settleCopies(this.#member!);
         else if (this.#indexWaiters.length > 0) await this.#rebuildIndex();
+        else if (this.#tasks.length > 0) await this.#tasks.shift()!.run();
         else if (this.#group.take(this.#parts.tail, this.generation)) await this.#writeGroup();
         else break;
       }
+      while (this.#tasks.length > 0 && this.#cut === null) await this.#tasks.shift()!.run();
       // A log that can no longer be written is still read.
       while (this.#indexWaiters.length > 0 && this.#cut === null) await this.#rebuildIndex();
     } catch (error) {
@@ -203,6 +221,7 @@ export class Flusher {
       throw error;
     } finally {
       this.#running = false;
+      while (this.#tasks.length > 0) this.#tasks.pop()!.skip();
       // An unfinished truncation prevents a rebuild, and replaces the index itself.
       while (this.#indexWaiters.length > 0) this.#indexWaiters.pop()!.reject(new DiskError('EIO', 'read', this.#writer.newest.indexPath));
       // FAILED, or FULL until there is room: then no sync comes soon.
@@ -224,6 +243,7 @@ export class Flusher {
     const { generation } = group;
     const { index, term } = group.end;
     const { tail } = this.#parts;
+    this.writtenBytes += group.bytes;
     group.noteWritten(tail);
     if (generation !== this.generation) tail.recount();
     const reached = this.#cut !== null && this.#cut.end.index < index ? this.#cut.end : group.end;
@@ -270,7 +290,7 @@ export class Flusher {
     try {
       // A power cut can bring back a removed file after the journal is gone.
       if (cut.removed.some(isMember)) await this.#writer.settleCopies(this.commitIndex, false);
-      await performCut(cut, this.commitIndex, { disk, handles, syncGate, yieldTurn, scratch, onMarksSynced });
+      await performCut(cut, this.commitIndex, { disk, list, handles, syncGate, yieldTurn, scratch, onMarksSynced });
     } catch (error) {
       if (!(error instanceof DiskError)) throw error;
       // Every step of a truncation can be repeated, except a failed sync.

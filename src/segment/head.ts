@@ -13,7 +13,8 @@
 //   slot   0 u32 magic "SLMK"   4 u32 crc (bytes 8..511)   8 u64 sequence   16 u64 durable_end (position)
 //         24 u64 index  32 u64 term  40 u64 next_offset  48 u64 append_time   of the batch that ends there
 //         56 u64 commit_index   64 u64 first_index of the segment
-//         72 u64 journal id   80 u64 member number (see JournalTag)   88..511 zero
+//         72 u64 journal id   80 u64 member number (see JournalTag)
+//         88 u8 1 if a successor exists (successor-flag.ts)   89..511 zero
 //
 // Invariants: uid and checksum lie in one sector, so a new uid is written whole or not at all; a slot is written
 // only after a sync covered `durable_end`; the valid slot with the higher sequence counts; two bad slots are
@@ -43,6 +44,7 @@ const AT_COMMIT_INDEX = 56;
 const MARK_AT_FIRST_INDEX = 64;
 const AT_JOURNAL_ID = 72;
 const AT_MEMBER = 80;
+const AT_HAS_SUCCESSOR = 88;
 
 /**
  * The state of a log after one batch: what the next batch must continue. `position` is the byte in the
@@ -100,6 +102,8 @@ export interface DurableMark {
   /** Known to be committed when the slot was written; never above `end.index`. */
   readonly commitIndex: number;
   readonly tag: JournalTag;
+  /** The log continues in another segment file. */
+  readonly hasSuccessor: boolean;
 }
 
 /** Whether only a replay of the write journal can tell where the segment ends. */
@@ -109,13 +113,13 @@ export function needsJournal(mark: DurableMark | null): boolean {
 
 /** Whether the mark of a log's newest segment tells how much of it was durable. */
 export function showsEnd(mark: DurableMark | null): mark is DurableMark {
-  return mark !== null && !needsJournal(mark);
+  return mark !== null && !needsJournal(mark) && !mark.hasSuccessor;
 }
 
 /** Writes a slot's 512 bytes into `target` at `at`. */
 export function encodeMark(
   target: Buffer, at: number, sequence: number, end: LogEnd, commitIndex: number, firstIndex: number,
-  tag: JournalTag = NO_JOURNAL,
+  tag: JournalTag = NO_JOURNAL, hasSuccessor = false,
 ): void {
   assert(end.index >= firstIndex - 1, 'a mark lies in its segment');
   target.fill(0, at + AT_MEMBER + 8, at + MARK_SLOT_SIZE);
@@ -130,6 +134,7 @@ export function encodeMark(
   writeU64(target, at + MARK_AT_FIRST_INDEX, firstIndex);
   writeU64(target, at + AT_JOURNAL_ID, tag.journalId);
   writeU64(target, at + AT_MEMBER, tag.member);
+  if (hasSuccessor) target[at + AT_HAS_SUCCESSOR] = 1;
   writeU32(target, at + MARK_AT_CRC, crc32(target, at + AT_SEQUENCE, at + MARK_SLOT_SIZE));
 }
 
@@ -151,7 +156,8 @@ export function decodeMark(source: Buffer, at: number, slot: 0 | 1, firstIndex: 
   const count = end.index - (firstIndex - 1);
   if (count < 0 || end.position < SEGMENT_HEAD_SIZE + count * BATCH_HEADER_SIZE) return null;
   const tag = { journalId: readU64(source, at + AT_JOURNAL_ID), member: readU64(source, at + AT_MEMBER) };
-  return { sequence, end, commitIndex: readU64(source, at + AT_COMMIT_INDEX), tag };
+  const hasSuccessor = source[at + AT_HAS_SUCCESSOR] === 1;
+  return { sequence, end, commitIndex: readU64(source, at + AT_COMMIT_INDEX), tag, hasSuccessor };
 }
 
 /** The newer of two slots; null when both are bad. */

@@ -28,6 +28,8 @@ export interface LogOptions {
   readonly syncGate: SyncGate;
   /** Without it, every group syncs its own segment. */
   readonly writeJournal?: WriteJournal | undefined;
+  /** Whether sealed segments get the flag of successor-flag.ts. Default: they do not. */
+  readonly flagsSuccessors?: (() => boolean) | undefined;
   /** Runs a task at the end of this turn of the event loop. */
   readonly defer: (task: () => void) => void;
   /** Resolves in a later turn, so that long work at opening does not block the process. Default: the next microtask. */

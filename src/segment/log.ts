@@ -27,6 +27,7 @@ import { Scrubber } from './recovery/scrubber.ts';
 import type { ScrubCursor, ScrubResult } from './recovery/scrubber.ts';
 import type { BatchVisitor } from './scan.ts';
 import { Segment, SegmentState } from './segment.ts';
+import { lastUnflagged, setSuccessorFlag } from './successor-flag.ts';
 import { SlabPool, Tail } from './tail.ts';
 import type { BatchRange } from './tail.ts';
 import { Trimmer, Truncator } from './truncate.ts';
@@ -51,6 +52,7 @@ export class SegmentedLog {
   #flushScheduled = false;
   readonly #flushTask: () => void;
   #lastSyncMs = 0;
+  #flagging: 'due' | 'running' | 'finished' = 'due';
 
   private constructor(options: LogOptions, handles: HandleCache, recovered: RecoveredLog, terms: TermTable) {
     this.#options = options;
@@ -143,6 +145,11 @@ export class SegmentedLog {
     return this.state === LogState.READ_ONLY;
   }
 
+  /** The end is unknown because at least one file after the last segment is missing. */
+  get lacksNewestSegment(): boolean {
+    return this.isEndUnknown && this.#list.last.hasSuccessor;
+  }
+
   /** Why `state` is FAILED. */
   get failure(): DiskError | null {
     return this.#flusher.error;
@@ -220,6 +227,11 @@ export class SegmentedLog {
   /** Segments that this process has begun since it opened the log. */
   get rolledCount(): number {
     return this.#flusher.rolledCount;
+  }
+
+  /** Bytes of the entries written since the log was opened, as a leader or as a follower. */
+  get writtenBytes(): number {
+    return this.#flusher.writtenBytes;
   }
 
   /** Known to be committed. After opening it is the value of the mark, or less. */
@@ -309,10 +321,22 @@ export class SegmentedLog {
   /** Call it now and then with any monotonic time: for durability `interval`, and to retry after a full disk. */
   tick(nowMs: number): void {
     this.#flusher.retry(nowMs);
+    if (this.#flagging === 'due' && this.#options.flagsSuccessors?.() === true) void this.#flagEarlierRoll();
     const { durability } = this.#options;
     if (durability.mode !== 'interval' || nowMs - this.#lastSyncMs < durability.ms) return;
     this.#lastSyncMs = nowMs;
     this.#flusher.requestSync();
+  }
+
+  /** Sets one successor flag that an earlier version, a crash or a download has left out. */
+  async #flagEarlierRoll(): Promise<void> {
+    this.#flagging = lastUnflagged(this.#list.segments) === null || this.isEndUnknown ? 'finished' : 'running';
+    if (this.#flagging === 'finished') return;
+    await this.#flusher.betweenWrites(async () => {
+      const segment = this.state === LogState.OPEN ? lastUnflagged(this.#list.segments) : null;
+      if (segment?.state === SegmentState.SEALED) await setSuccessorFlag(this.#options, segment);
+    });
+    this.#flagging = 'due';
   }
 
   /**

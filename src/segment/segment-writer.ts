@@ -3,10 +3,11 @@
 //
 // Invariant: when `write` has resolved, the group is as durable as the log promises, and the mark says so or names the
 // write journal. When it has rejected, `inDoubt` tells whether a later start may still find the group.
-import { unlinkIfThere, WRITE_NOW_SIZE_MAX } from '../index/disk.ts';
+import { DiskError, unlinkIfThere, WRITE_NOW_SIZE_MAX } from '../index/disk.ts';
 import type { DiskFile } from '../index/disk.ts';
 import { OffsetIndex } from '../index/offset-index.ts';
 import { assert } from '../wire/assert.ts';
+import { ignoreError } from '../wire/errors.ts';
 import { NONE } from '../wire/limits.ts';
 import type { FlusherParts, WriteGroup } from './flusher.ts';
 import { allOrThrow } from './gates.ts';
@@ -15,6 +16,7 @@ import type { UnnamedFile } from './handles.ts';
 import { MARK_SLOT_SIZE, SEGMENT_HEAD_SIZE } from './head.ts';
 import { SegmentState } from './segment.ts';
 import type { Segment } from './segment.ts';
+import { setSuccessorFlag } from './successor-flag.ts';
 import type { JournalMember } from './write-journal/member.ts';
 
 /** Index entries to make room for in advance, beyond those of two groups like the last. */
@@ -229,7 +231,29 @@ export class SegmentWriter {
     segment.end.set(group.end);
     segment.synced.set(group.end);
     segment.writeMark(this.scratch, commitIndex);
+    if (this.#parts.options.flagsSuccessors?.() === true) {
+      // After a truncation at a segment boundary, the previous segment is no longer open for writing.
+      if (before.state === SegmentState.SEALED) await setSuccessorFlag(this.#parts.options, before);
+      else this.#flagSuccessor(before, commitIndex);
+    }
     if (before.state === SegmentState.ACTIVE) this.#seal(before);
+  }
+
+  /** Writes the flag at once, and syncs it in the background. If either fails, a later opening sets the flag. */
+  #flagSuccessor(segment: Segment, commitIndex: number): void {
+    const file = segment.file!;
+    segment.hasSuccessor = true;
+    try {
+      segment.writeMark(this.scratch, commitIndex);
+    } catch (error) {
+      if (!(error instanceof DiskError)) throw error;
+      return;
+    }
+    segment.pin();
+    this.#sealing = this.#sealing
+      .then(() => this.#parts.options.syncGate.run(() => file.sync()))
+      .catch(ignoreError(DiskError, undefined))
+      .finally(() => segment.unpin());
   }
 
   /** After a failure the segment is only planned again. */

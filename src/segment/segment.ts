@@ -45,6 +45,8 @@ export class Segment {
   markedIndex: number;
   /** What its next marks say about the write journal. */
   tag: JournalTag = NO_JOURNAL;
+  /** Whether its next marks say that another segment follows (successor-flag.ts). */
+  hasSuccessor = false;
   /** Null while it is not open. */
   file: DiskFile | null = null;
   /** Null while it is not open, or has no batch yet. */
@@ -149,7 +151,7 @@ export class Segment {
   writeMark(scratch: Buffer, commitIndex: number): void {
     assert(this.synced.index <= this.end.index, 'a mark never names what is not written');
     const sequence = this.markSequence + 1;
-    encodeMark(scratch, 0, sequence, this.synced, commitIndex, this.firstIndex, this.tag);
+    encodeMark(scratch, 0, sequence, this.synced, commitIndex, this.firstIndex, this.tag, this.hasSuccessor);
     this.file!.writeNow(scratch, 0, MARK_SLOT_SIZE, MARK_POSITIONS[sequence % 2]!);
     this.markSequence = sequence;
     this.markedIndex = this.synced.index;
@@ -168,7 +170,7 @@ export class Segment {
 
   /** Writes the last mark again with another commit index. The other slot stays: it may be the only synced one. */
   rewriteMark(scratch: Buffer, commitIndex: number): void {
-    encodeMark(scratch, 0, this.markSequence, this.synced, commitIndex, this.firstIndex, this.tag);
+    encodeMark(scratch, 0, this.markSequence, this.synced, commitIndex, this.firstIndex, this.tag, this.hasSuccessor);
     this.file!.writeNow(scratch, 0, MARK_SLOT_SIZE, MARK_POSITIONS[this.markSequence % 2]!);
   }
 }

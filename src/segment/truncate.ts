@@ -18,6 +18,7 @@ import { ColdError } from './lookup.ts';
 import type { Lookup } from './lookup.ts';
 import { SegmentState } from './segment.ts';
 import type { Segment } from './segment.ts';
+import { clearSuccessorFlag } from './successor-flag.ts';
 import type { Tail } from './tail.ts';
 
 export class Truncator {
@@ -97,6 +98,7 @@ export interface PendingCut {
 
 export interface CutTools {
   readonly disk: Disk;
+  readonly list: SegmentList;
   readonly handles: HandleCache;
   readonly syncGate: SyncGate;
   readonly yieldTurn: () => Promise<void>;
@@ -115,6 +117,10 @@ export interface CutTools {
 export async function performCut(cut: PendingCut, commitIndex: number, tools: CutTools): Promise<void> {
   for (const segment of cut.removed) {
     if (segment.state === SegmentState.PLANNED) continue;
+    const previous = [...cut.removed, ...tools.list.segments].find(
+      ({ state, end }) => state === SegmentState.SEALED && end.index + 1 === segment.firstIndex,
+    );
+    if (previous !== undefined) await clearSuccessorFlag(tools, previous);
     await removeSegment(tools.disk, segment);
     await (segment.state === SegmentState.SEALED ? tools.handles.drop(segment) : segment.dropFiles());
   }
@@ -156,6 +162,7 @@ async function cutFile(segment: Segment, end: LogEnd, commitIndex: number, tools
   await syncGate.run(() => file.sync());
   segment.end.set(end);
   segment.synced.set(end);
+  segment.hasSuccessor = false;
   segment.forgetAfter(end.index);
   segment.leaveJournal();
   // Both slots are written: if only one were and got damaged, the other, with the old higher end, would count.

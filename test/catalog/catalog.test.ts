@@ -258,6 +258,7 @@ test('a new type of control entry needs a new active version: an older follower 
     6: [0, 1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 32],
     7: [0, 1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 32],
     8: [0, 1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 32],
+    9: [0, 1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 32],
   };
   assert.equal(Object.values(ControlType), typesOfVersion[ACTIVE_VERSION_MAX]);
   const modules = MODULES.map(({ id, activeVersion }) => `${id} from version ${activeVersion}`);

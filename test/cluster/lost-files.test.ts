@@ -133,6 +133,7 @@ for (const whole of [0, 1, 2]) {
   test(`the oldest segment comes back from n${whole + 1}, which alone has it`, async () => {
     const { story, uid } = await written();
     const others = story.nodes.filter((_, i) => i !== whole);
+    await writeSnapshots(story, uid);
     story.cutOff(story.nodes[whole]!);
     for (const node of others) await restartAfter(story, node, uid, loseOldest);
     await story.pass(15);
@@ -161,9 +162,11 @@ test('where all lack the oldest segment the log goes on, nothing is copied, and 
 });
 
 test('the files of a lost replica stay while the others cannot replace them, also when the next one loses its folder', async () => {
-  const { story, uid, node } = await written();
+  // If the others found their damage early, they would repair it from this replica.
+  const { story, uid, node } = await written(NO_SCRUB);
+  await writeSnapshots(story, uid);
   const first = replicaOn(node, LOG)!.descriptor.replicaId;
-  for (const other of story.nodes) if (other !== node) await restartAfter(story, other, uid, loseBit);
+  for (const other of story.nodes) if (other !== node) await restartAfter(story, other, uid, loseLateBit);
   for (const loss of [loseJournal, loseFolder]) {
     const { replicaId } = replicaOn(node, LOG)!.descriptor;
     await restartAfter(story, node, uid, loss);

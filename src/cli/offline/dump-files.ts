@@ -9,7 +9,7 @@ import { decodeSnapshot } from '../../replica/snapshot.ts';
 import { SNAPSHOT_BYTES_MAX } from '../../replica/snapshot-store.ts';
 import {
   decodeHead, decodeMark, endBefore, indexFirstIndex, LogEnd, MARK_POSITIONS, needsJournal, SEGMENT_HEAD_SIZE,
-  segmentFirstIndex, showsEnd,
+  segmentFirstIndex,
 } from '../../segment/head.ts';
 import type { DurableMark } from '../../segment/head.ts';
 import { JournalVersionError, readRecord, RECORD_SIZE } from '../../segment/raft-state/journal-format.ts';
@@ -56,7 +56,7 @@ export async function dumpSegment(disk: Disk, name: string, emit: Emit): Promise
     });
     await scan.run();
     await flush(lines, emit, 0);
-    const holds = showsEnd(mark) && scan.end.position >= mark.end.position;
+    const holds = mark !== null && !needsJournal(mark) && scan.end.position >= mark.end.position;
     await emit({
       kind: 'end', position: scan.end.position, nextIndex: scan.end.index + 1, nextOffset: scan.end.nextOffset,
       ...(scan.fault === '' ? {} : { then: scan.fault }), fileSize: size,
@@ -100,7 +100,7 @@ function markFields(mark: DurableMark | null): object {
   if (mark === null) return { fault: 'does not hold' };
   const { position: durableEnd, ...end } = mark.end;
   const tag = needsJournal(mark) && mark.tag;
-  return { sequence: mark.sequence, durableEnd, ...end, commitIndex: mark.commitIndex, ...tag };
+  return { sequence: mark.sequence, durableEnd, ...end, commitIndex: mark.commitIndex, ...tag, ...(mark.hasSuccessor && { hasSuccessor: true }) };
 }
 
 function batchFields(buffer: Buffer, at: number, position: number): object {

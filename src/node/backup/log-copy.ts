@@ -14,7 +14,9 @@ import type { LogDescriptor } from '../../replica/settings.ts';
 import { isSnapshotName } from '../../replica/snapshot-store.ts';
 import type { ReplicaState } from '../../replica/state.ts';
 import { describeDamage } from '../../segment/damage.ts';
-import { decodeHead, MARK_POSITIONS, MARK_SLOT_SIZE, SEGMENT_HEAD_SIZE, segmentFirstIndex } from '../../segment/head.ts';
+import { decodeHead, MARK_POSITIONS, MARK_SLOT_SIZE, SEGMENT_HEAD_SIZE, segmentFirstIndex, segmentName } from '../../segment/head.ts';
+import { listSegments } from '../../segment/recovery/heads-read.ts';
+import { clearCopiedFlag } from '../../segment/successor-flag.ts';
 import { BLOCK_BYTES, readAroundBadBlocks } from '../../segment/unreadable.ts';
 
 const CHUNK_SIZE = 1024 * 1024;
@@ -52,6 +54,11 @@ export async function copyLog(
       await copyFile(file, await target.open(`${to}/${names[i]}`, 'create'));
   } finally {
     for (const file of opened) await file.close();
+  }
+  const newest = listSegments(names).at(-1);
+  if (newest !== undefined) {
+    const hasRolled = async (): Promise<boolean> => listSegments(await source.list(from)).some((first) => first > newest);
+    await clearCopiedFlag(target, `${to}/${segmentName(newest)}`, hasRolled);
   }
   // An empty copy is correct only for a single node. In a cluster, other replicas may have records.
   const mayBeUnbegun = names.length === 0 && descriptor.voters === undefined;

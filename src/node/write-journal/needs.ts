@@ -37,7 +37,9 @@ export async function whyNeeded(disk: Disk, journalId: number | null): Promise<s
 async function hasUnknownEnd(disk: Disk, path: string, journalId: number | null): Promise<boolean> {
   const file = await disk.open(path, 'read');
   const { mark } = await readSegmentStart(file).finally(() => file.close());
-  return mark === null || (needsJournal(mark) && (journalId === null || mark.tag.journalId === journalId));
+  // A missing successor may have copies in any journal.
+  if (mark === null || mark.hasSuccessor) return true;
+  return needsJournal(mark) && (journalId === null || mark.tag.journalId === journalId);
 }
 
 /** The path of the newest segment of each generation in a log's folder. Rejects with DiskError. */

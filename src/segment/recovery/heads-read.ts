@@ -8,7 +8,7 @@ import { baseOffset } from '../../wire/batch.ts';
 import { BATCH_HEADER_SIZE, NONE } from '../../wire/limits.ts';
 import { DamageError } from '../damage.ts';
 import type { DamageRange } from '../damage.ts';
-import { decodeHead, endBefore, MARK_POSITIONS, needsJournal, SEGMENT_HEAD_SIZE, segmentFirstIndex, segmentName } from '../head.ts';
+import { decodeHead, endBefore, MARK_POSITIONS, needsJournal, SEGMENT_HEAD_SIZE, segmentFirstIndex, segmentName, showsEnd } from '../head.ts';
 import type { DecodedHead, LogEnd, SegmentHead } from '../head.ts';
 import { firstBatchMs } from '../index-build.ts';
 import { Segment, SegmentState } from '../segment.ts';
@@ -66,6 +66,7 @@ export async function readHeads(
       segment.synced.set(mark.end);
       segment.markSequence = mark.sequence;
       segment.tag = mark.tag;
+      segment.hasSuccessor = mark.hasSuccessor;
     }
     segment.state = i === raw.length - 1 ? SegmentState.ACTIVE : SegmentState.SEALED;
     const known = head.decoded.head === null && (head.firstIndex === 1 || read[i - 1]?.decoded.mark?.end.index === head.firstIndex - 1);
@@ -73,6 +74,12 @@ export async function readHeads(
     if (i > 0) await fit(disk, read[i - 1]!, segment, damaged);
   }
   return read;
+}
+
+/** Whether the log has a segment, and the marks alone tell where each segment and the log end. */
+export function marksShowEnd(heads: readonly ReadSegment[]): boolean {
+  const marks = heads.map(({ decoded }) => decoded.mark);
+  return marks.every((mark) => mark !== null && !needsJournal(mark)) && showsEnd(marks.at(-1) ?? null);
 }
 
 interface RawHead {
@@ -191,6 +198,7 @@ export function noSegment(directory: string): DamageRange {
  */
 export function unknownEnd({ segment, decoded }: ReadSegment, end: LogEnd): DamageRange {
   const cause = decoded.mark === null ? 'both slots of the durable mark are bad'
+    : decoded.mark.hasSuccessor ? `the next segment file, ${segmentName(decoded.mark.end.index + 1)}, is missing`
     : needsJournal(decoded.mark) ? 'the write journal that it needs is missing or corrupt'
     : `${UNREADABLE} after the durable mark`;
   return {

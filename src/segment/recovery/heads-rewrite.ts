@@ -31,11 +31,20 @@ export function isHeadDamage({ position }: DamageRange): boolean {
 
 /** Encodes the head of `segment`, with `synced` as the next two marks. The caller must write it in the same turn. */
 export function nextHead(segment: Segment, logUid: Buffer, commitIndex: number): Buffer {
-  const { firstIndex, firstOffset, termBefore, appendTimeBefore, synced, tag } = segment;
+  const { firstIndex, firstOffset, termBefore, appendTimeBefore, synced, tag, hasSuccessor } = segment;
   assert(synced.index <= segment.end.index, 'a mark never names what is not written');
   const bytes = encodeHead({ logUid, firstIndex, firstOffset, termBefore, appendTimeBefore });
   for (const sequence of [segment.markSequence + 1, segment.markSequence + 2]) {
-    encodeMark(bytes, MARK_POSITIONS[sequence % 2]!, sequence, synced, commitIndex, firstIndex, tag);
+    encodeMark(
+      bytes,
+      MARK_POSITIONS[sequence % 2]!,
+      sequence,
+      synced,
+      commitIndex,
+      firstIndex,
+      tag,
+      hasSuccessor,
+    );
   }
   return bytes;
 }

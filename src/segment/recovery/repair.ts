@@ -37,6 +37,7 @@ export async function acceptLoss(
     segment.end.set(end);
     segment.synced.set(end);
     const givenUp = unknownEnd(newest, end);
+    segment.hasSuccessor = false;
     segment.leaveJournal();
     // The marks come first. If the command is interrupted, no gap before `end` can then pass for a torn write.
     if (newest.decoded.head === null) await file.write(nextHead(segment, logUid, 0), 0, SEGMENT_HEAD_SIZE, 0);

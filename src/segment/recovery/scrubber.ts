@@ -8,13 +8,13 @@ import { BatchFault, faultName } from '../../wire/batch.ts';
 import { NONE } from '../../wire/limits.ts';
 import { DamageError, type DamageRange } from '../damage.ts';
 import type { Flusher } from '../flusher.ts';
-import { decodeHead, endBefore, LogEnd, SEGMENT_HEAD_SIZE, showsEnd } from '../head.ts';
+import { decodeHead, endBefore, LogEnd, SEGMENT_HEAD_SIZE } from '../head.ts';
 import type { SegmentList } from '../list.ts';
 import { type LogOptions, LogState } from '../log-options.ts';
 import type { Reader } from '../reader.ts';
 import { Scan } from '../scan.ts';
 import { type Segment, SegmentState } from '../segment.ts';
-import { listSegments, readHeads } from './heads-read.ts';
+import { listSegments, marksShowEnd, readHeads } from './heads-read.ts';
 import { isHeadDamage, nextHead, readHeadBlock } from './heads-rewrite.ts';
 
 /** Every read counts as at least this many bytes, because small reads cost more than their size suggests. */
@@ -54,8 +54,8 @@ export async function readIntactSegments(
   const damage: DamageRange[] = [];
   const firstIndexes = listSegments(await disk.list(directory));
   const heads = await readHeads(disk, directory, logUid, firstIndexes, (range) => damage.push(range));
-  const isIntact = heads.every(({ decoded }) => showsEnd(decoded.mark) && !decoded.slotLost);
-  return isIntact && heads.length > 0 && damage.length === 0 ? heads.map(({ segment }) => segment) : null;
+  const isIntact = marksShowEnd(heads) && heads.every(({ decoded }) => !decoded.slotLost);
+  return isIntact && damage.length === 0 ? heads.map(({ segment }) => segment) : null;
 }
 
 /** Checks about `budgetBytes` of a closed log, and changes no file. Rejects with DiskError on a shortage. */

@@ -63,7 +63,16 @@ export function planReplay({ firstIndex, mark }: SegmentStart, contents: Journal
   const bytes = Buffer.alloc(2 * MARK_SLOT_SIZE);
   for (const sequence of [mark.sequence + 1, mark.sequence + 2]) {
     const at = (sequence % 2) * MARK_SLOT_SIZE;
-    encodeMark(bytes, at, sequence, end, commitIndex, firstIndex, { journalId, member: 0 });
+    encodeMark(
+      bytes,
+      at,
+      sequence,
+      end,
+      commitIndex,
+      firstIndex,
+      { journalId, member: 0 },
+      mark.hasSuccessor,
+    );
   }
   return { batches, marks: { position: MARK_POSITIONS[0], bytes } };
 }
