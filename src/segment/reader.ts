@@ -6,7 +6,7 @@
 import { DiskError } from '../index/disk.ts';
 import { IndexDamageError } from '../index/offset-index.ts';
 import type { OffsetIndex } from '../index/offset-index.ts';
-import { BatchFault, batchIndex, batchSize, checkBody, checkHeader, faultName } from '../wire/batch.ts';
+import { baseOffset, batchCount, BatchFault, batchIndex, batchSize, checkBody, checkHeader, faultName } from '../wire/batch.ts';
 import { BATCH_HEADER_SIZE } from '../wire/limits.ts';
 import { DamageError, rangeWith } from './damage.ts';
 import type { DamageRange } from './damage.ts';
@@ -130,9 +130,11 @@ export class Reader {
     let at = 0;
     let next = index;
     let fault = '';
+    let offset = offsets.isGuessed(index - segment.firstIndex) ? null : offsets.offsetAt(index - segment.firstIndex);
     while (at < buffer.length) {
-      fault = faultAt(buffer, at, size, next);
+      fault = faultAt(buffer, at, size, next, offset);
       if (fault !== '') break;
+      offset = baseOffset(buffer, at) + batchCount(buffer, at);
       at += batchSize(buffer, at);
       next++;
     }
@@ -176,16 +178,17 @@ function nothing(index: number): StoredRange {
   return { buffers: [], bytes: 0, lastIndex: index - 1 };
 }
 
-/** '' when the batch at `at` is valid and has the index `index`, else what is wrong. */
-function faultAt(buffer: Buffer, at: number, size: number, index: number): string {
+/** '' when the batch at `at` is valid and has the index `index` and the base offset `offset`, if that is known; else what is wrong. */
+function faultAt(buffer: Buffer, at: number, size: number, index: number, offset: number | null): string {
   const header = checkHeader(buffer, at, size);
   if (header !== BatchFault.OK) return faultName(header);
   if (batchIndex(buffer, at) !== index) return `index ${batchIndex(buffer, at)} instead of ${index}`;
+  if (offset !== null && baseOffset(buffer, at) !== offset) return `base offset ${baseOffset(buffer, at)} instead of ${offset}`;
   const body = checkBody(buffer, at, size);
   return body === BatchFault.OK ? '' : faultName(body);
 }
 
-function wholeOf(segment: Segment, reason: string): DamageRange {
+export function wholeOf(segment: Segment, reason: string): DamageRange {
   const { path: file, firstIndex, firstOffset, end } = segment;
   return { file, position: 0, firstIndex, lastIndex: end.index, firstOffset, lastOffset: end.nextOffset - 1, reason };
 }

@@ -58,6 +58,8 @@ export class Scan {
   fault = '';
   /** The header at `end.position` is valid and continues the log; only the body is bad. */
   bodyOnly = false;
+  /** The header at `end.position` is valid, but does not continue the log. */
+  breaksChain = false;
   readonly #options: ScanOptions;
   readonly #window: FileWindow;
   #lastSize = 0;
@@ -75,6 +77,7 @@ export class Scan {
     const window = this.#window;
     this.fault = '';
     this.bodyOnly = false;
+    this.breaksChain = false;
     while (this.end.position < limit) {
       const { position } = this.end;
       if (!window.has(position, BATCH_HEADER_SIZE)) await window.load(position, BATCH_HEADER_SIZE, this.#lastSize);
@@ -119,7 +122,9 @@ export class Scan {
     const size = batchSize(bytes, at);
     if (size > BATCH_SIZE_MAX) return `a batch of ${size} bytes`;
     if (this.end.position + size > this.#options.limit) return faultName(BatchFault.SHORT);
-    return chainFault(bytes, at, this.end);
+    const chain = chainFault(bytes, at, this.end);
+    this.breaksChain = chain !== '';
+    return chain;
   }
 
   #wantsBody(at: number): boolean {

@@ -119,6 +119,13 @@ export class Segment {
     if (this.#pins === 0) await this.#closeRetired();
   }
 
+  /** Continues in a copy of its file. The previous file is closed at the last unpin. */
+  replaceFile(copy: DiskFile): void {
+    assert(this.pinned && this.file !== null, 'only an open and pinned file is replaced');
+    this.#retired.push(this.file);
+    this.file = copy;
+  }
+
   /** Adds a range to `damage`, once. */
   noteDamage(range: DamageRange): void {
     const known = this.damage.some((other) => other.position === range.position && other.firstIndex === range.firstIndex);

@@ -120,14 +120,17 @@ export class LogScrub {
   }
 
   /** Reports the findings. Returns false if the log must be opened. */
-  #note({ bytes, found, rewritten, state }: ScrubResult): boolean {
+  #note({ bytes, found, rewritten, restored, state }: ScrubResult): boolean {
     const { counters, logEvent } = this.#context;
     const log = this.slot.name;
     this.#readBytes += bytes;
-    counters.damageFound += found.length + rewritten.length;
+    counters.damageFound += found.length + rewritten.length + restored.length;
     for (const range of found) logEvent('error', 'damage found', { log, damage: describeDamage(range) });
     for (const range of rewritten) {
       logEvent('warn', 'segment head rewritten', { log, damage: describeDamage(range) });
+    }
+    for (const range of restored) {
+      logEvent('warn', 'segment file restored', { log, damage: describeDamage(range) });
     }
     if (state === 'finished') this.state = state;
     return state !== 'suspect';

@@ -1,24 +1,25 @@
 // Reads the segment files of a log again, so that damage is found while another replica still has a good copy. The
 // files of open and closed logs are scanned in the same way, without their indexes and caches.
 //
-// Invariant: a scan only raises a suspicion, because the files may change under it. Only the reader of the open log
-// reports damaged entries.
-import { type Disk, DiskError, isShortage } from '../../index/disk.ts';
-import { BatchFault, faultName } from '../../wire/batch.ts';
+// Invariant: a scan only raises a suspicion, because the files may change under it. Only the open log reports
+// damaged entries, through its reader or through suspicion.ts.
+import { type Disk, DiskError, isShortage, withOpen } from '../../index/disk.ts';
 import { NONE } from '../../wire/limits.ts';
 import { DamageError, type DamageRange } from '../damage.ts';
-import type { Flusher } from '../flusher.ts';
 import { decodeHead, endBefore, LogEnd, SEGMENT_HEAD_SIZE } from '../head.ts';
-import type { SegmentList } from '../list.ts';
-import { type LogOptions, LogState } from '../log-options.ts';
+import { LogState } from '../log-options.ts';
 import type { Reader } from '../reader.ts';
-import { Scan } from '../scan.ts';
 import { type Segment, SegmentState } from '../segment.ts';
 import { listSegments, marksShowEnd, readHeads } from './heads-read.ts';
 import { isHeadDamage, nextHead, readHeadBlock } from './heads-rewrite.ts';
-
-/** Every read counts as at least this many bytes, because small reads cost more than their size suggests. */
-const READ_COST_MIN = 4096;
+import {
+  noteBrokenChain,
+  READ_COST_MIN,
+  restoreIfDetached,
+  type ScanOutcome,
+  type SuspicionParts,
+  scanFile,
+} from './suspicion.ts';
 
 /** How far the scrub of one log has come. It is plain data, and stays valid when the log is closed or opened. */
 export interface ScrubCursor {
@@ -37,6 +38,8 @@ export interface ScrubResult {
   readonly found: DamageRange[];
   /** The damaged heads that were rewritten. */
   readonly rewritten: DamageRange[];
+  /** The deleted or replaced files that were restored from their open descriptors. */
+  readonly restored: DamageRange[];
   /** `suspect`: a closed log must be opened before the scrub can continue. */
   state: 'unfinished' | 'finished' | 'suspect';
 }
@@ -65,12 +68,17 @@ export async function scrubClosed(
   cursor: ScrubCursor,
   budgetBytes: number,
 ): Promise<ScrubResult> {
-  const result: ScrubResult = { bytes: 0, found: [], rewritten: [], state: 'unfinished' };
+  const result: ScrubResult = { bytes: 0, found: [], rewritten: [], restored: [], state: 'unfinished' };
   for (let segment = segmentAt(segments, cursor); segment !== null; segment = segmentAt(segments, cursor)) {
     if (segment.firstIndex !== cursor.segment) result.bytes += enter(segment, cursor);
     else if (cursor.end.position === NONE) return { ...result, state: 'suspect' };
     else if (isSpent(result, budgetBytes)) return result;
-    else result.bytes += await scanBatches(disk, segment, cursor, budgetBytes - result.bytes);
+    else {
+      const step = await scanBatches(disk, segment, cursor, budgetBytes - result.bytes);
+      // The cursor stays, so that the open log finds the same break.
+      if (step.outcome === 'discontinuous') return { ...result, state: 'suspect' };
+      result.bytes += move(cursor, step);
+    }
   }
   return { ...result, state: 'finished' };
 }
@@ -97,44 +105,40 @@ function enter(segment: Segment, cursor: ScrubCursor): number {
   return SEGMENT_HEAD_SIZE;
 }
 
-/** Moves the cursor over at least one batch, or raises a suspicion. Returns the bytes that it has read. */
-async function scanBatches(disk: Disk, segment: Segment, cursor: ScrubCursor, size: number): Promise<number> {
+interface ScanStep {
+  readonly outcome: ScanOutcome;
+  /** The end of the last valid batch. */
+  readonly end: LogEnd;
+  readonly bytes: number;
+}
+
+/** Checks at least one batch after the cursor. Rejects with DiskError on a shortage. */
+async function scanBatches(
+  disk: Disk,
+  segment: Segment,
+  cursor: ScrubCursor,
+  size: number,
+): Promise<ScanStep> {
   const { position, index, term, nextOffset, appendTime } = cursor.end;
   const end = new LogEnd(position, index, term, nextOffset, appendTime);
-  const isValid = await scanFile(disk, segment, end, size).catch((error: unknown) => {
+  const final = segment.end.copy();
+  const scan = withOpen(disk.open(segment.path, 'read'), (file) => scanFile(file, end, final, size));
+  const outcome = await scan.catch((error: unknown): ScanOutcome => {
     if (!(error instanceof DiskError) || isShortage(error)) throw error;
-    return false;
+    return 'invalid';
   });
-  const bytes = Math.max(READ_COST_MIN, end.position - position);
-  if (!isValid) end.position = NONE;
+  return { outcome, end, bytes: Math.max(READ_COST_MIN, end.position - position) };
+}
+
+/** Moves the cursor over a step, and raises a suspicion unless it was valid. Returns the bytes that it has read. */
+function move(cursor: ScrubCursor, { outcome, end, bytes }: ScanStep): number {
   cursor.end = end;
+  if (outcome !== 'valid') end.position = NONE;
   return bytes;
 }
 
-async function scanFile(disk: Disk, segment: Segment, end: LogEnd, size: number): Promise<boolean> {
-  const from = end.position;
-  const to = segment.end.position;
-  const file = await disk.open(segment.path, 'read');
-  try {
-    // The first batch may be larger than `size`.
-    for (let wanted = Math.max(size, READ_COST_MIN); ; wanted *= 2) {
-      const limit = Math.min(to, from + Math.ceil(wanted));
-      const options = { file, limit, bodiesFrom: 0, controlBodies: true, visit: null, betweenReads: null };
-      const scan = new Scan(end, options);
-      await scan.run();
-      const endsAtLimit = scan.fault === '' || (limit < to && scan.fault === faultName(BatchFault.SHORT));
-      if (!endsAtLimit || end.position > from || limit === to) return endsAtLimit && end.position > from;
-    }
-  } finally {
-    await file.close();
-  }
-}
-
-export interface ScrubberParts {
-  readonly options: LogOptions;
-  readonly list: SegmentList;
+export interface ScrubberParts extends SuspicionParts {
   readonly reader: Reader;
-  readonly flusher: Flusher;
   /** The damage of heads that the log was opened with. The fields of those segments may be guesses. */
   readonly headDamage: readonly DamageRange[];
 }
@@ -163,8 +167,8 @@ export class Scrubber {
   }
 
   async #check(cursor: ScrubCursor, budgetBytes: number): Promise<ScrubResult> {
-    const { options, list } = this.#parts;
-    const result: ScrubResult = { bytes: 0, found: [], rewritten: [], state: 'unfinished' };
+    const { list } = this.#parts;
+    const result: ScrubResult = { bytes: 0, found: [], rewritten: [], restored: [], state: 'unfinished' };
     while (!this.#isStopped) {
       const segment = segmentAt(list.segments, cursor);
       const left = budgetBytes - result.bytes;
@@ -174,9 +178,21 @@ export class Scrubber {
         await this.#checkHead(segment, result);
         result.bytes += enter(segment, cursor);
       } else if (cursor.end.position === NONE) await this.#readEntries(segment, cursor, left, result);
-      else result.bytes += await scanBatches(options.disk, segment, cursor, left);
+      else await this.#scan(segment, cursor, left, result);
     }
     return result;
+  }
+
+  async #scan(segment: Segment, cursor: ScrubCursor, size: number, result: ScrubResult): Promise<void> {
+    const step = await scanBatches(this.#parts.options.disk, segment, cursor, size);
+    if (step.outcome !== 'valid') {
+      const known = new Set(segment.damage);
+      const restored = await restoreIfDetached(this.#parts, segment, step.end);
+      if (restored !== null) result.restored.push(restored);
+      else if (step.outcome === 'discontinuous') await noteBrokenChain(this.#parts, segment);
+      result.found.push(...segment.damage.filter((range) => !known.has(range)));
+    }
+    result.bytes += move(cursor, step);
   }
 
   /** The reader tells damage from a truncation or a trim, and notes the exact range in the segment. */

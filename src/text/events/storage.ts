@@ -175,6 +175,11 @@ export const STORAGE_EVENTS: EventTable = {
     effect: 'writes continue; no record was lost',
     remedy: 'check the disk',
   },
+  'segment file restored': {
+    message: 'A segment file was deleted or replaced while it was open, and the node has written it again.',
+    effect: 'writes continue unless the log has already stopped; no record was lost',
+    remedy: 'find out what changes the data directory; a file that replaced the segment now ends in .damaged',
+  },
   'scrub failed': {
     message: 'The background check could not read a log.',
     effect: 'writes continue; the current pass of the background check does not count as complete',
