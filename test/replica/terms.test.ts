@@ -2,6 +2,7 @@
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { TermTable } from '../../src/index/terms.ts';
+import { CatchUpSource } from '../../src/replica/catch-up/source.ts';
 import { readTermRuns } from '../../src/replica/group/log-port.ts';
 import { DamageError, rangeWith } from '../../src/segment/damage.ts';
 import { SEGMENT_HEAD_SIZE, segmentName } from '../../src/segment/head.ts';
@@ -92,6 +93,41 @@ test('a truncation never leaves a guess as the last term', async () => {
       else assert.instance(error, DamageError);
     }
   }
+});
+
+test('the runs are right for the remaining entries if the log is trimmed at any point of the search', async () => {
+  for (const terms of LAYOUTS) {
+    const disk = await written(terms);
+    for (const keepFromIndex of [PER_SEGMENT + 1, 2 * PER_SEGMENT + 1]) {
+      for (let trimAt = 1, lookups = 1; trimAt <= lookups; trimAt++) {
+        const log = await SegmentedLog.open(optionsOn(disk.crash({ keep: 'none' }), OPTIONS), () => {}, terms.length);
+        const termAt = log.termAt.bind(log);
+        lookups = 0;
+        log.termAt = (index) => {
+          if (++lookups === trimAt) queueMicrotask(() => void log.trimPrefix(Infinity, keepFromIndex));
+          return termAt(index);
+        };
+        const runs = await readTermRuns(log, log.lastIndex);
+        const table = new TermTable(runs);
+        assert.is(log.firstIndex, keepFromIndex);
+        assert.ok(runs.every((run, i) => run.term > (runs[i - 1]?.term ?? 0)));
+        assert.ok(terms.every((term, i) => i + 1 < keepFromIndex || table.at(i + 1) === term), `lookup ${trimAt}`);
+      }
+    }
+  }
+});
+
+test('a catch-up fails if the entry of its snapshot is trimmed before the offer is sent', async () => {
+  const disk = await written(LAYOUTS[0]!);
+  const log = await openLog(disk, OPTIONS);
+  const open = async (path: string) => {
+    await log.trimPrefix(Infinity, Infinity);
+    return disk.open(path, 'read');
+  };
+  const snapshot = async () => ({ path: `${DIRECTORY}/${segmentName(2 * PER_SEGMENT + 1)}`, index: 3 });
+  const ports = { log, disk: { open }, snapshot, pace: { sessionCount: 0 }, drawSession: () => 1 };
+  const wanted = { replicaId: 2, nodeId: 'follower', match: 0 };
+  assert.is(await new Promise((failed) => new CatchUpSource({ ...ports, failed }).begin(wanted)), wanted);
 });
 
 test.run();

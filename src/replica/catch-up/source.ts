@@ -176,7 +176,9 @@ export class CatchUpSource {
       session.firstIndex = log.firstIndex;
       file = await disk.open(path, 'read');
       session.size = await file.size();
-      const snapshotTerm = await log.ask(() => log.termAt(index));
+      // A session that has ended or is silent does not hold back retention.
+      const snapshotTerm = await log.ask(() => (index < log.firstIndex ? null : log.termAt(index)));
+      if (snapshotTerm === null || index < log.firstIndex) return this.#fail(session);
       if (this.#isOver(session)) return;
       // The session owns the file from here on, and #end closes it.
       session.file = file;

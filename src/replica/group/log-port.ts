@@ -234,11 +234,12 @@ export function readTermRuns(log: SegmentedLog, toIndex: Index): Promise<TermRun
 /**
  * If the header of an entry is damaged, the next term that the log knows. That is safe: a damaged entry here lies
  * below a snapshot, so it is committed, and Raft never compares terms of committed entries.
+ * Retention may trim the log between two reads. A trimmed entry also gets the next known term, which is never used.
  */
 async function termOf(log: SegmentedLog, index: Index): Promise<Term> {
   for (let at = index; ; ) {
     try {
-      return await log.ask(() => log.termAt(at));
+      return await log.ask(() => log.termAt(Math.min(Math.max(at, log.firstIndex), log.lastIndex)));
     } catch (error) {
       if (!(error instanceof DamageError)) throw error;
       // The log may know a term for the last entry of a stretch. To skip that one would make the answers go down there.
