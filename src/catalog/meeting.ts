@@ -70,9 +70,10 @@ export interface Called {
  * - `same-history`: nothing is wrong with the called node;
  * - `recovered`: the caller must retire;
  * - `give-way`: the called node must retire;
+ * - `suspend-writes`: the called node would have to retire as soon as the caller's cluster elects a leader;
  * - `report`: the histories have diverged, and only an operator can choose between them.
  */
-type Meeting = 'same-history' | 'recovered' | 'give-way' | 'report';
+type Meeting = 'same-history' | 'recovered' | 'give-way' | 'suspend-writes' | 'report';
 
 export function judgeCall({ clusterId, hasLeader, expected }: Call, self: Called): Meeting {
   if (self.formerNodeIds.includes(expected.nodeId)) return 'recovered';
@@ -81,6 +82,7 @@ export function judgeCall({ clusterId, hasLeader, expected }: Call, self: Called
   const isSetBack = expected.nodeId === self.nodeId && !knowsStart(self.starts, expected.start);
   if (clusterId === self.clusterId && !isSetBack) return 'same-history';
   const isMeant = expected.name === self.name && expected.address === self.address;
+  if (self.isOnlyVoter && !hasLeader && isMeant) return 'suspend-writes';
   return self.isOnlyVoter && hasLeader && isMeant ? 'give-way' : 'report';
 }
 

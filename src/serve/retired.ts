@@ -1,5 +1,5 @@
 // Decides which requests are refused by a node that must not acknowledge writes: a node that was fenced or
-// removed, or a restored node that is still listening for its former cluster (node/cluster/standing.ts).
+// removed, or a restored node that is listening for, or called by, its former cluster (node/cluster/standing.ts).
 import type { Standing } from '../node/cluster/standing.ts';
 import { needsLeader, traitsOf } from '../wire/ops.ts';
 import type { Op } from '../wire/ops.ts';

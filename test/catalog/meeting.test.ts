@@ -21,10 +21,14 @@ test('an only voter gives way to a cluster with a leader that calls it by its na
   assert.is(judgeCall(call, wiped), 'give-way');
 });
 
+test('an only voter suspends writes if such a caller has no leader', () => {
+  assert.is(judgeCall({ ...call, hasLeader: false }, wiped), 'suspend-writes');
+});
+
 test('every other meeting of two clusters is only reported', () => {
-  assert.is(judgeCall({ ...call, hasLeader: false }, wiped), 'report');
   for (const other of [{ isOnlyVoter: false }, { name: 'n9' }, { address: 'b:1' }]) {
     assert.is(judgeCall(call, { ...wiped, ...other }), 'report', JSON.stringify(other));
+    assert.is(judgeCall({ ...call, hasLeader: false }, { ...wiped, ...other }), 'report');
   }
 });
 

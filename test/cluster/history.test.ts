@@ -113,6 +113,33 @@ test('a backup that is restored into one member acks nothing, also with certific
   assert.is(await valuesAt(other), 'first\nsecond\n');
 });
 
+test('a restored node refuses writes while a former member without a leader calls it', async () => {
+  const cluster = await threeWithARecord();
+  const [node, caller] = cluster.nodes;
+  const backup = join(temporaryFolder(), 'backup');
+  assert.is((await run(['backup', backup, '--data-dir', node.dataDir])).code, 0);
+  await killAll(cluster.nodes);
+  node.wipe();
+  assert.is((await run(['restore', backup, '--data-dir', node.dataDir])).code, 0);
+  await node.start();
+  const connected = await connect({ address: node.address });
+  await connected.produce('default', [{ value: 'second' }]);
+
+  const calling = caller.spawn();
+  calling.stderr.resume();
+  await becomesUnready(node, new RegExp(`${caller.name} at ${caller.address}`));
+  await assertAcksNothing(node);
+  const late = connected.produce('default', [{ value: 'x' }], { timeoutMs: 500 });
+  assert.instance(await late.catch((error) => error), Error);
+  await connected.close();
+  assert.is(await valuesAt(node), 'first\nsecond\n');
+
+  calling.kill('SIGKILL');
+  await becomesUnready(node, /^$/);
+  await produce(node, 'third');
+  assert.is(await valuesAt(node), 'first\nsecond\nthird\n');
+});
+
 test('the former peers of a recovered node give way, and it does not', async () => {
   const cluster = await threeWithARecord();
   const [survivor, ...others] = cluster.nodes;

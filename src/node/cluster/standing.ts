@@ -25,6 +25,8 @@ const CALL_TIMEOUT_MS = 2_000;
  * running. The time covers an election and two contact attempts.
  */
 const LISTEN_MS = 3_000;
+/** How long writes stay suspended after a former member's last call. The time covers one failed call. */
+const SUSPEND_MS = 5_000;
 const REPORT_EVERY_MS = 60_000;
 const STORE_EVERY_MS = 1_000;
 
@@ -47,6 +49,8 @@ export class Standing {
   #storing: Promise<void> | null = null;
   #storeAtMs = -Infinity;
   #listensUntilMs: number | null = null;
+  /** Set while a former member without a leader calls this node. It is never stored. */
+  #suspension: { readonly reason: string; readonly untilMs: number } | null = null;
   #reportAtMs = -Infinity;
   /** When to call each unreachable member next. The value is Infinity while a call is in progress. */
   #callAtMs = new Map<Id, number>();
@@ -73,7 +77,7 @@ export class Standing {
 
   /** A human-readable reason why writes are refused, or '' if they are accepted. */
   get writeRefusal(): string {
-    return this.#note === null ? '' : explainStanding(this.#note);
+    return this.#note === null ? (this.#suspension?.reason ?? '') : explainStanding(this.#note);
   }
 
   /**
@@ -91,6 +95,10 @@ export class Standing {
       // The listening period starts at the first tick, when the port is open.
       this.#listensUntilMs ??= nowMs + LISTEN_MS;
       if (nowMs >= this.#listensUntilMs) this.#take(null);
+    }
+    if (this.#suspension !== null && nowMs >= this.#suspension.untilMs) {
+      this.#suspension = null;
+      this.onChange();
     }
     if (nowMs >= this.#storeAtMs) this.#store();
     const unheard = this.#parts.peers.unheard();
@@ -139,7 +147,8 @@ export class Standing {
     const isOnlyVoter = !own.isLost && own.replica?.group.core.isSoleVoter === true;
     const meeting = judgeCall(call, { ...this.#self(), clusterId, starts, formerNodeIds, isOnlyVoter });
     if (meeting === 'give-way') this.#retire('gave-way', String(call.address));
-    if (meeting === 'report') this.#report(caller.name, call);
+    if (meeting === 'suspend-writes') this.#suspendWrites(caller.name, call);
+    if (meeting === 'report') this.#report(caller.name, call, 'nothing is stopped');
     const entry = meeting === 'same-history' ? this.#entryOf(caller.nodeId) : undefined;
     return { kind: 'member', clusterId, isRecovered: meeting === 'recovered', entry };
   }
@@ -153,7 +162,18 @@ export class Standing {
     return { standing, index: appliedIndex, starts: this.#past.starts };
   }
 
-  #report(peer: string, { address, clusterId, expected }: Call): void {
+  #suspendWrites(peer: string, call: Call): void {
+    const wasSuspended = this.#suspension !== null;
+    const reason =
+      `this node takes no writes while ${peer} at ${call.address} expects a member of its own cluster here. ` +
+      `To continue with this node's data, stop ${peer} and start it with an empty --data-dir. ` +
+      `To keep the cluster of ${peer}, start its other nodes and replace this one`;
+    this.#suspension = { reason, untilMs: this.#parts.context.clock.monotonicMs() + SUSPEND_MS };
+    this.#report(peer, call, 'this node refuses writes until the calls end');
+    if (!wasSuspended) this.onChange();
+  }
+
+  #report(peer: string, { address, clusterId, expected }: Call, effect: string): void {
     const { clock, logEvent } = this.#parts.context;
     if (clock.monotonicMs() < this.#reportAtMs) return;
     this.#reportAtMs = clock.monotonicMs() + REPORT_EVERY_MS;
@@ -162,7 +182,7 @@ export class Standing {
       address,
       clusterId,
       expects: `${expected.name} at ${expected.address}`,
-      effect: 'nothing is stopped: check which of the two runs on the wrong data directory, and stop it',
+      effect: `${effect}: check which of the two runs on the wrong data directory, and stop it`,
     });
   }
 
