@@ -21,6 +21,7 @@ import { Reader } from './reader.ts';
 import type { StoredRange } from './reader.ts';
 import { recoverLog } from './recovery/recovery.ts';
 import type { RecoveredLog } from './recovery/recovery.ts';
+import { MissingSegments } from './recovery/missing-segments.ts';
 import { isRepairable, RangeRepairs } from './recovery/range-repair.ts';
 import type { SpanEntries } from './recovery/range-repair.ts';
 import { Scrubber } from './recovery/scrubber.ts';
@@ -434,8 +435,8 @@ export class SegmentedLog {
    * Reads and checks all entries up to `lastIndex`, which is durable: from the files, also where they are in memory. False
    * when `goesOn` has ended it. Rejects with DamageError and DiskError.
    */
-  async check(lastIndex: number, goesOn: () => boolean): Promise<boolean> {
-    for (let next = 0; (next = Math.max(next, this.firstIndex)) <= lastIndex; ) {
+  async check(lastIndex: number, goesOn: () => boolean, fromIndex = 0): Promise<boolean> {
+    for (let next = fromIndex; (next = Math.max(next, this.firstIndex)) <= lastIndex; ) {
       if (!goesOn()) return false;
       const found = await this.#reader.readStored(next, CHECK_SIZE, lastIndex);
       if (found !== null) next = found.lastIndex + 1;
@@ -448,6 +449,10 @@ export class SegmentedLog {
     return this.#list.segments.some((segment) => isRepairable(segment, range));
   }
 
+  get missingSegments(): MissingSegments {
+    return new MissingSegments(this.#options, this.parts);
+  }
+
   get #repairs(): RangeRepairs {
     return new RangeRepairs(this.#options.disk, this);
   }
@@ -455,6 +460,11 @@ export class SegmentedLog {
   /** The entries that a repair of `range` must write; null when it cannot be repaired. Rejects with DiskError. */
   spanToRepair(range: DamageRange): Promise<DamageSpan | null> {
     return this.#repairs.spanOf(range);
+  }
+
+  /** See RangeRepairs. Rejects with DiskError. */
+  explainsDamage(span: DamageSpan, entries: SpanEntries): Promise<boolean> {
+    return this.#repairs.explainsDamage(span, entries);
   }
 
   /** Whether `repair` would write anything. Rejects with DiskError. */

@@ -3,12 +3,12 @@
 import { CatchUpKind } from '../../raft/codec.ts';
 import type { Member } from '../../raft/config.ts';
 import type { Envelope, Index, NodeId, ReplicaId } from '../../raft/types.ts';
-import { DamageError } from '../../segment/damage.ts';
+import { DamageError, type DamageRange } from '../../segment/damage.ts';
 import type { SegmentedLog } from '../../segment/log.ts';
-import type { DamageSpan } from '../../segment/lookup.ts';
 import { TrimmedError } from '../../segment/reader.ts';
 import type { SpanEntries } from '../../segment/recovery/range-repair.ts';
 import { batchEnd, batchIndex, batchTerm } from '../../wire/batch.ts';
+import { ignoreError } from '../../wire/errors.ts';
 import { type Borrow, encodeCatchUp, NO_SESSION, type Part, Piece } from './messages.ts';
 import { Pull } from './pull.ts';
 
@@ -66,7 +66,7 @@ export class Borrower {
   }
 
   /** Fetches as much from both ends of the span as the lenders have, and about `bytesMax` at most. Rejects with DiskError. */
-  async fetch({ firstIndex, lastIndex }: DamageSpan, bytesMax: number): Promise<SpanEntries> {
+  async fetch({ firstIndex, lastIndex }: DamageRange, bytesMax: number): Promise<SpanEntries> {
     const proof = await this.#proofFor(lastIndex);
     const prefix = await this.#fetchRun(firstIndex, lastIndex, proof, bytesMax);
     const suffix: Buffer[] = [];
@@ -85,6 +85,23 @@ export class Borrower {
       }
     }
     return { prefix: prefix.bytes, suffix: Buffer.concat(suffix) };
+  }
+
+  /**
+   * Returns the first of the entries directly before `range` that are valid here but differ from a lender's, or else
+   * the range's first index. It looks no further back than `fromIndex`. Rejects with DiskError.
+   */
+  async firstDifferingIndex(range: DamageRange, fromIndex: Index): Promise<Index> {
+    const proof = await this.#proofFor(range.lastIndex);
+    for (let index = range.firstIndex - 1; index >= fromIndex; index--) {
+      const { bytes } = await this.#fetchRun(index, index, proof, 1);
+      if (bytes.length === 0 || this.#isEnded) return index + 1;
+      const own = await this.#ports.log
+        .read(index, 1, index)
+        .catch(ignoreError([DamageError, TrimmedError], null));
+      if (own?.buffers[0]?.equals(bytes) !== false) return index + 1;
+    }
+    return Math.min(fromIndex, range.firstIndex);
   }
 
   receive(part: Part): void {

@@ -1,6 +1,6 @@
 // Repairs a replica whose disk has lost bytes, in a group of several: fetches the entries of a damaged range from any
-// peers (borrower.ts) and writes them to their place. If that is not possible, it asks the leader for a whole new copy
-// (pull.ts).
+// peers (borrower.ts) and writes them to their place, or to new files if segments are missing. If that is not possible,
+// it asks the leader for a whole new copy (pull.ts).
 //
 // Invariants: only the entries that were there before are fetched (lending.ts); only the damaged range is written;
 // entries are checked before that, and the whole log again when it is opened.
@@ -12,6 +12,8 @@ import type { DamageRange } from '../../segment/damage.ts';
 import type { SegmentedLog } from '../../segment/log.ts';
 import type { DamageSpan } from '../../segment/lookup.ts';
 import type { SpanEntries } from '../../segment/recovery/range-repair.ts';
+import { blockStart } from '../../segment/unreadable.ts';
+import { batchIndex, batchSize } from '../../wire/batch.ts';
 import { Borrower } from './borrower.ts';
 import type { BorrowPorts } from './borrower.ts';
 import { encodeCatchUp } from './messages.ts';
@@ -117,7 +119,7 @@ export class Repairer {
 
   get #repairable(): DamageRange[] {
     const { log } = this.#ports;
-    return log.damage.filter((range) => log.canRepair(range));
+    return log.damage.filter((range) => log.canRepair(range) || log.missingSegments.covers(range));
   }
 
   async #repair(ranges: readonly DamageRange[]): Promise<void> {
@@ -136,7 +138,7 @@ export class Repairer {
   /** Fetches about RANGE_SIZE_MAX bytes at most. The other ranges are repaired next time. */
   async #fetch(known: readonly DamageRange[]): Promise<FetchedSpan[]> {
     const ranges = new Set(known);
-    const { log, leader, report } = this.#ports;
+    const { log, report } = this.#ports;
     const fetched: FetchedSpan[] = [];
     let room = RANGE_SIZE_MAX;
     this.#borrower.begin();
@@ -144,14 +146,13 @@ export class Repairer {
       if (room <= 0 || this.#borrower.isOver) break;
       if (fetched.some(({ span }) => span.firstIndex <= range.firstIndex && range.lastIndex <= span.lastIndex)) continue;
       try {
-        const span = await log.spanToRepair(range);
-        if (span === null || (span.endPosition - span.position > RANGE_SIZE_MAX && leader() !== null)) continue;
-        const entries = await this.#borrower.fetch(span, room);
+        const isMissing = log.missingSegments.covers(range);
+        const repair = await (isMissing ? this.#fetchMissing(range, room) : this.#fetchDamaged(range, room));
         // The reads of a fetch may find more damage.
         for (const found of this.#repairable) ranges.add(found);
-        if (!(await log.wouldRepair(span, entries))) continue;
-        fetched.push({ span, entries });
-        room -= entries.prefix.length + entries.suffix.length;
+        if (repair === null) continue;
+        fetched.push(repair);
+        room -= repair.entries.prefix.length + repair.entries.suffix.length;
       } catch (error) {
         if (!(error instanceof DiskError)) throw error;
         if (!this.#borrower.isOver && error.message !== this.#reported) report(messageOf(error));
@@ -160,11 +161,54 @@ export class Repairer {
     }
     return fetched;
   }
+
+  async #fetchMissing(span: DamageRange, room: number): Promise<FetchedSpan | null> {
+    const entries = await this.#borrower.fetch(span, room);
+    if (!(await this.#ports.log.missingSegments.wouldWrite(span, entries))) return null;
+    return { span, entries, write: (log) => log.missingSegments.write(span, entries) };
+  }
+
+  async #fetchDamaged(range: DamageRange, room: number): Promise<FetchedSpan | null> {
+    const { log, leader } = this.#ports;
+    const found = await log.spanToRepair(range);
+    if (found === null || (found.endPosition - found.position > RANGE_SIZE_MAX && leader() !== null)) return null;
+    const first = await this.#borrower.fetch(found, room);
+    const mayBeWider = first.prefix.length > 0 && !(await log.explainsDamage(found, first));
+    const span = mayBeWider ? await this.#widen(found) : found;
+    if (span === null) return null;
+    const entries = span === found ? first : await this.#borrower.fetch(span, room);
+    // If the lender's entries do not lead into the damaged range, the misdirected block may be on its disk.
+    if (span !== found && !includesEntry(entries.prefix, found.firstIndex)) return null;
+    if (!(await log.wouldRepair(span, entries))) return null;
+    return { span, entries, write: (old) => old.repair(span, entries) };
+  }
+
+  /**
+   * A misdirected write can leave valid entries of another log before the damage, so that the span begins at a wrong
+   * position. This adds those entries to the span. Resolves with null if the entries differ for another reason.
+   */
+  async #widen(span: DamageSpan): Promise<DamageSpan | null> {
+    const { log } = this.#ports;
+    const segment = log.parts.list.withIndex(span.firstIndex);
+    const firstIndex = await this.#borrower.firstDifferingIndex(span, segment.firstIndex);
+    if (firstIndex === span.firstIndex) return span;
+    const wider = await log.spanToRepair({ ...span, firstIndex });
+    return wider !== null && wider.position === blockStart(wider.position) ? wider : null;
+  }
+}
+
+function includesEntry(entries: Buffer, index: number): boolean {
+  for (let at = 0; at < entries.length; at += batchSize(entries, at)) {
+    if (batchIndex(entries, at) === index) return true;
+  }
+  return false;
 }
 
 interface FetchedSpan {
-  readonly span: DamageSpan;
+  readonly span: DamageRange;
   readonly entries: SpanEntries;
+  /** Resolves with false if the entries do not fit. */
+  write(log: SegmentedLog): Promise<boolean>;
 }
 
 /** Entries that replace damaged ones. */
@@ -182,10 +226,10 @@ class Patch implements Replacement {
   }
 
   async replace(old: SegmentedLog): Promise<void> {
-    for (const { span, entries } of this.#fetched) {
+    for (const { write } of this.#fetched) {
       await old.whenIdle();
       if (old.generation !== this.#generation) return;
-      if (!(await old.repair(span, entries))) this.#report('entries came that do not fit the damaged place');
+      if (!(await write(old))) this.#report('entries came that do not fit the damaged place');
     }
   }
 

@@ -72,6 +72,13 @@ export class RangeRepairs {
     });
   }
 
+  /** Whether the entries fill the span and differ from its bytes. Otherwise the damage may begin before the span. */
+  async explainsDamage(span: DamageSpan, entries: SpanEntries): Promise<boolean> {
+    const [patch] = place(span, entries);
+    if (patch?.bytes.length !== span.endPosition - span.position) return false;
+    return (await this.#withFile(span, (file) => hasBytes(file, patch))) !== true;
+  }
+
   async wouldWrite(span: DamageSpan, entries: SpanEntries): Promise<boolean> {
     const patches = await this.#withFile(span, (file, segment) =>
       planRepair(file, span, entries, this.#endsFile(segment, span)),

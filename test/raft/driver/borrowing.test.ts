@@ -4,7 +4,7 @@ import * as assert from 'uvu/assert';
 import { CatchUpKind } from '../../../src/raft/codec.ts';
 import { entriesToLend } from '../../../src/replica/catch-up/lending.ts';
 import { ControlType } from '../../../src/replica/control.ts';
-import { batchIndex } from '../../../src/wire/batch.ts';
+import { appendTime, batchIndex, batchTerm, stampBatch } from '../../../src/wire/batch.ts';
 import { records, sized } from '../../replica/support.ts';
 import { batchOf, createLog, Model, split } from '../../segment/support.ts';
 import { Cluster, LOG, UID } from './cluster.ts';
@@ -13,16 +13,19 @@ const test = suite('raft/driver/borrowing');
 const BLOCK = 4096;
 const COUNT = 60;
 
-const segmentOf = ({ disk }) =>
+const segmentsOf = ({ disk }) =>
   disk.media
     .files()
     .map(([path]) => path)
-    .find((path) => path.startsWith(`logs/${UID}/`) && path.endsWith('.seg'));
+    .filter((path) => path.startsWith(`logs/${UID}/`) && path.endsWith('.seg'))
+    .sort();
+const segmentOf = (member) => segmentsOf(member)[0];
 
-async function filled() {
+async function filled(perSegment = COUNT) {
   const { cluster, leader } = await Cluster.led({ cacheBytes: 4096 });
   const client = await leader.connect();
   for (let count = 0; count < COUNT; count++) {
+    if (count > 0 && count % perSegment === 0) for (const { log } of cluster.members) log.completeSegment();
     const id = client.sendProduce(LOG, sized(1000));
     await cluster.settle();
     assert.is(client.produced(id).code, 'OK');
@@ -93,6 +96,65 @@ for (const damage of ['zeroBlock', 'makeUnreadable']) {
     await expectRepaired(cluster, entries);
   });
 }
+
+for (const [what, missing] of [
+  ['different segments', [[1], [2], [3]]],
+  [
+    'all but one copy of each segment',
+    [
+      [1, 2],
+      [2, 3],
+      [1, 3],
+    ],
+  ],
+  ['different segments, with one node down', [[1, 4], [2]]],
+]) {
+  test(`the replicas lack ${what}`, async () => {
+    const { cluster, entries } = await filled(10);
+    for (const member of cluster.members) member.crash({ keep: 'all' });
+    for (const [number, positions] of missing.entries()) {
+      const member = cluster.members[number];
+      const paths = segmentsOf(member);
+      for (const position of positions) member.disk.vanish(paths[position]);
+      await member.start(true);
+    }
+    await expectRepaired(cluster, entries);
+  });
+}
+
+test('a replica with an unknown end borrows a missing segment, and its end stays unknown', async () => {
+  const { cluster, entries } = await filled(10);
+  for (const member of cluster.members) member.crash({ keep: 'all' });
+  const [member, lender] = cluster.members;
+  member.disk.vanish(segmentsOf(member).at(-2));
+  for (const position of [520, 1030]) member.disk.corrupt(segmentsOf(member).at(-1), position);
+  for (const one of [member, lender]) await one.start(true);
+  await cluster.advance(10_000);
+  assert.equal(await member.entries(), entries);
+  assert.ok(member.log.isEndUnknown);
+  assert.is(cluster.leader, null);
+  await cluster.stop();
+});
+
+test('valid entries of another log in the first block are replaced without a leader', async () => {
+  const { cluster, leader, entries } = await filled();
+  const [first] = (await leader.log.read(1, 1, 1)).buffers;
+  const block = Buffer.alloc(BLOCK);
+  for (let index = 1, at = 0; index <= 2; index++) {
+    const foreign = Buffer.from(batchOf('foreign'));
+    stampBatch(foreign, 0, index, batchTerm(first, 0), index - 1, appendTime(first, 0));
+    at += foreign.copy(block, at);
+  }
+  await cluster.stop();
+  const [member] = cluster.members;
+  const stored = member.disk.contents(segmentOf(member)).subarray(BLOCK);
+  for (const [at, byte] of block.entries()) {
+    if (byte !== stored[at]) member.disk.corrupt(segmentOf(member), BLOCK + at, byte ^ stored[at]);
+  }
+  cluster.onBytes = (kind) => kind !== CatchUpKind.Ask;
+  await damageAll(cluster, 'zeroBlock', [[], [7]]);
+  await expectRepaired(cluster, entries);
+});
 
 test('a replica keeps asking until the node with the only good copy returns', async () => {
   const { cluster, entries } = await filled();

@@ -155,11 +155,13 @@ test('a damaged replica votes and acks, and does not campaign', async () => {
   await cluster.stop();
 });
 
-test('a missing segment file cannot be repaired in place, so the replica gets a full copy', async () => {
+test('a replica gets a full copy if it cannot write the file of a missing segment', async () => {
   const { cluster, follower } = await filled();
   follower.crash({ keep: 'all' });
-  await follower.disk.unlink(segments(follower)[1]!);
+  const missing = segments(follower)[1]!;
+  await follower.disk.unlink(missing);
   await follower.start(true);
+  follower.disk.fail(({ call, path }) => (call === 'write' && path.startsWith(missing) ? 'EIO' : null));
   await cluster.until('the install', () => follower.world!.node.counters.snapshotsInstalled === 1, 60_000);
   await isWhole(cluster, follower);
   await cluster.stop();

@@ -44,7 +44,7 @@ function drawRound(prng: Prng, severity: Severity, kinds: readonly Kind[], usabl
   const isAbsence = isTemporary && (prng.chance(0.6) || !kinds.includes('unreadable'));
   const fitting = usable.filter((target) => ABSENT_TARGETS.includes(target) === isAbsence);
   const ofJournal = fitting.filter((target) => JOURNAL_TARGETS.includes(target));
-  const entries = fitting.filter((target) => target.endsWith('entry') && prng.chance(0.6));
+  const entries = fitting.filter((target) => /entry$|older segment/.test(target) && prng.chance(0.6));
   const isAboutJournal = ofJournal.length > 0 && prng.chance(severity === 'permanent' ? 0.5 : 0.35);
   const targets = isAboutJournal ? some(ofJournal, 2) : [...entries, ...some(fitting, isAbsence ? 2 : 6)];
   return {

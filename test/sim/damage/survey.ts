@@ -102,6 +102,7 @@ export class Survey {
     // The values of a damaged head come from the previous segment's mark, or from the first batch.
     return segments.every((segment, i) => {
       const [first] = segment.entries;
+      if (isDeleted(segment, faults)) return true;
       if (!isHeadDamaged(segment, faults) || (first !== undefined && !damaged.has(first))) return true;
       return i > 0 && intactSlots(segments[i - 1]!, faults).length > 0;
     });
@@ -114,6 +115,13 @@ export class Survey {
     const mayBeTrimmed = this.isRunning && uid === this.#setting.trimmedUid;
     const oldest = layout.segments.filter(({ firstIndex }, i) => mayBeTrimmed || (i === 0 && firstIndex > 1));
     if (oldest.some((segment) => isHeadDamaged(segment, faults))) return true;
+    // A gap is recognized by the mark of the segment before it.
+    const hidesGap = (segment: Segment, next: Segment | undefined): boolean =>
+      next !== undefined &&
+      isDeleted(next, faults) &&
+      !isDeleted(segment, faults) &&
+      touched(faults, segment.path, 0, HEAD_SIZE);
+    if (layout.segments.some((segment, i) => hidesGap(segment, layout.segments[i + 1]))) return true;
     const configuration = entriesOf(layout).findLast(({ isConfiguration }) => isConfiguration);
     if (configuration === undefined) return false;
     const { index, path } = configuration;
@@ -162,6 +170,10 @@ function unreadable(faults: readonly Fault[]): Fault[] {
 
 function intactSlots({ path, slots }: Segment, faults: readonly Fault[]) {
   return slots.filter(({ position }) => !touched(faults, path, position, position + SLOT_SIZE));
+}
+
+function isDeleted({ path }: Segment, faults: readonly Fault[]): boolean {
+  return faults.some((fault) => fault.kind === 'absent' && fault.path === path);
 }
 
 function isHeadDamaged({ path }: Segment, faults: readonly Fault[]): boolean {

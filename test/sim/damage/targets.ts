@@ -26,6 +26,7 @@ const PLACES = {
   head: (_survey, { segments }) => segments.map(({ path }) => ({ path, end: SLOT_SIZE })),
   mark: (_survey, { segments }) =>
     segments.slice(-2).map(({ path }) => ({ path, start: SLOT_SIZE, end: 3 * SLOT_SIZE })),
+  'older segment': (_survey, { segments }) => segments.slice(1, -1).map(({ path }) => ({ path })),
   index: (_survey, { segments }) =>
     segments.map(({ path, entries }) => ({
       path: path.replace(/seg$/, 'idx'),
@@ -58,7 +59,7 @@ const PLACES = {
 
 export type Target = keyof typeof PLACES;
 export const TARGETS = Object.keys(PLACES) as Target[];
-/** These are absent for one startup. All other targets get the other kinds of faults. */
+/** These are absent for one startup. An older segment is deleted permanently. All other targets get the other kinds of faults. */
 export const ABSENT_TARGETS: readonly Target[] = ['folder', 'journal file'];
 export const JOURNAL_TARGETS = TARGETS.filter((target) => /journal|frame/.test(target));
 
@@ -69,6 +70,7 @@ export function drawFault(prng: Prng, survey: Survey, uid: string, target: Targe
   if (places.length === 0) return null;
   const { path, start = 0, end = Infinity } = prng.pick(places);
   if (ABSENT_TARGETS.includes(target)) return survey.isRunning ? null : new Fault('absent', target, path, 0);
+  if (target === 'older segment') return new Fault('absent', target, path, 0);
   const limit = Math.min(end, survey.media.file(path)!.size);
   return start < limit ? new Fault(kind, target, path, prng.between(start, limit - 1)) : null;
 }

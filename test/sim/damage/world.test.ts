@@ -28,4 +28,8 @@ test('three replicas that are damaged at once repair each other', async () => {
   await run(1, { nodeCount: 3, targets: ['entry', 'last entry'] });
 });
 
+test('three replicas that lack different segments repair each other', async () => {
+  await run(1, { nodeCount: 3, targets: ['older segment'] });
+});
+
 test.run();
