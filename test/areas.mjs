@@ -232,6 +232,7 @@ export const AREAS = {
       'test/cluster/recover',
       'test/cluster/recover-crashes',
       'test/cluster/recover-replicas',
+      'test/cluster/recover-source',
     ],
     simulations: ['worlds', 'links-3', 'links-5', 'operator', 'partial', 'planted-bugs'],
     steps: ['chaos', 'chaos-operator'],

@@ -46,10 +46,17 @@ export function planRecovery({ log, report, replicas }: JudgedLog): RecoveryPlan
     usable.filter((voter) => compareEnds(voter, candidate) <= 0).length * 2 > voterCount;
   if (usable.some(canWin)) return null;
   if (log.phase === 'deleting') return { source: null, isDeleting: true };
-  const [source = null] = living
+  const source = chooseSource(replicas);
+  return source === null && voterCount === 1 ? null : { source };
+}
+
+/** Returns the living replica with the newest entries, and among those the one with the fewest damaged entries. */
+export function chooseSource(replicas: readonly JudgedReplica[]): EndedReplica | null {
+  const [source = null] = replicas
+    .filter(({ isAlive, isRemoved }) => isAlive && !isRemoved)
     .filter(hasEnd)
     .sort((a, b) => compareEnds(b, a) || faultCount(a) - faultCount(b));
-  return source === null && voterCount === 1 ? null : { source };
+  return source;
 }
 
 /** Tells the operator what the recovery does. */
@@ -79,5 +86,5 @@ function compareEnds({ end: a }: EndedReplica, { end: b }: EndedReplica): number
 }
 
 function faultCount({ found }: JudgedReplica): number {
-  return found === undefined ? 0 : 1 + found.ranges.length;
+  return found === undefined ? 0 : found.ranges.reduce((sum, [first, last]) => sum + last - first + 1, 1);
 }

@@ -5,7 +5,7 @@ import { NONE, U16_MAX } from '../wire/limits.ts';
 import {
   alterLogRequest, createLogRequest, createLogResponse, deleteLogRequest, describeLogRequest, describeLogResponse, emptyResponse,
   getPositionRequest, getPositionResponse, listLogsRequest, listLogsResponse, listPositionsRequest, listPositionsResponse,
-  putPositionRequest, putPositionResponse, recoverLogRequest, recoverLogResponse,
+  putPositionRequest, putPositionResponse, recoverLogRequest, recoverLogResponse, recoveryPreviewResponse,
   transferLeaderRequest, transferLeaderResponse, trimRequest, trimResponse,
 } from '../wire/messages.ts';
 import type { CreateLogRequest, LogInfo } from '../wire/messages.ts';
@@ -213,6 +213,20 @@ export class LogAdmin {
   async abandon(log: string): Promise<void> {
     await exchange(this.#context, { op: Op.ABANDON_LOG, request: deleteLogRequest, answer: emptyResponse, retry: 'certain' }, { log: checkName('log', log) });
     this.#context.pins.forget(log);
+  }
+
+  /**
+   * Checks and repairs the replica that `recover` would continue from, which can take as long as reading the log.
+   * Resolves with what the recovery would do, and with what it would lose or repeat. Needs `admin`, and a server of
+   * release 0.10 or later.
+   */
+  async previewRecovery(log: string): Promise<{ effect: string; losses: string[] }> {
+    text(U16_MAX)('log', log);
+    const how = { op: Op.RECOVER_LOG, request: recoverLogRequest, answer: recoveryPreviewResponse, retry: 'certain' as const };
+    for (;;) {
+      const { isChecked, effect, losses } = await exchange(this.#context, how, { log, preview: true });
+      if (isChecked) return { effect, losses };
+    }
   }
 
   /**

@@ -20,5 +20,7 @@ export const Topic = {
   SETTINGS: 8,
   /** A log with a time to live was used at a follower; for its leader. */
   USED: 9,
+  /** Asks a node to check its replica of a log before `sidelog cluster recover` continues from it. */
+  CHECK_SOURCE: 10,
 } as const;
 export type Topic = (typeof Topic)[keyof typeof Topic];

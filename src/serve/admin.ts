@@ -16,7 +16,7 @@ import { ErrorCode, ProtocolError } from '../wire/errors.ts';
 import {
   alterLogRequest, createLogRequest, createLogResponse, deleteLogRequest, describeClusterRequest, describeClusterResponse,
   describeLogRequest, describeLogResponse, listLogsRequest, listLogsResponse, logInfo, recoverLogRequest, recoverLogResponse,
-  removeNodeRequest, transferLeaderRequest, transferLeaderResponse, upgradeClusterRequest,
+  recoveryPreviewResponse, removeNodeRequest, transferLeaderRequest, transferLeaderResponse, upgradeClusterRequest,
 } from '../wire/messages.ts';
 import type { LogInfo } from '../wire/messages.ts';
 import { COMPACTION_VERSION } from '../wire/operations/compaction.ts';
@@ -291,15 +291,22 @@ function abandonLog(service: NodeService, client: Client, id: number, payload: R
 }
 
 function recoverLog(service: NodeService, client: Client, id: number, payload: Reader): void {
-  const { log } = recoverLogRequest.read(payload);
+  const { log, preview } = recoverLogRequest.read(payload);
   // A hidden log belongs to the cluster.
-  if (!service.allow(client, Op.RECOVER_LOG, id, log.startsWith('$') ? '' : log, 'admin')) return;
+  const scope = log.startsWith('$') ? '' : log;
+  // The audit log must not show a permitted preview as a recovery.
+  const isPermittedPreview = preview === true && service.parts.policy.allows(client.session.identity, 'admin', scope);
+  if (!isPermittedPreview && !service.allow(client, Op.RECOVER_LOG, id, scope, 'admin')) return;
   const { cluster, activeVersion } = service.parts.directory;
   if (cluster === null) {
     const message = 'a single node has no other replica to recover from: see "sidelog verify --accept-loss"';
     return client.fail(id, Op.RECOVER_LOG, ErrorCode.INVALID_ARGUMENT, { field: 'log', message });
   }
   work(service, client, Op.RECOVER_LOG, id, async () => {
+    if (preview === true) {
+      const found = await cluster.recovery.preview(log);
+      return (w) => recoveryPreviewResponse.write(w, found);
+    }
     const undeleted = lacksVersion(service, DAMAGE_VERSION) && (await recoverThroughTrash(service, log));
     if (undeleted) return (w) => recoverLogResponse.write(w, { logUid: undeleted.uid, effect: 'the log continues under a new log_uid' });
     await activeVersion.require({ version: DAMAGE_VERSION, what: 'the recovery of lost replicas', mayRaise: false });

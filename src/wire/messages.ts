@@ -3,7 +3,7 @@
 import { readU32, writeU16, writeU32 } from './bytes.ts';
 import { ErrorCode, FieldError } from './errors.ts';
 import {
-  answer, answerFlags, answerWithTail, bytes, bytesUpTo, checked, flags, id16, layout, layoutWithTail, list, listOf,
+  answer, answerFlags, answerWithTail, bool, bytes, bytesUpTo, checked, flags, id16, layout, layoutWithTail, list, listOf,
   marker, name, oneOf, reserved, str, struct, tlv, u16, u32, u64, u64OrNone, u8, unusedStr, unusedU64, usedIf,
 } from './layout.ts';
 import type { Field, Values } from './layout.ts';
@@ -190,7 +190,9 @@ export const transferLeaderResponse = answer({ leader: str, term: u64 });
 export const removeNodeRequest = layout({ node: str, flags: flags(REMOVE_NODE_FORCE) });
 
 /** The name may be that of a hidden log. */
-export const recoverLogRequest = layout({ log: str });
+/** `preview` is critical, so that a server before 0.10 refuses it instead of recovering the log. */
+export const recoverLogRequest = layout({ log: str }, { preview: marker(1, true) });
+export const recoveryPreviewResponse = answer({ isChecked: bool, effect: str, losses: listOf(str) });
 /** `logUid` is in hex, and empty if the log was deleted. */
 export const recoverLogResponse = answer({ logUid: str, effect: str });
 

@@ -8,6 +8,7 @@ import type { MemberView } from '../../wiring/gossiping.ts';
 import { KEYRING_PATH } from '../../http/handler.ts';
 import type { RingReport } from '../../membership/gossip.ts';
 import { findTopicLogs } from '../topics/requests.ts';
+import { listLosses, previewRecovery } from './recovery-preview.ts';
 import { clusterRemoveCommand } from './remove.ts';
 import { clusterStatusCommand } from './status.ts';
 import { fetchCluster } from './page.ts';
@@ -120,7 +121,9 @@ A log without a readable replica is deleted. If the cluster itself has no majori
     if (catalogLeader === '') throw new CliError(NO_MAJORITY);
     const isLost = silent.length === voters.length;
     const effect = isLost ? `no copy of log "${name}" is left, so it is deleted; "sidelog log list --deleted" then shows what can be restored` : `they are taken out of the cluster, and what only they have of log "${name}" is lost`;
-    if (values['accept-loss'] !== true) throw new CliError(`nothing was changed. If ${names(silent)} will never come back, add --accept-loss: ${effect}`);
+    const losses = isLost ? [] : (await previewRecovery(log.name, values)).losses;
+    const question = `nothing was changed. If ${names(silent)} will never come back, add --accept-loss: ${effect}`;
+    if (values['accept-loss'] !== true) throw new CliError([question, ...listLosses(losses)].join('\n'));
     await withClient(values, async (client) => {
       if (isLost) {
         await client.logs.abandon(name!);
@@ -139,7 +142,7 @@ A log without a readable replica is deleted. If the cluster itself has no majori
         ? { logUid: (await client.logs.recover(log.name)).logUid }
         : await client.logs.delete(log.name, { logUid }).then(() => client.logs.restore(log.name, logUid));
       const sentence = `Recovered log "${name}", under the new log_uid ${restored.logUid}.`;
-      printResult(values, { log: name, ...restored, removed }, sentence, ...describeRemoval(removed));
+      printResult(values, { log: name, ...restored, removed, losses }, sentence, ...listLosses(losses), ...describeRemoval(removed));
     });
     return Exit.ok;
   },
@@ -151,19 +154,26 @@ function describeRemoval(nodes: readonly string[]): string[] {
 
 /** Recovers a log whose replicas are lost or damaged on living nodes. */
 async function replaceReplicas(log: LogStatus, removed: readonly string[], values: OptionValues): Promise<ExitCode> {
-  const { name, problem, remedy, recovery } = log;
+  const { name, problem, remedy } = log;
+  const preview = log.recovery === undefined ? null : await previewRecovery(name, values);
+  if (preview?.effect === '' && removed.length === 0) {
+    throw new CliError(`log "${name}" was not recovered, because its replicas were repaired or have changed: see sidelog cluster status`);
+  }
+  const recovery = preview?.effect || log.recovery;
+  const losses = preview?.losses ?? [];
   if (values['accept-loss'] !== true || recovery === undefined) {
     const removal = removed.length > 0 ? ` The command also removes ${removed.join(', ')} from the cluster.` : '';
     const outcome = recovery === undefined ? '' : ` --accept-loss\nThen ${recovery}.${removal}`;
-    throw new CliError(`nothing was changed. Log "${name}": ${problem}.\nRemedy: ${remedy}${outcome}`);
+    const question = `nothing was changed. Log "${name}": ${problem}.\nRemedy: ${remedy}${outcome}`;
+    throw new CliError([question, ...listLosses(losses)].join('\n'));
   }
   const { logUid, effect } = await withClient(values, async (client) => {
     for (const node of removed) await client.removeNode(node, { force: true });
     return client.logs.recover(name);
   });
-  const result = logUid === '' ? { log: name, deleted: true, effect } : { log: name, logUid, removed, effect };
+  const result = logUid === '' ? { log: name, deleted: true, effect } : { log: name, logUid, removed, effect, losses };
   const advice = logUid === '' ? [] : ['Restart its clients, because offsets may be reused.'];
-  printResult(values, result, `Log "${name}": ${effect}.`, ...describeRemoval(removed), ...advice);
+  printResult(values, result, `Log "${name}": ${effect}.`, ...listLosses(losses), ...describeRemoval(removed), ...advice);
   return Exit.ok;
 }
 

@@ -33,6 +33,7 @@ import { Inspector, type OverdueErasure } from './inspector.ts';
 import { Keeper } from './keeper.ts';
 import { Leads } from './leads.ts';
 import { leave } from './leaving.ts';
+import { LogRecovery } from './recovery/log-recovery.ts';
 import { MajorityWatch } from './majority-watch.ts';
 import { encodeReport } from './node-report.ts';
 import { type ClusterParts, OwnCatalog } from './own-catalog.ts';
@@ -113,7 +114,8 @@ export class Cluster {
     this.paths = new Paths(parts);
     this.evacuation = new Evacuation(parts, this.paths);
     this.#diskReadiness = new DiskReadiness(parts);
-    this.#facts = new ClusterFacts(context, this.own, peers, this.leads, () => this.status(), () => survey(parts, this.#inspector));
+    const recovery = new LogRecovery(parts, () => survey(parts, this.#inspector));
+    this.#facts = new ClusterFacts(context, this.own, peers, this.leads, () => this.status(), recovery);
     this.directory = new ClusterDirectory(context, replicas, this.own, this.#facts, trashKeepMs);
     this.#leader = new CatalogLeader({ context, own: this.own, peers, logsMax, plan });
     this.#keeper = new Keeper({ ...parts, trashKeepMs });
@@ -381,6 +383,7 @@ export class Cluster {
       return Promise.resolve(Buffer.alloc(0));
     }
     if (topic === Topic.STATUS) return Promise.resolve(encodeReport(this.#inspector.report()));
+    if (topic === Topic.CHECK_SOURCE) return Promise.resolve(asJson(this.#facts.recovery.checks.poll(question.toString())));
     if (topic === Topic.JOIN) return this.#admit(from, JSON.parse(question.toString()) as JoinQuestion);
     return Promise.reject(new Error('this node does not know that kind of question'));
   }

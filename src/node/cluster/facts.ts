@@ -3,9 +3,7 @@
 import { isOnlyVoter, votingNodes } from '../../catalog/members.ts';
 import { replicationShown } from '../../catalog/placement.ts';
 import { canEnd } from '../../catalog/plan.ts';
-import { describeRecovery, planRecovery } from '../../catalog/recovery.ts';
 import { remainders } from '../../catalog/safety.ts';
-import { judgeLog } from '../../catalog/status.ts';
 import type { CatalogLog, CatalogNode, Id } from '../../catalog/types.ts';
 import { CallError } from '../../peers/calls.ts';
 import { Topic } from '../../peers/topics.ts';
@@ -17,15 +15,14 @@ import type { NodeContext } from '../context.ts';
 import type { Place } from '../directory.ts';
 import { UNKNOWN_NODE } from './catalog-leader.ts';
 import type { Leads } from './leads.ts';
+import type { LogRecovery } from './recovery/log-recovery.ts';
 import type { OwnCatalog } from './own-catalog.ts';
 import type { ClusterPeers } from './ports.ts';
 import type { ClusterStatus } from './report.ts';
-import type { Survey } from './survey.ts';
 
 const TRANSFER_MS = 5_000;
 const TELL_MS = 3_000;
 const REMOVE_MS = 25_000;
-const RECOVER_MS = 25_000;
 /** The stop of a node is followed by elections, which a removal waits for before it is refused. */
 const SETTLE_MS = 3_000;
 const SETTLE_STEP_MS = 250;
@@ -59,12 +56,12 @@ export interface LogRoles {
 }
 
 export class ClusterFacts {
+  readonly recovery: LogRecovery;
   readonly #context: NodeContext;
   readonly #own: OwnCatalog;
   readonly #peers: ClusterPeers;
   readonly #leads: Leads;
   readonly #status: () => Promise<ClusterStatus>;
-  readonly #survey: () => Promise<Survey>;
 
   constructor(
     context: NodeContext,
@@ -72,10 +69,10 @@ export class ClusterFacts {
     peers: ClusterPeers,
     leads: Leads,
     status: () => Promise<ClusterStatus>,
-    survey: () => Promise<Survey>,
+    recovery: LogRecovery,
   ) {
     this.#status = status;
-    this.#survey = survey;
+    this.recovery = recovery;
     this.#leads = leads;
     this.#context = context;
     this.#own = own;
@@ -265,28 +262,9 @@ export class ClusterFacts {
     if (!force) await this.#own.until((catalog) => ![...catalog.logs.values()].some((log) => votesOf(log).some((voter) => voter === nodeId)), deadlineMs);
   }
 
-  /**
-   * Continues a log that cannot elect a leader from its best replica. Resolves when the new log accepts records, with
-   * an empty `logUid` if no replica was readable. Rejects with ProtocolError.
-   */
-  async recover(name: string): Promise<{ logUid: Id; effect: string }> {
-    const { clock, randomBytes } = this.#context;
-    const deadlineMs = clock.monotonicMs() + RECOVER_MS;
-    await this.#own.refresh(deadlineMs);
-    const { catalog, sight } = await this.#survey();
-    const log = catalog.named(name);
-    if (log === null || log === catalog.own) throw new ProtocolError(ErrorCode.LOG_NOT_FOUND);
-    const plan = planRecovery(judgeLog(catalog, sight, log));
-    if (plan === null) {
-      const message = 'the log can elect a leader, or a replica has not reported its state: see sidelog cluster status';
-      throw new ProtocolError(ErrorCode.INVALID_ARGUMENT, { field: 'log', message });
-    }
-    const newUid = randomBytes(16).toString('hex');
-    const command = { kind: 'recoverLog', uid: log.uid, newUid, replicaId: plan.source?.end.replicaId ?? 0 } as const;
-    await this.#own.ask({ ask: 'command', command }, deadlineMs);
-    if (plan.source !== null) await this.#own.until(({ logs }) => logs.get(newUid)?.phase === 'live', deadlineMs);
-    else await this.#own.until((now) => now.named(log.name)?.phase !== 'founding', deadlineMs);
-    return { logUid: plan.source === null ? '' : newUid, effect: describeRecovery(plan) };
+  /** See LogRecovery. Rejects with ProtocolError. */
+  recover(name: string): Promise<{ logUid: Id; effect: string }> {
+    return this.recovery.recover(name);
   }
 
   /** The catalog knows who votes and who is alive, but not which replicas are whole. */

@@ -59,6 +59,8 @@ export interface NodeReport {
   /** The nodes in `unreached` with which a handshake was refused. */
   readonly refused?: readonly Id[];
   readonly settings?: SharedSettings;
+  /** The node responds to CHECK_SOURCE. Releases before 0.10 do not. */
+  readonly checksSources?: boolean;
 }
 
 interface InspectorOptions extends ClusterParts {
@@ -152,6 +154,7 @@ export class Inspector {
       unreached: Object.fromEntries(unreached.map((peer) => [peer.nodeId, peer.unreachable ?? ''])),
       refused: unreached.filter(({ wasRefused }) => wasRefused).map(({ nodeId }) => nodeId),
       settings,
+      checksSources: true,
     };
   }
 

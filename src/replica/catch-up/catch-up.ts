@@ -44,6 +44,10 @@ export class CatchUpPeer {
     return this.#repairer.damaged || this.#repairer.wantsAll || this.#lostStart.isFound;
   }
 
+  get repairer(): Pick<Repairer, 'idleRounds' | 'oldestRange'> {
+    return this.#repairer;
+  }
+
   get awaitsLostStart(): boolean {
     return this.#lostStart.isPending;
   }

@@ -51,6 +51,10 @@ export class Repairer {
   damaged = false;
   /** It needs a whole new copy. */
   wantsAll = false;
+  /** The looks for damage after which nothing was left to write. A repair closes this object instead. */
+  idleRounds = 0;
+  /** Missing entries before the oldest segment, which a recovery wants. With a leader, lost-start.ts gets them. */
+  oldestRange: DamageRange | null = null;
   readonly #ports: RepairPorts;
   readonly #borrower: Borrower;
   #lookAtMs = 0;
@@ -76,11 +80,18 @@ export class Repairer {
     const isDue = nowMs >= this.#lookAtMs || (this.#awaitsLeader && this.#ports.leader() !== null);
     if (!isDue || this.#busy) return;
     this.#lookAtMs = nowMs + LOOK_EVERY_MS;
+    this.#look();
+    const isWaiting = this.#looksForLeader > 0 && this.#looksForLeader <= LOOKS_FOR_LEADER_MAX && this.#awaitsLeader;
+    if (!this.#busy && !isWaiting) this.idleRounds++;
+  }
+
+  #look(): void {
     const damage = this.#ports.log.damage;
     this.damaged = this.wantsAll || damage.length > 0;
     const leader = this.#ports.leader();
     this.#awaitsLeader = this.damaged && leader === null;
-    if (!this.damaged) return;
+    if (leader !== null || this.#ports.leads()) this.oldestRange = null;
+    if (!this.damaged && this.oldestRange === null) return;
     if (this.#ports.leads()) {
       this.#handOver(damage);
       // The other replicas may be damaged too, and need the entries of this one first.
@@ -119,7 +130,8 @@ export class Repairer {
 
   get #repairable(): DamageRange[] {
     const { log } = this.#ports;
-    return log.damage.filter((range) => log.canRepair(range) || log.missingSegments.covers(range));
+    const ranges = this.oldestRange === null ? log.damage : [this.oldestRange, ...log.damage];
+    return ranges.filter((range) => log.canRepair(range) || log.missingSegments.covers(range));
   }
 
   async #repair(ranges: readonly DamageRange[]): Promise<void> {
@@ -132,6 +144,7 @@ export class Repairer {
       // The install closes this replica, and this object with it.
       await install(new Patch(fetched, generation, report));
     } else if (leader() !== null) this.#attempts++;
+    this.idleRounds++;
     this.#busy = false;
   }
 

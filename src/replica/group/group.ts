@@ -340,6 +340,11 @@ export class RaftGroup implements LoopSink, LogEvents, WatchedGroup {
     return this.office === 'leading' ? this.#loop.input((core) => core.transferLeadership(target)) : 'not_leader';
   }
 
+  /** For the check that precedes a recovery. */
+  get repairer(): CatchUpPeer['repairer'] {
+    return this.#catchUp.repairer;
+  }
+
   /** Asks the leader for a full copy. */
   wantCopy(): void {
     this.#catchUp.wantAll();
