@@ -101,9 +101,12 @@ test('a slip overwrites nothing, and a backup that is damaged, short or unfinish
 
   const short = fresh();
   cpSync(folder, short, { recursive: true });
+  const manifest = join(short, 'backup.json');
+  writeFileSync(manifest, readFileSync(manifest, 'utf8').replace(/"lastIndex": ?/, '$&1'));
+  await refuses(/does not end where/, 'restore', short, '--data-dir', target);
   rmSync(segmentsOf(short).at(-1)!);
   for (const path of readdirSync(short, { recursive: true, encoding: 'utf8' })) if (path.includes('snapshot-')) rmSync(join(short, path));
-  await refuses(/does not end where/, 'restore', short, '--data-dir', target);
+  await refuses(/\.seg, is missing/, 'restore', short, '--data-dir', target);
   await refuses(/is a backup/, 'serve', '--data-dir', short, '--listen', '127.0.0.1:0');
 
   for (const place of [folder, dataDir]) {

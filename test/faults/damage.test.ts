@@ -196,12 +196,13 @@ test('a segment file that is gone is told from one that was trimmed, wherever it
     assert.match(finding!.message, /missing/);
     assert.equal([finding!.firstOffset, finding!.lastOffset], [first, last]);
   }
-  // Behind the snapshot's entries nobody knows that there was more; those that it knows of are missed.
+  // Records may have followed the snapshot, so readers are told of one more than it covers.
   const { small: reading, verify } = await after((dataDir) => rmSync(files(dataDir, /\.seg$/)[2]!));
-  assert.equal(reading, { got: 2040, lost: [[2040, 2399]], refused: null });
+  assert.equal(reading, { got: 2040, lost: [[2040, 2400]], refused: null });
   assert.is(verify.code, 1);
-  assert.match(verify.findings[0]!.message, /entries below the newest snapshot are missing/);
-  assert.equal([verify.findings[0]!.firstOffset, verify.findings[0]!.lastOffset], [2040, 2399]);
+  assert.match(verify.findings[0]!.message, /the next segment file, \d+\.seg, is missing/);
+  assert.match(verify.findings[1]!.message, /entries below the newest snapshot are missing/);
+  assert.equal([verify.findings[1]!.firstOffset, verify.findings[1]!.lastOffset], [2040, 2399]);
 });
 
 test('the newest segment cut below a snapshot costs what was cut: nothing spins, nothing is passed over in silence', async () => {

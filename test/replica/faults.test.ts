@@ -106,7 +106,7 @@ test('entries that a snapshot knows and no segment has are DATA_LOSS to readers,
   const next = await world.restart();
   const reader = await next.connect();
   const { committedEnd } = (await reader.describe('default')).value;
-  assert.is(committedEnd, 4);
+  assert.is(committedEnd, 5, 'an unknown end counts as one more lost record');
   assert.is((await reader.fetch('default', { value: 2 })).code, 'OK');
   assert.is((await reader.fetch('default', { value: 3 })).code, 'DATA_LOSS');
   const subscription = reader.sendSubscribe('default', { value: 2, creditBytes: 8 * MIB });
