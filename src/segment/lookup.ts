@@ -228,7 +228,7 @@ function storedBytes(segment: Segment, from: number, to: number): number {
   }
   try {
     const endPosition = to < end.index ? index.positionAt(to + 1 - firstIndex) : end.position;
-    return endPosition - index.positionAt(from - firstIndex);
+    return Math.max(0, endPosition - index.positionAt(from - firstIndex));
   } catch (error) {
     if (!(error instanceof IndexDamageError || error instanceof DiskError)) throw error;
     return from === to ? Math.ceil((end.position - SEGMENT_HEAD_SIZE) / segment.count) : Infinity;

@@ -108,7 +108,8 @@ export class Reader {
       if (endOf(middle) - start <= maxBytes) low = middle;
       else high = middle - 1;
     }
-    const size = endOf(low) - start;
+    // If the mark is lost and the next file is missing, the guessed positions of its entries are beyond the end.
+    const size = Math.max(0, endOf(low) - start);
     const { cutCount } = this.#tail;
     const buffer = Buffer.allocUnsafeSlow(size);
     const { count, badBlocks } = await readAroundBadBlocks(segment.file!, buffer, 0, size, start);

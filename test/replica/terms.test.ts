@@ -130,4 +130,17 @@ test('a catch-up fails if the entry of its snapshot is trimmed before the offer 
   assert.is(await new Promise((failed) => new CatchUpSource({ ...ports, failed }).begin(wanted)), wanted);
 });
 
+test('the entries of a missing segment are reported as damaged if the segment before it has lost its mark', async () => {
+  const disk = await written(LAYOUTS[0]!);
+  for (const position of [520, 1030]) disk.corrupt(`${DIRECTORY}/${segmentName(1)}`, position);
+  await disk.unlink(`${DIRECTORY}/${segmentName(PER_SEGMENT + 1)}`);
+  const log = await openLog(disk, OPTIONS);
+  for (let index = 1; index <= 2 * PER_SEGMENT; index++) {
+    const result = await log.read(index, 1 << 20, log.lastIndex).catch((error: unknown) => error);
+    if (index > PER_SEGMENT) assert.instance(result, DamageError);
+    else assert.is(result.lastIndex, PER_SEGMENT);
+    assert.ok(log.bytesBetween(index, 2 * PER_SEGMENT) >= 0);
+  }
+});
+
 test.run();
