@@ -194,7 +194,17 @@ export class ClusterDirectory implements Directory, ReplicaOwner {
 
   undelete(name: string, uid: string): Promise<Place> {
     const newUid = this.#newUid();
-    return this.#madeLog(name, newUid, (deadlineMs) => this.#own.ask({ ask: 'undelete', uid, newUid, name }, deadlineMs));
+    const made = this.#madeLog(name, newUid, (deadlineMs) => this.#own.ask({ ask: 'undelete', uid, newUid, name }, deadlineMs));
+    return made.catch((error: unknown) => {
+      const { catalog } = this.#own;
+      const log = catalog.named(name);
+      const node = log?.askedAs === newUid ? catalog.nodes.get(log.members[0]?.nodeId ?? '') : undefined;
+      if (!(error instanceof ProtocolError) || error.status !== ErrorCode.TIMEOUT || node === undefined) throw error;
+      const message =
+        `${node.name} has not finished the undelete. If that lasts, its copy may be damaged: stop ${node.name}, ` +
+        'run "sidelog verify" there, accept what it reports with --accept-loss, and start the node again';
+      throw new ProtocolError(ErrorCode.TIMEOUT, { message });
+    });
   }
 
   #newUid(): string {

@@ -21,6 +21,8 @@ export const FIRST_REPLICA = 1;
 
 const DESCRIPTOR_REMEDY = 'stop the node and run "sidelog verify --accept-loss", which corrects a flipped bit, or restore the file from a backup of this node';
 
+const UNDELETE_REMEDY = 'stop the node, run "sidelog verify --accept-loss", start the node, and undelete the log again';
+
 type ReplicaName = Pick<LogDescriptor, 'uid' | 'replicaId'>;
 
 /** The state of a log_uid in `logs/`. */
@@ -382,7 +384,7 @@ export class Replicas {
       await checkRelabel(this.#context.disk, generation, Buffer.from(trashUid, 'hex'));
     } catch (error) {
       if (!(error instanceof RestoreError)) throw error;
-      throw new ProtocolError(ErrorCode.INTERNAL, { message: `the deleted log is damaged: ${error.message}`, cause: error });
+      throw new ProtocolError(ErrorCode.INTERNAL, { message: `the deleted log is damaged: ${error.message}; ${UNDELETE_REMEDY}`, cause: error });
     }
   }
 
