@@ -2,7 +2,12 @@
 //
 // Invariant: the other replicas are set aside only after the source's node has checked and repaired the source
 // (source-check.ts), unless that node runs a release that cannot do so.
-import { chooseSource, describeRecovery, planRecovery, type RecoveryPlan } from '../../../catalog/recovery.ts';
+import {
+  chooseSource,
+  describeRecovery,
+  planRecovery,
+  type RecoveryPlan,
+} from '../../../catalog/recovery.ts';
 import { judgeLog } from '../../../catalog/status.ts';
 import type { CatalogLog, Id } from '../../../catalog/types.ts';
 import { CallError } from '../../../peers/calls.ts';
