@@ -85,7 +85,7 @@ export const AREAS = {
       'test/replica/trash-room',
       'test/serve/no-copy',
     ],
-    simulations: ['worlds', 'mix', 'planted-bugs'],
+    simulations: ['remedies', 'worlds', 'mix', 'planted-bugs'],
     steps: ['conformance', 'crash'],
   }),
   kafka: {
@@ -268,7 +268,7 @@ export const AREAS = {
       'test/memory/pinned-buffers',
       'test/memory/responses',
     ],
-    simulations: ['worlds', 'partial', 'planted-bugs'],
+    simulations: ['remedies', 'worlds', 'partial', 'planted-bugs'],
     steps: ['crash', 'chaos', 'aging'],
   },
   backup: {
@@ -283,7 +283,7 @@ export const AREAS = {
       'test/sim/backup-bugs',
     ],
     needs: ['releases'],
-    simulations: ['mix', 'operator', 'planted-bugs'],
+    simulations: ['remedies', 'mix', 'operator', 'planted-bugs'],
   },
   startup: {
     sources: [

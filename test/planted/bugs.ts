@@ -5,6 +5,7 @@ import { bucketBugs } from './bucket-bugs.ts';
 import { compactionBugs } from './compaction-bugs.ts';
 import { corruptionBugs } from './corruption-bugs.ts';
 import { damageBugs } from './damage-bugs.ts';
+import { remedyBugs } from './remedy-bugs.ts';
 import { fairBugs } from './fair-bugs.ts';
 import { forwardBugs } from './forward-bugs.ts';
 import { groupBugs } from './group-bugs.ts';
@@ -30,6 +31,7 @@ export const bugs: readonly Patch[] = [
   ...corruptionBugs,
   ...journalBugs,
   ...damageBugs,
+  ...remedyBugs,
   ...groupBugs,
   ...fairBugs,
   ...queueBugs,

@@ -12,6 +12,7 @@ import { CLUSTER_EVERY, OPENING_EVERY } from './mix/seeds.ts';
 import type { FaultKind, WorldKind } from './options.ts';
 import { PARTIAL_MUTANTS } from './partial/mutants.ts';
 import { MIRROR_MUTANTS } from './mirrors/mutants.ts';
+import { REMEDY_MUTANTS } from './remedies/mutants.ts';
 
 /** Whether the planted bug `name` is the one that is switched on. */
 export function isOn(name: string): boolean {
@@ -163,6 +164,7 @@ export const MUTANTS: readonly Mutant[] = [
   ...KEY_STREAM_MUTANTS.map(([name, what]) => among('key-streams', name, what)),
   ...COMPACTION_MUTANTS.map(([name, what]) => among('compaction', name, what)),
   ...ORDERED_MUTANTS.map(([name, what]) => among('ordered', name, what)),
+  ...REMEDY_MUTANTS.map(([name, what]) => ({ ...among('remedies', name, what), nodes: 1 as const })),
   ...MIRROR_MUTANTS.map(([name, what]) => among('mirrors', name, what)),
   ...KAFKA_MUTANTS.map(([name, what]) => among('kafka', name, what)),
   ...BUCKET_MUTANTS.map(([name, what]) => among('bucket', name, what)),

@@ -1,6 +1,7 @@
 // The damage of one run: for each workload, what was destroyed in one of its logs, and what the operator was told.
 import { Prng } from '../../support/prng.ts';
 import type { SimDisk } from '../../support/sim-disk.ts';
+import { demand } from '../core/failure.ts';
 import { preview } from './commands.ts';
 import { type Damage, describeFaults, type FaultChooser, hideEnd, inflict } from './faults.ts';
 import { Loss } from './loss.ts';
@@ -18,6 +19,8 @@ export class Incident {
   readonly site: RemedySite;
   readonly workloads: readonly Workload[];
   readonly casualties = new Map<Workload, Casualty>();
+  /** A workload ends if the remedy has deleted its main log. */
+  readonly deletedLogs = new Set<string>();
 
   constructor(site: RemedySite) {
     this.site = site;
@@ -55,6 +58,14 @@ export class Incident {
     const lines = await preview(disk);
     for (const { loss } of this.casualties.values())
       this.announce(loss.log.name, lines.get(loss.log.folder) ?? []);
+  }
+
+  /** A remedy may delete a log only if none of its entries is intact. */
+  noteDeletion(log: string): void {
+    const loss = [...this.casualties.values()].find((one) => one.loss.log.name === log)?.loss;
+    const isTotal = loss !== undefined && loss.destroyed.length === loss.log.entries.length;
+    demand(isTotal, 'needless loss', () => `${log} was deleted, although it had intact entries`);
+    this.deletedLogs.add(log);
   }
 
   announce(log: string, lines: readonly string[]): void {

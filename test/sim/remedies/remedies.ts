@@ -1,12 +1,14 @@
 // The procedures of docs/reference/recovery.md. Each one damages a stopped site, applies a remedy, and starts the site.
+import { CLUSTER_LOG } from '../../../src/catalog/types.ts';
 import { DEFAULT_SETTINGS } from '../../../src/wire/session/logs.ts';
 import type { SimDisk } from '../../support/sim-disk.ts';
 import * as commands from './commands.ts';
-import { ALL_FAULTS, LOG_FAULTS, MISSING_FILES } from './faults.ts';
+import { ALL_FAULTS, describeFaults, inflict, LOG_FAULTS, MISSING_FILES } from './faults.ts';
 import type { Incident } from './incident.ts';
 import { Loss } from './loss.ts';
-import { CREATE_LOG, outcomeOf, RECOVER_LOG, stateOf } from './requests.ts';
+import { CREATE_LOG, outcomeOf, PREVIEW_RECOVERY, RECOVER_LOG, stateOf } from './requests.ts';
 import type { RemedySite } from './site.ts';
+import { storedLogs } from './stored-log.ts';
 
 export interface Remedy {
   readonly name: string;
@@ -61,7 +63,10 @@ async function restore(incident: Incident): Promise<void> {
 async function recover(incident: Incident): Promise<void> {
   const { site } = incident;
   const disk = commands.offlineDisk(site.client.node);
+  const catalog = storedLogs(disk).find(({ name }) => name === CLUSTER_LOG)!;
   await incident.damageAndPreview(disk, ALL_FAULTS);
+  // The survivor has a replica of every log, so damage to its catalog must cost nothing.
+  if (site.prng.chance(0.3)) site.say(describeFaults(inflict(disk, catalog, LOG_FAULTS, site.prng)));
   await commands.recover(site, disk);
   await continueFrom(site, disk);
 }
@@ -104,8 +109,15 @@ async function clusterRecover(incident: Incident): Promise<void> {
   for (const { name, recovery, problem, remedy } of logs) {
     site.say(`status of ${name}: ${problem}; ${remedy}`);
     if (recovery === undefined) continue;
-    incident.announce(name, [`records: ${problem}`, ...recovery.split('\n').map((line) => line.trim())]);
-    await site.client.invoke(RECOVER_LOG, { log: name });
+    let preview = { isChecked: false, effect: '', losses: [] as string[] };
+    await site.until(`the source of ${name} is checked`, async () => {
+      preview = await site.client.invoke(PREVIEW_RECOVERY, { log: name, preview: true });
+      return preview.isChecked;
+    });
+    if (preview.effect === '') continue;
+    incident.announce(name, [`records: ${preview.effect}`, ...preview.losses]);
+    const { logUid } = await site.client.invoke(RECOVER_LOG, { log: name });
+    if (logUid === '') incident.noteDeletion(name);
     site.counters.ended('recovered log', 0);
   }
 }

@@ -33,6 +33,11 @@ export const INIT_PRODUCER = operation(
 );
 export const CREATE_LOG = operation(Op.CREATE_LOG, messages.createLogRequest, messages.createLogResponse);
 export const RECOVER_LOG = operation(Op.RECOVER_LOG, messages.recoverLogRequest, messages.recoverLogResponse);
+export const PREVIEW_RECOVERY = operation(
+  Op.RECOVER_LOG,
+  messages.recoverLogRequest,
+  messages.recoveryPreviewResponse,
+);
 
 export async function create(client: Client, log: string): Promise<void> {
   const settings = { ...DEFAULT_SETTINGS, compressions: UNCOMPRESSED_ONLY };

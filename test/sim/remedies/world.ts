@@ -38,7 +38,9 @@ export class RemedyWorld {
     this.#remedy = REMEDIES[seed % REMEDIES.length]!;
     const { nodeCount } = this.#remedy;
     const count = WORKLOAD_COUNTS[nodeCount === 1 ? 'node' : 'cluster'];
-    this.#workloads = prng.shuffle(allWorkloads()).slice(seed % ALL_WORKLOADS_EVERY === 0 ? 0 : -count);
+    const named = allWorkloads().filter(({ log }) => process.env['WORKLOADS']?.split(',').includes(log));
+    const drawn = prng.shuffle(allWorkloads()).slice(seed % ALL_WORKLOADS_EVERY === 0 ? 0 : -count);
+    this.#workloads = named.length > 0 ? named : drawn;
     // With equal seeds, a site would generate the ids of the original again.
     this.#createSite = () => new RemedySite(prng.next32(), nodeCount, this.#workloads, lines);
     this.#site = this.#createSite();
@@ -127,7 +129,7 @@ async function build(site: RemedySite, workload: Workload): Promise<void> {
   demand(!unused, 'coverage', () => `the workload ${log} did not use state module ${unused!.id}`);
 }
 
-async function observe({ site, workloads, casualties }: Incident): Promise<Observation[]> {
+async function observe({ site, workloads, casualties, deletedLogs }: Incident): Promise<Observation[]> {
   const observations = workloads.map((workload): Observation => {
     const loss = casualties.get(workload)?.loss ?? new Loss();
     return { site, client: site.client, workload, loss, facts: new Facts(), failure: null };
@@ -135,6 +137,7 @@ async function observe({ site, workloads, casualties }: Incident): Promise<Obser
   const forEach = (step: (observation: Observation) => Promise<void>): Promise<unknown> =>
     Promise.all(
       observations.map(async (one) => {
+        if (deletedLogs.has(one.workload.log)) return;
         one.failure ??= await step(one).then(() => null, asViolation);
       }),
     );

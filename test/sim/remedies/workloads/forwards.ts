@@ -12,7 +12,7 @@ import { HUB_LOG, HubUpstream } from '../../delivery/hub-upstream.ts';
 import { ADMIN } from '../../delivery/stage.ts';
 import type { SimNode } from '../../node/sim-node.ts';
 import type { Recorder } from '../recorder.ts';
-import { append, countOf, create, readValues } from '../requests.ts';
+import { alter, append, countOf, create, readValues } from '../requests.ts';
 import type { RemedySite } from '../site.ts';
 import type { Branch, Workload } from '../workload.ts';
 
@@ -46,6 +46,8 @@ abstract class ForwardWorkload implements Workload {
     const { site, client } = recorder;
     this.original = site;
     await create(client, this.log);
+    await this.#control(site, (engine) => engine.ensurePositions(this.log));
+    await alter(client, this.log, { dropRead: recorder.prng.chance(0.5) });
     await this.deliver(recorder);
     // The forward stores its position in the background.
     await recorder.track(() => site.sleep(1_500));

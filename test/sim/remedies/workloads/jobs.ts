@@ -5,7 +5,7 @@ import { HANDOFFS } from '../../../../src/replica/modules/handoffs.ts';
 import { ErrorCode } from '../../../../src/wire/errors.ts';
 import type { GroupChanges } from '../../../../src/wire/groups/group-settings.ts';
 import { type ClaimedRecord, contentOf, GROUP_BY_KEY, Settle } from '../../../../src/wire/groups/groups.ts';
-import { ResultKind } from '../../../../src/wire/groups/job-outcomes.ts';
+import { ResultKind, resultsLogOf } from '../../../../src/wire/groups/job-outcomes.ts';
 import { NONE } from '../../../../src/wire/limits.ts';
 import {
   CLAIM,
@@ -20,7 +20,7 @@ import { From } from '../../../../src/wire/ops.ts';
 import { ignore } from '../../mix/mix.ts';
 import type { Footprint } from '../loss.ts';
 import type { Recorder } from '../recorder.ts';
-import { append, countOf, create, outcomeOf } from '../requests.ts';
+import { append, countOf, create, outcomeOf, stateOf } from '../requests.ts';
 import type { Client, RemedySite } from '../site.ts';
 import type { Branch, Workload } from '../workload.ts';
 
@@ -74,8 +74,11 @@ export class JobWorkload implements Workload {
   }
 
   async runDegraded(site: RemedySite): Promise<void> {
+    await outcomeOf(stateOf(site.client, resultsLogOf(LOG, 'mail')));
+    // A job that finishes while its results log is stopped has no result, which no remedy can change.
+    const storesResults = site.replicasOf(resultsLogOf(LOG, 'mail'))[0]?.condition.writes === 0;
     for (let round = 0; round < 10; round++) {
-      for (const group of this.#groups) await runAvailable(site, group);
+      for (const group of this.#groups.slice(storesResults ? 0 : 1)) await runAvailable(site, group);
       await site.sleep(500);
     }
   }
