@@ -220,6 +220,7 @@ const TESTS_OF_ROWS = [
   ['An index, a snapshot', 'faults/remedies', 'need no remedy'],
   ['Records, on any number', 'raft/driver/borrowing', 'all replicas are damaged'],
   ['A minority of replicas', 'cluster/lost-files', 'a follower has lost'],
+  ['A segment between others', 'raft/driver/borrowing', 'the replicas lack'],
   ['The oldest segments', 'cluster/lost-files', 'the oldest segment comes back'],
   ['Most replicas are lost', 'cluster/recover-replicas', 'a log continues from its one intact replica'],
   ['Most replicas of `$cluster`', 'cluster/recover-replicas', 'if the ends of $cluster are unknown'],
