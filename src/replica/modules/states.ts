@@ -11,6 +11,7 @@ import { FieldError } from '../../wire/errors.ts';
 import { NONE } from '../../wire/limits.ts';
 import { moduleChanges, StateError } from '../control.ts';
 import type { ModuleChange } from '../control.ts';
+import { ACCEPTED_LOSS } from './accepted-loss.ts';
 import { COMPACTION } from './compaction/compaction.ts';
 import { COMPACTION_TAIL } from './compaction/compaction-tail.ts';
 import { GROWTH_LOCK } from './kafka/growth.ts';
@@ -59,6 +60,7 @@ export const MODULES: readonly AnyModule[] = [
   COPIED_POSITIONS,
   LIFTED_FENCE,
   FORWARD_GAPS,
+  ACCEPTED_LOSS,
 ];
 
 export class ModuleStates {
@@ -80,6 +82,18 @@ export class ModuleStates {
     return this.#states.get(module)?.isEmpty === false;
   }
 
+  /** Replaces a module's state, which only a remedy may do. */
+  replace<State extends ModuleState<Change>, Change>(module: StateModule<State, Change>, state: State): void {
+    this.#states.set(module, state);
+  }
+
+  /** Removes the changes that wait for their linked batch, and returns them. */
+  takeAnnounced(): readonly ModuleChange[] {
+    const announced = this.#announced;
+    this.#announced = [];
+    return announced;
+  }
+
   get isEmpty(): boolean {
     return this.#announced.length === 0 && !MODULES.some((module) => this.has(module));
   }
@@ -95,7 +109,7 @@ export class ModuleStates {
 
   /** Applies the changes of an entry, or keeps them for the linked batch. @throws StateError */
   apply(changes: readonly ModuleChange[], isAnnouncement: boolean): void {
-    const decoded = changes.map(decode);
+    const decoded = changes.map(decodeChange);
     this.#announced = isAnnouncement ? changes : [];
     if (isAnnouncement) return;
     for (const { module, change } of decoded) this.of(module).apply(change);
@@ -148,7 +162,8 @@ export class ModuleStates {
   }
 }
 
-function decode({ moduleId, data }: ModuleChange): { module: AnyModule; change: unknown } {
+/** @throws StateError */
+export function decodeChange({ moduleId, data }: ModuleChange): { module: AnyModule; change: unknown } {
   const module = MODULES.find(({ id }) => id === moduleId);
   if (module === undefined) throw new StateError('UNKNOWN_CONTROL', unknownModule(moduleId));
   try {
