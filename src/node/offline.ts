@@ -2,38 +2,41 @@
 // changes nothing. Accepting a loss lets a log that refuses records take them again, and gives up what is damaged. The
 // caller has locked the data directory.
 //
-// Invariant: nothing is removed. A file that is in the way (a damaged snapshot, or one of lost entries) is renamed.
+// Invariant: nothing is removed except indexes. A file that is in the way (a damaged snapshot, or one of lost
+// entries) is renamed.
 import { Catalog } from '../catalog/catalog.ts';
 import { CLUSTER_LOG } from '../catalog/types.ts';
 import { DiskError, isUnreadable, readWholeFile, withOpen } from '../index/disk.ts';
 import type { Disk } from '../index/disk.ts';
 import { decodeConfiguration, isSoleVoter } from '../raft/config.ts';
-import { StateError } from '../replica/control.ts';
 import { isManifest } from '../replica/modules/kafka/block-manifest.ts';
 import { describeBlock, orderOf } from '../replica/modules/kafka/record-order.ts';
-import { decodeSnapshotInSlices } from '../replica/snapshot.ts';
-import { isSnapshotName, SNAPSHOT_BYTES_MAX, snapshotIndex, SnapshotStore } from '../replica/snapshot-store.ts';
+import { isEndUnknown } from '../replica/salvage/losses.ts';
+import { isSnapshotName, SNAPSHOT_BYTES_MAX, SnapshotStore } from '../replica/snapshot-store.ts';
 import type { LogDescriptor } from '../replica/settings.ts';
 import { ReplicaState, StateRebuild } from '../replica/state.ts';
 import { DamageError, describeDamage, messageOf } from '../segment/damage.ts';
 import type { DamageRange } from '../segment/damage.ts';
 import { SyncGate } from '../segment/gates.ts';
-import { segmentFirstIndex, segmentName } from '../segment/head.ts';
+import { type LogEnd, segmentFirstIndex, segmentName } from '../segment/head.ts';
 import { isTrimmed, NO_SEGMENT } from '../segment/recovery/heads-read.ts';
 import { clearBadHead } from '../segment/recovery/last-end.ts';
 import { RaftStateJournal } from '../segment/raft-state/journal.ts';
 import type { RaftStateRecord } from '../segment/raft-state/journal-format.ts';
 import { SegmentedLog } from '../segment/log.ts';
-import type { LogOptions } from '../segment/log-options.ts';
+import type { LogOptions, LogStart } from '../segment/log-options.ts';
 import { acceptLoss, mendHeads } from '../segment/recovery/repair.ts';
 import { verifyLog } from '../segment/recovery/verify.ts';
 import type { VerifyReport } from '../segment/recovery/verify.ts';
+import { assert } from '../wire/assert.ts';
 import { batchIndex } from '../wire/batch.ts';
 import { ignoreError } from '../wire/errors.ts';
 import { LogFiles, LOGS, missingFolders, TRASH } from './logs/files.ts';
 import type { FoundLog } from './logs/files.ts';
 import { RestoreError } from './logs/restore.ts';
 import { isUnbegun } from './logs/unbegun.ts';
+import { planSalvage, type SalvagePlan } from './remedy/plan.ts';
+import { putSnapshotsAside, readSnapshots, type StoredLog, storeSnapshot } from './remedy/snapshots.ts';
 
 const OFFLINE_SEGMENT_BYTES = 64 * 1024 * 1024;
 
@@ -55,6 +58,12 @@ export interface LogCheck {
   readonly report: VerifyReport | null;
   /** Faults of other files than segments and indexes: one line each. */
   readonly faults: string[];
+  /** What each feature would lose or repeat if this replica continued alone, one line each. */
+  readonly effects: readonly string[];
+  /** Other replicas have a vote, and can repair this one. */
+  readonly hasPeers: boolean;
+  /** The damage hides the end of the log, so this replica cannot accept records. */
+  readonly lacksEnd: boolean;
 }
 
 /** Finds all logs, in the trash too. What a crash left half-made stays. Rejects with DiskError. */
@@ -80,6 +89,24 @@ export async function giveUpMissing(disk: Disk): Promise<void> {
 
 /** Checks one log. */
 export async function checkLog(found: FoundLog, options: OfflineOptions): Promise<LogCheck> {
+  const { plan: _plan, ...check } = await examineLog(found, options);
+  return check;
+}
+
+/** Returns the lines that `acceptLossOf` would announce for a sole voter, and changes nothing. */
+export async function previewLossOf(
+  found: FoundLog, disk: Disk, yieldTurn: () => Promise<void>, activeVersion?: number,
+): Promise<string[]> {
+  return [...(await examineLog(found, quietOptions(disk, yieldTurn), activeVersion)).effects];
+}
+
+function quietOptions(disk: Disk, yieldTurn: () => Promise<void>): OfflineOptions {
+  return { disk, yieldTurn, repairIndex: false, progress: () => {} };
+}
+
+async function examineLog(
+  found: FoundLog, options: OfflineOptions, activeVersion?: number,
+): Promise<LogCheck & { readonly plan: SalvagePlan | null }> {
   const { disk, yieldTurn, repairIndex, progress } = options;
   // `acceptLossOf` may have corrected the file since it was found.
   const { descriptor } = found.isCorrupt === true ? await new LogFiles(disk).reread(found) : found;
@@ -91,11 +118,13 @@ export async function checkLog(found: FoundLog, options: OfflineOptions): Promis
   if (typeof descriptor === 'string') faults.push(`${found.folder}/log.json: ${descriptor}`);
   else if (descriptor.uid !== found.uid && !deleted) faults.push(`${found.folder}/log.json: names another log_uid`);
   const name = typeof descriptor === 'string' ? '' : descriptor.name;
-  const identity = { name, uid: found.uid, folder: found.folder, deleted, faults };
+  const nothingLost = { effects: [], hasPeers: false, lacksEnd: false, plan: null };
+  const identity = { name, uid: found.uid, folder: found.folder, deleted, faults, ...nothingLost };
   try {
     const directory = await new LogFiles(disk).generationFolder(found.folder);
     const logUid = Buffer.from(found.uid, 'hex');
-    const newest = restoring ? null : await checkSnapshots(disk, directory, logUid, yieldTurn, faults);
+    const stored = { disk, directory, logUid, yieldTurn };
+    const newest = restoring ? null : (await readSnapshots(stored, faults)).at(-1);
     const rebuild = rebuildFrom(newest ?? new ReplicaState(logUid), name);
     const { appliedIndex } = rebuild.state;
     const manifests = new Set<number>();
@@ -109,7 +138,11 @@ export async function checkLog(found: FoundLog, options: OfflineOptions): Promis
     if (restoring) return { ...identity, report };
     // Only the fault matters here, so term and time may be 0.
     rebuild.reach({ lastTerm: 0, lastAppendTime: 0, ...report });
-    const hasPeers = typeof descriptor !== 'string' && !isOnlyVoter(descriptor, rebuild.state);
+    const isKnown = typeof descriptor !== 'string';
+    const plan = isKnown ? await planSalvage({ ...stored, descriptor, report, rebuild, activeVersion }) : null;
+    const isAhead = appliedIndex > report.lastIndex;
+    // No replica repairs a log in the trash.
+    const hasPeers = isKnown && !deleted && !isOnlyVoter(descriptor, (isAhead ? rebuild : (plan ?? rebuild)).state);
     const remedy = hasPeers
       ? 'start the node, and the other replicas repair or replace this one'
       : 'the log takes no records until that is accepted (--accept-loss)';
@@ -117,7 +150,9 @@ export async function checkLog(found: FoundLog, options: OfflineOptions): Promis
     // Damage is a finding of its own, which the operator can accept.
     const mapFault = report.damage.length > 0 ? null : faultOfBlockMap(rebuild.state, manifests);
     if (mapFault !== null) faults.push(`${directory}: ${mapFault}: replace this replica, or restore the log`);
-    return { ...identity, report: { ...report, damage: [...report.damage, ...missingSegments(directory, report, rebuild)] } };
+    const damage = [...report.damage, ...missingSegments(directory, report, rebuild)];
+    const lacksEnd = isAhead || report.segments === 0 || isEndUnknown(report);
+    return { ...identity, report: { ...report, damage }, plan, effects: plan?.effects ?? [], hasPeers, lacksEnd };
   } catch (error) {
     // A log that cannot be read is a finding, and the other logs are still checked.
     if (!(error instanceof RestoreError || error instanceof DiskError)) throw error;
@@ -137,33 +172,14 @@ function faultOfBlockMap({ modules, logStart, nextOffset }: ReplicaState, manife
 export async function excuseUnbegun(check: LogCheck, found: FoundLog, disk: Disk): Promise<LogCheck> {
   const { report } = check;
   if (report?.segments !== 0 || !(await isUnbegun(disk, found))) return check;
-  return { ...check, report: { ...report, damage: report.damage.filter(({ reason }) => reason !== NO_SEGMENT) } };
+  const damage = report.damage.filter(({ reason }) => reason !== NO_SEGMENT);
+  return { ...check, report: { ...report, damage }, effects: [], lacksEnd: false };
 }
 
 /** The catalog of a cluster is a log whose commands only its own state machine can read. */
 function rebuildFrom(state: ReplicaState, name: string): StateRebuild {
   if (name === CLUSTER_LOG) state.plugIn(new Catalog());
   return new StateRebuild(state);
-}
-
-/** Returns the newest valid snapshot, or null. Adds a line to `faults` for each that is not valid. */
-async function checkSnapshots(
-  disk: Disk, directory: string, logUid: Buffer, yieldTurn: () => Promise<void>, faults: string[],
-): Promise<ReplicaState | null> {
-  let newest: ReplicaState | null = null;
-  for (const name of (await disk.list(directory)).filter(isSnapshotName).sort()) {
-    const path = `${directory}/${name}`;
-    try {
-      const slices = decodeSnapshotInSlices(await readWholeFile(disk, path, SNAPSHOT_BYTES_MAX), logUid);
-      let step = slices.next();
-      for (; step.done !== true; step = slices.next()) await yieldTurn();
-      newest = step.value;
-    } catch (error) {
-      if (!(error instanceof StateError || error instanceof DiskError)) throw error;
-      faults.push(error instanceof StateError ? `${path}: ${error.message}` : messageOf(error));
-    }
-  }
-  return newest;
 }
 
 /** Finds segment files that are missing at either end of the log. Only the log's state shows that they existed. */
@@ -191,38 +207,74 @@ function missingSegments(directory: string, report: VerifyReport, { state }: Sta
  * Makes a log take records again when damage hides its end or its state. Returns what was given up, one line each; no
  * line when there was no such damage. A damaged replica of a log with others would vote as if it had never had what it
  * gives up; so it counts no more instead, and its node gets a new one from the others. With `becomesOnlyVoter` it
- * continues instead, because it gets a new log_uid. Rejects with DiskError or DamageError.
+ * continues instead, because it gets a new log_uid. `activeVersion` defaults to that of the data directory.
+ * Rejects with DiskError or DamageError.
  */
-export async function acceptLossOf(found: FoundLog, disk: Disk, yieldTurn: () => Promise<void>, becomesOnlyVoter = false): Promise<string[]> {
+export async function acceptLossOf(
+  found: FoundLog, disk: Disk, yieldTurn: () => Promise<void>, becomesOnlyVoter = false, activeVersion?: number,
+): Promise<string[]> {
   const files = new LogFiles(disk);
   if (found.isCorrupt === true && (await files.correctDescriptor(found.folder))) {
     const corrected = `${found.folder}/log.json: one flipped bit was corrected; no record was lost`;
-    return [corrected, ...(await acceptLossOf(await files.reread(found), disk, yieldTurn))];
+    const reread = await files.reread(found);
+    return [corrected, ...(await acceptLossOf(reread, disk, yieldTurn, becomesOnlyVoter, activeVersion))];
   }
   if (typeof found.descriptor === 'string') return [];
   const directory = await files.generationFolder(found.folder);
   const given: string[] = [];
   const uid = Buffer.from(found.uid, 'hex');
-  const { name } = found.descriptor;
   given.push(...(await giveUpUnreadable(disk, directory)));
   for (const file of await mendHeads(disk, directory, uid)) given.push(`${file}: its damaged head was written anew; no record was lost by it`);
-  let rebuild = await stateAt(disk, directory, uid, name, yieldTurn);
-  if (!becomesOnlyVoter && !isOnlyVoter(found.descriptor, rebuild.state)) return [...given, ...(await giveUpReplica(found, disk, yieldTurn))];
-  const endLost = await acceptLoss(disk, directory, uid, yieldTurn);
-  if (endLost !== null) given.push(describeDamage(endLost));
-  rebuild = await stateAt(disk, directory, uid, name, yieldTurn);
-  if (rebuild.aheadOfLog) {
-    await putSnapshotsAside(disk, directory, rebuild.lastIndex);
-    given.push(
-      `${directory}: the log ends before its newest snapshot: its last entries are lost and their offsets will be ` +
-        'reused; producers, positions and fence are those of an older snapshot',
-    );
-    rebuild = await stateAt(disk, directory, uid, name, yieldTurn);
+  if (await isUnbegun(disk, found)) return given;
+  const stored = { disk, directory, logUid: uid, yieldTurn };
+  await loadSnapshot(stored);
+  const examine = (): ReturnType<typeof examineLog> => examineLog(found, quietOptions(disk, yieldTurn), activeVersion);
+  let check = await examine();
+  if (check.hasPeers && !becomesOnlyVoter) return [...given, ...(await giveUpReplica(found, disk, check))];
+  if (check.plan === null) return given;
+  if (check.plan.needsSegment) {
+    await continueAfterSnapshot(stored, check.plan);
+    return [...given, ...check.effects];
   }
-  if (rebuild.fault === '') return given;
-  given.push(`${directory}: ${rebuild.fault}: what they and all later entries said of producers, positions, fence and trims is forgotten`);
-  await new SnapshotStore(disk, directory, yieldTurn).write(rebuild.state);
-  return given;
+  const endLost = await acceptLoss(disk, directory, uid, yieldTurn, async (end) => {
+    // The write journal may have supplied more entries.
+    if (end.index !== check.report!.lastIndex) check = await examine();
+    if (check.plan !== null) await storePlan(stored, check.plan, end);
+  });
+  if (endLost !== null) return [...given, describeDamage(endLost), ...check.effects];
+  // Opening the log makes its last entries durable, which the snapshot relies on.
+  const log = await openOffline(disk, directory, uid, check.plan.state.appliedIndex, yieldTurn);
+  await log.close();
+  await storePlan(stored, check.plan, { index: log.lastIndex, term: log.lastTerm, appendTime: log.lastAppendTime });
+  return [...given, ...check.effects];
+}
+
+async function storePlan(
+  stored: StoredLog, { state, needsSnapshot }: SalvagePlan, end: Pick<LogEnd, 'index' | 'term' | 'appendTime'>,
+): Promise<void> {
+  const { disk, directory } = stored;
+  assert(state.appliedIndex === end.index, 'a salvaged state is that of the last entry');
+  // The key index may point at lost records. The server rebuilds it.
+  if (await disk.exists(`${directory}/keys`)) {
+    await disk.removeTree(`${directory}/keys`);
+    await disk.syncDirectory(directory);
+  }
+  state.appliedTerm = end.term;
+  state.appliedTime = end.appendTime;
+  if (needsSnapshot) await storeSnapshot(stored, state);
+  await putSnapshotsAside(stored, end.index);
+}
+
+/** Creates the segment last, because the log counts as damaged until it has one. */
+async function continueAfterSnapshot(stored: StoredLog, plan: SalvagePlan): Promise<void> {
+  const { disk, directory, logUid, yieldTurn } = stored;
+  const { appliedIndex: index, appliedTerm: term, appliedTime: appendTime, nextOffset } = plan.state;
+  const first = `${directory}/${segmentName(1)}`;
+  if (await disk.exists(first)) await disk.rename(first, `${first}.damaged`);
+  await disk.syncDirectory(directory);
+  await storePlan(stored, plan, { index, term, appendTime });
+  const start = { firstIndex: index + 1, firstOffset: nextOffset, termBefore: term, appendTimeBefore: appendTime };
+  await beginLog(disk, directory, logUid, yieldTurn, start);
 }
 
 /** Like `acceptLossOf`, but leaves a log that cannot be opened as it is. The next check or startup reports that log. */
@@ -254,8 +306,7 @@ function isOnlyVoter({ replicaId, voters }: LogDescriptor, { configuration }: Re
   return config === null ? voters === undefined && configuration === null : isSoleVoter(config, replicaId);
 }
 
-async function giveUpReplica(found: FoundLog, disk: Disk, yieldTurn: () => Promise<void>): Promise<string[]> {
-  const { faults, report, name } = await checkLog(found, { disk, yieldTurn, repairIndex: false, progress: () => {} });
+async function giveUpReplica(found: FoundLog, disk: Disk, { faults, report, name }: LogCheck): Promise<string[]> {
   // Without the catalog a node does not know what to do; an emptied one is told everything when it joins again.
   if ((faults.length === 0 && report?.damage.length === 0) || name === CLUSTER_LOG) return [];
   const { replicaId } = found.descriptor as LogDescriptor;
@@ -280,12 +331,18 @@ export interface Rebuilt {
   readonly isEndUnknown: boolean;
 }
 
+/** Returns the newest valid snapshot, and renames the corrupt ones after it. */
+export async function loadSnapshot({ disk, directory, logUid, yieldTurn }: StoredLog): Promise<ReplicaState | null> {
+  const { state, unreadable } = await new SnapshotStore(disk, directory, yieldTurn).load(logUid);
+  // The state of trimmed entries is only in the snapshot, which may be readable later.
+  if (state === null && unreadable !== null && (await isTrimmed(disk, directory))) throw unreadable;
+  return state;
+}
+
 /** Rebuilds the state at the log's end from snapshots and entries, as a node does at its start. */
 export async function stateAt(disk: Disk, directory: string, uid: Buffer, name: string, yieldTurn: () => Promise<void>): Promise<Rebuilt> {
-  const loaded = await new SnapshotStore(disk, directory, yieldTurn).load(uid);
-  // The state of trimmed entries is only in the snapshot, which may be readable later.
-  if (loaded.state === null && loaded.unreadable !== null && (await isTrimmed(disk, directory))) throw loaded.unreadable;
-  const rebuild = rebuildFrom(loaded.state ?? new ReplicaState(uid), name);
+  const loaded = await loadSnapshot({ disk, directory, logUid: uid, yieldTurn });
+  const rebuild = rebuildFrom(loaded ?? new ReplicaState(uid), name);
   const { state } = rebuild;
   const log = await SegmentedLog.open(
     offlineOptions(disk, directory, uid, yieldTurn),
@@ -303,8 +360,10 @@ export async function stateAt(disk: Disk, directory: string, uid: Buffer, name: 
 }
 
 /** Creates the empty first segment of a log, as the server does when it opens a new log. */
-export async function beginLog(disk: Disk, directory: string, uid: Buffer, yieldTurn: () => Promise<void>): Promise<void> {
-  const log = await SegmentedLog.create(offlineOptions(disk, directory, uid, yieldTurn));
+export async function beginLog(
+  disk: Disk, directory: string, uid: Buffer, yieldTurn: () => Promise<void>, start?: LogStart,
+): Promise<void> {
+  const log = await SegmentedLog.create(offlineOptions(disk, directory, uid, yieldTurn), start);
   await log.close();
 }
 
@@ -319,11 +378,4 @@ function offlineOptions(disk: Disk, directory: string, logUid: Buffer, yieldTurn
     disk, directory, logUid, yieldTurn, segmentBytes: Number.MAX_SAFE_INTEGER, maxSegmentAgeMs: Number.MAX_SAFE_INTEGER,
     durability: { mode: 'fsync' }, cacheBytes: 0, syncGate: new SyncGate(1), defer: (task) => task(),
   };
-}
-
-async function putSnapshotsAside(disk: Disk, directory: string, lastIndex: number): Promise<void> {
-  for (const name of (await disk.list(directory)).filter(isSnapshotName)) {
-    if (snapshotIndex(name) > lastIndex) await disk.rename(`${directory}/${name}`, `${directory}/${name}.damaged`);
-  }
-  await disk.syncDirectory(directory);
 }

@@ -73,8 +73,8 @@ export class ProducerTable {
       return current;
     }
     // After the last epoch the name gets a new id, and the old id becomes unknown.
-    if (current !== null) this.#remove(current);
-    else if (this.size === this.limit) this.#remove(this.oldest!);
+    if (current !== null) this.remove(current);
+    else if (this.size === this.limit) this.remove(this.oldest!);
     const window = new BatchWindow(this.windowLimit, next.nextSeq);
     const producer = new Producer(next.id, name, next.epoch, next.nextSeq, index, window);
     producer.captured = this.#capture;
@@ -154,7 +154,7 @@ export class ProducerTable {
     this.#linkNewest(producer);
   }
 
-  #remove(producer: Producer): void {
+  remove(producer: Producer): void {
     // A removed producer changes no more, so a running capture need not save it.
     this.#byId.delete(producer.id);
     this.#names.delete(producer.name);

@@ -7,15 +7,15 @@
 // Invariant: nothing is written to the source.
 import { baseName, type Disk, type DiskFile, isUnreadable } from '../../index/disk.ts';
 import { LogFiles, LOGS } from '../logs/files.ts';
-import { beginLog, checkLog, stateAt } from '../offline.ts';
+import { beginLog, checkLog, loadSnapshot, stateAt } from '../offline.ts';
 import { CRONS } from '../../replica/modules/schedules/crons.ts';
 import { isUnbegun } from '../logs/unbegun.ts';
 import type { LogDescriptor } from '../../replica/settings.ts';
 import { isSnapshotName } from '../../replica/snapshot-store.ts';
-import type { ReplicaState } from '../../replica/state.ts';
+import { ReplicaState } from '../../replica/state.ts';
 import { describeDamage } from '../../segment/damage.ts';
 import { decodeHead, MARK_POSITIONS, MARK_SLOT_SIZE, SEGMENT_HEAD_SIZE, segmentFirstIndex, segmentName } from '../../segment/head.ts';
-import { listSegments } from '../../segment/recovery/heads-read.ts';
+import { listSegments, NO_SEGMENT } from '../../segment/recovery/heads-read.ts';
 import { clearCopiedFlag } from '../../segment/successor-flag.ts';
 import { BLOCK_BYTES, readAroundBadBlocks } from '../../segment/unreadable.ts';
 
@@ -82,8 +82,11 @@ export async function verifyCopy(
     { folder, uid, descriptor },
     { disk: target, yieldTurn, repairIndex: true, progress: () => {} },
   );
-  // As a start does, this cuts off half a write, marks the end and syncs the folder.
-  const { state } = await stateAt(target, to, Buffer.from(uid, 'hex'), name, yieldTurn);
+  const logUid = Buffer.from(uid, 'hex');
+  // As a start does, `stateAt` cuts off half a write, marks the end and syncs the folder.
+  const state = report?.damage[0]?.reason === NO_SEGMENT
+    ? ((await loadSnapshot({ disk: target, directory: to, logUid, yieldTurn })) ?? new ReplicaState(logUid))
+    : (await stateAt(target, to, logUid, name, yieldTurn)).state;
   // The log's first cron may have been set after its descriptor was read.
   if (state.modules.has(CRONS)) await files.writeDescriptor(folder, { ...descriptor, hasCrons: true });
   return { state, fault: report?.damage.map(describeDamage)[0] ?? faults[0] ?? '' };

@@ -35,6 +35,10 @@ class CutoffTable implements ModuleState<UidRow> {
     return this.#rows.size === 0;
   }
 
+  get rows(): ReadonlyMap<number, Cutoff | null> {
+    return this.#rows;
+  }
+
   /** The tag of the log_uid that has no cutoff yet, or null. */
   get openTag(): number | null {
     for (const [logTag, cutoff] of this.#rows) if (cutoff === null) return logTag;

@@ -70,6 +70,12 @@ export interface SalvageContext {
   announce(feature: Feature, text: string): void;
 }
 
+/** Asks for the intact entries of this log or of a sibling, in log order. */
+export interface ScanRequest {
+  readonly name: string;
+  visit(buffer: Buffer, at: number): void;
+}
+
 /** One feature's part in the salvage of one log. */
 export interface FeatureSalvage {
   /** Sees each intact entry, also below `baseIndex`, before it is applied. It must copy the bytes that it keeps. */
@@ -81,6 +87,8 @@ export interface FeatureSalvage {
    * A change that throws StateError is dropped.
    */
   apply?(module: AnyModule, change: unknown): void;
+  /** Called after the replay. The scans are performed before any rule finishes. */
+  requestScans?(): ScanRequest[];
   /** Called at the end of the log. It corrects the state, and announces the effects. */
   finish(): void;
 }

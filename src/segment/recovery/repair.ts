@@ -2,7 +2,7 @@
 import type { Disk } from '../../index/disk.ts';
 import type { DamageRange } from '../damage.ts';
 import { encodeHead, MARK_POSITIONS, MARK_SLOT_SIZE, needsJournal, SEGMENT_HEAD_SIZE, showsEnd } from '../head.ts';
-import type { SegmentHead } from '../head.ts';
+import type { LogEnd, SegmentHead } from '../head.ts';
 import { listSegments, readHeads, unknownEnd } from './heads-read.ts';
 import { nextHead } from './heads-rewrite.ts';
 import { clearBadBlocks, endsAtBadBlock, lastValidEnd } from './last-end.ts';
@@ -18,9 +18,11 @@ const HEAD_REST = MARK_POSITIONS[1] + MARK_SLOT_SIZE;
  * asks for it, with the data directory locked. It writes a new mark, and a new head if that is damaged too. Resolves with
  * the range given up, or null when the end was known. Rejects with DiskError, and with DamageError when not even the
  * segments can be recognized. Damage within a log needs no such decision: it stays unreadable, and the log continues after it.
+ * `beforeMark` runs while the end still counts as unknown, so that an interrupted command repeats it.
  */
 export async function acceptLoss(
   disk: Disk, directory: string, logUid: Buffer, yieldTurn: () => Promise<void>,
+  beforeMark?: (end: LogEnd) => Promise<void>,
 ): Promise<DamageRange | null> {
   const read = await readHeads(disk, directory, null, listSegments(await disk.list(directory)), () => {});
   const newest = read[read.length - 1];
@@ -33,6 +35,7 @@ export async function acceptLoss(
     if (needsJournal(newest.decoded.mark) && (await clearBadBlocks(file, segment.end.position))) await replayLate(disk, segment.path);
     const end = await lastValidEnd(file, segment.end, yieldTurn);
     await file.sync();
+    await beforeMark?.(end);
     segment.file = file;
     segment.end.set(end);
     segment.synced.set(end);

@@ -42,6 +42,8 @@ export interface VerifyOptions {
   readonly yieldTurn: () => Promise<void>;
   /** Called, in order, for what a start rebuilds the state from: headers of data batches, whole control batches. */
   readonly visit?: BatchVisitor;
+  /** Called, in order, with each complete batch whose checksums are valid. */
+  readonly visitIntact?: BatchVisitor;
 }
 
 export interface VerifyReport {
@@ -144,6 +146,7 @@ class LogCheck {
         visit: (buffer, at, position) => {
           this.#batches++;
           this.#records += batchCount(buffer, at);
+          this.#options.visitIntact?.(buffer, at, position);
           if (isControl(buffer, at)) this.#options.visit?.(buffer, at, position);
         },
         lost: (from, _position, _before, end) => {
@@ -182,6 +185,7 @@ class LogCheck {
       visit: (buffer, at, position) => {
         this.#batches++;
         this.#records += batchCount(buffer, at);
+        this.#options.visitIntact?.(buffer, at, position);
         this.#options.visit?.(buffer, at, position);
       },
       betweenReads: () => this.#turn(),

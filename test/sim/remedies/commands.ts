@@ -27,7 +27,7 @@ async function verify(disk: SimDisk): Promise<LogCheck[]> {
 
 /** Returns what `verify` announces for each folder. A damaged range announces the loss of its records. */
 export async function preview(disk: SimDisk): Promise<Map<string, string[]>> {
-  const linesOf = ({ report, effects = [] }: LogCheck & { effects?: readonly string[] }): string[] => [
+  const linesOf = ({ report, effects }: LogCheck): string[] => [
     ...effects,
     ...(report?.damage ?? []).map(({ reason }) => `records: ${reason}`),
   ];

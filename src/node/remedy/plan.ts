@@ -1,0 +1,126 @@
+// Determines the state that a damaged log has once its loss is accepted. It reads the log's files, and changes nothing,
+// so a preview and the remedy announce the same effects.
+import { Catalog } from '../../catalog/catalog.ts';
+import { ACTIVE_VERSION_MAX, CLUSTER_LOG } from '../../catalog/types.ts';
+import { DiskError } from '../../index/disk.ts';
+import { ACCEPTED_LOSS, acceptedRangesOf } from '../../replica/modules/accepted-loss.ts';
+import { destroyedRanges, gapsOf, isAccepted, type LogExtent, lostEndOf, toAccepted } from '../../replica/salvage/losses.ts';
+import type { LogFacts, ScanRequest } from '../../replica/salvage/rule.ts';
+import { Salvage } from '../../replica/salvage/salvage.ts';
+import type { LogDescriptor } from '../../replica/settings.ts';
+import { encodeSnapshot } from '../../replica/snapshot.ts';
+import { ReplicaState, type StateRebuild } from '../../replica/state.ts';
+import { NO_SEGMENT, noSegment } from '../../segment/recovery/heads-read.ts';
+import { verifyLog, type VerifyReport } from '../../segment/recovery/verify.ts';
+import { batchIndex } from '../../wire/batch.ts';
+import { ignoreError } from '../../wire/errors.ts';
+import { findIdentity, IdentityError, versionOf } from '../identity.ts';
+import { type FoundLog, LogFiles } from '../logs/files.ts';
+import { RestoreError } from '../logs/restore.ts';
+import { readSnapshots, type StoredLog } from './snapshots.ts';
+
+export interface CheckedLog extends StoredLog {
+  readonly descriptor: LogDescriptor;
+  readonly report: VerifyReport;
+  /** The result of an ordinary replay on the newest valid snapshot. */
+  readonly rebuild: StateRebuild;
+  /** Defaults to the version of the data directory. */
+  readonly activeVersion?: number | undefined;
+}
+
+export interface SalvagePlan {
+  /** At the end of the log. If the last entries are destroyed, its term and time are those of an earlier entry. */
+  readonly state: ReplicaState;
+  /** What each feature loses or repeats, one line each. */
+  readonly effects: readonly string[];
+  /** Whether `state` must be stored as a snapshot. */
+  readonly needsSnapshot: boolean;
+  /** No entry is left, so the log continues in a new segment after `state`. */
+  readonly needsSegment: boolean;
+}
+
+/** Resolves with null if there is no loss to accept, or if the segments cannot be identified. Rejects with DiskError. */
+export async function planSalvage(log: CheckedLog): Promise<SalvagePlan | null> {
+  const { report, rebuild, descriptor } = log;
+  const { logStart, appliedIndex } = rebuild.state;
+  const isComplete = report.firstOffset <= logStart && appliedIndex <= report.lastIndex;
+  if (isComplete && report.damage.length === 0 && rebuild.fault === '') return null;
+  if (report.segments === 0 && report.damage[0]!.reason !== NO_SEGMENT) return null;
+
+  const snapshots = [new ReplicaState(log.logUid), ...(await readSnapshots(log))];
+  const newest = snapshots.at(-1)!;
+  const needsSegment = report.segments === 0 || (report.lastIndex === 0 && newest.appliedIndex > 0);
+  const extent = needsSegment ? emptyAfter(newest, log.directory) : report;
+  const base = snapshots.findLast((one) => one.appliedIndex <= extent.lastIndex)!;
+  const ahead = newest === base ? null : newest;
+  const gaps = gapsOf(extent, base, logStart);
+  const losses = gaps.filter((gap) => !isAccepted(gap, acceptedRangesOf(base.modules)));
+  const end = lostEndOf(extent, ahead);
+  if (end !== null) losses.push(end);
+  if (losses.length === 0 && rebuild.fault === '') return null;
+
+  const isCatalog = descriptor.name === CLUSTER_LOG;
+  if (isCatalog) base.plugIn(new Catalog());
+  const siblings = await new LogFiles(log.disk).look();
+  const facts = await factsOf(log, extent, siblings);
+  const salvage = new Salvage(facts, base, isCatalog ? null : ahead, losses);
+  await replay(log, salvage);
+  const replayed = salvage.isInDoubt || gaps.length > 0 ? null : encodeSnapshot(base);
+  for (const request of salvage.reachEnd(extent.lastIndex)) await scan(log, siblings, request);
+  salvage.finish();
+
+  const { state } = salvage;
+  const effects = isCatalog ? [CATALOG_EFFECT] : salvage.effects;
+  if (state.appliedIndex === 0 || replayed?.equals(encodeSnapshot(state))) {
+    return { state, effects, needsSnapshot: false, needsSegment };
+  }
+  if (facts.activeVersion >= ACCEPTED_LOSS.activeVersion) {
+    state.modules.of(ACCEPTED_LOSS).apply({ index: state.appliedIndex, ranges: toAccepted(gaps) });
+  } else if (replayed !== null && extent.firstIndex === 1) {
+    // A later replica would replay this log from its first entry, and would get a different state.
+    const ofRecords = effects.filter((line) => line.startsWith('records:'));
+    return { state, effects: [...ofRecords, NOT_UPGRADED_EFFECT], needsSnapshot: false, needsSegment };
+  }
+  return { state, effects, needsSnapshot: true, needsSegment };
+}
+
+const CATALOG_EFFECT = "definitions: each change of the cluster's nodes and logs that only a lost entry made is forgotten";
+const NOT_UPGRADED_EFFECT =
+  'definitions: all state returns to that of the last intact entry, so later groups, crons, positions and fences are ' +
+  'forgotten, and jobs that finished later run again; to keep more, run "sidelog upgrade finalize" before this remedy';
+
+function emptyAfter({ appliedIndex, nextOffset }: ReplicaState, directory: string): LogExtent {
+  return { firstIndex: appliedIndex + 1, lastIndex: appliedIndex, firstOffset: nextOffset, nextOffset, damage: [noSegment(directory)] };
+}
+
+async function factsOf(log: CheckedLog, { firstOffset, nextOffset }: LogExtent, found: readonly FoundLog[]): Promise<LogFacts> {
+  const { name, createdMs, isCompacted = false } = log.descriptor;
+  const siblings = found.flatMap(({ descriptor }) => (typeof descriptor === 'string' || descriptor.name === name ? [] : descriptor));
+  const activeVersion = log.activeVersion ?? (await storedVersion(log));
+  return { name, createdMs, isCompacted, activeVersion, firstOffset, nextOffset, siblings };
+}
+
+async function storedVersion({ disk }: StoredLog): Promise<number> {
+  const identity = await findIdentity(disk).catch(ignoreError(IdentityError, null));
+  return identity === null ? ACTIVE_VERSION_MAX : versionOf(identity);
+}
+
+async function replay({ disk, directory, logUid, yieldTurn, report }: CheckedLog, salvage: Salvage): Promise<void> {
+  const destroyed = new Set(destroyedRanges(report).map(({ firstIndex }) => firstIndex));
+  const visit = (buffer: Buffer, at: number): void => salvage.visit(buffer, at, !destroyed.has(batchIndex(buffer, at)));
+  await verifyLog({ disk, directory, logUid, yieldTurn, repairIndex: false, visit });
+}
+
+/** Visits nothing if the requested log is not in this data directory, or cannot be read. */
+async function scan(log: CheckedLog, siblings: readonly FoundLog[], { name, visit }: ScanRequest): Promise<void> {
+  const { disk, yieldTurn } = log;
+  const read = (directory: string): Promise<unknown> =>
+    verifyLog({ disk, directory, logUid: null, yieldTurn, repairIndex: false, visitIntact: visit });
+  if (name === log.descriptor.name) {
+    await read(log.directory);
+    return;
+  }
+  const found = siblings.find(({ descriptor }) => typeof descriptor !== 'string' && descriptor.name === name);
+  if (found === undefined) return;
+  await new LogFiles(disk).generationFolder(found.folder).then(read).catch(ignoreError([DiskError, RestoreError], null));
+}

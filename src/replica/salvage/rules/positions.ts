@@ -1,0 +1,23 @@
+// The salvage of named positions, which include the offsets that Kafka's groups have committed.
+//
+// Invariant: no position is beyond the log's end, where it would skip the new records at reused offsets.
+import { NONE } from '../../../wire/limits.ts';
+import { describeList } from '../describe.ts';
+import type { SalvageRule } from '../rule.ts';
+
+export const POSITIONS_RULE: SalvageRule = {
+  modules: [],
+  start: (context) => ({
+    finish(): void {
+      const { state, ahead, isInDoubt } = context;
+      if (!isInDoubt) return;
+      const { positions, nextOffset } = state;
+      const kept = (ahead ?? state).positions.list();
+      positions.apply(positions.list().map(({ name }) => ({ name, offset: NONE })), 0);
+      for (const position of kept) positions.set({ ...position, offset: Math.min(position.offset, nextOffset) });
+      const stored = positions.list().map(({ name, offset }) => `${name} at ${offset}`);
+      const now = stored.length === 0 ? 'none remains' : `the log has ${describeList(stored)}`;
+      context.announce('positions', `a reader whose last update is lost reads some records again; ${now}`);
+    },
+  }),
+};
