@@ -15,6 +15,7 @@ import {
   withBounds,
 } from '../../replica/modules/kafka/record-order.ts';
 import { indexToRead } from '../../replica/read.ts';
+import { acceptedGapsEnd, skipAcceptedGaps } from '../../replica/records/accepted-gaps.ts';
 import type { LogReplica } from '../../replica/replica.ts';
 import { DamageError, messageOf } from '../../segment/damage.ts';
 import type { SyncGate } from '../../segment/gates.ts';
@@ -34,7 +35,7 @@ import * as policy from './policy.ts';
 import { LiveKeyScan, type ScanRange } from './live-key-scan.ts';
 import { InterruptedError, CompactionRun } from './run.ts';
 import type { InheritedAges } from './tail/inherited-ages.ts';
-import { moveTableStart } from './tail/table-start.ts';
+import { moveTableStart, moveTableStartPastGaps } from './tail/table-start.ts';
 import { TailKeeper } from './tail/tail-keeper.ts';
 import { TrimDelay } from './trim-delay.ts';
 
@@ -131,7 +132,7 @@ export class Compactor implements LeaderTask {
     return mayBegin ? modules.of(RECORD_ORDER) : orderOf(modules);
   }
 
-  /** The copies of a move would be outside the map, so the table start of an ordered log follows only its trims. */
+  /** The copies of a move would be outside the map, so an ordered log's table start does not skip garbage. */
   get #isMoveDue(): boolean {
     return this.#order === null && this.#tail?.isMoveDue === true;
   }
@@ -188,7 +189,7 @@ export class Compactor implements LeaderTask {
   #hasWork(): boolean {
     const { expiredEnd } = this.#state;
     if (this.#newlyExpired.start !== expiredEnd) this.#newlyExpired = new NewlyExpired(expiredEnd);
-    if (this.isScanBehind || this.#isMoveDue) return true;
+    if (this.isScanBehind || this.#isMoveDue || this.#tail?.isMovePastGapsDue) return true;
     return this.#expiredEnd > this.#newlyExpired.end || this.#isKeyScanDue();
   }
 
@@ -229,6 +230,7 @@ export class Compactor implements LeaderTask {
     run.requireLeading();
     tail?.storeIfDue();
     await this.#compactExpired(run, expiredEnd);
+    if (tail?.isMovePastGapsDue) return this.#movePastGaps(run, tail);
     if (this.#isMoveDue) await this.#inheritMark(run);
     if (tail === null || !this.#isMoveDue) return;
     await withLiveKeys(
@@ -237,6 +239,18 @@ export class Compactor implements LeaderTask {
       () => tail.tableRange,
       (liveKeys) => moveTableStart(run, liveKeys, tail.scan),
     );
+  }
+
+  async #movePastGaps(run: CompactionRun, { scan }: TailKeeper): Promise<void> {
+    await this.#inheritMark(run);
+    const range = (): ScanRange => {
+      const { state, logStart } = this.#replica;
+      const order = this.#order;
+      // The first ordered pass begins at the log's start.
+      const start = order?.isEmpty ? logStart : Math.min(scan.tail.tableStart, order?.liveStart ?? Infinity);
+      return { start, expiredEnd: run.state.expiredEnd, markedEnd: acceptedGapsEnd(state), order };
+    };
+    await withLiveKeys(this.#shared, run, range, (liveKeys) => moveTableStartPastGaps(run, liveKeys, scan));
   }
 
   async #compactExpired(run: CompactionRun, expiredEnd: number): Promise<void> {
@@ -289,6 +303,7 @@ export class Compactor implements LeaderTask {
     const { log, committedEnd } = this.#replica;
     const { expiredEnd } = this.#state;
     if (offset === expiredEnd || offset === committedEnd) return offset;
+    if (skipAcceptedGaps(this.#replica.state, offset) > offset) return offset;
     return Math.max(expiredEnd, await log.ask(() => log.offsetAtIndex(indexToRead(log, offset))));
   }
 

@@ -3,7 +3,7 @@
 // Invariants: compaction is staged in the same turn in which the log was found to have nothing that would act on
 // copies or lose keys. The retention time changes only after compaction is committed.
 import { requireWritable } from '../../replica/admission.ts';
-import { COMPACTION, isCompacted } from '../../replica/modules/compaction/compaction.ts';
+import { COMPACTION, firstState, isCompacted } from '../../replica/modules/compaction/compaction.ts';
 import { requireNoGrowth } from '../../replica/modules/kafka/growth.ts';
 import { hasKeyIndex, KEY_INDEX } from '../../replica/modules/key-index.ts';
 import { MIRROR } from '../../replica/modules/mirror.ts';
@@ -19,7 +19,6 @@ import type { ENABLE_COMPACTION } from '../../wire/operations/compaction.ts';
 import { Op } from '../../wire/ops.ts';
 import { isScheduleLog } from '../../wire/schedules/schedule-log.ts';
 import { requireIndexable } from '../key-index/service.ts';
-import { firstState } from './policy.ts';
 import { StreamSearch } from './stream-search.ts';
 
 type Request = RequestFor<typeof ENABLE_COMPACTION>;

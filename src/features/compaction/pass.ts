@@ -54,7 +54,7 @@ export class Pass {
     return copier.count;
   }
 
-  #visit({ bytes, at, records, baseOffset, nextOffset }: ScannedBatch, trim: Trim): void {
+  #visit({ bytes, at, records, baseOffset, nextOffset, isLost }: ScannedBatch, trim: Trim): void {
     const timeMs = appendTime(bytes, at);
     let keyed = 0;
     for (let start = 0, offset = baseOffset; start < records.length; offset++) {
@@ -78,7 +78,7 @@ export class Pass {
       }
       start = end;
     }
-    trim.keyless += nextOffset - baseOffset - keyed;
+    if (!isLost) trim.keyless += nextOffset - baseOffset - keyed;
     trim.end = nextOffset;
   }
 

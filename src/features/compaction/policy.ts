@@ -1,6 +1,6 @@
 // The rules of compaction, as functions of the replicated state: when the leader counts a log's keys, when it runs a
 // pass, and when an erasure is complete or overdue.
-import type { Compaction } from '../../replica/modules/compaction/compaction.ts';
+import { type Compaction, NOTHING_EXPIRED } from '../../replica/modules/compaction/compaction.ts';
 
 /** A count that only refreshes the statistics runs at most this often, and reads this much per ms on average. */
 const COUNT_EVERY_MS_MIN = 10_000;
@@ -47,30 +47,6 @@ export interface Remainder {
   /** The first offset in the leader's segment that has the first retained record, or Infinity if there is none. */
   readonly segmentStart: number;
   readonly segmentAgeMsMax: number;
-}
-
-const NOTHING_EXPIRED = { expiredLiveBytes: 0, reclaimableBytes: 0, expiredTombstones: 0 };
-
-export function firstState(logStart: number, retainMs: number, nowMs: number): Compaction {
-  return {
-    retainMs,
-    retainSinceMs: nowMs,
-    trimEnd: logStart,
-    countedEnd: logStart,
-    countedMs: 0,
-    liveKeys: 0,
-    liveBytes: 0,
-    garbageBytes: 0,
-    keylessExpired: 0,
-    expiredEnd: logStart,
-    ...NOTHING_EXPIRED,
-    tombstoneEnd: 0,
-    tombstoneMs: 0,
-    sharedEnd: 0,
-    erasedBeforeMs: 0,
-    unconfirmedMs: 0,
-    overdueNodes: [],
-  };
 }
 
 /** Under a longer retention time, the records that had expired must expire again. */

@@ -1,18 +1,20 @@
 // Reads the committed batches of a log in order, one window at a time, into a buffer that it reuses.
 //
-// Invariant: no record is skipped. A record that cannot be read causes an error.
+// Invariant: a record that cannot be read causes an error, unless an operator has accepted its loss.
 import { indexToRead, lostBelow } from '../../replica/read.ts';
+import { skipAcceptedGaps } from '../../replica/records/accepted-gaps.ts';
 import { unpackOrEmpty } from '../../replica/records/unpack.ts';
 import { DamageError } from '../../segment/damage.ts';
 import type { Stretch } from '../../segment/direct-reader.ts';
 import * as batches from '../../wire/batch.ts';
-import { NONE } from '../../wire/limits.ts';
+import { BATCH_HEADER_SIZE, NONE } from '../../wire/limits.ts';
 import { Compression } from '../../wire/ops.ts';
 import type { KeyIndex } from '../key-index/key-index.ts';
 import { recordsOf } from '../key-index/records.ts';
 import { missingRecords } from '../key-index/search.ts';
 
 const NO_BYTES: Buffer = Buffer.alloc(0);
+const EMPTY_HEADER: Buffer = Buffer.alloc(BATCH_HEADER_SIZE);
 
 /** The scan reuses this object, and its buffers are valid only during the visit. */
 export interface ScannedBatch {
@@ -23,6 +25,8 @@ export interface ScannedBatch {
   nextOffset: number;
   /** The unpacked records. Empty if the producer's batch cannot be unpacked, so that none of them has a key. */
   records: Buffer;
+  /** The offsets belong to an accepted loss. There are no records, and each field of the header is 0. */
+  isLost?: true;
 }
 
 export class LogScan {
@@ -47,9 +51,12 @@ export class LogScan {
    * TrimmedError, DiskError or ProtocolError.
    */
   async step(end: number, visit: (batch: ScannedBatch) => void): Promise<void> {
+    if (this.#skipAcceptedGap(end, visit)) return;
     const { bytes, position } = await this.#read(end);
     const batch = this.#batch;
     for (let at = 0; at < bytes.length && this.offset < end; ) {
+      // All scans must see the same records, even if a lost file was put back.
+      if (this.#skipAcceptedGap(end, visit)) return;
       const next = at + batches.batchSize(bytes, at);
       const baseOffset = batches.baseOffset(bytes, at);
       if (baseOffset !== this.offset) throw missingRecords(this.offset, baseOffset, 'a batch is missing');
@@ -69,6 +76,18 @@ export class LogScan {
       }
       at = next;
     }
+  }
+
+  /** Returns false if the scan is not at an accepted loss. */
+  #skipAcceptedGap(end: number, visit: (batch: ScannedBatch) => void): boolean {
+    const baseOffset = this.offset;
+    const nextOffset = Math.min(end, skipAcceptedGaps(this.#index.replica.state, baseOffset));
+    if (nextOffset <= baseOffset) return false;
+    this.offset = nextOffset;
+    this.#entry = NONE;
+    this.#position = NONE;
+    visit({ bytes: EMPTY_HEADER, at: 0, baseOffset, nextOffset, records: NO_BYTES, isLost: true });
+    return true;
   }
 
   async #read(end: number): Promise<Stretch> {

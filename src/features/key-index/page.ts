@@ -45,7 +45,7 @@ export class PageSearch implements Page {
   constructor(index: KeyIndex, request: FetchKeyRequest, from: number, end: number) {
     this.nextOffset = end;
     this.#index = index;
-    this.#search = new KeySearch(index, request.key);
+    this.#search = new KeySearch(index, request.key, 'history');
     this.#generation = index.replica.log.generation;
     this.#isLast = isLast(request);
     this.#mayBeginWithCopy = this.#isLast || request.from === 0;
@@ -66,6 +66,11 @@ export class PageSearch implements Page {
       const count = this.records.length;
       if (row === undefined) {
         if (this.#from >= this.#end) break;
+        if (count > 0 && search.reportsAcceptedLossAt(this.#from)) {
+          // The client gets the intact records first, and the error with its next request.
+          this.#endBefore(this.#from);
+          break;
+        }
         const step = this.#isLast
           ? search.stepBackward(this.#from, this.#end)
           : search.stepForward(this.#from, this.#end);

@@ -2,7 +2,9 @@
 // or runs are merged between two steps.
 //
 // Invariants: a hash only finds candidates, and the key in the verified batch decides. A range that cannot be
-// searched causes an error and never looks like the absence of the key.
+// searched causes an error and never looks like the absence of the key, unless an operator has accepted its loss.
+import { COMPACTION } from '../../replica/modules/compaction/compaction.ts';
+import { skipAcceptedGaps } from '../../replica/records/accepted-gaps.ts';
 import { DamageError } from '../../segment/damage.ts';
 import { batchCompression } from '../../wire/batch.ts';
 import type { KeyedRecord } from '../../wire/keys.ts';
@@ -10,7 +12,7 @@ import { BATCH_HEADER_SIZE } from '../../wire/limits.ts';
 import { Compression } from '../../wire/ops.ts';
 import type { KeyHash } from './hash.ts';
 import type { KeyIndex } from './key-index.ts';
-import type { Candidates, Part } from './part.ts';
+import type { Candidates, Gap, Part } from './part.ts';
 import type { Parts } from './parts.ts';
 import { hasKey, OpenBatch, recordsOf } from './records.ts';
 import type { Candidate } from './rows.ts';
@@ -40,12 +42,14 @@ export class KeySearch {
   readonly #index: KeyIndex;
   readonly #key: Buffer;
   readonly hash: KeyHash;
+  readonly #skipsAccepted: boolean;
   #open: OpenBatch | null = null;
   /** The batches that were read ahead, by their first candidate. */
   #ahead: Map<Candidate, Promise<Buffer>> | null = null;
 
-  /** The index must be loaded. */
-  constructor(index: KeyIndex, key: Buffer) {
+  /** The index must be loaded. A search for a key's history fails at an accepted loss, except in a compacted log. */
+  constructor(index: KeyIndex, key: Buffer, purpose: 'state' | 'history' = 'state') {
+    this.#skipsAccepted = purpose === 'state' || index.replica.state.modules.has(COMPACTION);
     this.#index = index;
     this.#key = key;
     this.hash = index.parts!.hasher.hashOf(key);
@@ -54,10 +58,10 @@ export class KeySearch {
   /** Returns the offset up to which memory alone proves that the key has no record at or after `from`. */
   absentUntil(from: number, end: number): number {
     const parts = this.#parts();
-    let at = from;
+    let at = Math.max(from, Math.min(end, this.#skipAccepted(from)));
     while (at < end) {
       const part = parts.partWith(at);
-      if (part === null || part.gaps.some((gap) => gap.endOffset > at)) break;
+      if (part === null || this.#gapsOf(part).some((gap) => gap.endOffset > at)) break;
       const partEnd = Math.min(end, part.coverage.endOffset);
       if (!part.lacks(this.hash, at, partEnd)) break;
       at = partEnd;
@@ -65,20 +69,27 @@ export class KeySearch {
     return at;
   }
 
+  /** Whether the search fails at `offset` although the loss of that record was accepted. */
+  reportsAcceptedLossAt(offset: number): boolean {
+    return !this.#skipsAccepted && skipAcceptedGaps(this.#index.replica.state, offset) > offset;
+  }
+
   /** Returns the next candidates in [from, end), oldest first. There may be none although the range has more. */
   stepForward(from: number, end: number): Candidates | Promise<Candidates> {
     const start = this.absentUntil(from, end);
-    if (start === end) return { rows: [], reached: end };
+    if (start === end || (start > from && this.reportsAcceptedLossAt(start)))
+      return { rows: [], reached: start };
     const part = this.#partWith(start);
-    const gap = part.gaps.find(({ endOffset }) => endOffset > start);
+    const gap = this.#gapsOf(part).find(({ endOffset }) => endOffset > start);
     const stepEnd = Math.min(end, gap?.firstOffset ?? part.coverage.endOffset);
     return this.#orRetry(part.searchForward(this.hash, start, stepEnd), start);
   }
 
   /** Like `stepForward`, but newest first. */
   stepBackward(from: number, end: number): Candidates | Promise<Candidates> {
+    if (this.#skipAccepted(from) >= end) return { rows: [], reached: from };
     const part = this.#partWith(end - 1);
-    const gap = part.gaps.findLast(({ endOffset }) => endOffset < end);
+    const gap = this.#gapsOf(part).findLast(({ endOffset }) => endOffset < end);
     const start = Math.max(from, gap?.endOffset ?? part.coverage.firstOffset);
     if (part.lacks(this.hash, start, end)) return { rows: [], reached: start };
     return this.#orRetry(part.searchBackward(this.hash, start, end), end);
@@ -193,6 +204,17 @@ export class KeySearch {
     return reader.batchesAt(group).finally(() => gate.leave());
   }
 
+  #skipAccepted(offset: number): number {
+    return this.#skipsAccepted ? skipAcceptedGaps(this.#index.replica.state, offset) : offset;
+  }
+
+  /** Returns the gaps at which this search fails. */
+  #gapsOf({ gaps }: Part): readonly Gap[] {
+    return gaps.length === 0
+      ? gaps
+      : gaps.filter((gap) => this.#skipAccepted(gap.firstOffset) < gap.endOffset);
+  }
+
   #parts(): Parts {
     const { parts } = this.#index;
     if (parts === null) throw new IndexNotReadyError();
@@ -205,7 +227,9 @@ export class KeySearch {
     const { log } = this.#index.replica;
     if (part === null && offset >= log.firstOffset) throw new IndexNotReadyError();
     if (part === null) throw missingRecords(offset, log.firstOffset, 'the segment files are missing');
-    const gap = part.gaps.find(({ firstOffset, endOffset }) => firstOffset <= offset && offset < endOffset);
+    const gap = this.#gapsOf(part).find(
+      ({ firstOffset, endOffset }) => firstOffset <= offset && offset < endOffset,
+    );
     if (gap !== undefined) throw gap.error;
     return part;
   }

@@ -1,7 +1,6 @@
 // Reads and writes `$kafka-groups` on its leader. parts.ts decides the keys and values that stand for a group.
-import { firstState } from '../../features/compaction/policy.ts';
 import { RoomFor } from '../../replica/context.ts';
-import { COMPACTION } from '../../replica/modules/compaction/compaction.ts';
+import { COMPACTION, firstState } from '../../replica/modules/compaction/compaction.ts';
 import { KEY_INDEX } from '../../replica/modules/key-index.ts';
 import { LogRecords, READ_AHEAD_SIZE } from '../../replica/records/log-records.ts';
 import type { LogReplica } from '../../replica/replica.ts';

@@ -10,6 +10,7 @@ import {
   type RecordOrder,
 } from '../../replica/modules/kafka/record-order.ts';
 import { offsetOfTime, readErrorOptions } from '../../replica/read.ts';
+import { skipAcceptedGaps } from '../../replica/records/accepted-gaps.ts';
 import { readBatches } from '../../replica/records/log-records.ts';
 import { recordEnd, UnreadableError, unpack, unpackedSize } from '../../replica/records/unpack.ts';
 import type { LogReplica } from '../../replica/replica.ts';
@@ -144,7 +145,8 @@ class OrderedRead {
 
   async #readOriginals(): Promise<void> {
     const offset = this.#offset;
-    this.#offset += this.#order.byStart.get(offset)?.count ?? 0;
+    const copyCount = this.#order.byStart.get(offset)?.count ?? 0;
+    this.#offset = skipAcceptedGaps(this.#replica.state, offset + copyCount);
     if (this.#offset > offset) return;
     // Originals between blocks are usually few, so the reads become small after the first copy.
     const sizeMax = Math.min(this.#roomBytes, this.#unusedBytes > 0 ? 2 * PART_SIZE_MIN : Infinity);

@@ -146,7 +146,7 @@ export class PageReader {
     return { logUid, logStart, end, offset, nextOffset, ...content };
   }
 
-  /** In a compacted topic, a consumer that is behind the start continues there. Returns null if blocks precede it. */
+  /** In a compacted topic, a consumer that is behind the start continues there. Returns null for an ordered topic. */
   async #readFrom(ref: LogRef, offset: number, maxBytes: number): Promise<ReadResult | null> {
     const { logs, front } = this.#caller;
     const limits = { maxBytes, waitMs: 0 };
@@ -154,7 +154,8 @@ export class PageReader {
       return await logs.read(ref, { from: From.OFFSET, value: offset }, limits);
     } catch (error) {
       const isBehind = hasCode(error, ErrorCode.OFFSET_OUT_OF_RANGE) && offset < error.detail.range!.logStart;
-      if (isBehind && (await logs.state(ref)).kafkaRange !== undefined) return null;
+      const needsOrder = isBehind || hasCode(error, ErrorCode.DATA_LOSS);
+      if (needsOrder && (await logs.state(ref)).kafkaRange !== undefined) return null;
       if (!isBehind || !(await isCompactedTopic(logs, ref))) throw error;
       const result = await logs.read(ref, { from: From.EARLIEST }, limits);
       if (result.kafkaRange !== undefined) return null;

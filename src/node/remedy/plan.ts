@@ -4,7 +4,14 @@ import { Catalog } from '../../catalog/catalog.ts';
 import { ACTIVE_VERSION_MAX, CLUSTER_LOG } from '../../catalog/types.ts';
 import { DiskError } from '../../index/disk.ts';
 import { ACCEPTED_LOSS, acceptedRangesOf } from '../../replica/modules/accepted-loss.ts';
-import { destroyedRanges, gapsOf, isAccepted, type LogExtent, lostEndOf, toAccepted } from '../../replica/salvage/losses.ts';
+import {
+  destroyedRanges,
+  gapsOf,
+  isAccepted,
+  type LogExtent,
+  lostEndOf,
+  toAccepted,
+} from '../../replica/salvage/losses.ts';
 import type { LogFacts, ScanRequest } from '../../replica/salvage/rule.ts';
 import { Salvage } from '../../replica/salvage/salvage.ts';
 import type { LogDescriptor } from '../../replica/settings.ts';
@@ -84,18 +91,31 @@ export async function planSalvage(log: CheckedLog): Promise<SalvagePlan | null> 
   return { state, effects, needsSnapshot: true, needsSegment };
 }
 
-const CATALOG_EFFECT = "definitions: each change of the cluster's nodes and logs that only a lost entry made is forgotten";
+const CATALOG_EFFECT =
+  "definitions: each change of the cluster's nodes and logs that only a lost entry made is forgotten";
 const NOT_UPGRADED_EFFECT =
   'definitions: all state returns to that of the last intact entry, so later groups, crons, positions and fences are ' +
   'forgotten, and jobs that finished later run again; to keep more, run "sidelog upgrade finalize" before this remedy';
 
 function emptyAfter({ appliedIndex, nextOffset }: ReplicaState, directory: string): LogExtent {
-  return { firstIndex: appliedIndex + 1, lastIndex: appliedIndex, firstOffset: nextOffset, nextOffset, damage: [noSegment(directory)] };
+  return {
+    firstIndex: appliedIndex + 1,
+    lastIndex: appliedIndex,
+    firstOffset: nextOffset,
+    nextOffset,
+    damage: [noSegment(directory)],
+  };
 }
 
-async function factsOf(log: CheckedLog, { firstOffset, nextOffset }: LogExtent, found: readonly FoundLog[]): Promise<LogFacts> {
+async function factsOf(
+  log: CheckedLog,
+  { firstOffset, nextOffset }: LogExtent,
+  found: readonly FoundLog[],
+): Promise<LogFacts> {
   const { name, createdMs, isCompacted = false } = log.descriptor;
-  const siblings = found.flatMap(({ descriptor }) => (typeof descriptor === 'string' || descriptor.name === name ? [] : descriptor));
+  const siblings = found.flatMap(({ descriptor }) =>
+    typeof descriptor === 'string' || descriptor.name === name ? [] : descriptor,
+  );
   const activeVersion = log.activeVersion ?? (await storedVersion(log));
   return { name, createdMs, isCompacted, activeVersion, firstOffset, nextOffset, siblings };
 }
@@ -105,14 +125,22 @@ async function storedVersion({ disk }: StoredLog): Promise<number> {
   return identity === null ? ACTIVE_VERSION_MAX : versionOf(identity);
 }
 
-async function replay({ disk, directory, logUid, yieldTurn, report }: CheckedLog, salvage: Salvage): Promise<void> {
+async function replay(
+  { disk, directory, logUid, yieldTurn, report }: CheckedLog,
+  salvage: Salvage,
+): Promise<void> {
   const destroyed = new Set(destroyedRanges(report).map(({ firstIndex }) => firstIndex));
-  const visit = (buffer: Buffer, at: number): void => salvage.visit(buffer, at, !destroyed.has(batchIndex(buffer, at)));
+  const visit = (buffer: Buffer, at: number): void =>
+    salvage.visit(buffer, at, !destroyed.has(batchIndex(buffer, at)));
   await verifyLog({ disk, directory, logUid, yieldTurn, repairIndex: false, visit });
 }
 
 /** Visits nothing if the requested log is not in this data directory, or cannot be read. */
-async function scan(log: CheckedLog, siblings: readonly FoundLog[], { name, visit }: ScanRequest): Promise<void> {
+async function scan(
+  log: CheckedLog,
+  siblings: readonly FoundLog[],
+  { name, visit }: ScanRequest,
+): Promise<void> {
   const { disk, yieldTurn } = log;
   const read = (directory: string): Promise<unknown> =>
     verifyLog({ disk, directory, logUid: null, yieldTurn, repairIndex: false, visitIntact: visit });
@@ -122,5 +150,8 @@ async function scan(log: CheckedLog, siblings: readonly FoundLog[], { name, visi
   }
   const found = siblings.find(({ descriptor }) => typeof descriptor !== 'string' && descriptor.name === name);
   if (found === undefined) return;
-  await new LogFiles(disk).generationFolder(found.folder).then(read).catch(ignoreError([DiskError, RestoreError], null));
+  await new LogFiles(disk)
+    .generationFolder(found.folder)
+    .then(read)
+    .catch(ignoreError([DiskError, RestoreError], null));
 }

@@ -4,7 +4,13 @@
 import { type Disk, DiskError, readWholeFile, unlinkIfThere, withOpen } from '../../index/disk.ts';
 import { StateError } from '../../replica/control.ts';
 import { decodeSnapshotInSlices } from '../../replica/snapshot.ts';
-import { isSnapshotName, SNAPSHOT_BYTES_MAX, snapshotIndex, snapshotName, SnapshotStore } from '../../replica/snapshot-store.ts';
+import {
+  isSnapshotName,
+  SNAPSHOT_BYTES_MAX,
+  snapshotIndex,
+  snapshotName,
+  SnapshotStore,
+} from '../../replica/snapshot-store.ts';
 import type { ReplicaState } from '../../replica/state.ts';
 import { messageOf } from '../../segment/damage.ts';
 
@@ -17,7 +23,10 @@ export interface StoredLog {
 }
 
 /** Returns the valid snapshots, oldest first. Adds a line to `faults` for each other one. */
-export async function readSnapshots({ disk, directory, logUid, yieldTurn }: StoredLog, faults: string[] = []): Promise<ReplicaState[]> {
+export async function readSnapshots(
+  { disk, directory, logUid, yieldTurn }: StoredLog,
+  faults: string[] = [],
+): Promise<ReplicaState[]> {
   const valid: ReplicaState[] = [];
   for (const name of (await disk.list(directory)).filter(isSnapshotName).sort()) {
     const path = `${directory}/${name}`;
@@ -35,7 +44,10 @@ export async function readSnapshots({ disk, directory, logUid, yieldTurn }: Stor
 }
 
 /** Stores a salvaged state. A snapshot of the same index is replaced atomically. */
-export async function storeSnapshot({ disk, directory, yieldTurn }: StoredLog, state: ReplicaState): Promise<void> {
+export async function storeSnapshot(
+  { disk, directory, yieldTurn }: StoredLog,
+  state: ReplicaState,
+): Promise<void> {
   const path = `${directory}/${snapshotName(state.appliedIndex)}`;
   if (await disk.exists(path)) {
     const bytes = await readWholeFile(disk, path, SNAPSHOT_BYTES_MAX);

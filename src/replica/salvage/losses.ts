@@ -5,13 +5,21 @@ import type { AcceptedRange } from '../modules/accepted-loss.ts';
 import type { ReplicaState } from '../state.ts';
 import type { LostRange } from './rule.ts';
 
-export type LogExtent = Pick<VerifyReport, 'firstIndex' | 'lastIndex' | 'firstOffset' | 'nextOffset' | 'damage'>;
+export type LogExtent = Pick<
+  VerifyReport,
+  'firstIndex' | 'lastIndex' | 'firstOffset' | 'nextOffset' | 'damage'
+>;
 
 /** Returns the damage that destroyed known entries, in log order. */
 export function destroyedRanges({ damage }: LogExtent): AcceptedRange[] {
   return damage
     .filter(({ firstIndex, lastIndex }) => firstIndex <= lastIndex)
-    .map(({ firstIndex, lastIndex, firstOffset, lastOffset }) => ({ firstIndex, lastIndex, firstOffset, endOffset: lastOffset + 1 }))
+    .map(({ firstIndex, lastIndex, firstOffset, lastOffset }) => ({
+      firstIndex,
+      lastIndex,
+      firstOffset,
+      endOffset: lastOffset + 1,
+    }))
     .sort((a, b) => a.firstIndex - b.firstIndex);
 }
 
@@ -24,7 +32,9 @@ export function gapsOf(extent: LogExtent, base: ReplicaState, logStart: number):
     endOffset: extent.firstOffset,
   };
   const isTrimmed = (range: AcceptedRange): boolean =>
-    range === leading ? range.endOffset <= logStart : range.firstOffset < base.logStart && range.endOffset <= base.logStart;
+    range === leading
+      ? range.endOffset <= logStart
+      : range.firstOffset < base.logStart && range.endOffset <= base.logStart;
   return [leading, ...destroyedRanges(extent)]
     .filter((range) => range.lastIndex > base.appliedIndex || !isTrimmed(range))
     .map((range) => {
@@ -61,5 +71,10 @@ export function isAccepted(gap: AcceptedRange, accepted: readonly AcceptedRange[
 export function toAccepted(gaps: readonly LostRange[]): AcceptedRange[] {
   return gaps
     .slice(0, LIST_LENGTH_MAX)
-    .map(({ firstIndex, lastIndex, firstOffset, endOffset }) => ({ firstIndex, lastIndex, firstOffset, endOffset }));
+    .map(({ firstIndex, lastIndex, firstOffset, endOffset }) => ({
+      firstIndex,
+      lastIndex,
+      firstOffset,
+      endOffset,
+    }));
 }

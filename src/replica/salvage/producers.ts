@@ -32,7 +32,10 @@ export function resumeProducer(table: ProducerTable, buffer: Buffer, at: number)
 }
 
 /** Takes names and epochs from a snapshot beyond the log's end, so that replaced producers stay fenced. */
-export function adoptProducers({ producers, appliedIndex, nextOffset }: ReplicaState, ahead: ProducerTable): void {
+export function adoptProducers(
+  { producers, appliedIndex, nextOffset }: ReplicaState,
+  ahead: ProducerTable,
+): void {
   const adopted: [Producer, BatchWindow][] = [];
   for (let one = ahead.oldest; one !== null; one = one.newer) {
     const rewound = rewind(one.window, nextOffset);
@@ -42,7 +45,9 @@ export function adoptProducers({ producers, appliedIndex, nextOffset }: ReplicaS
   }
   while (producers.oldest !== null) producers.remove(producers.oldest);
   // Only the order of the last uses matters, but each needs an index that the log has.
-  for (const [{ id, name, epoch, firstSeq }, window] of adopted.slice(Math.max(0, adopted.length - appliedIndex))) {
+  for (const [{ id, name, epoch, firstSeq }, window] of adopted.slice(
+    Math.max(0, adopted.length - appliedIndex),
+  )) {
     producers.add(new Producer(id, name, epoch, Math.min(firstSeq, window.next), producers.size + 1, window));
   }
 }
@@ -50,7 +55,13 @@ export function adoptProducers({ producers, appliedIndex, nextOffset }: ReplicaS
 function rewind(window: BatchWindow, end: number): BatchWindow {
   const kept = new BatchWindow(window.limit, window.first);
   for (let seq = window.first; seq < window.next && window.baseOffset(seq) < end; seq++) {
-    kept.push(window.epoch(seq), window.bodyCrc(seq), window.count(seq), window.baseOffset(seq), window.appendTime(seq));
+    kept.push(
+      window.epoch(seq),
+      window.bodyCrc(seq),
+      window.count(seq),
+      window.baseOffset(seq),
+      window.appendTime(seq),
+    );
   }
   return kept;
 }

@@ -86,7 +86,8 @@ export class Salvage implements SalvageContext {
         continue;
       }
       // Nothing proves that the lost entry was the batch that these changes were waiting for.
-      if (state.modules.takeAnnounced().length > 0) losses[this.#nextLoss] = { ...loss, mayHaveControl: true };
+      if (state.modules.takeAnnounced().length > 0)
+        losses[this.#nextLoss] = { ...loss, mayHaveControl: true };
       this.#passLoss();
       state.appliedIndex = loss.lastIndex;
       state.nextOffset = loss.endOffset;

@@ -17,6 +17,7 @@ import {
   withBounds,
 } from '../../../replica/modules/kafka/record-order.ts';
 import { indexToRead } from '../../../replica/read.ts';
+import { skipAcceptedGaps } from '../../../replica/records/accepted-gaps.ts';
 import { recordEnd } from '../../../replica/records/unpack.ts';
 import { SEGMENT_BREAK } from '../../../replica/segment-break.ts';
 import { assert } from '../../../wire/assert.ts';
@@ -71,11 +72,16 @@ export class BlockWriter {
 
   /** Writes the blocks of a whole pass before its trim delay, while there is room outside the disk's reserve. */
   async prepareDelayedPass(): Promise<void> {
-    const { log } = this.#run.replica;
-    const index = await log.ask(() => indexToRead(log, this.#liveKeys.passEnd - 1));
-    const end = await log.ask(() => (index < log.lastIndex ? log.offsetAtIndex(index + 1) : log.nextOffset));
-    await this.#rewriteBelow(end, () => this.#hasRoom);
+    await this.#rewriteBelow(await this.#batchEndAt(this.#liveKeys.passEnd), () => this.#hasRoom);
     await this.#run.committed();
+  }
+
+  async #batchEndAt(offset: number): Promise<number> {
+    const { log, state } = this.#run.replica;
+    // The borders of lost batches are unknown, and a scan can end anywhere among them.
+    if (skipAcceptedGaps(state, offset - 1) >= offset) return offset;
+    const index = await log.ask(() => indexToRead(log, offset - 1));
+    return log.ask(() => (index < log.lastIndex ? log.offsetAtIndex(index + 1) : log.nextOffset));
   }
 
   /** Resolves once the log may be trimmed up to `end`, which must be the end of a batch. */

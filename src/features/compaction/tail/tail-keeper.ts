@@ -1,5 +1,6 @@
 // The part of a leader's task that concerns the records that have not expired. It needs active version 7.
 import { compactionOf } from '../../../replica/modules/compaction/compaction.ts';
+import { acceptedGapsEnd } from '../../../replica/records/accepted-gaps.ts';
 import type { LogReplica } from '../../../replica/replica.ts';
 import { hasRoomForCopies } from '../early-copies.ts';
 import type { CompactionLimits } from '../limits.ts';
@@ -26,6 +27,13 @@ export class TailKeeper {
     const { tail } = this.scan;
     const limits = this.#limits;
     return isTableLong(tail, limits) && hasRoomForCopies(this.#replica, tail.liveBytes + limits.windowBytes);
+  }
+
+  /** Whether the table start must move, because a new reader would fail at an accepted loss. */
+  get isMovePastGapsDue(): boolean {
+    const { tableStart, liveBytes } = this.scan.tail;
+    if (tableStart >= acceptedGapsEnd(this.#replica.state)) return false;
+    return hasRoomForCopies(this.#replica, liveBytes + 2 * this.#limits.windowBytes);
   }
 
   /** The records that must be counted before the table start can move. */

@@ -69,7 +69,7 @@ export class TailScan {
     return tailAfterTrims(tail, compactionOf(this.#replica.overlay.modules)!);
   }
 
-  #add({ bytes, at, records, baseOffset, nextOffset }: ScannedBatch): void {
+  #add({ bytes, at, records, baseOffset, nextOffset, isLost }: ScannedBatch): void {
     let keyed = 0;
     let hasTombstone = false;
     for (let start = 0; start < records.length; start = recordEnd(records, start)) {
@@ -83,7 +83,7 @@ export class TailScan {
     this.#unstoredBytes += records.length;
     this.#tail = {
       scannedEnd: nextOffset,
-      keyless: keyless + nextOffset - baseOffset - keyed,
+      keyless: isLost ? keyless : keyless + nextOffset - baseOffset - keyed,
       tombstones: hasTombstone
         ? withTombstones(tombstones, nextOffset, appendTime(bytes, at), retainMs || Infinity)
         : tombstones,

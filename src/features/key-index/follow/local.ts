@@ -63,7 +63,10 @@ export class LocalFollow extends KeyRead {
     const { state, logStart } = this.replica;
     const index = hasKeyIndex(state.modules) ? this.indexOf() : null;
     if (index?.parts == null) return;
-    this.#cursor = new KeySearch(index, this.#wait.request.key).absentUntil(this.#cursor, logStart);
+    this.#cursor = new KeySearch(index, this.#wait.request.key, 'history').absentUntil(
+      this.#cursor,
+      logStart,
+    );
   }
 
   override drop(): void {
@@ -105,7 +108,7 @@ export class LocalFollow extends KeyRead {
     const { replica } = this;
     this.#cursor = from;
     if (index.parts !== null && replica.condition.reads === 0) {
-      const search = new KeySearch(index, this.#wait.request.key);
+      const search = new KeySearch(index, this.#wait.request.key, 'history');
       const absentEnd = search.absentUntil(from, index.endOffset);
       const candidate = absentEnd < index.endOffset ? absentEnd : Infinity;
       if (candidate >= replica.committedEnd) {

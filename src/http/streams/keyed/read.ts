@@ -83,7 +83,7 @@ function resultOf({ outcome, stream, offset, batches, isConfirmed }: ReadRespons
   }
   if (outcome === KeyOutcome.TRIMMED) {
     const streamNextOffset = formatOffset(uidOf(stream!), offset);
-    const message = `the log has trimmed a part of this stream: the rest begins at offset=${streamNextOffset}`;
+    const message = `the log has trimmed or lost a part of this stream: the rest begins at offset=${streamNextOffset}`;
     throw new HttpError(
       410,
       message,

@@ -51,6 +51,30 @@ export const COMPACTION: WholeModule<Compaction> = wholeModule<Compaction>(
   compactionCodec,
 );
 
+export const NOTHING_EXPIRED = { expiredLiveBytes: 0, reclaimableBytes: 0, expiredTombstones: 0 };
+
+export function firstState(logStart: number, retainMs: number, nowMs: number): Compaction {
+  return {
+    retainMs,
+    retainSinceMs: nowMs,
+    trimEnd: logStart,
+    countedEnd: logStart,
+    countedMs: 0,
+    liveKeys: 0,
+    liveBytes: 0,
+    garbageBytes: 0,
+    keylessExpired: 0,
+    expiredEnd: logStart,
+    ...NOTHING_EXPIRED,
+    tombstoneEnd: 0,
+    tombstoneMs: 0,
+    sharedEnd: 0,
+    erasedBeforeMs: 0,
+    unconfirmedMs: 0,
+    overdueNodes: [],
+  };
+}
+
 /** Returns null unless the log is compacted. Pass `state.modules`, or `overlay.modules` for the leader's view. */
 export function compactionOf(modules: ModuleViews): Compaction | null {
   return currentOf(modules, COMPACTION);

@@ -49,15 +49,23 @@ export function isManifest(buffer: Buffer, at: number): boolean {
 }
 
 /** The block must be committed. Rejects with DamageError, TrimmedError, DiskError or ProtocolError. */
-export async function readManifest({ log, context }: LogReplica, block: Block): Promise<ManifestRow[]> {
+export async function readManifest(replica: LogReplica, block: Block): Promise<ManifestRow[]> {
+  const { log, context, group, state, condition } = replica;
   const index = block.manifestIndex;
+  // A replica that has just started may still have to apply the entry that removes the block.
+  const isCurrent = condition.writes === 0 || state.appliedIndex >= log.lastIndex;
+  if (index < log.firstIndex && group.core.isSoleVoter && isCurrent) throw lostManifest(block);
   await context.readGate.enter();
   const reading = Promise.resolve(log.readCached(index, 1, index) ?? log.read(index, 1, index));
   const [entry] = (await reading.finally(() => context.readGate.leave())).buffers;
   const rows = entry !== undefined && isManifest(entry, 0) ? decodeRows(entry, block) : [];
   const count = rows.reduce((sum, { tombstone }) => sum + Number(tombstone === null), 0);
   if (count === block.count && rows.at(-1)?.offset === block.last) return rows;
-  throw new ProtocolError(ErrorCode.DATA_LOSS, { message: `${describeBlock(block)} has lost its manifest` });
+  throw lostManifest(block);
+}
+
+function lostManifest(block: Block): ProtocolError {
+  return new ProtocolError(ErrorCode.DATA_LOSS, { message: `${describeBlock(block)} has lost its manifest` });
 }
 
 function decodeRows(entry: Buffer, block: Block): ManifestRow[] {

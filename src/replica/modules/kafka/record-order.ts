@@ -79,6 +79,11 @@ export class RecordOrder implements ModuleState<OrderChange> {
     return this.#neededIndex;
   }
 
+  /** No record below this offset of the log is live. */
+  get liveStart(): number {
+    return [...this.byStart.keys()].reduce((lowest, start) => Math.min(lowest, start), this.bounds!.horizon);
+  }
+
   /** Whether a copy at this offset was written by an ordered pass. */
   isOrderedCopy(offset: number): boolean {
     return this.bounds !== null && offset >= this.bounds.since;

@@ -13,8 +13,12 @@ export const POSITIONS_RULE: SalvageRule = {
       if (!isInDoubt) return;
       const { positions, nextOffset } = state;
       const kept = (ahead ?? state).positions.list();
-      positions.apply(positions.list().map(({ name }) => ({ name, offset: NONE })), 0);
-      for (const position of kept) positions.set({ ...position, offset: Math.min(position.offset, nextOffset) });
+      positions.apply(
+        positions.list().map(({ name }) => ({ name, offset: NONE })),
+        0,
+      );
+      for (const position of kept)
+        positions.set({ ...position, offset: Math.min(position.offset, nextOffset) });
       const stored = positions.list().map(({ name, offset }) => `${name} at ${offset}`);
       const now = stored.length === 0 ? 'none remains' : `the log has ${describeList(stored)}`;
       context.announce('positions', `a reader whose last update is lost reads some records again; ${now}`);

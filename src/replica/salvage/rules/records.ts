@@ -60,5 +60,8 @@ function settleStart(context: SalvageContext): void {
   state.logStart = Math.max(state.logStart, log.firstOffset);
   state.modules.trimmed(state.logStart);
   if (state.logStart === state.nextOffset) return;
-  context.announce('trims', 'if a lost entry trimmed the log, those records are readable again; repeat that trim');
+  context.announce(
+    'trims',
+    'if a lost entry trimmed the log, those records are readable again; repeat that trim',
+  );
 }

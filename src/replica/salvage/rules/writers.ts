@@ -40,7 +40,10 @@ export const IDEMPOTENCY_RULE: SalvageRule = {
       const { state, ahead, isInDoubt } = context;
       if (ahead !== null) state.modules.of(KEYS).windowMs = ahead.modules.of(KEYS).windowMs;
       if (!isInDoubt) return;
-      context.announce('idempotency keys', 'if a lost entry stored a key, a retry with that key appends again');
+      context.announce(
+        'idempotency keys',
+        'if a lost entry stored a key, a retry with that key appends again',
+      );
     },
   }),
 };
@@ -51,7 +54,11 @@ export const FENCE_RULE: SalvageRule = {
     finish(): void {
       const { state, ahead, isInDoubt } = context;
       if (ahead !== null) state.modules.replace(LIFTED_FENCE, ahead.modules.of(LIFTED_FENCE));
-      state.fence = Math.max(state.fence, ahead?.fence ?? 0, currentOf(state.modules, LIFTED_FENCE)?.token ?? 0);
+      state.fence = Math.max(
+        state.fence,
+        ahead?.fence ?? 0,
+        currentOf(state.modules, LIFTED_FENCE)?.token ?? 0,
+      );
       if (!isInDoubt) return;
       const token = activeFence(state.fence, state);
       const now = token === 0 ? 'the log is not fenced' : `the token is ${token}`;
@@ -73,7 +80,7 @@ export const STREAM_RULE: SalvageRule = {
       if (!isInDoubt && (state.stream.isEmpty || !hasMissedEntry(context))) return;
       context.announce(
         'stream',
-        "a lost change of the budget, drop-read or an HTTP stream's state is undone; check \"sidelog log describe\"",
+        'a lost change of the budget, drop-read or an HTTP stream\'s state is undone; check "sidelog log describe"',
       );
     },
   }),

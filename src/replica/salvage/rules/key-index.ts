@@ -1,0 +1,55 @@
+// The salvage of a log's key index setting. It must follow the rule for compaction, which announces a table's losses.
+import { batchIndex, CONDITIONAL_PRODUCER, isControl, producerId } from '../../../wire/batch.ts';
+import { ACCEPTED_LOSS } from '../../modules/accepted-loss.ts';
+import { COMPACTION } from '../../modules/compaction/compaction.ts';
+import { hasKeyIndex, KEY_INDEX } from '../../modules/key-index.ts';
+import type { FeatureSalvage, SalvageContext, SalvageRule } from '../rule.ts';
+
+export const KEY_INDEX_RULE: SalvageRule = {
+  modules: [KEY_INDEX],
+  start: (context: SalvageContext): FeatureSalvage => ({
+    observe(buffer: Buffer, at: number): void {
+      // Only a log with an index accepts conditional appends and the batches of key streams.
+      const provesIndex = !isControl(buffer, at) && producerId(buffer, at) === CONDITIONAL_PRODUCER;
+      if (provesIndex && batchIndex(buffer, at) > context.baseIndex)
+        context.state.modules.of(KEY_INDEX).apply(true);
+    },
+    finish(): void {
+      const { ahead, state } = context;
+      if (state.modules.has(COMPACTION)) return;
+      if (ahead?.modules.has(KEY_INDEX)) state.modules.replace(KEY_INDEX, ahead.modules.of(KEY_INDEX));
+      if (hasKeyIndex(state.modules)) announceLosses(context);
+    },
+  }),
+};
+
+function announceLosses(context: SalvageContext): void {
+  const { state, log, losses } = context;
+  const lost = losses.filter(
+    ({ isEnd, firstOffset, endOffset }) => isEnd || (endOffset > firstOffset && endOffset >= state.logStart),
+  );
+  if (lost.length === 0) return;
+  const gap = lost.findLast(({ isEnd, endOffset }) => !isEnd && endOffset > state.logStart);
+  if (gap !== undefined) {
+    context.announce(
+      'keys',
+      'a read by key reports DATA_LOSS at the lost records: continue at the end of its range',
+    );
+  }
+  if (gap !== undefined && log.activeVersion < ACCEPTED_LOSS.activeVersion) {
+    context.announce(
+      'key streams',
+      `streams and conditional appends report DATA_LOSS below active version ${ACCEPTED_LOSS.activeVersion}: ` +
+        'finish the upgrade, and accept the loss again',
+    );
+    return;
+  }
+  context.announce(
+    'keys',
+    'conditional appends ignore the lost records, so a key may count as new or unchanged',
+  );
+  context.announce(
+    'key streams',
+    'any stream under a key continues from its last intact record, so repeat lost appends, closes and deletions',
+  );
+}
