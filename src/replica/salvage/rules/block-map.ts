@@ -29,7 +29,7 @@ export class BlockMapSalvage {
 
   constructor(context: SalvageContext) {
     this.#context = context;
-    const manifestIndex = orderOf(context.state.modules)?.bounds!.manifestIndex ?? 0;
+    const manifestIndex = orderOf(context.state.modules)?.bounds?.manifestIndex ?? 0;
     this.#lastChange = { index: context.baseIndex, manifestIndex };
   }
 
