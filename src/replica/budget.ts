@@ -3,6 +3,7 @@
 //
 // Invariant: the budget refuses records and nothing else, so a full log can always be read, passed and trimmed.
 import { RoomFor } from './context.ts';
+import { SKIPPED_RANGES } from './modules/skipped-ranges.ts';
 import type { LogReplica } from './replica.ts';
 
 /** Room comes back by whole segments, so a budget is cut into at least so many. */
@@ -34,6 +35,17 @@ function bytesKeptForOthers({ log, logStart, group: { neededFromIndex } }: LogRe
   return bytes;
 }
 
+/** Whether the log refuses records for lack of space. It then stops waiting for a missing segment file. */
+export function needsSpace(replica: LogReplica): boolean {
+  return replica.context.space.full || isAtBudget(replica);
+}
+
+function lowestSkipped(replica: LogReplica): number {
+  const { modules } = replica.overlay;
+  if (!modules.has(SKIPPED_RANGES) || needsSpace(replica)) return Infinity;
+  return Math.min(...modules.of(SKIPPED_RANGES).list().map(({ firstOffset }) => firstOffset));
+}
+
 /** For a leader: the offset below which records may go because they were read. The end of the log or of a segment; 0 = none. */
 export function passedOffset(replica: LogReplica): number {
   const { context, state, overlay, log, committedEnd } = replica;
@@ -41,7 +53,7 @@ export function passedOffset(replica: LogReplica): number {
   const committedLowest = state.modules.lowestOffset;
   // Without a committed reader nothing counts as read.
   if (state.positions.size === 0 && committedLowest === Infinity) return 0;
-  const lowest = Math.min(overlay.positions.lowest, committedLowest, overlay.modules.lowestOffset);
+  const lowest = Math.min(overlay.positions.lowest, committedLowest, overlay.modules.lowestOffset, lowestSkipped(replica));
   if (lowest >= committedEnd) return committedEnd;
   return log.segmentSummaries().findLast(({ nextOffset }) => nextOffset <= lowest)?.nextOffset ?? 0;
 }

@@ -65,7 +65,7 @@ export class PositionChange {
         this.#renewOrigin(row);
         break;
       case Change.DISMISS:
-        await position.putGap(null);
+        await position.dismiss();
         this.#runner?.failures.dropWarning();
         return row.position;
       case Change.FORGET:
@@ -131,6 +131,7 @@ export class PositionChange {
       return;
     }
     this.#position.sendAgain(row, destination);
+    this.#position.releaseSkipped(destination);
     const gap = storedGap(this.#replica.overlay.modules, row.series);
     if (gap !== null && destination < gap.before) await this.#position.putGap(null);
     this.#runner?.failures.dropWarning();

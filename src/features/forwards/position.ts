@@ -5,11 +5,20 @@
 // carries the row that it was based on, and is dropped if another change came first.
 import { isDeepStrictEqual } from 'node:util';
 import { type ActiveVersion, JOBS_VERSION } from '../../node/active-version.ts';
+import { ACCEPTED_LOSS, replayStartOf } from '../../replica/modules/accepted-loss.ts';
 import type { RedriveState } from '../../replica/modules/forwards/forward-redrive.ts';
 import { isCompacted, notWhileCompacted } from '../../replica/modules/compaction/compaction.ts';
-import { FORWARDS, ForwardChangeKind, originOf } from '../../replica/modules/forwards/forwards.ts';
+import {
+  FORWARD_POSITION_PREFIX,
+  FORWARDS,
+  ForwardChangeKind,
+  newForwardRow,
+  originOf,
+  salvagedSeries,
+} from '../../replica/modules/forwards/forwards.ts';
 import type { DyingRange, ForwardChange, ForwardRow } from '../../replica/modules/forwards/forwards.ts';
 import { requireNoGrowth } from '../../replica/modules/kafka/growth.ts';
+import { holdSkipped, releaseSkipped } from '../../replica/records/missing.ts';
 import type { LogReplica } from '../../replica/replica.ts';
 import { assert } from '../../wire/assert.ts';
 import { ErrorCode, ProtocolError } from '../../wire/errors.ts';
@@ -117,22 +126,12 @@ export class ForwardPosition {
     if (this.#find() !== undefined) return;
     if (isCompacted(this.#replica)) throw notWhileCompacted(this.#replica.name, AS_SOURCE);
     requireNoGrowth(this.#replica);
-    const { logStart, descriptor, context } = this.#replica;
-    const row: ForwardRow = {
-      name: this.#name,
-      series: context.randomBytes(ID_SIZE).toString('hex'),
-      revision: 0,
-      position: logStart,
-      confirmed: logStart,
-      sent: 0,
-      dead: 0,
-      lost: 0,
-      discarded: 0,
-      letters: 0,
-      origin: originOf(descriptor.uid, this.#name),
-      formerOrigins: [],
-      dying: null,
-    };
+    const { logStart, descriptor, context, state, log } = this.#replica;
+    const id = context.randomBytes(ID_SIZE).toString('hex');
+    // A recent loss may have destroyed every entry of this forward.
+    const mayHaveExisted =
+      state.modules.has(ACCEPTED_LOSS) && replayStartOf(state.modules) + 1 >= log.firstIndex;
+    const row = newForwardRow(descriptor.uid, this.#name, mayHaveExisted ? salvagedSeries(id) : id, logStart);
     this.#stage({ kind: ForwardChangeKind.PUT, row });
   }
 
@@ -171,7 +170,26 @@ export class ForwardPosition {
 
   /** Marks the unreadable records below `next` as lost. */
   lose(seen: ForwardRow, next: number, why: string): void {
+    if (!this.isAt(seen)) return;
     this.giveUp(seen, { next, reason: LOST, status: '', answer: why });
+    const reader = FORWARD_POSITION_PREFIX + this.#name;
+    holdSkipped(
+      this.#replica,
+      { reader, firstOffset: seen.position, endOffset: next },
+      this.#version.current,
+    );
+  }
+
+  /** Forgets that the records from offset `from` on were skipped because of a missing segment file. */
+  releaseSkipped(from = 0): void {
+    if (this.#replica.condition.writes !== 0) throw this.#refusal();
+    releaseSkipped(this.#replica, FORWARD_POSITION_PREFIX + this.#name, from);
+  }
+
+  /** Removes the notes about skipped and missing records from the status. */
+  async dismiss(): Promise<void> {
+    this.releaseSkipped();
+    await Promise.all([this.#replica.modules.committed(this.#deadlineMs()), this.putGap(null)]);
   }
 
   /**
@@ -237,6 +255,7 @@ export class ForwardPosition {
 
   async forget(): Promise<void> {
     this.#stage({ kind: ForwardChangeKind.FORGET, name: this.row.name });
+    this.releaseSkipped();
     await this.#replica.modules.committed(this.#deadlineMs());
   }
 

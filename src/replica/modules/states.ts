@@ -33,6 +33,7 @@ import { RECORD_AGES } from './record-ages.ts';
 import { SCHEDULE } from './schedules/schedule.ts';
 import { CANCELED_KEYS, SCHEDULE_HISTORY } from './schedules/schedule-history.ts';
 import { SENDERS } from './forwards/senders.ts';
+import { SKIPPED_RANGES } from './skipped-ranges.ts';
 import { STREAM_CUTOFFS } from './stream-cutoffs.ts';
 
 /** In the order of their ids. */
@@ -61,6 +62,7 @@ export const MODULES: readonly AnyModule[] = [
   LIFTED_FENCE,
   FORWARD_GAPS,
   ACCEPTED_LOSS,
+  SKIPPED_RANGES,
 ];
 
 export class ModuleStates {

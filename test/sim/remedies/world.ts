@@ -1,6 +1,7 @@
 // The check of remedies. Workloads build a history, and two sites continue from its disks: an undamaged twin, and one
 // that is damaged and then gets a remedy. Each difference must follow from the destroyed bytes, and must be announced.
 import { ACCEPTED_LOSS } from '../../../src/replica/modules/accepted-loss.ts';
+import { SKIPPED_RANGES } from '../../../src/replica/modules/skipped-ranges.ts';
 import { MODULES } from '../../../src/replica/modules/states.ts';
 import { ProtocolError } from '../../../src/wire/errors.ts';
 import { Prng } from '../../support/prng.ts';
@@ -105,8 +106,9 @@ export class RemedyWorld {
       ...modules,
       ...clusterModules,
     ]);
-    // Every remedy writes ACCEPTED_LOSS, and no workload can.
-    const uncovered = MODULES.find((module) => module !== ACCEPTED_LOSS && !covered.includes(module));
+    // Only damage creates this state, so no workload can have it in its history.
+    covered.push(ACCEPTED_LOSS, SKIPPED_RANGES);
+    const uncovered = MODULES.find((module) => !covered.includes(module));
     demand(
       !uncovered,
       'coverage',

@@ -1,7 +1,7 @@
 // Defines the fields that a forward's dead letters add to the common format (wire/dead-letter.ts), and
 // recovers the original record from a dead letter.
 import type { RedriveState, Rejection } from '../../../replica/modules/forwards/forward-redrive.ts';
-import type { ForwardRow } from '../../../replica/modules/forwards/forwards.ts';
+import { type ForwardRow, isSalvagedSeries } from '../../../replica/modules/forwards/forwards.ts';
 import { type DeadLetter, splitDeadHeaders } from '../../../wire/dead-letter.ts';
 import { isNewerThanLog, type LetterRef } from '../redrive/state.ts';
 import { uidOf } from '../sidelog-target/resume.ts';
@@ -97,7 +97,8 @@ function isOwn(facts: Record<string, string>, { logUid, row, state }: LetterOwne
     return forward === row.name && uids.includes(writtenUnder);
   }
   const number = wholeNumber(facts.number);
-  if (series !== row.series || number === null) return false;
+  if (number === null) return false;
+  if (series !== row.series) return isSalvagedSeries(row.series) && forward === row.name;
   return !isNewerThanLog(state, writtenUnder, replaces === undefined ? 'letters' : 'replacements', number);
 }
 

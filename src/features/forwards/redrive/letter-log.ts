@@ -1,4 +1,5 @@
 // Reads a forward's dead-letter log, which another node may lead.
+import { isDeepStrictEqual } from 'node:util';
 import {
   type DeadLogMark,
   NO_REDRIVE,
@@ -10,10 +11,11 @@ import { From } from '../../../wire/ops.ts';
 import type { LogRef, Logs, LogState } from '../../../wire/session/logs.ts';
 import { type LetterOwner, type OwnLetter, readLetter } from '../dead-letters/letter-format.ts';
 import { RecordView } from '../source.ts';
-import { closeBelow, forgetOffsets } from './state.ts';
+import { closeBelow, forgetOffsets, forgetOffsetsFrom } from './state.ts';
 
 const READ_SIZE = 64 * 1024;
 const GONE = 'the dead letter is gone';
+const DAMAGED = 'the dead letter is damaged on disk';
 
 /**
  * A view of the dead-letter log as of when it was opened. The methods reject with ProtocolError, with the
@@ -31,6 +33,8 @@ export class LetterLog {
   #mark = NO_REDRIVE.deadLog;
   /** The log_uid of the log that this one is a copy of, or '' if none is known. */
   #originalUid = '';
+  /** Set if the log has lost its records from offset `from` on since `mark` was taken. */
+  #truncation: { readonly mark: DeadLogMark; readonly from: number } | null = null;
 
   private constructor(logs: Logs, { log, logUid, logStart, nextOffset }: LogState) {
     this.logUid = logUid.toString('hex');
@@ -54,6 +58,9 @@ export class LetterLog {
 
   /** Updates `state` to refer to this log, and marks the dead letters that retention deleted as finished. */
   adopt(state: RedriveState): RedriveState {
+    const truncation = this.#truncation;
+    if (truncation !== null && isDeepStrictEqual(truncation.mark, state.deadLog))
+      return closeBelow({ ...forgetOffsetsFrom(state, truncation.from), deadLog: this.#mark }, this.start);
     const { logUid, end } = state.deadLog;
     if (logUid === this.logUid && end >= this.end) return closeBelow(state, this.start);
     const keepsOffsets = logUid === this.logUid || logUid === this.#originalUid;
@@ -67,13 +74,32 @@ export class LetterLog {
     return stored.fault === '' ? readLetter(new RecordView(offset, stored), owner) : null;
   }
 
+  async isDamaged(offset: number): Promise<boolean> {
+    return (await this.#chunkAt(offset)).fault === DAMAGED;
+  }
+
   async #compare(known: DeadLogMark): Promise<void> {
     const { logUid, end } = this;
     const mayBeCopy = known.logUid !== logUid && known.end <= end;
     if (mayBeCopy && (await this.#timeBefore(known.end)) === known.lastAppendTime) {
       this.#originalUid = known.logUid;
     }
+    const from = known.logUid === logUid ? await this.#survivingEnd(known) : known.end;
+    if (from < known.end) this.#truncation = { mark: known, from };
     this.#mark = { logUid, end, lastAppendTime: await this.#timeBefore(end) };
+  }
+
+  /** Returns the end of the records that the log already had when `known` was taken. */
+  async #survivingEnd({ end, lastAppendTime }: DeadLogMark): Promise<number> {
+    let high = Math.min(end, this.end);
+    if (lastAppendTime === 0 || (await this.#timeBefore(high)) <= lastAppendTime) return high;
+    let low = this.start;
+    while (low + 1 < high) {
+      const middle = Math.floor((low + high) / 2);
+      if ((await this.#timeBefore(middle)) <= lastAppendTime) low = middle;
+      else high = middle;
+    }
+    return low;
   }
 
   /** The append time of the record before `end`; 0 if it is gone. */
@@ -102,7 +128,7 @@ export class LetterLog {
       const { logStart = 0, committedEnd = 0 } = (error as ProtocolError).detail.range ?? {};
       if (!isDamaged) this.start = Math.max(this.start, logStart);
       const next = isDamaged ? Math.max(offset + 1, committedEnd) : logStart;
-      if (next > offset) return unreadableChunk(offset, next, GONE);
+      if (next > offset) return unreadableChunk(offset, next, isDamaged ? DAMAGED : GONE);
     }
     const message = `this node has not got offset ${offset} of ${this.#ref.log} yet`;
     throw new ProtocolError(ErrorCode.BEHIND, { message });

@@ -135,10 +135,12 @@ export class Redriver {
     const countMax = this.backoff.failure === null ? this.#parallel : 1;
     const letters: OwnLetter[] = [];
     const passed: Range[] = [];
+    const damaged: Range[] = [];
     const end = Math.min(to, from + STEP_OFFSETS_MAX, log.end);
     for (let offset = from; offset < end && letters.length < countMax; offset++) {
       const letter = await log.letterAt(offset, owner);
       if (letter?.kind === kind) letters.push(letter);
+      else if (await log.isDamaged(offset)) damaged.push(only(offset));
       else passed.push(only(offset));
     }
     if (log.start > from) {
@@ -147,6 +149,8 @@ export class Redriver {
       return [];
     }
     if (passed.length > 0) this.#change(log, (state) => rules.close(state, kind, passed));
+    // These dead letters become readable again if their segment file is put back.
+    if (damaged.length > 0) this.#change(log, (state) => rules.dequeue(state, kind, damaged));
     return letters;
   }
 

@@ -59,6 +59,11 @@ export function queue(state: RedriveState, kind: LetterKind, ranges: readonly Ra
   return withSets(state, kind, { queued: difference(union(queued, ranges), closed), closed });
 }
 
+/** Lets queued dead letters wait again. `ranges` must be in ascending order. */
+export function dequeue(state: RedriveState, kind: LetterKind, ranges: readonly Range[]): RedriveState {
+  return withSets(state, kind, { ...state[kind], queued: difference(state[kind].queued, ranges) });
+}
+
 export function close(state: RedriveState, kind: LetterKind, ranges: readonly Range[]): RedriveState {
   const closed = union(state[kind].closed, ranges);
   return withSets(state, kind, { queued: difference(state[kind].queued, closed), closed });
@@ -89,6 +94,15 @@ export function clearQueue(state: RedriveState): RedriveState {
  */
 export function forgetOffsets(state: RedriveState, deadLog: DeadLogMark): RedriveState {
   return { ...clearQueue(state), deadLog, ordinary: NO_REDRIVE.ordinary, partial: NO_REDRIVE.partial };
+}
+
+/** Clears the offsets from `from` on, because the dead-letter log has lost its end and reuses them. */
+export function forgetOffsetsFrom(state: RedriveState, from: number): RedriveState {
+  const reused = [{ from, to: Infinity }];
+  return LETTER_KINDS.reduce((sofar, kind) => {
+    const { queued, closed } = sofar[kind];
+    return withSets(sofar, kind, { queued: difference(queued, reused), closed: difference(closed, reused) });
+  }, state);
 }
 
 /** Returns whether the log got its log_uid from a restore or undelete that the state does not record yet. */

@@ -1,5 +1,22 @@
-// Explains to an operator that a forward's target has no cursor for the records that were sent earlier.
+// Explains to an operator which earlier records a forward's target lacks, and how to resend them.
 import type { Gap } from '../../../replica/modules/forwards/gaps.ts';
+import { FORWARD_POSITION_PREFIX } from '../../../replica/modules/forwards/forwards.ts';
+import { SKIPPED_RANGES } from '../../../replica/modules/skipped-ranges.ts';
+import { missingRanges } from '../../../replica/records/missing.ts';
+import type { LogReplica } from '../../../replica/replica.ts';
+
+/** Returns '' unless the forward has skipped the records of a missing segment file. */
+export function explainSkipped(name: string, replica: LogReplica): string {
+  const skipped = replica.state.modules.of(SKIPPED_RANGES).get(FORWARD_POSITION_PREFIX + name);
+  if (skipped === undefined) return '';
+  const { firstOffset, endOffset } = skipped;
+  const isMissing = missingRanges(replica).some((range) => range.endOffset > firstOffset);
+  return (
+    `the forward skipped offsets ${firstOffset} to ${endOffset - 1}, because a segment file was missing. ` +
+    `To send them and resend all later records, ${isMissing ? 'put the file back, restart, and ' : ''}` +
+    `run "sidelog forward move ${name} ${firstOffset}". To give them up, run "sidelog forward dismiss ${name}"`
+  );
+}
 
 export function explainGap(
   name: string,

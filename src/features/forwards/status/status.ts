@@ -8,7 +8,7 @@ import { describeFailure, type Failure, oneLine } from '../retries.ts';
 import type { Runner } from '../runner.ts';
 import type { ForwardSettings } from '../settings.ts';
 import { storedGap } from '../../../replica/modules/forwards/gaps.ts';
-import { explainGap } from './gaps.ts';
+import { explainGap, explainSkipped } from './gaps.ts';
 
 type Names = Pick<ForwardSettings, 'name' | 'log'> &
   Partial<Pick<ForwardSettings, 'target' | 'deadLetterLog'>>;
@@ -143,7 +143,8 @@ function stateOf(facts: LeaderFacts, resending: number): [ForwardState, Omit<Fai
   const state = row.position < committedEnd || resending > 0 ? 'sending' : 'idle';
   const gap = storedGap(replica.state.modules, row.series);
   const note = gap === null ? '' : explainGap(row.name, gap, replica.logStart).join('. ');
-  return [state, refusals.problem ?? { message: failures.warning || runner.target?.warning || note }];
+  const notes = [explainSkipped(row.name, replica), failures.warning || runner.target?.warning || note];
+  return [state, refusals.problem ?? { message: notes.filter((text) => text !== '').join('. Also, ') }];
 }
 
 export function notInSettings(node: string, names: Names, isReplicated: boolean): string {

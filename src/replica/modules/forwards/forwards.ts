@@ -23,7 +23,7 @@ import type { ModuleState, StateModule } from '../module.ts';
 export const FORWARD_POSITION_PREFIX = 'forward:';
 
 /** After this many consecutive restores, the oldest origin is no longer queried. */
-const FORMER_ORIGINS_MAX = 16;
+export const FORMER_ORIGINS_MAX = 16;
 
 /** The origin that a forward had before the log was restored, recovered or undeleted. */
 export interface FormerOrigin {
@@ -45,6 +45,39 @@ export const ForwardChangeKind = { PUT: 1, ADVANCE: 2, FORGET: 3, RESTORED: 4, R
 
 export function originOf(logUid: string, forward: string): string {
   return `${logUid}/${forward}`;
+}
+
+/**
+ * A series with this prefix belongs to a forward that may have lost the series or the numbers of its earlier dead letters
+ * to damage. It recognizes them by its name.
+ */
+const SALVAGED_SERIES_PREFIX = '0'.repeat(16);
+
+/** `id` is a unique id in hex. */
+export function salvagedSeries(id: string): string {
+  return SALVAGED_SERIES_PREFIX + id.slice(SALVAGED_SERIES_PREFIX.length);
+}
+
+export function isSalvagedSeries(series: string): boolean {
+  return series.startsWith(SALVAGED_SERIES_PREFIX);
+}
+
+export function newForwardRow(logUid: string, name: string, series: string, position: number): ForwardRow {
+  return {
+    name,
+    series,
+    revision: 0,
+    position,
+    confirmed: position,
+    sent: 0,
+    dead: 0,
+    lost: 0,
+    discarded: 0,
+    letters: 0,
+    origin: originOf(logUid, name),
+    formerOrigins: [],
+    dying: null,
+  };
 }
 
 const rowCodec = struct({

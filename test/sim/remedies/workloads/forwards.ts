@@ -56,9 +56,11 @@ abstract class ForwardWorkload implements Workload {
   }
 
   async afterPutBack(site: RemedySite): Promise<void> {
-    const { lost } = await this.#control(site, (engine) => engine.status(ADMIN, this.log));
-    if (lost === 0) return;
-    await this.#control(site, (engine) => engine.move(ADMIN, this.log, 'earliest'));
+    await this.#drain(site);
+    const { lastError } = await this.#control(site, (engine) => engine.status(ADMIN, this.log));
+    const advice = /forward skipped .*? "sidelog forward move \S+ (\d+)"/.exec(lastError);
+    if (advice === null) return;
+    await this.#control(site, (engine) => engine.move(ADMIN, this.log, Number(advice[1])));
     this.#rewound.add(site);
   }
 
