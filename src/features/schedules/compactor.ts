@@ -3,11 +3,13 @@
 //
 // Invariant: in the log, a trim always follows the copies and the checkpoint that replace the trimmed
 // entries.
-import { isAtBudget } from '../../replica/budget.ts';
+import { isAtBudget, needsSpace } from '../../replica/budget.ts';
 import { RoomFor } from '../../replica/context.ts';
+import { ACCEPTED_LOSS } from '../../replica/modules/accepted-loss.ts';
 import type { Handoff } from '../../replica/modules/handoffs.ts';
 import { type Checkpoint, SCHEDULE } from '../../replica/modules/schedules/schedule.ts';
 import { indexToRead } from '../../replica/read.ts';
+import { missingRanges } from '../../replica/records/missing.ts';
 import { DiskError } from '../../index/disk.ts';
 import { SEGMENT_BREAK } from '../../replica/segment-break.ts';
 import { DamageError } from '../../segment/damage.ts';
@@ -55,6 +57,7 @@ export class ScheduleCompactor {
     if (this.#isRunning || this.isIdle || !mayWrite) return;
     if (nowMs - this.#lookedMs < (isAtBudget(replica) ? AT_BUDGET_EVERY_MS : LOOK_EVERY_MS)) return;
     this.#lookedMs = nowMs;
+    if (this.#awaitsMissingFile()) return;
     this.#isRunning = true;
     this.#look(nowMs)
       .catch((error: unknown) => {
@@ -67,6 +70,16 @@ export class ScheduleCompactor {
       .finally(() => {
         this.#isRunning = false;
       });
+  }
+
+  /**
+   * A trim would discard the pending records of a missing file, and a copy would revive those that it cancels. The wait
+   * needs an active version at which accepting the loss can end it.
+   */
+  #awaitsMissingFile(): boolean {
+    const { replica, service } = this.#journal;
+    if (service.parts.directory.activeVersion.current < ACCEPTED_LOSS.activeVersion) return false;
+    return missingRanges(replica).length > 0 && !needsSpace(replica);
   }
 
   async #look(nowMs: number): Promise<void> {

@@ -3,7 +3,7 @@
 // Invariants: a record is sent only after its release is committed, so every leader sends the same record
 // under the same number. Each append states the cursor that it expects, so neither a retry nor a deposed
 // leader creates duplicates. A cursor that does not match these releases predates a restore, and then every
-// record in doubt is sent again.
+// record in doubt is sent again. The target drops those that its history lists.
 import type { ScheduleCursor } from '../../replica/modules/schedules/schedule.ts';
 import type { IdRun } from '../../replica/modules/schedules/schedule-history.ts';
 import type { StoredRecord } from '../../replica/records/chunk.ts';
@@ -134,6 +134,9 @@ export class Delivery {
           next: outbox.cursorAfter(count),
           batch,
           due,
+          uncertainBelow: runs.some(({ firstId }) => firstId < journal.uncertainBelow)
+            ? journal.uncertainBelow
+            : undefined,
           runs: journal.hasVersion4 ? runs : undefined,
         });
       }
@@ -159,6 +162,10 @@ export class Delivery {
     journal.checkWrites();
     if (isOurs) book.entered(cursor.next);
     else this.#meetStrangeCursor(cursor);
+    for (let entry = book.releaseOfStranded(); entry !== null; entry = book.releaseOfStranded()) {
+      journal.expectRepeats();
+      journal.append([entry]);
+    }
     this.#cursor = cursor;
   }
 
@@ -166,6 +173,7 @@ export class Delivery {
     const { book, context, target } = this.#journal;
     const { start, ids } = book.outbox;
     if (next < start.next && this.#ports.wentBack(next)) throw new ProtocolError(ErrorCode.NO_LEADER);
+    this.#journal.expectRepeats();
     context.logEvent('warn', 'a log and its scheduled records are of different moments', {
       log: target,
       sentAgain: ids.length,

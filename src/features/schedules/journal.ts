@@ -7,6 +7,7 @@ import type { NodeContext } from '../../node/context.ts';
 import { RoomFor } from '../../replica/context.ts';
 import type { ScheduleState } from '../../replica/modules/schedules/schedule.ts';
 import { SCHEDULE } from '../../replica/modules/schedules/schedule.ts';
+import { SCHEDULE_HISTORY } from '../../replica/modules/schedules/schedule-history.ts';
 import type { StoredRecord } from '../../replica/records/chunk.ts';
 import { LogRecords, READ_AHEAD_SIZE } from '../../replica/records/log-records.ts';
 import { recordEnd } from '../../replica/records/unpack.ts';
@@ -21,7 +22,7 @@ import { targetOf } from '../../wire/schedules/schedule-log.ts';
 import type { RequestKey } from './core/keys.ts';
 import { type Removal, ScheduleIndex } from './core/schedule-index.ts';
 import type { Entry, ScheduledEntry } from './core/entries.ts';
-import { decodeEntry, encodeEntry } from './core/entries.ts';
+import { decodeEntry, EntryKind, encodeEntry, IDS_MAX } from './core/entries.ts';
 import { NO_SLOT } from './core/slots.ts';
 import { FinishedKeys } from './finished-keys.ts';
 
@@ -52,10 +53,15 @@ export class ScheduleJournal {
   readonly book: ScheduleIndex;
   readonly finishedKeys: FinishedKeys;
   isStopped = false;
+  /** The target may already have pending records with lower ids, because the log has lost their releases. */
+  uncertainBelow = 0;
   readonly #records: LogRecords;
   /** The replica replaces this object when it drops uncommitted entries, which ends this journal. */
   readonly #view: ScheduleState;
   #lastReadOffset = -1;
+  /** The index's `nextId` after the load. */
+  #loadedNextId = 0;
+  #hasLostEntries = false;
 
   constructor(service: NodeService, replica: LogReplica, keepsFrom: number) {
     this.service = service;
@@ -123,6 +129,15 @@ export class ScheduleJournal {
     });
     book.restore(this.#view);
     book.onKeyLeft = (key, removal) => this.#keyLeft(key, removal);
+    this.#loadedNextId = book.nextId;
+    if (!this.#hasLostEntries) return;
+    this.expectRepeats();
+    this.#repeatCancellations();
+  }
+
+  /** Makes the target check each record that was loaded against its history. */
+  expectRepeats(): void {
+    this.uncertainBelow = this.#loadedNextId;
   }
 
   /** Visits the committed entries in a range. `pause` is awaited between reads. Rejects with ProtocolError. */
@@ -136,6 +151,7 @@ export class ScheduleJournal {
     for (let offset = from; offset < end; await pause()) {
       const chunk = await records.loadChunk(offset, READ_AHEAD_SIZE);
       this.checkLead();
+      this.#hasLostEntries ||= chunk.fault !== '';
       if (chunk.fault !== '') this.#sayLost(offset, chunk.end, chunk.fault);
       for (const last = Math.min(end, chunk.end); offset < last; offset++) {
         const stored = chunk.at(offset);
@@ -205,6 +221,17 @@ export class ScheduleJournal {
     }
   }
 
+  /** Cancels the waiting records that the history lists as canceled. The entries that canceled them are lost. */
+  #repeatCancellations(): void {
+    const { table } = this.book;
+    const waiting = Array.from({ length: table.waiting }, (_, place) => table.idAt(table.waitingAt(place)));
+    const ids = [...this.replica.modules.view(SCHEDULE_HISTORY).intersect(waiting)];
+    for (let from = 0; from < ids.length; from += IDS_MAX) {
+      this.checkWrites();
+      this.append([{ kind: EntryKind.CANCELED, ids: ids.slice(from, from + IDS_MAX) }]);
+    }
+  }
+
   #keyLeft(key: RequestKey, removal: Removal): void {
     // The idempotency key of a replaced record is still in use, because its replacement takes it over.
     if (removal === 'replaced') return;
@@ -228,7 +255,8 @@ export class ScheduleJournal {
       reason,
       effect:
         'records that they scheduled are lost; those that they released or canceled may be appended again',
-      remedy: 'check the disk, and look at "sidelog schedule list"',
+      remedy:
+        'put a missing segment file back, or run "sidelog verify --accept-loss"; then check "sidelog schedule list"',
     });
   }
 }

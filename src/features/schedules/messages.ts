@@ -44,8 +44,12 @@ export const askRequest = layoutWithTail(
 export type AskRequest = Values<typeof askRequest>;
 
 const ENTER_FIELDS = { log: name, series: str, isQuestion: bool, expected: cursor, next: cursor };
-/** The latest due time in the batch. Release 0.5 neither sends nor reads it. */
-const ENTER_TLVS = { due: tlv(0x10, false, u64) };
+const ENTER_TLVS = {
+  /** The latest due time in the batch. Release 0.5 neither sends nor reads it. */
+  due: tlv(0x10, false, u64),
+  /** The target may already have the records with lower ids (repeats.ts). Release 0.9 neither sends nor reads it. */
+  uncertainBelow: tlv(0x11, false, u64),
+};
 
 /**
  * ENTER_SCHEDULED: if the cursor equals `expected`, appends the batch and moves the cursor to `next`. With

@@ -45,6 +45,11 @@ export class ScheduleIndex {
   /** Called with the idempotency key of a record that is removed from the table. */
   onKeyLeft: (key: RequestKey, removal: Removal) => void = () => {};
   readonly #keepsFrom: number;
+  /**
+   * The released records that were still in the outbox at a gap in the numbering. Each id maps to its number, or to
+   * Infinity if that number was assigned again.
+   */
+  readonly #stranded = new Map<number, number>();
 
   /**
    * Released records numbered `keepsFrom` or higher are kept, even if the log says that they were delivered.
@@ -110,7 +115,7 @@ export class ScheduleIndex {
   restore({ nextId, entered }: Checkpoint): void {
     this.nextId = Math.max(this.nextId, nextId);
     if (entered.next > this.outbox.end.next) this.#skipTo(entered);
-    else this.entered(Math.min(entered.next, this.#keepsFrom));
+    this.entered(Math.min(entered.next, this.#keepsFrom));
   }
 
   /**
@@ -134,9 +139,23 @@ export class ScheduleIndex {
     return { kind: EntryKind.RELEASED, firstNumber: end.next, check: end.check, entered: start.next, ids };
   }
 
+  /**
+   * Returns an entry that releases stranded records under new numbers, or null if there are none. The caller must apply
+   * all such entries before any other release or a checkpoint, which would count these records as delivered.
+   */
+  releaseOfStranded(): ReleasedEntry | null {
+    if (this.#stranded.size === 0) return null;
+    return { ...this.releaseOf([...this.#stranded.keys()].slice(0, IDS_MAX)), entered: 0 };
+  }
+
   /** Removes the released records numbered below `next`, which are now in the target. */
   entered(next: number): void {
     for (const id of this.outbox.takeBelow(next)) this.#remove(this.table.find(id), 'appended');
+    for (const [id, number] of this.#stranded) {
+      if (number >= next) continue;
+      this.#stranded.delete(id);
+      this.#remove(this.table.find(id), 'appended');
+    }
   }
 
   /**
@@ -197,13 +216,18 @@ export class ScheduleIndex {
     for (const id of ids) {
       const slot = this.table.find(id);
       if (slot !== NO_SLOT) this.#release(slot);
+      this.#stranded.delete(id);
     }
     this.outbox.push(ids);
     this.entered(Math.min(entered, this.#keepsFrom));
   }
 
   #skipTo(cursor: ScheduleCursor): void {
-    this.entered(Infinity);
+    const first = this.outbox.start.next;
+    for (const [at, id] of this.outbox.takeBelow(Infinity).entries()) {
+      if (this.table.find(id) !== NO_SLOT)
+        this.#stranded.set(id, first + at < cursor.next ? first + at : Infinity);
+    }
     this.outbox.restartAt(cursor);
   }
 

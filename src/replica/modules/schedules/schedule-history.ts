@@ -63,6 +63,29 @@ export class ScheduleHistory implements ModuleState<HistoryChange> {
     return found;
   }
 
+  /** Returns those of `ids` that are in the history. It scans the history only once. */
+  intersect(ids: readonly number[]): Set<number> {
+    const rows = this.#rows;
+    const sorted = Float64Array.from(ids).sort();
+    const found = new Set<number>();
+    for (let at = this.#start; at < this.#end; at += FIELDS) {
+      const first = rows[at + FIRST_ID]!;
+      let low = 0;
+      for (let high = sorted.length; low < high; ) {
+        const middle = (low + high) >>> 1;
+        if (sorted[middle]! < first) low = middle + 1;
+        else high = middle;
+      }
+      for (; low < sorted.length && sorted[low]! < first + rows[at + COUNT]!; low++) found.add(sorted[low]!);
+    }
+    return found;
+  }
+
+  /** Forgets the records that were appended at `offset` or later. A run never spans two batches. */
+  truncate(offset: number): void {
+    while (this.size > 0 && this.#rows[this.#end - FIELDS + OFFSET]! >= offset) this.#end -= FIELDS;
+  }
+
   apply({ dropped, time, offset, runs }: HistoryChange): void {
     if (dropped > this.size)
       throw new StateError('BAD_ENTRY', 'it drops more scheduled ids than the log has');
