@@ -50,6 +50,10 @@ export class OriginTable implements ModuleState<CursorMove> {
     return this.#clients.values();
   }
 
+  serverCursors(): IterableIterator<CursorMove> {
+    return this.#own.values();
+  }
+
   /** Returns the lowest offset that a dead-letter retry protects from deletion, or Infinity. */
   heldFrom(nowMs: number): number {
     let lowest = Infinity;

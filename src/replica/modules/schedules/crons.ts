@@ -36,7 +36,7 @@ const cronChange = variants('type', {
   [CronChangeType.DELETE]: struct({ name: str }),
   [CronChangeType.OVERLAP]: overlapCodec,
 });
-type CronChange = Values<typeof cronChange>;
+export type CronChange = Values<typeof cronChange>;
 
 export class CronTable implements ModuleState<CronChange> {
   readonly #rows = new Map<string, CronRow>();

@@ -1,11 +1,17 @@
 // The rules of a salvage, in the order in which they finish. Each state module must belong to exactly one of them.
 import type { SalvageRule } from '../rule.ts';
 import { COMPACTION_RULE } from './compaction.ts';
+import { CRONS_RULE } from './crons.ts';
 import { DEFINITIONS_RULE } from './definitions.ts';
+import { FORWARDS_RULE } from './forwards.ts';
 import { KAFKA_PRODUCERS_RULE } from './kafka-producers.ts';
 import { KEY_INDEX_RULE } from './key-index.ts';
+import { MIRROR_RULE } from './mirror.ts';
+import { ORIGINS_RULE } from './origins.ts';
 import { POSITIONS_RULE } from './positions.ts';
 import { RECORDS_RULE } from './records.ts';
+import { SCHEDULES_RULE } from './schedules.ts';
+import { SKIPPED_RANGES_RULE } from './skipped-ranges.ts';
 import { FENCE_RULE, IDEMPOTENCY_RULE, PRODUCERS_RULE, STREAM_RULE } from './writers.ts';
 
 export const RULES: readonly SalvageRule[] = [
@@ -19,5 +25,11 @@ export const RULES: readonly SalvageRule[] = [
   IDEMPOTENCY_RULE,
   FENCE_RULE,
   STREAM_RULE,
+  ORIGINS_RULE,
+  FORWARDS_RULE,
+  SKIPPED_RANGES_RULE,
+  MIRROR_RULE,
+  SCHEDULES_RULE,
+  CRONS_RULE,
   DEFINITIONS_RULE,
 ];
