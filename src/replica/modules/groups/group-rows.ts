@@ -371,6 +371,31 @@ export class GroupRows {
     this.totals.lost += sizeBefore - this.size + this.#clearBelow(logStart, JobOutcome.LOST);
   }
 
+  // Corrections by a remedy (replica/salvage/)
+
+  /** Removes a row whose dead letter is known to exist, with the number `death`. */
+  removeDead(offset: number, death: number): void {
+    this.#removeAnyRow(this.get(offset)!, JobOutcome.DEAD, death);
+    this.totals.dead++;
+  }
+
+  /** Forgets the jobs from `end` on, because new records will get their offsets. */
+  rewind(end: number): void {
+    for (const row of [...this.rows()].filter(({ offset }) => offset >= end)) {
+      this.#removeAnyRow(row, JobOutcome.LOST, 0);
+      this.totals.lost++;
+    }
+    for (let at = this.skipped.firstFrom(end); at < this.next; at = this.skipped.firstFrom(at)) this.skipped.delete(at);
+    for (const offset of this.canceledAhead) if (offset >= end) this.canceledAhead.delete(offset);
+    this.outcomes?.record(end, this.next, JobOutcome.DONE);
+    this.next = Math.min(this.next, end);
+  }
+
+  #removeAnyRow(row: Row, outcome: JobOutcome, death: number): void {
+    if (row.state === RowState.DYING) this.deaths.splice(this.deaths.indexOf(row.offset), 1);
+    this.#remove(row, outcome, death);
+  }
+
   // Restoring a snapshot (group-snapshot.ts)
 
   restoreRow(row: Row): void {

@@ -56,13 +56,13 @@ export class GroupTable implements ModuleState<GroupChange> {
   isV4 = false;
   /** True once the changes and the snapshot section of active version 5 apply. */
   isV5 = false;
-  #lastGroupId = 0;
+  lastGroupId = 0;
   readonly #byId = new Map<number, GroupRows>();
   readonly #byName = new Map<string, GroupRows>();
 
   /** The table is never empty again once it has had a group, because the counters must outlive the groups. */
   get isEmpty(): boolean {
-    return this.#lastGroupId === 0 && !this.isUpgraded;
+    return this.lastGroupId === 0 && !this.isUpgraded;
   }
 
   get size(): number {
@@ -130,7 +130,7 @@ export class GroupTable implements ModuleState<GroupChange> {
       const { name, series, next } = change;
       if (this.#byName.has(name)) throw new StateError('BAD_ENTRY', `the group ${name} is created twice`);
       const config = 'config' in change ? change.config : plainConfig(change.settings);
-      this.#add(new GroupRows(++this.#lastGroupId, name, series, config, next));
+      this.#add(new GroupRows(++this.lastGroupId, name, series, config, next));
       if (this.isV4) this.get(name)!.trackOutcomes();
       if (this.isV5) this.get(name)!.voids = new ResultVoids(0);
     } else {
@@ -178,7 +178,7 @@ export class GroupTable implements ModuleState<GroupChange> {
   }
 
   write(w: Writer): void {
-    w.u32(this.#lastGroupId);
+    w.u32(this.lastGroupId);
     w.u64(this.lastClaim);
     w.u16(this.size);
     for (const group of this.groups()) snapshot.writeGroup(w, group);
@@ -202,7 +202,7 @@ export class GroupTable implements ModuleState<GroupChange> {
   }
 
   read(r: Reader): void {
-    this.#lastGroupId = r.u32('last_group_id');
+    this.lastGroupId = r.u32('last_group_id');
     this.lastClaim = r.u64('last_claim');
     for (let left = r.u16('groups'); left > 0; left--) this.#add(snapshot.readGroup(r));
     this.isUpgraded = beginsSection(r, V3_SECTION);

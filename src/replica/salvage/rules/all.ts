@@ -8,6 +8,7 @@ import { KAFKA_PRODUCERS_RULE } from './kafka-producers.ts';
 import { KEY_INDEX_RULE } from './key-index.ts';
 import { MIRROR_RULE } from './mirror.ts';
 import { ORIGINS_RULE } from './origins.ts';
+import { GROUPS_RULE } from './groups.ts';
 import { POSITIONS_RULE } from './positions.ts';
 import { RECORDS_RULE } from './records.ts';
 import { SCHEDULES_RULE } from './schedules.ts';
@@ -31,5 +32,6 @@ export const RULES: readonly SalvageRule[] = [
   MIRROR_RULE,
   SCHEDULES_RULE,
   CRONS_RULE,
+  GROUPS_RULE,
   DEFINITIONS_RULE,
 ];
