@@ -107,7 +107,8 @@ async function readTable(logs: Logs): Promise<Map<string, string | null>> {
   const table = new Map<string, string | null>();
   for (let offset = logStart; offset < nextOffset; ) {
     const start = { from: From.OFFSET, value: offset };
-    const { batches } = await logs.read({ log: LOG, logUid }, start, { maxBytes: 1 << 19, waitMs: 0 });
+    // The local replica may lag behind the confirmed end, and simulated time passes only while the read waits.
+    const { batches } = await logs.read({ log: LOG, logUid }, start, { maxBytes: 1 << 19, waitMs: 100 });
     for (const bytes of batches) {
       const walk = walkBatches(Buffer.from(bytes), 0, bytes.length, offset);
       for (const span of walk.spans) {
