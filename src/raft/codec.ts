@@ -65,7 +65,7 @@ export function kindOf(buffer: Buffer, at: number): number {
 }
 
 /** Kinds of messages for catching up. `replica/catch-up/messages.ts` has their layouts. */
-export const CatchUpKind = { Offer: 64, Want: 65, Part: 66, Done: 67, Ask: 68, Borrow: 69 } as const;
+export const CatchUpKind = { Offer: 64, Want: 65, Part: 66, Done: 67, Ask: 68, Borrow: 69, BorrowNext: 70 } as const;
 
 /**
  * Two nodes talk over two connections. Each keeps its order, but a message on one may overtake a message on the other.

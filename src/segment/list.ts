@@ -61,7 +61,7 @@ export class SegmentList {
 
   /** The segment in which the first batch with append_time ≥ `ms` lies, if there is one at all. */
   withTime(ms: number): Segment {
-    return this.#lastWhere((segment) => segment.appendTimeBefore < ms);
+    return this.#lastWhere((segment) => timeBefore(segment) < ms);
   }
 
   /** The segment after `segment`, or null. */
@@ -110,7 +110,7 @@ export class SegmentList {
         firstOffset: segment.firstOffset,
         nextOffset: next?.firstOffset ?? tail.nextOffset,
         bytes: next === undefined ? tail.position : bytesOf(segment),
-        lastAppendTimeMs: next?.appendTimeBefore ?? tail.appendTime,
+        lastAppendTimeMs: next === undefined ? tail.appendTime : timeBefore(next),
       };
     });
   }
@@ -138,6 +138,11 @@ export class SegmentList {
     }
     return low;
   }
+}
+
+/** If the entry before a segment is lost, its head may lack that time. The time of its first entry is an upper bound. */
+function timeBefore({ termBefore, appendTimeBefore, firstMs }: Segment): number {
+  return termBefore === 0 ? Math.max(appendTimeBefore, firstMs) : appendTimeBefore;
 }
 
 /** Of a segment that is not the newest, written or not. */

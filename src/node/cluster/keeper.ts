@@ -350,6 +350,9 @@ export class Keeper {
     const sight = sightOf(replica, own.catalog);
     for (const command of leaderReports(own.catalog, log, sight)) this.begin(`tell ${log.uid}`, nowMs, () => this.#tell(command));
     const step = leaderStep(log, sight);
+    // The replica to be removed may have the only copy of the oldest records.
+    const removes = step?.kind === 'change' && step.change.kind === 'remove';
+    if (removes && !replica.group.repairs.hasBorrowedAll(log.generation)) return;
     if (step?.kind === 'change' && needsCheck(log, sight.config, step.change) && this.#checked.get(replica) !== log.generation) {
       // One log at a time, and a damaged one only when it is repaired.
       const isWhole = replica.log.damage.length === 0 && !replica.group.awaitsLostStart;

@@ -88,6 +88,22 @@ export class Borrower {
   }
 
   /**
+   * Fetches the first run of entries inside a range that a lender has, and that `isWanted` accepts. It finds entries
+   * that `fetch` cannot reach, because every lender lacks an earlier and a later one. Rejects with DiskError.
+   */
+  async fetchInner(range: DamageRange, bytesMax: number, isWanted: (run: Buffer) => boolean): Promise<Buffer> {
+    const proof = await this.#proofFor(range.lastIndex);
+    for (let from = range.firstIndex; from <= range.lastIndex && !this.isOver; ) {
+      const found = await this.#borrow(from, range.lastIndex, proof, CatchUpKind.BorrowNext);
+      if (batchEnd(found, 0, found.length) < 0 || batchIndex(found, 0) < from) break;
+      const run = await this.#fetchRun(batchIndex(found, 0), range.lastIndex, proof, bytesMax);
+      if (run.bytes.length === 0 || isWanted(run.bytes)) return run.bytes;
+      from = run.nextIndex;
+    }
+    return Buffer.alloc(0);
+  }
+
+  /**
    * Returns the first of the entries directly before `range` that are valid here but differ from a lender's, or else
    * the range's first index. It looks no further back than `fromIndex`. Rejects with DiskError.
    */
@@ -162,7 +178,7 @@ export class Borrower {
   }
 
   /** Asks the lenders in turn: the next one after a refusal, and after a short silence. */
-  async #borrow(firstIndex: Index, lastIndex: Index, proof: Proof): Promise<Buffer> {
+  async #borrow(firstIndex: Index, lastIndex: Index, proof: Proof, kind: Borrow['kind'] = CatchUpKind.Borrow): Promise<Buffer> {
     const { envelope, send, drawSession } = this.#ports;
     const request: Request = {
       session: drawSession(),
@@ -170,7 +186,7 @@ export class Borrower {
       waiting: [...this.#lenders],
       olderPeer: null,
     };
-    const fields = { kind: CatchUpKind.Borrow, session: request.session, firstIndex, lastIndex, ...proof };
+    const fields = { kind, session: request.session, firstIndex, lastIndex, ...proof };
     this.#request = request;
     this.#ask = () => {
       const lender = request.waiting.shift()!;

@@ -33,7 +33,7 @@ export class CatchUpPeer {
     this.#identity = identity;
     this.#source = new CatchUpSource(source);
     this.#repairer = new Repairer(repair, wantsAll);
-    this.#lostStart = new LostStart(lostStart);
+    this.#lostStart = new LostStart(lostStart, this.#repairer);
     const beginsEarlier = ({ firstIndex }: Offer): boolean => firstIndex <= lostStart.missingIndex();
     const isWanted = (offer: Offer): boolean => this.#repairer.wantsAll || beginsEarlier(offer);
     this.#sink = new CatchUpSink({ ...sink, wantsAll: isWanted });
@@ -50,6 +50,10 @@ export class CatchUpPeer {
 
   get awaitsLostStart(): boolean {
     return this.#lostStart.isPending;
+  }
+
+  hasBorrowedAll(generation: number): boolean {
+    return this.#lostStart.hasBorrowedAll(generation);
   }
 
   /** Asks for a whole new copy, because what is on this replica's disk cannot be used any more. */

@@ -3,10 +3,15 @@
 // Invariant: an entry is lent only if the borrower had the same one. That holds if both know it to be committed, or if
 // it is not after the borrower's anchor, and the lender has an entry of the anchor's term at or after it: both logs
 // are then prefixes of the log of that term's leader (I4).
+import { DiskError } from '../../index/disk.ts';
+import { CatchUpKind } from '../../raft/codec.ts';
 import type { Index, Term } from '../../raft/types.ts';
+import { DamageError } from '../../segment/damage.ts';
 import type { SegmentedLog } from '../../segment/log.ts';
+import { TrimmedError } from '../../segment/reader.ts';
 import { batchIndex, batchSize, batchTerm } from '../../wire/batch.ts';
-import type { Borrow } from './messages.ts';
+import { ignoreError } from '../../wire/errors.ts';
+import type { Borrow, Offer } from './messages.ts';
 
 const NOTHING = Buffer.alloc(0);
 
@@ -22,7 +27,11 @@ export interface LendPorts {
 export async function entriesToLend(ports: LendPorts, borrow: Borrow, bytesMax: number): Promise<Buffer> {
   const { log } = ports;
   const { generation } = log;
-  const { firstIndex, anchorTerm } = borrow;
+  const { anchorTerm } = borrow;
+  const firstIndex =
+    borrow.kind === CatchUpKind.BorrowNext
+      ? await firstIntactIndex(log, borrow.firstIndex, borrow.lastIndex)
+      : borrow.firstIndex;
   const committedIndex = Math.min(borrow.commitIndex, ports.commitIndex());
   const anchorIndex = Math.min(borrow.anchorIndex, log.lastIndex);
   const lastIndex = Math.min(borrow.lastIndex, log.lastIndex);
@@ -39,6 +48,29 @@ export async function entriesToLend(ports: LendPorts, borrow: Borrow, bytesMax: 
     if (isProven) provenSize = at + batchSize(bytes, at);
   }
   return bytes.subarray(0, provenSize);
+}
+
+/** Whether `log` can lend a record from `logStart` on that precedes an offered copy. Never rejects. */
+export async function hasRecordsBefore(log: SegmentedLog, commitIndex: Index, offer: Offer, logStart: number): Promise<boolean> {
+  const offset = Math.max(logStart, log.firstOffset);
+  if (offset >= Math.min(offer.firstOffset, log.nextOffset)) return false;
+  const from = await log.ask(() => log.indexOfOffset(offset)).catch(ignoreError([DamageError, DiskError], log.firstIndex));
+  return (await firstIntactIndex(log, from, Math.min(commitIndex, offer.firstIndex - 1))) < Infinity;
+}
+
+/** Returns the first readable entry in a range, or Infinity. Never rejects. */
+async function firstIntactIndex(log: SegmentedLog, from: Index, to: Index): Promise<Index> {
+  for (let index = Math.max(from, log.firstIndex); index <= Math.min(to, log.lastIndex); ) {
+    try {
+      await log.read(index, 1, index);
+      return index;
+    } catch (error) {
+      if (error instanceof DiskError || error instanceof TrimmedError) break;
+      if (!(error instanceof DamageError)) throw error;
+      index = Math.max(index, error.lastIndex) + 1;
+    }
+  }
+  return Infinity;
 }
 
 /** `log.termAt` guesses inside a damaged range, so this reads the entry. */

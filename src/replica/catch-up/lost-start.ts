@@ -2,9 +2,11 @@
 //
 // The replica requests the entry before its first one, as a repair does. Only a response triggers a new copy
 // or a leader change. If every replica lacks those records, either action would gain nothing and repeat
-// forever.
+// forever. If neither action has helped by the next request, the replica borrows what the others have (repairer.ts).
 import type { Member } from '../../raft/config.ts';
 import type { Index } from '../../raft/types.ts';
+import type { DamageRange } from '../../segment/damage.ts';
+import type { Repairer } from './repairer.ts';
 
 /** The interval between requests. It is no shorter because a failed leader change stalls writes. */
 const ASK_EVERY_MS = 2_000;
@@ -18,6 +20,8 @@ const ASK_RARELY_MS = 30_000;
 export interface LostStartPorts {
   /** The index of the last missing entry before the first local one, or 0 if no record is missing. */
   missingIndex(): Index;
+  /** The missing entries, or null if no record is missing. */
+  missingRange(): DamageRange | null;
   /** The replicas to ask. A follower asks its leader, and a leader asks the other reachable voters. */
   sources(): { readonly others: readonly Member[]; readonly areAll: boolean };
   askFor(index: Index, other: Member): void;
@@ -32,8 +36,12 @@ export class LostStart {
   /** The ids of the replicas asked last. The round count restarts when they change. */
   #asked = '';
   #isAnswered = false;
+  readonly #repairer: Repairer;
+  /** The last placement that `hasBorrowedAll` was asked about, and the count of attempts that it waits for. */
+  #awaited = { generation: -1, attempts: 0 };
 
-  constructor(ports: LostStartPorts) {
+  constructor(ports: LostStartPorts, repairer: Repairer) {
+    this.#repairer = repairer;
     this.#ports = ports;
   }
 
@@ -45,6 +53,20 @@ export class LostStart {
   /** True if another replica has the missing records. */
   get isFound(): boolean {
     return this.#isAnswered && this.isPending;
+  }
+
+  /**
+   * Whether the reachable replicas were found to have none of the missing records, since the first call with this
+   * generation of the placement. Otherwise it starts a search.
+   */
+  hasBorrowedAll(generation: number): boolean {
+    const range = this.#ports.missingRange();
+    const { oldestAttempts } = this.#repairer;
+    // The current attempt may have begun before a replica became reachable.
+    if (generation !== this.#awaited.generation) this.#awaited = { generation, attempts: oldestAttempts + 2 };
+    if (range === null || oldestAttempts >= this.#awaited.attempts) return true;
+    this.#repairer.oldestRange = range;
+    return false;
   }
 
   tick(nowMs: number): void {
@@ -59,6 +81,7 @@ export class LostStart {
     }
     this.#asked = asked;
     if (nowMs < this.#askAtMs) return;
+    if (this.#askAtMs > 0 && !this.#repairer.wantsAll) this.#repairer.oldestRange = this.#ports.missingRange();
     if (areAll) this.#rounds++;
     this.#askAtMs = nowMs + (this.isPending ? ASK_EVERY_MS : ASK_RARELY_MS);
     for (const other of others) this.#ports.askFor(index, other);

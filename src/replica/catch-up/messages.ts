@@ -16,6 +16,7 @@
 //   DONE  67  u64 session  u64 index
 //   ASK   68  (nothing)         a replica with a damaged log asks for an offer
 //   BORROW 69 u64 session  u64 first_index  u64 last_index  u64 commit_index  u64 anchor_index  u64 anchor_term
+//   BORROW_NEXT 70  the same fields; the response begins with the lender's first intact entry of the range
 //
 // A damaged replica asks any other one for a range by BORROW, and gets a PART, which is empty if the other has nothing
 // for it (lending.ts). WANT with session 0 asks for committed entries; releases before 0.9 repair ranges with it.
@@ -39,6 +40,18 @@ export type Piece = (typeof Piece)[keyof typeof Piece];
 /** Where what is wanted or given begins. `at` is a byte of the snapshot, or an index. */
 const place = { session: u64, piece: oneOf(Piece.SNAPSHOT, Piece.ENTRIES), at: u64 };
 
+const borrow = struct({
+  /** Drawn by the borrower, so that it can ignore the responses to earlier requests. */
+  session: u64,
+  firstIndex: u64,
+  lastIndex: u64,
+  /** The borrower's own entries up to here are committed. */
+  commitIndex: u64,
+  /** An entry of the borrower, at or after `lastIndex`, whose term it knows exactly. */
+  anchorIndex: u64,
+  anchorTerm: u64,
+});
+
 const BODIES = {
   /** A snapshot, and all entries up to it that there are. */
   [CatchUpKind.Offer]: struct({
@@ -60,17 +73,8 @@ const BODIES = {
   /** The index 0 means that the follower has given up. */
   [CatchUpKind.Done]: struct({ session: u64, index: u64 }),
   [CatchUpKind.Ask]: struct({}),
-  [CatchUpKind.Borrow]: struct({
-    /** Drawn by the borrower, so that it can ignore the responses to earlier requests. */
-    session: u64,
-    firstIndex: u64,
-    lastIndex: u64,
-    /** The borrower's own entries up to here are committed. */
-    commitIndex: u64,
-    /** An entry of the borrower, at or after `lastIndex`, whose term it knows exactly. */
-    anchorIndex: u64,
-    anchorTerm: u64,
-  }),
+  [CatchUpKind.Borrow]: borrow,
+  [CatchUpKind.BorrowNext]: borrow,
 };
 const BODY_BY_KIND: Partial<Record<number, Codec<object>>> = BODIES;
 
@@ -80,7 +84,11 @@ export type Want = Extract<CatchUpMessage, { kind: typeof CatchUpKind.Want }>;
 export type Part = Extract<CatchUpMessage, { kind: typeof CatchUpKind.Part }>;
 export type Done = Extract<CatchUpMessage, { kind: typeof CatchUpKind.Done }>;
 export type Ask = Extract<CatchUpMessage, { kind: typeof CatchUpKind.Ask }>;
-export type Borrow = Extract<CatchUpMessage, { kind: typeof CatchUpKind.Borrow }>;
+export type Borrow = Extract<CatchUpMessage, { kind: typeof CatchUpKind.Borrow | typeof CatchUpKind.BorrowNext }>;
+
+export function isBorrow(message: CatchUpMessage): message is Borrow {
+  return message.kind === CatchUpKind.Borrow || message.kind === CatchUpKind.BorrowNext;
+}
 
 export function encodeCatchUp(message: CatchUpMessage): Buffer {
   const w = beginMessage(message.kind, message, message.kind === CatchUpKind.Part ? 32 + message.bytes.length : 64);
@@ -98,7 +106,7 @@ function readFields(r: Reader, kind: number, envelope: Envelope): CatchUpMessage
   if (body === undefined) return null;
   const message = { ...envelope, kind, ...body.read(r) } as CatchUpMessage;
   if (message.kind === CatchUpKind.Offer && !isValidOffer(message)) return null;
-  if (message.kind === CatchUpKind.Borrow && !isValidBorrow(message)) return null;
+  if (isBorrow(message) && !isValidBorrow(message)) return null;
   return message;
 }
 

@@ -19,6 +19,8 @@ export interface SinkPorts {
   mayInstall(): boolean;
   /** What is here is damaged, so this offer is taken even if no entry is missing at the end. */
   wantsAll(offer: Offer): boolean;
+  /** Whether this replica has intact records from `logStart` on that the offer lacks. Never rejects. */
+  wouldLose(offer: Offer, logStart: number): Promise<boolean>;
   /** Rejects with DiskError. */
   stage(offer: Offer): Promise<Staging>;
   /** Closes this replica's log, puts the staged one in its place and opens that. Never rejects. */
@@ -118,6 +120,12 @@ export class CatchUpSink {
       if (position + bytes.length > offer.snapshotSize) return 'more came than was offered';
       await staging.writeSnapshot(position, bytes);
       position += bytes.length;
+    }
+    const state = await staging.loadSnapshot();
+    if (typeof state === 'string') return state;
+    // The leader borrows those records (lost-start.ts), so a later offer has them.
+    if (!this.#ended && (await this.#ports.wouldLose(offer, state.logStart))) {
+      return 'the leader lacks old records that this replica has, so this replica keeps its files';
     }
     while (staging.nextIndex <= offer.snapshotIndex) {
       const bytes = await this.#part(Piece.ENTRIES, staging.nextIndex);

@@ -13,7 +13,7 @@ import type { SegmentedLog } from '../../segment/log.ts';
 import type { DamageSpan } from '../../segment/lookup.ts';
 import type { SpanEntries } from '../../segment/recovery/range-repair.ts';
 import { blockStart } from '../../segment/unreadable.ts';
-import { batchIndex, batchSize } from '../../wire/batch.ts';
+import { baseOffset, batchCount, batchIndex, batchSize } from '../../wire/batch.ts';
 import { Borrower } from './borrower.ts';
 import type { BorrowPorts } from './borrower.ts';
 import { encodeCatchUp } from './messages.ts';
@@ -35,7 +35,10 @@ const HAND_OVERS_MAX = 3;
 /** A replica that wants a whole copy repairs its ranges after this many looks without a leader. */
 const LOOKS_FOR_LEADER_MAX = 3;
 
+const NOTHING = Buffer.alloc(0);
+
 export interface RepairPorts extends BorrowPorts {
+  appliedIndex(): number;
   leads(): boolean;
   /** Hands leadership to another replica, because the files of a leader are not replaced. */
   handOver(): void;
@@ -53,8 +56,10 @@ export class Repairer {
   wantsAll = false;
   /** The looks for damage after which nothing was left to write. A repair closes this object instead. */
   idleRounds = 0;
-  /** Missing entries before the oldest segment, which a recovery wants. With a leader, lost-start.ts gets them. */
+  /** Missing entries before the oldest segment, which the next repair borrows. */
   oldestRange: DamageRange | null = null;
+  /** The repairs that have found nothing of `oldestRange`. */
+  oldestAttempts = 0;
   readonly #ports: RepairPorts;
   readonly #borrower: Borrower;
   #lookAtMs = 0;
@@ -90,8 +95,10 @@ export class Repairer {
     this.damaged = this.wantsAll || damage.length > 0;
     const leader = this.#ports.leader();
     this.#awaitsLeader = this.damaged && leader === null;
-    if (leader !== null || this.#ports.leads()) this.oldestRange = null;
-    if (!this.damaged && this.oldestRange === null) return;
+    if (!this.damaged) {
+      if (this.oldestRange !== null) void this.#repair(this.#repairable);
+      return;
+    }
     if (this.#ports.leads()) {
       this.#handOver(damage);
       // The other replicas may be damaged too, and need the entries of this one first.
@@ -106,10 +113,11 @@ export class Repairer {
 
   /**
    * Gives up leadership. Damaged entries that are not committed may exist only here, and they cannot be sent to a
-   * successor, so a transfer would wait for ever. This replica steps down then.
+   * successor, so a transfer would wait for ever. This replica steps down then. It also steps down if it cannot apply
+   * a damaged entry, because it could never serve.
    */
   #handOver(damage: readonly DamageRange[]): void {
-    const committed = this.#ports.commitIndex();
+    const committed = Math.min(this.#ports.commitIndex(), this.#ports.appliedIndex());
     if (damage.some(({ firstIndex, lastIndex }) => lastIndex >= firstIndex && lastIndex > committed)) this.#ports.resign();
     else this.#ports.handOver();
   }
@@ -138,12 +146,15 @@ export class Repairer {
     const { log, leads, leader, resign, install, report } = this.#ports;
     const { generation } = log;
     this.#busy = true;
+    const seeksOldest = this.oldestRange !== null;
+    this.oldestRange = null;
     const fetched = await this.#fetch(ranges);
+    if (seeksOldest && fetched.length === 0) this.oldestAttempts++;
     if (fetched.length > 0) {
       if (leads()) resign();
       // The install closes this replica, and this object with it.
       await install(new Patch(fetched, generation, report));
-    } else if (leader() !== null) this.#attempts++;
+    } else if (this.damaged && leader() !== null) this.#attempts++;
     this.idleRounds++;
     this.#busy = false;
   }
@@ -162,7 +173,7 @@ export class Repairer {
         const isMissing = log.missingSegments.covers(range);
         const repair = await (isMissing ? this.#fetchMissing(range, room) : this.#fetchDamaged(range, room));
         // The reads of a fetch may find more damage.
-        for (const found of this.#repairable) ranges.add(found);
+        for (const found of this.#repairable) if (found !== this.oldestRange) ranges.add(found);
         if (repair === null) continue;
         fetched.push(repair);
         room -= repair.entries.prefix.length + repair.entries.suffix.length;
@@ -176,8 +187,15 @@ export class Repairer {
   }
 
   async #fetchMissing(span: DamageRange, room: number): Promise<FetchedSpan | null> {
-    const entries = await this.#borrower.fetch(span, room);
-    if (!(await this.#ports.log.missingSegments.wouldWrite(span, entries))) return null;
+    const { missingSegments, firstIndex } = this.#ports.log;
+    // A lagging lender may have only entries that are trimmed here.
+    const isWanted = (run: Buffer): boolean => span.lastIndex >= firstIndex || endOffsetOf(run) > span.firstOffset;
+    const { prefix, suffix } = await this.#borrower.fetch(span, room);
+    let entries: SpanEntries = { prefix: isWanted(prefix) ? prefix : NOTHING, suffix };
+    if (entries.prefix.length + suffix.length === 0) {
+      entries = { prefix: NOTHING, suffix: await this.#borrower.fetchInner(span, room, isWanted) };
+    }
+    if (!(await missingSegments.wouldWrite(span, entries))) return null;
     return { span, entries, write: (log) => log.missingSegments.write(span, entries) };
   }
 
@@ -208,6 +226,14 @@ export class Repairer {
     const wider = await log.spanToRepair({ ...span, firstIndex });
     return wider !== null && wider.position === blockStart(wider.position) ? wider : null;
   }
+}
+
+function endOffsetOf(entries: Buffer): number {
+  let end = 0;
+  for (let at = 0; at < entries.length; at += batchSize(entries, at)) {
+    end = baseOffset(entries, at) + batchCount(entries, at);
+  }
+  return end;
 }
 
 function includesEntry(entries: Buffer, index: number): boolean {

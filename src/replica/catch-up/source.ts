@@ -12,7 +12,7 @@ import { DamageError } from '../../segment/damage.ts';
 import { batchIndex, batchSize } from '../../wire/batch.ts';
 import { ignoreError } from '../../wire/errors.ts';
 import { entriesToLend, type LendPorts } from './lending.ts';
-import { encodeCatchUp, NO_SESSION, Piece } from './messages.ts';
+import { encodeCatchUp, isBorrow, NO_SESSION, Piece } from './messages.ts';
 import type { Ask, Borrow, Done, Want } from './messages.ts';
 import type { CatchUpPace } from './pace.ts';
 import { PARTS_AHEAD, PATIENCE_MS, REPEAT_MS, SILENCE_MS } from './pull.ts';
@@ -101,7 +101,7 @@ export class CatchUpSource {
   }
 
   receive(message: Want | Done | Ask | Borrow): void {
-    if (message.kind === CatchUpKind.Borrow) {
+    if (isBorrow(message)) {
       if (!this.#lending.has(message.from)) void this.#lendProven(message);
       return;
     }

@@ -16,6 +16,7 @@ import type { LogOptions } from '../../segment/log-options.ts';
 import { assert } from '../../wire/assert.ts';
 import * as batch from '../../wire/batch.ts';
 import { snapshotName, SnapshotStore } from '../snapshot-store.ts';
+import type { ReplicaState } from '../state.ts';
 import type { Offer } from './messages.ts';
 import { isSegmentBreak } from '../segment-break.ts';
 import { firstDifference, keepIfNoted, offsetsOf, writeNote } from './set-aside.ts';
@@ -66,6 +67,7 @@ export class Staging implements Replacement {
   readonly #generation: number;
   #log: SegmentedLog | null;
   #snapshot: DiskFile | null;
+  #state: ReplicaState | null = null;
   #unsyncedBytes = 0;
   /** The old generation is of another history. */
   #isOtherHistory = false;
@@ -107,6 +109,17 @@ export class Staging implements Replacement {
     await this.#snapshot!.write(bytes, 0, bytes.length, position);
   }
 
+  /** Syncs and decodes the complete snapshot. Returns a message if it is invalid. Rejects with DiskError. */
+  async loadSnapshot(): Promise<ReplicaState | string> {
+    const { disk, logUid, yieldTurn } = this.#options;
+    await this.#snapshot!.sync();
+    await this.#snapshot!.close();
+    this.#snapshot = null;
+    const { state, damaged } = await new SnapshotStore(disk, this.#directory, yieldTurn).load(logUid);
+    this.#state = state;
+    return state ?? damaged.join('; ');
+  }
+
   /** Appends entries; false when they are wrong or do not follow the last one. Rejects with DiskError. */
   async append(bytes: Buffer): Promise<boolean> {
     const log = this.#log!;
@@ -132,14 +145,10 @@ export class Staging implements Replacement {
   /** Syncs and checks the whole. Returns '' or why it is not what was offered. Rejects with DiskError. */
   async check(): Promise<string> {
     const { offer } = this;
-    const { disk, logUid, yieldTurn } = this.#options;
     const log = this.#log!;
-    await this.#snapshot!.sync();
-    await this.#snapshot!.close();
-    this.#snapshot = null;
+    const state = this.#state ?? (await this.loadSnapshot());
     await this.#settle(true);
-    const { state, damaged } = await new SnapshotStore(disk, this.#directory, yieldTurn).load(logUid);
-    if (state === null) return damaged.join('; ');
+    if (typeof state === 'string') return state;
     const index = offer.snapshotIndex;
     if (state.appliedIndex !== index || log.lastIndex !== index) return 'the snapshot and the entries end in different places';
     const agree = state.appliedTerm === log.lastTerm && log.lastTerm === offer.snapshotTerm &&

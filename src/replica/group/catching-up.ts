@@ -6,6 +6,7 @@ import type { RaftLoop } from '../../raft/driver/loop.ts';
 import { NOBODY } from '../../raft/types.ts';
 import type { Envelope, Index, NodeId, ReplicaId } from '../../raft/types.ts';
 import { CatchUpPeer } from '../catch-up/catch-up.ts';
+import { hasRecordsBefore } from '../catch-up/lending.ts';
 import type { LostStartPorts } from '../catch-up/lost-start.ts';
 import { encodeCatchUp, NO_SESSION, Piece } from '../catch-up/messages.ts';
 import { explainSetAside } from '../catch-up/set-aside.ts';
@@ -50,11 +51,13 @@ export function catchUpPeer(
       envelope, send, stage: catchUp.stage,
       install: (staging) => catchUp.install(keepingLost(staging, options, loop, port, name)),
       commitIndex,
+      wouldLose: (offer, logStart) => hasRecordsBefore(log, committedHere(), offer, logStart),
       mayInstall: () => core.role !== 'leader' && core.serving !== 'lost' && core.serving !== 'stopped',
       report: (what) => report('catching up has failed', what),
     },
     {
       log, envelope, send, commitIndex: committedHere, install: catchUp.install,
+      appliedIndex: () => options.state.appliedIndex,
       leader: () => leaderOf(loop),
       leads: () => core.role === 'leader',
       lenders: () => lendersOf(loop, replicaId),
@@ -95,6 +98,7 @@ function lostStartPorts(
       const lacksManifest = log.firstIndex > (orderOf(state.modules)?.neededIndex ?? Infinity);
       return log.firstOffset > state.logStart || lacksManifest ? log.firstIndex - 1 : 0;
     },
+    missingRange: () => log.missingSegments.beforeOldest(state.logStart),
     sources() {
       const leader = leaderOf(loop);
       if (core.role !== 'leader') return { others: leader === null ? [] : [leader], areAll: leader !== null };

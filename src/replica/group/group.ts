@@ -340,9 +340,9 @@ export class RaftGroup implements LoopSink, LogEvents, WatchedGroup {
     return this.office === 'leading' ? this.#loop.input((core) => core.transferLeadership(target)) : 'not_leader';
   }
 
-  /** For the check that precedes a recovery. */
-  get repairer(): CatchUpPeer['repairer'] {
-    return this.#catchUp.repairer;
+  /** For the checks that precede a recovery, or the removal of a replica. */
+  get repairs(): Pick<CatchUpPeer, 'repairer' | 'hasBorrowedAll'> {
+    return this.#catchUp;
   }
 
   /** Asks the leader for a full copy. */

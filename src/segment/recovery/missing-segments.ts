@@ -116,11 +116,12 @@ export class MissingSegments {
   /** A head describes the entry before its segment, so the first entry of a suffix usually serves only as that. */
   #layOutSuffix({ before }: Gap, range: DamageRange, suffix: Buffer): NewSegment[] {
     if (batch.checkBatch(suffix, 0, suffix.length) !== batch.BatchFault.OK) return [];
-    // A term and a time of 0 mean "unknown", which is harmless in the oldest head.
+    // A term and a time of 0 mean "unknown". Other heads than the oldest get them only as a last resort.
     const start = new LogEnd(0, batch.batchIndex(suffix, 0) - 1, 0, batch.baseOffset(suffix, 0), 0);
     if (start.index <= before.index || start.nextOffset < before.nextOffset) return [];
     const isBeforeOldest = range.lastIndex < this.#parts.list.first.firstIndex;
     if (isBeforeOldest && start.nextOffset <= range.firstOffset) return this.#layOut(start, suffix);
+    if (batch.batchSize(suffix, 0) === suffix.length) return this.#layOut(start, suffix);
     advance(start, suffix, 0);
     return this.#layOut(start, suffix.subarray(batch.batchSize(suffix, 0)));
   }

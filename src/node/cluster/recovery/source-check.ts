@@ -101,8 +101,8 @@ export class SourceChecks {
       const attempt = (attempts.get(progress) ?? 0) + 1;
       attempts.set(progress, attempt);
       if (attempt > ATTEMPTS_MAX) return damage;
-      const lastRound = group.repairer.idleRounds + ROUNDS;
-      const isOver = (): boolean => group.repairer.idleRounds >= lastRound || group.core.asleep;
+      const lastRound = group.repairs.repairer.idleRounds + ROUNDS;
+      const isOver = (): boolean => group.repairs.repairer.idleRounds >= lastRound || group.core.asleep;
       await this.#parts.own.until(() => isReopened() || isOver(), Infinity);
       if (!isReopened()) return damage;
     }
@@ -133,8 +133,8 @@ function limited(lines: readonly string[]): string[] {
 async function findMissingFiles({ log, group, logStart }: LogReplica): Promise<DamageRange | null> {
   const { missingSegments } = log;
   await missingSegments.noteDeleted();
-  group.repairer.oldestRange = missingSegments.beforeOldest(logStart);
-  return group.repairer.oldestRange ?? log.damage.find((range) => missingSegments.covers(range)) ?? null;
+  group.repairs.repairer.oldestRange = missingSegments.beforeOldest(logStart);
+  return group.repairs.repairer.oldestRange ?? log.damage.find((range) => missingSegments.covers(range)) ?? null;
 }
 
 /** Returns the first damaged range from `fromIndex` on. The result is meaningless if the log is closed meanwhile. */

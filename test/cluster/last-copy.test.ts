@@ -1,0 +1,46 @@
+// A cluster keeps every record of which one replica has an intact copy, even if that replica cannot lead.
+import { suite } from 'uvu';
+import * as assert from 'uvu/assert';
+import { partOf } from '../sim/story.ts';
+import { LOG, poll } from './corruption.ts';
+import { assertHasAllBut, flip, recoverIfAdvised, start, stoppedCluster, VALUES } from './segments.ts';
+
+const test = suite('cluster/last-copy');
+
+for (const lost of [[0], [2], [5], [1, 4], [0, 2, 5]]) {
+  test(`two replicas lack the oldest segments, and the third has lost offsets ${lost}`, async () => {
+    const { story, segments } = await stoppedCluster();
+    const [holder, ...others] = story.nodes;
+    for (const { disk } of others) for (const path of segments.slice(0, 2)) disk.vanish(path);
+    for (const offset of lost) flip(holder!, offset);
+    await start(story, others);
+    await start(story, [holder!]);
+    await story.read(holder!, LOG).catch(() => {});
+    await story.pass(40);
+    await recoverIfAdvised(story);
+    await assertHasAllBut(story, [story.leaderOf(LOG)!], lost);
+  });
+}
+
+test('two replicas lack the oldest segment, and the third has an unknown end', async () => {
+  const { story, segments } = await stoppedCluster();
+  const [holder, ...others] = story.nodes;
+  for (const { disk } of others) disk.vanish(segments[0]!);
+  for (const block of [0, 1]) holder!.disk.zeroBlock(segments.at(-1)!, block);
+  await start(story, others);
+  await start(story, [holder!]);
+  await story.pass(20);
+  await poll(story, () => story.cluster.unfinished() === '');
+  await assertHasAllBut(story, story.nodes, []);
+});
+
+test('the status advises a recovery if the elected replica cannot apply an entry', async () => {
+  const { story } = await stoppedCluster();
+  for (const node of story.nodes) flip(node, VALUES.length - 1);
+  await start(story);
+  await story.pass(10);
+  const { logs } = await story.finish(partOf(story.nodes[0]!).status());
+  assert.match(logs.find(({ name }) => name === LOG)!.remedy, 'sidelog cluster recover');
+});
+
+test.run();
