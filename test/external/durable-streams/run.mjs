@@ -14,6 +14,13 @@ import { readOptions } from '../../support/run-options.mjs';
 import { home, serve } from '../../support/script-processes.mjs';
 
 const PACKAGE = '@durable-streams/server-conformance-tests';
+// On a busy machine, one case blocks the event loop for longer than the server keeps an idle connection. Two turns of
+// the loop let fetch see the closed connections, which the next case would otherwise reuse.
+const PRELUDE = `import { setImmediate } from 'node:timers/promises';
+import { beforeEach } from 'vitest';
+import { runConformanceTests } from '${PACKAGE}';
+beforeEach(() => setImmediate().then(() => setImmediate()));
+`;
 const { suite } = readOptions({
   name: 'durable-streams',
   usage: 'usage: node test/external/durable-streams/run.mjs --suite FOLDER',
@@ -30,7 +37,7 @@ if (!created.ok) throw new Error(await created.text());
 // The suite appends /v1/stream/NAME to the base URL. In the second run, that whole path becomes a key.
 const files = Object.entries({ logs: url, keys: `${url}/v1/stream/keyed` }).map(([kind, baseUrl]) => {
   const file = join(resolve(suite), `sidelog-${kind}.test.mjs`);
-  writeFileSync(file, `import { runConformanceTests } from '${PACKAGE}';\nrunConformanceTests({ baseUrl: '${baseUrl}' });\n`);
+  writeFileSync(file, `${PRELUDE}runConformanceTests({ baseUrl: '${baseUrl}' });\n`);
   return file;
 });
 // One case makes 100,000 assertions, which takes the suite more than 30 s on a busy machine.
