@@ -13,6 +13,7 @@ import { isManifest } from '../replica/modules/kafka/block-manifest.ts';
 import { describeBlock, orderOf } from '../replica/modules/kafka/record-order.ts';
 import { isEndUnknown } from '../replica/salvage/losses.ts';
 import { isSnapshotName, SNAPSHOT_BYTES_MAX, SnapshotStore } from '../replica/snapshot-store.ts';
+import { replayFault, storeReplayStart } from '../replica/salvage/replay-start.ts';
 import type { LogDescriptor } from '../replica/settings.ts';
 import { ReplicaState, StateRebuild } from '../replica/state.ts';
 import { DamageError, describeDamage, messageOf } from '../segment/damage.ts';
@@ -66,6 +67,8 @@ export interface LogCheck {
   readonly lacksEnd: boolean;
 }
 
+type ExaminedLog = LogCheck & { readonly plan: SalvagePlan | null };
+
 /** Finds all logs, in the trash too. What a crash left half-made stays. Rejects with DiskError. */
 export async function findLogs(disk: Disk): Promise<FoundLog[]> {
   const files = new LogFiles(disk);
@@ -106,7 +109,7 @@ function quietOptions(disk: Disk, yieldTurn: () => Promise<void>): OfflineOption
 
 async function examineLog(
   found: FoundLog, options: OfflineOptions, activeVersion?: number,
-): Promise<LogCheck & { readonly plan: SalvagePlan | null }> {
+): Promise<ExaminedLog> {
   const { disk, yieldTurn, repairIndex, progress } = options;
   // `acceptLossOf` may have corrected the file since it was found.
   const { descriptor } = found.isCorrupt === true ? await new LogFiles(disk).reread(found) : found;
@@ -127,6 +130,7 @@ async function examineLog(
     const newest = restoring ? null : (await readSnapshots(stored, faults)).at(-1);
     const rebuild = rebuildFrom(newest ?? new ReplicaState(logUid), name);
     const { appliedIndex } = rebuild.state;
+    rebuild.fault = replayFault(await disk.list(directory), appliedIndex);
     const manifests = new Set<number>();
     const report = await verifyLog({
       disk, directory, logUid: restoring ? null : logUid, repairIndex, yieldTurn, progress: (done, total) => progress(name, done, total),
@@ -263,6 +267,7 @@ async function storePlan(
   state.appliedTime = end.appendTime;
   if (needsSnapshot) await storeSnapshot(stored, state);
   await putSnapshotsAside(stored, end.index);
+  await storeReplayStart(disk, directory, state);
 }
 
 /** Creates the segment last, because the log counts as damaged until it has one. */
@@ -306,9 +311,13 @@ function isOnlyVoter({ replicaId, voters }: LogDescriptor, { configuration }: Re
   return config === null ? voters === undefined && configuration === null : isSoleVoter(config, replicaId);
 }
 
-async function giveUpReplica(found: FoundLog, disk: Disk, { faults, report, name }: LogCheck): Promise<string[]> {
+async function giveUpReplica(found: FoundLog, disk: Disk, check: ExaminedLog): Promise<string[]> {
+  const { faults, report, name, plan } = check;
+  // Without a plan, all destroyed entries belong to an accepted loss, which the other replicas share.
+  const isAccepted = ({ firstIndex, lastIndex }: DamageRange): boolean => plan === null && firstIndex <= lastIndex;
   // Without the catalog a node does not know what to do; an emptied one is told everything when it joins again.
-  if ((faults.length === 0 && report?.damage.length === 0) || name === CLUSTER_LOG) return [];
+  if (name === CLUSTER_LOG) return [];
+  if (faults.length === 0 && report?.segments !== 0 && report?.damage.every(isAccepted)) return [];
   const { replicaId } = found.descriptor as LogDescriptor;
   await withOpen(RaftStateJournal.open(disk, undefined, true), async (journal) => {
     const logUid = Buffer.from(found.uid, 'hex');
@@ -344,6 +353,7 @@ export async function stateAt(disk: Disk, directory: string, uid: Buffer, name: 
   const loaded = await loadSnapshot({ disk, directory, logUid: uid, yieldTurn });
   const rebuild = rebuildFrom(loaded ?? new ReplicaState(uid), name);
   const { state } = rebuild;
+  rebuild.fault = replayFault(await disk.list(directory), state.appliedIndex);
   const log = await SegmentedLog.open(
     offlineOptions(disk, directory, uid, yieldTurn),
     (buffer, at) => rebuild.visit(buffer, at),

@@ -8,16 +8,21 @@ import { Catalog } from '../catalog/catalog.ts';
 import { NO_RECORD } from '../catalog/founding.ts';
 import { KEEP_MS_UNKNOWN } from '../catalog/log-rules.ts';
 import { ACTIVE_VERSION_MAX, CLUSTER_LOG } from '../catalog/types.ts';
-import type { Disk } from '../index/disk.ts';
+import { type Disk, DiskError } from '../index/disk.ts';
 import type { LogDescriptor } from '../replica/settings.ts';
+import { DamageError, messageOf } from '../segment/damage.ts';
+import { JournalOverlay } from '../segment/write-journal/overlay.ts';
+import { ignoreError } from '../wire/errors.ts';
 import { lacksGrowth } from '../wire/partitions.ts';
 import { ownUid } from './cluster/belonging.ts';
 import { LogFiles, LOGS, TRASH } from './logs/files.ts';
 import type { FoundLog } from './logs/files.ts';
 import { IdentityError, keepIdentity, readIdentity, versionField, versionOf } from './identity.ts';
 import type { NodeIdentity } from './identity.ts';
-import { stateAt, tryAcceptLossOf } from './offline.ts';
+import { loadSnapshot, previewLossOf, stateAt, tryAcceptLossOf } from './offline.ts';
 import { FIRST_REPLICA } from './logs/replicas.ts';
+import { RestoreError } from './logs/restore.ts';
+import { isUnbegun } from './logs/unbegun.ts';
 import { keepStanding } from './standing-note.ts';
 import { forgetLogs } from './logs/trash.ts';
 import { replayWriteJournal } from './write-journal/startup-replay.ts';
@@ -33,6 +38,10 @@ export interface Recovery {
   readonly others: readonly string[];
   /** Replicas that were being replaced here, and may go further than their successors. They become deleted logs, for a week. */
   readonly earlier: readonly LogDescriptor[];
+  /** Reads every kept log, and returns what its damage would cost each feature, one line each. */
+  preview(): Promise<string[]>;
+  /** After `carryOut`: the kept logs that still cannot accept records, each with the reason. */
+  readonly stopped: readonly string[];
   /** Does it, and returns what damage has cost, one line each. Rejects with DiskError; it can be repeated. */
   carryOut(): Promise<string[]>;
 }
@@ -52,28 +61,49 @@ export async function planRecovery({ disk, newId, nowMs, yieldTurn }: RecoverOpt
   const hasCatalog = await disk.exists(`${LOGS}/${catalogUid}`);
   if (!hasCatalog && identity.isRecovering !== true) throw new IdentityError('this node is in no cluster, so nothing is lost with other nodes; for damage there is "sidelog verify --accept-loss"');
   const catalog = hasCatalog ? await readCatalog(files, disk, catalogUid, yieldTurn) : new Catalog();
-  const version = versionField(Math.max(versionOf(identity), catalog.activeVersion));
+  const activeVersion = Math.max(versionOf(identity), catalog.activeVersion);
+  const version = versionField(activeVersion);
   const found = (await files.look()).filter(({ uid }) => uid !== catalogUid);
   const isOver = (uid: string): boolean => ['deleted', 'gone'].includes(catalog.logs.get(uid)?.phase ?? '');
   const here = new Set(found.flatMap(({ uid, descriptor }) => [uid, typeof descriptor === 'string' ? '' : descriptor.formerUid]));
   const earlier = (await files.findTrash()).flatMap(({ uid, descriptor }) => (typeof descriptor !== 'string' && descriptor.uid === uid && uid !== catalogUid && catalog.logs.get(uid)?.phase === 'live' ? descriptor : []));
   const others = [...catalog.nodes.values()].filter(({ nodeId, standing }) => nodeId !== identity.nodeId && standing !== 'removed');
+  const nameOf = ({ uid, descriptor }: FoundLog): string =>
+    typeof descriptor === 'string' ? (catalog.logs.get(uid)?.name ?? uid) : descriptor.name;
+  const live = found.filter(({ uid }) => !isOver(uid));
+  const stopped: string[] = [];
   return {
+    stopped,
+    preview: async () => {
+      const lines: string[] = [];
+      const replayed = new JournalOverlay(disk);
+      for (const log of live) {
+        const effects = await previewLossOf(log, replayed, yieldTurn, activeVersion);
+        lines.push(...effects.map((effect) => `${nameOf(log)}: ${effect}`));
+      }
+      return lines;
+    },
     earlier,
     others: others.map(({ name }) => name).sort(),
-    kept: found.flatMap(({ uid, descriptor }) => (isOver(uid) ? [] : typeof descriptor === 'string' ? uid : descriptor.name)).sort(),
+    kept: live.map(nameOf).sort(),
     lost: [...catalog.logs.values()].filter(({ uid }) => uid !== catalogUid && !isOver(uid) && !here.has(uid)).map(({ name }) => name),
     carryOut: async () => {
       // If this fails, the journal stays, and the next startup tries again.
       await replayWriteJournal(disk, () => {});
       await keepIdentity(disk, { ...identity, ...version, isRecovering: true });
       const given: string[] = [];
-      for (const { uid, folder, descriptor } of found) {
+      for (const log of found) {
+        if (log.isCorrupt === true) await files.correctDescriptor(log.folder).catch(ignoreError(DiskError));
+        const { uid, folder, descriptor } = log.isCorrupt === true ? await files.reread(log) : log;
+        if (typeof descriptor === 'string' && !isOver(uid)) stopped.push(`${nameOf(log)}: log.json: ${descriptor}`);
         // The next start leaves an unreadable one out, and says why. Others may be ready since a first attempt.
         if (typeof descriptor === 'string' || folder !== `${LOGS}/${uid}`) continue;
         if (isOver(uid)) await files.writeDescriptor(folder, { ...descriptor, deletedMs: nowMs });
         else {
-          given.push(...(await acceptLoss({ uid, folder, descriptor }, disk, yieldTurn)));
+          const effects = await acceptLoss({ uid, folder, descriptor }, disk, yieldTurn);
+          given.push(...effects.map((effect) => `${descriptor.name}: ${effect}`));
+          const fault = await whyStopped({ uid, folder, descriptor }, disk, yieldTurn);
+          if (fault !== '') stopped.push(`${descriptor.name}: ${fault}`);
           // The catalog has a growth before the replica, and the new partitions may already have records.
           const { settings } = catalog.logs.get(uid) ?? descriptor;
           const current = lacksGrowth(descriptor.settings, settings) ? { ...descriptor, settings } : descriptor;
@@ -130,7 +160,27 @@ function foundedAlone(newId: () => string): Required<Pick<NodeIdentity, 'nodeId'
   return { nodeId, clusterId, founding: { ...NO_RECORD, own: { proposal, state: 'founded' } } };
 }
 
+/** Returns why the next startup would not let the log accept records, or ''. */
+async function whyStopped(found: FoundLog, disk: Disk, yieldTurn: () => Promise<void>): Promise<string> {
+  try {
+    if (await isUnbegun(disk, found)) return '';
+    const directory = await new LogFiles(disk).generationFolder(found.folder);
+    const rebuilt = await stateAt(disk, directory, Buffer.from(found.uid, 'hex'), '', yieldTurn);
+    return rebuilt.isEndUnknown || rebuilt.aheadOfLog ? 'its end is unknown' : rebuilt.fault;
+  } catch (error) {
+    if (!(error instanceof DamageError || error instanceof RestoreError || error instanceof DiskError)) throw error;
+    return messageOf(error);
+  }
+}
+
+/** Without readable segments, returns the catalog of the newest snapshot or an empty one. Unlisted logs are kept. */
 async function readCatalog(files: LogFiles, disk: Disk, uid: string, yieldTurn: () => Promise<void>): Promise<Catalog> {
-  const { state } = await stateAt(disk, await files.generationFolder(`${LOGS}/${uid}`), Buffer.from(uid, 'hex'), CLUSTER_LOG, yieldTurn);
-  return state.machine as Catalog;
+  const directory = await files.generationFolder(`${LOGS}/${uid}`).catch(ignoreError(RestoreError, null));
+  if (directory === null) return new Catalog();
+  const logUid = Buffer.from(uid, 'hex');
+  const rebuilt = await stateAt(disk, directory, logUid, CLUSTER_LOG, yieldTurn).catch(ignoreError(DamageError, null));
+  if (rebuilt !== null) return rebuilt.state.machine as Catalog;
+  const catalog = new Catalog();
+  (await loadSnapshot({ disk, directory, logUid, yieldTurn }))?.plugIn(catalog);
+  return catalog;
 }

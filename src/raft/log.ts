@@ -38,9 +38,11 @@ export class RaftLog {
   /** Synced on this replica. Only a `persisted` input of the current generation moves it up. */
   durableIndex: Index;
   generation = 1;
+  readonly #replayStart: Index;
 
   constructor(found: LogDescription, view: LogView) {
     this.view = view;
+    this.#replayStart = found.replayStart ?? 0;
     this.terms = termsOf(found, view);
     this.configs = new ConfigLog(found.configs);
     this.durableIndex = found.lastIndex;
@@ -48,6 +50,11 @@ export class RaftLog {
 
   get baseIndex(): Index {
     return this.terms.baseIndex;
+  }
+
+  /** The lowest prevIndex of an Append. It is above the replay start, whose entry and term may be lost. */
+  get prevIndexMin(): Index {
+    return this.#replayStart === 0 ? this.baseIndex : Math.max(this.baseIndex, this.#replayStart + 1);
   }
 
   get lastIndex(): Index {

@@ -30,7 +30,7 @@ function sendAppend(s: RaftState, peer: Progress): boolean {
   const hasEntries = peer.next <= sendableIndex && !peer.inflight.full;
   if (!hasEntries && !peer.wantsEmpty) return false;
   const prevIndex = peer.next - 1;
-  if (prevIndex < s.log.baseIndex) {
+  if (prevIndex < s.log.prevIndexMin) {
     beginCatchUp(s, peer);
     return false;
   }
@@ -88,7 +88,7 @@ function lastWithin(s: RaftState, from: Index, to: Index, sizeMax: number): Inde
   return low;
 }
 
-/** Raft §7: the next entry is compacted away here, so the follower has to catch up by a snapshot. */
+/** Raft §7: the next entry is compacted away or cannot be replayed, so the follower needs a snapshot. */
 function beginCatchUp(s: RaftState, peer: Progress): void {
   // A catch-up keeps files from being deleted, so it begins only when the follower is alive.
   if (!isAlive(s, peer)) return;
@@ -112,7 +112,7 @@ export function handleAppendAck(s: RaftState, message: AppendAck): void {
     peer.becomeReplicate();
   }
   // It has caught up far enough: the next entries are still here.
-  if (peer.state === 'snapshot' && peer.match >= s.log.baseIndex) peer.becomeReplicate();
+  if (peer.state === 'snapshot' && peer.match >= s.log.prevIndexMin) peer.becomeReplicate();
   if (!advanced) return;
   peer.closeRound(s.log.lastIndex, s.clockMs, s.settings.electionMinMs);
   advanceCommit(s);

@@ -45,6 +45,8 @@ export interface LogDescription {
   readonly commitIndex: Index;
   /** The state machine (a snapshot) already holds everything up to here: base ≤ this ≤ commit. */
   readonly appliedIndex: Index;
+  /** A replay of the entries up to here does not produce the state, so followers must get them with a snapshot. */
+  readonly replayStart?: Index;
   /** Ascending: the newest configuration at or below `firstIndex − 1`, and every one after it. */
   readonly configs: readonly ConfigEntry[];
 }

@@ -19,6 +19,7 @@ import type { ReplicaContext } from './context.ts';
 import { RaftGroup } from './group/group.ts';
 import type { CatchUpOptions } from './group/ports.ts';
 import { describeStart, isLost, RaftScan, writeFounding } from './group/start.ts';
+import { acceptedRangesOf } from './modules/accepted-loss.ts';
 import { reopenUndeleted } from './reopen.ts';
 import { LogReplica } from './replica.ts';
 import { segmentAgeMsMax } from './settings.ts';
@@ -38,7 +39,7 @@ export interface OpenLog {
 /** Ticks may be this far apart, so an interval is shortened by it. With a shorter interval each write is synced. */
 const TICK_MS = 50;
 
-const NO_SNAPSHOT: LoadedSnapshot = { state: null, damaged: [], unreadable: null };
+const NO_SNAPSHOT: LoadedSnapshot = { state: null, damaged: [], unreadable: null, fault: '' };
 
 /**
  * `isEmpty`: `directory` was made a moment ago, so there is nothing to look for. Rejects with DiskError, DamageError
@@ -64,10 +65,12 @@ export async function openLog(
   const state = loaded.state ?? new ReplicaState(uid);
   state.plugIn(context.machineOf(descriptor));
   const scan = new RaftScan(state, replicaId, founding);
+  scan.rebuild.fault = loaded.fault;
   let group: RaftGroup | undefined;
   const mustSync = context.offsite?.holdsAcks === true;
   const isAlone = (): boolean => !mustSync && group?.core.isAlone === true && group.core.configCommitted;
   const log = await openSegments(context, descriptor, directory, scan, isAlone, isEmpty);
+  log.acceptedRanges = acceptedRangesOf(state.modules);
   if (mayRewriteHeads && log.damage.some(isHeadDamage)) {
     await log.close();
     await rewriteHeads(context, descriptor, directory);

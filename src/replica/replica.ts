@@ -6,7 +6,7 @@
 // Invariants: I6, I12, I13. The PRODUCEs of a connection are answered in the order in which they came, refused ones
 // too, because all answers pass through one ring.
 import { unpooled } from '../wire/bytes.ts';
-import { DamageError } from '../segment/damage.ts';
+import { DamageError, isWithin } from '../segment/damage.ts';
 import type { SegmentedLog } from '../segment/log.ts';
 import { LogState } from '../segment/log-options.ts';
 import { TrimmedError } from '../segment/reader.ts';
@@ -524,11 +524,14 @@ export class LogReplica implements GroupEvents, PendingVisitor<Session> {
     // The records were trimmed while the read waited for the disk. The answer is that to a read after the trim.
     if (error instanceof TrimmedError) return { code: ErrorCode.OFFSET_OUT_OF_RANGE, options: {} };
     if (error instanceof DamageError) {
-      this.context.counters.damageFound++;
-      this.context.logEvent('error', 'damage found', { log: this.descriptor.name, damage: error.message });
       // At most the committed end, because readers do not know of records after it.
       const committedEnd = error.lastOffset < error.firstOffset ? this.committedEnd : Math.min(error.lastOffset + 1, this.committedEnd);
       const range = { logStart: error.firstOffset, committedEnd };
+      if (isWithin(this.log.acceptedRanges, error)) {
+        return { code: ErrorCode.DATA_LOSS, options: { range, message: 'these records were lost to disk damage' } };
+      }
+      this.context.counters.damageFound++;
+      this.context.logEvent('error', 'damage found', { log: this.descriptor.name, damage: error.message });
       // Other replicas have them, and DATA_LOSS would tell a reader to go on without.
       const message = `offsets ${range.logStart} to ${committedEnd - 1} are damaged on this node, which asks another one for them`;
       if (!this.group.core.isSoleVoter) return { code: ErrorCode.OVERLOADED, options: { retryAfterMs: 500, message } };

@@ -6,7 +6,10 @@
 import { DiskError, readWholeFile, unlinkIfThere, withOpen } from '../index/disk.ts';
 import type { Disk } from '../index/disk.ts';
 import { messageOf } from '../segment/damage.ts';
+import { ignoreError } from '../wire/errors.ts';
 import { StateError } from './control.ts';
+import { replayStartOf } from './modules/accepted-loss.ts';
+import { replayFault, storeReplayStart } from './salvage/replay-start.ts';
 import { decodeSnapshotInSlices, SnapshotEncoder } from './snapshot.ts';
 import type { ReplicaState } from './state.ts';
 
@@ -39,6 +42,8 @@ export interface LoadedSnapshot {
   readonly damaged: string[];
   /** The disk could not read a snapshot. It may succeed at the next start, so the file stays. */
   readonly unreadable: DiskError | null;
+  /** Why a replay on `state` would not produce the log's state, or ''. */
+  readonly fault: string;
 }
 
 export class SnapshotStore {
@@ -48,7 +53,7 @@ export class SnapshotStore {
   #indexes: number[] = [];
   /** Corrupt or unreadable ones that are still on disk. They are removed only after a new one has been synced. */
   #damaged: number[] = [];
-  /** One was damaged, and there are not yet two intact ones again. */
+  /** One was damaged or precedes a remedy, and there are not yet two intact ones again. */
   lacksOne = false;
   /** Bytes of the newest one. */
   newestBytes = 0;
@@ -79,7 +84,8 @@ export class SnapshotStore {
   async load(logUid: Buffer): Promise<LoadedSnapshot> {
     const damaged: string[] = [];
     const found: number[] = [];
-    for (const name of await this.#disk.list(this.#directory)) {
+    const names = await this.#disk.list(this.#directory);
+    for (const name of names) {
       const match = NAME.exec(name);
       if (match !== null) found.push(Number(match[1]));
       else if (name.endsWith(TEMPORARY_SUFFIX) && NAME.test(name.slice(0, -TEMPORARY_SUFFIX.length))) {
@@ -106,9 +112,13 @@ export class SnapshotStore {
       }
     }
     this.#indexes = found.slice(-SNAPSHOTS_KEPT);
-    this.lacksOne = damaged.length > 0;
+    const fault = replayFault(names, state?.appliedIndex ?? 0);
+    const replayStart = state === null || fault !== '' ? 0 : replayStartOf(state.modules);
+    // A full copy or a download brings only the snapshot. After a failure, the next load tries again.
+    if (replayStart > 0) await storeReplayStart(this.#disk, this.#directory, state!).catch(ignoreError(DiskError));
+    this.lacksOne = damaged.length > 0 || this.safeIndex < replayStart;
     this.newestStart = state?.logStart ?? 0;
-    return { state, damaged, unreadable };
+    return { state, damaged, unreadable, fault };
   }
 
   /** Stops counting on these snapshots, which are corrupt or unreadable. */

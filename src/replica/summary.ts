@@ -18,6 +18,7 @@ import { RaftScan } from './group/start.ts';
 import type { LogDescriptor, LogFigures } from './settings.ts';
 import { decodeSnapshotInSlices } from './snapshot.ts';
 import { SNAPSHOT_BYTES_MAX, snapshotIndex, snapshotName } from './snapshot-store.ts';
+import { replayFault } from './salvage/replay-start.ts';
 import { ReplicaState } from './state.ts';
 import { activeFence } from './modules/lifted-fence.ts';
 
@@ -46,6 +47,7 @@ export async function readSummary(
   if (segments === null) return null;
 
   const state = await newestState(context, directory, uid, names);
+  if (replayFault(names, state.appliedIndex) !== '') return null;
   const voters = descriptor.voters ?? [{ replicaId, nodeId: raft.nodeId }];
   const founding: Configuration = { voters, learners: [], generation: 0 };
   const scan = new RaftScan(state, replicaId, founding);

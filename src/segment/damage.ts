@@ -48,6 +48,13 @@ export function rangeWith(ranges: readonly DamageRange[], index: number): Damage
   return ranges.find((range) => range.firstIndex <= index && index <= range.lastIndex);
 }
 
+export type IndexRange = Pick<DamageRange, 'firstIndex' | 'lastIndex'>;
+
+/** Whether a range has entries, and one of `ranges` contains all of them. */
+export function isWithin(ranges: readonly IndexRange[], { firstIndex, lastIndex }: IndexRange): boolean {
+  return firstIndex <= lastIndex && ranges.some((one) => one.firstIndex <= firstIndex && lastIndex <= one.lastIndex);
+}
+
 /** One line with everything an operator needs to find the place. */
 export function describeDamage(range: DamageRange): string {
   const noEntry = range.lastIndex >= 0 && range.lastIndex < range.firstIndex;

@@ -7,7 +7,7 @@
 import type { DiskError } from '../index/disk.ts';
 import { TermTable } from '../index/terms.ts';
 import { assert } from '../wire/assert.ts';
-import type { DamageRange } from './damage.ts';
+import { DamageError, type DamageRange, type IndexRange, isWithin } from './damage.ts';
 import type { LogParts } from './direct-reader.ts';
 import { Flusher } from './flusher.ts';
 import { createUnnamed, discardUnnamed, giveName, HandleCache, writeHead } from './handles.ts';
@@ -39,6 +39,8 @@ const CHECK_SIZE = 1024 * 1024;
 export class SegmentedLog {
   /** Bytes of an unsynced group that were truncated at opening. */
   readonly recoveredCutBytes: number;
+  /** Entries whose loss an operator has accepted. Reads of them fail, but they need no repair and no report. */
+  acceptedRanges: readonly IndexRange[] = [];
   readonly #options: LogOptions;
   readonly #handles: HandleCache;
   readonly #list: SegmentList;
@@ -245,9 +247,13 @@ export class SegmentedLog {
     if (index > this.#flusher.commitIndex) this.#flusher.commitIndex = index;
   }
 
-  /** All damage that opening, reads and scrubs have found. */
+  /** All damage that opening, reads and scrubs have found, except within `acceptedRanges`. */
   get damage(): DamageRange[] {
-    return [...this.#damage, ...this.#list.segments.flatMap((segment) => segment.damage)];
+    return this.#unaccepted([...this.#damage, ...this.#list.segments.flatMap((segment) => segment.damage)]);
+  }
+
+  #unaccepted(damage: readonly DamageRange[]): DamageRange[] {
+    return damage.filter((range) => !isWithin(this.acceptedRanges, range));
   }
 
   /** The segments for retention, oldest first. */
@@ -438,7 +444,10 @@ export class SegmentedLog {
   async check(lastIndex: number, goesOn: () => boolean, fromIndex = 0): Promise<boolean> {
     for (let next = fromIndex; (next = Math.max(next, this.firstIndex)) <= lastIndex; ) {
       if (!goesOn()) return false;
-      const found = await this.#reader.readStored(next, CHECK_SIZE, lastIndex);
+      const found = await this.#reader.readStored(next, CHECK_SIZE, lastIndex).catch((error: unknown) => {
+        if (error instanceof DamageError && isWithin(this.acceptedRanges, error)) return error;
+        throw error;
+      });
       if (found !== null) next = found.lastIndex + 1;
     }
     return true;
@@ -482,8 +491,9 @@ export class SegmentedLog {
   }
 
   /** Checks about `budgetBytes` of the files from `cursor` on, and moves it. Rewrites damaged heads. Rejects with DiskError. */
-  scrub(cursor: ScrubCursor, budgetBytes: number): Promise<ScrubResult> {
-    return this.#scrubber.step(cursor, budgetBytes);
+  async scrub(cursor: ScrubCursor, budgetBytes: number): Promise<ScrubResult> {
+    const result = await this.#scrubber.step(cursor, budgetBytes);
+    return { ...result, found: this.#unaccepted(result.found) };
   }
 
   /** Writes and syncs queued batches, unless the log has failed, and closes its files. */

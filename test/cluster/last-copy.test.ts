@@ -18,7 +18,8 @@ for (const lost of [[0], [2], [5], [1, 4], [0, 2, 5]]) {
     await story.read(holder!, LOG).catch(() => {});
     await story.pass(40);
     await recoverIfAdvised(story);
-    await assertHasAllBut(story, [story.leaderOf(LOG)!], lost);
+    await poll(story, () => story.cluster.unfinished() === '');
+    await assertHasAllBut(story, story.nodes, lost);
   });
 }
 

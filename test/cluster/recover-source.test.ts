@@ -92,6 +92,7 @@ test('the preview names a record without a good copy, and later damage is still 
   const { isChecked, losses } = await story.finish(directory.cluster.recovery.preview(LOG));
   assert.ok(isChecked);
   assert.match(losses.join(), 'offsets 1..1');
+  assert.match(losses[0]!, /^records: /);
   assert.not.match(losses.join(), 'offsets 7');
   assert.is(own.catalog.named(LOG)!.uid, uid);
   await story.finish(directory.cluster.recover(LOG));

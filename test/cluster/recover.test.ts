@@ -10,6 +10,7 @@ import { planRecovery } from '../../src/node/recover.ts';
 import { NodeDisk } from '../../src/segment/disk/node-disk.ts';
 import { TestCluster } from '../support/cluster.ts';
 import type { ClusterNode } from '../support/cluster.ts';
+import { loseEnd, segmentsOf } from '../support/damaged-files.ts';
 import { endAll, exitOf, run, spawnSidelog, temporaryFolder, until } from '../support/sidecar.ts';
 
 const test = suite('cluster/recover');
@@ -46,6 +47,19 @@ async function interruptEachStep(original: string): Promise<void> {
   }
 }
 
+/** The plan lists the effects of damage, and a recovery that leaves a log stopped fails. */
+async function reportsDamage(original: string): Promise<void> {
+  const dataDir = join(temporaryFolder(), 'data');
+  cpSync(original, dataDir, { recursive: true });
+  loseEnd(dataDir, LOG);
+  // No remedy accepts a segment of another log.
+  cpSync(segmentsOf(original, LOG)[0]!, segmentsOf(dataDir, 'default')[0]!);
+  assert.match((await run(['recover', '--data-dir', dataDir])).stdout, `${LOG}: records: `);
+  const { code, stderr } = await run(['recover', '--data-dir', dataDir, '--accept-loss']);
+  assert.match(stderr, 'these logs still cannot accept records: default: ');
+  assert.is(code, 1);
+}
+
 test('one node goes on with what it has, and others join it', async () => {
   const cluster = await TestCluster.start(3);
   const [first] = cluster.nodes as [ClusterNode];
@@ -68,6 +82,7 @@ test('one node goes on with what it has, and others join it', async () => {
   assert.equal([code, JSON.parse(stdout)], [1, { kept: ['default', LOG], lost: [], done: false }]);
   assert.match(stderr, /nothing was changed/);
   await interruptEachStep(survivor.dataDir);
+  await reportsDamage(survivor.dataDir);
   assert.match((await recover('--accept-loss', '--audit-log', survivor.dataDir)).stderr, /nothing was changed, because it cannot be noted/);
   const accepted = await recover('--accept-loss');
   assert.is(accepted.code, 0);

@@ -28,7 +28,7 @@ export async function stoppedCluster(): Promise<{ story: Story; segments: string
 export function flip(node: SimNode, offset: number): void {
   const positionIn = (path: string): number => node.disk.contents(path).indexOf(VALUES[offset]!);
   const path = filesIn(node, 'logs/').find((one) => positionIn(one) >= 0)!;
-  node.disk.corrupt(path, positionIn(path));
+  node.disk.corrupt(path, positionIn(path), 1);
 }
 
 export async function start(story: Story, nodes: readonly SimNode[] = story.nodes): Promise<void> {
@@ -43,7 +43,11 @@ export async function recoverIfAdvised(story: Story): Promise<void> {
 }
 
 /** Reads each node's own replica, because a client's read may be passed to another node. */
-export async function assertHasAllBut(story: Story, nodes: readonly SimNode[], lost: number[]): Promise<void> {
+export async function assertHasAllBut(
+  story: Story,
+  nodes: readonly SimNode[],
+  lost: number[],
+): Promise<void> {
   for (const node of nodes) {
     const { log } = replicaOn(node, LOG)!;
     let text = '';

@@ -24,7 +24,8 @@ node with the most data ("sidelog verify" shows how far each log goes). Then sta
 as usual, and the others with empty directories. Acknowledged records that never reached this
 node are lost. Each log gets a new log_uid, so that clients notice.`,
   run: ({ values }) => withDataDirectory(values, async (disk) => {
-    const { kept, lost, earlier, others, carryOut } = await planRecovery({ disk, newId, nowMs: Date.now(), yieldTurn });
+    const plan = await planRecovery({ disk, newId, nowMs: Date.now(), yieldTurn });
+    const { kept, lost, earlier, others, stopped, carryOut } = plan;
     const isDone = values['accept-loss'] === true;
     if (isDone) {
       const file = (values['audit-log'] as string | undefined) ?? (process.env[environmentName('auditLog')] || join(disk.root, 'audit.log'));
@@ -41,13 +42,20 @@ node are lost. Each log gets a new log_uid, so that clients notice.`,
     for (const { name, uid } of earlier) {
       process.stderr.write(`sidelog: log "${name}" was being copied here anew, and the copy from before may have more. Within a week: sidelog log undelete ${uid} --as NAME\n`);
     }
+    const effects = isDone ? [] : await plan.preview();
     const are = isDone ? 'are' : 'would be';
     printResult(
       values,
-      { kept, lost, done: isDone },
+      { kept, lost, done: isDone, ...(effects.length > 0 && { effects }) },
       `Logs that ${are} kept: ${kept.join(', ') || 'none'}.`,
       `Logs that ${are} lost, because this node has no replica: ${lost.join(', ') || 'none'}.`,
+      ...(effects.length > 0 ? ['Damage on this node would have these effects:'] : []),
+      ...effects.map((effect) => `  - ${effect}`),
     );
+    if (stopped.length > 0) {
+      const advice = 'The node can start, and serves the other logs. See "sidelog verify"';
+      throw new CliError(`these logs still cannot accept records: ${stopped.join('; ')}. ${advice}`, Exit.failed);
+    }
     if (isDone) return Exit.ok;
     throw new CliError('nothing was changed. If the other nodes are permanently lost, add --accept-loss: what only they have is lost', Exit.failed);
   }),

@@ -10,6 +10,7 @@ import { LogFiles, LOGS } from '../logs/files.ts';
 import { beginLog, checkLog, loadSnapshot, stateAt } from '../offline.ts';
 import { CRONS } from '../../replica/modules/schedules/crons.ts';
 import { isUnbegun } from '../logs/unbegun.ts';
+import { isReplayStartName } from '../../replica/salvage/replay-start.ts';
 import type { LogDescriptor } from '../../replica/settings.ts';
 import { isSnapshotName } from '../../replica/snapshot-store.ts';
 import { ReplicaState } from '../../replica/state.ts';
@@ -45,7 +46,7 @@ export async function copyLog(
     await files.generationFolder(folder),
   ];
   const names = (await source.list(from)).filter(
-    (file) => isSnapshotName(file) || segmentFirstIndex(file) > 0,
+    (file) => isSnapshotName(file) || isReplayStartName(file) || segmentFirstIndex(file) > 0,
   );
   const opened: DiskFile[] = [];
   try {

@@ -2,6 +2,7 @@
 import type { ReplicaFault } from '../../catalog/status.ts';
 import { lostBelow } from '../../replica/read.ts';
 import type { LogReplica } from '../../replica/replica.ts';
+import { isStartAccepted } from '../../replica/salvage/losses.ts';
 import type { DamageRange } from '../../segment/damage.ts';
 
 /** The maximum number of damaged ranges reported for one replica. */
@@ -21,7 +22,7 @@ export function damageIn(replica: LogReplica): Finding | null {
   const ranges = damage.slice(0, RANGES_MAX).map(indexesOf);
   const details = damage.slice(0, 1).map(offsetsOf);
   const readable = lostBelow(replica);
-  if (readable > logStart) {
+  if (readable > logStart && !isStartAccepted(log, replica.state)) {
     ranges.push([0, log.firstIndex - 1]);
     details.push(`offsets ${logStart} to ${readable - 1} are missing`);
   }

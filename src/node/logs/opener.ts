@@ -17,6 +17,7 @@ import type { OpenLog } from '../../replica/open.ts';
 import { lostBelow, readerLags } from '../../replica/read.ts';
 import type { ReaderLag } from '../../replica/read.ts';
 import type { LogReplica } from '../../replica/replica.ts';
+import { isStartAccepted } from '../../replica/salvage/losses.ts';
 import type { LogDescriptor, LogFigures } from '../../replica/settings.ts';
 import { propertiesOf } from '../../replica/streams.ts';
 import { readSummary } from '../../replica/summary.ts';
@@ -371,7 +372,7 @@ export class LogOpener {
     const { counters, logEvent } = this.#context;
     counters.damageFound += replica.log.damage.length;
     const readable = lostBelow(replica);
-    if (readable === replica.logStart) return;
+    if (readable === replica.logStart || isStartAccepted(replica.log, replica.state)) return;
     counters.damageFound++;
     const damage = `the segment files of offsets ${replica.logStart}..${readable - 1} are missing`;
     logEvent('error', 'damage found', { log: replica.descriptor.name, damage });

@@ -12,6 +12,7 @@ import {
   lostEndOf,
   toAccepted,
 } from '../../replica/salvage/losses.ts';
+import { SALVAGE_LOST } from '../../replica/salvage/replay-start.ts';
 import type { LogFacts, ScanRequest } from '../../replica/salvage/rule.ts';
 import { Salvage } from '../../replica/salvage/salvage.ts';
 import type { LogDescriptor } from '../../replica/settings.ts';
@@ -64,7 +65,10 @@ export async function planSalvage(log: CheckedLog): Promise<SalvagePlan | null> 
   const losses = gaps.filter((gap) => !isAccepted(gap, acceptedRangesOf(base.modules)));
   const end = lostEndOf(extent, ahead);
   if (end !== null) losses.push(end);
-  if (losses.length === 0 && rebuild.fault === '') return null;
+  // Damage to trimmed entries costs nothing, but it blocks copies of the log until it is accepted.
+  const destroyed = destroyedRanges(extent);
+  const blocksCopies = destroyed.some((range) => !isAccepted(range, acceptedRangesOf(base.modules)));
+  if (losses.length === 0 && rebuild.fault === '' && !blocksCopies) return null;
 
   const isCatalog = descriptor.name === CLUSTER_LOG;
   if (isCatalog) base.plugIn(new Catalog());
@@ -72,9 +76,10 @@ export async function planSalvage(log: CheckedLog): Promise<SalvagePlan | null> 
   const facts = await factsOf(log, extent, siblings);
   const salvage = new Salvage(facts, base, isCatalog ? null : ahead, losses);
   await replay(log, salvage);
-  const replayed = salvage.isInDoubt || gaps.length > 0 ? null : encodeSnapshot(base);
+  const replayed = salvage.isInDoubt || gaps.length > 0 || blocksCopies ? null : encodeSnapshot(base);
   for (const request of salvage.reachEnd(extent.lastIndex)) await scan(log, siblings, request);
   salvage.finish();
+  if (rebuild.fault === SALVAGE_LOST) salvage.announce('definitions', SALVAGE_LOST_EFFECT);
 
   const { state } = salvage;
   const effects = isCatalog ? [CATALOG_EFFECT] : salvage.effects;
@@ -82,7 +87,9 @@ export async function planSalvage(log: CheckedLog): Promise<SalvagePlan | null> 
     return { state, effects, needsSnapshot: false, needsSegment };
   }
   if (facts.activeVersion >= ACCEPTED_LOSS.activeVersion) {
-    state.modules.of(ACCEPTED_LOSS).apply({ index: state.appliedIndex, ranges: toAccepted(gaps) });
+    state.modules
+      .of(ACCEPTED_LOSS)
+      .apply({ index: state.appliedIndex, ranges: toAccepted([...gaps, ...destroyed]) });
   } else if (replayed !== null && extent.firstIndex === 1) {
     // A later replica would replay this log from its first entry, and would get a different state.
     const ofRecords = effects.filter((line) => line.startsWith('records:'));
@@ -91,6 +98,8 @@ export async function planSalvage(log: CheckedLog): Promise<SalvagePlan | null> 
   return { state, effects, needsSnapshot: true, needsSegment };
 }
 
+const SALVAGE_LOST_EFFECT =
+  'the groups, crons, positions and fence that an earlier remedy kept from lost entries are forgotten; set them again';
 const CATALOG_EFFECT =
   "definitions: each change of the cluster's nodes and logs that only a lost entry made is forgotten";
 const NOT_UPGRADED_EFFECT =

@@ -91,7 +91,11 @@ export class Borrower {
    * Fetches the first run of entries inside a range that a lender has, and that `isWanted` accepts. It finds entries
    * that `fetch` cannot reach, because every lender lacks an earlier and a later one. Rejects with DiskError.
    */
-  async fetchInner(range: DamageRange, bytesMax: number, isWanted: (run: Buffer) => boolean): Promise<Buffer> {
+  async fetchInner(
+    range: DamageRange,
+    bytesMax: number,
+    isWanted: (run: Buffer) => boolean,
+  ): Promise<Buffer> {
     const proof = await this.#proofFor(range.lastIndex);
     for (let from = range.firstIndex; from <= range.lastIndex && !this.isOver; ) {
       const found = await this.#borrow(from, range.lastIndex, proof, CatchUpKind.BorrowNext);
@@ -178,7 +182,12 @@ export class Borrower {
   }
 
   /** Asks the lenders in turn: the next one after a refusal, and after a short silence. */
-  async #borrow(firstIndex: Index, lastIndex: Index, proof: Proof, kind: Borrow['kind'] = CatchUpKind.Borrow): Promise<Buffer> {
+  async #borrow(
+    firstIndex: Index,
+    lastIndex: Index,
+    proof: Proof,
+    kind: Borrow['kind'] = CatchUpKind.Borrow,
+  ): Promise<Buffer> {
     const { envelope, send, drawSession } = this.#ports;
     const request: Request = {
       session: drawSession(),

@@ -51,15 +51,22 @@ export async function entriesToLend(ports: LendPorts, borrow: Borrow, bytesMax: 
 }
 
 /** Whether `log` can lend a record from `logStart` on that precedes an offered copy. Never rejects. */
-export async function hasRecordsBefore(log: SegmentedLog, commitIndex: Index, offer: Offer, logStart: number): Promise<boolean> {
+export async function hasRecordsBefore(
+  log: SegmentedLog,
+  commitIndex: Index,
+  offer: Offer,
+  logStart: number,
+): Promise<boolean> {
   const offset = Math.max(logStart, log.firstOffset);
   if (offset >= Math.min(offer.firstOffset, log.nextOffset)) return false;
-  const from = await log.ask(() => log.indexOfOffset(offset)).catch(ignoreError([DamageError, DiskError], log.firstIndex));
+  const from = await log
+    .ask(() => log.indexOfOffset(offset))
+    .catch(ignoreError([DamageError, DiskError], log.firstIndex));
   return (await firstIntactIndex(log, from, Math.min(commitIndex, offer.firstIndex - 1))) < Infinity;
 }
 
 /** Returns the first readable entry in a range, or Infinity. Never rejects. */
-async function firstIntactIndex(log: SegmentedLog, from: Index, to: Index): Promise<Index> {
+export async function firstIntactIndex(log: SegmentedLog, from: Index, to: Index): Promise<Index> {
   for (let index = Math.max(from, log.firstIndex); index <= Math.min(to, log.lastIndex); ) {
     try {
       await log.read(index, 1, index);

@@ -81,7 +81,8 @@ export class LostStart {
     }
     this.#asked = asked;
     if (nowMs < this.#askAtMs) return;
-    if (this.#askAtMs > 0 && !this.#repairer.wantsAll) this.#repairer.oldestRange = this.#ports.missingRange();
+    if (this.#askAtMs > 0 && !this.#repairer.wantsAll)
+      this.#repairer.oldestRange = this.#ports.missingRange();
     if (areAll) this.#rounds++;
     this.#askAtMs = nowMs + (this.isPending ? ASK_EVERY_MS : ASK_RARELY_MS);
     for (const other of others) this.#ports.askFor(index, other);

@@ -6,6 +6,7 @@
 import { DiskError } from '../../index/disk.ts';
 import { CatchUpKind } from '../../raft/codec.ts';
 import type { Envelope, Index, NodeId, ReplicaId } from '../../raft/types.ts';
+import { isStartAccepted } from '../salvage/losses.ts';
 import { encodeCatchUp, Piece } from './messages.ts';
 import type { Offer, Part } from './messages.ts';
 import type { Staging } from './staging.ts';
@@ -43,8 +44,9 @@ export class CatchUpSink {
     this.#ports = ports;
   }
 
+  /** A copy is making progress. A source that meets damage ends its session without a message. */
   get isBusy(): boolean {
-    return this.#offer !== null;
+    return this.#offer !== null && !this.#pull.isStalled;
   }
 
   receiveOffer(offer: Offer): void {
@@ -124,7 +126,7 @@ export class CatchUpSink {
     const state = await staging.loadSnapshot();
     if (typeof state === 'string') return state;
     // The leader borrows those records (lost-start.ts), so a later offer has them.
-    if (!this.#ended && (await this.#ports.wouldLose(offer, state.logStart))) {
+    if (!this.#ended && !isStartAccepted(offer, state) && (await this.#ports.wouldLose(offer, state.logStart))) {
       return 'the leader lacks old records that this replica has, so this replica keeps its files';
     }
     while (staging.nextIndex <= offer.snapshotIndex) {
@@ -188,6 +190,10 @@ export class Pull {
   /** Since the last question was first asked, or `heard`. */
   get silentMs(): number {
     return this.#nowMs - this.#heardMs;
+  }
+
+  get isStalled(): boolean {
+    return this.#ask !== null && this.silentMs >= SILENCE_MS;
   }
 
   /** The other side is there, though it has not answered yet. */

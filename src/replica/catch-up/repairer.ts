@@ -189,7 +189,8 @@ export class Repairer {
   async #fetchMissing(span: DamageRange, room: number): Promise<FetchedSpan | null> {
     const { missingSegments, firstIndex } = this.#ports.log;
     // A lagging lender may have only entries that are trimmed here.
-    const isWanted = (run: Buffer): boolean => span.lastIndex >= firstIndex || endOffsetOf(run) > span.firstOffset;
+    const hasTrimmed = span.lastIndex < firstIndex && span.firstOffset > 0;
+    const isWanted = (run: Buffer): boolean => !hasTrimmed || endOffsetOf(run) > span.firstOffset;
     const { prefix, suffix } = await this.#borrower.fetch(span, room);
     let entries: SpanEntries = { prefix: isWanted(prefix) ? prefix : NOTHING, suffix };
     if (entries.prefix.length + suffix.length === 0) {

@@ -8,10 +8,10 @@ import type { Disk, DiskFile } from '../../index/disk.ts';
 import { CatchUpKind } from '../../raft/codec.ts';
 import type { CatchUp } from '../../raft/effects.ts';
 import type { Envelope, Index, NodeId, ReplicaId } from '../../raft/types.ts';
-import { DamageError } from '../../segment/damage.ts';
+import { DamageError, isWithin } from '../../segment/damage.ts';
 import { batchIndex, batchSize } from '../../wire/batch.ts';
 import { ignoreError } from '../../wire/errors.ts';
-import { entriesToLend, type LendPorts } from './lending.ts';
+import { entriesToLend, firstIntactIndex, type LendPorts } from './lending.ts';
 import { encodeCatchUp, isBorrow, NO_SESSION, Piece } from './messages.ts';
 import type { Ask, Borrow, Done, Want } from './messages.ts';
 import type { CatchUpPace } from './pace.ts';
@@ -269,9 +269,18 @@ export class CatchUpSource {
       return count === bytes.length ? bytes : null;
     }
     if (at < this.#ports.log.firstIndex) return null;
-    const buffers = await this.#ports.loadSome(at, PART_SIZE, session.index);
+    const buffers = await this.#ports.loadSome(at, PART_SIZE, session.index) ?? (await this.#loadAfterGap(at, session));
     // From disk it is one buffer, which need not be copied.
     return buffers === null ? null : buffers.length === 1 ? buffers[0]! : Buffer.concat(buffers);
+  }
+
+  /** Skips the unreadable entries from `firstIndex` on. Resolves with null unless their loss was accepted. */
+  async #loadAfterGap(firstIndex: Index, session: Session): Promise<readonly Buffer[] | null> {
+    const { log, loadSome } = this.#ports;
+    if (this.#isOver(session) || log.acceptedRanges.length === 0) return null;
+    const next = await firstIntactIndex(log, firstIndex, session.index);
+    const isAccepted = isWithin(log.acceptedRanges, { firstIndex, lastIndex: next - 1 });
+    return isAccepted && !this.#isOver(session) ? loadSome(next, PART_SIZE, session.index) : null;
   }
 }
 

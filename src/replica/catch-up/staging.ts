@@ -9,12 +9,14 @@
 import { DiskError, readWholeFile, replaceFile } from '../../index/disk.ts';
 import type { Disk, DiskFile } from '../../index/disk.ts';
 import type { Index } from '../../raft/types.ts';
-import { DamageError, rangeWith } from '../../segment/damage.ts';
+import { DamageError, isWithin, rangeWith } from '../../segment/damage.ts';
 import type { DamageRange } from '../../segment/damage.ts';
+import { segmentName } from '../../segment/head.ts';
 import { SegmentedLog } from '../../segment/log.ts';
-import type { LogOptions } from '../../segment/log-options.ts';
+import type { LogOptions, LogStart } from '../../segment/log-options.ts';
 import { assert } from '../../wire/assert.ts';
 import * as batch from '../../wire/batch.ts';
+import { acceptedRangesOf } from '../modules/accepted-loss.ts';
 import { snapshotName, SnapshotStore } from '../snapshot-store.ts';
 import type { ReplicaState } from '../state.ts';
 import type { Offer } from './messages.ts';
@@ -89,12 +91,7 @@ export class Staging implements Replacement {
     const directory = `${folder}/${name}.tmp`;
     if (await disk.exists(directory)) await disk.removeTree(directory);
     await disk.makeDirectory(directory);
-    const log = await SegmentedLog.create({ ...options.logOptions(directory), durability: { mode: 'memory' }, cacheBytes: 0 }, {
-      firstIndex: offer.firstIndex, firstOffset: offer.firstOffset, termBefore: offer.termBefore, appendTimeBefore: offer.appendTimeBefore,
-    });
-    log.breakSegmentsAt(isSegmentBreak);
-    // Its durable marks name this index.
-    log.commitIndex = offer.snapshotIndex;
+    const log = await createLog(options.logOptions(directory), offer, offer.snapshotIndex);
     const snapshot = await disk.open(`${directory}/${snapshotName(offer.snapshotIndex)}`, 'create');
     return new Staging(options, offer, name, directory, log, snapshot);
   }
@@ -122,11 +119,37 @@ export class Staging implements Replacement {
 
   /** Appends entries; false when they are wrong or do not follow the last one. Rejects with DiskError. */
   async append(bytes: Buffer): Promise<boolean> {
+    if (this.#followsAcceptedGap(bytes)) await this.#continueAt(bytes);
     const log = this.#log!;
     if (!appendChecked(log, bytes, this.offer.snapshotIndex)) return false;
     this.#unsyncedBytes += bytes.length;
     await this.#settle(this.#unsyncedBytes >= SYNC_BYTES);
     return true;
+  }
+
+  #followsAcceptedGap(bytes: Buffer): boolean {
+    if (this.#state === null || batch.checkHeader(bytes, 0, bytes.length) !== batch.BatchFault.OK) return false;
+    const { nextOffset, lastTerm, lastAppendTime } = this.#log!;
+    const gap = { firstIndex: this.nextIndex, lastIndex: batch.batchIndex(bytes, 0) - 1 };
+    return isWithin(acceptedRangesOf(this.#state.modules), gap) && batch.baseOffset(bytes, 0) >= nextOffset &&
+      batch.batchTerm(bytes, 0) >= lastTerm && batch.appendTime(bytes, 0) >= lastAppendTime;
+  }
+
+  /** Begins a segment for the entry after a gap. Its term and time stand in for those of the last lost entry. */
+  async #continueAt(entry: Buffer): Promise<void> {
+    const { disk, logOptions } = this.#options;
+    const before = this.#log!;
+    await this.#settle(true);
+    await before.close();
+    this.#log = null;
+    if (before.lastIndex < before.firstIndex) await disk.unlink(`${this.#directory}/${segmentName(before.firstIndex)}`);
+    const start = {
+      firstIndex: batch.batchIndex(entry, 0),
+      firstOffset: batch.baseOffset(entry, 0),
+      termBefore: batch.batchTerm(entry, 0),
+      appendTimeBefore: batch.appendTime(entry, 0),
+    };
+    this.#log = await createLog(logOptions(this.#directory), start, this.offer.snapshotIndex);
   }
 
   /** Writes what is queued. Rejects with DiskError. */
@@ -237,6 +260,14 @@ export class Staging implements Replacement {
     this.#snapshot = this.#log = null;
     await this.#options.disk.removeTree(this.#directory).catch(() => {});
   }
+}
+
+async function createLog(options: LogOptions, start: LogStart, snapshotIndex: Index): Promise<SegmentedLog> {
+  const log = await SegmentedLog.create({ ...options, durability: { mode: 'memory' }, cacheBytes: 0 }, start);
+  log.breakSegmentsAt(isSegmentBreak);
+  // Its durable marks name this index.
+  log.commitIndex = snapshotIndex;
+  return log;
 }
 
 /**

@@ -12,6 +12,7 @@ import { encodeCatchUp, NO_SESSION, Piece } from '../catch-up/messages.ts';
 import { explainSetAside } from '../catch-up/set-aside.ts';
 import type { Replacement, Staging } from '../catch-up/staging.ts';
 import { orderOf } from '../modules/kafka/record-order.ts';
+import { isStartAccepted } from '../salvage/losses.ts';
 import type { RaftLogPort } from './log-port.ts';
 import type { RaftGroupOptions } from './ports.ts';
 
@@ -96,9 +97,9 @@ function lostStartPorts(
   return {
     missingIndex() {
       const lacksManifest = log.firstIndex > (orderOf(state.modules)?.neededIndex ?? Infinity);
-      return log.firstOffset > state.logStart || lacksManifest ? log.firstIndex - 1 : 0;
+      return (log.firstOffset > state.logStart || lacksManifest) && !isStartAccepted(log, state) ? log.firstIndex - 1 : 0;
     },
-    missingRange: () => log.missingSegments.beforeOldest(state.logStart),
+    missingRange: () => (isStartAccepted(log, state) ? null : log.missingSegments.beforeOldest(state.logStart)),
     sources() {
       const leader = leaderOf(loop);
       if (core.role !== 'leader') return { others: leader === null ? [] : [leader], areAll: leader !== null };

@@ -19,6 +19,7 @@ import { TrimmedError } from '../../segment/reader.ts';
 import { assert } from '../../wire/assert.ts';
 import { batchIndex, batchSize } from '../../wire/batch.ts';
 import { readU32 } from '../../wire/bytes.ts';
+import { replayStartOf } from '../modules/accepted-loss.ts';
 import { StateRebuild } from '../state.ts';
 import type { ReplicaState } from '../state.ts';
 import { configBatch, isConfigBatch, readConfigBatch, readTermRuns } from './log-port.ts';
@@ -174,6 +175,7 @@ async function describeLog(log: SegmentedLog, scan: RaftScan, stopped: string): 
     runs: lastIndex < firstIndex ? [] : whole ? newest : await readTermRuns(log, lastIndex),
     commitIndex: known,
     appliedIndex: applied,
+    replayStart: replayStartOf(scan.rebuild.state.modules),
     configs: scan.configs,
   };
 }

@@ -6,6 +6,7 @@ import { baseOffset, batchCount } from '../../wire/batch.ts';
 import { ErrorCode, ProtocolError } from '../../wire/errors.ts';
 import { indexToRead, lostBelow, readCachedData, readStoredData } from '../read.ts';
 import type { LogReplica } from '../replica.ts';
+import { isStartAccepted } from '../salvage/losses.ts';
 import { ChunkCache } from './cache.ts';
 import type { Chunk, StoredRecord } from './chunk.ts';
 import { chunkOf, unreadable, unreadableChunk } from './chunk.ts';
@@ -147,7 +148,8 @@ function checkReadable(replica: LogReplica, offset: number): void {
   const readable = lostBelow(replica);
   if (offset >= readable) return;
   const message = `the segment files of offsets ${logStart} to ${readable - 1} are missing`;
-  if (group.core.isSoleVoter) throw new UnreadableError(readable, message);
+  const isLost = group.core.isSoleVoter || isStartAccepted(replica.log, replica.state);
+  if (isLost) throw new UnreadableError(readable, message);
   // Another replica has the missing records.
   throw new ProtocolError(ErrorCode.BEHIND, { message: `${message} on the leader, until it is repaired` });
 }

@@ -1,7 +1,7 @@
 // Derives the entries that a log has lost from the check of its segments and from its snapshots.
 import type { VerifyReport } from '../../segment/recovery/verify.ts';
 import { LIST_LENGTH_MAX, NONE } from '../../wire/limits.ts';
-import type { AcceptedRange } from '../modules/accepted-loss.ts';
+import { type AcceptedRange, acceptedRangesOf } from '../modules/accepted-loss.ts';
 import type { ReplicaState } from '../state.ts';
 import type { LostRange } from './rule.ts';
 
@@ -67,14 +67,30 @@ export function isAccepted(gap: AcceptedRange, accepted: readonly AcceptedRange[
   return accepted.some((range) => gap.lastIndex <= range.lastIndex && containsStart(range));
 }
 
-/** Returns the gaps as a snapshot stores them. If there are too many, the remedy must be repeated after a trim. */
-export function toAccepted(gaps: readonly LostRange[]): AcceptedRange[] {
-  return gaps
-    .slice(0, LIST_LENGTH_MAX)
-    .map(({ firstIndex, lastIndex, firstOffset, endOffset }) => ({
-      firstIndex,
-      lastIndex,
-      firstOffset,
-      endOffset,
-    }));
+/** Whether a remedy has accepted the loss of the records between the log's start and its oldest segment. */
+export function isStartAccepted(
+  log: Pick<LogExtent, 'firstIndex' | 'firstOffset'>,
+  state: ReplicaState,
+): boolean {
+  const gap = {
+    firstIndex: 1,
+    lastIndex: log.firstIndex - 1,
+    firstOffset: state.logStart,
+    endOffset: log.firstOffset,
+  };
+  return isAccepted(gap, acceptedRangesOf(state.modules));
+}
+
+/**
+ * Returns the gaps as a snapshot stores them. Adjacent ones are merged, as they are in a copy of the log. If there are
+ * too many, the remedy must be repeated after a trim.
+ */
+export function toAccepted(gaps: readonly AcceptedRange[]): AcceptedRange[] {
+  const ranges: AcceptedRange[] = [];
+  for (const gap of gaps.toSorted((a, b) => a.firstIndex - b.firstIndex)) {
+    const first = gap.firstIndex <= (ranges.at(-1)?.lastIndex ?? -1) + 1 ? ranges.pop()! : gap;
+    const { lastIndex, endOffset } = first.lastIndex > gap.lastIndex ? first : gap;
+    ranges.push({ firstIndex: first.firstIndex, lastIndex, firstOffset: first.firstOffset, endOffset });
+  }
+  return ranges.slice(0, LIST_LENGTH_MAX);
 }

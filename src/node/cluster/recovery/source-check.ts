@@ -119,8 +119,8 @@ export class SourceChecks {
     const { disk, yieldTurn } = this.#parts.context;
     const { checkLog } = await import('../../offline.ts');
     const options = { disk, yieldTurn, repairIndex: false, progress: () => {} };
-    const { report } = await checkLog({ folder, uid, descriptor }, options);
-    return limited((report?.damage ?? []).map(describeDamage));
+    const { report, effects } = await checkLog({ folder, uid, descriptor }, options);
+    return limited([...effects, ...(report?.damage ?? []).map(describeDamage)]);
   }
 }
 
@@ -134,7 +134,9 @@ async function findMissingFiles({ log, group, logStart }: LogReplica): Promise<D
   const { missingSegments } = log;
   await missingSegments.noteDeleted();
   group.repairs.repairer.oldestRange = missingSegments.beforeOldest(logStart);
-  return group.repairs.repairer.oldestRange ?? log.damage.find((range) => missingSegments.covers(range)) ?? null;
+  return (
+    group.repairs.repairer.oldestRange ?? log.damage.find((range) => missingSegments.covers(range)) ?? null
+  );
 }
 
 /** Returns the first damaged range from `fromIndex` on. The result is meaningless if the log is closed meanwhile. */

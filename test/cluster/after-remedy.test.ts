@@ -1,0 +1,125 @@
+// A log whose loss was accepted gets new replicas, which have its salvaged state and count as healthy.
+import { suite } from 'uvu';
+import * as assert from 'uvu/assert';
+import { acceptLossOf, findLogs } from '../../src/node/offline.ts';
+import { planRecovery } from '../../src/node/recover.ts';
+import { replayStartOf } from '../../src/replica/modules/accepted-loss.ts';
+import type { SimNode } from '../sim/node/sim-node.ts';
+import { offlineDisk } from '../sim/remedies/commands.ts';
+import { kill, partOf, replicaOn, type Story } from '../sim/story.ts';
+import { filesIn, LOG, poll } from './corruption.ts';
+import { assertHasAllBut, flip, start, stoppedCluster } from './segments.ts';
+
+const test = suite('cluster/after-remedy');
+const yieldTurn = async (): Promise<void> => {};
+
+/** Recovers from the first node, and empties the others. Returns the lines of the preview. */
+async function recover(story: Story): Promise<string[]> {
+  const [survivor, ...others] = story.nodes;
+  let ids = 0;
+  const newId = (): string => `${++ids}`.padStart(32, 'a');
+  const plan = await planRecovery({ disk: offlineDisk(survivor!), newId, nowMs: 1, yieldTurn });
+  const lines = await plan.preview();
+  await plan.carryOut();
+  assert.equal(plan.stopped, []);
+  for (const node of others) node.wipe();
+  return lines;
+}
+
+async function acceptLoss(node: SimNode): Promise<string[]> {
+  const disk = offlineDisk(node);
+  const lines: string[] = [];
+  for (const found of await findLogs(disk)) lines.push(...(await acceptLossOf(found, disk, yieldTurn)));
+  return lines;
+}
+
+async function assertHealthy(story: Story, lost: number[]): Promise<void> {
+  await poll(story, () =>
+    story.nodes.every((node) => replicaOn(node, LOG)?.group.core.config.config.voters.length === 3),
+  );
+  await assertHasAllBut(story, story.nodes, lost);
+  await story.pass(3);
+  const { logs } = await story.finish(partOf(story.nodes[0]!).status());
+  const { copies, problem } = logs.find(({ name }) => name === LOG)!;
+  assert.equal({ copies, problem }, { copies: 3, problem: '' });
+}
+
+function removeSnapshots(node: SimNode, directory: string): void {
+  for (const path of filesIn(node, `${directory}/snapshot-`)) node.disk.vanish(path);
+}
+
+type Damage = (node: SimNode, segments: readonly string[]) => void;
+const DAMAGES: readonly [string, number[], Damage][] = [
+  [
+    'adjacent records and the last one',
+    [2, 3, 7, 13],
+    (node) => [2, 3, 7, 13].map((offset) => flip(node, offset)),
+  ],
+  ['a middle segment', [3, 4, 5], ({ disk }, segments) => disk.vanish(segments[1]!)],
+  ['the oldest segment', [0, 1, 2], ({ disk }, segments) => disk.vanish(segments[0]!)],
+  ['the first block', [0, 1, 2], ({ disk }, segments) => disk.zeroBlock(segments[0]!, 1)],
+];
+
+for (const [what, lost, damage] of DAMAGES) {
+  test(`a cluster grows after the loss of ${what}`, async () => {
+    const { story, segments } = await stoppedCluster();
+    const [survivor, second, third] = story.nodes as [SimNode, SimNode, SimNode];
+    damage(survivor, segments);
+    assert.match((await recover(story)).join('\n'), `${LOG}: records: `);
+    await start(story);
+    await assertHealthy(story, lost);
+    const { directory } = replicaOn(third, LOG)!.log;
+    kill(...story.nodes);
+    assert.equal(await acceptLoss(second), [], 'an accepted gap is no reason to give up a replica');
+    // The third node now gets a copy of a copy.
+    removeSnapshots(third, directory);
+    await start(story, [second, third]);
+    await start(story, [survivor]);
+    await assertHealthy(story, lost);
+    for (const node of story.nodes) {
+      assert.ok(
+        replayStartOf(replicaOn(node, LOG)!.state.modules) > 0,
+        `${node.name} has the salvaged state`,
+      );
+    }
+    if (lost[0] !== 0) assert.is(await story.read(third, LOG).catch(({ code }) => code), 'DATA_LOSS');
+  });
+}
+
+test('a sole voter that loses the salvaged snapshot stops until that loss is accepted', async () => {
+  const { story } = await stoppedCluster();
+  const node = story.nodes[0]!;
+  flip(node, 4);
+  await recover(story);
+  await start(story, [node]);
+  await story.produce(node, LOG, 'first');
+  const { directory } = replicaOn(node, LOG)!.log;
+  kill(node);
+  removeSnapshots(node, directory);
+  await start(story, [node]);
+  assert.match(
+    await story.produce(node, LOG, 'refused').then(String, String),
+    'snapshot of an earlier remedy',
+  );
+  kill(node);
+  assert.match((await acceptLoss(node)).join(), 'definitions: ');
+  await start(story, [node]);
+  await story.produce(node, LOG, 'second');
+});
+
+test('recover keeps a log whose log.json has a flipped bit, and needs no segment of the catalog', async () => {
+  const { story, segments } = await stoppedCluster();
+  const node = story.nodes[0]!;
+  const { disk } = node;
+  const descriptors = filesIn(node, 'logs/').filter((path) => path.endsWith('log.json'));
+  const catalog = descriptors
+    .find((path) => disk.contents(path).includes('$cluster'))!
+    .replace('log.json', '');
+  for (const path of filesIn(node, catalog)) if (path.endsWith('.seg')) disk.vanish(path);
+  disk.corrupt(`logs/${segments[0]!.split('/')[1]}/log.json`, 20, 1);
+  await recover(story);
+  await start(story);
+  await assertHealthy(story, []);
+});
+
+test.run();
