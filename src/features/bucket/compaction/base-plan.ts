@@ -66,17 +66,20 @@ export async function planBase(input: PlanInput): Promise<LogPlan[]> {
 }
 
 async function planLog(disk: Disk, log: LocalLog, earlier: BaseLog | undefined): Promise<LogPlan> {
-  const { descriptor, firstIndex, endIndex } = log;
+  const { descriptor, firstIndex, endIndex, replayStart = 0 } = log;
   const reader = new LogReader(disk, descriptor.uid);
   reader.followsDeletion = true;
   const isTrimmed = earlier === undefined || earlier.start.index < firstIndex - 1;
   const start = isTrimmed ? await reader.seek(firstIndex - 1) : earlier.start;
-  const kept = (earlier?.snapshot?.snapshot ?? -1) >= start.index ? earlier!.snapshot : null;
-  const isChanged = isTrimmed || earlier.end.index < endIndex;
+  const neededIndex = Math.max(start.index, replayStart);
+  const storedIndex = earlier?.snapshot?.snapshot ?? 0;
+  // A remedy may have replaced the snapshot at `replayStart` with another one of the same index.
+  const kept = storedIndex >= start.index && storedIndex > replayStart ? earlier!.snapshot : null;
+  const isChanged = isTrimmed || earlier.end.index < endIndex || (kept === null && replayStart > 0);
   const newSnapshot = isChanged
-    ? await reader.snapshot(kept === null ? start.index : kept.snapshot + 1, endIndex)
+    ? await reader.snapshot(kept === null ? neededIndex : kept.snapshot + 1, endIndex)
     : null;
-  if (kept === null && newSnapshot === null && start.index > 0) throw lacksSnapshot(descriptor.name);
+  if (kept === null && newSnapshot === null && neededIndex > 0) throw lacksSnapshot(descriptor.name);
   const entries = earlier?.entries.filter(({ to }) => to.index > start.index) ?? [];
   return {
     uid: descriptor.uid,

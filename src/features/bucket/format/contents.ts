@@ -20,6 +20,7 @@ import { type DecodedObject, numberOf, RUNS } from './objects.ts';
 /** The state of a log after one of its entries. The next entry must continue from this state. */
 export interface LogPoint {
   readonly index: number;
+  /** The term and the time are 0 if they were lost with the entry. */
   readonly term: number;
   readonly nextOffset: number;
   readonly appendTime: number;
@@ -181,10 +182,16 @@ export function isSnapshot(part: Part): part is SnapshotPart {
   return 'snapshot' in part;
 }
 
-/** Compares two points. `check` is compared only if it is known in both. */
+/** Whether the part stands for entries whose loss was accepted. It needs active version 9. */
+export function isGap(part: Part): boolean {
+  return part.size === 0;
+}
+
+/** Compares two points. `check` and `term` are compared only if they are known in both. */
 export function isSamePoint(a: LogPoint, b: LogPoint): boolean {
   const isSameEntry = a.check === 0 || b.check === 0 || a.check === b.check;
-  return a.index === b.index && a.term === b.term && a.nextOffset === b.nextOffset && isSameEntry;
+  const isSameTerm = a.term === 0 || b.term === 0 || a.term === b.term;
+  return a.index === b.index && isSameTerm && a.nextOffset === b.nextOffset && isSameEntry;
 }
 
 /** Returns the descriptor as the text of `log.json`. */

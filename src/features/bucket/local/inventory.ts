@@ -5,6 +5,7 @@ import { type FoundLog, LogFiles, LOGS } from '../../../node/logs/files.ts';
 import { findMissing, stateAt } from '../../../node/offline.ts';
 import { RestoreError, relabel } from '../../../node/logs/restore.ts';
 import { endReplicas } from '../../../node/logs/trash.ts';
+import { replayStartOf } from '../../../replica/modules/accepted-loss.ts';
 import type { LogDescriptor } from '../../../replica/settings.ts';
 import { DamageError, messageOf } from '../../../segment/damage.ts';
 import { listSegments } from '../../../segment/recovery/heads-read.ts';
@@ -23,6 +24,8 @@ export interface EntryRange {
   readonly endIndex: number;
   /** Set if the end of the log is unknown: the offset after its last readable record. */
   readonly readableEnd?: number;
+  /** If a remedy has salvaged the state, every copy needs a snapshot at or after this index. */
+  readonly replayStart?: number;
 }
 
 export interface Inventory {
@@ -66,7 +69,7 @@ export async function findRange(
     const directory = await new LogFiles(disk).generationFolder(folder);
     const [firstIndex] = listSegments(await disk.list(directory));
     if (firstIndex === undefined) return { firstIndex: 1, endIndex: 0 };
-    const { lastIndex, nextOffset, fault, aheadOfLog, isEndUnknown } = await stateAt(
+    const { state, lastIndex, nextOffset, fault, aheadOfLog, isEndUnknown } = await stateAt(
       disk,
       directory,
       Buffer.from(uid, 'hex'),
@@ -74,7 +77,8 @@ export async function findRange(
       yieldTurn,
     );
     if (isEndUnknown) return { firstIndex, endIndex: lastIndex, readableEnd: nextOffset };
-    return aheadOfLog ? 'entries below a snapshot are missing' : fault || { firstIndex, endIndex: lastIndex };
+    if (aheadOfLog) return 'entries below a snapshot are missing';
+    return fault || { firstIndex, endIndex: lastIndex, replayStart: replayStartOf(state.modules) };
   } catch (error) {
     const isUnreadable = error instanceof DiskError && ['EIO', 'ENOENT'].includes(error.code);
     if (!(error instanceof DamageError || error instanceof RestoreError || isUnreadable)) throw error;

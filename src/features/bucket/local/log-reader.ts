@@ -14,6 +14,7 @@ import {
 import { LogFiles, LOGS, TRASH } from '../../../node/logs/files.ts';
 import { RestoreError } from '../../../node/logs/restore.ts';
 import { SNAPSHOT_BYTES_MAX, snapshotIndex, snapshotName } from '../../../replica/snapshot-store.ts';
+import { DamageError } from '../../../segment/damage.ts';
 import { decodeHead, SEGMENT_HEAD_SIZE, segmentName } from '../../../segment/head.ts';
 import { listSegments } from '../../../segment/recovery/heads-read.ts';
 import * as batch from '../../../wire/batch.ts';
@@ -29,6 +30,7 @@ import {
   type LogPoint,
   type SnapshotPart,
 } from '../format/contents.ts';
+import { type ReadCursor, skipAcceptedGap } from './accepted-gap.ts';
 
 const SEEK_SIZE = 1024 * 1024;
 const DIGEST_SIZE = 32;
@@ -52,10 +54,7 @@ export class LogReader {
   readonly #uid: string;
   #folder: string;
   #directory: string | null = null;
-  /**
-   * The read cursor: just after `point`, at byte `position` of the segment whose first index is `segment`.
-   */
-  #place: { point: LogPoint; segment: number; position: number } | null = null;
+  #place: ReadCursor | null = null;
 
   constructor(disk: Disk, uid: string, folder = `${LOGS}/${uid}`) {
     this.#disk = disk;
@@ -91,7 +90,12 @@ export class LogReader {
       const segment = segments.findLast((first) => first <= index + 1);
       if (segment === undefined) throw new LocalReadError(`${this.#folder} has no entry ${index + 1}`);
       this.#place = { point: await this.#before(segment), segment, position: SEGMENT_HEAD_SIZE };
-      while (this.#place.point.index < index) await this.#next(index, SEEK_SIZE, false);
+      while (this.#place.point.index < index) {
+        const from = this.#place.point;
+        await this.#next(index, SEEK_SIZE, false).catch((error: unknown) =>
+          this.#skipGap(from, index, error),
+        );
+      }
       return this.#place.point;
     });
   }
@@ -114,6 +118,29 @@ export class LogReader {
       return readNext();
     });
     return { part: { uid: this.#uid, size: bytes.length, from, to: this.#place!.point }, bytes };
+  }
+
+  /** Like `read`, but returns a part without bytes for unreadable entries whose loss was accepted. */
+  async readOrSkip(
+    afterIndex: number,
+    toIndex: number,
+    sizeMax: number,
+  ): Promise<LoadedPart & { part: EntriesPart }> {
+    const from = await this.seek(afterIndex);
+    return this.read(afterIndex, toIndex, sizeMax).catch(async (error: unknown) => {
+      const to = await this.#guarded(() => this.#skipGap(from, toIndex, error));
+      return { part: { uid: this.#uid, size: 0, from, to }, bytes: Buffer.alloc(0) };
+    });
+  }
+
+  /** Moves the cursor past an accepted gap that ends by `toIndex`. Rethrows `error` if no such gap follows `from`. */
+  async #skipGap(from: LogPoint, toIndex: number, error: unknown): Promise<LogPoint> {
+    if (!(error instanceof LocalReadError || error instanceof DiskError)) throw error;
+    const skipped = skipAcceptedGap(this.#disk, this.#directory!, this.#uid, from.index + 1);
+    const cursor = await skipped.catch(ignoreError(DamageError, null));
+    if (cursor === null || cursor.point.index > toIndex) throw error;
+    this.#place = cursor;
+    return cursor.point;
   }
 
   async #next(toIndex: number, sizeMax: number, checksBodies: boolean): Promise<Buffer> {

@@ -15,6 +15,7 @@ import {
   type Changes,
   descriptorOf,
   type EntriesPart,
+  isGap,
   isSnapshot,
   type LoadedPart,
   type LogPoint,
@@ -33,6 +34,8 @@ const LOGS_AT_ONCE = 8;
 interface FilledLog {
   readonly descriptor: LogDescriptor;
   readonly coverage: Coverage;
+  /** The last index of each accepted gap. */
+  readonly gapEnds: Set<number>;
   /** Receives the entries that come from packs. */
   readonly sink: SegmentSink;
   /** Null unless the data directory has a copy of the log. */
@@ -75,6 +78,7 @@ export class Fill {
       descriptor,
       reused,
       coverage: new Coverage(start),
+      gapEnds: new Set(),
       sink: this.#sinkFor(descriptor),
     });
   }
@@ -83,6 +87,7 @@ export class Fill {
   async addFromRun(key: string, uid: string, { part, bytes }: LoadedPart): Promise<void> {
     const log = this.#logs.get(uid)!;
     if (isSnapshot(part)) return this.#writeSnapshot(key, uid, part, bytes);
+    if (isGap(part)) return void log.gapEnds.add(part.to.index);
     checkEntries(key, part, bytes);
     this.size += bytes.length;
     const sink = this.#sinkFor(log.descriptor);
@@ -115,6 +120,7 @@ export class Fill {
     const log = this.#logs.get(part.uid);
     if (log === undefined) return;
     if (isSnapshot(part)) return this.#writeSnapshot(key, part.uid, part, bytes);
+    if (isGap(part)) return void log.gapEnds.add(part.to.index);
     checkEntries(key, part, bytes);
     this.size += bytes.length;
     log.coverage.add(part);
@@ -171,10 +177,11 @@ export class Fill {
   async finish(ledger: Ledger): Promise<void> {
     const disk = this.#disk;
     await forEachAtOnce([...ledger.logs], LOGS_AT_ONCE, async ([uid, { descriptor, end }]) => {
-      const { sink, reused } = this.#logs.get(uid)!;
+      const { sink, reused, gapEnds } = this.#logs.get(uid)!;
       await sink.finish();
       const hasSegments = listSegments(await disk.list(generationOf(uid))).length > 0;
-      if (!hasSegments && (reused?.endIndex ?? 0) === 0) await sink.writeEmpty(end);
+      const isEmpty = !hasSegments && (reused?.endIndex ?? 0) === 0;
+      if (isEmpty || gapEnds.has(end.index)) await sink.writeEmpty(end);
       await disk.syncDirectory(generationOf(uid));
       await replaceFile(disk, `${incomingFolder(uid)}/log.json`, encodeDescriptor(descriptor));
       await replaceFile(disk, `${incomingFolder(uid)}/${CURRENT}`, Buffer.from(`${FIRST_GENERATION}\n`));

@@ -60,8 +60,10 @@ export async function restoreBucket(
   const files = new LogFiles(disk);
   await files.prepare();
   await moveIn(disk, ledger);
+  const activeVersion = ledger.node?.activeVersion ?? ACTIVE_VERSION_MAX;
   if (faults.length > 0)
-    for (const found of await files.look()) faults.push(...(await acceptLossOf(found, disk, yieldTurn)));
-  await becomeRestored(disk, false, () => newId(ports), ledger.node?.activeVersion ?? ACTIVE_VERSION_MAX);
+    for (const found of await files.look())
+      faults.push(...(await acceptLossOf(found, disk, yieldTurn, false, activeVersion)));
+  await becomeRestored(disk, false, () => newId(ports), activeVersion);
   return { ledger, logs: countRecords(ledger, fill!), faults };
 }

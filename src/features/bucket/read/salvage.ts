@@ -138,7 +138,7 @@ function clip(
 ): { part: EntriesPart; bytes: Buffer } | null {
   const fromIndex = Math.max(part.from.index, range.from.index);
   const toIndex = Math.min(part.to.index, range.to.index);
-  if (fromIndex >= toIndex) return null;
+  if (fromIndex >= toIndex || bytes.length === 0) return null;
   const [start, end] = [fromIndex, toIndex].map((index) => bytes.length - after(bytes, index).length);
   const pointAt = (position: number): LogPoint => {
     let last = -1;

@@ -72,9 +72,9 @@ export async function shipCut(writer: PackWriter, cut: ConsistentCut, options: C
         start: startsOver ? from : null,
       })),
   };
-  const hasEntries = differences.some(({ from, captured }) => from.index < captured.endIndex);
+  const hasParts = differences.some((one) => one.from.index < one.captured.endIndex || one.snapshot !== null);
   const isSameNode = ledger.node?.ack === ack && ledger.node.activeVersion === activeVersion;
-  if (isSameNode && !hasEntries && !changesLogs(changes) && !options.isForced) return false;
+  if (isSameNode && !hasParts && !changesLogs(changes) && !options.isForced) return false;
 
   const first = writer.beginCut();
   if (changesLogs(changes)) await options.beforeChange(first);
@@ -88,12 +88,11 @@ export async function shipCut(writer: PackWriter, cut: ConsistentCut, options: C
 }
 
 async function differenceOf(ledger: Ledger, captured: CapturedLog): Promise<Difference> {
-  const { descriptor, firstIndex, endIndex, log } = captured;
+  const { descriptor, firstIndex, endIndex, replayStart = 0, log } = captured;
   if (descriptor.settings.durability !== Durability.FSYNC) await log.sync();
   if (startsOver(ledger, captured)) {
     const from = await log.reader.seek(firstIndex - 1);
-    const snapshot = await log.reader.snapshot(from.index, endIndex);
-    if (snapshot === null && from.index > 0) throw lacksSnapshot(descriptor.name);
+    const snapshot = await snapshotFrom(Math.max(from.index, replayStart), captured);
     return { captured, from, startsOver: true, isAltered: false, snapshot };
   }
   const { end: from, descriptor: stored } = ledger.logs.get(descriptor.uid)!;
@@ -104,5 +103,18 @@ async function differenceOf(ledger: Ledger, captured: CapturedLog): Promise<Diff
     throw new LocalReadError(`log ${descriptor.name} does not have entry ${from.index} as the bucket has it`);
   }
   const isAltered = descriptorText(stored) !== descriptorText(descriptor);
-  return { captured, from, startsOver: false, isAltered, snapshot: null };
+  // The bucket's copy must not get past a remedy without the salvaged state.
+  const snapshot =
+    replayStart > 0 && from.index <= replayStart ? await snapshotFrom(replayStart, captured) : null;
+  return { captured, from, startsOver: false, isAltered, snapshot };
+}
+
+/** Returns the newest snapshot from `index` on. Only a replay from index 0 needs none. */
+async function snapshotFrom(
+  index: number,
+  { descriptor, endIndex, log }: CapturedLog,
+): Promise<LoadedPart | null> {
+  const snapshot = await log.reader.snapshot(index, endIndex);
+  if (snapshot === null && index > 0) throw lacksSnapshot(descriptor.name);
+  return snapshot;
 }

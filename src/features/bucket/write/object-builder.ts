@@ -33,7 +33,7 @@ export class ObjectBuilder {
   async addEntries(reader: LogReader, afterIndex: number, toIndex: number): Promise<void> {
     for (let index = afterIndex; index < toIndex; ) {
       await this.#makeRoom();
-      const loaded = await reader.read(index, toIndex, this.#sizeMax - this.#size);
+      const loaded = await reader.readOrSkip(index, toIndex, this.#sizeMax - this.#size);
       this.#push(loaded);
       index = loaded.part.to.index;
     }

@@ -81,9 +81,9 @@ export class Tracker implements Offsite {
   /** Registers the logs that are on disk at startup. */
   add(logs: readonly LocalLog[]): void {
     for (const { descriptor } of logs.filter(hasUnknownEnd)) this.#withheld.set(descriptor.uid, true);
-    for (const { descriptor, firstIndex, endIndex } of logs) {
+    for (const { descriptor, firstIndex, endIndex, replayStart = 0 } of logs) {
       this.changed(descriptor.uid, descriptor);
-      Object.assign(this.logs.get(descriptor.uid)!, { firstIndex, endIndex });
+      Object.assign(this.logs.get(descriptor.uid)!, { firstIndex, endIndex, replayStart });
     }
   }
 
@@ -249,6 +249,7 @@ class TrackedLog implements OffsiteLog {
   firstIndex = 1;
   /** Null for a new log before it is opened. */
   endIndex: number | null = null;
+  replayStart = 0;
   storedIndex = 0;
   watcher: OffsiteWatcher | null = null;
   /**
@@ -308,8 +309,10 @@ class TrackedLog implements OffsiteLog {
   }
 
   capture(): CapturedLog | null {
-    const { descriptor, firstIndex, endIndex } = this;
-    return endIndex === null ? null : { descriptor, firstIndex, endIndex, term: this.#term, log: this };
+    const { descriptor, firstIndex, endIndex, replayStart } = this;
+    return endIndex === null
+      ? null
+      : { descriptor, firstIndex, endIndex, replayStart, term: this.#term, log: this };
   }
 
   /** Syncs a log that acks before fsync, so that the bucket never gets ahead of the disk. */
