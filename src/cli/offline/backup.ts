@@ -10,12 +10,13 @@ import { replaceFile } from '../../index/disk.ts';
 import type { Disk } from '../../index/disk.ts';
 import { ACTIVE_VERSION_MAX } from '../../node/active-version.ts';
 import { backUp } from '../../node/backup/back-up.ts';
-import { tryCopy } from '../../node/backup/copy-logs.ts';
+import { nameOf, tryCopy } from '../../node/backup/copy-logs.ts';
 import type { CopiedLog } from '../../node/backup/copy-logs.ts';
 import { LogFiles, LOGS } from '../../node/logs/files.ts';
 import type { FoundLog } from '../../node/logs/files.ts';
 import { IdentityError, NewerDirectoryError, readIdentity, versionOf } from '../../node/identity.ts';
-import { acceptLoss, becomeRestored } from '../../node/recover.ts';
+import { previewLossOf, tryAcceptLossOf } from '../../node/offline.ts';
+import { becomeRestored } from '../../node/recover.ts';
 import { messageOf } from '../../segment/damage.ts';
 import { NodeDisk } from '../../segment/disk/node-disk.ts';
 import { makeDurableDirectory } from '../../start/durable-directory.ts';
@@ -24,6 +25,7 @@ import { isBucketUrl } from '../bucket/commands.ts';
 import { CliError, Exit } from '../command.ts';
 import type { Command, CommandInput, ExitCode } from '../command.ts';
 import { counted, JSON_OPTION, printResult } from '../output/output.ts';
+import { writeStdout } from '../output/stdout.ts';
 import { DATA_DIR_OPTION, dataDirOf, existingDataDir, newId } from './data-directory.ts';
 
 const MANIFEST = 'backup.json';
@@ -118,6 +120,7 @@ async function restore({ values, operands: [folder] }: CommandInput): Promise<Ex
   let hasModules = false;
   const source = new NodeDisk(folder!, 'mirror');
   const restored: string[] = [];
+  const effects: string[] = [];
   await fillNew(dataDirOf(values), source, async (target) => {
     const there = await new LogFiles(source).look();
     for (const { log, logUid, lastIndex } of logs) {
@@ -129,12 +132,23 @@ async function restore({ values, operands: [folder] }: CommandInput): Promise<Ex
       if (copy) restored.push(log);
       hasModules ||= copy?.state.modules.isEmpty === false;
     }
-    if (faults.length > 0 && values['accept-loss'] !== true) throw new CliError(`nothing was restored: ${faults[0]}; take another backup, or the rest of this one with --accept-loss`);
-    if (faults.length > 0) for (const found of await new LogFiles(target).look()) await acceptLoss(found, target, yieldTurn);
-    await becomeRestored(target, ofCluster, newId, activeVersion ?? (hasModules ? ACTIVE_VERSION_MAX : 1));
+    const version = activeVersion ?? (hasModules ? ACTIVE_VERSION_MAX : 1);
+    const acceptsLoss = values['accept-loss'] === true;
+    for (const found of faults.length > 0 ? await new LogFiles(target).look() : []) {
+      const lines = acceptsLoss
+        ? await tryAcceptLossOf(found, target, yieldTurn, true, version)
+        : await previewLossOf(found, target, yieldTurn, version);
+      effects.push(...lines.map((line) => `${nameOf(found)}: ${line}`));
+    }
+    if (faults.length > 0 && !acceptsLoss) {
+      if (values['json'] !== true) for (const line of effects) await writeStdout(`EFFECT ${line}\n`);
+      throw new CliError(`nothing was restored: ${faults[0]}; take another backup, or the rest of this one with --accept-loss`);
+    }
+    await becomeRestored(target, ofCluster, newId, version);
   });
   const done = `Restored ${counted(restored.length, 'log')} as of ${time} into ${dataDirOf(values)}.`;
-  printResult(values, { restored, time, faults }, done, ...faults.map(missing));
+  const accepted = effects.map((line) => `ACCEPTED ${line}`);
+  printResult(values, { restored, time, faults, accepted: effects }, done, ...faults.map(missing), ...accepted);
   return Exit.ok;
 }
 

@@ -29,7 +29,8 @@ export const verifyCommand: Command = {
   },
   details: `Stop the server first. Exits 0 if everything is valid, was repaired, or had its loss
 accepted, and 1 otherwise. Each finding names the file, the position in it and the offsets concerned.
-The command never truncates a log: damaged records stay unreadable, and later ones stay readable.`,
+The command never truncates a log: damaged records stay unreadable, and later ones stay readable.
+Without --accept-loss, lines that begin with EFFECT say what accepting would lose or repeat.`,
   run: ({ values }) => withDataDirectory(values, (disk) => verify(disk, values)),
 };
 
@@ -71,6 +72,7 @@ async function verify(disk: NodeDisk, values: OptionValues): Promise<ExitCode> {
     await say(`${title(check).padEnd(24)} ${figures(check)}`);
     for (const line of given) await say(`  ACCEPTED ${line}`);
     for (const finding of ofLog) await say(`  ${label(finding)} ${finding.message}`);
+    for (const line of acceptsLoss ? [] : effectsOf(check)) await say(`  EFFECT ${line}`);
     findings.push(...ofLog);
     accepted.push(...given);
     checks.push(check);
@@ -116,11 +118,20 @@ function findingsOf(check: LogCheck, acceptsLoss: boolean): Finding[] {
     const { file, position, firstOffset, lastOffset } = range;
     findings.push({ log, kind: 'damage', message: describeDamage(range), file, position, firstOffset, lastOffset, settled: acceptsLoss });
   }
+  if (acceptsLoss && check.lacksEnd && !check.hasPeers) {
+    const advice = 'restore the file named above, or move it away and repeat this command';
+    findings.push({ log, kind: 'file', message: `${check.folder}: the log stays stopped: ${advice}`, settled: false });
+  }
   for (const { file, reason, unfinished, repaired } of check.report?.index ?? []) {
     const message = `${file}: ${reason}${unfinished && !repaired ? ': it is made again when it is needed' : ''}`;
     findings.push({ log, kind: 'index', message, file, settled: repaired || unfinished, repaired });
   }
   return findings;
+}
+
+/** Other replicas repair a damaged one, so accepting its loss affects no feature. */
+function effectsOf({ hasPeers, effects }: LogCheck): readonly string[] {
+  return hasPeers ? [] : effects;
 }
 
 function label({ kind, settled, repaired }: Finding): string {
@@ -140,8 +151,9 @@ function figures({ report }: LogCheck): string {
   return `records: ${records}${offsets}, batches: ${batches}, segments: ${segments}, ${formatSize(bytes)}${tail}`;
 }
 
-function summary({ name, uid, folder, deleted, report }: LogCheck): object {
+function summary(check: LogCheck): object {
+  const { name, uid, folder, deleted, report } = check;
   if (report === null) return { name, uid, folder, deleted };
   const { damage: _damage, index: _index, ...counts } = report;
-  return { name, uid, folder, deleted, ...counts };
+  return { name, uid, folder, deleted, ...counts, effects: effectsOf(check) };
 }
