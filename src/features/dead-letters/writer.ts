@@ -35,6 +35,8 @@ interface Dying {
   readonly inherited?: string[];
   /** Loads the dead letter for `offsets[at]`. */
   load(at: number): Promise<DeadLetter>;
+  /** Receives the offset in the dead-letter log of the first dead letter of each write. */
+  appended?(offset: number): void;
   /** Resolves if the caller still leads the source log. */
   confirm(): Promise<void>;
 }
@@ -157,7 +159,8 @@ export class DeadLetterWriter {
     const origin = `${SERVER_ORIGIN_PREFIX}${log}/${kind}/${name}`;
     const inherited = dying.inherited?.length ? dying.inherited : undefined;
     const move = { origin, expected, next: dying.first + count, check: checkOf(dying, count) };
-    await this.#logs.appendOrigin({ log: this.#log }, { ...move, inherited, batch: builder.finish() });
+    const response = await this.#logs.appendOrigin({ log: this.#log }, { ...move, inherited, batch: builder.finish() });
+    dying.appended?.(response.baseOffset);
     return { count, lost };
   }
 

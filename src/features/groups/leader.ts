@@ -8,7 +8,9 @@ import type { GroupRows } from '../../replica/modules/groups/group-rows.ts';
 import type { GroupTable } from '../../replica/modules/groups/groups.ts';
 import { GROUPS } from '../../replica/modules/groups/groups.ts';
 import type { Handoff } from '../../replica/modules/handoffs.ts';
+import { GROUP_POSITION_PREFIX } from '../../replica/modules/readers.ts';
 import { LogRecords } from '../../replica/records/log-records.ts';
+import { releaseSkipped } from '../../replica/records/missing.ts';
 import type { LogReplica } from '../../replica/replica.ts';
 import { writeError } from '../../replica/admission.ts';
 import { describeHandoff, type HandoffTarget, stageHandoff } from '../../serve/handoffs.ts';
@@ -52,6 +54,9 @@ export async function refuseByState(
 /** Stages a change. The first change under a new active version also upgrades the log's groups. */
 export function stageChange(service: NodeService, replica: LogReplica, change: GroupChange): void {
   upgrade(service, replica);
+  if (change.type === GroupChangeType.DELETE) {
+    releaseSkipped(replica, GROUP_POSITION_PREFIX + replica.modules.view(GROUPS).byId(change.groupId)!.name);
+  }
   replica.modules.stage(GROUPS, change);
 }
 

@@ -4,10 +4,14 @@
 // Invariant: a dead letter is written only after its row is committed as dying, and the row is removed only
 // after that write.
 import type { GroupRows, Row } from '../../../replica/modules/groups/group-rows.ts';
+import { GroupChangeType } from '../../../replica/modules/groups/group-changes.ts';
+import { GROUP_POSITION_PREFIX } from '../../../replica/modules/readers.ts';
+import { SKIPPED_RANGES } from '../../../replica/modules/skipped-ranges.ts';
 import { ChunkCache } from '../../../replica/records/cache.ts';
 import type { Chunk, StoredRecord } from '../../../replica/records/chunk.ts';
 import { chunkOf, unreadableChunk } from '../../../replica/records/chunk.ts';
 import { READ_AHEAD_SIZE, READ_ONE_SIZE } from '../../../replica/records/log-records.ts';
+import { holdSkipped, releaseSkipped } from '../../../replica/records/missing.ts';
 import { LetterHold } from '../../dead-letters/hold.ts';
 import { DeadLetterWriter, LETTERS_AT_ONCE } from '../../dead-letters/writer.ts';
 import { SERVER_IDENTITY } from '../../../serve/permissions/policy.ts';
@@ -82,6 +86,7 @@ export class DeadLetters {
 
   /** Starts writing the dead letters of dying rows, unless a write is in progress or has just failed. */
   write(): void {
+    if (this.#leader.replica.state.modules.has(SKIPPED_RANGES)) this.#releaseSkipped();
     if (this.#group.deaths.length === 0 || this.#writing !== null || this.#leader.nowMs < this.#writeAtMs)
       return;
     this.#writing = this.#writeSome()
@@ -109,6 +114,7 @@ export class DeadLetters {
         const row = group.get(offsets[at]!)!;
         return letterOf(group, row, { number: first + at, logUid }, await this.load(row));
       },
+      appended: (offset) => this.#includeInScans(offset),
       confirm: async () => {
         if (!this.mayStage) throw this.#leader.refusal;
         await replica.modules.confirmed(service.deadline());
@@ -119,7 +125,29 @@ export class DeadLetters {
     // If the change cannot be staged now, the next attempt finds the dead letters already written.
     if (!this.mayStage) return;
     this.#schedule.noticeTrims();
+    if (lost > 0) this.#holdSkipped(offsets.slice(0, count));
     this.#schedule.lettersWritten(count, lost);
+  }
+
+  /** A dead-letter log that has lost its end reuses offsets that the group may have passed. */
+  #includeInScans(offset: number): void {
+    const { id: groupId, letters } = this.#group;
+    if (offset >= letters.progress.offset || !this.mayStage) return;
+    this.#leader.stage({ type: GroupChangeType.RETRY, groupId, progress: { ...letters.progress, offset }, rows: [] });
+  }
+
+  /** Keeps drop-read from deleting the jobs of a missing segment file, which can be retried once it is put back. */
+  #holdSkipped(offsets: readonly number[]): void {
+    const { replica, service } = this.#leader;
+    const reader = GROUP_POSITION_PREFIX + this.#group.name;
+    const range = { reader, firstOffset: Math.min(...offsets), endOffset: Math.max(...offsets) + 1 };
+    holdSkipped(replica, range, service.parts.directory.activeVersion.current);
+  }
+
+  #releaseSkipped(): void {
+    const group = this.#group;
+    if (group.letters.waiting > 0 || group.rowsWithLetters > 0 || !this.mayStage) return;
+    releaseSkipped(this.#leader.replica, GROUP_POSITION_PREFIX + group.name);
   }
 
   /**

@@ -22,6 +22,8 @@ export interface OwnLetter extends Death {
   readonly letterOffset: number;
   /** Null for a stub. */
   readonly record: StoredRecord | null;
+  /** True for a stub whose record could not be read from the group's log. */
+  readonly wasUnreadable: boolean;
   readonly attempts: number;
   readonly diedAt: number;
   readonly reason: string;
@@ -67,6 +69,7 @@ export function readLetter({ series }: GroupRows, chunk: Chunk, letterOffset: nu
     offset,
     letterOffset,
     record: facts.record === 'whole' ? withContent({ appendTime, term: 0 }, content, own) : null,
+    wasUnreadable: facts.record !== 'whole' && facts['append-time'] === undefined,
     attempts: Math.min(wholeNumber(facts.attempts) ?? 0, ATTEMPTS_MAX + 1),
     diedAt: stored.appendTime,
     reason: shortError(lost === undefined ? reason : `${reason}, and its record is lost: ${lost}`),

@@ -17,7 +17,7 @@ import type { DeadLetters } from './dead-letters.ts';
 import type { Leader } from '../leader.ts';
 import type { OwnLetter } from './letters.ts';
 import { readLetter } from './letters.ts';
-import { keyHashOf } from '../records.ts';
+import { StubOriginals } from './stub-originals.ts';
 import type { JobQueue } from '../job-queue.ts';
 import { ReadQueue } from '../read-queue.ts';
 import type { Progress } from '../search/progress.ts';
@@ -73,6 +73,7 @@ export class WaitingLetters {
   readonly #letters: DeadLetters;
   readonly #revived: () => void;
   readonly #queue: ReadQueue;
+  readonly #originals: StubOriginals;
 
   constructor(leader: Leader, schedule: JobQueue, letters: DeadLetters, revived: () => void) {
     this.#leader = leader;
@@ -80,6 +81,7 @@ export class WaitingLetters {
     this.#group = schedule.group;
     this.#letters = letters;
     this.#revived = revived;
+    this.#originals = new StubOriginals(leader, this.#group);
     this.#queue = new ReadQueue(leader, this.#group, 'the dead-letter log is slow: try again');
   }
 
@@ -126,6 +128,7 @@ export class WaitingLetters {
       if (this.#isLedgerFull) await this.#skipHandled(untilMs);
       const letter = await this.#find(offset, hint, untilMs);
       if (letter === null) return false;
+      if (handling === 'retry' && letter.wasUnreadable) await this.#originals.load([letter]);
       if (!this.#letters.mayStage) throw this.#leader.refusal;
       const obstacle = this.#obstacleOf(handling, letter);
       if (obstacle !== '') return this.#leader.refuseByState(wrongState(obstacle));
@@ -172,8 +175,9 @@ export class WaitingLetters {
         if (chunk !== null && this.#leader.nowMs >= untilMs) return;
         chunk = await view.read(offset);
       }
-      if (!this.#letters.mayStage) throw this.#leader.refusal;
       const letter = view.waitingAt(chunk, offset);
+      if (handling === 'retry' && letter?.wasUnreadable) await this.#originals.load([letter]);
+      if (!this.#letters.mayStage) throw this.#leader.refusal;
       if (letter === null || (handling === 'retry' && !this.#canRetry(letter))) {
         progress.skipped++;
         continue;
@@ -218,9 +222,12 @@ export class WaitingLetters {
 
   /** Resolves or rejects as `handleOne` would, without changing anything. */
   async checkOne(handling: Handling, offset: number, hint: number): Promise<boolean> {
-    const letter = await this.find(offset, hint);
-    if (letter === null) return false;
-    const obstacle = this.#obstacleOf(handling, letter);
+    const obstacle = await this.#queue.run(async (untilMs) => {
+      const letter = await this.#find(offset, hint, untilMs);
+      if (handling === 'retry' && letter?.wasUnreadable) await this.#originals.load([letter]);
+      return letter === null ? null : this.#obstacleOf(handling, letter);
+    });
+    if (obstacle === null) return false;
     return obstacle === '' ? true : this.#leader.refuseByState(wrongState(obstacle));
   }
 
@@ -261,26 +268,28 @@ export class WaitingLetters {
     return this.#group.letters.waiting > 0 || this.#group.deaths.length > 0;
   }
 
-  #obstacleOf(handling: Handling, { offset, record }: OwnLetter): string {
+  #obstacleOf(handling: Handling, letter: OwnLetter): string {
+    const { offset } = letter;
     const group = this.#group;
     if (this.#isLedgerFull) {
       const limit = `${LETTERS_OUT_OF_TURN_MAX} dead letters were handled out of order, which is the limit`;
       return `${limit}: retry or discard the oldest first`;
     }
     if (handling === 'discard') return '';
-    if (record === null) return `the dead letter of job ${offset} lacks its record: it can only be discarded`;
+    if (this.#originals.keyOf(letter) === null) return `the dead letter of job ${offset} lacks its record: it can only be discarded`;
     if (!group.mayRevive(offset)) return `job ${offset} is open again: its dead letter can only be discarded`;
     if (this.#leader.roomFor(group) > 0) return '';
     return 'the group has as many open records as it may: try again when the workers have caught up';
   }
 
   /** After a recovery, a dead letter can exist for a record that the group has not finished. */
-  #canRetry({ offset, record }: OwnLetter): boolean {
-    return record !== null && this.#group.mayRevive(offset);
+  #canRetry(letter: OwnLetter): boolean {
+    return this.#originals.keyOf(letter) !== null && this.#group.mayRevive(letter.offset);
   }
 
-  #rowOf({ offset, record, letterOffset }: OwnLetter): RevivedRow {
-    return { offset, key: this.#group.tracksKeys ? keyHashOf(record!) : NO_KEY, letterOffset };
+  #rowOf(letter: OwnLetter): RevivedRow {
+    const { offset, letterOffset } = letter;
+    return { offset, key: this.#group.tracksKeys ? this.#originals.keyOf(letter)! : NO_KEY, letterOffset };
   }
 
   #handleInTurn<T>(handling: Handling, work: (untilMs: number) => Promise<T>): Promise<T> {
@@ -373,13 +382,22 @@ export class WaitingLetters {
     this.#letters.cache.clear();
     if (scan.offset >= scan.end) this.#stageStep(scan, tally, this.#group.letters.progress.number, [], 0);
     for (let shouldContinue = true; shouldContinue; ) {
-      const chunk = await this.#readOn(scan).catch((error: unknown) => {
+      const chunk = await this.#readToHandle(scan, tally).catch((error: unknown) => {
         if (tally.handled === 0) throw error;
         return null;
       });
       shouldContinue = chunk !== null && this.#letters.mayStage && this.#handleChunk(scan, tally, chunk);
     }
     return Math.max(0, scan.end - scan.offset);
+  }
+
+  /** Reads the next chunk, and for a retry also the records of the stubs that `#handleChunk` can reach. */
+  async #readToHandle(scan: Scan, { handling, wanted }: Tally): Promise<Chunk | null> {
+    const chunk = await this.#readOn(scan);
+    if (chunk === null || handling === 'discard' || wanted === 0) return chunk;
+    const length = Math.min(chunk.end - scan.offset, CLAIM_RECORDS_MAX);
+    await this.#originals.load(Array.from({ length }, (_, i) => readLetter(this.#group, chunk, scan.offset + i)));
+    return scan.ref.log === this.#group.settings.deadLog ? chunk : null;
   }
 
   /** Handles the dead letters in one chunk. Returns false if the scan must stop. */
