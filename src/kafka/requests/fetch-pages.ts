@@ -156,7 +156,9 @@ export class PageReader {
       const isBehind = hasCode(error, ErrorCode.OFFSET_OUT_OF_RANGE) && offset < error.detail.range!.logStart;
       const needsOrder = isBehind || hasCode(error, ErrorCode.DATA_LOSS);
       if (needsOrder && (await logs.state(ref)).kafkaRange !== undefined) return null;
-      if (!isBehind || !(await isCompactedTopic(logs, ref))) throw error;
+      if (!needsOrder || !(await isCompactedTopic(logs, ref))) throw error;
+      // An ordered read skips an accepted loss, also before the first ordered pass.
+      if (!isBehind) return null;
       const result = await logs.read(ref, { from: From.EARLIEST }, limits);
       if (result.kafkaRange !== undefined) return null;
       // In an empty log, only the error can move the consumer, and no reset skips anything.

@@ -99,12 +99,13 @@ export class CompactedNode {
     );
   }
 
-  records(): Promise<ReadRecord[]> {
+  records(from = 0): Promise<ReadRecord[]> {
     return this.keyed.use(async (logs) => {
       const found: ReadRecord[] = [];
       const { logStart, nextOffset } = await logs.confirmedState({ log: LOG });
-      while (logStart + found.length < nextOffset) {
-        const start = { from: From.OFFSET, value: logStart + found.length };
+      const first = Math.max(logStart, from);
+      while (first + found.length < nextOffset) {
+        const start = { from: From.OFFSET, value: first + found.length };
         const { batches } = await logs.read({ log: LOG }, start, { maxBytes: 1 << 20, waitMs: 0 });
         for (const run of batches) for (const record of recordsIn(run)) found.push(record);
       }
@@ -123,8 +124,7 @@ export class CompactedNode {
   /** What a reader from this offset ends with. */
   async table(from = 0): Promise<Map<string, string>> {
     const table = new Map<string, string>();
-    for (const { offset, key, value } of await this.records()) {
-      if (offset < from) continue;
+    for (const { key, value } of await this.records(from)) {
       if (key !== null && value === null) table.delete(key);
       else if (key !== null) table.set(key, value!);
     }

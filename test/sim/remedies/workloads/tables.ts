@@ -1,12 +1,15 @@
 // A compacted log. Each key must keep the value of its last intact record, also after further passes.
+import { keyedRecordAt } from '../../../../src/features/key-index/records.ts';
 import { COMPACTION_TAIL } from '../../../../src/replica/modules/compaction/compaction-tail.ts';
 import { COMPACTION } from '../../../../src/replica/modules/compaction/compaction.ts';
 import type { AnyModule } from '../../../../src/replica/modules/module.ts';
 import { RECORD_AGES } from '../../../../src/replica/modules/record-ages.ts';
+import { FETCH_KEY_LAST, FETCH_KEY_LINEARIZABLE } from '../../../../src/wire/keys.ts';
 import { DESCRIBE_COMPACTION } from '../../../../src/wire/operations/compaction.ts';
+import { FETCH_KEY } from '../../../../src/wire/operations/keys.ts';
 import type { Recorder } from '../recorder.ts';
 import { alter, append, create, latestValue, readAll, stateOf } from '../requests.ts';
-import type { RemedySite } from '../site.ts';
+import type { Client, RemedySite } from '../site.ts';
 import type { Branch, Workload } from '../workload.ts';
 
 export const TABLE_KEYS = Array.from({ length: 12 }, (_, number) => `key-${number}`);
@@ -53,7 +56,18 @@ export class TableWorkload implements Workload {
     for (const key of [...TABLE_KEYS, 'probe']) {
       const value = latestValue(records, key);
       facts.add(`${key} after ${moment}`, value, { keys: loss.revertsKey(key, value) });
+      facts.add(
+        `the read of ${key} by key after ${moment} agrees`,
+        (await this.#readKey(client, key)) === value,
+      );
     }
+  }
+
+  async #readKey(client: Client, key: string): Promise<string | null> {
+    const flags = FETCH_KEY_LAST | FETCH_KEY_LINEARIZABLE;
+    const request = { log: this.log, key: Buffer.from(key), flags, from: 0, maxRecords: 0, maxBytes: 0 };
+    const [found] = (await client.invoke(FETCH_KEY, request)).records;
+    return found === undefined ? null : (keyedRecordAt(found.record, 0)!.value()?.toString() ?? null);
   }
 
   /** A tombstone forces a pass once it has expired. */
