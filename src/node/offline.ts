@@ -153,7 +153,8 @@ async function examineLog(
     if (rebuild.fault !== '') faults.push(`${directory}: ${rebuild.fault}: ${remedy}`);
     // Damage is a finding of its own, which the operator can accept.
     const mapFault = report.damage.length > 0 ? null : faultOfBlockMap(rebuild.state, manifests);
-    if (mapFault !== null) faults.push(`${directory}: ${mapFault}: replace this replica, or restore the log`);
+    const mapRemedy = plan === null || hasPeers ? 'replace this replica, or restore the log' : 'put the file back, or use --accept-loss';
+    if (mapFault !== null) faults.push(`${directory}: ${mapFault}: ${mapRemedy}`);
     const damage = [...report.damage, ...missingSegments(directory, report, rebuild)];
     const lacksEnd = isAhead || report.segments === 0 || isEndUnknown(report);
     return { ...identity, report: { ...report, damage }, plan, effects: plan?.effects ?? [], hasPeers, lacksEnd };

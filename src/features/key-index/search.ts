@@ -5,6 +5,7 @@
 // searched causes an error and never looks like the absence of the key, unless an operator has accepted its loss.
 import { COMPACTION } from '../../replica/modules/compaction/compaction.ts';
 import { skipAcceptedGaps } from '../../replica/records/accepted-gaps.ts';
+import { hasStepsOrResults } from '../../replica/records/job-logs.ts';
 import { DamageError } from '../../segment/damage.ts';
 import { batchCompression } from '../../wire/batch.ts';
 import type { KeyedRecord } from '../../wire/keys.ts';
@@ -47,9 +48,14 @@ export class KeySearch {
   /** The batches that were read ahead, by their first candidate. */
   #ahead: Map<Candidate, Promise<Buffer>> | null = null;
 
-  /** The index must be loaded. A search for a key's history fails at an accepted loss, except in a compacted log. */
+  /**
+   * The index must be loaded. A search for a key's history fails at an accepted loss, except in a compacted log, and
+   * in the logs of a job queue, where it would fail for every new job.
+   */
   constructor(index: KeyIndex, key: Buffer, purpose: 'state' | 'history' = 'state') {
-    this.#skipsAccepted = purpose === 'state' || index.replica.state.modules.has(COMPACTION);
+    const { name, state } = index.replica;
+    this.#skipsAccepted =
+      purpose === 'state' || state.modules.has(COMPACTION) || hasStepsOrResults(name, state);
     this.#index = index;
     this.#key = key;
     this.hash = index.parts!.hasher.hashOf(key);

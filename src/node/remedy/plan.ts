@@ -9,6 +9,7 @@ import {
   gapsOf,
   isAccepted,
   type LogExtent,
+  lacksManifests,
   lostEndOf,
   toAccepted,
 } from '../../replica/salvage/losses.ts';
@@ -51,7 +52,8 @@ export interface SalvagePlan {
 export async function planSalvage(log: CheckedLog): Promise<SalvagePlan | null> {
   const { report, rebuild, descriptor } = log;
   const { logStart, appliedIndex } = rebuild.state;
-  const isComplete = report.firstOffset <= logStart && appliedIndex <= report.lastIndex;
+  const lacksBlocks = lacksManifests(report, rebuild.state);
+  const isComplete = !lacksBlocks && report.firstOffset <= logStart && appliedIndex <= report.lastIndex;
   if (isComplete && report.damage.length === 0 && rebuild.fault === '') return null;
   if (report.segments === 0 && report.damage[0]!.reason !== NO_SEGMENT) return null;
 
@@ -68,7 +70,7 @@ export async function planSalvage(log: CheckedLog): Promise<SalvagePlan | null> 
   // Damage to trimmed entries costs nothing, but it blocks copies of the log until it is accepted.
   const destroyed = destroyedRanges(extent);
   const blocksCopies = destroyed.some((range) => !isAccepted(range, acceptedRangesOf(base.modules)));
-  if (losses.length === 0 && rebuild.fault === '' && !blocksCopies) return null;
+  if (losses.length === 0 && rebuild.fault === '' && !blocksCopies && !lacksBlocks) return null;
 
   const isCatalog = descriptor.name === CLUSTER_LOG;
   if (isCatalog) base.plugIn(new Catalog());
@@ -76,7 +78,8 @@ export async function planSalvage(log: CheckedLog): Promise<SalvagePlan | null> 
   const facts = await factsOf(log, extent, siblings);
   const salvage = new Salvage(facts, base, isCatalog ? null : ahead, losses);
   await replay(log, salvage);
-  const replayed = salvage.isInDoubt || gaps.length > 0 || blocksCopies ? null : encodeSnapshot(base);
+  const replayed =
+    salvage.isInDoubt || lacksBlocks || gaps.length > 0 || blocksCopies ? null : encodeSnapshot(base);
   for (const request of salvage.reachEnd(extent.lastIndex)) await scan(log, siblings, request);
   salvage.finish();
   if (rebuild.fault === SALVAGE_LOST) salvage.announce('definitions', SALVAGE_LOST_EFFECT);

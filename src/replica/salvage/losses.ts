@@ -2,6 +2,7 @@
 import type { VerifyReport } from '../../segment/recovery/verify.ts';
 import { LIST_LENGTH_MAX, NONE } from '../../wire/limits.ts';
 import { type AcceptedRange, acceptedRangesOf } from '../modules/accepted-loss.ts';
+import { orderOf } from '../modules/kafka/record-order.ts';
 import type { ReplicaState } from '../state.ts';
 import type { LostRange } from './rule.ts';
 
@@ -41,6 +42,11 @@ export function gapsOf(extent: LogExtent, base: ReplicaState, logStart: number):
       const isOneBatch = range.firstIndex === range.lastIndex && range.firstOffset < range.endOffset;
       return { ...range, isEnd: false, mayHaveControl: !isOneBatch };
     });
+}
+
+/** Whether missing oldest segments had blocks of an ordered topic. A block of tombstones takes no offsets. */
+export function lacksManifests({ firstIndex }: LogExtent, { modules }: ReplicaState): boolean {
+  return firstIndex > (orderOf(modules)?.neededIndex ?? Infinity);
 }
 
 export function isEndUnknown({ damage }: LogExtent): boolean {

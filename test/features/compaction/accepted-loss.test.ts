@@ -1,7 +1,9 @@
 // Tables, reads by key and key streams after `sidelog verify --accept-loss`.
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
+import { journalLogOf } from '../../../src/wire/groups/task-format.ts';
 import { FETCH_KEY_LAST } from '../../../src/wire/keys.ts';
+import { ensureKeyedLog } from '../../../src/wire/session/keyed-logs.ts';
 import { KeyedNode, LOG } from '../key-index/support.ts';
 import { creation } from '../key-streams/requests.ts';
 import { StreamNode } from '../key-streams/support.ts';
@@ -79,6 +81,18 @@ test("a key's history has its intact records and reports the gap, and conditions
   assert.is(await node.read('b', { flags: FETCH_KEY_LAST }), 'DATA_LOSS');
   assert.is(await node.appendIf({ a: 1 }), 'KEY_CHANGED 0 at 3');
   assert.is(await node.appendIf({ fresh: 0 }), 'stored at 4');
+});
+
+test('new and old jobs can read their steps', async () => {
+  const log = journalLogOf('queue');
+  const node = await KeyedNode.start();
+  await node.use((logs) => ensureKeyedLog(logs, log));
+  await node.produce(
+    ['1', 'lost', '2'].map((value) => [{ key: 'old', value }]),
+    log,
+  );
+  await node.continueIn(acceptLossOfValue(node.world, log, 'lost'));
+  assert.equal([await node.read('old', { log }), await node.read('new', { log })], ['0,2 to 3', ' to 3']);
 });
 
 test('a stream reports only its own lost part, and new streams can be created', async () => {

@@ -19,7 +19,6 @@ export const RULES: readonly SalvageRule[] = [
   // This rule comes first, because it sets the log's start.
   RECORDS_RULE,
   COMPACTION_RULE,
-  KEY_INDEX_RULE,
   KAFKA_PRODUCERS_RULE,
   POSITIONS_RULE,
   PRODUCERS_RULE,
@@ -33,5 +32,6 @@ export const RULES: readonly SalvageRule[] = [
   SCHEDULES_RULE,
   CRONS_RULE,
   GROUPS_RULE,
+  KEY_INDEX_RULE,
   DEFINITIONS_RULE,
 ];

@@ -1,8 +1,9 @@
-// The salvage of a log's key index setting. It must follow the rule for compaction, which announces a table's losses.
+// The salvage of a log's key index setting. It must follow the rules for compaction and for origins.
 import { batchIndex, CONDITIONAL_PRODUCER, isControl, producerId } from '../../../wire/batch.ts';
 import { ACCEPTED_LOSS } from '../../modules/accepted-loss.ts';
 import { COMPACTION } from '../../modules/compaction/compaction.ts';
 import { hasKeyIndex, KEY_INDEX } from '../../modules/key-index.ts';
+import { hasStepsOrResults } from '../../records/job-logs.ts';
 import type { FeatureSalvage, SalvageContext, SalvageRule } from '../rule.ts';
 
 export const KEY_INDEX_RULE: SalvageRule = {
@@ -15,9 +16,11 @@ export const KEY_INDEX_RULE: SalvageRule = {
         context.state.modules.of(KEY_INDEX).apply(true);
     },
     finish(): void {
-      const { ahead, state } = context;
+      const { ahead, state, log, isInDoubt } = context;
       if (state.modules.has(COMPACTION)) return;
       if (ahead?.modules.has(KEY_INDEX)) state.modules.replace(KEY_INDEX, ahead.modules.of(KEY_INDEX));
+      if (isInDoubt && !state.modules.has(KEY_INDEX) && hasStepsOrResults(log.name, state))
+        state.modules.of(KEY_INDEX).apply(true);
       if (hasKeyIndex(state.modules)) announceLosses(context);
     },
   }),
@@ -30,13 +33,22 @@ function announceLosses(context: SalvageContext): void {
   );
   if (lost.length === 0) return;
   const gap = lost.findLast(({ isEnd, endOffset }) => !isEnd && endOffset > state.logStart);
+  const isBlocked = gap !== undefined && log.activeVersion < ACCEPTED_LOSS.activeVersion;
+  if (!isBlocked && hasStepsOrResults(log.name, state)) {
+    context.announce(
+      'keys',
+      'a job whose records are lost may repeat a step, become dead, lack output, or have no result or that of an ' +
+        'earlier attempt: check the jobs of that time',
+    );
+    return;
+  }
   if (gap !== undefined) {
     context.announce(
       'keys',
       'a read by key reports DATA_LOSS at the lost records: continue at the end of its range',
     );
   }
-  if (gap !== undefined && log.activeVersion < ACCEPTED_LOSS.activeVersion) {
+  if (isBlocked) {
     context.announce(
       'key streams',
       `streams and conditional appends report DATA_LOSS below active version ${ACCEPTED_LOSS.activeVersion}: ` +

@@ -4,6 +4,7 @@ import {
   CHANGE_KEY_STREAM,
   type ChangeRequest,
   KeyOutcome,
+  ReadFrom,
 } from '../../../../src/features/key-streams/operations.ts';
 import { STREAM_START, StreamReader } from '../../../../src/features/key-streams/reader.ts';
 import { emptyRequest } from '../../../../src/features/key-streams/state.ts';
@@ -57,21 +58,15 @@ export class StepWorkload implements Workload {
       const count = await countStep(client, value);
       facts.add(`the count of step ${value}`, count, {
         records: count === 0 && loss.hasRecord(value),
-        keys: count === 0 && loss.hasGapAfter(value),
       });
       facts.add(`a repetition of step ${value}`, await outcomeOf(storeStep(client, value)), {
         records: count === 0,
       });
     }
-    const hasGap = loss.destroyed.some(({ records }) => records.length > 0);
     for (const [key, values] of this.#streams) {
-      const reading = readStream(site, key);
-      const outcome = await outcomeOf(reading);
-      // Nothing tells which keys the destroyed records had, so any stream may report the loss.
-      const reportsLoss = hasGap && outcome === 'DATA_LOSS';
-      const found = outcome === 'OK' ? await reading : outcome;
+      const found = await readStream(site, key);
       const hasIntact = String(found) === String(values.filter((value) => !loss.hasRecord(value)));
-      facts.add(`stream ${key}`, found, { 'key streams': reportsLoss, records: hasIntact });
+      facts.add(`stream ${key}`, found, { records: hasIntact });
     }
   }
 
@@ -141,14 +136,13 @@ function readStream(site: RemedySite, key: string): Promise<string[]> {
       monotonicMs: () => site.nowMs,
     });
     const values: string[] = [];
-    let page = await reader.open(STREAM_START);
-    for (
-      let offset = -1;
-      page.outcome === KeyOutcome.OK && page.nextOffset > offset;
-      page = await reader.next(offset, 0)
-    ) {
+    for (let position = STREAM_START; ; ) {
+      const page = await reader.open(position);
+      // A lost part is reported like a trimmed one, with the offset of the rest.
+      if (page.outcome !== KeyOutcome.OK && page.outcome !== KeyOutcome.TRIMMED) break;
       values.push(...valuesOf(page));
-      offset = page.nextOffset;
+      if (page.nextOffset === page.stream!.end) break;
+      position = { from: ReadFrom.OFFSET, id: page.stream!.id, offset: page.nextOffset };
     }
     return values;
   });
