@@ -71,10 +71,11 @@ async function recover(incident: Incident): Promise<void> {
   await continueFrom(site, disk);
 }
 
-function continueFrom(site: RemedySite, disk: SimDisk): Promise<void> {
+async function continueFrom(site: RemedySite, disk: SimDisk): Promise<void> {
   for (const node of site.nodes) node.wipe();
   site.client.node.mount(disk.media);
-  return site.start();
+  await site.start();
+  if (site.isCluster) await site.until('every log has its replicas', () => site.cluster.unfinished() === '');
 }
 
 /** The logs are damaged in the trash. Forwards and mirrors would create their logs again, so those are not deleted. */
