@@ -37,10 +37,12 @@ export function diagnose(
   plan: RecoveryPlan | null,
 ): Diagnosis {
   if (judged.log.phase === 'deleted') return { ...NO_FINDING, note: DELETED_NOTE, stopsWrites: true };
-  const needsRecovery = plan !== null && !lacksMajority(judged.replicas);
+  const needsRecovery = plan !== null && !plan.hasLeader && !lacksMajority(judged.replicas);
   const outage = needsRecovery ? lossOf(catalog, judged) : outageOf(catalog, sight, judged);
   const finding = outage ?? weaknessOf(catalog, sight, judged) ?? NO_FINDING;
-  return { ...finding, note: lastingDamage(judged.replicas), stopsWrites: outage !== null };
+  const isAcceptable = plan?.hasLeader === true && judged.log !== catalog.own;
+  const advice = isAcceptable ? `; to accept the loss: ${recoverCommandFor(judged.log)}` : '';
+  return { ...finding, note: lastingDamage(judged.replicas) + advice, stopsWrites: outage !== null };
 }
 
 /** Whether at least half of the voters are down. */
@@ -95,12 +97,15 @@ function lossOf(catalog: Catalog, { log, replicas }: JudgedLog): Finding {
   const causes = voters.flatMap((voter) => (voter.found === undefined ? [] : faultOf(voter).problem));
   if (missingCount > 0) causes.push(`the files of ${missingCount} of its voters are gone`);
   if (down.length > 0) causes.push(`${names(down)} down`);
-  const name = log.name.startsWith('$') ? `'${log.name}'` : log.name;
-  const command = log === catalog.own ? RECOVER_CLUSTER : `sidelog cluster recover ${name}`;
+  const command = log === catalog.own ? RECOVER_CLUSTER : recoverCommandFor(log);
   const isRepairable = voters.some((voter) => voter.fault === 'damaged' && !hasLastingDamage(voter));
   const repair = isRepairable ? 'wait for the replicas to repair each other; if this stays: ' : '';
   const first = down.length > 0 ? `bring ${names(down)} back; if that is impossible: ` : repair;
   return { problem: `no leader can be elected: ${causes.join('; ')}`, remedy: first + command };
+}
+
+function recoverCommandFor({ name }: CatalogLog): string {
+  return `sidelog cluster recover ${name.startsWith('$') ? `'${name}'` : name}`;
 }
 
 function wayBack(catalog: Catalog, sight: StatusSight, log: CatalogLog, down: JudgedReplica[]): string {

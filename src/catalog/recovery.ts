@@ -6,7 +6,7 @@
 import type { JudgedLog, JudgedReplica } from './status.ts';
 import type { Id } from './types.ts';
 
-/** The last readable entry of a replica that knows no leader. */
+/** The last readable entry of a replica that knows no leader, or of a damaged leader. */
 export interface ReplicaEnd {
   readonly uid: Id;
   readonly replicaId: number;
@@ -20,13 +20,16 @@ export interface RecoveryPlan {
   readonly source: EndedReplica | null;
   /** The log waits for a leader to delete it, so nothing is continued. */
   readonly isDeleting?: true;
+  /** The source leads the log, which accepts records until it is recovered. */
+  readonly hasLeader?: true;
 }
 
 type EndedReplica = JudgedReplica & { readonly end: ReplicaEnd };
 
 /** Returns null if the log needs no recovery, or if that is not known yet. */
 export function planRecovery({ log, report, replicas }: JudgedLog): RecoveryPlan | null {
-  if (report !== undefined || (log.phase !== 'live' && log.phase !== 'deleting')) return null;
+  if (report !== undefined) return log.phase === 'live' ? planFromLeader(report.leader, replicas) : null;
+  if (log.phase !== 'live' && log.phase !== 'deleting') return null;
   // This count includes voters whose files are gone, which `replicas` omits.
   const voterCount = log.configured.voters.length;
   const living = replicas.filter(({ isAlive, isRemoved }) => isAlive && !isRemoved);
@@ -50,6 +53,13 @@ export function planRecovery({ log, report, replicas }: JudgedLog): RecoveryPlan
   return source === null && voterCount === 1 ? null : { source };
 }
 
+/** If all of several voters have lost an entry, its readers wait for a repair until that loss is accepted. */
+function planFromLeader(leader: Id, replicas: readonly JudgedReplica[]): RecoveryPlan | null {
+  const voters = replicas.filter(({ votes }) => votes);
+  const source = voters.filter(hasEnd).find(({ nodeId }) => nodeId === leader);
+  return voters.length > 1 && source?.isBeyondRepair === true ? { source, hasLeader: true } : null;
+}
+
 /** Returns the living replica with the newest entries, and among those the one with the fewest damaged entries. */
 export function chooseSource(replicas: readonly JudgedReplica[]): EndedReplica | null {
   const [source = null] = replicas
@@ -60,19 +70,18 @@ export function chooseSource(replicas: readonly JudgedReplica[]): EndedReplica |
 }
 
 /** Tells the operator what the recovery does. */
-export function describeRecovery({ source, isDeleting }: RecoveryPlan): string {
+export function describeRecovery({ source, isDeleting, hasLeader }: RecoveryPlan): string {
   if (isDeleting) return 'the log is being deleted, so its deletion is completed';
   if (source === null)
     return 'no replica is readable, so the log is deleted, and its files are kept in set-aside/';
   const { found } = source;
   const damage = found?.kind === 'damaged' ? ` (${found.detail})` : '';
-  const state =
-    found === undefined || found.ranges.length === 0
-      ? ''
-      : '. This replica has damaged entries, so later changes to producers, positions, the fence and trims may be lost';
+  const later = hasLeader
+    ? "Stop the log's producers first: records that are acknowledged during the recovery may be lost"
+    : 'Later records are lost, even if they were acknowledged';
   return (
     `the log continues under a new log_uid at offset ${source.end.nextOffset}, from the replica on ${source.node}${damage}. ` +
-    `Later records are lost, even if they were acknowledged. The other replicas are kept in set-aside/${state}`
+    `${later}. The other replicas are kept in set-aside/`
   );
 }
 

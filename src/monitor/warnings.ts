@@ -43,8 +43,8 @@ export const WARNINGS: readonly Warning[] = [
   {
     phrases: ['that no replica can repair', 'cannot be filled past the damage'],
     explanation:
-      'No replica has an intact copy. Trim the log past the damage, or restore a backup. If the log is compacted, ' +
-      'copy its readable records to a new log instead of trimming it.',
+      'No replica has an intact copy. Restore a backup, or keep the intact records with ' +
+      '`sidelog cluster recover LOG`. If the log has one voter, stop its node and run `sidelog verify --accept-loss`.',
   },
   {
     phrases: ['--max-logs allows'],

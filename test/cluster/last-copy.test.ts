@@ -44,4 +44,20 @@ test('the status advises a recovery if the elected replica cannot apply an entry
   assert.match(logs.find(({ name }) => name === LOG)!.remedy, 'sidelog cluster recover');
 });
 
+test('a log with a leader can be recovered if every replica has lost the same record', async () => {
+  const { story } = await stoppedCluster();
+  await start(story);
+  for (const node of story.nodes) flip(node, 4);
+  flip(story.leaderOf(LOG)!, 10);
+  await story.read(story.leaderOf(LOG)!, LOG).catch(() => {});
+  await story.pass(10);
+  const { logs } = await story.finish(partOf(story.nodes[0]!).status());
+  const { isServed, note } = logs.find(({ name }) => name === LOG)!;
+  assert.ok(isServed);
+  assert.match(note, `to accept the loss: sidelog cluster recover ${LOG}`);
+  await recoverIfAdvised(story);
+  await poll(story, () => story.cluster.unfinished() === '');
+  await assertHasAllBut(story, story.nodes, [4]);
+});
+
 test.run();

@@ -89,6 +89,7 @@ const recoverCommand: Command = {
 replica lacks are lost. If most of the log's nodes are unreachable, they are removed from the cluster.
 If replicas are lost or damaged on living nodes, those nodes stay: the log continues from the replica
 with the newest records, and the others are kept in set-aside/ of their data directories.
+The same applies if every replica has lost the same records.
 A log without a readable replica is deleted. If the cluster itself has no majority, see sidelog recover.`,
   async run({ values, operands: [name] }) {
     const { logs, catalogLeader, doubt, activeVersion } = await fetchCluster(connectOptions(values));
@@ -121,7 +122,10 @@ A log without a readable replica is deleted. If the cluster itself has no majori
     if (catalogLeader === '') throw new CliError(NO_MAJORITY);
     const isLost = silent.length === voters.length;
     const effect = isLost ? `no copy of log "${name}" is left, so it is deleted; "sidelog log list --deleted" then shows what can be restored` : `they are taken out of the cluster, and what only they have of log "${name}" is lost`;
-    const losses = isLost ? [] : (await previewRecovery(log.name, values)).losses;
+    const preview = isLost ? null : await previewRecovery(log.name, values);
+    const losses = preview?.losses ?? [];
+    // The check has found damage, which an undelete would not salvage.
+    const needsSalvage = Boolean(preview?.effect) && !usesTrash;
     const question = `nothing was changed. If ${names(silent)} will never come back, add --accept-loss: ${effect}`;
     if (values['accept-loss'] !== true) throw new CliError([question, ...listLosses(losses)].join('\n'));
     await withClient(values, async (client) => {
@@ -138,7 +142,7 @@ A log without a readable replica is deleted. If the cluster itself has no majori
         throw new CliError('nothing was changed. Release 0.8 cannot recover one log of a topic: upgrade the nodes');
       for (const node of removed) await client.removeNode(node, { force: true });
       // The deletion of a head would take its healthy partitions along, and a partition cannot be deleted alone.
-      const restored = roles.has(name!)
+      const restored = roles.has(name!) || needsSalvage
         ? { logUid: (await client.logs.recover(log.name)).logUid }
         : await client.logs.delete(log.name, { logUid }).then(() => client.logs.restore(log.name, logUid));
       const sentence = `Recovered log "${name}", under the new log_uid ${restored.logUid}.`;
@@ -164,7 +168,8 @@ async function replaceReplicas(log: LogStatus, removed: readonly string[], value
   if (values['accept-loss'] !== true || recovery === undefined) {
     const removal = removed.length > 0 ? ` The command also removes ${removed.join(', ')} from the cluster.` : '';
     const outcome = recovery === undefined ? '' : ` --accept-loss\nThen ${recovery}.${removal}`;
-    const question = `nothing was changed. Log "${name}": ${problem}.\nRemedy: ${remedy}${outcome}`;
+    const finding = log.leader !== '' && recovery !== undefined ? log.note : `${problem}.\nRemedy: ${remedy}`;
+    const question = `nothing was changed. Log "${name}": ${finding}${outcome}`;
     throw new CliError([question, ...listLosses(losses)].join('\n'));
   }
   const { logUid, effect } = await withClient(values, async (client) => {

@@ -245,11 +245,12 @@ function lost(detail: string): Finding {
   return { ...stopped(detail), isLost: true };
 }
 
-/** Returns null for a replica that is closed or knows a leader, which keeps the report of a healthy node small. */
+/** Returns null for a replica that cannot be the source of a recovery, which keeps a healthy node's report small. */
 function endOf({ uid, replica, descriptor: { replicaId } }: LogSlot): ReplicaEnd | null {
   if (replica === null) return null;
   const { isInTouch, core } = replica.group;
-  if (isInTouch && core.serving !== 'stopped' && core.serving !== 'lost') return null;
+  const isDamagedLeader = core.role === 'leader' && !core.isSoleVoter && damageIn(replica) !== null;
+  if (isInTouch && !isDamagedLeader && core.serving !== 'stopped' && core.serving !== 'lost') return null;
   const { lastTerm: term, lastIndex: index, nextOffset } = replica.log;
   return { uid, replicaId, term, index, nextOffset };
 }

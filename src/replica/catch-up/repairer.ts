@@ -87,7 +87,8 @@ export class Repairer {
     this.#lookAtMs = nowMs + LOOK_EVERY_MS;
     this.#look();
     const isWaiting = this.#looksForLeader > 0 && this.#looksForLeader <= LOOKS_FOR_LEADER_MAX && this.#awaitsLeader;
-    if (!this.#busy && !isWaiting) this.idleRounds++;
+    const isHandingOver = this.damaged && this.#ports.leads() && this.#handOvers <= HAND_OVERS_MAX;
+    if (!this.#busy && !isWaiting && !isHandingOver) this.idleRounds++;
   }
 
   #look(): void {

@@ -1,5 +1,8 @@
 // The procedures of docs/reference/recovery.md. Each one damages a stopped site, applies a remedy, and starts the site.
 import { CLUSTER_LOG } from '../../../src/catalog/types.ts';
+import { DiskError } from '../../../src/index/disk.ts';
+import { DamageError } from '../../../src/segment/damage.ts';
+import { ignoreError } from '../../../src/wire/errors.ts';
 import { DEFAULT_SETTINGS } from '../../../src/wire/session/logs.ts';
 import type { SimDisk } from '../../support/sim-disk.ts';
 import * as commands from './commands.ts';
@@ -106,6 +109,23 @@ async function clusterRecover(incident: Incident): Promise<void> {
   );
   await site.start();
   await site.sleep(2 * SETTLING_MS);
+  await recoverAsAdvised(incident);
+  await readEveryEntry(site);
+  await site.sleep(2 * SETTLING_MS);
+  await recoverAsAdvised(incident);
+}
+
+/** Reveals the damage that no request has met yet, as the scrubber eventually does. */
+async function readEveryEntry({ nodes }: RemedySite): Promise<void> {
+  for (const slot of nodes.flatMap(({ node }) => node!.replicas.slots())) {
+    const { replica } = slot;
+    const check = replica?.log.check(replica.log.durableIndex, () => slot.replica === replica);
+    await check?.catch(ignoreError([DamageError, DiskError], false));
+  }
+}
+
+async function recoverAsAdvised(incident: Incident): Promise<void> {
+  const { site } = incident;
   const { logs } = await site.client.node.node!.cluster!.status();
   for (const { name, recovery, problem, remedy } of logs) {
     site.say(`status of ${name}: ${problem}; ${remedy}`);
