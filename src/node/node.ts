@@ -50,6 +50,7 @@ import type { NodeMemory } from './node-memory.ts';
 import type { LogSlot } from './logs/opener.ts';
 import { Replicas } from './logs/replicas.ts';
 import type { ReplicaOwner } from './logs/replicas.ts';
+import { needsTicks, tickSlot } from './logs/ticks.ts';
 import { Scrub } from './disk/scrub.ts';
 import type { StoredScrub } from './disk/scrub.ts';
 import { BALLAST_BYTES, copyReserve, Space } from './disk/space.ts';
@@ -563,28 +564,6 @@ function incarnations(start: number): () => number {
 function awaitsFollowers({ group, log, state }: LogReplica): boolean {
   const leads = group.office === 'leading' || group.office === 'elected';
   return leads && !group.core.isSoleVoter && state.appliedIndex < log.lastIndex;
-}
-
-function needsTicks({ replica, upkeep, changing, waitingTasks }: LogSlot): boolean {
-  if (changing !== null || waitingTasks > 0) return true;
-  if (replica === null) return false;
-  const { isAlone, asleep } = replica.group.core;
-  return !(isAlone || asleep) || replica.isWriting || replica.log.awaitsInterval || upkeep?.idle === false;
-}
-
-function tickSlot(slot: LogSlot, nowMs: number): void {
-  slot.expireTasks(nowMs);
-  // A log that is being closed is ticked, too, because requests in flight still have their deadlines.
-  const { upkeep } = slot;
-  if (upkeep === null) return;
-  const { replica } = upkeep;
-  replica.pending.expire(nowMs, replica);
-  replica.modules.tick(nowMs);
-  replica.log.tick(nowMs);
-  // Every node acts on the catalog, so its followers always wait for commits.
-  replica.group.tick(nowMs, replica.readers.count > 0 || replica.state.machine !== null);
-  upkeep.tick(nowMs);
-  slot.resting = replica.group.core.asleep ? replica.group.core : null;
 }
 
 /** From now on the clocks of the other servers count, too. */

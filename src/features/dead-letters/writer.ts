@@ -159,7 +159,10 @@ export class DeadLetterWriter {
     const origin = `${SERVER_ORIGIN_PREFIX}${log}/${kind}/${name}`;
     const inherited = dying.inherited?.length ? dying.inherited : undefined;
     const move = { origin, expected, next: dying.first + count, check: checkOf(dying, count) };
-    const response = await this.#logs.appendOrigin({ log: this.#log }, { ...move, inherited, batch: builder.finish() });
+    const response = await this.#logs.appendOrigin(
+      { log: this.#log },
+      { ...move, inherited, batch: builder.finish() },
+    );
     dying.appended?.(response.baseOffset);
     return { count, lost };
   }

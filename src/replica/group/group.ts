@@ -20,7 +20,7 @@ import type { ConfigChange } from '../../raft/config.ts';
 import type { ChangeRefusal } from '../../raft/config-change.ts';
 import { RaftLoop } from '../../raft/driver/loop.ts';
 import type { LoopSink } from '../../raft/driver/ports.ts';
-import type { Effects, IdleChange, RoleChange } from '../../raft/effects.ts';
+import type { Effects, RoleChange } from '../../raft/effects.ts';
 import type { RaftNode } from '../../raft/node.ts';
 import type { TransferRefusal } from '../../raft/transfer.ts';
 import { NOBODY } from '../../raft/types.ts';
@@ -37,6 +37,7 @@ import { condition, stopReason } from './condition.ts';
 import type { Condition, Office } from './condition.ts';
 import { BEHIND_MS, CUT_OFF_MS, Lasting, UNANSWERED_MS } from './contact.ts';
 import { RaftFeed, RaftReads } from './feed.ts';
+import { noteIdle, noteSleep } from './idle.ts';
 import { Lags } from './lags.ts';
 import { RaftLogPort } from './log-port.ts';
 import { OffsiteGate } from './offsite-gate.ts';
@@ -455,8 +456,8 @@ export class RaftGroup implements LoopSink, LogEvents, WatchedGroup {
     if (role !== null) this.#roleChanged(role);
     if (effects.configChanged) this.copies = this.core.copies;
     for (const wanted of catchUps) this.#catchUp.begin(wanted);
-    for (const change of idleChanges) this.#noteIdle(change);
-    if (awake !== null) this.#noteSleep(!awake);
+    for (const change of idleChanges) noteIdle(this, this.#options, change);
+    if (awake !== null) noteSleep(this, this.#options, !awake);
     if (fault === null) return;
     if (fault === 'committed_entries_differ') return this.#diverged();
     this.#options.report('replica lost', fault);
@@ -503,22 +504,6 @@ export class RaftGroup implements LoopSink, LogEvents, WatchedGroup {
     if (isLeader) this.#opened.release();
     else this.#options.ledAnew();
     this.#wake();
-  }
-
-  /** Tells the watch whether its digest replaces the heartbeats to a peer. */
-  #noteIdle({ nodeId, replicaId: follower, idle }: IdleChange): void {
-    const { watch, raft } = this.#options;
-    const { logUid, replicaId: leader } = raft.identity;
-    if (idle) watch.idleAt(nodeId, { logUid, leader, follower, term: this.core.term, group: this });
-    else watch.busyAt(nodeId, logUid);
-  }
-
-  #noteSleep(asleep: boolean): void {
-    const { watch, raft } = this.#options;
-    const { logUid, replicaId: follower } = raft.identity;
-    const { role, leader, leaderNode, term } = this.core;
-    if (!asleep) watch.awake(logUid);
-    else if (role === 'follower' && leader !== NOBODY) watch.asleepUnder(leaderNode, { logUid, leader, follower, term, group: this });
   }
 
   // Applying and leading

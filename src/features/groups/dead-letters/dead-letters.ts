@@ -133,7 +133,12 @@ export class DeadLetters {
   #includeInScans(offset: number): void {
     const { id: groupId, letters } = this.#group;
     if (offset >= letters.progress.offset || !this.mayStage) return;
-    this.#leader.stage({ type: GroupChangeType.RETRY, groupId, progress: { ...letters.progress, offset }, rows: [] });
+    this.#leader.stage({
+      type: GroupChangeType.RETRY,
+      groupId,
+      progress: { ...letters.progress, offset },
+      rows: [],
+    });
   }
 
   /** Keeps drop-read from deleting the jobs of a missing segment file, which can be retried once it is put back. */

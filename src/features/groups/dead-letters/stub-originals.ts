@@ -36,7 +36,9 @@ export class StubOriginals {
     const record = await records.load(offset, READ_ONE_SIZE);
     if (record.fault === '') {
       this.#keys.set(letterOffset, keyHashOf(record));
-    } else if (missingRanges(replica).some(({ firstOffset, endOffset }) => firstOffset <= offset && offset < endOffset)) {
+    } else if (
+      missingRanges(replica).some(({ firstOffset, endOffset }) => firstOffset <= offset && offset < endOffset)
+    ) {
       // The job gets a new stub. Passing over this one would lose the job, although its file may still be put back.
       this.#keys.set(letterOffset, NO_KEY);
     }

@@ -276,7 +276,8 @@ export class WaitingLetters {
       return `${limit}: retry or discard the oldest first`;
     }
     if (handling === 'discard') return '';
-    if (this.#originals.keyOf(letter) === null) return `the dead letter of job ${offset} lacks its record: it can only be discarded`;
+    if (this.#originals.keyOf(letter) === null)
+      return `the dead letter of job ${offset} lacks its record: it can only be discarded`;
     if (!group.mayRevive(offset)) return `job ${offset} is open again: its dead letter can only be discarded`;
     if (this.#leader.roomFor(group) > 0) return '';
     return 'the group has as many open records as it may: try again when the workers have caught up';
@@ -396,7 +397,9 @@ export class WaitingLetters {
     const chunk = await this.#readOn(scan);
     if (chunk === null || handling === 'discard' || wanted === 0) return chunk;
     const length = Math.min(chunk.end - scan.offset, CLAIM_RECORDS_MAX);
-    await this.#originals.load(Array.from({ length }, (_, i) => readLetter(this.#group, chunk, scan.offset + i)));
+    await this.#originals.load(
+      Array.from({ length }, (_, i) => readLetter(this.#group, chunk, scan.offset + i)),
+    );
     return scan.ref.log === this.#group.settings.deadLog ? chunk : null;
   }
 

@@ -385,7 +385,8 @@ export class GroupRows {
       this.#removeAnyRow(row, JobOutcome.LOST, 0);
       this.totals.lost++;
     }
-    for (let at = this.skipped.firstFrom(end); at < this.next; at = this.skipped.firstFrom(at)) this.skipped.delete(at);
+    for (let at = this.skipped.firstFrom(end); at < this.next; at = this.skipped.firstFrom(at))
+      this.skipped.delete(at);
     for (const offset of this.canceledAhead) if (offset >= end) this.canceledAhead.delete(offset);
     this.outcomes?.record(end, this.next, JobOutcome.DONE);
     this.next = Math.min(this.next, end);

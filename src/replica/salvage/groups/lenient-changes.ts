@@ -31,7 +31,8 @@ export function applyLeniently(table: GroupTable, group: GroupRows, change: OfOn
     case GroupChangeType.RETRY:
     case GroupChangeType.HANDLE_LETTER:
       for (const { offset } of change.rows) if (rowAt(table, group, offset)) group.removeDead(offset, 0);
-      if ('number' in change || continues(group, change.progress, change.rows.length)) tryApply(table, change);
+      if ('number' in change || continues(group, change.progress, change.rows.length))
+        tryApply(table, change);
       else tryApply(table, { ...change, progress: group.letters.progress });
       return;
     case GroupChangeType.DISCARD:

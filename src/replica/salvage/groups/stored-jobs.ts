@@ -37,7 +37,8 @@ export function adoptLetters(group: GroupRows, logUid: string, buffer: Buffer, a
     const row = /^\d{1,15}$/.test(facts.offset ?? '') ? group.get(Number(facts.offset)) : undefined;
     if (row?.state !== RowState.DYING || letterOffset <= row.letterOffset) continue;
     group.removeDead(row.offset, number);
-    if (number < letters.progress.number || letters.outOfTurn.has(number)) group.outcomes?.discard(number, number + 1);
+    if (number < letters.progress.number || letters.outOfTurn.has(number))
+      group.outcomes?.discard(number, number + 1);
   }
 }
 

@@ -60,7 +60,10 @@ class GroupSalvage implements FeatureSalvage {
     const table = this.#table;
     if (!isInDoubt || (late?.ids.lastId ?? table.lastGroupId) === 0) return [];
     const logUid = state.logUid.toString('hex');
-    const perGroup = (name: string, visit: (group: GroupRows, buffer: Buffer, at: number) => void): ScanRequest => ({
+    const perGroup = (
+      name: string,
+      visit: (group: GroupRows, buffer: Buffer, at: number) => void,
+    ): ScanRequest => ({
       name,
       visit(buffer, at): void {
         for (const group of table.groups()) visit(group, buffer, at);
@@ -72,7 +75,11 @@ class GroupSalvage implements FeatureSalvage {
       }),
     );
     if (late === null) return ofLetters;
-    return [{ name: log.name, visit: (buffer, at) => late.visit(buffer, at) }, perGroup(log.name, restoreKeys), ...ofLetters];
+    return [
+      { name: log.name, visit: (buffer, at) => late.visit(buffer, at) },
+      perGroup(log.name, restoreKeys),
+      ...ofLetters,
+    ];
   }
 
   finish(): void {
@@ -88,7 +95,9 @@ class GroupSalvage implements FeatureSalvage {
   }
 
   #announceLostJobs(group: GroupRows): void {
-    const hit = this.#context.losses.filter(({ firstOffset, endOffset }) => group.nextUnfinished(firstOffset) < endOffset);
+    const hit = this.#context.losses.filter(
+      ({ firstOffset, endOffset }) => group.nextUnfinished(firstOffset) < endOffset,
+    );
     if (hit.length === 0) return;
     this.#context.announce('groups', `${group.name} gives up its unfinished jobs at ${describeOffsets(hit)}`);
   }
@@ -100,19 +109,31 @@ class GroupSalvage implements FeatureSalvage {
     group.rewind(state.nextOffset);
     group.trimmed(state.logStart, this.#table.isUpgraded);
     if (this.#late !== null && settings.byKey) releaseOvertaken(group);
-    letters.written = Math.max(letters.written, letters.progress.number, ...[...letters.outOfTurn].map((one) => one + 1));
+    letters.written = Math.max(
+      letters.written,
+      letters.progress.number,
+      ...[...letters.outOfTurn].map((one) => one + 1),
+    );
     const backlog = group.backlog(state.nextOffset);
-    const repeats = 'jobs that only a lost entry finished or canceled run again, and dead letters that it handled wait again';
+    const repeats =
+      'jobs that only a lost entry finished or canceled run again, and dead letters that it handled wait again';
     context.announce('groups', `${name} continues with a backlog of ${backlog}; ${repeats}`);
     if (!log.siblings.some((sibling) => sibling.name === settings.deadLog) && backlog > 0) {
       // Each of these jobs may have a dead letter on another node, whose number must not be used again.
       letters.written += backlog;
-      context.announce('groups', `${name} may count too many dead letters, because ${settings.deadLog} is not on this node`);
+      context.announce(
+        'groups',
+        `${name} may count too many dead letters, because ${settings.deadLog} is not on this node`,
+      );
     }
     if (this.#late?.restartedIds.has(group.id)) {
-      context.announce('groups', `${name} runs all its jobs again, because its progress cannot be told from a lost group's`);
+      context.announce(
+        'groups',
+        `${name} runs all its jobs again, because its progress cannot be told from a lost group's`,
+      );
     } else if (this.#late?.assumedIds.has(group.id) && group.totals.attempts > 0) {
-      const advice = 'if it has never had a worker, its progress is that of a lost group, and you must create it again';
+      const advice =
+        'if it has never had a worker, its progress is that of a lost group, and you must create it again';
       context.announce('groups', `${name} was created after the lost entries; ${advice}`);
     }
   }
@@ -125,10 +146,16 @@ class GroupSalvage implements FeatureSalvage {
     if (!isCertain && unexplained.length === 0) return;
     const names = unexplained.length === 0 ? '' : ` (${describeList(unexplained)})`;
     const lost = `the definition of a group${names} ${isCertain ? 'is' : 'may be'} lost with its progress`;
-    context.announce('groups', `${lost}; if you create it again from the log's start, all its retained jobs run again`);
+    context.announce(
+      'groups',
+      `${lost}; if you create it again from the log's start, all its retained jobs run again`,
+    );
     if (!stream.rules.dropRead || positions.size === positions.limit) return;
     positions.set({ name: LOST_GROUP_POSITION, offset: logStart, updatedMs: appliedTime });
-    context.announce('positions', `the new position ${LOST_GROUP_POSITION} keeps that group's jobs; delete it afterwards`);
+    context.announce(
+      'positions',
+      `the new position ${LOST_GROUP_POSITION} keeps that group's jobs; delete it afterwards`,
+    );
   }
 }
 
