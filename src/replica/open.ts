@@ -240,7 +240,9 @@ function whyStopped(context: ReplicaContext, descriptor: LogDescriptor, log: Seg
   for (const damage of log.damage) {
     context.logEvent('error', 'damage found', { log: descriptor.name, damage: describeDamage(damage) });
   }
-  if (log.lacksNewestSegment) return `its newest segment file is missing, so its end is not known; put the file back, or ${repair}`;
+  if (log.lacksNewestSegment) {
+    return `its newest segment file is missing, so its end is not known; put the file back, or ${repair}`;
+  }
   if (log.isEndUnknown) return `how much of the log was durable is not known; ${repair}`;
   if (scan.fault !== '') return `${scan.fault}; ${repair}`;
   // Other replicas have the damaged entries.

@@ -140,7 +140,10 @@ export class SegmentList {
   }
 }
 
-/** If the entry before a segment is lost, its head may lack that time. The time of its first entry is an upper bound. */
+/**
+ * If the entry before a segment is lost, its head may lack that time. The time of its first entry is an upper
+ * bound.
+ */
 function timeBefore({ termBefore, appendTimeBefore, firstMs }: Segment): number {
   return termBefore === 0 ? Math.max(appendTimeBefore, firstMs) : appendTimeBefore;
 }

@@ -74,7 +74,9 @@ export class SegmentedLog {
     if (recovered.endsInBadBlock === true) this.#tail.completeSegment();
     this.#lookup = new Lookup(this.#list, this.#tail, handles, this.#flusher);
     this.#reader = new Reader(this.#list, this.#tail, handles, this.#lookup);
-    this.#scrubber = new Scrubber({ options, handles, list: this.#list, reader: this.#reader, flusher: this.#flusher, headDamage: recovered.damage });
+    this.#scrubber = new Scrubber({
+      options, handles, list: this.#list, reader: this.#reader, flusher: this.#flusher, headDamage: recovered.damage,
+    });
     this.#truncator = new Truncator(this.#list, this.#tail, this.#lookup, this.#flusher);
     this.#trimmer = new Trimmer(options.disk, this.#list, handles);
     this.#damage = recovered.damage;

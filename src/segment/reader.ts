@@ -6,7 +6,9 @@
 import { DiskError } from '../index/disk.ts';
 import { IndexDamageError } from '../index/offset-index.ts';
 import type { OffsetIndex } from '../index/offset-index.ts';
-import { baseOffset, batchCount, BatchFault, batchIndex, batchSize, checkBody, checkHeader, faultName } from '../wire/batch.ts';
+import {
+  baseOffset, batchCount, BatchFault, batchIndex, batchSize, checkBody, checkHeader, faultName,
+} from '../wire/batch.ts';
 import { BATCH_HEADER_SIZE } from '../wire/limits.ts';
 import { DamageError, rangeWith } from './damage.ts';
 import type { DamageRange } from './damage.ts';
@@ -179,12 +181,17 @@ function nothing(index: number): StoredRange {
   return { buffers: [], bytes: 0, lastIndex: index - 1 };
 }
 
-/** '' when the batch at `at` is valid and has the index `index` and the base offset `offset`, if that is known; else what is wrong. */
+/**
+ * '' when the batch at `at` is valid and has the index `index` and the base offset `offset`, if that is known;
+ * else what is wrong.
+ */
 function faultAt(buffer: Buffer, at: number, size: number, index: number, offset: number | null): string {
   const header = checkHeader(buffer, at, size);
   if (header !== BatchFault.OK) return faultName(header);
   if (batchIndex(buffer, at) !== index) return `index ${batchIndex(buffer, at)} instead of ${index}`;
-  if (offset !== null && baseOffset(buffer, at) !== offset) return `base offset ${baseOffset(buffer, at)} instead of ${offset}`;
+  if (offset !== null && baseOffset(buffer, at) !== offset) {
+    return `base offset ${baseOffset(buffer, at)} instead of ${offset}`;
+  }
   const body = checkBody(buffer, at, size);
   return body === BatchFault.OK ? '' : faultName(body);
 }

@@ -19,7 +19,10 @@ export function lastUnflagged(segments: readonly Segment[]): Segment | null {
   return segments.findLast((segment, i) => !segment.hasSuccessor && hasFile(i + 1)) ?? null;
 }
 
-/** Must not overlap a truncation. A disk error endangers no record, so it only delays the flag until the next opening. */
+/**
+ * Must not overlap a truncation. A disk error endangers no record, so it only delays the flag until the next
+ * opening.
+ */
 export async function setSuccessorFlag({ disk, syncGate }: Ports, segment: Segment): Promise<void> {
   assert(segment.state === SegmentState.SEALED, 'only a sealed segment has a successor');
   segment.hasSuccessor = true;

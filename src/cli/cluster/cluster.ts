@@ -146,7 +146,8 @@ A log without a readable replica is deleted. If the cluster itself has no majori
         ? { logUid: (await client.logs.recover(log.name)).logUid }
         : await client.logs.delete(log.name, { logUid }).then(() => client.logs.restore(log.name, logUid));
       const sentence = `Recovered log "${name}", under the new log_uid ${restored.logUid}.`;
-      printResult(values, { log: name, ...restored, removed, losses }, sentence, ...listLosses(losses), ...describeRemoval(removed));
+      const result = { log: name, ...restored, removed, losses };
+      printResult(values, result, sentence, ...listLosses(losses), ...describeRemoval(removed));
     });
     return Exit.ok;
   },
@@ -161,7 +162,8 @@ async function replaceReplicas(log: LogStatus, removed: readonly string[], value
   const { name, problem, remedy } = log;
   const preview = log.recovery === undefined ? null : await previewRecovery(name, values);
   if (preview?.effect === '' && removed.length === 0) {
-    throw new CliError(`log "${name}" was not recovered, because its replicas were repaired or have changed: see sidelog cluster status`);
+    const reason = 'its replicas were repaired or have changed';
+    throw new CliError(`log "${name}" was not recovered, because ${reason}: see sidelog cluster status`);
   }
   const recovery = preview?.effect || log.recovery;
   const losses = preview?.losses ?? [];
@@ -178,7 +180,8 @@ async function replaceReplicas(log: LogStatus, removed: readonly string[], value
   });
   const result = logUid === '' ? { log: name, deleted: true, effect } : { log: name, logUid, removed, effect, losses };
   const advice = logUid === '' ? [] : ['Restart its clients, because offsets may be reused.'];
-  printResult(values, result, `Log "${name}": ${effect}.`, ...listLosses(losses), ...describeRemoval(removed), ...advice);
+  const details = [...listLosses(losses), ...describeRemoval(removed), ...advice];
+  printResult(values, result, `Log "${name}": ${effect}.`, ...details);
   return Exit.ok;
 }
 

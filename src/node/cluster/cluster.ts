@@ -383,7 +383,9 @@ export class Cluster {
       return Promise.resolve(Buffer.alloc(0));
     }
     if (topic === Topic.STATUS) return Promise.resolve(encodeReport(this.#inspector.report()));
-    if (topic === Topic.CHECK_SOURCE) return Promise.resolve(asJson(this.#facts.recovery.checks.poll(question.toString())));
+    if (topic === Topic.CHECK_SOURCE) {
+      return Promise.resolve(asJson(this.#facts.recovery.checks.poll(question.toString())));
+    }
     if (topic === Topic.JOIN) return this.#admit(from, JSON.parse(question.toString()) as JoinQuestion);
     return Promise.reject(new Error('this node does not know that kind of question'));
   }

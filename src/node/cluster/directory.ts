@@ -194,7 +194,9 @@ export class ClusterDirectory implements Directory, ReplicaOwner {
 
   undelete(name: string, uid: string): Promise<Place> {
     const newUid = this.#newUid();
-    const made = this.#madeLog(name, newUid, (deadlineMs) => this.#own.ask({ ask: 'undelete', uid, newUid, name }, deadlineMs));
+    const made = this.#madeLog(name, newUid, (deadlineMs) =>
+      this.#own.ask({ ask: 'undelete', uid, newUid, name }, deadlineMs),
+    );
     return made.catch((error: unknown) => {
       const { catalog } = this.#own;
       const log = catalog.named(name);

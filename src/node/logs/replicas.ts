@@ -384,7 +384,8 @@ export class Replicas {
       await checkRelabel(this.#context.disk, generation, Buffer.from(trashUid, 'hex'));
     } catch (error) {
       if (!(error instanceof RestoreError)) throw error;
-      throw new ProtocolError(ErrorCode.INTERNAL, { message: `the deleted log is damaged: ${error.message}; ${UNDELETE_REMEDY}`, cause: error });
+      const message = `the deleted log is damaged: ${error.message}; ${UNDELETE_REMEDY}`;
+      throw new ProtocolError(ErrorCode.INTERNAL, { message, cause: error });
     }
   }
 

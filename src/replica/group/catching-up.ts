@@ -97,7 +97,8 @@ function lostStartPorts(
   return {
     missingIndex() {
       const lacksManifest = log.firstIndex > (orderOf(state.modules)?.neededIndex ?? Infinity);
-      return (log.firstOffset > state.logStart || lacksManifest) && !isStartAccepted(log, state) ? log.firstIndex - 1 : 0;
+      const isMissing = log.firstOffset > state.logStart || lacksManifest;
+      return isMissing && !isStartAccepted(log, state) ? log.firstIndex - 1 : 0;
     },
     missingRange: () => (isStartAccepted(log, state) ? null : log.missingSegments.beforeOldest(state.logStart)),
     sources() {

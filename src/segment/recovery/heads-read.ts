@@ -8,7 +8,9 @@ import { baseOffset } from '../../wire/batch.ts';
 import { BATCH_HEADER_SIZE, NONE } from '../../wire/limits.ts';
 import { DamageError } from '../damage.ts';
 import type { DamageRange } from '../damage.ts';
-import { decodeHead, endBefore, MARK_POSITIONS, needsJournal, SEGMENT_HEAD_SIZE, segmentFirstIndex, segmentName, showsEnd } from '../head.ts';
+import {
+  decodeHead, endBefore, MARK_POSITIONS, needsJournal, SEGMENT_HEAD_SIZE, segmentFirstIndex, segmentName, showsEnd,
+} from '../head.ts';
 import type { DecodedHead, LogEnd, SegmentHead } from '../head.ts';
 import { firstBatchMs } from '../index-build.ts';
 import { Segment, SegmentState } from '../segment.ts';

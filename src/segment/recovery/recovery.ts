@@ -46,7 +46,10 @@ export interface RecoveredLog {
   readonly commitIndex: number;
   /** Damage of heads, and missing files; damage of batches is noted in their segments. */
   readonly damage: DamageRange[];
-  /** The newest mark is bad, needs a journal or a successor that is lost, or precedes a bad block: it is unknown how much is missing behind `end`. */
+  /**
+   * The newest mark is bad, needs a journal or a successor that is lost, or precedes a bad block: it is unknown how
+   * much is missing behind `end`.
+   */
   readonly endUnknown: boolean;
   /** The log ends inside a bad block, to which nothing can be appended. */
   readonly endsInBadBlock?: boolean;
