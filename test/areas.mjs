@@ -55,6 +55,7 @@ export const AREAS = {
     slow: [
       'test/disk/lock',
       'test/disk/lock-lease',
+      'test/faults/accepted-loss',
       'test/faults/damage',
       'test/faults/full-disk',
       'test/faults/remedies',

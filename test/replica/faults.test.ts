@@ -214,7 +214,7 @@ test('a first segment that is gone before any snapshot stops the log until the l
   assert.is((await reader.fetch('default')).code, 'DATA_LOSS');
   assert.is((await reader.fetch('default', { value: 2 })).code, 'OK');
   const [found] = await findLogs(disk);
-  assert.match((await acceptLossOf(found!, disk, () => Promise.resolve())).join(), /is forgotten/);
+  assert.match((await acceptLossOf(found!, disk, () => Promise.resolve())).join(), /records: offsets 0..1 are lost/);
   const mended = await checked(disk);
   assert.equal([mended.report!.damage, mended.faults], [[], []]);
   const next = await World.start({ disk, clock: world.clock, createDefault: false });

@@ -25,7 +25,7 @@ import { isBucketUrl } from '../bucket/commands.ts';
 import { CliError, Exit } from '../command.ts';
 import type { Command, CommandInput, ExitCode } from '../command.ts';
 import { counted, JSON_OPTION, printResult } from '../output/output.ts';
-import { writeStdout } from '../output/stdout.ts';
+import { writeStderr } from '../output/stdout.ts';
 import { DATA_DIR_OPTION, dataDirOf, existingDataDir, newId } from './data-directory.ts';
 
 const MANIFEST = 'backup.json';
@@ -141,7 +141,7 @@ async function restore({ values, operands: [folder] }: CommandInput): Promise<Ex
       effects.push(...lines.map((line) => `${nameOf(found)}: ${line}`));
     }
     if (faults.length > 0 && !acceptsLoss) {
-      if (values['json'] !== true) for (const line of effects) await writeStdout(`EFFECT ${line}\n`);
+      for (const line of effects) writeStderr(`EFFECT ${line}\n`);
       throw new CliError(`nothing was restored: ${faults[0]}; take another backup, or the rest of this one with --accept-loss`);
     }
     await becomeRestored(target, ofCluster, newId, version);

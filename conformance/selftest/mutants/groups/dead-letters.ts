@@ -78,7 +78,7 @@ export const deadLetterMutants = [
     {
       name: 'group-retried-job-without-key',
       bug: 'a retried job does not count toward its key',
-      at: '«keyHashOf(record!)»',
+      at: '«this.#originals.keyOf(letter)!»',
       code: 'NO_KEY',
     },
   ]),
