@@ -8,6 +8,7 @@ import {
   destroyedRanges,
   gapsOf,
   isAccepted,
+  isEndUnknown,
   type LogExtent,
   lacksManifests,
   lostEndOf,
@@ -19,12 +20,13 @@ import { Salvage } from '../../replica/salvage/salvage.ts';
 import type { LogDescriptor } from '../../replica/settings.ts';
 import { encodeSnapshot } from '../../replica/snapshot.ts';
 import { ReplicaState, type StateRebuild } from '../../replica/state.ts';
-import { NO_SEGMENT, noSegment } from '../../segment/recovery/heads-read.ts';
+import { needsJournal } from '../../segment/head.ts';
+import { listSegments, NO_SEGMENT, noSegment, readHeads } from '../../segment/recovery/heads-read.ts';
 import { verifyLog, type VerifyReport } from '../../segment/recovery/verify.ts';
 import { batchIndex } from '../../wire/batch.ts';
 import { ignoreError } from '../../wire/errors.ts';
 import { findIdentity, IdentityError, versionOf } from '../identity.ts';
-import { type FoundLog, LogFiles } from '../logs/files.ts';
+import { type FoundLog, LogFiles, TRASH } from '../logs/files.ts';
 import { RestoreError } from '../logs/restore.ts';
 import { readSnapshots, type StoredLog } from './snapshots.ts';
 
@@ -59,7 +61,10 @@ export async function planSalvage(log: CheckedLog): Promise<SalvagePlan | null> 
 
   const snapshots = [new ReplicaState(log.logUid), ...(await readSnapshots(log))];
   const newest = snapshots.at(-1)!;
-  const needsSegment = report.segments === 0 || (report.lastIndex === 0 && newest.appliedIndex > 0);
+  const needsSegment =
+    report.segments === 0 || (report.lastIndex === 0 && (newest.appliedIndex > 0 || (await hasLostEnd(log))));
+  // A snapshot needs an entry, so a log that has lost everything continues after a lost entry 1 of term 1.
+  if (needsSegment) newest.appliedTerm ||= 1;
   const extent = needsSegment ? emptyAfter(newest, log.directory) : report;
   const base = snapshots.findLast((one) => one.appliedIndex <= extent.lastIndex)!;
   const ahead = newest === base ? null : newest;
@@ -74,7 +79,7 @@ export async function planSalvage(log: CheckedLog): Promise<SalvagePlan | null> 
 
   const isCatalog = descriptor.name === CLUSTER_LOG;
   if (isCatalog) base.plugIn(new Catalog());
-  const siblings = await new LogFiles(log.disk).look();
+  const siblings = await siblingsOf(log);
   const facts = await factsOf(log, extent, siblings);
   const salvage = new Salvage(facts, base, isCatalog ? null : ahead, losses);
   await replay(log, salvage);
@@ -109,10 +114,24 @@ const NOT_UPGRADED_EFFECT =
   'definitions: all state returns to that of the last intact entry, so later groups, crons, positions and fences are ' +
   'forgotten, and jobs that finished later run again; to keep more, run "sidelog upgrade finalize" before this remedy';
 
+/** The write journal may still supply the end, once the remedy has cleared the bad blocks. */
+async function hasLostEnd({ disk, directory, report }: CheckedLog): Promise<boolean> {
+  const heads = await readHeads(disk, directory, null, listSegments(await disk.list(directory)), () => {});
+  return isEndUnknown(report) && !heads.some(({ decoded }) => needsJournal(decoded.mark));
+}
+
+/** A schedule log is deleted with its target, so the siblings of a deleted log include the trash. */
+async function siblingsOf({ disk, directory, descriptor }: CheckedLog): Promise<FoundLog[]> {
+  const files = new LogFiles(disk);
+  const deleted = directory.startsWith(`${TRASH}/`) ? await files.findTrash() : [];
+  return [...(await files.look()), ...deleted].filter(({ uid }) => uid !== descriptor.uid);
+}
+
 function emptyAfter({ appliedIndex, nextOffset }: ReplicaState, directory: string): LogExtent {
+  const lastIndex = Math.max(1, appliedIndex);
   return {
-    firstIndex: appliedIndex + 1,
-    lastIndex: appliedIndex,
+    firstIndex: lastIndex + 1,
+    lastIndex,
     firstOffset: nextOffset,
     nextOffset,
     damage: [noSegment(directory)],
@@ -125,9 +144,7 @@ async function factsOf(
   found: readonly FoundLog[],
 ): Promise<LogFacts> {
   const { name, createdMs, isCompacted = false } = log.descriptor;
-  const siblings = found.flatMap(({ descriptor }) =>
-    typeof descriptor === 'string' || descriptor.name === name ? [] : descriptor,
-  );
+  const siblings = found.flatMap(({ descriptor }) => (typeof descriptor === 'string' ? [] : descriptor));
   const activeVersion = log.activeVersion ?? (await storedVersion(log));
   return { name, createdMs, isCompacted, activeVersion, firstOffset, nextOffset, siblings };
 }

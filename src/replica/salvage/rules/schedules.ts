@@ -92,9 +92,11 @@ class ScheduleSalvage implements FeatureSalvage {
   }
 }
 
-/** Returns '' if the log has no schedule log. An older one belongs to a deleted log of the same name. */
+/** Returns '' if the log has no schedule log. Earlier and later logs of the same name may have their own. */
 function seriesOfSibling({ name, createdMs, siblings }: LogFacts): string {
+  const successors = siblings.filter((log) => log.name === name && log.createdMs > createdMs);
   const [first] = siblings
+    .filter((log) => successors.every((successor) => log.createdMs < successor.createdMs))
     .filter((log) => isScheduleLog(log.name) && targetOf(log.name) === name && log.createdMs >= createdMs)
     .sort((a, b) => a.createdMs - b.createdMs);
   return first === undefined ? '' : seriesOf(first.name);
