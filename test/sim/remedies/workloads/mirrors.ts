@@ -59,11 +59,14 @@ export class MirrorWorkload implements Workload {
 
   async resume({ site, client, loss, facts }: Branch): Promise<void> {
     await this.#copy(site, '<resumed>');
+    await site.until('the mirror finishes its load', () =>
+      site
+        .replicasOf(this.log)
+        .every(({ state }) => (state.modules.of(MIRROR).current?.loadEnd ?? NONE) === NONE),
+    );
     const records = await readAll(client, this.log);
-    for (const key of this.#isTable ? TABLE_KEYS : []) {
-      const value = latestValue(records, key);
-      facts.add(key, value, { keys: loss.revertsKey(key, value) });
-    }
+    // The source still has every key, so a table must lose none.
+    for (const key of this.#isTable ? TABLE_KEYS : []) facts.add(key, latestValue(records, key));
     for (const value of this.#isTable ? [] : this.#values) {
       const count = records.filter((record) => String(record.value) === value).length;
       facts.add(`the count of ${value}`, count, {
