@@ -5,7 +5,7 @@ import type { ReplicaState } from '../state.ts';
 
 const STEPS_SUFFIX: string = journalLogOf('');
 /** Matches both names of `resultsLogsOf`. */
-const RESULTS_SUFFIX = /\.results(-\d+)?$/;
+export const RESULTS_SUFFIX = /\.results(-\d+)?$/;
 
 /** Whether the log has the steps of tasks, or the results of a group. Only the server can bind a log to a source. */
 export function hasStepsOrResults(name: string, { modules }: ReplicaState): boolean {

@@ -103,6 +103,19 @@ test('a job is done without its results log, and a stranger log of that name get
   assert.is(await finish(), 'present');
 });
 
+test('an admin can bind a log again that has the results of its group', async ({ client, jobs }) => {
+  const log = await jobs(numbered(1), KEEPS);
+  const name = `${log}.g.results`;
+  const [{ token }] = await client.claim(log, 'g');
+  await client.settle(log, 'g', { token, result: 1 });
+  const [{ key, value, headers }] = (await client.fetchKey(name, '0')).records;
+  await client.logs.delete(name);
+  await client.logs.create(name, { compressions: ['none'] });
+  await client.produce(name, [{ key, value, headers }]);
+  await client.groups.alter(log, 'g', KEEPS);
+  assert.equal(await resultOf(client, log, 0), ['present', 1]);
+});
+
 test('HTTP carries results exactly as they were written', async ({ client, server, jobs }) => {
   const log = await jobs(numbered(3));
   const url = `http://${server.address}/v1/logs/${log}/groups/g`;

@@ -4,18 +4,21 @@
 // Invariant: the retention of a log that holds anything but this source's results is never changed.
 import { PARTIAL_FAILURES_VERSION } from '../../../node/active-version.ts';
 import { GROUPS } from '../../../replica/modules/groups/groups.ts';
+import { recordEnd, unpackOrEmpty } from '../../../replica/records/unpack.ts';
 import type { LogReplica } from '../../../replica/replica.ts';
 import { SERVER_IDENTITY } from '../../../serve/permissions/policy.ts';
 import { lacksVersion } from '../../../serve/version.ts';
-import { invalidArgument, optionsOf, ProtocolError } from '../../../wire/errors.ts';
+import { ErrorCode, hasCode, invalidArgument, optionsOf, ProtocolError } from '../../../wire/errors.ts';
 import { resultsLogOf, resultsLogsOf } from '../../../wire/groups/job-outcomes.ts';
 import { NAME_SIZE_MAX, NONE } from '../../../wire/limits.ts';
 import { SERVER_ORIGIN_PREFIX } from '../../../wire/forwards/origin.ts';
+import { From } from '../../../wire/ops.ts';
 import { ensureKeyedLog, UNCOMPRESSED_ONLY } from '../../../wire/session/keyed-logs.ts';
 import type { Logs } from '../../../wire/session/logs.ts';
 import { DeadLetterWriter } from '../../dead-letters/writer.ts';
 import { makeRoom, prepareFreeName, useOf } from '../dead-letters/dead-log.ts';
 import type { GroupRequest } from '../requests.ts';
+import { parseResult } from './result-records.ts';
 import { findResultsLog } from './results-name.ts';
 
 type Request = GroupRequest<{ log: string; group: string }>;
@@ -94,10 +97,35 @@ async function checkName(
     const inUse = groups.flatMap((group) => resultsLogsOf(fields.log, group.name));
     await makeRoom(request, logs, '.results', new Set(inUse));
   }
+  const group = replica.modules.view(GROUPS).get(fields.group);
+  // Damage can destroy the entry that binds a results log to its source.
+  const mayBeUnbound = isAdmin && use === 'other' && group !== undefined && group.resultsMs > 0;
+  if (mayBeUnbound && (await beginsWithResult(logs, name, group.series))) return;
   // An admin may adopt an empty log, such as one that an interrupted request has left.
   const isTaken = use === 'other' || use === 'foreign';
   if (isTaken && !(isAdmin && (await logs.confirmedState({ log: name })).nextOffset === 0)) {
     if (!isAdmin) service.parts.judged(client.session.identity, request.op, name, false);
     throw invalidArgument('another log has that name: delete it, or use another group name');
   }
+}
+
+/** Whether the log's first intact record is a result of the group with this series, or the log has no intact record. */
+async function beginsWithResult(logs: Logs, log: string, series: string): Promise<boolean> {
+  const { logStart, nextOffset } = await logs.confirmedState({ log });
+  for (let offset = logStart; offset < nextOffset; ) {
+    try {
+      const { batches } = await logs.read(
+        { log },
+        { from: From.OFFSET, value: offset },
+        { maxBytes: 1, waitMs: 0 },
+      );
+      const records = batches.length === 0 ? NO_BYTES : unpackOrEmpty(batches[0]!, 0);
+      return records.length > 0 && parseResult(records.subarray(0, recordEnd(records, 0)))?.series === series;
+    } catch (error) {
+      const next = hasCode(error, ErrorCode.DATA_LOSS) ? error.detail.range?.committedEnd : undefined;
+      if (next === undefined || next <= offset) throw error;
+      offset = next;
+    }
+  }
+  return true;
 }

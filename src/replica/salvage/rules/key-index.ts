@@ -3,7 +3,7 @@ import { batchIndex, CONDITIONAL_PRODUCER, isControl, producerId } from '../../.
 import { ACCEPTED_LOSS } from '../../modules/accepted-loss.ts';
 import { COMPACTION } from '../../modules/compaction/compaction.ts';
 import { hasKeyIndex, KEY_INDEX } from '../../modules/key-index.ts';
-import { hasStepsOrResults } from '../../records/job-logs.ts';
+import { hasStepsOrResults, RESULTS_SUFFIX } from '../../records/job-logs.ts';
 import type { FeatureSalvage, SalvageContext, SalvageRule } from '../rule.ts';
 
 export const KEY_INDEX_RULE: SalvageRule = {
@@ -16,15 +16,29 @@ export const KEY_INDEX_RULE: SalvageRule = {
         context.state.modules.of(KEY_INDEX).apply(true);
     },
     finish(): void {
-      const { ahead, state, log, isInDoubt } = context;
+      const { ahead, state } = context;
       if (state.modules.has(COMPACTION)) return;
       if (ahead?.modules.has(KEY_INDEX)) state.modules.replace(KEY_INDEX, ahead.modules.of(KEY_INDEX));
-      if (isInDoubt && !state.modules.has(KEY_INDEX) && hasStepsOrResults(log.name, state))
-        state.modules.of(KEY_INDEX).apply(true);
+      salvageJobLog(context);
       if (hasKeyIndex(state.modules)) announceLosses(context);
     },
   }),
 };
+
+function salvageJobLog(context: SalvageContext): void {
+  const { state, log, isInDoubt } = context;
+  if (hasStepsOrResults(log.name, state)) {
+    if (isInDoubt && !state.modules.has(KEY_INDEX)) state.modules.of(KEY_INDEX).apply(true);
+    // Jobs read their keys from the log's start, which fails in a missing segment.
+    state.logStart = Math.max(state.logStart, log.firstOffset);
+    state.modules.trimmed(state.logStart);
+  } else if (isInDoubt && RESULTS_SUFFIX.test(log.name)) {
+    context.announce(
+      'definitions',
+      'if this log has job results, their group cannot use it until an admin runs "sidelog group alter --results"',
+    );
+  }
+}
 
 function announceLosses(context: SalvageContext): void {
   const { state, log, losses } = context;
