@@ -270,7 +270,8 @@ class HeaderReader {
         const { count: size, badBlocks } = await readAroundBadBlocks(this.#file, header, 0, BATCH_HEADER_SIZE, position);
         if (!this.#isUncut()) break;
         const fault = checkHeader(header, 0, size);
-        if (fault === BatchFault.OK && batchIndex(header, 0) === index) return batchTerm(header, 0);
+        const fits = batchIndex(header, 0) === index && this.#segment.mayHaveTerm(batchTerm(header, 0));
+        if (fault === BatchFault.OK && fits) return batchTerm(header, 0);
         // The index may be wrong, not the segment. And building it finds the end of a long stretch in a few reads.
         if (!this.#indexBuilt) throw new IndexDamageError(this.#segment.indexPath, 0);
         const reason = badBlocks.length > 0 ? UNREADABLE : fault === BatchFault.OK ? 'another batch' : faultName(fault);

@@ -7,7 +7,7 @@ import { DiskError } from '../index/disk.ts';
 import { IndexDamageError } from '../index/offset-index.ts';
 import type { OffsetIndex } from '../index/offset-index.ts';
 import {
-  baseOffset, batchCount, BatchFault, batchIndex, batchSize, checkBody, checkHeader, faultName,
+  baseOffset, batchCount, BatchFault, batchIndex, batchSize, batchTerm, checkBody, checkHeader, faultName,
 } from '../wire/batch.ts';
 import { BATCH_HEADER_SIZE } from '../wire/limits.ts';
 import { DamageError, rangeWith } from './damage.ts';
@@ -136,6 +136,7 @@ export class Reader {
     let offset = offsets.isGuessed(index - segment.firstIndex) ? null : offsets.offsetAt(index - segment.firstIndex);
     while (at < buffer.length) {
       fault = faultAt(buffer, at, size, next, offset);
+      if (fault === '' && !segment.mayHaveTerm(batchTerm(buffer, at))) fault = 'a term of another log';
       if (fault !== '') break;
       offset = baseOffset(buffer, at) + batchCount(buffer, at);
       at += batchSize(buffer, at);

@@ -31,6 +31,8 @@ export interface ScanOptions {
   readonly betweenReads: (() => Promise<void> | null) | null;
   /** A bad block stops the scan with the fault UNREADABLE, which must not be taken for an end. By default the scan rejects. */
   readonly reportsBadBlocks?: boolean;
+  /** The term at `limit`, or 0 if it is unknown. A batch of a higher term belongs to another log. */
+  readonly termMax?: number;
 }
 
 /** '' when the header at `at` continues `end`, else what is wrong. The header itself must be valid. */
@@ -122,6 +124,8 @@ export class Scan {
     const size = batchSize(bytes, at);
     if (size > BATCH_SIZE_MAX) return `a batch of ${size} bytes`;
     if (this.end.position + size > this.#options.limit) return faultName(BatchFault.SHORT);
+    const { termMax = 0 } = this.#options;
+    if (termMax > 0 && batchTerm(bytes, at) > termMax) return `term ${batchTerm(bytes, at)} before ${termMax}`;
     const chain = chainFault(bytes, at, this.end);
     this.breaksChain = chain !== '';
     return chain;

@@ -126,6 +126,11 @@ export class Segment {
     this.file = copy;
   }
 
+  /** Whether a written entry can have this term. A misdirected write leaves valid batches of another log. */
+  mayHaveTerm(term: number): boolean {
+    return term >= this.termBefore && (term <= this.end.term || this.end.term === 0);
+  }
+
   /** Adds a range to `damage`, once. */
   noteDamage(range: DamageRange): void {
     const known = this.damage.some((other) => other.position === range.position && other.firstIndex === range.firstIndex);

@@ -58,6 +58,7 @@ export async function walkDurable(options: WalkOptions): Promise<void> {
     },
     betweenReads: options.betweenReads,
     reportsBadBlocks: true,
+    termMax: final.term,
   });
   for (;;) {
     await scan.run();
