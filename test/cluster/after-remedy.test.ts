@@ -4,6 +4,8 @@ import * as assert from 'uvu/assert';
 import { acceptLossOf, findLogs } from '../../src/node/offline.ts';
 import { planRecovery } from '../../src/node/recover.ts';
 import { replayStartOf } from '../../src/replica/modules/accepted-loss.ts';
+import { deleteLogRequest } from '../../src/wire/messages.ts';
+import { Op } from '../../src/wire/ops.ts';
 import type { SimNode } from '../sim/node/sim-node.ts';
 import { offlineDisk } from '../sim/remedies/commands.ts';
 import { kill, partOf, replicaOn, type Story } from '../sim/story.ts';
@@ -119,6 +121,18 @@ test('recover keeps a log whose log.json has a flipped bit, and needs no segment
   disk.corrupt(`logs/${segments[0]!.split('/')[1]}/log.json`, 20, 1);
   await recover(story);
   await start(story);
+  await assertHealthy(story, []);
+});
+
+test('a log is undeleted although the head of a sealed segment is destroyed', async () => {
+  const { story, segments } = await stoppedCluster();
+  const node = story.nodes[0]!;
+  await start(story);
+  const restoreUid = replicaOn(node, LOG)!.uid;
+  await story.call(node, Op.DELETE_LOG, deleteLogRequest, { log: LOG }, { read: () => null });
+  await story.pass(3);
+  for (const { disk } of story.nodes) disk.zeroBlock(segments[1]!.replace('logs/', 'trash/'), 0);
+  await story.create(node, LOG, { restoreUid });
   await assertHealthy(story, []);
 });
 

@@ -9,6 +9,7 @@ import { StateError } from '../../replica/control.ts';
 import { decodeSnapshot, encodeSnapshot } from '../../replica/snapshot.ts';
 import { isSnapshotName, SNAPSHOT_BYTES_MAX } from '../../replica/snapshot-store.ts';
 import { decodeHead, relabelHead, SEGMENT_HEAD_SIZE, segmentFirstIndex } from '../../segment/head.ts';
+import { listSegments } from '../../segment/recovery/heads-read.ts';
 
 /** The sector with uid and checksum, which the disk writes whole or not at all. */
 const SECTOR_SIZE = 512;
@@ -18,14 +19,19 @@ export class RestoreError extends Error {
   override name = 'RestoreError';
 }
 
-/** Rejects with RestoreError if a head is damaged or belongs to another log, without changing anything; also with DiskError. */
+/**
+ * Rejects with RestoreError if a head belongs to another log, or the newest one is damaged; also with DiskError. It
+ * changes nothing. Other damaged heads lose no record, and are handled when the log is opened.
+ */
 export async function checkRelabel(disk: Disk, directory: string, from: Buffer): Promise<void> {
-  for (const name of await disk.list(directory)) {
+  const names = await disk.list(directory);
+  const newest = listSegments(names).at(-1);
+  for (const name of names) {
     const firstIndex = segmentFirstIndex(name);
     if (firstIndex <= 0) continue;
     await withOpen(disk.open(`${directory}/${name}`, 'read'), async (file) => {
       const fault = await readHead(file, firstIndex, from, from);
-      if (typeof fault === 'string') throw new RestoreError(fault);
+      if (typeof fault === 'string' && firstIndex === newest) throw new RestoreError(fault);
     });
   }
 }
