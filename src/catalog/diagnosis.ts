@@ -181,11 +181,15 @@ function lagOf(replicas: readonly JudgedReplica[]): Finding | null {
   const source = replicas.find(hasLastingDamage);
   if (source !== undefined && lagging.every(({ votes }) => !votes)) {
     const { node, found } = source;
+    const isSoleVoter = replicas.filter(({ votes }) => votes).length === 1;
+    const command = isSoleVoter
+      ? `stop ${node}, and run sidelog verify --accept-loss`
+      : 'sidelog cluster recover';
     return {
       problem: `${names(lagging)} cannot be filled past the damage on ${node}: ${found?.detail}`,
       remedy:
-        'trim the log past the end of the damaged segment (sidelog log trim), ' +
-        `or stop ${node} and see sidelog verify --accept-loss; a compacted log must be copied to a new one`,
+        `accept the loss (${command}), which keeps the intact records; ` +
+        'below active version 9, trim the log past the end of the damaged segment (sidelog log trim)',
     };
   }
   if (unheard.length > 0) {

@@ -74,15 +74,7 @@ export async function planRecovery({ disk, newId, nowMs, yieldTurn }: RecoverOpt
   const stopped: string[] = [];
   return {
     stopped,
-    preview: async () => {
-      const lines: string[] = [];
-      const replayed = new JournalOverlay(disk);
-      for (const log of live) {
-        const effects = await previewLossOf(log, replayed, yieldTurn, activeVersion);
-        lines.push(...effects.map((effect) => `${nameOf(log)}: ${effect}`));
-      }
-      return lines;
-    },
+    preview: () => previewLosses(live, nameOf, new JournalOverlay(disk), yieldTurn, activeVersion),
     earlier,
     others: others.map(({ name }) => name).sort(),
     kept: live.map(nameOf).sort(),
@@ -120,6 +112,18 @@ export async function planRecovery({ disk, newId, nowMs, yieldTurn }: RecoverOpt
       return given;
     },
   };
+}
+
+async function previewLosses(
+  logs: readonly FoundLog[], nameOf: (log: FoundLog) => string, disk: Disk, yieldTurn: () => Promise<void>,
+  activeVersion: number,
+): Promise<string[]> {
+  const lines: string[] = [];
+  for (const log of logs) {
+    const effects = await previewLossOf(log, disk, yieldTurn, activeVersion);
+    lines.push(...effects.map((effect) => `${nameOf(log)}: ${effect}`));
+  }
+  return lines;
 }
 
 /** Makes a new node of a new cluster out of a folder that has only the logs of a backup. Rejects with DiskError. */

@@ -234,6 +234,7 @@ for (const log of PARTS) {
     await findDamage(log);
     const { leader, copies } = await statusOf(log);
     assert.is(copies, 0);
+    await until(async () => /--accept-loss\n.*- records: /s.test((await recover(log)).stderr), 30_000);
     // A leader continues until it stops. Its successor would have to be an undamaged replica.
     const leading = cluster.nodes.filter(({ name }) => name === leader);
     await stop(leading);
@@ -249,7 +250,7 @@ for (const log of PARTS) {
       );
       assert.equal(await valuesOf(client, log, 11), [...VALUES.slice(11), 'next']);
     });
-    await until(async () => /sidelog log trim/.test((await statusOf(log)).remedy), 30_000);
+    await until(async () => (await statusOf(log)).copies === 3, 30_000);
   });
 }
 

@@ -136,26 +136,30 @@ test('a replica with an unknown end borrows a missing segment, and its end stays
   await cluster.stop();
 });
 
-for (const [termsAhead, perSegment] of [[0, COUNT], [5, COUNT], [5, 40]]) {
-test(`a block of another log is replaced without a leader: ${termsAhead} terms ahead, ${perSegment} per segment`, async () => {
-  const { cluster, leader, entries } = await filled(perSegment);
-  const [first] = (await leader.log.read(1, 1, 1)).buffers;
-  const block = Buffer.alloc(BLOCK);
-  for (let index = 1, at = 0; index <= 2; index++) {
-    const foreign = Buffer.from(batchOf('foreign'));
-    stampBatch(foreign, 0, index, batchTerm(first, 0) + termsAhead, index - 1, appendTime(first, 0));
-    at += foreign.copy(block, at);
-  }
-  await cluster.stop();
-  const [member] = cluster.members;
-  const stored = member.disk.contents(segmentOf(member)).subarray(BLOCK);
-  for (const [at, byte] of block.entries()) {
-    if (byte !== stored[at]) member.disk.corrupt(segmentOf(member), BLOCK + at, byte ^ stored[at]);
-  }
-  cluster.onBytes = (kind) => kind !== CatchUpKind.Ask;
-  await damageAll(cluster, 'zeroBlock', [[], [7]]);
-  await expectRepaired(cluster, entries);
-});
+for (const [termsAhead, perSegment] of [
+  [0, COUNT],
+  [5, COUNT],
+  [5, 40],
+]) {
+  test(`a block of another log is replaced without a leader: ${termsAhead} terms ahead, ${perSegment} per segment`, async () => {
+    const { cluster, leader, entries } = await filled(perSegment);
+    const [first] = (await leader.log.read(1, 1, 1)).buffers;
+    const block = Buffer.alloc(BLOCK);
+    for (let index = 1, at = 0; index <= 2; index++) {
+      const foreign = Buffer.from(batchOf('foreign'));
+      stampBatch(foreign, 0, index, batchTerm(first, 0) + termsAhead, index - 1, appendTime(first, 0));
+      at += foreign.copy(block, at);
+    }
+    await cluster.stop();
+    const [member] = cluster.members;
+    const stored = member.disk.contents(segmentOf(member)).subarray(BLOCK);
+    for (const [at, byte] of block.entries()) {
+      if (byte !== stored[at]) member.disk.corrupt(segmentOf(member), BLOCK + at, byte ^ stored[at]);
+    }
+    cluster.onBytes = (kind) => kind !== CatchUpKind.Ask;
+    await damageAll(cluster, 'zeroBlock', [[], [7]]);
+    await expectRepaired(cluster, entries);
+  });
 }
 
 test('a replica keeps asking until the node with the only good copy returns', async () => {
