@@ -11,7 +11,7 @@ import type { Disk } from '../index/disk.ts';
 import { decodeConfiguration, isSoleVoter } from '../raft/config.ts';
 import { isManifest } from '../replica/modules/kafka/block-manifest.ts';
 import { describeBlock, orderOf } from '../replica/modules/kafka/record-order.ts';
-import { isEndUnknown } from '../replica/salvage/losses.ts';
+import { acceptedDamage, isEndUnknown } from '../replica/salvage/losses.ts';
 import { isSnapshotName, SNAPSHOT_BYTES_MAX, SnapshotStore } from '../replica/snapshot-store.ts';
 import { replayFault, storeReplayStart } from '../replica/salvage/replay-start.ts';
 import type { LogDescriptor } from '../replica/settings.ts';
@@ -61,6 +61,8 @@ export interface LogCheck {
   readonly faults: string[];
   /** What each feature would lose or repeat if this replica continued alone, one line each. */
   readonly effects: readonly string[];
+  /** The ranges of `report.damage` whose loss an earlier remedy has accepted. */
+  readonly accepted: readonly DamageRange[];
   /** Other replicas have a vote, and can repair this one. */
   readonly hasPeers: boolean;
   /** The damage hides the end of the log, so this replica cannot accept records. */
@@ -121,7 +123,7 @@ async function examineLog(
   if (typeof descriptor === 'string') faults.push(`${found.folder}/log.json: ${descriptor}`);
   else if (descriptor.uid !== found.uid && !deleted) faults.push(`${found.folder}/log.json: names another log_uid`);
   const name = typeof descriptor === 'string' ? '' : descriptor.name;
-  const nothingLost = { effects: [], hasPeers: false, lacksEnd: false, plan: null };
+  const nothingLost = { effects: [], accepted: [], hasPeers: false, lacksEnd: false, plan: null };
   const identity = { name, uid: found.uid, folder: found.folder, deleted, faults, ...nothingLost };
   try {
     const directory = await new LogFiles(disk).generationFolder(found.folder);
@@ -157,7 +159,9 @@ async function examineLog(
     if (mapFault !== null) faults.push(`${directory}: ${mapFault}: ${mapRemedy}`);
     const damage = [...report.damage, ...missingSegments(directory, report, rebuild)];
     const lacksEnd = isAhead || report.segments === 0 || isEndUnknown(report);
-    return { ...identity, report: { ...report, damage }, plan, effects: plan?.effects ?? [], hasPeers, lacksEnd };
+    const accepted = acceptedDamage(damage, rebuild.state);
+    const effects = plan?.effects ?? [];
+    return { ...identity, report: { ...report, damage }, plan, effects, accepted, hasPeers, lacksEnd };
   } catch (error) {
     // A log that cannot be read is a finding, and the other logs are still checked.
     if (!(error instanceof RestoreError || error instanceof DiskError)) throw error;

@@ -107,7 +107,12 @@ test('verify announces the effects, and after --accept-loss the server has every
   for (const feature of ['records', 'keys', 'scheduled records'])
     assert.match(preview.stdout, `EFFECT ${feature}:`);
   assert.equal(linesOf(remedy, 'ACCEPTED'), linesOf(preview, 'EFFECT'));
+  const [backup, restored] = ['backup', 'restored'].map((name) => join(temporaryFolder(), name));
+  assert.is((await run(['verify', '--data-dir', dataDir])).code, 0);
+  assert.is((await run(['backup', backup, '--data-dir', dataDir])).code, 0);
+  assert.is((await run(['restore', backup, '--data-dir', restored])).code, 0);
   await expectRest(dataDir, kept);
+  await expectRest(restored, kept);
 });
 
 test('restore announces the effects of a damaged backup, and then keeps everything else', async () => {

@@ -116,7 +116,8 @@ function findingsOf(check: LogCheck, acceptsLoss: boolean): Finding[] {
   const findings: Finding[] = check.faults.map((message) => ({ log, kind: 'file', message, settled: false }));
   for (const range of check.report?.damage ?? []) {
     const { file, position, firstOffset, lastOffset } = range;
-    findings.push({ log, kind: 'damage', message: describeDamage(range), file, position, firstOffset, lastOffset, settled: acceptsLoss });
+    const settled = acceptsLoss || check.accepted.includes(range);
+    findings.push({ log, kind: 'damage', message: describeDamage(range), file, position, firstOffset, lastOffset, settled });
   }
   if (acceptsLoss && check.lacksEnd && !check.hasPeers) {
     const advice = 'restore the file named above, or move it away and repeat this command';

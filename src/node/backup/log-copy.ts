@@ -79,7 +79,7 @@ export async function verifyCopy(
   const folder = `${LOGS}/${uid}`;
   const files = new LogFiles(target);
   const to = await files.generationFolder(folder);
-  const { faults, report } = await checkLog(
+  const { faults, report, accepted } = await checkLog(
     { folder, uid, descriptor },
     { disk: target, yieldTurn, repairIndex: true, progress: () => {} },
   );
@@ -90,7 +90,8 @@ export async function verifyCopy(
     : (await stateAt(target, to, logUid, name, yieldTurn)).state;
   // The log's first cron may have been set after its descriptor was read.
   if (state.modules.has(CRONS)) await files.writeDescriptor(folder, { ...descriptor, hasCrons: true });
-  return { state, fault: report?.damage.map(describeDamage)[0] ?? faults[0] ?? '' };
+  const damage = report?.damage.filter((range) => !accepted.includes(range));
+  return { state, fault: damage?.map(describeDamage)[0] ?? faults[0] ?? '' };
 }
 
 /** Closes `to`. Bad blocks become zeros, which the check of the copy reports as damage. */

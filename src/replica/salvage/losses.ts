@@ -1,4 +1,5 @@
 // Derives the entries that a log has lost from the check of its segments and from its snapshots.
+import type { DamageRange } from '../../segment/damage.ts';
 import type { VerifyReport } from '../../segment/recovery/verify.ts';
 import { LIST_LENGTH_MAX, NONE } from '../../wire/limits.ts';
 import { type AcceptedRange, acceptedRangesOf } from '../modules/accepted-loss.ts';
@@ -99,4 +100,14 @@ export function toAccepted(gaps: readonly AcceptedRange[]): AcceptedRange[] {
     ranges.push({ firstIndex: first.firstIndex, lastIndex, firstOffset: first.firstOffset, endOffset });
   }
   return ranges.slice(0, LIST_LENGTH_MAX);
+}
+
+/** Returns the ranges of `damage` that the state records as accepted. */
+export function acceptedDamage(damage: readonly DamageRange[], { modules }: ReplicaState): DamageRange[] {
+  const accepted = acceptedRangesOf(modules);
+  return damage.filter(
+    (range) =>
+      range.firstIndex <= range.lastIndex &&
+      isAccepted({ ...range, endOffset: range.lastOffset + 1 }, accepted),
+  );
 }
