@@ -141,7 +141,7 @@ for (const [termsAhead, perSegment] of [
   [5, COUNT],
   [5, 40],
 ]) {
-  test(`a block of another log is replaced without a leader: ${termsAhead} terms ahead, ${perSegment} per segment`, async () => {
+  test(`a foreign block is replaced without a leader: term +${termsAhead}, segments of ${perSegment}`, async () => {
     const { cluster, leader, entries } = await filled(perSegment);
     const [first] = (await leader.log.read(1, 1, 1)).buffers;
     const block = Buffer.alloc(BLOCK);
