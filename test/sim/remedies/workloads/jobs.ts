@@ -1,5 +1,6 @@
 // Two groups on one log, with results and dead letters. An unfinished job must run unless its record is destroyed, and
 // a finished job must not run again unless the entry that finished it is erased.
+import { ORIGINS } from '../../../../src/replica/modules/forwards/origins.ts';
 import { GROUPS } from '../../../../src/replica/modules/groups/groups.ts';
 import { HANDOFFS } from '../../../../src/replica/modules/handoffs.ts';
 import { ErrorCode } from '../../../../src/wire/errors.ts';
@@ -8,6 +9,7 @@ import { type ClaimedRecord, contentOf, GROUP_BY_KEY, Settle } from '../../../..
 import { ResultKind, resultsLogOf } from '../../../../src/wire/groups/job-outcomes.ts';
 import { NONE } from '../../../../src/wire/limits.ts';
 import {
+  ALTER_GROUP,
   CLAIM,
   DEFINE_GROUP,
   GET_GROUP_CONFIG,
@@ -93,6 +95,14 @@ export class JobWorkload implements Workload {
     const definitions = config === null && loss.erases(group.definition);
     facts.add(`the existence of group ${names.group}`, config !== null, { definitions });
     if (config === null) await define(client, group);
+    const { resultsMs } = group.changes;
+    // The remedy advises this for a results log that may have lost the binding to its source.
+    if (
+      resultsMs !== undefined &&
+      loss.log.name === resultsLogOf(LOG, names.group) &&
+      loss.hitsModule(ORIGINS)
+    )
+      await client.invoke(ALTER_GROUP, { ...names, changes: { resultsMs } });
     await drain(site, group);
     await client.invoke(RETRY_DEAD, { ...names, maxRecords: 0 });
     await drain(site, group);
