@@ -109,6 +109,18 @@ test('the table start moves past a lost original, and the other records keep the
   assert.is(await table.load(), '0:a=1 1:b=1 3:c');
 });
 
+test('a block that is partly below the start keeps its offsets if no pass follows the loss', async () => {
+  const table = await Table.start();
+  for (const text of ['a=1', 'b=1', 'c']) await table.write(text);
+  await table.until(() => table.order.blocks.length > 0);
+  table.replica().writes.trimByRetention(1);
+  await table.write('d=lost');
+  await table.write('e=lost');
+  const lost = storedLog(table.node.world, TOPIC).entries.slice(-2);
+  await table.continueIn((world) => acceptDamage(world, (disk) => destroy(disk, lost)), 0);
+  assert.is(await table.load(), '0:a=1 1:b=1 2:c');
+});
+
 test('a missing segment of tombstones is reported as corrupt, until its loss is accepted', async () => {
   const table = await Table.start();
   await table.write('a=1', 'a');

@@ -11,6 +11,7 @@ import {
   type OrderChange,
   orderOf,
   RECORD_ORDER,
+  type RecordOrder,
 } from '../../modules/kafka/record-order.ts';
 import type { LostRange, SalvageContext } from '../rule.ts';
 
@@ -25,7 +26,7 @@ export class BlockMapSalvage {
   #lastChange: { readonly index: number; readonly manifestIndex: number };
   #mayLackBlock = false;
   /** The latest entry with which a pass replaced records by blocks. */
-  #passIndex = 0;
+  #lastPass = { index: 0, horizon: 0 };
 
   constructor(context: SalvageContext) {
     this.#context = context;
@@ -44,7 +45,7 @@ export class BlockMapSalvage {
   }
 
   observeChange(index: number, { bounds, from, to, blocks }: OrderChange): void {
-    if (to > from) this.#passIndex = index;
+    if (to > from) this.#lastPass = { index, horizon: bounds.horizon };
     if (index <= this.#context.baseIndex) return;
     // A change that adds no block repeats the latest manifest, which shows whether a lost entry has added one.
     const previous = this.#lastChange;
@@ -68,7 +69,7 @@ export class BlockMapSalvage {
 
   /** `gaps` are the lost records from the log's start on, which must be final. */
   repair(isIntact: boolean, gaps: readonly LostRange[]): void {
-    const { state, baseIndex } = this.#context;
+    const { state } = this.#context;
     const order = orderOf(state.modules);
     if (order === null) {
       this.#announceMissingMap();
@@ -76,10 +77,7 @@ export class BlockMapSalvage {
     }
     if (!order.served.every((block) => this.#isComplete(block))) order.served = [...order.blocks];
     // A pass has left out the values that the lost records superseded, and those values are live again.
-    const superseding = gaps.findLast(
-      ({ firstIndex, mayHaveControl }) =>
-        firstIndex < this.#passIndex || (mayHaveControl && firstIndex <= baseIndex),
-    );
+    const superseding = gaps.findLast((gap) => this.#mayPrecedePass(gap, order));
     if (isIntact && superseding === undefined) return;
     const kept = this.#usableBlocks(order.blocks);
     const neededEnd = isIntact ? this.#neededCopiesEnd(order.blocks, superseding!) : Infinity;
@@ -94,6 +92,14 @@ export class BlockMapSalvage {
     repaired.served = [...repaired.blocks];
     state.modules.replace(RECORD_ORDER, repaired);
     if (!isIntact || exposedEnd > order.bounds!.since) this.#announce();
+  }
+
+  /** A pass within the gap itself has moved the horizon, or has removed a block from the map. */
+  #mayPrecedePass(gap: LostRange, { bounds, blocks }: RecordOrder): boolean {
+    const { index, horizon } = this.#lastPass;
+    if (gap.firstIndex < index) return true;
+    if (!gap.mayHaveControl || gap.firstIndex > this.#context.baseIndex) return false;
+    return bounds!.horizon !== horizon || this.#unmappedCopiesEnd(blocks, gap.endOffset) > bounds!.since;
   }
 
   #isComplete({ manifestIndex, start, count }: Block): boolean {
