@@ -251,9 +251,8 @@ test('an unknown end is reported, and accepted only when asked: then the log end
   disk.corrupt(file, 1030);
   disk.corrupt(file, places[15]!.start + 20);
   const report = await verify(disk);
-  assert.is(report.damage.length, 1);
-  assert.is(report.damage[0]!.firstIndex, 16);
-  assert.is(report.damage[0]!.lastOffset, -1);
+  assert.equal(report.damage.map(({ firstIndex, lastIndex }) => [firstIndex, lastIndex]), [[16, 16], [18, -1]]);
+  assert.is(report.damage[1]!.lastOffset, -1);
   assert.is((await openLog(disk.after({ mode: 'process' }))).state, LogState.READ_ONLY);
   const accepted = await acceptLoss(disk, 'log', LOG_UID, turn);
   assert.is(accepted!.firstIndex, 18);

@@ -13,6 +13,7 @@ import type { DamageRange } from '../damage.ts';
 import { endBefore, LogEnd, SEGMENT_HEAD_SIZE, showsEnd } from '../head.ts';
 import { listSegments, noSegment, readHeads, unknownEnd } from './heads-read.ts';
 import type { ReadSegment } from './heads-read.ts';
+import { lastValidEnd } from './last-end.ts';
 import { buildIndex, openStoredIndex, StoredPlaces } from '../index-build.ts';
 import { Scan } from '../scan.ts';
 import type { BatchVisitor } from '../scan.ts';
@@ -131,11 +132,11 @@ class LogCheck {
     const places = newest ? null : new StoredPlaces(disk, segment);
     try {
       const expected = new ExpectedIndex();
-      await walkDurable({
+      const walk = (start: LogEnd, final: LogEnd): Promise<void> => walkDurable({
         file,
         path: segment.path,
-        start: endBefore(segment),
-        final: segment.end,
+        start,
+        final,
         bodies: true,
         controlBodies: true,
         header: (buffer, at, position) => {
@@ -157,13 +158,18 @@ class LogCheck {
         places,
         betweenReads: () => this.#turn(),
       });
+      await walk(endBefore(segment), segment.end);
       this.#doneBytes = base + segment.end.position;
       this.#end = segment.end.copy();
       const size = await file.size();
       if (newest) {
         const { end, fault } = await this.#validEnd(file, segment.end, size);
-        if (!showsEnd(decoded.mark) || fault === UNREADABLE) this.#damage.push(unknownEnd(read, end));
-        else this.#unsyncedBytes = Math.max(0, size - end.position);
+        if (!showsEnd(decoded.mark) || fault === UNREADABLE) {
+          // Accepting the loss also keeps the valid batches after a gap.
+          this.#end = await lastValidEnd(file, end, this.#options.yieldTurn);
+          if (this.#end.index > end.index) await walk(end, this.#end);
+          this.#damage.push(unknownEnd(read, this.#end));
+        } else this.#unsyncedBytes = Math.max(0, size - end.position);
       } else {
         const hasExcess = size > segment.end.position && !(await isPadding(file, segment.end.position, size));
         if (hasExcess) this.#damage.push(behindEnd(segment.path, segment.end));

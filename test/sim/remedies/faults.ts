@@ -70,6 +70,7 @@ export const LOG_FAULTS: readonly FaultChooser[] = [
   withoutNewestSnapshot(removeSegment),
   corruptHead,
   hideEnd,
+  (log, prng) => [...hideEnd(log, prng), ...corruptEntry(log, prng)],
   destroySnapshots,
 ];
 
