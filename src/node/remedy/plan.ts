@@ -25,6 +25,7 @@ import { listSegments, NO_SEGMENT, noSegment, readHeads } from '../../segment/re
 import { verifyLog, type VerifyReport } from '../../segment/recovery/verify.ts';
 import { batchIndex } from '../../wire/batch.ts';
 import { ignoreError } from '../../wire/errors.ts';
+import { BUCKET_NOTE } from '../bucket-note.ts';
 import { findIdentity, IdentityError, versionOf } from '../identity.ts';
 import { type FoundLog, LogFiles, TRASH } from '../logs/files.ts';
 import { RestoreError } from '../logs/restore.ts';
@@ -87,6 +88,8 @@ export async function planSalvage(log: CheckedLog): Promise<SalvagePlan | null> 
     salvage.isInDoubt || lacksBlocks || gaps.length > 0 || blocksCopies ? null : encodeSnapshot(base);
   for (const request of salvage.reachEnd(extent.lastIndex)) await scan(log, siblings, request);
   salvage.finish();
+  if (losses.some(({ isEnd }) => !isEnd) && (await log.disk.exists(BUCKET_NOTE)))
+    salvage.announce('records', BUCKET_EFFECT);
   if (rebuild.fault === SALVAGE_LOST) salvage.announce('definitions', SALVAGE_LOST_EFFECT);
 
   const { state } = salvage;
@@ -108,6 +111,9 @@ export async function planSalvage(log: CheckedLog): Promise<SalvagePlan | null> 
 
 const SALVAGE_LOST_EFFECT =
   'the groups, crons, positions and fence that an earlier remedy kept from lost entries are forgotten; set them again';
+const BUCKET_EFFECT =
+  'the bucket may still have the lost entries, and can drop them after this remedy; to download them instead, move the ' +
+  "log's folder out of logs/ before you start the node";
 const CATALOG_EFFECT =
   "definitions: each change of the cluster's nodes and logs that only a lost entry made is forgotten";
 const NOT_UPGRADED_EFFECT =
