@@ -77,7 +77,7 @@ export function describeRecovery({ source, isDeleting, hasLeader }: RecoveryPlan
   const { found } = source;
   const damage = found?.kind === 'damaged' ? ` (${found.detail})` : '';
   const later = hasLeader
-    ? "Stop the log's producers first: records that are acknowledged during the recovery may be lost"
+    ? 'It refuses writes during the recovery, and keeps those that it acknowledges until then'
     : 'Later records are lost, even if they were acknowledged';
   return (
     `the log continues under a new log_uid at offset ${source.end.nextOffset}, from the replica on ${source.node}${damage}. ` +

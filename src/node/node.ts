@@ -257,6 +257,7 @@ export class Node {
       syncGate,
       writeJournal: createWriteJournal(journalParts, config.writeJournal),
       flagsSuccessors: () => activeVersion() >= SUCCESSOR_FLAG_VERSION,
+      pausedLogs: new Set(),
       readGate: new SyncGate(concurrentReadsMax(buffers.memoryBudget.plan)),
       defer: ports.defer,
       yieldTurn: ports.yieldTurn,

@@ -22,5 +22,7 @@ export const Topic = {
   USED: 9,
   /** Asks a node to check its replica of a log before `sidelog cluster recover` continues from it. */
   CHECK_SOURCE: 10,
+  /** Asks a node to refuse writes to a log that `sidelog cluster recover` is about to replace. */
+  PAUSE_WRITES: 11,
 } as const;
 export type Topic = (typeof Topic)[keyof typeof Topic];

@@ -154,6 +154,7 @@ async function openGroup(
     ledAnew,
     shortage: (error) => context.space.exhausted(error),
     catchUp,
+    isPaused: () => context.pausedLogs?.has(uid) === true,
     offsite: context.offsite && (await context.offsite.open(uid, log)),
     report: (event, reason, level = 'warn') => context.logEvent(level, event, { log: descriptor.name, reason }),
   });

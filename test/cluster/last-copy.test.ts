@@ -1,7 +1,7 @@
 // A cluster keeps every record of which one replica has an intact copy, even if that replica cannot lead.
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
-import { partOf } from '../sim/story.ts';
+import { partOf, replicaOn } from '../sim/story.ts';
 import { LOG, poll } from './corruption.ts';
 import { assertHasAllBut, flip, recoverIfAdvised, start, stoppedCluster, VALUES } from './segments.ts';
 
@@ -58,6 +58,33 @@ test('a log with a leader can be recovered if every replica has lost the same re
   await recoverIfAdvised(story);
   await poll(story, () => story.cluster.unfinished() === '');
   await assertHasAllBut(story, story.nodes, [4]);
+});
+
+async function withSharedDamage() {
+  const { story } = await stoppedCluster();
+  await start(story);
+  for (const node of story.nodes) flip(node, 4);
+  await story.read(story.leaderOf(LOG)!, LOG).catch(() => {});
+  await story.pass(10);
+  return story;
+}
+
+test('no replica accepts records once the source of a recovery is chosen, until that recovery is abandoned', async () => {
+  const story = await withSharedDamage();
+  const { own, directory } = partOf(story.nodes[0]!);
+  const ask = own.ask.bind(own);
+  own.ask = (question, ...rest) =>
+    question.command?.kind === 'recoverLog' ? Promise.reject(new Error('abandoned')) : ask(question, ...rest);
+  assert.match(await story.finish(directory.cluster.recover(LOG).catch(String)), 'abandoned');
+  const replicas = story.nodes.map((node) => replicaOn(node, LOG));
+  const isWritable = () => replicas.some(({ condition }) => condition.writes === 0);
+  // A damaged leader also refuses writes during each attempt to transfer its leadership.
+  for (let step = 0; step < 50; step++) {
+    assert.not(isWritable(), 'the source accepts records');
+    await story.pass(0.1);
+  }
+  assert.ok(replicas.every(({ context, descriptor }) => context.pausedLogs.has(descriptor.uid)));
+  await story.until(isWritable, 70);
 });
 
 test.run();

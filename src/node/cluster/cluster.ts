@@ -293,6 +293,7 @@ export class Cluster {
     if (this.own.isLost || this.own.isLonely) this.#keeper.begin('renew', nowMs, () => this.#renewal.goOn());
     this.#keeper.tick(nowMs);
     this.leads.tick(nowMs);
+    this.#facts.recovery.pauses.tick(nowMs);
     this.paths.tick();
     this.evacuation.tick();
     this.#diskReadiness.tick();
@@ -385,6 +386,10 @@ export class Cluster {
     if (topic === Topic.STATUS) return Promise.resolve(encodeReport(this.#inspector.report()));
     if (topic === Topic.CHECK_SOURCE) {
       return Promise.resolve(asJson(this.#facts.recovery.checks.poll(question.toString())));
+    }
+    if (topic === Topic.PAUSE_WRITES) {
+      this.#facts.recovery.pauses.begin(question.toString());
+      return Promise.resolve(Buffer.alloc(0));
     }
     if (topic === Topic.JOIN) return this.#admit(from, JSON.parse(question.toString()) as JoinQuestion);
     return Promise.reject(new Error('this node does not know that kind of question'));

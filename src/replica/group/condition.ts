@@ -28,6 +28,8 @@ export interface Facts {
   /** Not 0: the log serves nothing any more, and reads end with this code. */
   readonly ended: ErrorCode | 0;
   readonly seal: Seal;
+  /** A recovery is replacing the log. */
+  readonly isPaused?: boolean;
   /** Why the node's bucket lets no write in now. */
   readonly offsiteRefusal?: string;
 }
@@ -52,6 +54,9 @@ export function condition(facts: Facts): Condition {
   const stateReads = facts.stateLags && reads === 0 ? ErrorCode.LOG_STOPPED : reads;
   const { offsiteRefusal } = facts;
   const [writes, message] = offsiteRefusal ? [ErrorCode.OVERLOADED, offsiteRefusal] : refusalOfWrites(facts);
+  if (writes === 0 && facts.isPaused === true) {
+    return { writes: ErrorCode.NO_LEADER, reads, stateReads, message: 'the log is being recovered' };
+  }
   return { writes, reads, stateReads, message };
 }
 

@@ -246,6 +246,10 @@ export class RaftGroup implements LoopSink, LogEvents, WatchedGroup {
     this.#judge();
   }
 
+  pauseChanged(): void {
+    this.#judge();
+  }
+
   /**
    * Takes a ticket for a linearizable read or refusal; 0 when leadership cannot be confirmed here. If it is confirmed
    * at once, `confirmedTicket` includes the ticket already.
@@ -569,6 +573,7 @@ export class RaftGroup implements LoopSink, LogEvents, WatchedGroup {
       stateLags: this.#options.stateLags,
       ended: this.#ended,
       seal: this.#feed.events?.seal ?? 'none',
+      isPaused: this.#options.isPaused?.() === true,
       offsiteRefusal: this.#offsite?.refusal ?? '',
     });
   }

@@ -85,6 +85,7 @@ export interface RaftGroupOptions {
   /** Told when a write of the log or of the journal failed because something, like room on the disk, is short. */
   readonly shortage: (error: DiskError) => void;
   readonly catchUp: CatchUpOptions;
+  readonly isPaused?: () => boolean;
   readonly offsite?: OffsiteLog | undefined;
   /** Reports something that the operator should know: a warning, unless `level` says that it is an error. */
   readonly report: (event: string, reason: string, level?: 'warn' | 'error') => void;

@@ -17,6 +17,7 @@ import { listOf, parseJson, record, text } from '../../../wire/json-shapes.ts';
 import type { ClusterParts } from '../own-catalog.ts';
 import { CHECKING, SourceChecks, type SourceReport } from './source-check.ts';
 import type { Survey } from '../survey.ts';
+import { WritePauses } from './write-pauses.ts';
 
 const RECOVER_MS = 25_000;
 /** How long one request waits for the check of the source. */
@@ -48,6 +49,7 @@ interface Finding {
 /** Its asynchronous methods reject with ProtocolError. */
 export class LogRecovery {
   readonly checks: SourceChecks;
+  readonly pauses: WritePauses;
   readonly #parts: ClusterParts;
   readonly #survey: () => Promise<Survey>;
 
@@ -55,6 +57,7 @@ export class LogRecovery {
     this.#parts = parts;
     this.#survey = survey;
     this.checks = new SourceChecks(parts);
+    this.pauses = new WritePauses(parts);
   }
 
   /** Checks and repairs the best replica of a log without a leader, and changes nothing else. */
@@ -71,7 +74,13 @@ export class LogRecovery {
   async recover(name: string): Promise<{ logUid: Id; effect: string }> {
     const { own, context } = this.#parts;
     const deadlineMs = context.clock.monotonicMs() + RECOVER_MS;
-    const { log, plan, report } = await this.#awaitCheck(name);
+    let finding = await this.#awaitCheck(name);
+    if (finding.plan?.hasLeader && finding.report.state === 'done') {
+      await this.#pauseWrites(finding.log);
+      // The leader may have changed before every node had paused.
+      finding = await this.#awaitCheck(name);
+    }
+    const { log, plan, report } = finding;
     if (plan === null) {
       const message =
         'the log can elect a leader, or a replica has not reported its state: see sidelog cluster status';
@@ -88,6 +97,22 @@ export class LogRecovery {
     if (plan.source !== null) await own.until(({ logs }) => logs.get(newUid)?.phase === 'live', deadlineMs);
     else await own.until((now) => now.named(log.name)?.phase !== 'founding', deadlineMs);
     return { logUid: plan.source === null ? '' : newUid, effect: describeRecovery(plan) };
+  }
+
+  async #pauseWrites({ uid, members }: CatalogLog): Promise<void> {
+    const { peers, context } = this.#parts;
+    const others = members.filter(({ nodeId }) => nodeId !== context.raft.nodeId);
+    try {
+      await Promise.all(
+        others.map(({ nodeId }) => peers.ask(nodeId, Topic.PAUSE_WRITES, Buffer.from(uid), ASK_MS)),
+      );
+    } catch (error) {
+      if (!(error instanceof CallError)) throw error;
+      const message =
+        'a log that has a leader can be recovered only if all its nodes respond, and run 0.10 or later';
+      throw new ProtocolError(ErrorCode.INVALID_ARGUMENT, { field: 'log', message });
+    }
+    this.pauses.begin(uid);
   }
 
   /** Plans again at each poll, because a check can make another replica the best one, or let the log elect a leader. */
