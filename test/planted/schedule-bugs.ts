@@ -22,6 +22,11 @@ export const scheduleBugs: readonly Patch[] = [
   },
   {
     file: 'src/features/schedules/delivery.ts',
+    find: 'this.#journal.expectRepeats();',
+    replace: "if (!MUT('new-leader-sends-again')) this.#journal.expectRepeats();",
+  },
+  {
+    file: 'src/features/schedules/delivery.ts',
     find: 'const { batch, count, runs, due } = await this.#nextBatch();',
     replace:
       "if (MUT('restored-cursor-believed') && this.#cursor.next > outbox.start.next) { journal.book.entered(this.#cursor.next); continue; } const { batch, count, runs, due } = await this.#nextBatch();",
