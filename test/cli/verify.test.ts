@@ -170,7 +170,8 @@ test('--accept-loss gives a log whose durable end is unknown an end again', asyn
   assert.match(refused.produced.stderr, /how much of the log was durable is not known; run "sidelog verify --accept-loss"/);
   const accepted = await verify(dataDir, '--accept-loss');
   assert.is(accepted.code, 0, JSON.stringify(accepted.report));
-  assert.is(accepted.report.accepted.length, 1);
+  assert.match(accepted.report.accepted[0], 'both slots of the durable mark are bad');
+  assert.equal(accepted.report.accepted.slice(1), found.report.logs.flatMap(({ effects }) => effects));
   assert.is((await verify(dataDir)).code, 0);
   const { produced, consumed } = await clientsSee(dataDir);
   assert.is(produced.code, 0, produced.stderr);

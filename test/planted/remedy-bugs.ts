@@ -22,4 +22,9 @@ export const remedyBugs: readonly Patch[] = [
     find: 'for (const encoded of changes) {',
     replace: "for (const encoded of this.isInDoubt && MUT('gap-drops-later-changes') ? [] : changes) {",
   },
+  {
+    file: 'src/replica/salvage/rules/mirror.ts',
+    find: 'this.#tableProgress(newest)',
+    replace: "(MUT('table-mirror-not-reloaded') ? newest : this.#tableProgress(newest))",
+  },
 ];
