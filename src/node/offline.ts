@@ -141,7 +141,11 @@ async function examineLog(
         if (batchIndex(buffer, at) > appliedIndex) rebuild.visit(buffer, at);
       },
     });
-    if (restoring) return { ...identity, report };
+    if (restoring) {
+      const former = { ...stored, logUid: Buffer.from(descriptor.formerUid!, 'hex') };
+      const state = report.damage.length === 0 ? undefined : (await readSnapshots(former)).at(-1);
+      return { ...identity, report, accepted: state === undefined ? [] : acceptedDamage(report.damage, state) };
+    }
     // Only the fault matters here, so term and time may be 0.
     rebuild.reach({ lastTerm: 0, lastAppendTime: 0, ...report });
     const isKnown = typeof descriptor !== 'string';

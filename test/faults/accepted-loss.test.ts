@@ -111,6 +111,7 @@ test('verify announces the effects, and after --accept-loss the server has every
   assert.is((await run(['verify', '--data-dir', dataDir])).code, 0);
   assert.is((await run(['backup', backup, '--data-dir', dataDir])).code, 0);
   assert.is((await run(['restore', backup, '--data-dir', restored])).code, 0);
+  assert.is((await run(['verify', '--data-dir', restored])).code, 0);
   await expectRest(dataDir, kept);
   await expectRest(restored, kept);
 });

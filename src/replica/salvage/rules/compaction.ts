@@ -147,7 +147,8 @@ class CompactionSalvage implements FeatureSalvage {
     this.#context.announce(
       'keys',
       'a key whose latest record is lost returns to an older value or has none, even if that record deleted it: ' +
-        'repeat those writes and deletions, and restart table readers without their checkpoints',
+        'repeat those writes and deletions, and restart table readers without their checkpoints ' +
+        'once "sidelog log describe" shows a table start after all unreadable offsets',
     );
   }
 

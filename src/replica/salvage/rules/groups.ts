@@ -99,7 +99,7 @@ class GroupSalvage implements FeatureSalvage {
       ({ firstOffset, endOffset }) => group.nextUnfinished(firstOffset) < endOffset,
     );
     if (hit.length === 0) return;
-    this.#context.announce('groups', `${group.name} gives up its unfinished jobs at ${describeOffsets(hit)}`);
+    this.#context.announce('groups', `${group.name} loses its unfinished jobs at ${describeOffsets(hit)}`);
   }
 
   #settle(group: GroupRows): void {

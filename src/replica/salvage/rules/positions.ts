@@ -20,7 +20,7 @@ export const POSITIONS_RULE: SalvageRule = {
       for (const position of kept)
         positions.set({ ...position, offset: Math.min(position.offset, nextOffset) });
       const stored = positions.list().map(({ name, offset }) => `${name} at ${offset}`);
-      const now = stored.length === 0 ? 'none remains' : `the log has ${describeList(stored)}`;
+      const now = stored.length === 0 ? 'the log has no position' : `the log has ${describeList(stored)}`;
       context.announce('positions', `a reader whose last update is lost reads some records again; ${now}`);
     },
   }),
