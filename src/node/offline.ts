@@ -110,18 +110,18 @@ function quietOptions(disk: Disk, yieldTurn: () => Promise<void>): OfflineOption
 }
 
 async function examineLog(
-  found: FoundLog, options: OfflineOptions, activeVersion?: number,
+  found: FoundLog, { disk, yieldTurn, repairIndex, progress }: OfflineOptions, activeVersion?: number,
 ): Promise<ExaminedLog> {
-  const { disk, yieldTurn, repairIndex, progress } = options;
   // `acceptLossOf` may have corrected the file since it was found.
-  const { descriptor } = found.isCorrupt === true ? await new LogFiles(disk).reread(found) : found;
+  const current = found.isCorrupt === true ? await new LogFiles(disk).reread(found) : found;
+  const { descriptor } = await new LogFiles(disk).asCorrected(current);
   const deleted = found.folder.startsWith(`${TRASH}/`);
   // The files of a log that is being restored get a new log_uid one by one, so they may differ. The next start finishes
   // that.
   const restoring = typeof descriptor !== 'string' && (descriptor.formerUid !== undefined && found.folder !== `${LOGS}/${found.uid}`);
   const faults: string[] = [];
-  if (typeof descriptor === 'string') faults.push(`${found.folder}/log.json: ${descriptor}`);
-  else if (descriptor.uid !== found.uid && !deleted) faults.push(`${found.folder}/log.json: names another log_uid`);
+  if (typeof current.descriptor === 'string') faults.push(`${found.folder}/log.json: ${current.descriptor}`);
+  else if (current.descriptor.uid !== found.uid && !deleted) faults.push(`${found.folder}/log.json: names another log_uid`);
   const name = typeof descriptor === 'string' ? '' : descriptor.name;
   const nothingLost = { effects: [], accepted: [], hasPeers: false, lacksEnd: false, plan: null };
   const identity = { name, uid: found.uid, folder: found.folder, deleted, faults, ...nothingLost };

@@ -3,12 +3,15 @@
 // and by the offline check.
 //
 // Invariant: every index in (start, final] is either visited once, or lies in exactly one reported range that lost its
-// header. A place counts as a continuation only if a sealed index names it, or if all headers from there lead exactly
-// to `final`, or to an unreadable block. A record could imitate the latter only if it had a bad block and a lost header.
+// header. A place counts as a continuation only if a sealed index names it, if the verified body of a corrupt header
+// ends there, or if all headers from there lead exactly to `final`, or to an unreadable block. A record could imitate
+// the latter only if it had a bad block and a lost header.
 import type { DiskFile } from '../index/disk.ts';
-import { appendTime, baseOffset, BATCH_MAGIC, BatchFault, batchIndex, batchTerm, checkHeader } from '../wire/batch.ts';
+import {
+  appendTime, baseOffset, BATCH_MAGIC, BatchFault, batchIndex, batchSize, batchTerm, checkBody, checkHeader,
+} from '../wire/batch.ts';
 import { writeU32 } from '../wire/bytes.ts';
-import { BATCH_HEADER_SIZE } from '../wire/limits.ts';
+import { BATCH_HEADER_SIZE, BATCH_SIZE_MAX } from '../wire/limits.ts';
 import type { DamageRange } from './damage.ts';
 import { LogEnd } from './head.ts';
 import type { StoredPlaces } from './index-build.ts';
@@ -73,7 +76,11 @@ export async function walkDurable(options: WalkOptions): Promise<void> {
     }
     const before = end.copy();
     const limit = Math.min(fileSize, final.position);
-    const resume = scan.fault === '' ? null : ((await indexedContinuation(options, before, limit)) ?? (await findContinuation(options, before, limit)));
+    const resume = scan.fault === '' ? null : (
+      (await indexedContinuation(options, before, limit)) ??
+      (await continuationAfterBodies(options, before, limit)) ??
+      (await findContinuation(options, before, limit))
+    );
     const after = resume ?? withKnownTerm(final, before);
     const fault = scan.fault !== '' ? scan.fault : 'the file ends before its durable end';
     options.damaged(rangeOf(options.path, before, after, fault));
@@ -119,6 +126,28 @@ async function indexedContinuation(options: WalkOptions, before: LogEnd, limit: 
     await readAroundBadBlocks(options.file, header, 0, BATCH_HEADER_SIZE, position);
     const candidate = plausibleBefore(header, 0, position, before, final);
     if (candidate !== null && candidate.index === index - 1) return candidate;
+  }
+  return null;
+}
+
+/**
+ * Skips corrupt headers whose length and checksum still match their bodies, and returns the state after them, or null.
+ * Unlike `findContinuation`, this does not depend on the rest of the segment, which may have more damage.
+ */
+async function continuationAfterBodies(options: WalkOptions, before: LogEnd, limit: number): Promise<LogEnd | null> {
+  const header = Buffer.alloc(BATCH_HEADER_SIZE);
+  for (let { index, position } = before; position + BATCH_HEADER_SIZE <= limit; index++) {
+    await readAroundBadBlocks(options.file, header, 0, BATCH_HEADER_SIZE, position);
+    if (checkHeader(header, 0, BATCH_HEADER_SIZE) === BatchFault.OK) {
+      const candidate = plausibleBefore(header, 0, position, before, options.final);
+      return candidate?.index === index ? candidate : null;
+    }
+    const size = batchSize(header, 0);
+    if (size > Math.min(BATCH_SIZE_MAX, limit - position)) break;
+    const bytes = Buffer.alloc(size);
+    await readAroundBadBlocks(options.file, bytes, 0, size, position);
+    if (checkBody(bytes, 0, size) !== BatchFault.OK) break;
+    position += size;
   }
   return null;
 }

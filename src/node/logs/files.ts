@@ -15,6 +15,7 @@ import { SNAPSHOT_BYTES_MAX } from '../../replica/snapshot-store.ts';
 import { messageOf } from '../../segment/damage.ts';
 import { SharedSync } from '../../segment/gates.ts';
 import type { RaftStateRecord } from '../../segment/raft-state/journal-format.ts';
+import { ignoreError } from '../../wire/errors.ts';
 import { RestoreError } from './restore.ts';
 
 export const LOGS = 'logs';
@@ -145,16 +146,26 @@ export class LogFiles {
    * that bit. Returns false if the corruption is of another kind. Rejects with DiskError.
    */
   async correctDescriptor(folder: string): Promise<boolean> {
-    const path = `${folder}/${DESCRIPTOR}`;
-    const bytes = await readWholeFile(this.#disk, path, CORRECTED_BYTES_MAX);
+    const bytes = await this.#correctedBytes(folder);
+    if (bytes !== null) await replaceFile(this.#disk, `${folder}/${DESCRIPTOR}`, bytes);
+    return bytes !== null;
+  }
+
+  /** Returns the log as it would be found after `correctDescriptor`, and changes nothing. Never rejects. */
+  async asCorrected(found: FoundLog): Promise<FoundLog> {
+    if (found.isCorrupt !== true) return found;
+    const bytes = await this.#correctedBytes(found.folder).catch(ignoreError(DiskError, null));
+    return bytes === null ? found : { ...found, descriptor: decodeDescriptor(bytes), isCorrupt: false };
+  }
+
+  async #correctedBytes(folder: string): Promise<Buffer | null> {
+    const bytes = await readWholeFile(this.#disk, `${folder}/${DESCRIPTOR}`, CORRECTED_BYTES_MAX);
     for (let bit = 0; bit < 8 * bytes.length; bit++) {
       const candidate = Buffer.from(bytes);
       candidate[bit >> 3]! ^= 1 << (bit & 7);
-      if (!isIntactDescriptor(candidate)) continue;
-      await replaceFile(this.#disk, path, candidate);
-      return true;
+      if (isIntactDescriptor(candidate)) return candidate;
     }
-    return false;
+    return null;
   }
 
   /** Makes the folder of a new log, which is complete and durable when this resolves. Rejects with DiskError. */

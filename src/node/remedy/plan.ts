@@ -18,7 +18,7 @@ import { SALVAGE_LOST } from '../../replica/salvage/replay-start.ts';
 import type { LogFacts, ScanRequest } from '../../replica/salvage/rule.ts';
 import { Salvage } from '../../replica/salvage/salvage.ts';
 import type { LogDescriptor } from '../../replica/settings.ts';
-import { encodeSnapshot } from '../../replica/snapshot.ts';
+import { decodeSnapshot, encodeSnapshot } from '../../replica/snapshot.ts';
 import { ReplicaState, type StateRebuild } from '../../replica/state.ts';
 import { needsJournal } from '../../segment/head.ts';
 import { listSegments, NO_SEGMENT, noSegment, readHeads } from '../../segment/recovery/heads-read.ts';
@@ -29,6 +29,7 @@ import { BUCKET_NOTE } from '../bucket-note.ts';
 import { findIdentity, IdentityError, versionOf } from '../identity.ts';
 import { type FoundLog, LogFiles, TRASH } from '../logs/files.ts';
 import { RestoreError } from '../logs/restore.ts';
+import { effectsOfReplay } from './replay-effects.ts';
 import { readSnapshots, type StoredLog } from './snapshots.ts';
 
 export interface CheckedLog extends StoredLog {
@@ -103,8 +104,8 @@ export async function planSalvage(log: CheckedLog): Promise<SalvagePlan | null> 
       .apply({ index: state.appliedIndex, ranges: toAccepted([...gaps, ...destroyed]) });
   } else if (replayed !== null && extent.firstIndex === 1) {
     // A later replica would replay this log from its first entry, and would get a different state.
-    const ofRecords = effects.filter((line) => line.startsWith('records:'));
-    return { state, effects: [...ofRecords, NOT_UPGRADED_EFFECT], needsSnapshot: false, needsSegment };
+    const unsalvaged = effectsOfReplay(salvage, decodeSnapshot(replayed, log.logUid));
+    return { state, effects: unsalvaged, needsSnapshot: false, needsSegment };
   }
   return { state, effects, needsSnapshot: true, needsSegment };
 }
@@ -116,9 +117,6 @@ const BUCKET_EFFECT =
   "log's folder out of logs/ before you start the node";
 const CATALOG_EFFECT =
   "definitions: each change of the cluster's nodes and logs that only a lost entry made is forgotten";
-const NOT_UPGRADED_EFFECT =
-  'definitions: all state returns to that of the last intact entry, so later groups, crons, positions and fences are ' +
-  'forgotten, and jobs that finished later run again; to keep more, run "sidelog upgrade finalize" before this remedy';
 
 /** The write journal may still supply the end, once the remedy has cleared the bad blocks. */
 async function hasLostEnd({ disk, directory, report }: CheckedLog): Promise<boolean> {

@@ -207,7 +207,9 @@ export class Borrower {
       if (this.#pull.silentMs > 0 && lastIndex <= proof.commitIndex) this.#askAsOlderPeer(request);
     });
     this.#request = null;
-    if (bytes === null) this.#lenders = this.#lenders.filter((other) => !request.waiting.includes(other));
+    // Release 0.9 ignores BORROW_NEXT, but may still lend the other ranges.
+    if (bytes === null && kind === CatchUpKind.Borrow)
+      this.#lenders = this.#lenders.filter((other) => !request.waiting.includes(other));
     return bytes ?? Buffer.alloc(0);
   }
 

@@ -249,6 +249,21 @@ test('a range is repaired from a leader that does not know BORROW', async () => 
   await expectRepaired(cluster, entries);
 });
 
+test('a segment is borrowed from peers that do not know BORROW_NEXT, although all lack an earlier one', async () => {
+  const { cluster } = await filled(10);
+  cluster.onBytes = (kind) => kind !== CatchUpKind.BorrowNext;
+  const [member] = cluster.members;
+  const paths = segmentsOf(member);
+  for (const one of cluster.members) one.crash({ keep: 'all' });
+  member.disk.vanish(paths[3]);
+  for (const one of cluster.members) {
+    one.disk.vanish(paths[1]);
+    await one.start(true);
+  }
+  await cluster.until('the repair', () => segmentsOf(member).includes(paths[3]), 60_000);
+  await cluster.stop();
+});
+
 test('a replica whose repairs cannot be written gets a full copy', async () => {
   const { cluster } = await filled();
   await damageAll(cluster, 'zeroBlock', [[3], [], []]);

@@ -6,6 +6,8 @@ import { type GroupChange, GroupChangeType } from '../../modules/groups/group-ch
 interface Run {
   /** At least this many ids were taken before the run. */
   idsBefore: number;
+  /** The number of groups that the earlier runs have created. */
+  readonly createdBefore: number;
   created: number;
   isProven: boolean;
 }
@@ -14,6 +16,8 @@ export interface LateId {
   readonly id: number;
   /** If false, the id is too low if the run's newest group had no change, but a group from a gap had one. */
   readonly isProven: boolean;
+  /** A later run has revealed a lost group, which may be older than this one. */
+  readonly isAmbiguous: boolean;
 }
 
 export type Creation = Extract<GroupChange, { series: string }>;
@@ -29,7 +33,7 @@ export class LateGroupIds {
 
   constructor(lastKnownId: number) {
     this.#lastKnownId = lastKnownId;
-    this.#run = { idsBefore: lastKnownId, created: 0, isProven: false };
+    this.#run = { idsBefore: lastKnownId, createdBefore: 0, created: 0, isProven: false };
   }
 
   get lastId(): number {
@@ -42,7 +46,7 @@ export class LateGroupIds {
   }
 
   noteGap(): void {
-    this.#run = { idsBefore: this.lastId, created: 0, isProven: false };
+    this.#run = { idsBefore: this.lastId, createdBefore: this.#bySeries.size, created: 0, isProven: false };
   }
 
   note(change: GroupChange): void {
@@ -57,6 +61,7 @@ export class LateGroupIds {
   /** Must be called only after all changes have been noted. */
   of({ series }: Creation): LateId {
     const { run, number } = this.#bySeries.get(series)!;
-    return { id: run.idsBefore + number, isProven: run.isProven };
+    const lostBefore = run.idsBefore - this.#lastKnownId - run.createdBefore;
+    return { id: run.idsBefore + number, isProven: run.isProven, isAmbiguous: lostBefore < this.lostCount };
   }
 }

@@ -83,11 +83,11 @@ export class LateReplay {
     const { table, ids } = this;
     const former = table.get(creation.name);
     if (former !== undefined) table.apply({ type: GroupChangeType.DELETE, groupId: former.id });
-    const { id, isProven } = ids.of(creation);
+    const { id, isProven, isAmbiguous } = ids.of(creation);
     table.lastGroupId = id - 1;
     table.apply(creation);
     if (isProven) return;
     const isContradicted = unexplainedGroups(this.#log, this.deadLogs).length > ids.lostCount;
-    (isContradicted ? this.restartedIds : this.assumedIds).add(id);
+    (isContradicted || isAmbiguous ? this.restartedIds : this.assumedIds).add(id);
   }
 }

@@ -43,7 +43,7 @@ export function adoptLetters(group: GroupRows, logUid: string, buffer: Buffer, a
 }
 
 /** Yields the readable records of an intact entry, with their offsets. */
-function* recordsOf(buffer: Buffer, at: number): Generator<[number, Content]> {
+export function* recordsOf(buffer: Buffer, at: number): Generator<[number, Content]> {
   if (isControl(buffer, at)) return;
   try {
     const chunk = chunkOf([buffer.subarray(at, at + batchSize(buffer, at))]);

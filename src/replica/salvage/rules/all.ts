@@ -20,11 +20,12 @@ export const RULES: readonly SalvageRule[] = [
   RECORDS_RULE,
   COMPACTION_RULE,
   KAFKA_PRODUCERS_RULE,
-  POSITIONS_RULE,
   PRODUCERS_RULE,
   IDEMPOTENCY_RULE,
   FENCE_RULE,
   STREAM_RULE,
+  // This rule needs the drop-read setting, which the previous one restores.
+  POSITIONS_RULE,
   ORIGINS_RULE,
   FORWARDS_RULE,
   SKIPPED_RANGES_RULE,

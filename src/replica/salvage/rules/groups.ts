@@ -13,8 +13,6 @@ import type { FeatureSalvage, LostRange, SalvageContext, SalvageRule, ScanReques
 
 /** Exceeds the number of claims that lost entries can have made. */
 const LOST_CLAIMS = 2 ** 32;
-/** The position that keeps drop-read from deleting the jobs of a forgotten group. */
-const LOST_GROUP_POSITION = 'lost-group';
 
 export const GROUPS_RULE: SalvageRule = { modules: [GROUPS], start: (context) => new GroupSalvage(context) };
 
@@ -91,7 +89,7 @@ class GroupSalvage implements FeatureSalvage {
     table.lastGroupId = this.#late?.ids.lastId ?? table.lastGroupId;
     table.lastClaim = table.isEmpty ? 0 : table.lastClaim + LOST_CLAIMS;
     for (const group of table.groups()) this.#settle(group);
-    this.#protectUnknownGroups();
+    this.#announceUnknownGroups();
   }
 
   #announceLostJobs(group: GroupRows): void {
@@ -118,6 +116,13 @@ class GroupSalvage implements FeatureSalvage {
     const repeats =
       'jobs that only a lost entry finished or canceled run again, and dead letters that it handled wait again';
     context.announce('groups', `${name} continues with a backlog of ${backlog}; ${repeats}`);
+    if (letters.written > 0 && context.losses.some(({ isEnd }) => isEnd)) {
+      context.announce(
+        'groups',
+        `${name} may be unable to retry the dead letters of the jobs from offset ${state.nextOffset} on; ` +
+          `read any such jobs from ${settings.deadLog}, and append them again`,
+      );
+    }
     if (!log.siblings.some((sibling) => sibling.name === settings.deadLog) && backlog > 0) {
       // Each of these jobs may have a dead letter on another node, whose number must not be used again.
       letters.written += backlog;
@@ -138,9 +143,8 @@ class GroupSalvage implements FeatureSalvage {
     }
   }
 
-  #protectUnknownGroups(): void {
+  #announceUnknownGroups(): void {
     const context = this.#context;
-    const { positions, stream, logStart, appliedTime } = context.state;
     const isCertain = (this.#late?.unknownIds.size ?? 0) > 0;
     const unexplained = unexplainedGroups(context.log, this.#deadLogs);
     if (!isCertain && unexplained.length === 0) return;
@@ -149,12 +153,6 @@ class GroupSalvage implements FeatureSalvage {
     context.announce(
       'groups',
       `${lost}; if you create it again from the log's start, all its retained jobs run again`,
-    );
-    if (!stream.rules.dropRead || positions.size === positions.limit) return;
-    positions.set({ name: LOST_GROUP_POSITION, offset: logStart, updatedMs: appliedTime });
-    context.announce(
-      'positions',
-      `the new position ${LOST_GROUP_POSITION} keeps that group's jobs; delete it afterwards`,
     );
   }
 }

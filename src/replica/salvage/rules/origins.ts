@@ -1,15 +1,45 @@
 // The salvage of origin cursors, and of the list of their senders.
 //
 // Invariant: a cursor never counts a record beyond the log's end, because the log would refuse that record when it is resent.
+import { LINKED_PRODUCER, producerId } from '../../../wire/batch.ts';
+import { splitDeadHeaders } from '../../../wire/dead-letter.ts';
 import { HOLD_ORIGIN_SUFFIX } from '../../../wire/forwards/origin.ts';
 import { ORIGINS, type OriginTable } from '../../modules/forwards/origins.ts';
 import { SENDERS } from '../../modules/forwards/senders.ts';
-import type { SalvageContext, SalvageRule } from '../rule.ts';
+import { describeList } from '../describe.ts';
+import { recordsOf } from '../groups/stored-jobs.ts';
+import type { FeatureSalvage, SalvageContext, SalvageRule } from '../rule.ts';
 
 export const ORIGINS_RULE: SalvageRule = {
   modules: [ORIGINS, SENDERS],
-  start: (context) => ({ finish: () => salvageOrigins(context) }),
+  start(context): FeatureSalvage {
+    const letterSources = new Set<string>();
+    return {
+      observe(buffer, at): void {
+        if (!context.isInDoubt || producerId(buffer, at) !== LINKED_PRODUCER) return;
+        const [first] = recordsOf(buffer, at);
+        const { log } = splitDeadHeaders(first?.[1].headers ?? []).facts;
+        if (context.log.siblings.some(({ name }) => name === log)) letterSources.add(log!);
+      },
+      finish(): void {
+        salvageOrigins(context);
+        announceUnbound(context, letterSources);
+      },
+    };
+  },
 };
+
+/** A client can write the headers of a dead letter too, so they do not suffice to bind the log again. */
+function announceUnbound(context: SalvageContext, letterSources: ReadonlySet<string>): void {
+  const { sources } = context.state.modules.of(ORIGINS);
+  const unbound = [...letterSources].filter((log) => !sources.has(log));
+  if (unbound.length === 0) return;
+  context.announce(
+    'definitions',
+    `a reader of these dead letters no longer needs the permission consume on ${describeList(unbound)}; ` +
+      'check who may read this log',
+  );
+}
 
 function salvageOrigins(context: SalvageContext): void {
   const { state, ahead, losses } = context;

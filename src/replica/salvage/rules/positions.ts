@@ -3,7 +3,9 @@
 // Invariant: no position is beyond the log's end, where it would skip the new records at reused offsets.
 import { NONE } from '../../../wire/limits.ts';
 import { describeList } from '../describe.ts';
-import type { SalvageRule } from '../rule.ts';
+import type { SalvageContext, SalvageRule } from '../rule.ts';
+
+const LOST_READER_POSITION = 'lost-reader';
 
 export const POSITIONS_RULE: SalvageRule = {
   modules: [],
@@ -22,6 +24,19 @@ export const POSITIONS_RULE: SalvageRule = {
       const stored = positions.list().map(({ name, offset }) => `${name} at ${offset}`);
       const now = stored.length === 0 ? 'the log has no position' : `the log has ${describeList(stored)}`;
       context.announce('positions', `a reader whose last update is lost reads some records again; ${now}`);
+      pauseDropRead(context);
     },
   }),
 };
+
+/** A lost entry may have created a position or a group, moved a reader back, or turned drop-read off. */
+function pauseDropRead(context: SalvageContext): void {
+  const { positions, stream, logStart, appliedTime } = context.state;
+  if (!stream.rules.dropRead || positions.size === positions.limit) return;
+  positions.set({ name: LOST_READER_POSITION, offset: logStart, updatedMs: appliedTime });
+  context.announce(
+    'positions',
+    `drop-read deletes nothing until you delete the new position ${LOST_READER_POSITION}; ` +
+      'first check that the log has all its positions and groups',
+  );
+}
