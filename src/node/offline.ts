@@ -141,11 +141,7 @@ async function examineLog(
         if (batchIndex(buffer, at) > appliedIndex) rebuild.visit(buffer, at);
       },
     });
-    if (restoring) {
-      const former = { ...stored, logUid: Buffer.from(descriptor.formerUid!, 'hex') };
-      const state = report.damage.length === 0 ? undefined : (await readSnapshots(former)).at(-1);
-      return { ...identity, report, accepted: state === undefined ? [] : acceptedDamage(report.damage, state) };
-    }
+    if (restoring) return { ...identity, report, accepted: await acceptedBeforeRestore(stored, descriptor, report) };
     // Only the fault matters here, so term and time may be 0.
     rebuild.reach({ lastTerm: 0, lastAppendTime: 0, ...report });
     const isKnown = typeof descriptor !== 'string';
@@ -172,6 +168,14 @@ async function examineLog(
     faults.push(messageOf(error));
     return { ...identity, report: null };
   }
+}
+
+async function acceptedBeforeRestore(
+  stored: StoredLog, { formerUid }: LogDescriptor, { damage }: VerifyReport,
+): Promise<DamageRange[]> {
+  if (damage.length === 0) return [];
+  const state = (await readSnapshots({ ...stored, logUid: Buffer.from(formerUid!, 'hex') })).at(-1);
+  return state === undefined ? [] : acceptedDamage(damage, state);
 }
 
 function faultOfBlockMap({ modules, logStart, nextOffset }: ReplicaState, manifests: Set<number>): string | null {
