@@ -2,6 +2,7 @@
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { KafkaCode } from '../../../src/kafka/protocol/errors.ts';
+import { RECORD_ORDER, withBounds } from '../../../src/replica/modules/kafka/record-order.ts';
 import { World } from '../../replica/support.ts';
 import {
   acceptDamage,
@@ -95,6 +96,30 @@ for (const hasTrimmed of [false, true]) {
     }
   });
 }
+
+test('consumers get the blocks of a pass whose trim is lost, if a later change of the map includes that trim', async () => {
+  const table = await Table.start();
+  await table.write('a=1', 'b=1', 'c');
+  await table.until(() => table.replica().log.firstOffset === 3);
+  const { modules } = table.replica();
+  modules.stage(RECORD_ORDER, withBounds(table.order.bounds!));
+  await table.write('g=1');
+  const expected = await table.load();
+  const { logStart } = table.replica();
+  const trims = storedLog(table.node.world, TOPIC).entries.filter(
+    ({ control }) => control?.offset === logStart,
+  );
+  await table.continueIn(
+    (world) =>
+      acceptDamage(world, (disk) => {
+        for (const path of storedLog(world, TOPIC).snapshots)
+          if (Number(path.slice(-20)) >= trims[0]!.index) disk.vanish(path);
+        destroy(disk, trims);
+      }),
+    0,
+  );
+  assert.is(await table.load(), expected);
+});
 
 test('the table start moves past a lost original, and the other records keep their offsets', async () => {
   const table = await Table.start();

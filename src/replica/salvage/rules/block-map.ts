@@ -75,7 +75,9 @@ export class BlockMapSalvage {
       this.#announceMissingMap();
       return;
     }
-    if (!order.served.every((block) => this.#isComplete(block))) order.served = [...order.blocks];
+    // A lost trim would have replaced the served blocks, and later bounds already include that trim.
+    if (this.#context.isInDoubt || !order.served.every((block) => this.#isComplete(block)))
+      order.served = [...order.blocks];
     // A pass has left out the values that the lost records superseded, and those values are live again.
     const superseding = gaps.findLast((gap) => this.#mayPrecedePass(gap, order));
     if (isIntact && superseding === undefined) return;
