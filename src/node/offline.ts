@@ -20,7 +20,7 @@ import { DamageError, describeDamage, messageOf } from '../segment/damage.ts';
 import type { DamageRange } from '../segment/damage.ts';
 import { SyncGate } from '../segment/gates.ts';
 import { type LogEnd, segmentFirstIndex, segmentName } from '../segment/head.ts';
-import { isTrimmed, NO_SEGMENT } from '../segment/recovery/heads-read.ts';
+import { isTrimmed, leavesNoSegment, listSegments, NO_SEGMENT } from '../segment/recovery/heads-read.ts';
 import { clearBadHead } from '../segment/recovery/last-end.ts';
 import { RaftStateJournal } from '../segment/raft-state/journal.ts';
 import type { RaftStateRecord } from '../segment/raft-state/journal-format.ts';
@@ -241,7 +241,11 @@ export async function acceptLossOf(
   const given: string[] = [];
   const uid = Buffer.from(found.uid, 'hex');
   given.push(...(await giveUpUnreadable(disk, directory)));
-  for (const file of await mendHeads(disk, directory, uid)) given.push(`${file}: its damaged head was written anew; no record was lost by it`);
+  const rewritten = await mendHeads(disk, directory, uid).catch((error: unknown) => {
+    if (error instanceof DamageError && leavesNoSegment(error)) return [];
+    throw error;
+  });
+  for (const file of rewritten) given.push(`${file}: its damaged head was written anew; no record was lost by it`);
   if (await isUnbegun(disk, found)) return given;
   const stored = { disk, directory, logUid: uid, yieldTurn };
   await loadSnapshot(stored);
@@ -287,8 +291,9 @@ async function storePlan(
 async function continueAfterSnapshot(stored: StoredLog, plan: SalvagePlan): Promise<void> {
   const { disk, directory, logUid, yieldTurn } = stored;
   const { appliedIndex: index, appliedTerm: term, appliedTime: appendTime, nextOffset } = plan.state;
-  const first = `${directory}/${segmentName(1)}`;
-  if (await disk.exists(first)) await disk.rename(first, `${first}.damaged`);
+  const names = listSegments(await disk.list(directory)).map((first) => segmentName(first));
+  assert(names.length <= 1, 'a log without entries has at most one segment');
+  for (const name of names) await disk.rename(`${directory}/${name}`, `${directory}/${name}.damaged`);
   await disk.syncDirectory(directory);
   await storePlan(stored, plan, { index, term, appendTime });
   const start = { firstIndex: index + 1, firstOffset: nextOffset, termBefore: term, appendTimeBefore: appendTime };

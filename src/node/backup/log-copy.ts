@@ -16,7 +16,7 @@ import { isSnapshotName } from '../../replica/snapshot-store.ts';
 import { ReplicaState } from '../../replica/state.ts';
 import { describeDamage } from '../../segment/damage.ts';
 import { decodeHead, MARK_POSITIONS, MARK_SLOT_SIZE, SEGMENT_HEAD_SIZE, segmentFirstIndex, segmentName } from '../../segment/head.ts';
-import { listSegments, NO_SEGMENT } from '../../segment/recovery/heads-read.ts';
+import { leavesNoSegment, listSegments } from '../../segment/recovery/heads-read.ts';
 import { clearCopiedFlag } from '../../segment/successor-flag.ts';
 import { BLOCK_BYTES, readAroundBadBlocks } from '../../segment/unreadable.ts';
 
@@ -85,7 +85,7 @@ export async function verifyCopy(
   );
   const logUid = Buffer.from(uid, 'hex');
   // As a start does, `stateAt` cuts off half a write, marks the end and syncs the folder.
-  const state = report?.damage[0]?.reason === NO_SEGMENT
+  const state = report?.damage.some(leavesNoSegment)
     ? ((await loadSnapshot({ disk: target, directory: to, logUid, yieldTurn })) ?? new ReplicaState(logUid))
     : (await stateAt(target, to, logUid, name, yieldTurn)).state;
   // The log's first cron may have been set after its descriptor was read.

@@ -21,7 +21,7 @@ import type { LogDescriptor } from '../../replica/settings.ts';
 import { decodeSnapshot, encodeSnapshot } from '../../replica/snapshot.ts';
 import { ReplicaState, type StateRebuild } from '../../replica/state.ts';
 import { needsJournal } from '../../segment/head.ts';
-import { listSegments, NO_SEGMENT, noSegment, readHeads } from '../../segment/recovery/heads-read.ts';
+import { listSegments, leavesNoSegment, noSegment, readHeads } from '../../segment/recovery/heads-read.ts';
 import { verifyLog, type VerifyReport } from '../../segment/recovery/verify.ts';
 import { batchIndex } from '../../wire/batch.ts';
 import { ignoreError } from '../../wire/errors.ts';
@@ -59,7 +59,7 @@ export async function planSalvage(log: CheckedLog): Promise<SalvagePlan | null> 
   const lacksBlocks = lacksManifests(report, rebuild.state);
   const isComplete = !lacksBlocks && report.firstOffset <= logStart && appliedIndex <= report.lastIndex;
   if (isComplete && report.damage.length === 0 && rebuild.fault === '') return null;
-  if (report.segments === 0 && report.damage[0]!.reason !== NO_SEGMENT) return null;
+  if (report.segments === 0 && !report.damage.some(leavesNoSegment)) return null;
 
   const snapshots = [new ReplicaState(log.logUid), ...(await readSnapshots(log))];
   const newest = snapshots.at(-1)!;

@@ -16,6 +16,7 @@ import { firstBatchMs } from '../index-build.ts';
 import { Segment, SegmentState } from '../segment.ts';
 import { readAroundBadBlocks, UNREADABLE } from '../unreadable.ts';
 import { rangeOf } from '../walk.ts';
+import { firstLaterBatch } from './last-end.ts';
 
 /** Segment files whose heads are read at once. */
 const HEADS_AT_ONCE = 16;
@@ -58,6 +59,7 @@ export async function readHeads(
     const some = firstIndexes.slice(i, i + HEADS_AT_ONCE).map((first) => readRaw(disk, directory, first));
     raw.push(...(await Promise.all(some)));
   }
+  if (raw.length === 1) raw[0] = await withLaterOffset(disk, raw[0]!);
   const read: ReadSegment[] = [];
   for (const [i, head] of raw.entries()) {
     const segment = new Segment(directory, headOf(head, read[i - 1], raw[i + 1], logUid, damaged));
@@ -109,6 +111,20 @@ async function readRaw(disk: Disk, directory: string, firstIndex: number): Promi
   } finally {
     await file.close();
   }
+}
+
+/**
+ * If a log's only segment has lost its head and its first batch, the first later batch supplies the first offset. The
+ * lost records are then below that offset.
+ */
+async function withLaterOffset(disk: Disk, raw: RawHead): Promise<RawHead> {
+  const { path, firstIndex, decoded } = raw;
+  const isUnreadable = decoded.fault === UNREADABLE || raw.isFirstUnreadable;
+  if (decoded.head !== null || firstOffsetOf(raw, undefined) !== NONE || isUnreadable) return raw;
+  const later = await withOpen(disk.open(path, 'read'), (file) => firstLaterBatch(file, firstIndex));
+  const firstOffset = later?.nextOffset ?? decoded.mark?.end.nextOffset;
+  if (firstOffset === undefined) throw new DamageError(headDamage(raw, 0, NO_BATCH));
+  return { ...raw, firstOffset };
 }
 
 /** The head; if it is damaged, what its neighbours tell of it. */
@@ -188,6 +204,12 @@ async function sizeOf(disk: Disk, path: string): Promise<number> {
 }
 
 export const NO_SEGMENT = 'no segment file';
+const NO_BATCH = 'the file has neither a valid head nor a valid batch';
+
+/** Whether this damage leaves nothing of a log's segments. */
+export function leavesNoSegment({ reason }: DamageRange): boolean {
+  return reason === NO_SEGMENT || reason === NO_BATCH;
+}
 
 /** A log without any segment file. It is lost, not empty, because every log is made with one. */
 export function noSegment(directory: string): DamageRange {

@@ -1,7 +1,7 @@
 // Finds the last valid batch of a segment whose end is unknown, so that accepting the loss discards no intact record.
-// Only an operator's command uses it: without a mark, nothing proves that a batch after a gap belongs to the log.
+// Only an operator's command relies on it: without a mark, nothing proves that a batch after a gap belongs to the log.
 import type { Disk, DiskFile } from '../../index/disk.ts';
-import { LogEnd } from '../head.ts';
+import { LogEnd, SEGMENT_HEAD_SIZE } from '../head.ts';
 import { FileWindow, Scan, WINDOW_SIZE } from '../scan.ts';
 import { BLOCK_BYTES, blockStart, isBadBlock, readAroundBadBlocks, UNREADABLE } from '../unreadable.ts';
 import { nextPlausible } from '../walk.ts';
@@ -33,6 +33,12 @@ export async function lastValidEnd(
     if (next === null) return last;
     scan.end.set(next);
   }
+}
+
+/** Returns the state before the first valid header after a segment's first one, or null. Rejects with DiskError. */
+export async function firstLaterBatch(file: DiskFile, firstIndex: number): Promise<LogEnd | null> {
+  const start = new LogEnd(SEGMENT_HEAD_SIZE, firstIndex - 1, 0, 0, 0);
+  return nextPlausible(new FileWindow(file, await file.size(), null), SEGMENT_HEAD_SIZE + 1, start, NO_LIMIT);
 }
 
 /** Whether the valid batches after `start` end at a bad block, which may hide more. Rejects with DiskError. */

@@ -121,6 +121,28 @@ test('the progress of a lost group does not finish the jobs of an idle group tha
   assert.equal((await drain(next, await Worker.of(next, {}, { group: 'audit' }))).map(textOf), ['a', 'b']);
 });
 
+for (const [lostCount, expected] of [
+  [1, ['b', 'c']],
+  [Infinity, ['c']],
+]) {
+  test(`a trimmed log continues after its only segment has lost its head and ${lostCount} entries`, async () => {
+    const { world, worker } = await withGroup({}, ['done']);
+    await drain(world, worker);
+    replicaOf(world).log.completeSegment();
+    for (const value of ['a', 'b']) await worker.produce(value);
+    replicaOf(world).writes.trimByRetention(1);
+    await world.settle();
+    await world.stop();
+    removeFiles(world.disk, storedLog(world.disk, 'jobs').segments.slice(0, -1));
+    cutEnd(world.disk, storedLog(world.disk, 'jobs').entries.slice(0, lostCount));
+    assert.match(await acceptAll(world.disk), 'records: offsets 1..');
+    const next = await startOn(world.disk, world);
+    const other = await Worker.of(next);
+    assert.is((await other.produce('c')).baseOffset, 3);
+    assert.equal((await drain(next, other)).map(textOf), expected);
+  });
+}
+
 test('a new dead letter can be retried after the dead-letter log has reused offsets', async () => {
   const { world, worker } = await withGroup({}, ['a', 'b']);
   await worker.settle(await worker.claim(2), DEAD);
