@@ -32,6 +32,8 @@ export interface ScannedBatch {
 export class LogScan {
   /** The offset after the last visited batch. */
   offset: number;
+  /** Lets the scan start inside a batch. The visitor then also gets that batch's earlier records. */
+  mayStartInBatch = false;
   readonly #index: KeyIndex;
   readonly #scratch: Buffer;
   readonly #batch: ScannedBatch = { bytes: NO_BYTES, at: 0, baseOffset: 0, nextOffset: 0, records: NO_BYTES };
@@ -39,7 +41,7 @@ export class LogScan {
   #entry = NONE;
   #position = NONE;
 
-  /** `start` must be the first offset of a batch. */
+  /** `start` must be the first offset of a batch, unless `mayStartInBatch` is set. */
   constructor(index: KeyIndex, start: number, windowBytes: number) {
     this.offset = start;
     this.#index = index;
@@ -59,7 +61,9 @@ export class LogScan {
       if (this.#skipAcceptedGap(end, visit)) return;
       const next = at + batches.batchSize(bytes, at);
       const baseOffset = batches.baseOffset(bytes, at);
-      if (baseOffset !== this.offset) throw missingRecords(this.offset, baseOffset, 'a batch is missing');
+      const isInBatch = baseOffset < this.offset && this.offset < baseOffset + batches.batchCount(bytes, at);
+      if (baseOffset !== this.offset && !(isInBatch && this.mayStartInBatch))
+        throw missingRecords(this.offset, baseOffset, 'a batch is missing');
       this.#entry = batches.batchIndex(bytes, at) + 1;
       this.#position = position === NONE ? NONE : position + next;
       if (!batches.isControl(bytes, at)) {

@@ -7,7 +7,7 @@ import { KAFKA_READ, Seek } from '../../../src/kafka/leader/operations.ts';
 import { KafkaCode } from '../../../src/kafka/protocol/errors.ts';
 import { compactTopic } from '../../../src/kafka/topics/compacted.ts';
 import { checkLog, findLogs } from '../../../src/node/offline.ts';
-import { RECORD_ORDER } from '../../../src/replica/modules/kafka/record-order.ts';
+import { RECORD_ORDER, withBounds } from '../../../src/replica/modules/kafka/record-order.ts';
 import { buildBatch, isCopy } from '../../../src/wire/batch.ts';
 import { NONE } from '../../../src/wire/limits.ts';
 import { DEFAULT_SETTINGS } from '../../../src/wire/session/logs.ts';
@@ -279,6 +279,17 @@ test('a backup of a running server keeps the offsets, and passes continue after 
   assert.is(await load(), '0:a=1 8:b=1 9:c=1');
   const { offset } = await client.produce(TOPIC, recordsOf(Array(8).fill('b=2')));
   await until(async () => (await load()) === `0:a=1 9:c=1 ${offset + 7}:b=2`, 30_000);
+});
+
+test('a pass continues from a horizon that a crash has left inside a batch', async () => {
+  const table = await Table.start();
+  await table.write('a=1', 'a=2', 'b=1', 'x');
+  const copies = { copiesStart: 0, copiesEnd: 0, manifestIndex: 0 };
+  const tombstones = { tombstoneStart: 0, trims: [], purgeEnd: 0, purgeMs: 0 };
+  const bounds = { start: 0, since: 4, horizon: 1, trimEnd: 0, ...copies, ...tombstones };
+  table.replica().modules.stage(RECORD_ORDER, withBounds(bounds));
+  await table.compact();
+  assert.is(await table.load(), '1:a=2 2:b=1 3:x');
 });
 
 test.run();
