@@ -80,7 +80,8 @@ export class RaftScan {
   async applyCommitted(log: SegmentedLog): Promise<void> {
     const { rebuild } = this;
     const { state } = rebuild;
-    const to = this.alone ? log.lastIndex : Math.min(log.commitIndex, log.lastIndex);
+    // The state must reach the first entry, also if the oldest segments are missing and no mark has a commit index.
+    const to = this.alone ? log.lastIndex : Math.max(log.firstIndex - 1, Math.min(log.commitIndex, log.lastIndex));
     try {
       while (state.appliedIndex < to && rebuild.fault === '') {
         const { buffers } = await log.read(state.appliedIndex + 1, APPLY_BYTES, to);
