@@ -19,6 +19,7 @@ import { servedNameOf } from '../wire/partitions.ts';
 import { kafkaRangeOf } from './modules/kafka/record-order.ts';
 import { moduleReaders } from './modules/readers.ts';
 import type { LogReplica } from './replica.ts';
+import { isStartAccepted } from './salvage/losses.ts';
 
 /** Where a request wants to start. */
 export interface ReadSpec {
@@ -96,16 +97,23 @@ export function isBeyondEnd(replica: LogReplica, offset: number, code: ErrorCode
 
 export const OUT_OF_TOUCH = 'this node is not in touch with a leader of the log, which may have newer records';
 
+function describeLostStart(replica: LogReplica): string {
+  if (isStartAccepted(replica.log, replica.state)) {
+    return `these records are lost, and an operator has accepted that: continue at offset ${lostBelow(replica)}`;
+  }
+  const advice = replica.group.core.isAlone ? ': "sidelog verify" says which, with the server stopped' : ' on this node: read them at another one';
+  return `the segment files of these records are missing${advice}`;
+}
+
 /** Range and message for an error of a read. */
 export function readErrorOptions(replica: LogReplica, code: ErrorCode): ErrorOptions {
-  const advice = replica.group.core.isAlone ? ': "sidelog verify" says which, with the server stopped' : ' on this node: read them at another one';
   switch (code) {
     case ErrorCode.OFFSET_OUT_OF_RANGE:
     case ErrorCode.LOG_CHANGED:
     case ErrorCode.BEHIND:
       return { range: { logStart: replica.logStart, committedEnd: replica.committedEnd } };
     case ErrorCode.DATA_LOSS:
-      return { range: { logStart: replica.logStart, committedEnd: lostBelow(replica) }, message: `the segment files of these records are missing${advice}` };
+      return { range: { logStart: replica.logStart, committedEnd: lostBelow(replica) }, message: describeLostStart(replica) };
     case ErrorCode.LOG_STOPPED:
       return { message: replica.condition.message };
     case ErrorCode.NO_LEADER:

@@ -4,11 +4,18 @@ import * as assert from 'uvu/assert';
 import { acceptLossOf, findLogs } from '../../src/node/offline.ts';
 import { planRecovery } from '../../src/node/recover.ts';
 import { replayStartOf } from '../../src/replica/modules/accepted-loss.ts';
-import { deleteLogRequest } from '../../src/wire/messages.ts';
+import { segmentName } from '../../src/segment/head.ts';
+import { SERVER_IDENTITY } from '../../src/serve/permissions/policy.ts';
+import { buildBatch } from '../../src/wire/batch.ts';
+import { journalLogOf } from '../../src/wire/groups/task-format.ts';
+import { NONE } from '../../src/wire/limits.ts';
+import { deleteLogRequest, produceRequest, produceResponse } from '../../src/wire/messages.ts';
 import { Op } from '../../src/wire/ops.ts';
+import { ensureKeyedLog, readRetained } from '../../src/wire/session/keyed-logs.ts';
+import type { Logs } from '../../src/wire/session/logs.ts';
 import type { SimNode } from '../sim/node/sim-node.ts';
 import { offlineDisk } from '../sim/remedies/commands.ts';
-import { kill, partOf, replicaOn, type Story } from '../sim/story.ts';
+import { kill, partOf, replicaOn, Story } from '../sim/story.ts';
 import { filesIn, LOG, poll } from './corruption.ts';
 import { assertHasAllBut, flip, start, stoppedCluster } from './segments.ts';
 
@@ -84,9 +91,40 @@ for (const [what, lost, damage] of DAMAGES) {
         `${node.name} has the salvaged state`,
       );
     }
-    if (lost[0] !== 0) assert.is(await story.read(third, LOG).catch(({ code }) => code), 'DATA_LOSS');
+    const error = await story.read(third, LOG).catch((thrown) => thrown);
+    assert.is(error.code, 'DATA_LOSS');
+    if (lost[0] === 0) assert.match(error.message, 'an operator has accepted that: continue at offset 3');
   });
 }
+
+test('a new replica reads the steps of a task past the accepted loss of the first entries', async () => {
+  const story = await new Story(3).start();
+  const log = journalLogOf('tasks');
+  const invoke = <T>({ service }: SimNode, request: (logs: Logs) => Promise<T>): Promise<T> =>
+    story.finish(request(service!.open(SERVER_IDENTITY)));
+  const survivor = story.nodes[0]!;
+  await invoke(survivor, (logs) => ensureKeyedLog(logs, log));
+  for (const value of ['lost', 'x'.repeat(4096), 'intact']) {
+    const batch = buildBatch([{ key: value.slice(0, 6), value }]);
+    const request = { log, flags: 0, timeoutMs: 0, expectedOffset: NONE, fence: 0, batch };
+    await story.call(survivor, Op.PRODUCE, produceRequest, request, produceResponse);
+  }
+  await story.pass(3);
+  const { directory } = replicaOn(survivor, log)!.log;
+  kill(...story.nodes);
+  survivor.disk.zeroBlock(`${directory}/${segmentName(1)}`, 1);
+  await recover(story);
+  await start(story);
+  await poll(story, () => story.cluster.unfinished() === '');
+  assert.is(replicaOn(story.nodes[1]!, log)!.log.firstOffset, 2);
+  for (const node of story.nodes) {
+    const found = await invoke(node, (logs) => readRetained(logs, { log }, Buffer.from('intact')));
+    assert.equal(
+      found.map(({ offset }) => offset),
+      [2],
+    );
+  }
+});
 
 test('a sole voter that loses the salvaged snapshot stops until that loss is accepted', async () => {
   const { story } = await stoppedCluster();

@@ -6,6 +6,7 @@
 import { COMPACTION } from '../../replica/modules/compaction/compaction.ts';
 import { hasKeyIndex } from '../../replica/modules/key-index.ts';
 import type { LogReplica } from '../../replica/replica.ts';
+import { isStartAccepted } from '../../replica/salvage/losses.ts';
 import type { Client, Fetching } from '../../serve/client.ts';
 import { CONFIRM_MS } from '../../serve/reads/fetch.ts';
 import { StartingRead } from '../../serve/reads/starting-read.ts';
@@ -21,7 +22,7 @@ import { COMPACTED_READ_ADVICE, indexNotReady, noKeyIndex, searchFailure } from 
 import type { KeyIndex } from './key-index.ts';
 import { INDEX_WAIT_MS } from './limits.ts';
 import { isLast, type Page, PageSearch } from './page.ts';
-import { IndexNotReadyError, missingRecords } from './search.ts';
+import { historySkipsAcceptedLoss, IndexNotReadyError, missingRecords } from './search.ts';
 
 /**
  * A key search counts as this fraction of a read against its connection's limit on concurrent disk reads.
@@ -63,6 +64,11 @@ export class KeyRead extends StartingRead implements Fetching {
   /** In a compacted log, the offset 0 stands for the first retained record. */
   protected get isFromCompactedStart(): boolean {
     return this.#request.from === 0 && this.replica.state.modules.has(COMPACTION);
+  }
+
+  protected override get skipsLostStart(): boolean {
+    const { replica } = this;
+    return historySkipsAcceptedLoss(replica) && isStartAccepted(replica.log, replica.state);
   }
 
   /** After a pass has trimmed the log, the key's only record may be a copy beyond `#end`. */

@@ -6,6 +6,7 @@
 import { COMPACTION } from '../../replica/modules/compaction/compaction.ts';
 import { skipAcceptedGaps } from '../../replica/records/accepted-gaps.ts';
 import { hasStepsOrResults } from '../../replica/records/job-logs.ts';
+import type { LogReplica } from '../../replica/replica.ts';
 import { DamageError } from '../../segment/damage.ts';
 import { batchCompression } from '../../wire/batch.ts';
 import type { KeyedRecord } from '../../wire/keys.ts';
@@ -36,6 +37,14 @@ export interface Match {
   readonly batch: Buffer;
 }
 
+/**
+ * A search for a key's history fails at an accepted loss, except in a compacted log, and in the logs of a job queue,
+ * where it would fail for every new job.
+ */
+export function historySkipsAcceptedLoss({ name, state }: LogReplica): boolean {
+  return state.modules.has(COMPACTION) || hasStepsOrResults(name, state);
+}
+
 /** Methods throw or reject with IndexNotReadyError, DamageError, TrimmedError, DiskError or ProtocolError. */
 export class KeySearch {
   /** The bytes of the batches that the search has read. */
@@ -48,14 +57,9 @@ export class KeySearch {
   /** The batches that were read ahead, by their first candidate. */
   #ahead: Map<Candidate, Promise<Buffer>> | null = null;
 
-  /**
-   * The index must be loaded. A search for a key's history fails at an accepted loss, except in a compacted log, and
-   * in the logs of a job queue, where it would fail for every new job.
-   */
+  /** The index must be loaded. */
   constructor(index: KeyIndex, key: Buffer, purpose: 'state' | 'history' = 'state') {
-    const { name, state } = index.replica;
-    this.#skipsAccepted =
-      purpose === 'state' || state.modules.has(COMPACTION) || hasStepsOrResults(name, state);
+    this.#skipsAccepted = purpose === 'state' || historySkipsAcceptedLoss(index.replica);
     this.#index = index;
     this.#key = key;
     this.hash = index.parts!.hasher.hashOf(key);

@@ -139,9 +139,14 @@ export abstract class StartingRead implements LogWait, StoredReader, Waiting {
       const message = 'the oldest records are missing on this node, which asks another one for them';
       return this.fail(ErrorCode.OVERLOADED, { retryAfterMs: 500, message });
     }
-    if (code !== 0) return this.fail(code);
+    if (code !== 0 && !(code === ErrorCode.DATA_LOSS && this.skipsLostStart)) return this.fail(code);
     this.#termJudgedAt = offset;
     this.serve();
+  }
+
+  /** Whether the read passes over the lost records before the oldest segment. */
+  protected get skipsLostStart(): boolean {
+    return false;
   }
 
   protected get isUnconfirmed(): boolean {
