@@ -51,6 +51,13 @@ export function needsCheck(log: CatalogLog, { voters, generation }: Configuratio
   return kind === 'remove' && log.members.length === 1 && !log.isForced && voters.length > (generation < log.generation ? 1 : 2);
 }
 
+/** Whether the change removes a voter that is replaced on its own node. Such a voter is lost, but can still lend entries. */
+export function removesLostVoter(log: CatalogLog, { voters }: Configuration, change: ConfigChange): boolean {
+  if (change.kind !== 'remove' || log.isForced) return false;
+  const removed = voters.find(({ replicaId }) => replicaId === change.replicaId);
+  return log.members.some(({ nodeId, replicaId }) => nodeId === removed?.nodeId && replicaId !== removed.replicaId);
+}
+
 type Next = { readonly change: ConfigChange } | { readonly replicaId: number } | null;
 
 function nextChange(log: CatalogLog, group: GroupSight): Next {

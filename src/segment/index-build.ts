@@ -48,7 +48,7 @@ export function firstBatchMs(bytes: Buffer, size: number): number {
 
 /** Makes a new index file in place of the old one and fills it. Rejects with DiskError. */
 export async function buildIndex(options: BuildOptions): Promise<OffsetIndex> {
-  const { disk, segment, file, final, visit, header, damaged, yieldTurn } = options;
+  const { disk, segment, final } = options;
   if (segment.firstMs === NONE) {
     // The first batch is damaged, and with it the base of all times. So it is guessed, with room for later ones.
     segment.firstMs = Math.max(segment.appendTimeBefore, final.appendTime - Math.floor(U32_MAX / 2));
@@ -61,32 +61,38 @@ export async function buildIndex(options: BuildOptions): Promise<OffsetIndex> {
   // An index with guesses is never sealed. The next opening may read the first batch, and would use another base.
   if (segment.isFirstMsGuessed) index.appendGuesses(0, SEGMENT_HEAD_SIZE, firstOffset, firstMs);
   try {
-    await walkDurable({
-      file,
-      path: segment.path,
-      start: endBefore(segment),
-      final,
-      bodies: false,
-      controlBodies: visit !== null,
-      header: (buffer, at, position) => {
-        addEntry(index, buffer, at, position);
-        header?.(buffer, at, position);
-      },
-      visit,
-      lost: (from, position, before, end) => {
-        options.lost?.(end);
-        return addLost(index, from, position, before, end);
-      },
-      damaged,
-      places: options.guide?.places ?? null,
-      betweenReads: roomAndTurn(index, yieldTurn),
-    });
-    assert(index.count === final.index - segment.firstIndex + 1, 'an index has an entry for each batch');
+    await extendIndex(index, endBefore(segment), options);
   } catch (error) {
     await index.close().catch(() => {});
     throw error;
   }
   return index;
+}
+
+/** Adds the entries after `start`, where the index must end. Rejects with DiskError. */
+export async function extendIndex(index: OffsetIndex, start: LogEnd, options: BuildOptions): Promise<void> {
+  const { segment, file, final, visit, header, damaged, yieldTurn } = options;
+  await walkDurable({
+    file,
+    path: segment.path,
+    start,
+    final,
+    bodies: false,
+    controlBodies: visit !== null,
+    header: (buffer, at, position) => {
+      addEntry(index, buffer, at, position);
+      header?.(buffer, at, position);
+    },
+    visit,
+    lost: (from, position, before, end) => {
+      options.lost?.(end);
+      return addLost(index, from, position, before, end);
+    },
+    damaged,
+    places: options.guide?.places ?? null,
+    betweenReads: roomAndTurn(index, yieldTurn),
+  });
+  assert(index.count === final.index - segment.firstIndex + 1, 'an index has an entry for each batch');
 }
 
 /**

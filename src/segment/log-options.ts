@@ -30,6 +30,11 @@ export interface LogOptions {
   readonly writeJournal?: WriteJournal | undefined;
   /** Whether sealed segments get the flag of successor-flag.ts. Default: they do not. */
   readonly flagsSuccessors?: (() => boolean) | undefined;
+  /**
+   * Whether other replicas vote, by the entries visited so far. If so, a log whose end is unknown includes the valid
+   * batches after a gap: it serves no reader, and the others may lack them. Default: no other replica votes.
+   */
+  readonly hasPeers?: (() => boolean) | undefined;
   /** Runs a task at the end of this turn of the event loop. */
   readonly defer: (task: () => void) => void;
   /** Resolves in a later turn, so that long work at opening does not block the process. Default: the next microtask. */

@@ -460,6 +460,11 @@ export class SegmentedLog {
     return this.#list.segments.some((segment) => isRepairable(segment, range));
   }
 
+  /** The term of the first entry of `range` if its header is intact, or else null. Rejects with DiskError. */
+  firstTermOf(range: DamageRange): Promise<number | null> {
+    return this.#repairs.firstTermOf(range);
+  }
+
   get missingSegments(): MissingSegments {
     return new MissingSegments(this.#options, this.parts);
   }

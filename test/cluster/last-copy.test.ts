@@ -1,6 +1,7 @@
 // A cluster keeps every record of which one replica has an intact copy, even if that replica cannot lead.
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
+import type { SimNode } from '../sim/node/sim-node.ts';
 import { partOf, replicaOn } from '../sim/story.ts';
 import { LOG, poll } from './corruption.ts';
 import { assertHasAllBut, flip, recoverIfAdvised, start, stoppedCluster, VALUES } from './segments.ts';
@@ -31,6 +32,48 @@ test('two replicas lack the oldest segment, and the third has an unknown end', a
   await start(story, others);
   await start(story, [holder!]);
   await story.pass(20);
+  await poll(story, () => story.cluster.unfinished() === '');
+  await assertHasAllBut(story, story.nodes, []);
+});
+
+/** Destroys the head of the newest segment, so that the replica's end is unknown. */
+function hideEnd(node: SimNode, segments: readonly string[]): void {
+  node.disk.zeroBlock(segments.at(-1)!, 0);
+}
+
+test('a lost replica is replaced only after it has lent the records that the others lack unknowingly', async () => {
+  const { story, segments } = await stoppedCluster();
+  const [holder, ...others] = story.nodes;
+  await start(story, others);
+  for (const node of others) for (const offset of [1, 7]) flip(node, offset);
+  hideEnd(holder!, segments);
+  await start(story, [holder!]);
+  await poll(story, () => story.cluster.unfinished() === '');
+  await assertHasAllBut(story, story.nodes, []);
+});
+
+test('a lost replica that has nothing to lend does not block the recovery from shared damage', async () => {
+  const { story, segments } = await stoppedCluster();
+  const [emptied, ...others] = story.nodes;
+  await start(story, others);
+  for (const node of others) flip(node, 4);
+  for (const path of segments) emptied!.disk.vanish(path);
+  await start(story, [emptied!]);
+  await story.pass(40);
+  await recoverIfAdvised(story);
+  await poll(story, () => story.cluster.unfinished() === '');
+  await assertHasAllBut(story, story.nodes, [4]);
+});
+
+test('a replica whose end is unknown lends the records after a gap in its newest segment', async () => {
+  const { story, segments } = await stoppedCluster();
+  const [holder, ...others] = story.nodes;
+  hideEnd(holder!, segments);
+  flip(holder!, VALUES.length - 2);
+  for (const node of others) flip(node, VALUES.length - 1);
+  await start(story);
+  await story.pass(20);
+  await recoverIfAdvised(story);
   await poll(story, () => story.cluster.unfinished() === '');
   await assertHasAllBut(story, story.nodes, []);
 });

@@ -5,7 +5,7 @@
 // Invariant: what could found a log a second time, or bring a removed one back, is done only after the catalog was
 // confirmed. Files of a replica go only with a proof that it does not count.
 import type { Catalog } from '../../catalog/catalog.ts';
-import { isOut, leaderReports, leaderStep, needsCheck } from '../../catalog/leader-steps.ts';
+import { isOut, leaderReports, leaderStep, needsCheck, removesLostVoter } from '../../catalog/leader-steps.ts';
 import type { GroupSight, LeaderStep } from '../../catalog/leader-steps.ts';
 import { isSuperseded, needsConfirmation, replicaSteps } from '../../catalog/replica-steps.ts';
 import type { LocalReplica, ReplicaStep } from '../../catalog/replica-steps.ts';
@@ -26,6 +26,7 @@ import { keepMsOf } from '../logs/scratch-logs.ts';
 import { descriptorOf } from './directory.ts';
 import { isLost } from './own-catalog.ts';
 import type { ClusterParts } from './own-catalog.ts';
+import { repairEveryEntry } from './recovery/full-repair.ts';
 
 const STEP_EVERY_MS = 100;
 /** After so many looks without a step or a change of the catalog, it looks less often. */
@@ -56,6 +57,8 @@ export class Keeper {
   readonly #retryMs = new Map<Id, number>();
   /** For which generation of the wish a replica was read and found whole. */
   readonly #checked = new WeakMap<LogReplica, number>();
+  /** The generation of the placement for which a replica has borrowed all that it lacks. */
+  readonly #repaired = new WeakMap<LogSlot, number>();
   #steppedMs = -Infinity;
   #looks = 0;
   /** When all logs were looked at last. */
@@ -357,6 +360,8 @@ export class Keeper {
       // One log at a time, and a damaged one only when it is repaired.
       const isWhole = replica.log.damage.length === 0 && !replica.group.awaitsLostStart;
       if (isWhole) this.begin('check', nowMs, () => this.#check(log, replica));
+    } else if (step?.kind === 'change' && removesLostVoter(log, sight.config, step.change) && this.#repaired.get(slot) !== log.generation) {
+      this.begin('check', nowMs, () => this.#repair(log, slot));
     } else if (step !== null) {
       // Foundings that are nearly done must not time out behind those that have not begun.
       const stepsMax = step.kind === 'declareLive' ? 2 * STEPS_MAX : STEPS_MAX;
@@ -395,6 +400,12 @@ export class Keeper {
     if (!isWanted()) return;
     replica.pin();
     if (await replica.log.check(replica.group.commitIndex, isWanted).finally(() => replica.unpin())) this.#checked.set(replica, generation);
+  }
+
+  /** A lost voter may have the only good copy of an entry whose damage here is not known yet. */
+  async #repair({ generation }: CatalogLog, slot: LogSlot): Promise<void> {
+    await repairEveryEntry(this.#options, slot);
+    this.#repaired.set(slot, generation);
   }
 }
 

@@ -66,9 +66,21 @@ export class Borrower {
   }
 
   /** Fetches as much from both ends of the span as the lenders have, and about `bytesMax` at most. Rejects with DiskError. */
-  async fetch({ firstIndex, lastIndex }: DamageRange, bytesMax: number): Promise<SpanEntries> {
+  async fetch(span: DamageRange, bytesMax: number): Promise<SpanEntries> {
+    const { firstIndex, lastIndex } = span;
     const proof = await this.#proofFor(lastIndex);
-    const prefix = await this.#fetchRun(firstIndex, lastIndex, proof, bytesMax);
+    let prefix = await this.#fetchRun(firstIndex, lastIndex, proof, bytesMax);
+    // A lender that has missed the anchor's term can still prove an entry whose header is intact here.
+    const anchorTerm =
+      prefix.bytes.length > 0 || this.isOver ? null : await this.#ports.log.firstTermOf(span);
+    if (anchorTerm !== null && anchorTerm < proof.anchorTerm) {
+      prefix = await this.#fetchRun(
+        firstIndex,
+        firstIndex,
+        { ...proof, anchorIndex: firstIndex, anchorTerm },
+        bytesMax,
+      );
+    }
     const suffix: Buffer[] = [];
     let room = bytesMax - prefix.bytes.length;
     // The size of a missing entry is unknown, so the entries after it can only be placed from the end.

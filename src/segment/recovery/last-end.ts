@@ -1,5 +1,6 @@
 // Finds the last valid batch of a segment whose end is unknown, so that accepting the loss discards no intact record.
-// Only an operator's command relies on it: without a mark, nothing proves that a batch after a gap belongs to the log.
+// Without a mark, nothing proves that a batch after a gap belongs to the log. Only an operator's command relies on it,
+// and a replica that lends such a batch, which must then fit exactly between the borrower's entries.
 import type { Disk, DiskFile } from '../../index/disk.ts';
 import { LogEnd, SEGMENT_HEAD_SIZE } from '../head.ts';
 import { FileWindow, Scan, WINDOW_SIZE } from '../scan.ts';

@@ -72,6 +72,19 @@ export class RangeRepairs {
     });
   }
 
+  /** Returns the term of the range's first entry if only its body is damaged, or else null. */
+  firstTermOf(range: DamageRange): Promise<number | null> {
+    return this.#withFile(range, async (file) => {
+      const header = Buffer.alloc(BATCH_HEADER_SIZE);
+      await readAroundBadBlocks(file, header, 0, header.length, range.position);
+      const isIntact =
+        batch.checkHeader(header, 0, header.length) === batch.BatchFault.OK &&
+        batch.batchIndex(header, 0) === range.firstIndex &&
+        batch.baseOffset(header, 0) === range.firstOffset;
+      return isIntact ? batch.batchTerm(header, 0) : null;
+    });
+  }
+
   /** Whether the entries fill the span and differ from its bytes. Otherwise the damage may begin before the span. */
   async explainsDamage(span: DamageSpan, entries: SpanEntries): Promise<boolean> {
     const [patch] = place(span, entries);

@@ -19,7 +19,8 @@ import {
 import type { LogEnd } from '../head.ts';
 import { listSegments, noSegment, readHeads, unknownEnd } from './heads-read.ts';
 import type { ReadSegment } from './heads-read.ts';
-import { addEntry, buildIndex, roomAndTurn, StoredPlaces } from '../index-build.ts';
+import { lastValidEnd } from './last-end.ts';
+import { addEntry, buildIndex, type BuildOptions, extendIndex, roomAndTurn, StoredPlaces } from '../index-build.ts';
 import type { LogOptions } from '../log-options.ts';
 import { Scan } from '../scan.ts';
 import type { BatchVisitor } from '../scan.ts';
@@ -150,23 +151,19 @@ type Ending = Pick<RecoveredLog, 'endUnknown' | 'endsInBadBlock' | 'cutBytes'>;
 
 /** Recovers the newest segment. */
 async function recoverNewest(recovery: RecoveryOptions, read: ReadSegment): Promise<Ending> {
-  const { options, yieldTurn, terms } = recovery;
+  const { options, yieldTurn } = recovery;
   const { segment, decoded } = read;
   const file = await options.disk.open(segment.path, 'write');
   segment.file = file;
   const size = await file.size();
-  const header = termVisitor(terms);
   let isHidden = false;
   if (segment.end.index >= segment.firstIndex || segment.firstMs !== NONE || read.isFirstUnreadable) {
-    const { disk } = options;
-    const final = segment.end;
-    const lost = (end: LogEnd): void => terms.add(end.index, end.term);
-    const damaged = (range: DamageRange): void => segment.noteDamage(range);
-    const visit = visitor(recovery);
-    segment.indexBuilt = true;
-    const build = { disk, segment, file, final, visit, header, lost, damaged, yieldTurn };
-    segment.index = await buildIndex({ ...build, isDeferred: true, blocks: recovery.handles.blocks });
-    isHidden = (await scanBehindMark(recovery, segment, file, segment.index, Math.max(size, final.position))) === UNREADABLE;
+    const index = await indexUpTo(recovery, segment, file, segment.end);
+    isHidden = (await scanBehindMark(recovery, segment, file, index, Math.max(size, segment.end.position))) === UNREADABLE;
+  }
+  if ((!showsEnd(decoded.mark) || isHidden) && options.hasPeers?.() === true) {
+    const last = await lastValidEnd(file, segment.end, yieldTurn);
+    if (last.index > segment.end.index) await indexUpTo(recovery, segment, file, last);
   }
   if (segment.count === 0) {
     await segment.dropIndex();
@@ -190,6 +187,31 @@ async function recoverNewest(recovery: RecoveryOptions, read: ReadSegment): Prom
   const { position } = segment.end;
   const endsInBadBlock = cutBytes === 0 && position !== blockStart(position) && (await isBadBlock(file, position - 1));
   return { endUnknown: false, endsInBadBlock, cutBytes };
+}
+
+/** Indexes and visits the newest segment's batches up to `final`, which becomes its end. */
+async function indexUpTo(
+  recovery: RecoveryOptions, segment: Segment, file: DiskFile, final: LogEnd,
+): Promise<OffsetIndex> {
+  const { options, yieldTurn, terms, handles } = recovery;
+  const build: BuildOptions = {
+    disk: options.disk,
+    segment,
+    file,
+    final,
+    visit: visitor(recovery),
+    header: termVisitor(terms),
+    lost: (end) => terms.add(end.index, end.term),
+    damaged: (range) => segment.noteDamage(range),
+    yieldTurn,
+    isDeferred: true,
+    blocks: handles.blocks,
+  };
+  segment.indexBuilt = true;
+  if (segment.index === null) segment.index = await buildIndex(build);
+  else await extendIndex(segment.index, segment.end, build);
+  segment.end.set(final);
+  return segment.index;
 }
 
 /** Checks all batches from the mark on, or from the head without a mark, up to the first bad one. Returns its fault. */
