@@ -5,6 +5,7 @@
 import { hasVersion, JOBS_VERSION, OUTCOMES_VERSION } from '../../node/active-version.ts';
 import type { NodeContext } from '../../node/context.ts';
 import { RoomFor } from '../../replica/context.ts';
+import { ACCEPTED_LOSS } from '../../replica/modules/accepted-loss.ts';
 import type { ScheduleState } from '../../replica/modules/schedules/schedule.ts';
 import { SCHEDULE } from '../../replica/modules/schedules/schedule.ts';
 import { SCHEDULE_HISTORY } from '../../replica/modules/schedules/schedule-history.ts';
@@ -53,7 +54,7 @@ export class ScheduleJournal {
   readonly book: ScheduleIndex;
   readonly finishedKeys: FinishedKeys;
   isStopped = false;
-  /** The target may already have pending records with lower ids, because the log has lost their releases. */
+  /** The target may already have pending records with lower ids, because their releases or its cursor are lost. */
   uncertainBelow = 0;
   readonly #records: LogRecords;
   /** The replica replaces this object when it drops uncommitted entries, which ends this journal. */
@@ -130,7 +131,8 @@ export class ScheduleJournal {
     book.restore(this.#view);
     book.onKeyLeft = (key, removal) => this.#keyLeft(key, removal);
     this.#loadedNextId = book.nextId;
-    if (!this.#hasLostEntries) return;
+    // A lost end leaves no unreadable entry.
+    if (!this.#hasLostEntries && !replica.state.modules.has(ACCEPTED_LOSS)) return;
     this.expectRepeats();
     this.#repeatCancellations();
   }

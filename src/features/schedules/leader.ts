@@ -203,6 +203,8 @@ export class ScheduleLeader implements LeaderTask {
     };
     const delivery = new Delivery(journal, { enter, wentBack, orphaned: () => this.#deleteLog() });
     const loaded = journal.load().then(() => {
+      // A target whose cursor went back may have lost only the cursor, and not the records.
+      if (this.#keepsFrom < Infinity) journal.expectRepeats();
       parts.isLoaded = true;
       this.#pump();
     });

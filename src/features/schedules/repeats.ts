@@ -1,5 +1,5 @@
 // Removes the records that a target already has from a delivery. The cursor normally prevents such repeats, but it cannot
-// after the schedule log has lost the entries that released them.
+// after the schedule log has lost the entries that released them, or the target has lost its cursor.
 import type { IdRun, ScheduleHistory } from '../../replica/modules/schedules/schedule-history.ts';
 import { recordEnd } from '../../replica/records/unpack.ts';
 import { BatchBuilder } from '../../wire/batch.ts';

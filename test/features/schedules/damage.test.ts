@@ -3,8 +3,10 @@ import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { type Entry, EntryKind } from '../../../src/features/schedules/core/entries.ts';
 import { ScheduleIndex } from '../../../src/features/schedules/core/schedule-index.ts';
+import { SCHEDULE } from '../../../src/replica/modules/schedules/schedule.ts';
 import { BATCH_HEADER_SIZE } from '../../../src/wire/limits.ts';
 import { DEFAULT_SETTINGS } from '../../../src/wire/session/logs.ts';
+import { removeFiles, storedLog } from '../../replica/salvage/damage.ts';
 import { SiteDamage } from '../forwards/site-damage.ts';
 import { batchOf, JOBS, MINUTE, Shop } from './support.ts';
 
@@ -62,6 +64,49 @@ test('a record stays canceled if only the history has its cancellation', async (
   await damage.loseSegment(1);
   await shop.advance(15_000);
   assert.equal(await shop.entered(), ['second']);
+});
+
+test('a record stays canceled if only a snapshot beyond the end has its cancellation', async () => {
+  const { shop, damage, firstId } = await withFirstRecord(10_000);
+  await shop.run(shop.schedules.cancel(JOBS, [firstId]));
+  await damage.loseSegment(-1);
+  await shop.add('new', 1_000);
+  await shop.advance(15_000);
+  assert.equal(await shop.entered(), ['new']);
+});
+
+test('a delivered record is not repeated if a checkpoint beyond the end follows its release', async () => {
+  const shop = await Shop.start();
+  await shop.add('first', 1_000);
+  await shop.add('pending', MINUTE);
+  const damage = new SiteDamage(shop, shop.hidden[0].log.name);
+  damage.roll();
+  await shop.advance(40_000);
+  assert.is(damage.replica.state.modules.of(SCHEDULE).entered.next, 1);
+  await damage.loseSegment(-1);
+  await shop.advance(MINUTE);
+  assert.equal(await shop.entered(), ['first', 'pending']);
+});
+
+test('a delivered record is not repeated if its target has trimmed it and lost its end', async () => {
+  const shop = await Shop.start();
+  await shop.add('first', 1_000);
+  await shop.add('pending', MINUTE);
+  await shop.advance(3_000);
+  const target = new SiteDamage(shop, 'jobs');
+  const client = await shop.world.connect();
+  target.roll();
+  await client.produce('jobs', batchOf('kept'));
+  await client.trim('jobs', 1);
+  await shop.advance(3_000);
+  assert.is(target.replica.log.firstOffset, 1);
+  const earlier = storedLog(shop.world.disk, 'jobs').snapshots;
+  target.roll();
+  await client.produce('jobs', batchOf('lost'));
+  removeFiles(shop.world.disk, earlier);
+  await target.loseSegment(-1);
+  await shop.advance(MINUTE);
+  assert.equal(await shop.entered(), ['kept', 'pending']);
 });
 
 test('a target that has lost its series keeps its pending records', async () => {
