@@ -1,4 +1,5 @@
 // Announces the effects of a lost end below active version 9, where the log keeps the state of an ordinary replay.
+import { GROUPS } from '../../replica/modules/groups/groups.ts';
 import { SCHEDULE } from '../../replica/modules/schedules/schedule.ts';
 import type { Feature } from '../../replica/salvage/rule.ts';
 import type { Salvage } from '../../replica/salvage/salvage.ts';
@@ -20,6 +21,9 @@ const SAME_EFFECTS: readonly Feature[] = [
 const SERIES_EFFECT =
   'scheduled records: all pending records are lost, because only a lost entry linked them to this log';
 const DROP_READ_EFFECT = 'positions: drop-read deletes the records that only a forgotten reader still needs';
+const CLAIMS_EFFECT =
+  'groups: claim numbers are used again, so they do not fence the lost claims, and a new job may report the result of ' +
+  'a lost job that had its offset';
 const NOT_UPGRADED_EFFECT =
   'definitions: all state returns to that of the last intact entry, so later groups, crons, positions and fences are ' +
   'forgotten, and jobs that finished later run again; to keep more, run "sidelog upgrade finalize" before this remedy';
@@ -32,6 +36,7 @@ export function effectsOfReplay({ effects, state, log }: Salvage, replayed: Repl
     ...SAME_EFFECTS.flatMap(linesOf),
     ...(losesSeries ? [SERIES_EFFECT] : linesOf('scheduled records')),
     ...(replayed.stream.rules.dropRead ? [DROP_READ_EFFECT] : []),
+    ...(replayed.modules.of(GROUPS).size > 0 ? [CLAIMS_EFFECT] : []),
     NOT_UPGRADED_EFFECT,
   ];
 }
