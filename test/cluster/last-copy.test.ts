@@ -2,7 +2,7 @@
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import type { SimNode } from '../sim/node/sim-node.ts';
-import { partOf, replicaOn } from '../sim/story.ts';
+import { kill, partOf, replicaOn, type Story } from '../sim/story.ts';
 import { LOG, poll } from './corruption.ts';
 import { assertHasAllBut, flip, recoverIfAdvised, start, stoppedCluster, VALUES } from './segments.ts';
 
@@ -112,13 +112,17 @@ async function withSharedDamage() {
   return story;
 }
 
-test('no replica accepts records once the source of a recovery is chosen, until that recovery is abandoned', async () => {
-  const story = await withSharedDamage();
+async function abandonRecovery(story: Story): Promise<void> {
   const { own, directory } = partOf(story.nodes[0]!);
   const ask = own.ask.bind(own);
   own.ask = (question, ...rest) =>
     question.command?.kind === 'recoverLog' ? Promise.reject(new Error('abandoned')) : ask(question, ...rest);
   assert.match(await story.finish(directory.cluster.recover(LOG).catch(String)), 'abandoned');
+}
+
+test('no replica accepts records once the source of a recovery is chosen, until that recovery is abandoned', async () => {
+  const story = await withSharedDamage();
+  await abandonRecovery(story);
   const replicas = story.nodes.map((node) => replicaOn(node, LOG));
   const isWritable = () => replicas.some(({ condition }) => condition.writes === 0);
   // A damaged leader also refuses writes during each attempt to transfer its leadership.
@@ -128,6 +132,18 @@ test('no replica accepts records once the source of a recovery is chosen, until 
   }
   assert.ok(replicas.every(({ context, descriptor }) => context.pausedLogs.has(descriptor.uid)));
   await story.until(isWritable, 70);
+});
+
+test('a node that restarts during a recovery is not elected, because it has forgotten the pause', async () => {
+  const story = await withSharedDamage();
+  await abandonRecovery(story);
+  const restarted = story.nodes[1]!;
+  kill(restarted);
+  restarted.start();
+  for (let step = 0; step < 200; step++) {
+    assert.is.not(replicaOn(restarted, LOG)?.condition.writes, 0);
+    await story.pass(0.1);
+  }
 });
 
 test.run();

@@ -16,6 +16,7 @@
 // truncation of the refused entries is synced.
 import { isShortage } from '../../index/disk.ts';
 import type { DiskError } from '../../index/disk.ts';
+import { kindOf } from '../../raft/codec.ts';
 import type { ConfigChange } from '../../raft/config.ts';
 import type { ChangeRefusal } from '../../raft/config-change.ts';
 import { RaftLoop } from '../../raft/driver/loop.ts';
@@ -23,7 +24,7 @@ import type { LoopSink } from '../../raft/driver/ports.ts';
 import type { Effects, RoleChange } from '../../raft/effects.ts';
 import type { RaftNode } from '../../raft/node.ts';
 import type { TransferRefusal } from '../../raft/transfer.ts';
-import { NOBODY } from '../../raft/types.ts';
+import { MessageKind, NOBODY } from '../../raft/types.ts';
 import type { Index, NodeId, ReplicaId, Term } from '../../raft/types.ts';
 import { Latch } from '../../segment/gates.ts';
 import type { SegmentedLog } from '../../segment/log.ts';
@@ -326,7 +327,13 @@ export class RaftGroup implements LoopSink, LogEvents, WatchedGroup {
   receive(message: Buffer): void {
     if (this.#loop.closed) return;
     if (CatchUpPeer.takes(message)) this.#catchUp.receive(message);
-    else this.#loop.receive(message);
+    else if (!this.#withholdsVote(message)) this.#loop.receive(message);
+  }
+
+  /** A paused replica does not vote, because a candidate that has restarted would not know the pause. */
+  #withholdsVote(message: Buffer): boolean {
+    const kind = kindOf(message, 0);
+    return (kind === MessageKind.PreVote || kind === MessageKind.Vote) && this.#options.isPaused?.() === true;
   }
 
   /**
