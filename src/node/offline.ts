@@ -145,7 +145,8 @@ async function examineLog(
     // Only the fault matters here, so term and time may be 0.
     rebuild.reach({ lastTerm: 0, lastAppendTime: 0, ...report });
     const isKnown = typeof descriptor !== 'string';
-    const plan = isKnown ? await planSalvage({ ...stored, descriptor, report, rebuild, activeVersion }) : null;
+    const checked = { ...stored, report, rebuild, snapshotIndex: appliedIndex, activeVersion };
+    const plan = isKnown ? await planSalvage({ ...checked, descriptor }) : null;
     const isAhead = appliedIndex > report.lastIndex;
     // No replica repairs a log in the trash.
     const hasPeers = isKnown && !deleted && !isOnlyVoter(descriptor, (isAhead ? rebuild : (plan ?? rebuild)).state);

@@ -37,6 +37,8 @@ export interface CheckedLog extends StoredLog {
   readonly report: VerifyReport;
   /** The result of an ordinary replay on the newest valid snapshot. */
   readonly rebuild: StateRebuild;
+  /** The index of that snapshot. A running log may have stored a later one since `report`, which is ignored. */
+  readonly snapshotIndex: number;
   /** Defaults to the version of the data directory. */
   readonly activeVersion?: number | undefined;
 }
@@ -61,7 +63,9 @@ export async function planSalvage(log: CheckedLog): Promise<SalvagePlan | null> 
   if (isComplete && report.damage.length === 0 && rebuild.fault === '') return null;
   if (report.segments === 0 && !report.damage.some(leavesNoSegment)) return null;
 
-  const snapshots = [new ReplicaState(log.logUid), ...(await readSnapshots(log))];
+  const snapshots = [new ReplicaState(log.logUid), ...(await readSnapshots(log))].filter(
+    (one) => one.appliedIndex <= log.snapshotIndex,
+  );
   const newest = snapshots.at(-1)!;
   const needsSegment =
     report.segments === 0 || (report.lastIndex === 0 && (newest.appliedIndex > 0 || (await hasLostEnd(log))));
@@ -163,8 +167,10 @@ async function replay(
   salvage: Salvage,
 ): Promise<void> {
   const destroyed = new Set(destroyedRanges(report).map(({ firstIndex }) => firstIndex));
-  const visit = (buffer: Buffer, at: number): void =>
-    salvage.visit(buffer, at, !destroyed.has(batchIndex(buffer, at)));
+  const visit = (buffer: Buffer, at: number): void => {
+    const index = batchIndex(buffer, at);
+    if (index <= report.lastIndex) salvage.visit(buffer, at, !destroyed.has(index));
+  };
   await verifyLog({ disk, directory, logUid, yieldTurn, repairIndex: false, visit });
 }
 

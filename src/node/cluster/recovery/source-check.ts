@@ -72,9 +72,13 @@ export class SourceChecks {
   async #describeLoss({ uid, directory: folder, descriptor }: LogSlot): Promise<string[]> {
     const { disk, yieldTurn } = this.#parts.context;
     const { checkLog } = await import('../../offline.ts');
-    const options = { disk, yieldTurn, repairIndex: false, progress: () => {} };
-    const { report, effects } = await checkLog({ folder, uid, descriptor }, options);
-    return limited([...effects, ...(report?.damage ?? []).map(describeDamage)]);
+    const { JournalOverlay } = await import('../../../segment/write-journal/overlay.ts');
+    const options = { disk: new JournalOverlay(disk), yieldTurn, repairIndex: false, progress: () => {} };
+    const { report, effects, faults } = await checkLog({ folder, uid, descriptor }, options);
+    // An empty list would say that nothing is lost.
+    if (report === null)
+      return limited([`the effects are unknown; run the command again: ${faults.join('; ')}`]);
+    return limited([...effects, ...report.damage.map(describeDamage)]);
   }
 }
 
