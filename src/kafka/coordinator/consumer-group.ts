@@ -37,8 +37,10 @@ export const Epoch = { JOIN: 0, LEAVE: -1, RESTART: -2 } as const;
 /** Kafka's default. Under this protocol a client cannot choose it. */
 export const CONSUMER_SESSION_MS = 45_000;
 const HEARTBEAT_MS = 2_000;
-/** The interval for a member that waits for a partition. */
+/** The interval for a member that has no partition, and waits for one. */
 const WAITING_HEARTBEAT_MS = 200;
+/** Kafka's default, for a member that has yet to confirm a change of its partitions. It confirms without waiting. */
+const CHANGING_HEARTBEAT_MS = 5_000;
 
 type Heartbeat = CallRequest<'reconcileWithAssignor'>;
 type AssignorChoice = Pick<Heartbeat, 'assignor' | 'defaultAssignor'>;
@@ -98,7 +100,7 @@ export class ConsumerGroup extends Group<ConsumerMember> {
     const isFull = request.topics !== null && owned !== null;
     return {
       generation: member.epoch,
-      heartbeatMs: isComplete ? HEARTBEAT_MS : WAITING_HEARTBEAT_MS,
+      heartbeatMs: heartbeatMsOf(member, assigned.length, isComplete),
       assigned: member.hasAcknowledged && !isFull ? null : assigned,
     };
   }
@@ -286,6 +288,16 @@ export class ConsumerGroup extends Group<ConsumerMember> {
       if ((holdings.get(key)?.state ?? HoldingState.FORMER) !== HoldingState.FORMER) return false;
     return true;
   }
+}
+
+/**
+ * librdkafka also uses the interval as the timeout of a heartbeat, and then fails all requests on the connection. It
+ * does not retry an OffsetFetch if its partitions have changed since, and never reads them or confirms a revocation.
+ */
+function heartbeatMsOf(member: ConsumerMember, assignedCount: number, isComplete: boolean): number {
+  if (member.revokeByMs < Infinity) return CHANGING_HEARTBEAT_MS;
+  if (assignedCount > 0) return member.hasAcknowledged ? HEARTBEAT_MS : CHANGING_HEARTBEAT_MS;
+  return isComplete ? HEARTBEAT_MS : WAITING_HEARTBEAT_MS;
 }
 
 function isAssigned({ holdings }: Member, partitions: readonly TopicPartition[]): boolean {

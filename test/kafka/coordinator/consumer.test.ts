@@ -14,6 +14,8 @@ const [LOW, HIGH] = ['orders:0 orders:1', 'orders:2 orders:3'];
 class Client {
   readonly id: string;
   epoch: number = Epoch.JOIN;
+  /** The interval in the latest response. */
+  heartbeatMs = 0;
   /** Null stands for a node below active version 8. */
   defaultAssignor: string | null = null;
   readonly #harness: Harness;
@@ -34,7 +36,7 @@ class Client {
       this.epoch === Epoch.JOIN ? { topics: ['orders'], rebalanceMs: REBALANCE_MS, owned: [] } : {};
     const { defaultAssignor } = this;
     const call = defaultAssignor === null ? 'reconcile' : 'reconcileWithAssignor';
-    const { generation, assigned } = this.#harness.call(call, {
+    const { generation, heartbeatMs, assigned } = this.#harness.call(call, {
       assignor: null,
       defaultAssignor,
       ...{
@@ -54,6 +56,7 @@ class Client {
       ...changes,
     })!;
     this.epoch = generation;
+    this.heartbeatMs = heartbeatMs;
     return assigned && show(assigned);
   }
 
@@ -84,6 +87,28 @@ test('a partition moves only after its reader has given it up, and the reader ma
   );
   b.beat(null, { generation: Epoch.LEAVE });
   assert.equal([a.beat(), a.commit('orders:3', 2), a.commit('orders:3')], [ALL, STALE_MEMBER_EPOCH, 0]);
+});
+
+// librdkafka uses the interval as the timeout of its next heartbeat, which can wait behind an OffsetFetch.
+test("a member has Kafka's heartbeat interval until it confirms a revocation or an assignment", () => {
+  const [, a, b] = revoking();
+  assert.is(a.heartbeatMs, 5_000);
+  assert.equal([a.beat(ALL), a.heartbeatMs], [LOW, 5_000]);
+  assert.equal([a.beat(LOW), a.heartbeatMs], [null, 2_000]);
+  assert.equal([b.beat(), b.heartbeatMs], [HIGH, 5_000]);
+  assert.equal([b.beat(HIGH), b.heartbeatMs], [null, 2_000]);
+});
+
+test('a member that waits for a partition has a short heartbeat interval only if it has no other', () => {
+  const [h, a, b] = revoking();
+  assert.equal([b.beat(), b.heartbeatMs], [null, 200]);
+  assert.equal([a.beat(LOW), b.beat(), b.beat(HIGH)], [null, HIGH, null]);
+  const c = new Client(h, 'c');
+  assert.equal([c.beat(), b.beat()], ['', 'orders:2']);
+  a.beat(null, { generation: Epoch.LEAVE });
+  assert.equal([b.beat('orders:2'), c.beat(), c.heartbeatMs], ['', 'orders:3', 5_000]);
+  assert.equal([c.beat('orders:3'), c.heartbeatMs], [null, 2_000]);
+  assert.equal([b.beat(''), c.beat()], [LOW, 'orders:3 orders:2']);
 });
 
 test('a member that has missed a response may use its previous epoch, and any other epoch is fenced', () => {
