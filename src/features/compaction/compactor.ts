@@ -9,6 +9,7 @@ import { isAtBudget } from '../../replica/budget.ts';
 import { COMPACTION, type Compaction, compactionOf } from '../../replica/modules/compaction/compaction.ts';
 import { KAFKA_TOPIC_MARK } from '../../replica/modules/kafka/kafka-topic.ts';
 import {
+  kafkaRangeOf,
   orderOf,
   RECORD_ORDER,
   type RecordOrder,
@@ -167,11 +168,12 @@ export class Compactor implements LeaderTask {
   }
 
   #expireTombstones(): void {
-    const { modules, context, logStart } = this.#replica;
+    const { modules, context, logStart, committedEnd, state: committed } = this.#replica;
     const bounds = this.#order?.bounds ?? null;
     const state = this.#state;
     if (bounds === null || state.trimEnd > logStart) return;
-    const next = withExpiry(bounds, state, context.clock);
+    const kafkaEnd = kafkaRangeOf(committed)?.nextOffset ?? committedEnd;
+    const next = withExpiry(bounds, state, kafkaEnd, context.clock);
     if (next !== bounds) modules.stage(RECORD_ORDER, withBounds(next));
     if (isPurgeDue(next, state, context.clock, this.#lacksRoom))
       modules.stage(COMPACTION, { ...state, sharedEnd: next.purgeEnd });

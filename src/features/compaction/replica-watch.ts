@@ -3,7 +3,7 @@
 import type { NodeContext } from '../../node/context.ts';
 import { type Compaction, compactionOf } from '../../replica/modules/compaction/compaction.ts';
 import { COMPACTION_TAIL, type Tail } from '../../replica/modules/compaction/compaction-tail.ts';
-import { type Bounds, orderOf } from '../../replica/modules/kafka/record-order.ts';
+import { type Bounds, kafkaRangeOf, orderOf } from '../../replica/modules/kafka/record-order.ts';
 import { currentOf } from '../../replica/modules/whole-state.ts';
 import type { LogReplica } from '../../replica/replica.ts';
 import { isPurgeDue, withExpiry } from './order/tombstones.ts';
@@ -42,7 +42,7 @@ export class ReplicaWatch {
   /** The oldest erasure for which this replica still has a segment, and the time at which that is overdue. */
   #pending: { readonly tombstoneEnd: number; readonly deadlineMs: number } | null = null;
   /** The last known state of an ordered log, whose tombstones expire while it is closed. */
-  #ordered: { readonly bounds: Bounds; readonly state: Compaction } | null = null;
+  #ordered: { readonly bounds: Bounds; readonly state: Compaction; readonly end: number } | null = null;
   #wasOverdue = false;
   #setAside: readonly string[] = [];
   #listed: { readonly directory: string; readonly atMs: number } | null = null;
@@ -90,15 +90,15 @@ export class ReplicaWatch {
     const storesAges = facts.activeVersion >= COMPACTION_TAIL.activeVersion && awaitsExpiry(tail, state);
     this.#awaitedRetainMs = storesAges ? state.retainMs : 0;
     const bounds = orderOf(replica.state.modules)?.bounds;
-    this.#ordered = bounds ? { bounds, state } : null;
+    this.#ordered = bounds ? { bounds, state, end: kafkaRangeOf(replica.state)!.nextOffset } : null;
     return this.stats;
   }
 
   #hasDueTombstones(): boolean {
     if (this.#ordered === null) return false;
-    const { bounds, state } = this.#ordered;
+    const { bounds, state, end } = this.#ordered;
     const { clock, space } = this.#context;
-    return withExpiry(bounds, state, clock) !== bounds || isPurgeDue(bounds, state, clock, space.full);
+    return withExpiry(bounds, state, end, clock) !== bounds || isPurgeDue(bounds, state, clock, space.full);
   }
 
   /** This deadline follows append times, and not the ages that decide the expiry: a false alert deletes nothing. */

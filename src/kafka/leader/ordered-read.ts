@@ -24,7 +24,6 @@ import type { FieldsOf, ResponseOf } from '../../wire/operation.ts';
 import { KafkaError } from '../protocol/errors.ts';
 import {
   encodeBatches,
-  encodeEndMarker,
   encodeSurvivors,
   type StoredBatch,
   type Survivor,
@@ -94,8 +93,6 @@ class OrderedRead {
     while (this.#roomBytes > 0 && this.#offset < this.end) await this.#step(seek, value);
     const { end } = this;
     const batches = this.#parts.map(({ batch }) => batch);
-    // A client that waits for the end would never reach it if the last records are gone.
-    if (seek === Seek.OFFSET && batches.length === 0 && value < end) batches.push(encodeEndMarker(end - 1));
     const records = Buffer.concat(batches);
     replica.countRead(records.length);
     const { offset = NONE, timeMs = NONE } = this.#parts[0] ?? {};

@@ -3,14 +3,14 @@
 // Invariant: the result skips no record, and ends before the first record that cannot be read.
 import { recordEnd, UnreadableError, unpack } from '../../replica/records/unpack.ts';
 import { appendTime, baseOffset, isCopy } from '../../wire/batch.ts';
-import { readU16, Writer } from '../../wire/bytes.ts';
+import { readU16 } from '../../wire/bytes.ts';
 import { ProtocolError } from '../../wire/errors.ts';
-import { encodeRecord, RecordReader } from '../../wire/record.ts';
+import { RecordReader } from '../../wire/record.ts';
 import { KafkaCode, KafkaRefusal } from '../protocol/errors.ts';
 import { encodeMessage, NO_BYTES } from '../protocol/schema.ts';
 import { Bytes } from './copy.ts';
 import { crc32c } from './crc32c.ts';
-import { AT_ATTRIBUTES, AT_CRC, AT_LEADER_EPOCH, Attribute, batchHeader, HEADER_SIZE } from './format.ts';
+import { AT_ATTRIBUTES, AT_CRC, AT_LEADER_EPOCH, batchHeader, HEADER_SIZE } from './format.ts';
 import { encodeRun } from './kernels/records.ts';
 import { decodeNullList } from './null-headers.ts';
 
@@ -19,6 +19,10 @@ export interface StoredBatch {
   readonly at: number;
 }
 
+type HeaderFields = Readonly<
+  Record<'baseOffset' | 'lastOffsetDelta' | 'baseTimestamp' | 'maxTimestamp' | 'count', number>
+>;
+
 /** A well-formed record from a block, with the offset and the append time of its original. */
 export interface Survivor {
   readonly offset: number;
@@ -26,8 +30,6 @@ export interface Survivor {
   readonly record: Buffer;
 }
 
-/** The control record that commits a transaction: version 0 and type 1, then version 0 and coordinator epoch 0. */
-const COMMIT_MARKER = { key: Buffer.of(0, 0, 0, 1), value: Buffer.alloc(6) };
 /** The header that marks a record which compaction has appended again, in Kafka's encoding. Its value is `1`. */
 const COPY_HEADER = new Bytes(Buffer.from('\x18sidelog-copy\x021', 'latin1'));
 /** The size of a record's length field, at most. */
@@ -58,18 +60,36 @@ export function encodeBatches(
   return encoder.finish();
 }
 
-export function encodeSurvivors(survivors: readonly Survivor[], isControl = false): Buffer {
+export function encodeSurvivors(survivors: readonly Survivor[]): Buffer {
   const records = Buffer.concat(survivors.map(({ record }) => record));
   const encoder = new RecordEncoder(survivors[0]!.offset, records.length);
   encoder.addSurvivors(records, survivors);
-  return encoder.finish(isControl);
+  return encoder.finish();
 }
 
-/** Returns a control batch. Clients move past its offset, and give their application no record. */
-export function encodeEndMarker(offset: number): Buffer {
-  const w = new Writer();
-  encodeRecord(w, COMMIT_MARKER);
-  return encodeSurvivors([{ offset, timeMs: 0, record: w.view() }], true);
+/** Returns a batch without records, such as Kafka's cleaner leaves. Clients move past its offset. */
+export function encodeEmptyBatch(offset: number): Buffer {
+  const fields = { baseOffset: offset, lastOffsetDelta: 0, baseTimestamp: -1, maxTimestamp: -1, count: 0 };
+  return withHeader(Buffer.alloc(HEADER_SIZE), fields);
+}
+
+function withHeader(batch: Buffer, fields: HeaderFields): Buffer {
+  const header = encodeMessage(batchHeader, {
+    baseOffset: fields.baseOffset,
+    length: batch.length - AT_LEADER_EPOCH,
+    crc: 0,
+    attributes: 0,
+    lastOffsetDelta: fields.lastOffsetDelta,
+    baseTimestamp: fields.baseTimestamp,
+    maxTimestamp: fields.maxTimestamp,
+    producerId: -1,
+    producerEpoch: -1,
+    baseSequence: -1,
+    count: fields.count,
+  });
+  batch.set(header);
+  batch.writeUInt32BE(crc32c(batch, AT_ATTRIBUTES, batch.length), AT_CRC);
+  return batch;
 }
 
 class RecordEncoder {
@@ -124,25 +144,15 @@ class RecordEncoder {
     }
   }
 
-  finish(isControl = false): Buffer {
+  finish(): Buffer {
     if (this.count === 0) return NO_BYTES;
-    const batch = this.#output.buffer.subarray(0, this.#length);
-    const header = encodeMessage(batchHeader, {
+    return withHeader(this.#output.buffer.subarray(0, this.#length), {
       baseOffset: this.#startOffset,
-      length: batch.length - AT_LEADER_EPOCH,
-      crc: 0,
-      attributes: isControl ? Attribute.CONTROL | Attribute.TRANSACTIONAL : 0,
       lastOffsetDelta: this.#skipped + this.count - 1,
       baseTimestamp: this.#baseTimestamp,
       maxTimestamp: this.#maxTimestamp,
-      producerId: isControl ? 0 : -1,
-      producerEpoch: isControl ? 0 : -1,
-      baseSequence: -1,
       count: this.count,
     });
-    batch.set(header);
-    batch.writeUInt32BE(crc32c(batch, AT_ATTRIBUTES, batch.length), AT_CRC);
-    return batch;
   }
 
   /** Lets the kernel encode the records from `start` on, and returns the position of the first that it leaves. */

@@ -22,6 +22,14 @@ export interface Wanted {
   readonly maxBytes: number;
 }
 
+interface OrderedPage {
+  readonly records: Buffer;
+  /** The end of the log, which includes the copies after Kafka's end. */
+  readonly logEnd: number;
+  /** Whether compaction has removed every record from the page's offset up to Kafka's end. */
+  readonly isGap?: boolean;
+}
+
 export interface Page extends Selection {
   readonly logUid: Buffer;
   readonly logStart: number;
@@ -31,8 +39,8 @@ export interface Page extends Selection {
   readonly nextOffset: number;
   /** Set instead of `batches` if the page was read ahead. */
   readonly converted: ConvertedPage | null;
-  /** Set instead of `batches` for an ordered log. `logEnd` includes the copies after `end`. */
-  readonly ordered?: { readonly records: Buffer; readonly logEnd: number } | undefined;
+  /** Set instead of `batches` for an ordered log. */
+  readonly ordered?: OrderedPage | undefined;
 }
 
 export type Reading = { readonly wanted: Wanted } & (
@@ -142,7 +150,8 @@ export class PageReader {
     if (turn !== null) await turn;
     const fits = this.#selector.addWhole(found.records.length, this.size === 0);
     const { records, nextOffset } = fits ? found : { records: NO_BYTES, nextOffset: offset };
-    const content = { batches: [], size: records.length, converted: null, ordered: { records, logEnd } };
+    const ordered = { records, logEnd, isGap: found.records.length === 0 && offset < end };
+    const content = { batches: [], size: records.length, converted: null, ordered };
     return { logUid, logStart, end, offset, nextOffset, ...content };
   }
 

@@ -30,12 +30,12 @@ import {
   uuid,
   type ValueOf,
 } from '../protocol/schema.ts';
-import { encodeBatches } from '../records/encode.ts';
+import { encodeBatches, encodeEmptyBatch } from '../records/encode.ts';
 import { seesCluster } from '../topics/brokers.ts';
 import { logOfPartition } from '../topics/partitions.ts';
 import { isUnreadable } from '../topics/reachability.ts';
 import { arrangeLike, type KafkaCall, kafkaApi, mapLimited } from './api.ts';
-import { PageReader, type Reading, type Wanted } from './fetch-pages.ts';
+import { type Page, PageReader, type Reading, type Wanted } from './fetch-pages.ts';
 
 /** One response may take this share of the memory for responses, but always one batch. */
 const BUDGET_SHARE = 0.25;
@@ -47,6 +47,9 @@ const TOPIC_ID_VERSION = 13;
 function topicsOf<Partition>(partition: Schema<Partition>): Schema<Topics<Partition>> {
   return array(struct({ name: changedIn(TOPIC_ID_VERSION, string, uuid), partitions: array(partition) }));
 }
+
+/** kafka-python 2.0 sends version 4, and raises an IndexError if it gets only an empty batch. */
+const EMPTY_BATCH_VERSION = 5;
 
 const request = struct({
   replicaId: until(14, preset(int32, -1)),
@@ -136,7 +139,7 @@ async function fetch(
     fetchOrder.served(readings, sizeMax);
     const results = new Array<ValueOf<typeof partitionResponse>>(wanted.length);
     for (const [i, reading] of readings.entries())
-      results[order[i]!] = toResponse(caller, reading, deliveries);
+      results[order[i]!] = toResponse(caller, reading, deliveries, version);
     return { topics: arrangeLike(given.topics, results) };
   };
 
@@ -188,16 +191,15 @@ function toResponse(
   caller: KafkaCaller,
   reading: Reading,
   deliveries: Deliveries | null,
+  version: number,
 ): ValueOf<typeof partitionResponse> {
   const { log, index, offset } = reading.wanted;
   try {
     if (reading.page === null) throw reading.error;
-    const { batches, size, end, logStart, nextOffset, converted, ordered } = reading.page;
+    const { size, end, logStart, nextOffset } = reading.page;
     const { nowMs } = caller.front;
-    const records = deliveries?.isPaused
-      ? NO_BYTES
-      : ((ordered ?? converted)?.records ?? encodeBatches(batches, reading.page.offset, size));
-    if (records.length > 0) deliveries?.noteDelivery(caller, log, nextOffset, nowMs);
+    const records = deliveries?.isPaused ? NO_BYTES : recordsOf(reading.page, version);
+    if (size > 0 && records.length > 0) deliveries?.noteDelivery(caller, log, nextOffset, nowMs);
     return { index, error: KafkaCode.NONE, highWatermark: end, lastStableOffset: end, logStart, records };
   } catch (error) {
     const { code, message } = caller.report(
@@ -215,6 +217,15 @@ function toResponse(
       records: NO_BYTES,
     };
   }
+}
+
+/**
+ * An empty batch lets a client reach an end whose records are gone. It does not count toward `minBytes`, because
+ * kafkajs does not move past it, and would fetch it again immediately.
+ */
+function recordsOf({ batches, offset, size, end, converted, ordered }: Page, version: number): Buffer {
+  if (ordered?.isGap && version >= EMPTY_BATCH_VERSION) return encodeEmptyBatch(end - 1);
+  return (ordered ?? converted)?.records ?? encodeBatches(batches, offset, size);
 }
 
 /**

@@ -115,6 +115,7 @@ test('a value is erased and its tombstone expires while append times are stuck i
   await table.write('customer=secret', 'customer');
   await table.until(() => table.findOnDisk('secret').length === 0);
   assert.is(await table.load(), '1:customer');
+  await table.write('next=1');
   await table.until(() => table.order.blocks.length === 0);
 });
 

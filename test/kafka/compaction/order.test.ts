@@ -2,15 +2,18 @@
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { KafkaCode } from '../../../src/kafka/protocol/errors.ts';
+import { FETCH } from '../../../src/kafka/requests/fetch.ts';
 import { OFFSET_COMMIT } from '../../../src/kafka/requests/offset-commit.ts';
 import { compactTopic } from '../../../src/kafka/topics/compacted.ts';
 import { nodeLags, overtakenPositions } from '../../../src/monitor/local-logs.ts';
 import { KAFKA_TOPIC_MARK } from '../../../src/replica/modules/kafka/kafka-topic.ts';
+import { RECORD_ORDER, withBounds } from '../../../src/replica/modules/kafka/record-order.ts';
 import { OPEN_POLICY } from '../../../src/serve/permissions/policy.ts';
 import { UNCOMPRESSED_ONLY } from '../../../src/wire/keys.ts';
 import { KAFKA_TOPIC } from '../../../src/wire/operations/compaction.ts';
 import { ADD_PARTITIONS, PartitionAction } from '../../../src/wire/operations/topics.ts';
 import { readRetained } from '../../../src/wire/session/keyed-logs.ts';
+import { fetchRequest } from '../support/client.ts';
 import { SimulatedNode, track } from '../support/node.ts';
 import { createTopic } from '../support/server.ts';
 import { EARLIEST, fetchCompacted, LATEST, NEWEST, RETAIN_MS, Table, TOPIC, textOf } from './support.ts';
@@ -71,15 +74,55 @@ for (const others of [[], ['kept=1']]) {
     assert.equal(await node.finish(readRetained(node.logs, { log: TOPIC }, Buffer.from('customer'))), []);
     assert.is(table.replica().committedEnd - table.replica().logStart, others.length);
 
+    const next = await table.write('next');
     await table.until(() => table.findOnDisk('customer').length === 0);
-    assert.is(await table.load(), live.join(' '));
-    assert.equal([await table.offsetAt(LATEST), await table.offsetAt(NEWEST)], [at + 1, others.length - 1]);
+    assert.is(await table.load(), [...live, `${next}:next`].join(' '));
+    await table.until(() => table.order.bounds!.tombstoneStart === next);
     await table.pass(2 * RETAIN_MS);
     const { commitIndex } = table.replica();
     await table.pass(3 * RETAIN_MS);
     assert.is(table.replica().commitIndex, commitIndex, 'an idle topic writes nothing');
   });
 }
+
+for (const others of [[], ['kept=1']]) {
+  test(`only the last record's tombstone stays until the next record, beside ${others.length} live keys`, async () => {
+    const table = await Table.start();
+    await table.write(...others, 'earlier=secret', 'latest=secret');
+    await table.pass(RETAIN_MS);
+    const at = (await table.write('earlier', 'latest')) + 1;
+    const live = others.map((text) => `0:${text}`);
+    await table.until(() => table.findOnDisk('earlier').length === 0);
+    await table.continueIn((world) => world.crash());
+    await table.pass(3 * RETAIN_MS);
+    assert.is(await table.load(), [...live, `${at}:latest`].join(' '));
+    assert.equal([await table.offsetAt(LATEST), await table.offsetAt(NEWEST)], [at + 1, at]);
+    assert.equal(table.findOnDisk('secret'), []);
+
+    const next = await table.write('next=1');
+    await table.until(() => table.findOnDisk('latest').length === 0);
+    assert.is(await table.load(), [...live, `${next}:next=1`].join(' '));
+  });
+}
+
+test('an end without a record is an empty batch after the wait, and nothing for Fetch version 4', async () => {
+  const table = await Table.start();
+  await table.write('a=1', 'b=1', 'b');
+  await table.compact();
+  // Release 0.9 also expired the last record.
+  const bounds = { ...table.order.bounds!, tombstoneStart: 3, trims: [] };
+  table.replica().modules.stage(RECORD_ORDER, withBounds(bounds));
+  const waiting = track(fetchCompacted(table.node.connect().client, 1, { maxWaitMs: 5_000 }));
+  await table.pass(4_000);
+  assert.equal(waiting, {});
+  await table.pass(2_000);
+  const { records, nextOffset, highWatermark } = waiting.value!;
+  assert.equal([records, nextOffset, highWatermark], [[], 3, 3]);
+  const old = await table.node.finish(table.client.call(FETCH, fetchRequest({ [TOPIC]: 1 }), 4));
+  assert.is(old.topics[0]!.partitions[0]!.records.length, 0);
+  const at = await table.write('c=1');
+  assert.is(textOf((await table.fetch(1)).records), `${at}:c=1`);
+});
 
 test('a block of tombstones does not keep a later erased value on disk', async () => {
   const table = await Table.start();

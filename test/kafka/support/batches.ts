@@ -119,7 +119,7 @@ export function decodeBatches(bytes: Buffer): DecodedRecord[] {
   return decodeCompacted(bytes, false).records;
 }
 
-/** Like `decodeBatches`, but accepts gaps and control batches. `nextOffset` is absent if there is no batch. */
+/** Like `decodeBatches`, but accepts gaps and empty batches. `nextOffset` is absent if there is no batch. */
 export function decodeCompacted(
   bytes: Buffer,
   allowsGaps = true,
@@ -130,19 +130,19 @@ export function decodeCompacted(
   const batch = bytes.subarray(0, size);
   check(batch[16] === 2, 'magic');
   check(batch.readUInt32BE(17) === referenceCrc32c(batch.subarray(21)), 'checksum');
-  const isControl = allowsGaps && batch.readInt16BE(21) === 0x30;
-  check(isControl || batch.readInt16BE(21) === 0, 'attributes');
+  check(batch.readInt16BE(21) === 0, 'attributes');
   const cursor = new Cursor(batch, HEADER_SIZE);
   const records = Array.from({ length: batch.readInt32BE(57) }, () => decodeRecord(cursor));
   const baseOffset = Number(batch.readBigInt64BE(0));
   const nextOffset = baseOffset + batch.readInt32BE(23) + 1;
   check(allowsGaps || records.every(({ offset }, index) => offset === baseOffset + index), 'offset delta');
   check(cursor.at === size, 'bytes after the last record');
-  check(nextOffset - 1 === records.at(-1)?.offset, 'last offset delta');
+  const isEmpty = allowsGaps && records.length === 0;
+  check(isEmpty || nextOffset - 1 === records.at(-1)?.offset, 'last offset delta');
   const latest = records.reduce((time, { timestamp }) => Math.max(time, timestamp), -1);
   check(batch.readBigInt64BE(35) === BigInt(latest), 'maximum timestamp');
   const rest = decodeCompacted(bytes.subarray(size), allowsGaps);
-  return { nextOffset, ...rest, records: isControl ? rest.records : records.concat(rest.records) };
+  return { nextOffset, ...rest, records: records.concat(rest.records) };
 }
 
 function decodeRecord(cursor: Cursor): DecodedRecord {

@@ -77,7 +77,8 @@ export class KafkaReaders implements ClientWorld {
     }
     const lost = model.tableAt().find(({ write }) => !table.has(write.key));
     demand(!lost, 'key lost', () => `a load lacks ${describe(lost)}`);
-    const kept = records.find(({ write }) => write.key !== null && write.value === null);
+    const last = model.records[this.#view.end - 1];
+    const kept = records.find((one) => one !== last && one.write.key !== null && one.write.value === null);
     demand(!kept || plan.hasClockFaults, 'tombstone', () => `${describe(kept)} has not expired`);
   }
 
@@ -131,7 +132,7 @@ export class KafkaReaders implements ClientWorld {
       offset = record.offset + 1;
     }
     view.checkGap(offset, nextOffset);
-    if (nextOffset > offset) link.note('end marker');
+    if (nextOffset > offset) link.note('empty batch');
     this.stage.counters.recordsRead += records.length;
     return nextOffset;
   }

@@ -67,7 +67,8 @@ export class KafkaView {
       const trim = model.trims.find(({ end }) => end > record.offset);
       demand(trim !== undefined, 'key lost', () => `a consumer missed ${describe(record)} before its trim`);
       const { key, value } = record.write;
-      if (key === null || (value === null && stage.nowMs - trim.proposedMs >= model.ageMsMin)) continue;
+      const mayExpire = value === null && record.offset < this.end - 1;
+      if (key === null || (mayExpire && stage.nowMs - trim.proposedMs >= model.ageMsMin)) continue;
       const successor = model
         .recordsOf(key)
         .find((one) => one.offset > record.offset && this.#isOriginal(one));

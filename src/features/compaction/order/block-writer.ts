@@ -139,6 +139,7 @@ export class BlockWriter {
     let { size } = due;
     const absorbs = (next: Block | undefined): boolean => {
       if (next === undefined || size + next.size > this.#blockSizeMax) return false;
+      if ([due, next].some(({ count, last }) => count === 0 && this.#isLastRecord(last))) return false;
       const isSmall = next.size <= TINY_BLOCK_SIZE || (isLong && next.size <= size);
       const isCheap = next.start < this.#liveKeys.markedEnd && isSmall && this.#hasRoom;
       if (next.trimEndMax >= end && !isCheap) return false;
@@ -150,6 +151,14 @@ export class BlockWriter {
     while (absorbs(blocks[high])) high++;
     while (absorbs(blocks[low - 1])) low--;
     return blocks.slice(low, high);
+  }
+
+  /**
+   * A tombstone does not expire while it is the last record. No pass moves a block without copies in an idle log, so
+   * that tombstone must share neither such a block nor its segment with others, whose keys would stay on disk.
+   */
+  #isLastRecord(offset: number): boolean {
+    return offset === this.#order.originalEnd(this.#run.replica.overlay.nextOffset) - 1;
   }
 
   async #queueBlock(block: Block): Promise<void> {
@@ -200,7 +209,11 @@ export class BlockWriter {
       let part = { from, size: 0, survivors: [] as Queued[] };
       for (const next of this.#queue) {
         if (next.tombstone === null && !unchanged.has(next.start)) continue;
-        if (part.size > 0 && part.size + next.size > sizeMax) {
+        const isAlone =
+          sizeMax < Infinity &&
+          this.#isLastRecord(next.offset) &&
+          [next, ...part.survivors].every(({ tombstone }) => tombstone !== null);
+        if (part.size > 0 && (isAlone || part.size + next.size > sizeMax)) {
           this.#replace(part.from, next.offset, part.survivors);
           part = { from: next.offset, size: 0, survivors: [] };
         }
@@ -234,10 +247,12 @@ export class BlockWriter {
     // A block without copies must not keep the segment of the record before it, which may have an erased value.
     // It begins a new segment if that record has expired, and otherwise moves when the record is trimmed.
     const followsExpired = start <= this.#liveKeys.count.expiredEnd;
-    if (count === 0 && followsExpired && !this.#hasBrokenSegment) {
+    const { offset: last, timeMs: lastMs } = survivors.at(-1)!;
+    const isLast = this.#isLastRecord(last);
+    if (count === 0 && followsExpired && (isLast || !this.#hasBrokenSegment)) {
       replica.log.completeSegment();
       replica.propose(SEGMENT_BREAK);
-      this.#hasBrokenSegment = true;
+      this.#hasBrokenSegment = !isLast;
     }
     const trimEndMax = count > 0 || followsExpired ? start : start - 1;
     const copies = { copiesStart: this.#order.originalEnd(start), copiesEnd: start + count };
@@ -247,7 +262,6 @@ export class BlockWriter {
     const manifest = buildManifest(survivors);
     const manifestIndex = replica.append(manifest, 0, manifest.length, replica.nextAppendTime, 0);
     this.#run.copiedBytes += manifest.length;
-    const { offset: last, timeMs: lastMs } = survivors.at(-1)!;
     const size = survivors.reduce((sum, one) => sum + one.size, 0);
     return { first: survivors[0]!.offset, last, lastMs, start, count, size, manifestIndex, trimEndMax };
   }

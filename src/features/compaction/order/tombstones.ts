@@ -1,7 +1,8 @@
 // When the tombstones in blocks expire, as functions of the replicated state.
 //
 // Invariant: a tombstone expires one retention time after the trim of its original, at the earliest. Until that trim,
-// a consumer may still read a value that the tombstone deletes.
+// a consumer may still read a value that the tombstone deletes. The last record never expires, because some clients
+// reach the end of a partition only by reading it.
 import type { ReplicaClock } from '../../../replica/context.ts';
 import type { Compaction } from '../../../replica/modules/compaction/compaction.ts';
 import type { Bounds } from '../../../replica/modules/kafka/record-order.ts';
@@ -15,8 +16,8 @@ const PURGE_RETENTIONS = 8;
 /** Append times cannot serve here, because they stand still after a wrong clock was corrected. */
 type Clock = Pick<ReplicaClock, 'stampMs' | 'ageMs'>;
 
-/** Returns `bounds` itself unless tombstones were trimmed or have expired. */
-export function withExpiry(bounds: Bounds, state: Compaction, clock: Clock): Bounds {
+/** Returns `bounds` itself unless tombstones were trimmed or have expired. `kafkaEnd` follows the last original. */
+export function withExpiry(bounds: Bounds, state: Compaction, kafkaEnd: number, clock: Clock): Bounds {
   const { trims, tombstoneStart } = bounds;
   const { tombstoneEnd: end, retainMs, trimEnd } = state;
   const nowMs = clock.stampMs();
@@ -30,8 +31,11 @@ export function withExpiry(bounds: Bounds, state: Compaction, clock: Clock): Bou
   }
   const [first, ...rest] = trims;
   if (first === undefined || retainMs === 0 || clock.ageMs(first.timeMs) < retainMs) return bounds;
+  const keepsLast = first.end >= kafkaEnd;
+  if (keepsLast && tombstoneStart >= kafkaEnd - 1) return bounds;
+  const expiry = keepsLast ? { tombstoneStart: kafkaEnd - 1 } : { tombstoneStart: first.end, trims: rest };
   const purgeMs = bounds.purgeEnd > trimEnd ? bounds.purgeMs : nowMs;
-  return { ...bounds, tombstoneStart: first.end, trims: rest, purgeEnd: bounds.copiesEnd, purgeMs };
+  return { ...bounds, ...expiry, purgeEnd: bounds.copiesEnd, purgeMs };
 }
 
 /** Whether a pass must begin only to delete expired tombstones from disk. */
