@@ -4,6 +4,7 @@ import { CliError, Exit } from './command.ts';
 import type { Command } from './command.ts';
 import { CONNECTION_OPTIONS, numberOption, withClient } from './connection.ts';
 import { didYouMean } from '../text/nearest.ts';
+import { lostRecordsOf } from '../wire/position-list.ts';
 import { offsetWithin, placeOperand } from './operands.ts';
 import { type Columns, JSON_OPTION, printResult, printRows, wantsJson } from './output/output.ts';
 
@@ -64,8 +65,10 @@ export const positionCommands: readonly Command[] = [
       const positions = await client.positions.list(log);
       // Asked for last, so that no reader is ahead of the end.
       const { logStart, committedEnd } = await client.logs.describe(log);
-      const entries = positions.map((entry) => ({
-        ...entry, lag: Math.max(0, committedEnd - entry.offset), lost: Math.max(0, logStart - entry.offset),
+      const entries = positions.map(({ kafka, ...entry }) => ({
+        ...entry, lag: Math.max(0, (kafka?.nextOffset ?? committedEnd) - entry.offset),
+        lost: lostRecordsOf(entry.offset, kafka ?? { logStart }),
+        ...(kafka?.mayHaveMissedDeletions && { mayHaveMissedDeletions: true }),
       }));
       const columns = entries.some(({ lost }) => lost > 0) ? COLUMNS_WITH_LOST : COLUMNS;
       printRows(values, entries, columns, `Log "${log}" has no positions.`);
@@ -74,11 +77,13 @@ export const positionCommands: readonly Command[] = [
   },
 ];
 
-const COLUMNS: Columns<PositionEntry & { lag: number; lost: number }> = {
+const COLUMNS: Columns<PositionEntry & { lag: number; lost: number; mayHaveMissedDeletions?: boolean }> = {
   POSITION: ({ name }) => name,
   OFFSET: ({ offset }) => offset,
   'RECORDS BEHIND': ({ lag }) => lag,
   STORED: ({ updated }) => new Date(updated).toISOString(),
 };
 
-const COLUMNS_WITH_LOST: typeof COLUMNS = { ...COLUMNS, LOST: ({ lost }) => lost };
+const COLUMNS_WITH_LOST: typeof COLUMNS = {
+  ...COLUMNS, LOST: ({ lost, mayHaveMissedDeletions }) => (mayHaveMissedDeletions ? 'possibly deletions' : lost),
+};

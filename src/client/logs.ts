@@ -4,13 +4,14 @@ import { ErrorCode, nullIf, ProtocolError } from '../wire/errors.ts';
 import { NONE, U16_MAX } from '../wire/limits.ts';
 import {
   alterLogRequest, createLogRequest, createLogResponse, deleteLogRequest, describeLogRequest, describeLogResponse, emptyResponse,
-  getPositionRequest, getPositionResponse, listLogsRequest, listLogsResponse, listPositionsRequest, listPositionsResponse,
+  getPositionRequest, getPositionResponse, listLogsRequest, listLogsResponse, listPositionsRequest,
   putPositionRequest, putPositionResponse, recoverLogRequest, recoverLogResponse, recoveryPreviewResponse,
   transferLeaderRequest, transferLeaderResponse, trimRequest, trimResponse,
 } from '../wire/messages.ts';
 import type { CreateLogRequest, LogInfo } from '../wire/messages.ts';
 import { UNFENCE } from '../wire/operations/fence.ts';
 import { Op } from '../wire/ops.ts';
+import { readPositionList } from '../wire/position-list.ts';
 import { checkNumber } from '../wire/record.ts';
 import { compressionMask } from './batches.ts';
 import { describeBudget, hasBudgetSettings, requireBudgets, setBudget } from './budget.ts';
@@ -328,7 +329,7 @@ export class Positions {
 
   /** All positions of a log, by name. */
   async list(log: string): Promise<PositionEntry[]> {
-    const answer = { read: (r: Reader): PositionEntry[] => listPositionsResponse.read(r).positions };
+    const answer = { read: (r: Reader): PositionEntry[] => readPositionList(r) };
     const how = { op: Op.LIST_POSITIONS, request: listPositionsRequest, answer, retry: 'always' as const };
     const frames = await exchangeList(this.#context, how, { log: checkName('log', log), logUid: this.#context.pins.get(log) });
     return frames.flat();

@@ -345,6 +345,13 @@ export interface PositionEntry {
   readonly offset: number;
   /** When it was changed last. */
   readonly updated: number;
+  /** Set for a Kafka group on a compacted topic, to which the log's own start and end do not apply. */
+  readonly kafka?: {
+    readonly logStart: number;
+    readonly nextOffset: number;
+    /** Whether a tombstone may have expired before the group read it. */
+    readonly mayHaveMissedDeletions: boolean;
+  };
 }
 
 export interface ClusterDescription {

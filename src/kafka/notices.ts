@@ -4,7 +4,7 @@ import { isNameText } from '../wire/layout.ts';
 
 /** The number of reports of one kind that are remembered. While all of them are recent, further ones are dropped. */
 const REPORTS_MAX = 1000;
-const OVERTAKEN_EVERY_MS = 60_000;
+export const OVERTAKEN_EVERY_MS = 60_000;
 const FORGET_AFTER_MS = 3_600_000;
 
 /** The client that a report is about. */
@@ -14,7 +14,7 @@ export interface Culprit {
 }
 
 /** Lets the report with a given key pass once per interval. */
-class ReportLimit {
+export class ReportLimit {
   readonly #everyMs: number;
   readonly #reportedMs = new Map<string, number>();
 

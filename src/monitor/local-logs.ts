@@ -6,6 +6,7 @@ import { isCompacted } from '../replica/modules/compaction/compaction.ts';
 import { furthestBehind, readerLags } from '../replica/read.ts';
 import type { ReaderLag } from '../replica/read.ts';
 import { ErrorCode } from '../wire/errors.ts';
+import { lostRecordsOf } from '../wire/position-list.ts';
 
 /** The replicas of this node. */
 export function slotsByName({ replicas }: Node): LogSlot[] {
@@ -25,27 +26,20 @@ export function nodeLags(node: Node, most: number): ReaderLag[] {
   );
 }
 
-/** At most `most` named positions that are below their log's start. Those that lost the most records come first. */
+/** At most `most` named positions that have lost records. Those that lost the most records come first. */
 export function overtakenPositions(node: Node, most: number): OvertakenPosition[] {
   const all = slotsByName(node).flatMap(({ replica, figures, lags, descriptor }) => {
     const logStart = (replica ?? figures)?.logStart ?? 0;
     if (logStart === 0) return [];
     const compact = replica === null ? descriptor.isCompacted === true : isCompacted(replica);
-    return (
-      (replica === null ? lags : readerLags(replica, most))
-        // The names with a colon belong to groups and forwards, which count their own lost records.
-        .filter(
-          ({ position, offset, kafkaStart }) => offset < (kafkaStart ?? logStart) && !position.includes(':'),
-        )
-        .map(({ log, position, offset, kafkaStart = logStart }) => ({
-          log,
-          position,
-          offset,
-          logStart: kafkaStart,
-          lost: kafkaStart - offset,
-          compact,
-        }))
-    );
+    return (replica === null ? lags : readerLags(replica, most)).flatMap((reader): OvertakenPosition[] => {
+      const { log, position, offset, kafkaStart = logStart, mayHaveMissedDeletions } = reader;
+      const lost = lostRecordsOf(offset, { logStart: kafkaStart, mayHaveMissedDeletions });
+      // The names with a colon belong to groups and forwards, which count their own lost records.
+      if (lost === 0 || position.includes(':')) return [];
+      const cause = mayHaveMissedDeletions ? { logStart, mayHaveMissedDeletions } : { logStart: kafkaStart };
+      return [{ log, position, offset, ...cause, lost, compact }];
+    });
   });
   return all.sort((a, b) => b.lost - a.lost).slice(0, most);
 }

@@ -4,26 +4,37 @@ import type { OvertakenPosition } from '../page/sight.ts';
 import type { Warning } from './report.ts';
 
 export function describeLoss(overtaken: OvertakenPosition): string {
-  const { position, offset, logStart } = overtaken;
+  const { position, offset, logStart, mayHaveMissedDeletions } = overtaken;
+  if (mayHaveMissedDeletions)
+    return (
+      `position ${position} may have missed deletions, because tombstones after offset ${offset} have expired → ` +
+      reloadAdvice(overtaken)
+    );
   const records = logStart - offset === 1 ? `offset ${offset}` : `offsets ${offset} to ${logStart - 1}`;
   return `position ${position} has lost unread records (${records}) → ${adviceFor(overtaken)}`;
 }
 
 /** A consumer that skips the lost records of a compacted log would keep the keys that they deleted. */
-function adviceFor({ log, position, logStart, compact }: OvertakenPosition): string {
+function adviceFor(overtaken: OvertakenPosition): string {
+  const { log, position, logStart, compact } = overtaken;
   const put = `sidelog position put ${log} ${position}`;
-  const reload = `clear the consumer's state, and let it load the table again: ${put} none`;
+  const reload = reloadAdvice(overtaken);
   if (compact === true) return `they may include tombstones, so ${reload}`;
   const skip = `to skip them, run ${put} ${logStart}`;
   return compact === false ? skip : `if the log is compacted, ${reload}; otherwise, ${skip}`;
 }
 
+function reloadAdvice({ log, position }: OvertakenPosition): string {
+  return `clear the consumer's state, and let it load the table again: sidelog position put ${log} ${position} none`;
+}
+
 export const LOST_RECORDS: Warning = {
-  phrases: ['has lost unread records'],
+  phrases: ['has lost unread records', 'may have missed deletions'],
   explanation:
     'Retention or a trim deleted records before a consumer read them, so its reads fail with ' +
     '`OFFSET_OUT_OF_RANGE`. Move or delete its position with `sidelog position put`. On a compacted log, ' +
-    'the consumer may have missed tombstones, so it must clear its state and load the table again.',
+    'the consumer may have missed tombstones, so it must clear its state and load the table again. ' +
+    'A Kafka group on a compacted topic gets no error, and keeps the keys whose tombstones it has missed.',
   findings: ({ status: { overtakenPositions = [] } }) =>
     overtakenPositions.map((one) => ({ subject: one.log, message: describeLoss(one) })),
 };

@@ -42,6 +42,8 @@ export const DAMAGE_VERSION = 8;
 export const KAFKA_CLUSTER_VERSION = 8;
 /** From this version on, a sealed segment records that it has a successor. Earlier releases would not clear that flag. */
 export const SUCCESSOR_FLAG_VERSION = 9;
+/** From this version on, a Kafka group's commit records whether the group may have missed an expired tombstone. */
+export const MISSED_TOMBSTONES_VERSION = 9;
 
 export interface ActiveVersion {
   /**

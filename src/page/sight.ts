@@ -140,6 +140,8 @@ export interface OvertakenPosition {
   readonly lost: number;
   /** Whether the log is compacted, so that the lost records may include tombstones. Absent before release 0.8. */
   readonly compact?: boolean;
+  /** Set for a Kafka group that can read on, but may have missed an expired tombstone. `lost` is then 1. */
+  readonly mayHaveMissedDeletions?: true;
 }
 
 /** An entry in the list of problems, or in the list of notes. */

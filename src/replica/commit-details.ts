@@ -2,6 +2,7 @@
 // snapshots share this encoding:
 //
 //   u8 has_details, then with 1:  u64 committed  u64 unused_since | NONE  str metadata
+//                   or with 2:  the same, and u64 safe_tombstone_start (from active version 9)
 import type { Reader, Writer } from '../wire/bytes.ts';
 import { str, struct, u64, u64OrNone, type Values } from '../wire/layout.ts';
 
@@ -9,7 +10,8 @@ import { str, struct, u64, u64OrNone, type Values } from '../wire/layout.ts';
 export const METADATA_SIZE_MAX = 4096;
 export const LOG_METADATA_SIZE_MAX = 1024 * 1024;
 /** The encoded size of details without their metadata. */
-export const DETAILS_FIXED_SIZE = 8 + 8 + 2;
+const DETAILS_FIXED_SIZE = 8 + 8 + 2;
+const WITH_TOMBSTONE_START = 2;
 
 const detailsCodec = struct({
   /** Unix milliseconds. */
@@ -18,7 +20,10 @@ const detailsCodec = struct({
   unusedSinceMs: u64OrNone,
   metadata: str,
 });
-export type CommitDetails = Readonly<Values<typeof detailsCodec>>;
+export interface CommitDetails extends Readonly<Values<typeof detailsCodec>> {
+  /** In an ordered log, the group has missed no tombstone below this offset (modules/kafka/missed-records.ts). */
+  readonly safeTombstoneStart?: number;
+}
 
 export function metadataSizeOf(details: CommitDetails | undefined): number {
   return details === undefined ? 0 : Buffer.byteLength(details.metadata);
@@ -26,16 +31,22 @@ export function metadataSizeOf(details: CommitDetails | undefined): number {
 
 /** The encoded size, including `has_details`. */
 export function detailsSizeOf(details: CommitDetails | undefined): number {
-  return 1 + (details === undefined ? 0 : DETAILS_FIXED_SIZE + metadataSizeOf(details));
+  if (details === undefined) return 1;
+  return 1 + DETAILS_FIXED_SIZE + metadataSizeOf(details) + (details.safeTombstoneStart === undefined ? 0 : 8);
 }
 
 export function writeDetails(w: Writer, details: CommitDetails | undefined): void {
-  w.u8(Number(details !== undefined));
+  const safeTombstoneStart = details?.safeTombstoneStart;
+  w.u8(safeTombstoneStart === undefined ? Number(details !== undefined) : WITH_TOMBSTONE_START);
   if (details !== undefined) detailsCodec.write(w, details);
+  if (safeTombstoneStart !== undefined) w.u64(safeTombstoneStart);
 }
 
 /** Returns the position or update with the details that follow it, if it has any. */
 export function readWithDetails<T extends object>(r: Reader, position: T): T & { details?: CommitDetails } {
-  if (r.u8('has_details') === 0) return position;
-  return { ...position, details: detailsCodec.read(r) };
+  const format = r.u8('has_details');
+  if (format === 0) return position;
+  const details = detailsCodec.read(r);
+  if (format !== WITH_TOMBSTONE_START) return { ...position, details };
+  return { ...position, details: { ...details, safeTombstoneStart: r.u64('safe_tombstone_start') } };
 }

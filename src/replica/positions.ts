@@ -25,6 +25,8 @@ export class PositionTable {
   nameBytes = 0;
   metadataBytes = 0;
   detailsCount = 0;
+  /** The encoded details, without `has_details`. */
+  detailsBytes = 0;
   readonly #byName = new Map<string, Position>();
 
   constructor(limit: number) {
@@ -79,6 +81,7 @@ export class PositionTable {
   #countDetails(name: string, details: CommitDetails | undefined): void {
     const former = this.#byName.get(name)?.details;
     this.metadataBytes += metadataSizeOf(details) - metadataSizeOf(former);
+    this.detailsBytes += detailsSizeOf(details) - detailsSizeOf(former);
     this.detailsCount += Number(details !== undefined) - Number(former !== undefined);
   }
 

@@ -16,7 +16,7 @@ import { NONE } from '../wire/limits.ts';
 import type { FetchRequest, SubscribeRequest } from '../wire/messages.ts';
 import { From } from '../wire/ops.ts';
 import { servedNameOf } from '../wire/partitions.ts';
-import { kafkaRangeOf } from './modules/kafka/record-order.ts';
+import { kafkaPositionOf } from './modules/kafka/missed-records.ts';
 import { moduleReaders } from './modules/readers.ts';
 import type { LogReplica } from './replica.ts';
 import { isStartAccepted } from './salvage/losses.ts';
@@ -407,6 +407,8 @@ export interface ReaderLag {
   readonly lag: number;
   /** Set for a Kafka group on an ordered log. The group can read from here on, and `lag` counts to Kafka's end. */
   readonly kafkaStart?: number;
+  /** Set for such a group if a tombstone may have expired before the group read it. */
+  readonly mayHaveMissedDeletions?: true;
 }
 
 /** In any order: the `most` named positions of a log that are furthest behind, and those of its modules. */
@@ -419,12 +421,13 @@ export function readerLags(
   const limit = positions.size <= most ? Infinity : Float64Array.from(positions.values(), ({ offset }) => offset).sort()[most - 1]!;
   const before: ReaderLag[] = [];
   const at: ReaderLag[] = [];
-  const kafkaRange = kafkaRangeOf(state);
-  for (const { name, offset, details } of positions.values()) {
+  for (const position of positions.values()) {
+    const { name, offset } = position;
     if (offset > limit || (offset === limit && at.length === most)) continue;
-    const range = details && kafkaRange;
+    const range = kafkaPositionOf(state, position);
+    const missed = range?.mayHaveMissedDeletions && { mayHaveMissedDeletions: true as const };
     const lag = Math.max(0, (range?.nextOffset ?? committedEnd) - offset);
-    const reader = { log, position: name, offset, lag, ...(range && { kafkaStart: range.logStart }) };
+    const reader = { log, position: name, offset, lag, ...(range && { kafkaStart: range.logStart }), ...missed };
     (offset === limit ? at : before).push(reader);
   }
   const ofModules = moduleReaders(state.modules, committedEnd).map(({ name, offset, lag }) => {

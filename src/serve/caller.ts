@@ -20,8 +20,9 @@ import { ErrorCode, hasCode, invalidArgument, optionsOf, ProtocolError } from '.
 import * as keys from '../wire/idempotency.ts';
 import { NONE } from '../wire/limits.ts';
 import * as messages from '../wire/messages.ts';
-import type { LogInfo, PositionInfo } from '../wire/messages.ts';
+import type { LogInfo } from '../wire/messages.ts';
 import type { Operation } from '../wire/operation.ts';
+import { type ListedPosition, readPositionList } from '../wire/position-list.ts';
 import { DESCRIBE_COMPACTION, ENABLE_COMPACTION } from '../wire/operations/compaction.ts';
 import { APPEND_EACH_ONCE, SET_KEY_WINDOW } from '../wire/operations/idempotency.ts';
 import { DESCRIBE_KEY_INDEX, SET_KEY_INDEX } from '../wire/operations/keys.ts';
@@ -343,9 +344,9 @@ export class Caller extends Exchange implements Logs {
     };
   }
 
-  async positions(ref: LogRef): Promise<PositionInfo[]> {
+  async positions(ref: LogRef): Promise<ListedPosition[]> {
     const { payload, earlier } = await this.#read(Op.LIST_POSITIONS, messages.listPositionsRequest, ref);
-    return [...earlier, payload].flatMap((page) => messages.listPositionsResponse.read(page).positions);
+    return [...earlier, payload].flatMap((page) => readPositionList(page));
   }
 
   async position({ log, logUid }: LogRef, name: string): Promise<number> {

@@ -25,7 +25,10 @@ async function list(call: Call): Promise<void> {
   // Read the state after the positions, which the leader confirmed, so that the log end is not older than
   // they are.
   const state = await logs.state(known);
-  const positions = stored.map((position) => ({ ...position, lag: lagOf(position.offset, state) }));
+  const positions = stored.map(({ kafka, ...position }) => ({
+    ...position,
+    lag: lagOf(position.offset, { ...state, ...kafka }),
+  }));
   answerJson(call.response, 200, { positions, ...endOf(state) });
 }
 

@@ -1,10 +1,17 @@
 // How a leader sets the details of a committed offset (replica/commit-details.ts).
+import { MISSED_TOMBSTONES_VERSION } from '../../node/active-version.ts';
 import { type CommitDetails, LOG_METADATA_SIZE_MAX, metadataSizeOf } from '../../replica/commit-details.ts';
+import { missedAt } from '../../replica/modules/kafka/missed-records.ts';
+import { orderOf } from '../../replica/modules/kafka/record-order.ts';
 import type { LogReplica } from '../../replica/replica.ts';
+import type { NodeService } from '../../serve/service.ts';
+import { lacksVersion } from '../../serve/version.ts';
 import { NONE } from '../../wire/limits.ts';
+import { OVERTAKEN_EVERY_MS, ReportLimit } from '../notices.ts';
 
 /** The replicas that have warned of their limit. */
 const WARNED = new WeakSet<LogReplica>();
+const MISSED_REPORTS = new WeakMap<LogReplica, ReportLimit>();
 
 /** Returns the details of a new commit. They have no metadata if the log has no room for it. */
 export function newDetails(replica: LogReplica, group: string, metadata: string): CommitDetails {
@@ -18,6 +25,35 @@ export function newDetails(replica: LogReplica, group: string, metadata: string)
     WARNED.add(replica);
   }
   return { ...details, metadata: '' };
+}
+
+/**
+ * Warns if a group continues although it may have missed a tombstone. Returns the details with which its new commit
+ * inherits that doubt, or records that there is none.
+ */
+export function checkExpiredTombstones(
+  service: NodeService,
+  replica: LogReplica,
+  group: string,
+  offset: number,
+): Pick<CommitDetails, 'safeTombstoneStart'> {
+  const { positions, modules } = replica.overlay;
+  const bounds = orderOf(modules)?.bounds;
+  if (!bounds) return {};
+  const former = positions.get(group);
+  // A group without an offset, or at the offset 0, has read nothing.
+  const hasMissed = former > 0 && missedAt(bounds, former, positions.detailsOf(group)) !== null;
+  if (hasMissed && offset > former) warnOfMissedTombstones(replica, group, former);
+  if (lacksVersion(service, MISSED_TOMBSTONES_VERSION)) return {};
+  return { safeTombstoneStart: hasMissed ? 0 : bounds.tombstoneStart };
+}
+
+function warnOfMissedTombstones(replica: LogReplica, group: string, offset: number): void {
+  const { context, name: log } = replica;
+  const limit = MISSED_REPORTS.get(replica) ?? new ReportLimit(OVERTAKEN_EVERY_MS);
+  MISSED_REPORTS.set(replica, limit);
+  if (limit.isDue(group, context.clock.monotonicMs()))
+    context.logEvent('warn', 'kafka consumer behind compaction', { log, offset, group });
 }
 
 /** Marks a committed offset as unused, or clears its mark with NONE. The replica must accept writes. */

@@ -13,7 +13,7 @@ import { KAFKA_TOPIC } from '../../wire/operations/compaction.ts';
 import { CoordinatorService } from '../coordinator/service.ts';
 import { randomId } from '../random-id.ts';
 import { appendBatches } from './append.ts';
-import { newDetails, setUnusedSince } from './details.ts';
+import { checkExpiredTombstones, newDetails, setUnusedSince } from './details.ts';
 import { LeaseTable } from '../leases/leases.ts';
 import {
   type AppendRequest,
@@ -142,7 +142,9 @@ async function commit(
     throw new ProtocolError(ErrorCode.INVALID_ARGUMENT, { message });
   }
   const details =
-    metadata === undefined || offset === NONE ? undefined : newDetails(replica, group, metadata);
+    metadata === undefined || offset === NONE
+      ? undefined
+      : { ...newDetails(replica, group, metadata), ...checkExpiredTombstones(service, replica, group, offset) };
   replica.writes.putPosition(client.session, id, group, offset, NONE, deadlineMs, details);
 }
 

@@ -94,7 +94,8 @@ export const LOG_METRICS = metricsOf(({ node }: SidecarFacts) => {
   .per(['log', 'position'], ({ node }) => overtakenPositions(node, LAGS_MAX))
   .gauge(
     'sidelog_position_lost_records',
-    "Records that were deleted before a consumer read them, for the positions below their log's start.",
+    "Records that were deleted before a consumer read them, for the positions below their log's start. " +
+      'It is 1 for a Kafka group that may have missed expired tombstones.',
     ({ lost }) => lost,
   );
 

@@ -1,5 +1,6 @@
 // The requests that read: FETCH, SUBSCRIBE, FIND_OFFSET, GET_POSITION and LIST_POSITIONS. Each is parsed here and
 // handed to its log. FETCH and SUBSCRIBE go on in fetch.ts and subscription.ts.
+import { kafkaPositionOf } from '../../replica/modules/kafka/missed-records.ts';
 import type { Position } from '../../replica/positions.ts';
 import { OUT_OF_TOUCH, offsetOfTime } from '../../replica/read.ts';
 import type { LogReplica } from '../../replica/replica.ts';
@@ -8,11 +9,11 @@ import { ErrorCode } from '../../wire/errors.ts';
 import type { ErrorOptions } from '../../wire/errors.ts';
 import { NONE, SUBSCRIPTIONS_DEFAULT } from '../../wire/limits.ts';
 import {
-  fetchRequest, findOffsetRequest, findOffsetResponse, getPositionRequest, getPositionResponse, listPositionsRequest, listPositionsResponse,
-  positionInfo, subscribeRequest,
+  fetchRequest, findOffsetRequest, findOffsetResponse, getPositionRequest, getPositionResponse, listPositionsRequest,
+  subscribeRequest,
 } from '../../wire/messages.ts';
-import type { PositionInfo } from '../../wire/messages.ts';
 import { Op } from '../../wire/ops.ts';
+import { type ListedPosition, listedPositionSize, readPositionList, writePositionList } from '../../wire/position-list.ts';
 import type { Client } from '../client.ts';
 import { Fetch } from './fetch.ts';
 import { Listing, NO_GREASE } from '../listing.ts';
@@ -85,9 +86,9 @@ function listPositions(service: NodeService, client: Client, id: number, payload
   });
 }
 
-const POSITIONS = { codec: positionInfo, write: (w: Writer, positions: PositionInfo[]) => listPositionsResponse.write(w, { positions }, NO_GREASE) };
+const POSITIONS = { codec: listedPositionSize, write: (w: Writer, positions: ListedPosition[]) => writePositionList(w, positions, NO_GREASE) };
 
-function positionsOf(log: LogReplica): ListSource<Position, PositionInfo> {
+function positionsOf(log: LogReplica): ListSource<Position, ListedPosition> {
   return {
     begin: () => {
       // The log may have been deleted while the client took other answers.
@@ -95,14 +96,17 @@ function positionsOf(log: LogReplica): ListSource<Position, PositionInfo> {
       const refusal = log.condition.reads;
       return refusal === 0 || refusal === ErrorCode.SHUTTING_DOWN ? log.state.positions.list() : refusal;
     },
-    element: ({ name, offset, updatedMs }) => ({ name, offset, updated: updatedMs }),
+    element: (position) => {
+      const kafka = kafkaPositionOf(log.state, position);
+      return { name: position.name, offset: position.offset, updated: position.updatedMs, ...(kafka && { kafka }) };
+    },
     ...POSITIONS,
   };
 }
 
 /** Answers LIST_POSITIONS with the answer of another node. */
 export function passPositions(client: Client, id: number, deadlineMs: number, answer: Reader): void {
-  const begin = (): readonly PositionInfo[] => listPositionsResponse.read(answer).positions;
+  const begin = (): readonly ListedPosition[] => readPositionList(answer);
   new Listing(client, Op.LIST_POSITIONS, id, deadlineMs, { begin, element: (info) => info, ...POSITIONS }).advance();
 }
 

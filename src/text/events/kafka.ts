@@ -28,7 +28,8 @@ export const KAFKA_EVENTS: EventTable = {
     remedy: 'for max.message.bytes, check that --max-batch admits your largest record',
   },
   'kafka consumer behind compaction': {
-    message: 'A Kafka consumer asked for an offset that compaction has removed, and continues at the start.',
+    message:
+      "A Kafka consumer continues from an offset that is below its topic's start, or below an expired tombstone.",
     effect: 'the consumer gets every current value, but may have missed tombstones; writes continue',
     remedy: "rebuild the consumer's state if it must forget deleted keys, and raise delete.retention.ms",
   },

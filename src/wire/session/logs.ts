@@ -6,8 +6,9 @@
 // ProtocolError.
 import type { GroupChanges } from '../groups/group-settings.ts';
 import type { AppendEachOnceResponse, KeyedBatch } from '../idempotency.ts';
-import type { CreateLogRequest, LogInfo, PositionInfo } from '../messages.ts';
+import type { CreateLogRequest, LogInfo } from '../messages.ts';
 import type { Operation } from '../operation.ts';
+import type { ListedPosition } from '../position-list.ts';
 import { Durability, type From } from '../ops.ts';
 import type { TopicRole } from '../partitions.ts';
 import type { AppendOriginRequest, AppendOriginResponse } from '../forwards/origin.ts';
@@ -202,7 +203,7 @@ export interface Logs {
   /** A node that cannot reach the leader serves the records that it has, and fails a read at their end. */
   read(ref: LogRef, start: ReadStart, limits: ReadLimits): Promise<ReadResult>;
 
-  positions(ref: LogRef): Promise<PositionInfo[]>;
+  positions(ref: LogRef): Promise<ListedPosition[]>;
   position(ref: LogRef, name: string): Promise<number>;
   /**
    * An `offset` of NONE deletes the position. An `expected` of NONE matches any value. A missing position
