@@ -99,7 +99,7 @@ export const AREAS = {
       'bench/support/kafka/',
     ],
     tests: ['test/kafka/', 'test/external/kafka/', 'test/sim/kafka/'],
-    slow: ['test/kafka/server/brokers'],
+    slow: ['test/kafka/compaction/lag', 'test/kafka/server/brokers'],
     long: [
       'test/external/kafka/differential/cluster',
       'test/external/kafka/differential/node',

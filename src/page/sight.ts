@@ -126,6 +126,8 @@ export interface CompactionView {
   readonly failure: string;
   readonly retainMs: number;
   readonly retainBytes: number;
+  /** Why a topic's min.compaction.lag.ms does not apply in full, if it does not. */
+  readonly unmetLag?: 'inactive' | 'shortened';
   /** The log's leader does not respond, so these values are old. */
   readonly isStale?: boolean;
 }

@@ -32,7 +32,9 @@ export function metadataSizeOf(details: CommitDetails | undefined): number {
 /** The encoded size, including `has_details`. */
 export function detailsSizeOf(details: CommitDetails | undefined): number {
   if (details === undefined) return 1;
-  return 1 + DETAILS_FIXED_SIZE + metadataSizeOf(details) + (details.safeTombstoneStart === undefined ? 0 : 8);
+  return (
+    1 + DETAILS_FIXED_SIZE + metadataSizeOf(details) + (details.safeTombstoneStart === undefined ? 0 : 8)
+  );
 }
 
 export function writeDetails(w: Writer, details: CommitDetails | undefined): void {

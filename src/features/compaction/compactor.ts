@@ -92,7 +92,7 @@ export class Compactor implements LeaderTask {
 
   stop(): void {
     this.#tail = null;
-    this.#trimDelay.end();
+    this.#trimDelay.release();
     this.#run?.stop();
     this.#setFailure('');
   }
@@ -104,7 +104,7 @@ export class Compactor implements LeaderTask {
     const { retainMs } = replica.descriptor.settings;
     if (retainMs !== this.#state.retainMs) {
       this.#run?.stop();
-      this.#trimDelay.end();
+      this.#trimDelay.cancel();
       this.#newlyExpired = new NewlyExpired(0);
       replica.modules.stage(COMPACTION, policy.withRetention(this.#state, retainMs, replica.nextAppendTime));
     }
@@ -112,6 +112,7 @@ export class Compactor implements LeaderTask {
     this.#checkAtMs = nowMs + CHECK_EVERY_MS;
     // A crash or a backup can separate a trim from the state that announced it.
     if (this.#state.trimEnd > replica.overlay.logStart) this.#repeatTrim();
+    this.#trimDelay.tick();
     this.#resumeErasure();
     this.#erasure.check(this.#newlyExpired.tombstoneMs > 0);
     if (this.#shared.activeVersion >= TABLES_VERSION)
@@ -253,6 +254,8 @@ export class Compactor implements LeaderTask {
       return { start, expiredEnd: run.state.expiredEnd, markedEnd: acceptedGapsEnd(state), order };
     };
     await withLiveKeys(this.#shared, run, range, (liveKeys) => moveTableStartPastGaps(run, liveKeys, scan));
+    run.requireLeading();
+    this.#trimDelay.noteBlocks();
   }
 
   async #compactExpired(run: CompactionRun, expiredEnd: number): Promise<void> {
@@ -269,7 +272,12 @@ export class Compactor implements LeaderTask {
     await withLiveKeys(
       this.#shared,
       run,
-      () => ({ start: this.#replica.logStart, expiredEnd, markedEnd: expiredEnd, order: this.#order }),
+      () => ({
+        start: this.#replica.logStart,
+        expiredEnd,
+        markedEnd: Math.min(expiredEnd, this.#trimDelay.passEndMax),
+        order: this.#order,
+      }),
       (liveKeys) => this.#countAndCompact(run, liveKeys),
     );
   }
@@ -290,10 +298,12 @@ export class Compactor implements LeaderTask {
       if (liveKeys.order === null) await copyEarly(run, liveKeys, expiredEnd);
       else await new BlockWriter(run, liveKeys).prepareDelayedPass();
       run.requireLeading();
-      return this.#trimDelay.begin(run.state);
+      return this.#trimDelay.begin(liveKeys.passEnd);
     }
-    this.#trimDelay.end();
-    if (!isDue) return;
+    if (!isDue) return this.#trimDelay.cancel();
+    const { order, passEnd } = liveKeys;
+    const hasAllBlocks = order?.isEmpty === false && order.faultIn(passEnd, log.nextOffset) === null;
+    this.#trimDelay.beforeTrims(hasAllBlocks);
     const cause = run.state.expiredTombstones > 0 || run.state.sharedEnd > 0 ? 'erasure' : 'space';
     const copies = await new Pass(run, liveKeys, () => this.#erasure.trimmed()).run();
     const records = this.#replica.logStart - liveKeys.start;

@@ -29,15 +29,14 @@ export class ErasureWatch {
   /** The replica must accept writes. `hasUncounted` is true if a tombstone has expired since the last count. */
   check(hasUncounted: boolean): void {
     const replica = this.#replica;
-    const { context, group, log } = replica;
+    const { context, group } = replica;
     const state = compactionOf(replica.overlay.modules)!;
     if (state.unconfirmedMs === 0) return;
     const lagging = group.core.peers.filter(({ match }) => match < this.#trimIndex);
     if (lagging.length > 0 && context.clock.monotonicMs() < this.#patientUntilMs) return;
     const isReplicated = lagging.length === 0 && !hasUncounted;
     const unconfirmedMs = isReplicated ? unconfirmedAfterReplication(state) : state.unconfirmedMs;
-    const deadlineMs =
-      unconfirmedMs === 0 ? Infinity : erasureDeadlineMs(state, unconfirmedMs, log.sizeBytes);
+    const deadlineMs = unconfirmedMs === 0 ? Infinity : erasureDeadlineMs(state, unconfirmedMs, replica);
     const late =
       lagging.length === 0 ? [context.nodeName] : lagging.map(({ nodeId }) => this.#nodeNameOf(nodeId));
     const overdueNodes = context.clock.nowMs() > deadlineMs ? late.sort() : [];

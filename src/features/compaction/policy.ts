@@ -1,6 +1,8 @@
 // The rules of compaction, as functions of the replicated state: when the leader counts a log's keys, when it runs a
 // pass, and when an erasure is complete or overdue.
 import { type Compaction, NOTHING_EXPIRED } from '../../replica/modules/compaction/compaction.ts';
+import { lagDelayMsOf } from '../../replica/modules/kafka/compaction-lag.ts';
+import type { LogReplica } from '../../replica/replica.ts';
 
 /** A count that only refreshes the statistics runs at most this often, and reads this much per ms on average. */
 const COUNT_EVERY_MS_MIN = 10_000;
@@ -149,8 +151,9 @@ export function unconfirmedAfterReplication(state: Compaction): number {
 }
 
 /** Returns the time by which the values that a tombstone erases must have left every running replica. */
-export function erasureDeadlineMs(state: Compaction, tombstoneMs: number, logBytes: number): number {
+export function erasureDeadlineMs(state: Compaction, tombstoneMs: number, replica: LogReplica): number {
   if (state.retainMs === 0) return Infinity;
-  const passMs = PASS_MS_MIN + logBytes / PASS_BYTES_PER_MS;
-  return Math.max(tombstoneMs, state.retainSinceMs) + 2 * state.retainMs + passMs;
+  const passMs = PASS_MS_MIN + replica.log.sizeBytes / PASS_BYTES_PER_MS;
+  const lagMs = lagDelayMsOf(replica.state.modules, state.retainMs);
+  return Math.max(tombstoneMs, state.retainSinceMs) + 2 * (state.retainMs + lagMs) + passMs;
 }

@@ -12,6 +12,7 @@ import { setAsideCopies } from './set-aside-copies.ts';
 import type { CompactionStats } from './stats.ts';
 import { InheritedAges } from './tail/inherited-ages.ts';
 import { awaitsExpiry, tailAfterTrims } from './tail/policy.ts';
+import { unmetLagOf } from './trim-delay.ts';
 
 /** A replica that has just caught up needs this long to delete its trimmed segments. */
 const DELETION_MS = 15_000;
@@ -82,6 +83,7 @@ export class ReplicaWatch {
       failure: facts.failure,
       retainMs,
       retainBytes,
+      unmetLag: unmetLagOf(replica),
     };
     const keepsErasedFiles = this.#pending !== null && state.sharedEnd === 0;
     const needsPass = state.trimEnd > replica.logStart || isPassDue(state, false);
@@ -102,21 +104,22 @@ export class ReplicaWatch {
   }
 
   /** This deadline follows append times, and not the ages that decide the expiry: a false alert deletes nothing. */
-  #waitsTooLong({ log }: LogReplica, state: Compaction, { tombstones }: Tail): boolean {
+  #waitsTooLong(replica: LogReplica, state: Compaction, { tombstones }: Tail): boolean {
     // Once a tombstone has expired, the leader follows its erasure (erasure-watch.ts).
     const oldest = tombstones.find(({ end }) => end > state.expiredEnd);
     if (oldest === undefined) return false;
-    return this.#context.clock.nowMs() > erasureDeadlineMs(state, oldest.firstMs, log.sizeBytes);
+    return this.#context.clock.nowMs() > erasureDeadlineMs(state, oldest.firstMs, replica);
   }
 
-  #keepsFilesTooLong({ log, context }: LogReplica, state: Compaction): boolean {
+  #keepsFilesTooLong(replica: LogReplica, state: Compaction): boolean {
+    const { log, context } = replica;
     const { tombstoneEnd, tombstoneMs } = state;
     const nowMs = context.clock.nowMs();
     if (this.#pending !== null && log.firstOffset >= this.#pending.tombstoneEnd) this.#pending = null;
     if (log.firstOffset >= tombstoneEnd) return false;
     // The segment's age normally ends it, but append times may not advance after a wrong clock was corrected.
     if (log.segmentSummaries().at(-1)!.firstOffset < tombstoneEnd) log.completeSegment();
-    const deadlineMs = Math.max(erasureDeadlineMs(state, tombstoneMs, log.sizeBytes), nowMs + DELETION_MS);
+    const deadlineMs = Math.max(erasureDeadlineMs(state, tombstoneMs, replica), nowMs + DELETION_MS);
     this.#pending ??= { tombstoneEnd, deadlineMs };
     return nowMs > this.#pending.deadlineMs;
   }

@@ -11,6 +11,8 @@ export interface CompactionStats extends Omit<CompactionDescription, 'enabled'> 
   /** The log's settings. Without a retention time nothing is compacted, and a size limit is ignored. */
   readonly retainMs: number;
   readonly retainBytes: number;
+  /** Why a topic's min.compaction.lag.ms does not apply in full, if it does not. */
+  readonly unmetLag?: 'inactive' | 'shortened' | undefined;
 }
 
 export function overdueErasuresIn(

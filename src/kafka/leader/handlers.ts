@@ -1,5 +1,6 @@
 // Registers the handlers of the Kafka ops, which run on a log's leader, except for KAFKA_READ.
 import { requireWritable } from '../../replica/admission.ts';
+import { COMPACTION_LAG, lagOf, NOT_PREPARED } from '../../replica/modules/kafka/compaction-lag.ts';
 import { KAFKA_TOPIC_MARK } from '../../replica/modules/kafka/kafka-topic.ts';
 import type { LogReplica } from '../../replica/replica.ts';
 import { handler, type RequestFor } from '../../serve/request.ts';
@@ -9,7 +10,7 @@ import { assert } from '../../wire/assert.ts';
 import { ErrorCode, ProtocolError } from '../../wire/errors.ts';
 import { NONE } from '../../wire/limits.ts';
 import type { ResponseOf } from '../../wire/operation.ts';
-import { KAFKA_TOPIC } from '../../wire/operations/compaction.ts';
+import { KAFKA_TOPIC, type LagLimits, NEEDS_COMPACTION_LAG } from '../../wire/operations/compaction.ts';
 import { CoordinatorService } from '../coordinator/service.ts';
 import { randomId } from '../random-id.ts';
 import { appendBatches } from './append.ts';
@@ -144,7 +145,10 @@ async function commit(
   const details =
     metadata === undefined || offset === NONE
       ? undefined
-      : { ...newDetails(replica, group, metadata), ...checkExpiredTombstones(service, replica, group, offset) };
+      : {
+          ...newDetails(replica, group, metadata),
+          ...checkExpiredTombstones(service, replica, group, offset),
+        };
   replica.writes.putPosition(client.session, id, group, offset, NONE, deadlineMs, details);
 }
 
@@ -162,13 +166,28 @@ async function listGroups(
 }
 
 async function markTopic(
-  { fields }: RequestFor<typeof KAFKA_TOPIC>,
+  { service, fields }: RequestFor<typeof KAFKA_TOPIC>,
   replica: LogReplica,
   deadlineMs: number,
 ): Promise<ResponseOf<typeof KAFKA_TOPIC>> {
+  if (fields.lags !== undefined) await service.parts.directory.activeVersion.require(NEEDS_COMPACTION_LAG);
   requireWritable(replica);
-  if (fields.setsMark === 1 && !replica.overlay.isMirror && !replica.overlay.modules.has(KAFKA_TOPIC_MARK))
-    replica.modules.stage(KAFKA_TOPIC_MARK, true);
+  if (fields.setsMark === 1 && !replica.overlay.isMirror) {
+    if (!replica.overlay.modules.has(KAFKA_TOPIC_MARK)) replica.modules.stage(KAFKA_TOPIC_MARK, true);
+    if (fields.lags !== undefined) setLags(replica, fields.lags);
+  }
   await replica.modules.confirmed(deadlineMs);
-  return { isMarked: Number(replica.state.modules.has(KAFKA_TOPIC_MARK)) };
+  const { modules } = replica.state;
+  const { minLagMs, maxLagMs } = lagOf(modules);
+  return {
+    isMarked: Number(modules.has(KAFKA_TOPIC_MARK)),
+    lags: minLagMs === 0 ? undefined : { minLagMs, maxLagMs },
+  };
+}
+
+/** An unchanged config must not restart a pass's wait, because some tools repeat their configs periodically. */
+function setLags({ overlay, modules }: LogReplica, { minLagMs, maxLagMs }: LagLimits): void {
+  const former = lagOf(overlay.modules);
+  if (minLagMs !== former.minLagMs || maxLagMs !== former.maxLagMs)
+    modules.stage(COMPACTION_LAG, { minLagMs, maxLagMs, ...NOT_PREPARED });
 }

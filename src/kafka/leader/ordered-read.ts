@@ -22,12 +22,7 @@ import { ErrorCode, optionsOf, ProtocolError } from '../../wire/errors.ts';
 import { NONE } from '../../wire/limits.ts';
 import type { FieldsOf, ResponseOf } from '../../wire/operation.ts';
 import { KafkaError } from '../protocol/errors.ts';
-import {
-  encodeBatches,
-  encodeSurvivors,
-  type StoredBatch,
-  type Survivor,
-} from '../records/encode.ts';
+import { encodeBatches, encodeSurvivors, type StoredBatch, type Survivor } from '../records/encode.ts';
 import { offsetAfterBatch } from '../records/format.ts';
 import { BatchSelector, offsetAfter } from '../records/selection.ts';
 import { type KAFKA_READ, Seek } from './operations.ts';

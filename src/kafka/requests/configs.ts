@@ -20,7 +20,7 @@ import {
   until,
   type ValueOf,
 } from '../protocol/schema.ts';
-import { compactTopic, requireCompactedTopics } from '../topics/compacted.ts';
+import { alterLags, compactTopic, requireCompactedTopics } from '../topics/compacted.ts';
 import {
   applyConfigs,
   type ConfigChanges,
@@ -224,6 +224,8 @@ async function alterTopic(
       retainBytes: isNamed('retention.bytes') ? settings.retainBytes : undefined,
     });
   }
+  if (settings.isCompacted)
+    await alterLags(caller, ref, values, !compact || changes.has('min.compaction.lag.ms'));
   if (await storesDeclarations(caller)) await declare(caller, ref, current, values);
   for (const [name, reason] of ignored) front.notices.ignoredConfig(name, reason, caller, log);
 }

@@ -26,7 +26,7 @@ import {
   throttleTime,
   type ValueOf,
 } from '../protocol/schema.ts';
-import { compactTopic, requireCompactedTopics } from '../topics/compacted.ts';
+import { compactTopic, requireCompactedTopics, storableLags } from '../topics/compacted.ts';
 import { applyConfigs, type ConfigChanges, configList, describeTopic } from '../topics/configs.ts';
 import {
   askedPartitions,
@@ -194,7 +194,8 @@ async function createTopic(
   const declared = (await storesDeclarations(caller)) ? { replicas, configs: configList(values) } : null;
   const shape = { partitionCount: partitions, replicationFactor: declared?.replicas ?? 1 };
   if (isTrial) return shape;
-  await createLogs(caller, { name: log, partitions, replication, settings, declared }).catch(
+  const lags = await storableLags(caller, values);
+  await createLogs(caller, { name: log, partitions, replication, settings, declared, lags }).catch(
     async (error: unknown) => {
       // Connect's workers start together, and the one that loses this race stops if the topic is not compacted yet.
       if (hasCode(error, ErrorCode.LOG_EXISTS)) await finish();
@@ -224,6 +225,7 @@ async function finishCompactedTopic(caller: KafkaCaller, log: string, configs: C
     logs,
     { log, logUid: state.logUid },
     applyConfigs(caller, null, configs).settings.retainMs,
+    await storableLags(caller, configs),
   );
 }
 

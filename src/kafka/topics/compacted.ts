@@ -2,13 +2,20 @@
 // every old offset of such a topic to stay valid, and after OFFSET_OUT_OF_RANGE most of them skip to the end. A log
 // that was compacted through Kafka's protocol therefore has a mark. From active version 8 on, its passes keep the
 // order and the offsets of its records. Before that, its consumers continue at its start.
+import { hasVersion } from '../../node/active-version.ts';
 import { indexesBelow, runAll } from '../../serve/topics/logs.ts';
 import { nullIf } from '../../wire/errors.ts';
 import { UNCOMPRESSED_ONLY } from '../../wire/keys.ts';
-import { COMPACTED_TOPICS_VERSION, KAFKA_TOPIC } from '../../wire/operations/compaction.ts';
+import {
+  COMPACTED_TOPICS_VERSION,
+  KAFKA_TOPIC,
+  type LagLimits,
+  NEEDS_COMPACTION_LAG,
+} from '../../wire/operations/compaction.ts';
 import { partitionName } from '../../wire/partitions.ts';
 import type { LogRef, Logs } from '../../wire/session/logs.ts';
 import type { KafkaCaller } from '../connection/caller.ts';
+import { type ConfigChanges, lagLimitsOf } from './configs.ts';
 
 /** Rejects below the active version that compacted topics need. */
 export function requireCompactedTopics({ front }: KafkaCaller): Promise<void> {
@@ -16,16 +23,54 @@ export function requireCompactedTopics({ front }: KafkaCaller): Promise<void> {
 }
 
 /** Can be repeated. The mark comes first, because it has no effect on a plain log. */
-export async function compactTopic(logs: Logs, ref: LogRef, retainMs: number): Promise<void> {
-  await logs.invoke(KAFKA_TOPIC, { ...ref, setsMark: 1 });
+export async function compactTopic(
+  logs: Logs,
+  ref: LogRef,
+  retainMs: number,
+  lags?: LagLimits,
+): Promise<void> {
+  await markTopic(logs, ref, lags);
+  await logs.alter(ref, { compact: true, retainMs, retainBytes: 0, compressions: UNCOMPRESSED_ONLY });
+}
+
+/** Returns undefined below the active version that stores a minimum lag. */
+export async function storableLags(
+  { front }: KafkaCaller,
+  values: ConfigChanges,
+): Promise<LagLimits | undefined> {
+  const isStorable = await hasVersion(
+    front.service.parts.directory.activeVersion,
+    NEEDS_COMPACTION_LAG.version,
+  );
+  return isStorable ? lagLimitsOf(values) : undefined;
+}
+
+/**
+ * A minimum lag lengthens the deadline of erasures. A topic that got its config below active version 9 therefore
+ * gets the lag only with `optsIn`.
+ */
+export async function alterLags(
+  caller: KafkaCaller,
+  ref: LogRef,
+  values: ConfigChanges,
+  optsIn: boolean,
+): Promise<void> {
+  const lags = await storableLags(caller, values);
+  if (lags === undefined) return;
+  const head = await caller.logs.invoke(KAFKA_TOPIC, { ...ref, setsMark: 0 });
+  if (head.isMarked === 1 && (optsIn || head.lags !== undefined)) await markTopic(caller.logs, ref, lags);
+}
+
+/** The head comes first, because a new partition copies it. */
+async function markTopic(logs: Logs, ref: LogRef, lags: LagLimits | undefined): Promise<void> {
+  await logs.invoke(KAFKA_TOPIC, { ...ref, setsMark: 1, lags });
   const role = logs.topicRoleOf(ref.log);
   if (role !== null && 'partitions' in role) {
     const online = indexesBelow(role.partitions).filter((index) => !role.offlinePartitions.includes(index));
     await runAll(online, (index) =>
-      logs.invoke(KAFKA_TOPIC, { log: partitionName(ref.log, index), setsMark: 1 }),
+      logs.invoke(KAFKA_TOPIC, { log: partitionName(ref.log, index), setsMark: 1, lags }),
     );
   }
-  await logs.alter(ref, { compact: true, retainMs, retainBytes: 0, compressions: UNCOMPRESSED_ONLY });
 }
 
 /** A partition of release 0.8 may not have inherited the mark yet, so its head decides. */

@@ -5,6 +5,7 @@
 import type { ConfigValue } from '../../replica/declared-topic.ts';
 import { excerpt } from '../../text/lines.ts';
 import { faultOfSegmentBytes } from '../../wire/log-rules.ts';
+import type { LagLimits } from '../../wire/operations/compaction.ts';
 import type { KafkaCaller } from '../connection/caller.ts';
 import { KafkaCode, type KafkaError, KafkaRefusal } from '../protocol/errors.ts';
 
@@ -195,6 +196,13 @@ function whyIgnored(
 function compactedRetentionOf(values: ReadonlyMap<string, string>): number {
   const tombstoneMs = limitOf(values.get('delete.retention.ms'), DAY_MS) || CENTURY_MS;
   return Math.min(CENTURY_MS, Math.max(tombstoneMs, limitOf(values.get('min.compaction.lag.ms'))));
+}
+
+/** `limitOf` turns a minimum lag of 0 into 1. Without a minimum, the maximum has nothing to shorten. */
+export function lagLimitsOf(values: ConfigChanges): LagLimits {
+  const minLagMs = Math.min(CENTURY_MS, limitOf(values.get('min.compaction.lag.ms') ?? undefined));
+  if (minLagMs <= 1) return { minLagMs: 0, maxLagMs: 0 };
+  return { minLagMs, maxLagMs: limitOf(values.get('max.compaction.lag.ms') ?? undefined) };
 }
 
 /**

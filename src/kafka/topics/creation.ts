@@ -2,6 +2,7 @@
 import { hasVersion } from '../../node/active-version.ts';
 import { ErrorCode, hasCode } from '../../wire/errors.ts';
 import { UNCOMPRESSED_ONLY } from '../../wire/keys.ts';
+import type { LagLimits } from '../../wire/operations/compaction.ts';
 import {
   ADD_PARTITIONS,
   CHECK_GROWTH,
@@ -33,6 +34,7 @@ export interface NewTopic {
   readonly replication: NewSettings['replication'];
   readonly settings: TopicSettings;
   readonly declared: NewDeclaration | null;
+  readonly lags?: LagLimits | undefined;
 }
 
 const invalidCount = (message: string): KafkaError => new KafkaRefusal(KafkaCode.INVALID_PARTITIONS, message);
@@ -83,7 +85,7 @@ export async function createLogs({ logs }: KafkaCaller, topic: NewTopic): Promis
     partitions === 1 && declared === null
       ? await logs.create(log, settings)
       : (await logs.invoke(CREATE_TOPIC, { ...settings, log, partitions, declared })).logUid;
-  if (isCompacted) await compactTopic(logs, { log, logUid }, retainMs);
+  if (isCompacted) await compactTopic(logs, { log, logUid }, retainMs, topic.lags);
   if (partitions > 1)
     await logs.invoke(ADD_PARTITIONS, { log, logUid, action: PartitionAction.FINISH, value: partitions });
 }

@@ -36,6 +36,7 @@ function viewOf(stats: CompactionStats): CompactionView {
     failure,
     retainMs,
     retainBytes,
+    ...(stats.unmetLag && { unmetLag: stats.unmetLag }),
   };
 }
 
@@ -112,6 +113,15 @@ function shownAs(
   };
 }
 
+const UNMET_LAGS = {
+  inactive:
+    'min.compaction.lag.ms is not in effect for replaced values → if erasures may take longer, ' +
+    'set that config again at active version 9',
+  shortened:
+    'max.compaction.lag.ms shortens min.compaction.lag.ms → ' +
+    'raise it to twice the sum of the retention time and the minimum lag',
+} as const;
+
 const WARNINGS: readonly Warning[] = [
   {
     phrases: ['erasure is overdue on'],
@@ -181,6 +191,14 @@ const WARNINGS: readonly Warning[] = [
       true,
     ),
   },
+  {
+    phrases: ['min.compaction.lag.ms is not in effect', 'max.compaction.lag.ms shortens'],
+    explanation:
+      'A topic may lose a replaced value before its successor is as old as min.compaction.lag.ms. That lag adds ' +
+      'twice its length to the deadline of erasures, so it applies only if it was set at active version 9, and only ' +
+      'as far as max.compaction.lag.ms allows.',
+    ...shownAs(({ unmetLag }) => unmetLag !== undefined && UNMET_LAGS[unmetLag], true),
+  },
 ];
 
 export const COMPACTION_REPORT: Report<CompactionFields> = {
@@ -238,5 +256,6 @@ async function describeAtLeader(logs: Logs, log: string, { node }: SidecarFacts)
 
 function withOwnErasures(leader: CompactionView, own: CompactionView): CompactionView {
   const overdueNodes = [...new Set([...leader.overdueNodes, ...own.overdueNodes])].sort();
-  return { ...leader, overdueNodes, otherCopies: own.otherCopies ?? [] };
+  const { unmetLag, otherCopies = [] } = own;
+  return { ...leader, overdueNodes, otherCopies, ...(unmetLag && { unmetLag }) };
 }

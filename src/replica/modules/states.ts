@@ -14,6 +14,7 @@ import type { ModuleChange } from '../control.ts';
 import { ACCEPTED_LOSS } from './accepted-loss.ts';
 import { COMPACTION } from './compaction/compaction.ts';
 import { COMPACTION_TAIL } from './compaction/compaction-tail.ts';
+import { COMPACTION_LAG } from './kafka/compaction-lag.ts';
 import { GROWTH_LOCK } from './kafka/growth.ts';
 import { CRONS } from './schedules/crons.ts';
 import { FORWARDS } from './forwards/forwards.ts';
@@ -63,6 +64,7 @@ export const MODULES: readonly AnyModule[] = [
   FORWARD_GAPS,
   ACCEPTED_LOSS,
   SKIPPED_RANGES,
+  COMPACTION_LAG,
 ];
 
 export class ModuleStates {

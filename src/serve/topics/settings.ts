@@ -6,8 +6,9 @@ import { type LogSettings, NO_CHANGE, plainSettings } from '../../replica/settin
 import { Reader } from '../../wire/bytes.ts';
 import type { Layout } from '../../wire/layout.ts';
 import { alterLogRequest } from '../../wire/messages.ts';
+import type { ResponseOf } from '../../wire/operation.ts';
 import { SET_BUDGET } from '../../wire/operations/budget.ts';
-import { ENABLE_COMPACTION, KAFKA_TOPIC } from '../../wire/operations/compaction.ts';
+import { ENABLE_COMPACTION, KAFKA_TOPIC, type LagLimits } from '../../wire/operations/compaction.ts';
 import { SET_KEY_WINDOW } from '../../wire/operations/idempotency.ts';
 import { SET_KEY_INDEX } from '../../wire/operations/keys.ts';
 import { Op } from '../../wire/ops.ts';
@@ -36,6 +37,7 @@ export interface Template {
   readonly settings: LogSettings;
   readonly stored: StoredSettings;
   readonly isMarked: boolean;
+  readonly lags: LagLimits | undefined;
 }
 
 export function changeSetting(
@@ -91,15 +93,17 @@ export async function templateOf(service: NodeService, head: LogFacts): Promise<
   // The retention time is read first. If it was meant for a compacted topic, the state then shows that.
   const settings = plainSettings((await confirmedHead(service.parts.directory, head)).log.settings);
   const stored = storedOf(await service.asServer((logs) => logs.confirmedState(refOf(head))));
-  return { settings, stored, isMarked: stored.compact && (await hasKafkaMark(service, head)) };
+  const topic = stored.compact ? await kafkaTopicOf(service, head) : null;
+  return { settings, stored, isMarked: topic?.isMarked === 1, lags: topic?.lags };
 }
 
 /** Whether the log was compacted through Kafka's protocol. Rejects with ProtocolError. */
 export async function hasKafkaMark(service: NodeService, log: LogFacts): Promise<boolean> {
-  const { isMarked } = await service.asServer((logs) =>
-    logs.invoke(KAFKA_TOPIC, { ...refOf(log), setsMark: 0 }),
-  );
-  return isMarked === 1;
+  return (await kafkaTopicOf(service, log)).isMarked === 1;
+}
+
+function kafkaTopicOf(service: NodeService, log: LogFacts): Promise<ResponseOf<typeof KAFKA_TOPIC>> {
+  return service.asServer((logs) => logs.invoke(KAFKA_TOPIC, { ...refOf(log), setsMark: 0 }));
 }
 
 /** Changes the settings in which a partition differs from the template. Rejects with ProtocolError or DiskError. */
@@ -108,7 +112,7 @@ export async function applyTemplate(service: NodeService, template: Template, pl
   const { settings } = place.log;
   const ref = refOf(place.log);
   await service.asServer(async (logs) => {
-    if (template.isMarked) await logs.invoke(KAFKA_TOPIC, { ...ref, setsMark: 1 });
+    if (template.isMarked) await logs.invoke(KAFKA_TOPIC, { ...ref, setsMark: 1, lags: template.lags });
     await logs.alter(ref, {
       ...differences(template.stored, storedOf(await logs.confirmedState(ref))),
       ...differences({ retainMs, retainBytes, compressions }, settings),

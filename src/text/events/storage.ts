@@ -20,6 +20,11 @@ export const STORAGE_EVENTS: EventTable = {
   'log compacted': {
     message: "A pass copied the current values of a log's expired records, and trimmed them.",
   },
+  'compaction lag shortened': {
+    message: "A log lacks room, so a pass does not wait for the topic's min.compaction.lag.ms.",
+    effect: 'a restored versioned store may lack replaced values; current values stay, and writes continue',
+    remedy: "free disk space or raise the log's budget",
+  },
   'compaction resumed': { message: 'Compaction works again.' },
   'positions will receive copies': {
     message: 'Compaction was enabled on a log that has named positions.',

@@ -1,6 +1,19 @@
 // The ops of compacted logs (docs/protocol/compaction.md).
 import { FEATURE } from '../features.ts';
-import { answer, layout, listOf, name, oneOf, str, tlv, u8, u32, u64, type Values } from '../layout.ts';
+import {
+  answer,
+  layout,
+  listOf,
+  name,
+  oneOf,
+  str,
+  struct,
+  tlv,
+  u8,
+  u32,
+  u64,
+  type Values,
+} from '../layout.ts';
 import { logUidTlv } from '../messages.ts';
 import { logOperation, needs } from '../operation.ts';
 import { Op } from '../ops.ts';
@@ -64,11 +77,20 @@ export const DESCRIBE_COMPACTION = logOperation({
 
 export const COMPACTED_TOPICS_VERSION = needs(7, 'a topic with cleanup.policy=compact');
 
-/** A private op. Returns whether a log has Kafka's mark (kafka/topics/compacted.ts), and can set the mark first. */
+export const NEEDS_COMPACTION_LAG = needs(9, 'min.compaction.lag.ms');
+
+/** A topic's min.compaction.lag.ms and max.compaction.lag.ms, or 0. */
+const lagLimits = struct({ minLagMs: u64, maxLagMs: u64 });
+export type LagLimits = Values<typeof lagLimits>;
+
+/**
+ * A private op. Returns whether a log has Kafka's mark (kafka/topics/compacted.ts), and can set the mark first, together
+ * with `lags`. The response has `lags` if the log has a minimum lag.
+ */
 export const KAFKA_TOPIC = logOperation({
   op: Op.KAFKA_TOPIC,
-  request: layout({ log: name, setsMark: oneOf(0, 1) }, { logUid: logUidTlv }),
-  response: answer({ isMarked: u8 }),
+  request: layout({ log: name, setsMark: oneOf(0, 1) }, { logUid: logUidTlv, lags: tlv(9, true, lagLimits) }),
+  response: answer({ isMarked: u8 }, { lags: tlv(9, false, lagLimits) }),
   permission: ({ setsMark }) => (setsMark === 1 ? 'manage' : 'describe'),
   version: COMPACTED_TOPICS_VERSION,
   retry: 'always',

@@ -55,7 +55,7 @@ test('a group is reported from the expiry of a tombstone until it has passed it,
   const table = await Table.start();
   await expireTombstone(table, { stopped: 1, slow: 1, rewound: 1, unread: 0, ahead: 5 });
   assert.equal(await reported(table), ['rewound', 'slow', 'stopped']);
-  assert.match(describeLoss(overtakenPositions(table.node.world.node, 1)[0]!), 'may have missed deletions');
+  assert.match(describeLoss(overtakenPositions(table.node.world.node, 10)[0]!), 'may have missed deletions');
 
   await commit(table, { rewound: EARLIEST, new: 1 });
   await commit(table, { slow: 2, rewound: 2, unread: 2, new: 2, ahead: 2 });

@@ -13,6 +13,7 @@ import {
   compactionOf,
   firstState,
 } from '../../modules/compaction/compaction.ts';
+import { COMPACTION_LAG, lagOf, NOT_PREPARED } from '../../modules/kafka/compaction-lag.ts';
 import { KAFKA_TOPIC_MARK } from '../../modules/kafka/kafka-topic.ts';
 import { type OrderChange, RECORD_ORDER } from '../../modules/kafka/record-order.ts';
 import { KEY_INDEX } from '../../modules/key-index.ts';
@@ -21,7 +22,7 @@ import type { FeatureSalvage, LostRange, SalvageContext, SalvageRule } from '../
 import { BlockMapSalvage } from './block-map.ts';
 
 export const COMPACTION_RULE: SalvageRule = {
-  modules: [COMPACTION, COMPACTION_TAIL, KAFKA_TOPIC_MARK, RECORD_ORDER],
+  modules: [COMPACTION, COMPACTION_TAIL, KAFKA_TOPIC_MARK, RECORD_ORDER, COMPACTION_LAG],
   start: (context: SalvageContext): FeatureSalvage => new CompactionSalvage(context),
 };
 
@@ -58,6 +59,7 @@ class CompactionSalvage implements FeatureSalvage {
   finish(): void {
     const { state, log, losses } = this.#context;
     const compaction = this.#restoreDefinition();
+    this.#restoreLag();
     this.#restoreMark();
     if (compaction === null) return;
     const trimEnd = Math.max(state.logStart, compaction.trimEnd);
@@ -104,6 +106,14 @@ class CompactionSalvage implements FeatureSalvage {
     // The next leader fills in the retention time.
     if (!modules.has(COMPACTION)) modules.of(COMPACTION).apply(firstState(0, 0, state.appliedTime));
     return compactionOf(modules);
+  }
+
+  /** The blocks of a waiting pass may be lost, so that pass begins again. */
+  #restoreLag(): void {
+    const { state, ahead } = this.#context;
+    const { modules } = ahead ?? state;
+    if (modules.has(COMPACTION_LAG))
+      state.modules.of(COMPACTION_LAG).apply({ ...lagOf(modules), ...NOT_PREPARED });
   }
 
   #restoreMark(): void {

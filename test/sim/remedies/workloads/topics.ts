@@ -2,6 +2,7 @@
 import { KafkaCode } from '../../../../src/kafka/protocol/errors.ts';
 import { FETCH } from '../../../../src/kafka/requests/fetch.ts';
 import { ControlType } from '../../../../src/replica/control.ts';
+import { COMPACTION_LAG } from '../../../../src/replica/modules/kafka/compaction-lag.ts';
 import { KAFKA_TOPIC_MARK } from '../../../../src/replica/modules/kafka/kafka-topic.ts';
 import { RECORD_ORDER } from '../../../../src/replica/modules/kafka/record-order.ts';
 import { KAFKA_TOPIC } from '../../../../src/wire/operations/compaction.ts';
@@ -16,13 +17,14 @@ import { TABLE_KEYS, TableWorkload } from './tables.ts';
 
 export class TopicWorkload extends TableWorkload {
   override readonly log = 'changelog';
-  override readonly modules = [KAFKA_TOPIC_MARK, RECORD_ORDER];
+  override readonly modules = [KAFKA_TOPIC_MARK, RECORD_ORDER, COMPACTION_LAG];
   #definition: Footprint = new Map();
 
   override async resume(branch: Branch): Promise<void> {
     const { client, facts, loss } = branch;
-    const { isMarked } = await client.invoke(KAFKA_TOPIC, { log: this.log, setsMark: 0 });
+    const { isMarked, lags } = await client.invoke(KAFKA_TOPIC, { log: this.log, setsMark: 0 });
     facts.add("Kafka's mark", isMarked, { definitions: loss.erases(this.#definition) });
+    facts.add('the minimum lag', lags?.minLagMs ?? 0, { definitions: loss.erases(this.#definition) });
     await this.#mark(client);
     await super.resume(branch);
   }
@@ -53,7 +55,7 @@ export class TopicWorkload extends TableWorkload {
   }
 
   #mark(client: Client): Promise<unknown> {
-    return client.invoke(KAFKA_TOPIC, { log: this.log, setsMark: 1 });
+    return client.invoke(KAFKA_TOPIC, { log: this.log, setsMark: 1, lags: { minLagMs: 100, maxLagMs: 0 } });
   }
 
   /** The consumer skips each offset that is reported as corrupt or deleted. */
