@@ -4,7 +4,7 @@ import { CliError, Exit } from './command.ts';
 import type { Command } from './command.ts';
 import { CONNECTION_OPTIONS, numberOption, withClient } from './connection.ts';
 import { didYouMean } from '../text/nearest.ts';
-import { lostRecordsOf } from '../wire/position-list.ts';
+import { lostRecordsOf } from '../wire/operations/position-list.ts';
 import { offsetWithin, placeOperand } from './operands.ts';
 import { type Columns, JSON_OPTION, printResult, printRows, wantsJson } from './output/output.ts';
 

@@ -11,7 +11,7 @@ import {
 import type { CreateLogRequest, LogInfo } from '../wire/messages.ts';
 import { UNFENCE } from '../wire/operations/fence.ts';
 import { Op } from '../wire/ops.ts';
-import { readPositionList } from '../wire/position-list.ts';
+import { readPositionList } from '../wire/operations/position-list.ts';
 import { checkNumber } from '../wire/record.ts';
 import { compressionMask } from './batches.ts';
 import { describeBudget, hasBudgetSettings, requireBudgets, setBudget } from './budget.ts';

@@ -6,7 +6,7 @@ import { isCompacted } from '../replica/modules/compaction/compaction.ts';
 import { furthestBehind, readerLags } from '../replica/read.ts';
 import type { ReaderLag } from '../replica/read.ts';
 import { ErrorCode } from '../wire/errors.ts';
-import { lostRecordsOf } from '../wire/position-list.ts';
+import { lostRecordsOf } from '../wire/operations/position-list.ts';
 
 /** The replicas of this node. */
 export function slotsByName({ replicas }: Node): LogSlot[] {

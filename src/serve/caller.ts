@@ -22,7 +22,7 @@ import { NONE } from '../wire/limits.ts';
 import * as messages from '../wire/messages.ts';
 import type { LogInfo } from '../wire/messages.ts';
 import type { Operation } from '../wire/operation.ts';
-import { type ListedPosition, readPositionList } from '../wire/position-list.ts';
+import { type ListedPosition, readPositionList } from '../wire/operations/position-list.ts';
 import { DESCRIBE_COMPACTION, ENABLE_COMPACTION } from '../wire/operations/compaction.ts';
 import { APPEND_EACH_ONCE, SET_KEY_WINDOW } from '../wire/operations/idempotency.ts';
 import { DESCRIBE_KEY_INDEX, SET_KEY_INDEX } from '../wire/operations/keys.ts';

@@ -322,7 +322,7 @@ export const positionInfo = struct({ name, offset: u64, updated: u64 });
 
 export const listPositionsRequest = layout({ log: name }, { logUid: logUidTlv });
 
-/** `index` counts within the frame's list (position-list.ts). */
+/** `index` counts within the frame's list (operations/position-list.ts). */
 const kafkaGroups = struct({ logStart: u64, nextOffset: u64, groups: list(struct({ index: u16, mayHaveMissedDeletions: bool })) });
 
 export const listPositionsResponse = answer({ positions: list(positionInfo) }, { kafkaGroups: tlv(9, false, kafkaGroups) });

@@ -13,7 +13,7 @@ import {
   subscribeRequest,
 } from '../../wire/messages.ts';
 import { Op } from '../../wire/ops.ts';
-import { type ListedPosition, listedPositionSize, readPositionList, writePositionList } from '../../wire/position-list.ts';
+import { type ListedPosition, listedPositionSize, readPositionList, writePositionList } from '../../wire/operations/position-list.ts';
 import type { Client } from '../client.ts';
 import { Fetch } from './fetch.ts';
 import { Listing, NO_GREASE } from '../listing.ts';

@@ -8,7 +8,7 @@ import type { GroupChanges } from '../groups/group-settings.ts';
 import type { AppendEachOnceResponse, KeyedBatch } from '../idempotency.ts';
 import type { CreateLogRequest, LogInfo } from '../messages.ts';
 import type { Operation } from '../operation.ts';
-import type { ListedPosition } from '../position-list.ts';
+import type { ListedPosition } from '../operations/position-list.ts';
 import { Durability, type From } from '../ops.ts';
 import type { TopicRole } from '../partitions.ts';
 import type { AppendOriginRequest, AppendOriginResponse } from '../forwards/origin.ts';

@@ -1,5 +1,5 @@
 // The rule for what a Kafka group has missed in an ordered log. Listings, status, metrics and warnings all use it.
-import type { KafkaPosition } from '../../../wire/position-list.ts';
+import type { KafkaPosition } from '../../../wire/operations/position-list.ts';
 import type { CommitDetails } from '../../commit-details.ts';
 import type { Position } from '../../positions.ts';
 import type { ReplicaState } from '../../state.ts';

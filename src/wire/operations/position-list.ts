@@ -1,7 +1,7 @@
 // The elements of a LIST_POSITIONS response. A TLV of each frame marks the Kafka groups of an ordered log, because the
 // log's own start and end do not apply to them.
-import type { Codec, Reader, Writer } from './bytes.ts';
-import { listPositionsResponse, type PositionInfo, positionInfo } from './messages.ts';
+import type { Codec, Reader, Writer } from '../bytes.ts';
+import { listPositionsResponse, type PositionInfo, positionInfo } from '../messages.ts';
 
 /** The size of that TLV with one group. */
 const KAFKA_TLV_SIZE = 25;
