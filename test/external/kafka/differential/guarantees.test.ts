@@ -21,8 +21,8 @@ function reading(offsets: readonly number[], changes: Partial<Reading> = {}): Re
   };
 }
 
-test('only compaction may remove replaced values, and a tombstone after its value', () => {
-  for (const offsets of [[1, 2, 3], [2, 3], [2]]) {
+test('only compaction may remove replaced values, and a tombstone must outlast its value', () => {
+  for (const offsets of [[1, 2, 3], [2, 3]]) {
     assert.equal(violationsOf(reading(offsets), written, true), []);
     assert.equal(violationsOf(reading(offsets), written, false), ['only compaction removes records']);
   }
@@ -33,12 +33,13 @@ test('only compaction may remove replaced values, and a tombstone after its valu
 test('a lost, revived, repeated or moved record is a violation', () => {
   const cases: [Reading, string][] = [
     [reading([0, 3]), 'each key ends with its latest value'],
-    [reading([1, 2]), 'each key ends with its latest value'],
-    [reading([2, 2]), 'offsets ascend'],
-    [reading([], { records: [{ ...written[2]!, offset: 3 }] }), 'a record keeps its offset and contents'],
-    [reading([2], { reached: 3 }), 'a reader reaches the end'],
+    [reading([2]), 'the last record stays'],
+    [reading([2, 2, 3]), 'offsets ascend'],
+    [reading([], { records: [{ ...written[2]!, offset: 1 }, written[3]!] }), 'a record keeps its offset and contents'],
+    [reading([2, 3], { reached: 3 }), 'a reader reaches the end'],
   ];
   for (const [wrong, rule] of cases) assert.equal(violationsOf(wrong, written, true), [rule]);
+  assert.ok(violationsOf(reading([1, 2]), written, true).includes('each key ends with its latest value'));
 });
 
 test.run();

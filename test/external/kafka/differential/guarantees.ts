@@ -50,6 +50,7 @@ export function violationsOf(
     'each key ends with its latest value': latest.every(
       ({ key, value }) => (seen.get(key)?.value ?? null) === value,
     ),
+    'the last record stays': records.at(-1)?.offset === expected.at(-1)?.offset,
     'only compaction removes records': mayBeCompacted || records.length === expected.length,
   };
   return Object.entries(rules).flatMap(([rule, holds]) => (holds ? [] : rule));

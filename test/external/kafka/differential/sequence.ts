@@ -15,6 +15,7 @@ const TOPIC_COUNT = 6;
 const GROUPS = ['billing', 'shop::consumer'];
 const Operation = { SET: 0, DELETE: 1, APPEND: 2, SUBTRACT: 3 } as const;
 const RETENTION_MS = 6_000;
+const SHORT_RETENTION_MS = 1_000;
 const PASS_TIMEOUT_MS = 60_000;
 const UNLIMITED = '9223372036854775807';
 
@@ -56,6 +57,8 @@ const STEP_COUNTS = {
   list: 8,
   askForAbsentFeatures: 1,
   compact: 2,
+  expireTombstones: 1,
+  replaceWithinLag: 1,
   restart: 1,
   interruptCreation: 1,
 } as const;
@@ -236,6 +239,54 @@ export class Sequence {
     await this.#verifyAll();
   }
 
+  /** A group stops before two tombstones, of which the second is the last record. The topic then stays idle. */
+  async expireTombstones(): Promise<void> {
+    const topic = await this.#createCompacted(set('delete.retention.ms', `${SHORT_RETENTION_MS}`));
+    const keys = ['kept', 'earlier', 'last'];
+    await this.#write(
+      topic,
+      0,
+      keys.map((key) => ({ key, value: 'old' })),
+    );
+    const given = { group: GROUPS[0]!, index: 0, offset: keys.length, metadata: '' };
+    await this.#both.compare(topic, 'commit', given, (target) =>
+      target.commit(given.group, topic.name, given),
+    );
+    await this.#write(topic, 0, [{ key: 'earlier', value: null }]);
+    await this.#write(topic, 0, [{ key: 'last', value: null }]);
+    // Kafka keeps both tombstones in its active segment.
+    await until(async () => {
+      const { records } = await this.#both.sidelog.read(topic.name, 0, 0);
+      return !records.some(({ key }) => key === 'earlier');
+    }, PASS_TIMEOUT_MS);
+    for (const from of [0, given.offset, given.offset + 1]) await this.#read(topic, 0, from);
+    await this.#compareCommits(topic);
+  }
+
+  /** Replaces a value shortly before it is as old as min.compaction.lag.ms, as a versioned store of Kafka Streams does. */
+  async replaceWithinLag(): Promise<void> {
+    const topic = await this.#createCompacted(
+      set('delete.retention.ms', `${SHORT_RETENTION_MS}`),
+      set('min.compaction.lag.ms', `${RETENTION_MS}`),
+    );
+    await this.#write(
+      topic,
+      0,
+      ['first', 'second'].map((value) => ({ key: 'rate', value })),
+    );
+    await delay(RETENTION_MS - 1_500);
+    const dueMs = performance.now() + RETENTION_MS;
+    await this.#write(topic, 0, [{ key: 'rate', value: 'third' }]);
+    const keepsValue = async (target: Target): Promise<boolean> => {
+      for (; ; await delay(100)) {
+        const { records } = await target.read(topic.name, 0, 0);
+        if (performance.now() >= dueMs) return true;
+        if (!records.some(({ value }) => value === 'second')) return false;
+      }
+    };
+    assert.ok(await this.#both.compare(topic, 'minimum lag', {}, keepsValue), 'Kafka must keep the value');
+  }
+
   async restart(): Promise<void> {
     await Promise.all([this.#both.kafka.restart(), this.#both.sidelog.restart()]);
     await this.#verifyAll();
@@ -262,6 +313,14 @@ export class Sequence {
 
   #newModel(): TopicModel {
     return new TopicModel(`${this.#prefix}${++this.#serial}`);
+  }
+
+  async #createCompacted(...others: ConfigChange[]): Promise<TopicModel> {
+    const topic = this.#newModel();
+    const configs = [set('cleanup.policy', 'compact'), ...others];
+    this.#topics.push(topic);
+    await this.#create(topic, { partitionCount: 1, replicationFactor: 1, configs });
+    return topic;
   }
 
   #someConfigs(): ConfigChange[] {

@@ -79,15 +79,14 @@ async function decodePage(bytes: Buffer): Promise<{ records: StoredRecord[]; nex
   const all = await loadKafkajs('src/protocol/requests/fetch/v4/decodeMessages')(
     new Decoder(withSize(bytes)),
   );
-  const records = all
-    .filter(({ isControlRecord }) => !isControlRecord)
-    .map(({ offset, key, value, timestamp, headers }) => ({
-      offset: Number(offset),
-      key: key?.toString() ?? null,
-      value: value?.toString() ?? null,
-      timestamp: Number(timestamp),
-      headers: Object.entries(headers).map(([name, text]) => [name, String(text)]),
-    }));
+  // Without transactions, Kafka serves no control record. Some clients would deliver one, so it counts as a record.
+  const records = all.map(({ offset, key, value, timestamp, headers }) => ({
+    offset: Number(offset),
+    key: key?.toString() ?? null,
+    value: value?.toString() ?? null,
+    timestamp: Number(timestamp),
+    headers: Object.entries(headers).map(([name, text]) => [name, String(text)]),
+  }));
   let next = 0;
   for (let at = 0; at < bytes.length; at += 12 + bytes.readInt32BE(at + 8))
     next = Number(bytes.readBigInt64BE(at)) + bytes.readInt32BE(at + 23) + 1;

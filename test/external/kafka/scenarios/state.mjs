@@ -24,7 +24,7 @@ export const STATE_SCENARIOS = {
       await t.until('a pass has trimmed', async () => (await logStartOf(t, t.topic)) > 0);
       const member = t.client.join();
       await member.receives('b');
-      // A consumer that does not move past the control batch gets it again immediately.
+      // A consumer that does not move past the empty batch must not get it again immediately.
       const before = await fetchCount(t);
       await sleep(2_000);
       const spins = (await fetchCount(t)) - before > 30;
@@ -32,6 +32,29 @@ export const STATE_SCENARIOS = {
       await member.receives('new');
       await member.stop();
       return { values: member.values, spins };
+    },
+  },
+
+  'a group reads an aged topic up to its last tombstone, and commits the end': {
+    needs: 'basic',
+    isForSidelog: true,
+    isLong: true,
+    expected: { first: 'kept', count: 2, position: 5 },
+    async run(t) {
+      await t.setup.createTopic({ configs: { 'cleanup.policy': 'compact', 'delete.retention.ms': '1000' } });
+      await t.setup.call('findCoordinator');
+      const stopped = { group: `${t.group}-stopped`, offset: 1 };
+      await t.until('a group exists', async () => (await t.setup.call('commitAt', stopped)) === 0);
+      const values = ['kept', 'earlier', 'last'].map((key) => ({ key, value: key }));
+      const tombstones = ['earlier', 'last'].map((key) => ({ key, value: null }));
+      await t.http('POST', '/records', [...values, ...tombstones]);
+      const report = new RegExp(`_lost_records{log="${t.topic}",position="${stopped.group}"} 1\n`);
+      await t.until('a tombstone has expired', async () => report.test(await textAt(t, '/metrics')));
+      const member = t.client.join();
+      await t.until('the member has two records', () => member.values.length >= 2);
+      await member.stop();
+      const position = await t.setup.call('position');
+      return { first: member.values[0], count: member.values.length, position };
     },
   },
 
