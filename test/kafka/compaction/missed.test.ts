@@ -7,7 +7,11 @@ import { describeLoss } from '../../../src/monitor/lost-records.ts';
 import { Reader, Writer } from '../../../src/wire/bytes.ts';
 import { pagesOf } from '../../../src/wire/layout.ts';
 import { FRAME_HEADER_SIZE } from '../../../src/wire/limits.ts';
-import { listedPositionSize, readPositionList, writePositionList } from '../../../src/wire/operations/position-list.ts';
+import {
+  listedPositionSize,
+  readPositionList,
+  writePositionList,
+} from '../../../src/wire/operations/position-list.ts';
 import { track } from '../support/node.ts';
 import { EARLIEST, Table, TOPIC } from './support.ts';
 

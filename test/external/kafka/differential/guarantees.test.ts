@@ -22,7 +22,10 @@ function reading(offsets: readonly number[], changes: Partial<Reading> = {}): Re
 }
 
 test('only compaction may remove replaced values, and a tombstone must outlast its value', () => {
-  for (const offsets of [[1, 2, 3], [2, 3]]) {
+  for (const offsets of [
+    [1, 2, 3],
+    [2, 3],
+  ]) {
     assert.equal(violationsOf(reading(offsets), written, true), []);
     assert.equal(violationsOf(reading(offsets), written, false), ['only compaction removes records']);
   }
@@ -35,7 +38,10 @@ test('a lost, revived, repeated or moved record is a violation', () => {
     [reading([0, 3]), 'each key ends with its latest value'],
     [reading([2]), 'the last record stays'],
     [reading([2, 2, 3]), 'offsets ascend'],
-    [reading([], { records: [{ ...written[2]!, offset: 1 }, written[3]!] }), 'a record keeps its offset and contents'],
+    [
+      reading([], { records: [{ ...written[2]!, offset: 1 }, written[3]!] }),
+      'a record keeps its offset and contents',
+    ],
     [reading([2, 3], { reached: 3 }), 'a reader reaches the end'],
   ];
   for (const [wrong, rule] of cases) assert.equal(violationsOf(wrong, written, true), [rule]);
