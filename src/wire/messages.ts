@@ -323,9 +323,14 @@ export const positionInfo = struct({ name, offset: u64, updated: u64 });
 export const listPositionsRequest = layout({ log: name }, { logUid: logUidTlv });
 
 /** `index` counts within the frame's list (operations/position-list.ts). */
-const kafkaGroups = struct({ logStart: u64, nextOffset: u64, groups: list(struct({ index: u16, mayHaveMissedDeletions: bool })) });
+const kafkaGroups = struct({
+  logStart: u64, nextOffset: u64, groups: list(struct({ index: u16, mayHaveMissedDeletions: bool })),
+});
 
-export const listPositionsResponse = answer({ positions: list(positionInfo) }, { kafkaGroups: tlv(9, false, kafkaGroups) });
+export const listPositionsResponse = answer(
+  { positions: list(positionInfo) },
+  { kafkaGroups: tlv(9, false, kafkaGroups) },
+);
 
 // The preface, before all frames (docs/protocol.md §2)
 

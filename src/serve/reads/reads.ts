@@ -13,7 +13,9 @@ import {
   subscribeRequest,
 } from '../../wire/messages.ts';
 import { Op } from '../../wire/ops.ts';
-import { type ListedPosition, listedPositionSize, readPositionList, writePositionList } from '../../wire/operations/position-list.ts';
+import {
+  type ListedPosition, listedPositionSize, readPositionList, writePositionList,
+} from '../../wire/operations/position-list.ts';
 import type { Client } from '../client.ts';
 import { Fetch } from './fetch.ts';
 import { Listing, NO_GREASE } from '../listing.ts';
@@ -86,7 +88,10 @@ function listPositions(service: NodeService, client: Client, id: number, payload
   });
 }
 
-const POSITIONS = { codec: listedPositionSize, write: (w: Writer, positions: ListedPosition[]) => writePositionList(w, positions, NO_GREASE) };
+const POSITIONS = {
+  codec: listedPositionSize,
+  write: (w: Writer, positions: ListedPosition[]) => writePositionList(w, positions, NO_GREASE),
+};
 
 function positionsOf(log: LogReplica): ListSource<Position, ListedPosition> {
   return {

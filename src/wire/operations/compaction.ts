@@ -84,8 +84,8 @@ const lagLimits = struct({ minLagMs: u64, maxLagMs: u64 });
 export type LagLimits = Values<typeof lagLimits>;
 
 /**
- * A private op. Returns whether a log has Kafka's mark (kafka/topics/compacted.ts), and can set the mark first, together
- * with `lags`. The response has `lags` if the log has a minimum lag.
+ * A private op. Returns whether a log has Kafka's mark (kafka/topics/compacted.ts), and can set the mark first,
+ * together with `lags`. The response has `lags` if the log has a minimum lag.
  */
 export const KAFKA_TOPIC = logOperation({
   op: Op.KAFKA_TOPIC,

@@ -55,7 +55,7 @@ async function expireTombstone(table: Table, offsets: Record<string, number>): P
   await table.pass(1_000);
 }
 
-test('a group is reported from the expiry of a tombstone until it has passed it, unless it loads after that', async () => {
+test('a group below an expired tombstone is reported, unless it began loading after the expiry', async () => {
   const table = await Table.start();
   await expireTombstone(table, { stopped: 1, slow: 1, rewound: 1, unread: 0, ahead: 5 });
   assert.equal(await reported(table), ['rewound', 'slow', 'stopped']);

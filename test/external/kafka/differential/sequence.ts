@@ -263,7 +263,7 @@ export class Sequence {
     await this.#compareCommits(topic);
   }
 
-  /** Replaces a value shortly before it is as old as min.compaction.lag.ms, as a versioned store of Kafka Streams does. */
+  /** Replaces a value shortly before it is as old as min.compaction.lag.ms, as a versioned store does. */
   async replaceWithinLag(): Promise<void> {
     const topic = await this.#createCompacted(
       set('delete.retention.ms', `${SHORT_RETENTION_MS}`),
