@@ -23,15 +23,18 @@ const common = {
   logLevel: 'warning',
 };
 
+// As in src/main.ts. The launcher and the health check set the flag (src/start/program.ts).
+const IS_PROGRAM = `(require.main === module || Symbol.for('sidelog.isProgram') in globalThis)`;
+
 // Without a handler, SIGUSR1 opens Node's debugger, which needs no credentials. --inspect still works.
-const NO_DEBUGGER = `if (require.main === module) process.on('SIGUSR1', () => {});`;
+const NO_DEBUGGER = `if ${IS_PROGRAM} process.on('SIGUSR1', () => {});`;
 
 // The thread pool serves fdatasync, cold reads and zlib; Node's default of 4 threads is too few. An app that
 // imports the client keeps its own setting.
 const PROLOGUE = `#!/usr/bin/env node
 "use strict";
 ${NO_DEBUGGER}
-if (require.main === module && !process.env.UV_THREADPOOL_SIZE) process.env.UV_THREADPOOL_SIZE = '16';`;
+if (${IS_PROGRAM} && !process.env.UV_THREADPOOL_SIZE) process.env.UV_THREADPOOL_SIZE = '16';`;
 
 const IMPORTED_BY_MAIN = ['src/cli/main.ts', 'src/client/client.ts', 'src/embedded.ts'];
 

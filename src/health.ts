@@ -2,9 +2,9 @@
 // is a separate, small program, because a check runs inside the server's memory limit. If that directory has no
 // server, it runs `sidelog ready`, which knows the other ways to find one.
 import { existsSync } from 'node:fs';
-import { runMain } from 'node:module';
 import { connect, type NetConnectOpts } from 'node:net';
 import { join } from 'node:path';
+import { runAsProgram } from './start/program.ts';
 
 declare const __dirname: string;
 
@@ -39,7 +39,7 @@ async function findServer(dataDir: string): Promise<URL | null> {
 function runFullCheck(): void {
   const program = ['sidelog.cjs', 'sidelog'].map((name) => join(__dirname, name)).find(existsSync)!;
   process.argv.splice(1, Infinity, program, 'ready', ...flags);
-  runMain(program);
+  runAsProgram(program);
 }
 
 async function check(): Promise<void> {

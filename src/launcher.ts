@@ -5,8 +5,9 @@
 // Invariant: the cache holds code, so it is used only in a directory that no other user can write to or
 // replace.
 import { existsSync, mkdirSync, realpathSync, statSync } from 'node:fs';
-import { createRequire, enableCompileCache, runMain } from 'node:module';
+import { createRequire, enableCompileCache } from 'node:module';
 import { dirname, isAbsolute, join } from 'node:path';
+import { runAsProgram } from './start/program.ts';
 
 declare const __dirname: string;
 
@@ -63,15 +64,26 @@ function startsServer([command, ...options]: string[]): boolean {
   );
 }
 
+/** Returns the compiled program if this is a server that can use its code cache. Otherwise enables Node's cache. */
+function prepareCache(program: string, folder: string): (() => void) | null {
+  // Node applies source maps only to the files that it loads itself. On an outdated Node, the program says so.
+  const canUseCodeCache = !process.sourceMapsEnabled && process.getBuiltinModule !== undefined;
+  try {
+    if (startsServer(process.argv.slice(2)) && canUseCodeCache) {
+      const { compileWithCache } = require('./start/code-cache.ts') as typeof import('./start/code-cache.ts');
+      const compiled = compileWithCache(program, folder);
+      return compiled && (() => compiled({}, createRequire(program), require.main, program));
+    }
+    // `enableCompileCache` exists from Node 22.8.
+    if (process.env.NODE_COMPILE_CACHE === undefined) enableCompileCache?.(folder);
+  } catch {
+    // No part of the program has run yet, so it can still start without a cache.
+  }
+  return null;
+}
+
 const program = join(__dirname, 'sidelog.cjs');
 const folder = privateCacheFolder();
-// Node applies source maps only to the files that it loads itself. On an outdated Node, the program reports the error.
-const canUseCodeCache = !process.sourceMapsEnabled && process.getBuiltinModule !== undefined;
-if (folder !== null && startsServer(process.argv.slice(2)) && canUseCodeCache) {
-  const { compileWithCache } = require('./start/code-cache.ts') as typeof import('./start/code-cache.ts');
-  compileWithCache(program, folder)({}, createRequire(program), require.main, program);
-} else {
-  // `enableCompileCache` exists from Node 22.8.
-  if (folder !== null && process.env.NODE_COMPILE_CACHE === undefined) enableCompileCache?.(folder);
-  runMain(program);
-}
+const runCompiled = folder === null ? null : prepareCache(program, folder);
+if (runCompiled === null) runAsProgram(program);
+else runCompiled();

@@ -7,7 +7,10 @@ type Library = typeof import('./client/client.ts');
 declare const require: { (path: string): unknown; main: unknown };
 declare const module: unknown;
 
-const isProgram = require.main === module;
+/** Set by start/program.ts. It applies to one load, because a task may import another copy as the library. */
+const LAUNCHED = Symbol.for('sidelog.isProgram');
+const isProgram = require.main === module || LAUNCHED in globalThis;
+Reflect.deleteProperty(globalThis, LAUNCHED);
 
 // One by one, because Node finds the names of a CommonJS file's exports by reading its text.
 export const {

@@ -307,6 +307,7 @@ export const AREAS = {
       'test/cli/server-log',
       'test/files/access',
       'test/files/produce',
+      'test/light/changed-node',
       'test/light/launcher',
       'test/light/loading',
       'test/light/resting',

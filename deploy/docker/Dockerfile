@@ -27,8 +27,9 @@ RUN install -d -o node -g node -m 1777 /data && install -d -o node /var/cache/si
 # By number, so that Kubernetes knows that it is not root.
 USER 1000:1000
 ENV SIDELOG_DATA_DIR=/data NODE_COMPILE_CACHE=/var/cache/sidelog container=oci
-# The launcher starts a server with the code that this run compiles.
-RUN node /usr/local/lib/sidelog/warm-up.mjs /usr/local/lib/sidelog/sidelog
+# The launcher starts a server with the code that the first run compiles. The second run proves that this cache works,
+# because a container with a read-only root cannot discard it.
+RUN for run in 1 2; do node /usr/local/lib/sidelog/warm-up.mjs /usr/local/lib/sidelog/sidelog || exit; done
 VOLUME /data
 EXPOSE 8400/tcp 8400/udp
 HEALTHCHECK --interval=10s --start-period=60s CMD ["sidelog-health", "--or-standby"]

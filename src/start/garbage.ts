@@ -3,11 +3,12 @@
 //
 // Invariant: the timer runs only under a memory limit, and only while buffers are being allocated, so an idle
 // node still sleeps.
-import { getHeapSpaceStatistics, getHeapStatistics, setFlagsFromString } from 'node:v8';
+import { getHeapSpaceStatistics, getHeapStatistics } from 'node:v8';
 import { runInNewContext } from 'node:vm';
 import type { MemoryPlan } from '../node/memory-budget.ts';
 import { fixMmapThreshold, trimAllocator } from '../segment/disk/node-disk-map.ts';
 import { GarbagePolicy, type Runtime } from './garbage-policy.ts';
+import { trySetFlag } from './v8-flags.ts';
 
 /** A fast client sends about a mebibyte in this time. */
 const LIMIT_EVERY_MS = 2;
@@ -50,11 +51,11 @@ class V8Runtime implements Runtime {
   }
 
   collectYoung(): void {
-    this.#collector()({ type: 'minor' });
+    this.#tryCollect({ type: 'minor' });
   }
 
   collectAll(): void {
-    this.#collector()();
+    this.#tryCollect();
   }
 
   trim(): void {
@@ -66,16 +67,26 @@ class V8Runtime implements Runtime {
     const mayGrow = sizeBytes < this.#youngBytesMax;
     if (mayGrow === this.#mayYoungGrow) return;
     this.#mayYoungGrow = mayGrow;
-    setFlagsFromString(`--semi-space-growth-factor=${mayGrow ? 2 : 1}`);
+    trySetFlag(`--semi-space-growth-factor=${mayGrow ? 2 : 1}`);
   }
 
-  /** Created at first use, because V8 exposes the function only in a new context, which takes memory. */
-  #collector(): Collect {
-    if (this.#collect !== null) return this.#collect;
-    setFlagsFromString('--expose-gc');
-    this.#collect = runInNewContext('gc') as Collect;
-    return this.#collect;
+  /** After the first failure, V8 alone schedules the collections. */
+  #tryCollect(...options: Parameters<Collect>): void {
+    try {
+      this.#collect ??= exposeCollector();
+      this.#collect(...options);
+    } catch (error) {
+      this.#collect = () => {};
+      const effect = 'so it may use more memory than its budget';
+      process.emitWarning(`sidelog cannot request garbage collections on this Node.js, ${effect}: ${error}`);
+    }
   }
+}
+
+/** Called at first use, because V8 exposes the function only in a new context, which takes memory. */
+function exposeCollector(): Collect {
+  trySetFlag('--expose-gc');
+  return runInNewContext('gc') as Collect;
 }
 
 class GarbageControl {
@@ -90,7 +101,7 @@ class GarbageControl {
     this.#policy = new GarbagePolicy(plan, new V8Runtime(plan));
     this.#isLimited = plan.processBytes !== null;
     // Make V8 free buffers synchronously, because GarbagePolicy measures memory right after a collection.
-    if (this.#isLimited) setFlagsFromString('--no-concurrent-array-buffer-sweeping');
+    if (this.#isLimited) trySetFlag('--no-concurrent-array-buffer-sweeping');
   }
 
   noteActivity(): void {
@@ -121,9 +132,9 @@ export function controlGarbage(plan: MemoryPlan): void {
   if ((plan.processBytes ?? Infinity) < SMALL_BUDGET_BYTES) {
     fixMmapThreshold(SMALL_MMAP_THRESHOLD_BYTES);
     // The optimizing compiler's memory grows with the size of what it inlines.
-    setFlagsFromString('--max-inlined-bytecode-size-cumulative=400');
+    trySetFlag('--max-inlined-bytecode-size-cumulative=400');
     // Node.js 26 also has a lighter optimizing compiler, which remains enabled.
-    if (process.versions.node.startsWith('26.')) setFlagsFromString('--no-turbofan');
+    if (process.versions.node.startsWith('26.')) trySetFlag('--no-turbofan');
   }
   control = new GarbageControl(plan);
 }

@@ -8,6 +8,9 @@ const MIB = 1024 * 1024;
 /** On a device with at most this much RAM, the server leaves half of it to the app and the system. */
 const SMALL_DEVICE_BYTES = 1024 * MIB;
 const BUDGET_BYTES_MIN = 128 * MIB;
+const CGROUP_ROOT = '/sys/fs/cgroup';
+/** Matches the root, the mount point and the controllers in a line of /proc/self/mountinfo. */
+const V1_MOUNT_PATTERN = /^\d+ \d+ \S+ (\S+) (\S+) .* - cgroup \S+ (\S+)$/gm;
 
 let startupLimits: { readonly ownBytes: number | undefined; readonly lowestBytes: number } | undefined;
 
@@ -46,19 +49,46 @@ export function processMemoryLimit(
   return deviceBytes <= SMALL_DEVICE_BYTES ? Math.max(BUDGET_BYTES_MIN, Math.floor(deviceBytes / 2)) : null;
 }
 
-/** Returns the lowest limit of this cgroup and its visible ancestors. Node.js reports only the former, as `ownBytes`. */
-export function cgroupLimit(ownBytes: number | undefined, read: (path: string) => string): number {
+type ReadFile = (path: string) => string;
+
+/** Returns the lowest limit of this cgroup and its ancestors. Node.js reports only the former, as `ownBytes`. */
+export function cgroupLimit(ownBytes: number | undefined, read: ReadFile): number {
   const memberships = read('/proc/self/cgroup');
-  const pathOfV1 = /^\d+:memory:(.*)/m.exec(memberships)?.[1];
-  const files = pathOfV1 === undefined ? ['memory.max', 'memory.high'] : ['memory.limit_in_bytes'];
-  const limits = [ownBytes ?? 0];
-  let directory = pathOfV1 === undefined ? '/sys/fs/cgroup' : '/sys/fs/cgroup/memory';
-  for (const name of (pathOfV1 ?? /^0::(.*)/m.exec(memberships)?.[1] ?? '').split('/')) {
-    directory += `${name}/`;
-    for (const file of files) limits.push(Number(read(directory + file)));
-  }
+  const [, controllers, pathOfV1] = /^\d+:((?:[^:\n]*,)?memory(?:,[^:\n]*)?):(.*)/m.exec(memberships) ?? [];
+  const limits =
+    pathOfV1 === undefined
+      ? limitsOfV2(/^0::(.*)/m.exec(memberships)?.[1] ?? '', read)
+      : limitsOfV1(controllers!, pathOfV1, read);
   // A cgroup without a limit has "max", 0 or a huge number.
-  return Math.min(...limits.filter((bytes) => bytes > 0));
+  return Math.min(...[ownBytes ?? 0, ...limits.map(Number)].filter((bytes) => bytes > 0));
+}
+
+function limitsOfV2(path: string, read: ReadFile): string[] {
+  return directoriesOf(CGROUP_ROOT, path).flatMap((directory) => [
+    read(`${directory}memory.max`),
+    read(`${directory}memory.high`),
+  ]);
+}
+
+/** `memory.stat` also has the limits of the ancestors that a container cannot see. */
+function limitsOfV1(controllers: string, path: string, read: ReadFile): string[] {
+  const usualMounts = [...new Set(['memory', controllers])].map((name) => `${CGROUP_ROOT}/${name}`);
+  const directories = usualMounts.flatMap((mount) => directoriesOf(mount, path));
+  for (const [, root, mount, options] of read('/proc/self/mountinfo').matchAll(V1_MOUNT_PATTERN)) {
+    // A mount shows only the cgroups below its root.
+    const prefix = root === '/' ? '' : root!;
+    if (options!.split(',').includes('memory') && `${path}/`.startsWith(`${prefix}/`))
+      directories.push(...directoriesOf(mount!, path.slice(prefix.length)));
+  }
+  return [...new Set(directories)].flatMap((directory) => [
+    read(`${directory}memory.limit_in_bytes`),
+    /^hierarchical_memory_limit (\d+)/m.exec(read(`${directory}memory.stat`))?.[1] ?? '',
+  ]);
+}
+
+/** Returns the directories of a cgroup and its ancestors, each with a final slash. */
+function directoriesOf(mount: string, path: string): string[] {
+  return path.split('/').map((_, depth, names) => `${mount}${names.slice(0, depth + 1).join('/')}/`);
 }
 
 function readOrEmpty(path: string): string {

@@ -7,6 +7,15 @@ const AFFECTED_V8_MAJOR = '14';
 /** Node loads these modules when a server first listens or reads the clock. */
 const STARTUP_MODULES = ['node:cluster', 'node:dns', 'node:perf_hooks'];
 
+/** Every flag is an optimization or a workaround, so the server continues if Node refuses it. */
+export function trySetFlag(flag: string): void {
+  try {
+    setFlagsFromString(flag);
+  } catch {
+    // V8 keeps its default.
+  }
+}
+
 /** Must be called before V8 has optimized any code. */
 export function tuneEngine(): void {
   // Once a flag has changed, V8 rejects the code cache of Node's modules and compiles them from source.
@@ -17,11 +26,11 @@ export function tuneEngine(): void {
   if (major > NODE_MAJOR_TESTED) return;
   // The heap is small compared with the buffers that pass through it, so by default V8 would collect garbage
   // many times a second.
-  setFlagsFromString('--heap-growing-percent=300');
+  trySetFlag('--heap-growing-percent=300');
   // Allow more inlining, because reading a batch calls many small functions.
-  setFlagsFromString('--max-inlined-bytecode-size-cumulative=2500');
+  trySetFlag('--max-inlined-bytecode-size-cumulative=2500');
   // Optimize sooner, because code that runs once per sync would otherwise stay unoptimized for a long time.
-  setFlagsFromString(major === 20 ? '--interrupt-budget=30000' : '--invocation-count-for-turbofan=1000');
+  trySetFlag(major === 20 ? '--interrupt-budget=30000' : '--invocation-count-for-turbofan=1000');
 }
 
 /**
@@ -42,5 +51,5 @@ function detachFirstBuffer(): void {
  */
 function avoidFastApiAbort(): void {
   if (process.versions.v8.split('.')[0] !== AFFECTED_V8_MAJOR) return;
-  setFlagsFromString('--no-turbo-fast-api-calls');
+  trySetFlag('--no-turbo-fast-api-calls');
 }

@@ -71,6 +71,37 @@ test('the lowest limit among the ancestors of the cgroup counts', () => {
   assert.is(limitOf('', {}, 700), 700);
 });
 
+test('the limit of cgroup v1 is found with co-mounted controllers, and in memory.stat', () => {
+  const limitOf = (memberships: string, files: Record<string, string>): number =>
+    cgroupLimit(0, (path) => (path === '/proc/self/cgroup' ? memberships : (files[path] ?? '')));
+  const mounted = (root: string, directory: string): Record<string, string> => ({
+    '/proc/self/mountinfo':
+      '29 25 0:25 / /cg/pids rw - cgroup cgroup rw,pids\n' +
+      `30 25 0:26 ${root} ${directory} rw,nosuid shared:9 - cgroup cgroup rw,cpu,memory,hugetlb\n`,
+  });
+  const shared = '5:pids:/b\n4:hugetlb,memory,cpu:/a\n0::/\n';
+  assert.is(limitOf(shared, { '/sys/fs/cgroup/memory/a/memory.limit_in_bytes': '400\n' }), 400);
+  assert.is(limitOf(shared, { '/sys/fs/cgroup/hugetlb,memory,cpu/a/memory.limit_in_bytes': '400\n' }), 400);
+  assert.is(limitOf(shared, { ...mounted('/', '/cg/all'), '/cg/all/a/memory.limit_in_bytes': '300\n' }), 300);
+  assert.is(
+    limitOf(shared, { ...mounted('/', '/cg/all'), '/cg/pids/a/memory.limit_in_bytes': '300\n' }),
+    Infinity,
+  );
+  assert.is(limitOf('4:name=memory:/a\n0::/\n', { '/sys/fs/cgroup/memory.max': '100\n' }), 100);
+
+  // A container sees only its own cgroup, but memory.stat includes the limit of its pod.
+  const container = {
+    ...mounted('/pod/app', '/cg/all'),
+    '/cg/all/memory.limit_in_bytes': '9223372036854771712\n',
+    '/cg/all/memory.stat': 'cache 5\nhierarchical_memory_limit 200\nhierarchical_memsw_limit 900\n',
+  };
+  assert.is(limitOf('4:memory:/pod/app\n', container), 200);
+  assert.is(
+    limitOf('4:memory:/pod/app/job\n', { ...container, '/cg/all/job/memory.limit_in_bytes': '50\n' }),
+    50,
+  );
+});
+
 test('a small budget lowers the number of concurrent disk reads', async () => {
   const limitAt = async (bytes: number | null): Promise<number> =>
     (await World.start({ memoryPlan: planMemory(bytes) })).node.context.readGate.limit;

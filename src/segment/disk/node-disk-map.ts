@@ -1,8 +1,8 @@
 // Parts of files as memory, on the real disk: MirrorMapping is an image that is written back, MmapMapping the pages of
 // the file themselves. Both begin with the content of the file, and `unmap` loses nothing that was flushed. Also
 // libc's mmap, munmap, msync, flock and allocator controls through node:ffi (Node 26 and later, experimental there). All numbers of
-// platforms and all calls of node:ffi are in this file. Without node:ffi, or on an unknown platform, `loadMmap`
-// returns null and callers use a mirror.
+// platforms and all calls of node:ffi are in this file. Without node:ffi, on an unknown platform, or after a failed
+// trial, `loadMmap` returns null and callers use a mirror.
 //
 // Invariant: the ArrayBuffer of a mapping is detached before its pages are unmapped, so that no view ever points
 // at unmapped memory.
@@ -27,6 +27,7 @@ interface Platform {
   PROT_READ: number;
   PROT_WRITE: number;
   MAP_SHARED: number;
+  MAP_ANONYMOUS: number;
   MS_ASYNC: number;
   LOCK_EX: number;
   LOCK_NB: number;
@@ -38,16 +39,19 @@ interface Platform {
 
 // Linux uses the same values on x64 and arm64 (asm-generic); Darwin's are those of its sys/mman.h.
 const LINUX: Platform = {
-  PROT_READ: 1, PROT_WRITE: 2, MAP_SHARED: 1, MS_ASYNC: 1, LOCK_EX: 2, LOCK_NB: 4,
+  PROT_READ: 1, PROT_WRITE: 2, MAP_SHARED: 1, MAP_ANONYMOUS: 0x20, MS_ASYNC: 1, LOCK_EX: 2, LOCK_NB: 4,
   errnoLocation: '__errno_location', syncCoversMappings: true,
 };
-const DARWIN: Platform = { ...LINUX, errnoLocation: '__error', syncCoversMappings: false };
+const DARWIN: Platform = { ...LINUX, MAP_ANONYMOUS: 0x1000, errnoLocation: '__error', syncCoversMappings: false };
 const PLATFORMS: Record<string, Platform> = {
   'linux-x64': LINUX, 'linux-arm64': LINUX, 'darwin-x64': DARWIN, 'darwin-arm64': DARWIN,
 };
 
 /** A parameter of glibc's mallopt. */
 const M_MMAP_THRESHOLD = -3;
+
+const TRIAL_SIZE = 4096;
+const TRIAL_VALUE = 0x1234_5678;
 
 /** MAP_FAILED is (void *) −1. */
 const MAP_FAILED = 0xffff_ffff_ffff_ffffn;
@@ -109,6 +113,26 @@ export class Mmap {
     return this.#call('flock', fd, this.#platform.LOCK_EX | this.#platform.LOCK_NB) === 0 ? '' : this.#errnoCode();
   }
 
+  /**
+   * Makes each call once, on memory that belongs to no file. node:ffi is experimental, and if it copied the memory or
+   * reported errors differently, writes would be lost. May also throw.
+   */
+  passesTrial(): boolean {
+    const { PROT_READ, PROT_WRITE, MAP_SHARED, MAP_ANONYMOUS } = this.#platform;
+    if (this.tryLock(-1) !== 'EBADF') return false;
+    const map = (flags: number): number | bigint =>
+      this.#call('mmap', 0n, BigInt(TRIAL_SIZE), PROT_READ | PROT_WRITE, flags, -1, 0n);
+    if (map(MAP_SHARED) !== MAP_FAILED) return false;
+    const address = map(MAP_SHARED | MAP_ANONYMOUS);
+    if (typeof address !== 'bigint' || address === MAP_FAILED || address === 0n) return false;
+    const bytes = new Uint8Array(this.#ffi.toArrayBuffer(address, TRIAL_SIZE, false));
+    new Int32Array(bytes.buffer)[1] = TRIAL_VALUE;
+    const isShared = bytes.length === TRIAL_SIZE && this.#ffi.getInt32(address, 4) === TRIAL_VALUE;
+    this.startFlush(address, TRIAL_SIZE);
+    this.unmap(address, bytes);
+    return isShared && bytes.byteLength === 0;
+  }
+
   #call(name: string, ...values: (number | bigint)[]): number | bigint {
     return (this.#libc[name] as (...values: (number | bigint)[]) => number | bigint)(...values);
   }
@@ -131,16 +155,17 @@ export function loadMmap(): Mmap | null {
   if (platform === undefined) return null;
   try {
     const ffi = loadFfi();
-    if (ffi !== null) loaded = new Mmap(ffi, platform);
+    const mmap = ffi && new Mmap(ffi, platform);
+    if (mmap?.passesTrial()) loaded = mmap;
   } catch {
-    // node:ffi is switched off (permission model, --no-experimental-ffi), or libc has no such functions.
+    // node:ffi is switched off (permission model, --no-experimental-ffi) or has changed, or libc has no such functions.
   }
   return loaded;
 }
 
 /** Returns the free memory of glibc's allocator to the kernel. Does nothing without node:ffi or with another libc. */
 export function trimAllocator(): void {
-  loadAllocator()?.['malloc_trim']!(0n);
+  callAllocator('malloc_trim', 0n);
 }
 
 /**
@@ -148,12 +173,22 @@ export function trimAllocator(): void {
  * glibc raises this threshold, and the one for shrinking its heaps, whenever such an allocation is freed.
  */
 export function fixMmapThreshold(bytes: number): void {
-  loadAllocator()?.['mallopt']!(M_MMAP_THRESHOLD, bytes);
+  callAllocator('mallopt', M_MMAP_THRESHOLD, bytes);
+}
+
+/** These calls only save memory, so the first failure disables them. */
+function callAllocator(name: string, ...values: (number | bigint)[]): void {
+  try {
+    loadAllocator()?.[name]!(...values);
+  } catch {
+    allocator = null;
+  }
 }
 
 function loadAllocator(): typeof allocator {
   if (allocator !== undefined) return allocator;
   allocator = null;
+  if (loadMmap() === null) return null;
   try {
     allocator = loadFfi()?.dlopen(null, {
       malloc_trim: { arguments: ['uint64'], return: 'int32' },

@@ -43,7 +43,7 @@ export class NodeDisk implements Disk {
     this.#base = base ?? this.root;
     this.#mmap = backend === 'heap' || backend === 'mirror' ? null : loadMmap();
     if (backend === 'mmap' && this.#mmap === null) {
-      throw new Error('index backend mmap: this Node has no node:ffi, or its libc no mmap; use heap or auto');
+      throw new Error('index backend mmap: this Node has no node:ffi that works, or its libc no mmap; use heap or auto');
     }
     if (backend === 'auto' && this.#mmap !== null && !mmapIsSafeOn(fs.statfsSync(this.root).type)) this.#mmap = null;
     this.mapBackend = this.#mmap === null ? 'mirror' : 'mmap';
