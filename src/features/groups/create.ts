@@ -19,6 +19,7 @@ import type { CREATE_GROUP } from '../../wire/operations/groups.ts';
 import { Durability, From, Op } from '../../wire/ops.ts';
 import { checkDeadLog, prepareDeadLog, prepareDefaultDeadLog } from './dead-letters/dead-log.ts';
 import { refusalOf, refuseByState, stageChange } from './leader.ts';
+import { originalSettings } from './original-settings.ts';
 import type { GroupRequest } from './requests.ts';
 import { prepareResultsLog } from './results/results-log.ts';
 
@@ -131,7 +132,9 @@ function obstacleOf(creation: Creation): ProtocolError | 'same' | null {
   const existing = table.get(group);
   if (existing !== undefined) {
     if (replacesCopy(creation, existing)) return null;
+    const original = originalSettings(log, existing);
     const isSame =
+      isAskedFor(creation, original.config, original.resultsMs, original.fairness) ||
       isAskedFor(creation, existing.firstConfig, existing.firstResultsMs, existing.firstFairness) ||
       isAskedFor(creation, existing.config, existing.resultsMs, existing.fairness);
     return isSame ? 'same' : otherSettings(creation, existing);

@@ -12,6 +12,7 @@ import type { FieldsOf, ResponseOf } from '../../wire/operation.ts';
 import * as ops from '../../wire/operations/groups.ts';
 import { Op } from '../../wire/ops.ts';
 import type { LedGroup } from './log-groups.ts';
+import { originalLabelOf } from './original-settings.ts';
 import type { GroupRequest, RequestOf } from './requests.ts';
 
 /** DESCRIBE_GROUPS has the same request, and its response omits some fields of each group. */
@@ -43,7 +44,9 @@ export function getConfig(request: RequestOf<typeof ops.GET_GROUP_CONFIG>): void
   request.atGroup(request.fields.group, null, ({ dispatcher }, { leader }) => {
     if (request.service.find(request.fields.log, null)?.log.settings.isGrown)
       return Promise.reject(new ProtocolError(ErrorCode.GROUP_NOT_FOUND));
-    return Promise.resolve({ logUid: leader.replica.uid, ...dispatcher.group.config });
+    const { log, wantsOriginal } = request.fields;
+    const original = wantsOriginal && originalLabelOf(log, dispatcher.group);
+    return Promise.resolve({ logUid: leader.replica.uid, ...dispatcher.group.config, original });
   });
 }
 

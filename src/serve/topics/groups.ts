@@ -5,15 +5,23 @@ import type { Place } from '../../node/directory.ts';
 import { nullIf, type ProtocolError } from '../../wire/errors.ts';
 import { descriptionOf } from '../../wire/groups/described-groups.ts';
 import { GROUP_SETTING_ROWS } from '../../wire/groups/group-setting-table.ts';
-import { COPIED_LABEL, type DefineGroupRequest } from '../../wire/groups/group-settings.ts';
+import {
+  COPIED_LABEL,
+  type DefineGroupRequest,
+  type LabelChanges,
+  ORIGINAL_LABEL,
+} from '../../wire/groups/group-settings.ts';
 import { isDefaultDeadLog } from '../../wire/groups/log-names.ts';
-import { DEFINE_GROUP, INSPECT_GROUPS } from '../../wire/operations/groups.ts';
+import { DEFINE_GROUP, GET_GROUP_CONFIG, INSPECT_GROUPS } from '../../wire/operations/groups.ts';
 import { From } from '../../wire/ops.ts';
 import type { Logs } from '../../wire/session/logs.ts';
 import type { NodeService } from '../service.ts';
 import { NOT_QUEUED } from '../tasks.ts';
 
-type GroupTemplate = Pick<DefineGroupRequest, 'group' | 'flags' | 'changes'>;
+interface GroupTemplate extends Pick<DefineGroupRequest, 'group' | 'flags' | 'changes'> {
+  /** The value of ORIGINAL_LABEL, or null if the group has its original settings. */
+  readonly original: string | null;
+}
 
 const RESPONSE_MS = 5_000;
 
@@ -50,12 +58,26 @@ export async function sharedGroups(
       const model = descriptionOf(log, found[index]!.groups[0]!);
       const settings = Object.fromEntries(GROUP_SETTING_ROWS.map(([name]) => [name, model[name]]));
       const deadLog = isDefaultDeadLog(model.deadLog, log, group) ? undefined : model.deadLog;
-      return { ...settings, labels: { ...model.labels, [COPIED_LABEL]: null }, deadLog };
+      return {
+        ...settings,
+        labels: { ...model.labels, [COPIED_LABEL]: null, [ORIGINAL_LABEL]: null },
+        deadLog,
+      };
     });
     const changes = all[0]!;
     const isUniform = all.every((one) => isDeepStrictEqual({ ...one, paused: changes.paused }, changes));
+    if (!isUniform && !dropRead) continue;
     const deadLog = changes.sharesDeadLog ? changes.deadLog : undefined;
-    if (isUniform || dropRead) templates.push({ group, flags, changes: { ...changes, deadLog } });
+    const paused = all.every((one) => one.paused);
+    const config = await logs
+      .invoke(GET_GROUP_CONFIG, { log: names[0]!, group, wantsOriginal: true })
+      .catch(nullIf('GROUP_NOT_FOUND'));
+    templates.push({
+      group,
+      flags,
+      changes: { ...changes, deadLog, paused },
+      original: config?.original ?? null,
+    });
   }
   return templates;
 }
@@ -69,15 +91,17 @@ export function countOwnLogs(groups: readonly GroupTemplate[]): number {
 }
 
 export async function addGroups(logs: Logs, log: string, groups: readonly GroupTemplate[]): Promise<void> {
-  for (const group of groups) {
-    const request = { log, ...group, from: From.EARLIEST, value: 0 };
-    const changes = { ...group.changes, labels: { ...group.changes.labels, [COPIED_LABEL]: 'true' } };
-    await logs
-      .invoke(DEFINE_GROUP, { ...request, changes })
-      // The group's own labels may leave no room for the mark.
-      .catch((error: ProtocolError) =>
-        error.detail?.field === 'labels' ? logs.invoke(DEFINE_GROUP, request) : Promise.reject(error),
-      )
+  for (const { original, changes, ...group } of groups) {
+    const define = (marks: LabelChanges): Promise<unknown> => {
+      const marked = { ...changes, labels: { ...changes.labels, ...marks } };
+      return logs.invoke(DEFINE_GROUP, { log, ...group, from: From.EARLIEST, value: 0, changes: marked });
+    };
+    // The group's own labels may leave no room for the marks.
+    const ifFullDefine = (marks: LabelChanges) => (error: ProtocolError) =>
+      error.detail?.field === 'labels' ? define(marks) : Promise.reject(error);
+    await define({ [COPIED_LABEL]: 'true', [ORIGINAL_LABEL]: original })
+      .catch(ifFullDefine({ [COPIED_LABEL]: 'true' }))
+      .catch(ifFullDefine({}))
       .catch(nullIf('GROUP_EXISTS'));
   }
 }

@@ -7,7 +7,21 @@ import type { CreateGroupRequest, GroupSettings } from './groups.ts';
 import { GROUP_BY_KEY, groupStart, nameOrEmpty } from './groups.ts';
 import { defaultDeadLog } from './log-names.ts';
 import type { Field, Layout, Values } from '../layout.ts';
-import { answer, checked, id16, layout, list, name, oneOf, str, struct, tlv, u16, u32 } from '../layout.ts';
+import {
+  answer,
+  checked,
+  id16,
+  layout,
+  list,
+  marker,
+  name,
+  oneOf,
+  str,
+  struct,
+  tlv,
+  u16,
+  u32,
+} from '../layout.ts';
 import { NAME_SIZE_MAX } from '../limits.ts';
 import { logUidTlv } from '../messages.ts';
 
@@ -16,6 +30,8 @@ export const LABELS_MAX = 100;
 export const LABELS_SIZE_MAX = 4_096;
 /** Marks a group that an added partition got from its topic. */
 export const COPIED_LABEL = 'sidelog.copied';
+/** On such a copy, the settings that its group was created with and has since changed, as a JSON object. */
+export const ORIGINAL_LABEL = 'sidelog.original';
 
 /** The settings that were added after the layout of the others was released. Each travels in a TLV. */
 const TLV_SETTINGS = ['resultsMs', 'fair', 'maxHeldPerKey'] as const;
@@ -171,20 +187,29 @@ export type AlterGroupRequest = Values<typeof alterGroupRequest>;
 export const alterGroupRequest = withTlvSettings(layout({ log: name, group: name, changes }, changeTlvs));
 
 /** The request of the private op GET_GROUP_CONFIG. */
-export const groupConfigRequest = layout({ log: name, group: name }, { logUid: logUidTlv });
-export const groupConfigResponse = answer({
-  logUid: id16,
-  settings: struct({
-    byKey: flag,
-    leaseMs: u32,
-    maxAttempts: u16,
-    delayMs: u32,
-    maxDelayMs: u32,
-    deadLog: str,
-  }),
-  controls: struct(controlFields),
-  labels,
-});
+export const groupConfigRequest = layout(
+  { log: name, group: name },
+  { logUid: logUidTlv, wantsOriginal: marker(3, false) },
+);
+export const groupConfigResponse = answer(
+  {
+    logUid: id16,
+    settings: struct({
+      byKey: flag,
+      leaseMs: u32,
+      maxAttempts: u16,
+      delayMs: u32,
+      maxDelayMs: u32,
+      deadLog: str,
+    }),
+    controls: struct(controlFields),
+    labels,
+  },
+  {
+    /** With `wantsOriginal`: the value of ORIGINAL_LABEL for a copy of this group, if it needs one. */
+    original: tlv(1, false, str),
+  },
+);
 
 /**
  * Returns the equivalent CREATE_GROUP request, or null if there is none. Prefer CREATE_GROUP, because older

@@ -183,10 +183,40 @@ test('a copy is kept if it is in use or was altered, or if the creation for its 
     void client.work('kept.p4', 'mail', () => {});
     await until(async () => (await client.groups.describe('kept.p4', 'mail')).workers.length > 0);
     for (const index of [2, 3, 4])
-      assert.match(await user.refusal(`group create kept.p${index} mail`), 'GROUP_EXISTS');
+      assert.match(await user.refusal(`group create kept.p${index} mail --attempts 9`), 'GROUP_EXISTS');
   });
   await user.lines('group create kept mail');
   assert.is((await user.json('group show kept.p5 mail'))[0]!['maxAttempts'], 7);
+});
+
+test('a copy is paused only if the group is paused on all partitions', async () => {
+  await user.lines('log create pause --partitions 2');
+  await user.lines('group create pause mail');
+  for (const index of [0, 1]) {
+    await user.lines(`group pause pause.p${index} mail`);
+    await user.lines(`log alter pause --partitions ${3 + index}`);
+    await user.lines('group pause pause.p2 mail');
+  }
+  assert.is((await user.json('group show pause.p3 mail'))[0]!['paused'], true);
+  await user.lines('group resume pause.p1 mail');
+  await user.lines('log alter pause --partitions 5');
+  assert.is((await user.json('group show pause.p4 mail'))[0]!['paused'], false);
+});
+
+test('a used copy accepts a creation with the original settings of its group, and no others', async () => {
+  const original = '--attempts 3 --fair --timeout 1m';
+  await user.lines('log create deploy --partitions 2');
+  await user.lines(`group create deploy mail ${original}`);
+  await user.lines('group alter deploy mail --attempts 8 --timeout 2m --dead-log deploy-dead');
+  for (const count of [3, 4]) {
+    const added = `deploy.p${count - 1}`;
+    await user.lines(`log alter deploy --partitions ${count}`);
+    await append(added, 'a');
+    await withClient(server.address, (client) => client.work(added, 'mail', () => {}, { untilEmpty: true }));
+    assert.is((await user.json(`group create ${added} mail ${original}`))[0]!['created'], false);
+    assert.match(await user.refusal(`group create ${added} mail --attempts 4`), 'GROUP_EXISTS');
+    assert.is((await user.json(`group show ${added} mail`))[0]!['maxAttempts'], 8);
+  }
 });
 
 test('a group with the maximum size of labels is copied', async () => {
