@@ -6,6 +6,7 @@ import { TIMEOUT_MS_DEFAULT } from '../../wire/limits.ts';
 import { PARTITIONS_MAX } from '../../wire/partitions.ts';
 import { CliError, type OptionValues } from '../command.ts';
 import { connectOptions, parsedOption } from '../connection.ts';
+import { writeStderr } from '../output/stdout.ts';
 import { fetchPage } from '../page.ts';
 
 /** The server responds after at most two steps, each of which has its own timeout. */
@@ -15,6 +16,8 @@ export interface PartitionChanges {
   readonly partitions: number | undefined;
   readonly recreatePartition: number | undefined;
 }
+
+type ChangedTopic = FullDescription & { readonly warning?: string };
 
 interface LogsPage {
   readonly logs: readonly ({ readonly log: string } & TopicDescription)[];
@@ -52,14 +55,18 @@ export async function growTopic(values: OptionValues, log: string, partitions: n
   await changeTopic(values, log, 'PATCH', { partitions, ...(convert && { convert }) });
 }
 
-export function changeTopic(
+/** Prints the server's warning, if it has one. */
+export async function changeTopic(
   values: OptionValues,
   log: string,
   method: 'PUT' | 'PATCH',
   fields: object,
 ): Promise<FullDescription> {
   const options = { ...connectOptions(values), timeoutMs: CHANGE_TIMEOUT_MS };
-  return fetchPage<FullDescription>(options, `/v1/logs/${log}`, 'replicas', method, JSON.stringify(fields));
+  const body = JSON.stringify(fields);
+  const changed = await fetchPage<ChangedTopic>(options, `/v1/logs/${log}`, 'replicas', method, body);
+  if (changed.warning !== undefined) writeStderr(`sidelog: warning: ${changed.warning}\n`);
+  return changed;
 }
 
 /** Returns the heads and partitions whose names begin with `prefix`. A failed listing gives none, unless required. */

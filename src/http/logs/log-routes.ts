@@ -47,11 +47,14 @@ export const LOG: Methods = {
   async PATCH(call) {
     const { partitions, convert, recreatePartition, ...change } = await bodyOf(call, CHANGE_FIELDS);
     const target = await targetOf(call);
-    if (recreatePartition !== undefined) await recreateOffline(call, target, recreatePartition);
-    const warning = change.compact === true ? await positionsWarning(call.logs, target) : undefined;
+    const ofRecreation =
+      recreatePartition === undefined ? undefined : await recreateOffline(call, target, recreatePartition);
+    const ofCompaction = change.compact === true ? await positionsWarning(call.logs, target) : undefined;
     await call.logs.alter(target, change);
     // Growth cannot be undone, so it comes after the changes that may be refused.
-    if (partitions !== undefined) await grow(call, target, partitions, convert === true);
+    const ofGrowth =
+      partitions === undefined ? undefined : await grow(call, target, partitions, convert === true);
+    const warning = ofCompaction ?? ofGrowth ?? ofRecreation;
     answerJson(call.response, 200, { ...(await describe(call, target)), warning });
   },
   async DELETE(call) {
@@ -115,32 +118,38 @@ async function create(call: Call): Promise<void> {
   throw new HttpError(409, message, {}, { code: 'LOG_EXISTS', details: { logUid: description.logUid } });
 }
 
+/** Resolves with the warning about the new partitions, if there is one. */
 async function addPartitions(
   { logs }: Call,
   ref: LogRef,
   action: PartitionAction,
   value: number,
-): Promise<void> {
-  await logs.invoke(ADD_PARTITIONS, { log: ref.log, logUid: ref.logUid, action, value });
+): Promise<string | undefined> {
+  return (await logs.invoke(ADD_PARTITIONS, { log: ref.log, logUid: ref.logUid, action, value })).warning;
 }
 
 /** A conversion disconnects the log's native clients, so the request must ask for it. */
-async function grow(call: Call, ref: LogRef, count: number, mayConvert: boolean): Promise<void> {
+async function grow(
+  call: Call,
+  ref: LogRef,
+  count: number,
+  mayConvert: boolean,
+): Promise<string | undefined> {
   const { partitions, topic } = await describe(call, ref);
-  if (count === (partitions ?? 1)) return;
+  if (count === (partitions ?? 1)) return undefined;
   if (partitions === undefined && topic === undefined && !mayConvert) {
     const effect = "all clients except Kafka's must then name a partition";
     const message = `${ref.log} is a plain log: add "convert": true to make it a topic permanently; ${effect}`;
     throw new ProtocolError(ErrorCode.INVALID_ARGUMENT, { message });
   }
-  await addPartitions(call, ref, PartitionAction.GROW, count);
+  return addPartitions(call, ref, PartitionAction.GROW, count);
 }
 
 /** The op also runs for a partition that exists, because it then finishes an interrupted attempt. */
-async function recreateOffline(call: Call, ref: LogRef, index: number): Promise<void> {
+async function recreateOffline(call: Call, ref: LogRef, index: number): Promise<string | undefined> {
   const { offlinePartitions = [] } = await describe(call, ref);
-  await addPartitions(call, ref, PartitionAction.RECREATE, index);
-  if (offlinePartitions.includes(index)) return;
+  const warning = await addPartitions(call, ref, PartitionAction.RECREATE, index);
+  if (offlinePartitions.includes(index)) return warning;
   const message = `the partition ${partitionName(ref.log, index)} is not offline, so it keeps its records`;
   throw new ProtocolError(ErrorCode.INVALID_ARGUMENT, { field: 'recreatePartition', message });
 }

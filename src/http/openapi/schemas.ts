@@ -172,7 +172,8 @@ const LOG_SCHEMAS: Properties = {
       ...TOPIC_ROLE,
       warning: {
         ...STRING,
-        description: 'After a PATCH that enables compaction: which readers will get copies.',
+        description:
+          'After a PATCH: which readers will get copies from compaction, or which positions a new partition lacks.',
       },
     },
   ),

@@ -1,8 +1,8 @@
 // Finds consumer groups below active version 7. A group is then not stored anywhere: it consists of the positions with
 // its name and of its members, so a survey asks the leader of every log that the client may consume.
 import { ErrorCode, nullIf } from '../../wire/errors.ts';
+import { KAFKA_GROUPS, type LeaseHolder } from '../../wire/operations/consumers.ts';
 import type { KafkaCaller } from '../connection/caller.ts';
-import { KAFKA_GROUPS, type LeaseHolder } from '../leader/operations.ts';
 import { KafkaCode, KafkaRefusal } from '../protocol/errors.ts';
 import { mapLimited } from '../requests/api.ts';
 import { visibleLogs } from '../requests/metadata.ts';

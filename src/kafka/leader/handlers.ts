@@ -11,6 +11,7 @@ import { ErrorCode, ProtocolError } from '../../wire/errors.ts';
 import { NONE } from '../../wire/limits.ts';
 import type { ResponseOf } from '../../wire/operation.ts';
 import { KAFKA_TOPIC, type LagLimits, NEEDS_COMPACTION_LAG } from '../../wire/operations/compaction.ts';
+import { KAFKA_GROUPS } from '../../wire/operations/consumers.ts';
 import { CoordinatorService } from '../coordinator/service.ts';
 import { randomId } from '../random-id.ts';
 import { appendBatches } from './append.ts';
@@ -21,7 +22,6 @@ import {
   COORDINATOR_VERSION,
   KAFKA_APPEND,
   KAFKA_COMMIT,
-  KAFKA_GROUPS,
   KAFKA_LEASE,
   KAFKA_READ,
   KAFKA_VERSION,
@@ -153,16 +153,14 @@ async function commit(
 }
 
 async function listGroups(
-  { service }: RequestFor<typeof KAFKA_GROUPS>,
+  { service, fields }: RequestFor<typeof KAFKA_GROUPS>,
   replica: LogReplica,
   deadlineMs: number,
 ): Promise<ResponseOf<typeof KAFKA_GROUPS>> {
   const holders = tablesOf(service, replica).leases.holders(service.clockMs);
   await replica.modules.confirmed(deadlineMs);
-  return {
-    positions: replica.state.positions.list().map(({ name, offset }) => ({ group: name, offset })),
-    holders,
-  };
+  const listed = replica.state.positions.list().filter(({ details }) => details || !fields.onlyCommitted);
+  return { positions: listed.map(({ name, offset }) => ({ group: name, offset })), holders };
 }
 
 async function markTopic(

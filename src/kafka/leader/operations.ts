@@ -26,10 +26,10 @@ import {
 } from '../../wire/layout.ts';
 import { logUidTlv, putPositionResponse } from '../../wire/messages.ts';
 import { logOperation, needs } from '../../wire/operation.ts';
+import { GROUPS_VERSION } from '../../wire/operations/consumers.ts';
 import { Op } from '../../wire/ops.ts';
 
 export const KAFKA_VERSION = needs(PARTIAL_FAILURES_VERSION, "writing through Kafka's protocol");
-const GROUPS_VERSION = needs(PARTIAL_FAILURES_VERSION, 'a Kafka consumer group');
 export const COORDINATOR_VERSION = needs(7, "the coordinator of Kafka's consumer groups");
 const METADATA_VERSION = needs(KAFKA_CLUSTER_VERSION, 'commit metadata');
 
@@ -170,20 +170,6 @@ export const KAFKA_COMMIT = logOperation({
     return stamp === undefined ? GROUPS_VERSION : COORDINATOR_VERSION;
   },
   retry: 'certain',
-  audit: null,
-});
-
-const holder = struct({ group: name, memberId: str, clientId: str, clientHost: str });
-export type LeaseHolder = Values<typeof holder>;
-
-/** Lists the positions of a log, and the members that hold their leases. */
-export const KAFKA_GROUPS = logOperation({
-  op: Op.KAFKA_GROUPS,
-  request: layout({ log: name }, { logUid: logUidTlv }),
-  response: answer({ positions: list(struct({ group: name, offset: u64 })), holders: list(holder) }),
-  permission: 'consume',
-  version: GROUPS_VERSION,
-  retry: 'always',
   audit: null,
 });
 

@@ -3,10 +3,10 @@
 // Invariants: the head's count rises only when all new partitions exist and have the head's settings. A partition
 // below the count is created only on an explicit request, because its records may be in a backup or in the trash.
 import { isDeepStrictEqual } from 'node:util';
-import type { LogFacts, Place } from '../../node/directory.ts';
+import type { LogFacts } from '../../node/directory.ts';
 import { findPartition, partitionOfLog } from '../../node/topics.ts';
 import { type LogSettings, NO_CHANGE } from '../../replica/settings.ts';
-import { ErrorCode, hasCode, nullIf, ProtocolError } from '../../wire/errors.ts';
+import { ErrorCode, hasCode, ProtocolError } from '../../wire/errors.ts';
 import { tooManyLogs } from '../../wire/log-rules.ts';
 import type { FieldsOf } from '../../wire/operation.ts';
 import {
@@ -20,6 +20,7 @@ import { SERIES_SIZE } from '../../wire/schedules/schedule-log.ts';
 import type { NodeService } from '../service.ts';
 import { addGroups, countOwnLogs, sharedGroups } from './groups.ts';
 import { confirmedHead, indexesBelow, runAll } from './logs.ts';
+import { addPositions, listNames, topicPositions } from './positions.ts';
 import { invalidTopic } from './refusals.ts';
 import { deletePartitions } from './removal.ts';
 import { applyTemplate, refOf, restoreHeadSettings, templateOf } from './settings.ts';
@@ -28,12 +29,12 @@ import { MirrorRole } from '../../wire/operations/mirrors.ts';
 
 const ATTEMPTS_MAX = 3;
 
-/** Rejects with ProtocolError or DiskError. */
+/** Resolves with a warning for the operator, or null. Rejects with ProtocolError or DiskError. */
 export async function addPartitions(
   service: NodeService,
   known: LogFacts,
   { action, value }: FieldsOf<typeof ADD_PARTITIONS>,
-): Promise<void> {
+): Promise<string | null> {
   const { directory, context } = service.parts;
   const found = (await confirmedHead(directory, known)).log;
   const isPlain = found.settings.partitionCount === undefined && partitionOfLog(found) === null;
@@ -44,16 +45,17 @@ export async function addPartitions(
   await restoreHeadSettings(service, name);
   if (action === PartitionAction.RECREATE) {
     if (value >= from) throw invalidTopic(`the topic ${name} has no partition ${value}`);
-    return createPartitions(service, head, [value]);
+    return reportSkipped(service, name, await createPartitions(service, head, [value]));
   }
-  if (value === from && from > 0) return;
+  if (value === from && from > 0) return null;
   if (action === PartitionAction.FINISH && from > 0) throw alreadyExists(head);
   if (value < from) throw invalidTopic(`the topic ${name} has ${from} partitions, and cannot have fewer`);
   requireValidCount(name, value);
+  let skipped: readonly string[] = [];
   try {
     await withRetries(async () => {
       if (from === 1) await checkGrowth(service, head, GrowthStep.FINISH);
-      await createPartitions(service, head, indexesBelow(value).slice(from));
+      skipped = await createPartitions(service, head, indexesBelow(value).slice(from));
       const place = await confirmedHead(directory, head);
       await directory.alter(place, { ...NO_CHANGE, partitions: { from, to: value } });
     });
@@ -66,6 +68,7 @@ export async function addPartitions(
     throw action === PartitionAction.FINISH && isOvertaken ? alreadyExists(head) : error;
   }
   context.logEvent('info', 'partitions added', { log: name, partitions: value });
+  return reportSkipped(service, name, skipped);
 }
 
 /** Makes a plain log a topic with one partition. That cannot be undone, so all foreseeable refusals come first. */
@@ -101,12 +104,15 @@ function isDeleted(error: unknown): boolean {
   return hasCode(error, ErrorCode.LOG_NOT_FOUND) || hasCode(error, ErrorCode.LOG_CHANGED);
 }
 
-/** Repeats until the head's settings have stayed the same, because a concurrent change may miss a new partition. */
+/**
+ * Repeats until the head's settings have stayed the same, because a concurrent change may miss a new partition.
+ * Resolves with the positions that it has not copied.
+ */
 async function createPartitions(
   service: NodeService,
   head: LogFacts,
   indexes: readonly number[],
-): Promise<void> {
+): Promise<readonly string[]> {
   const { directory } = service.parts;
   const others = indexesBelow(head.settings.partitionCount!).filter((index) => !indexes.includes(index));
   const existing = others.flatMap((index) => findPartition(directory, head, index) ?? []);
@@ -117,7 +123,9 @@ async function createPartitions(
     );
     const missing = indexes.filter((index) => findPartition(directory, head, index) === null);
     requireSpace(service, head, indexes, missing.length * countOwnLogs(groups));
-    const readers = template.stored.dropRead ? await positionNames(service, existing) : [];
+    const { copied, skipped } = template.stored.dropRead
+      ? await service.asServer((logs) => topicPositions(logs, directory, existing))
+      : { copied: [], skipped: [] };
     await runAll(indexes, async (index) => {
       const name = partitionName(head.name, index);
       // A recreated partition gets records at once, and retention must not delete them before it is compacted.
@@ -129,31 +137,23 @@ async function createPartitions(
       if (place === null)
         throw directory.find(name) ? nameTakenError(name) : new ProtocolError(ErrorCode.LOG_NOT_FOUND);
       if (isPromoted) await promote(service, place.log);
-      await addPositions(service, place.log, readers);
+      await service.asServer((logs) => addPositions(logs, place.log, copied));
       await service.asServer((logs) => addGroups(logs, name, groups));
       await applyTemplate(service, template, place);
     });
     const applied = template;
     template = await templateOf(service, head);
-    if (isDeepStrictEqual(template, applied)) return;
+    if (isDeepStrictEqual(template, applied)) return skipped;
   }
 }
 
-/** Returns the names of the positions in any partition of a topic. */
-async function positionNames(service: NodeService, partitions: readonly Place[]): Promise<string[]> {
-  const lists = await service.asServer((logs) =>
-    Promise.all(partitions.map(({ log }) => logs.positions(refOf(log)))),
-  );
-  return [...new Set(lists.flat().map(({ name }) => name))];
-}
-
-/** Without these positions, drop-read would delete the records of a new partition before a stopped reader gets them. */
-function addPositions(service: NodeService, partition: LogFacts, names: readonly string[]): Promise<void> {
-  return service.asServer((logs) =>
-    runAll(names, (name) =>
-      logs.putPosition(refOf(partition), name, 0, 0).catch(nullIf('POSITION_MISMATCH')),
-    ),
-  );
+/** Logs the positions that new partitions did not get, and returns a warning about them. */
+function reportSkipped({ parts }: NodeService, topic: string, skipped: readonly string[]): string | null {
+  if (skipped.length === 0) return null;
+  const positions = listNames(skipped);
+  parts.context.logEvent('warn', 'positions not copied', { log: topic, positions });
+  const problem = `these positions read only some partitions of ${topic}, so the new ones did not get them`;
+  return `${problem}: ${positions}; drop-read waits for such a reader there only after "sidelog position put"`;
 }
 
 export async function createUnlessTaken(

@@ -53,8 +53,8 @@ export const TOPIC_HANDLERS: Handlers = {
       requireRoomForLog(service);
       if (!request.isServer && request.fields.action === PartitionAction.GROW)
         await (await import('./mirrors.ts')).requireNoMirror(service, head.log);
-      await (await import('./growth.ts')).addPartitions(service, head.log, request.fields);
-      return (w) => emptyResponse.write(w, {});
+      const warning = await (await import('./growth.ts')).addPartitions(service, head.log, request.fields);
+      return (w) => ADD_PARTITIONS.response.write(w, { warning: warning ?? undefined });
     });
   },
 };

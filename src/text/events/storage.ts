@@ -26,6 +26,12 @@ export const STORAGE_EVENTS: EventTable = {
     remedy: "free disk space or raise the log's budget",
   },
   'compaction resumed': { message: 'Compaction works again.' },
+  'positions not copied': {
+    message: 'A new partition of a drop-read topic did not get the positions that read only some partitions.',
+    effect: 'the partition does not keep records for those readers; writes continue',
+    remedy:
+      'if one of them will read the new partition, store its position there with "sidelog position put"',
+  },
   'positions will receive copies': {
     message: 'Compaction was enabled on a log that has named positions.',
     effect: 'their readers get unchanged values again, marked as copies; writes continue',

@@ -1,7 +1,10 @@
-// The private op with which the HTTP API asks for the members of Kafka's consumer groups (kafka/service.ts).
-import { answer, layout, list, listOf, name, str, struct, u16, type Values } from '../layout.ts';
-import { logOperation } from '../operation.ts';
+// The private ops with which the rest of the server asks about Kafka's consumer groups (kafka/service.ts).
+import { answer, layout, list, listOf, marker, name, str, struct, u16, u64, type Values } from '../layout.ts';
+import { logUidTlv } from '../messages.ts';
+import { logOperation, needs } from '../operation.ts';
 import { Op } from '../ops.ts';
+
+export const GROUPS_VERSION = needs(6, 'a Kafka consumer group');
 
 const member = struct({ memberId: str, clientId: str, clientHost: str, partitions: listOf(u16) });
 const group = struct({ group: name, state: str, members: list(member) });
@@ -14,6 +17,27 @@ export const LIST_CONSUMERS = logOperation({
   response: answer({ groups: list(group) }),
   permission: 'describe',
   version: null,
+  retry: 'always',
+  audit: null,
+});
+
+const holder = struct({ group: name, memberId: str, clientId: str, clientHost: str });
+export type LeaseHolder = Values<typeof holder>;
+
+/** Lists the positions of a log, and the members that hold their leases. */
+export const KAFKA_GROUPS = logOperation({
+  op: Op.KAFKA_GROUPS,
+  request: layout(
+    { log: name },
+    {
+      logUid: logUidTlv,
+      /** Omits the positions without a Kafka client's commit details. A leader of release 0.9 ignores this. */
+      onlyCommitted: marker(3, false),
+    },
+  ),
+  response: answer({ positions: list(struct({ group: name, offset: u64 })), holders: list(holder) }),
+  permission: 'consume',
+  version: GROUPS_VERSION,
   retry: 'always',
   audit: null,
 });

@@ -2,10 +2,15 @@
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { KafkaCode } from '../../../src/kafka/protocol/errors.ts';
+import { PRODUCE } from '../../../src/kafka/requests/produce.ts';
 import { CREATE_PARTITIONS } from '../../../src/kafka/requests/topics.ts';
 import { isCompactedTopic } from '../../../src/kafka/topics/compacted.ts';
+import { notUpgraded } from '../../../src/node/active-version.ts';
 import { SERVER_IDENTITY } from '../../../src/serve/permissions/policy.ts';
+import { NONE } from '../../../src/wire/limits.ts';
+import { encodeBatch } from '../support/batches.ts';
 import type { KafkaClient } from '../support/client.ts';
+import { commit, nonMember } from '../support/groups.ts';
 import { SimulatedNode } from '../support/node.ts';
 import { createTopic } from '../support/server.ts';
 import { HeldVersion } from '../support/version.ts';
@@ -81,6 +86,37 @@ test('the log stays plain below active version 8', async () => {
   new HeldVersion().hold(node.front.service.parts.directory.activeVersion);
   assert.match(await grow(2), /plain log.*version 8/);
   assert.ok(isPlain());
+});
+
+/** Grows a drop-read topic whose partition 1 has dropped a record, and returns the new partition's positions. */
+async function growBesideKafkaGroup(): Promise<string[]> {
+  const { logs } = node;
+  const topic = 'shards';
+  const [first, second] = [{ log: `${topic}.p0` }, { log: `${topic}.p1` }];
+  await node.finish(createTopic(client, { name: topic, partitionCount: 2 }));
+  await node.finish(logs.alter({ log: topic }, { dropRead: true }));
+  assert.is(await node.finish(commit(client, nonMember('group'), topic, 0)), 0);
+  await node.finish(logs.putPosition(first, 'shard-0', 0, NONE));
+  const topics = [{ name: topic, partitions: [{ index: 1, records: encodeBatch(['a']) }] }];
+  await node.finish(client.call(PRODUCE, { transactionalId: '', acks: -1, timeoutMs: 30_000, topics }));
+  await node.finish(logs.putPosition(second, 'shard-1', 1, NONE));
+  await node.advance(10_000, 500);
+  assert.is((await node.finish(logs.state(second))).logStart, 1);
+  assert.is(await grow(3, false, topic), 'ok');
+  return (await node.finish(logs.positions({ log: `${topic}.p2` }))).map((position) => position.name);
+}
+
+test("a new partition gets a Kafka group's position, but not a native reader's in the same partition", async () => {
+  assert.equal(await growBesideKafkaGroup(), ['group', 'shard-1']);
+});
+
+test("below active version 8, a new partition gets every position that may be a Kafka group's", async () => {
+  const { activeVersion } = node.world.node.directory;
+  Object.defineProperty(activeVersion, 'current', { value: 7 });
+  activeVersion.require = async (need) => {
+    if (need.version > 7) throw notUpgraded(need, 7, 'raise it');
+  };
+  assert.equal(await growBesideKafkaGroup(), ['group', 'shard-0', 'shard-1']);
 });
 
 test.run();

@@ -153,4 +153,41 @@ for (const [log, count] of [
   });
 }
 
+/** Creates a drop-read topic with one record in each of two partitions, and stores positions such as "p0 reader 1". */
+async function topicWithReaders(log: string, positions: readonly string[]): Promise<void> {
+  await user.lines(`log create ${log} --drop-read --partitions 2`);
+  for (const position of positions) await user.lines(`position put ${log}.${position.replace(/\d+$/, '0')}`);
+  for (const index of [0, 1]) await user.lines(`produce ${log}.p${index} a`);
+  for (const position of positions) await user.lines(`position put ${log}.${position}`);
+}
+
+const untilDropped = (log: string): Promise<unknown> =>
+  until(async () => (await user.http('GET', `logs/${log}`))['logStart'] === 1);
+const readersOf = async (log: string): Promise<unknown[]> =>
+  (await user.json(`position list ${log}`)).map(({ name }) => name);
+
+test('growth skips and reports the positions that read only some partitions', async () => {
+  await topicWithReaders('shards', ['p0 shard-0 1', 'p1 shard-1 1', 'p0 audit 1', 'p1 audit 1']);
+  for (const index of [0, 1]) await untilDropped(`shards.p${index}`);
+  const { code, stderr } = await user.run('log alter shards --partitions 3');
+  assert.is(code, 0);
+  assert.match(stderr, /warning: .*: shard-0, shard-1;/);
+  assert.equal(await readersOf('shards.p2'), ['audit']);
+  assert.match(String((await user.http('PATCH', 'logs/shards', { partitions: 4 }))['warning']), 'shard-0');
+  await until(() => server.output.stderr.includes('positions not copied'));
+});
+
+test('growth copies the position of a late reader that has not reached every partition', async () => {
+  await topicWithReaders('late', ['p0 main 1', 'p1 main 1', 'p0 late 0']);
+  await untilDropped('late.p1');
+  assert.is((await user.run('log alter late --partitions 3')).stderr, '');
+  assert.equal(await readersOf('late.p2'), ['late', 'main']);
+});
+
+test('growth copies all positions while no partition has dropped a record', async () => {
+  await topicWithReaders('young', ['p0 first 0', 'p1 second 0']);
+  await user.lines('log alter young --partitions 3');
+  assert.equal(await readersOf('young.p2'), ['first', 'second']);
+});
+
 test.run();

@@ -1,0 +1,96 @@
+// Gives the new partitions of a drop-read topic the positions of its readers. Without them, drop-read would delete the
+// records of a new partition before a stopped reader gets them. But a position that nobody advances fills it.
+//
+// Invariant: a position is copied unless there is evidence that its reader reads only some partitions.
+import { hasVersion, KAFKA_CLUSTER_VERSION } from '../../node/active-version.ts';
+import type { Directory, LogFacts, Place } from '../../node/directory.ts';
+import { nullIf, ProtocolError } from '../../wire/errors.ts';
+import { KAFKA_GROUPS_LOG } from '../../wire/hidden-logs.ts';
+import { KAFKA_GROUPS } from '../../wire/operations/consumers.ts';
+import type { Logs } from '../../wire/session/logs.ts';
+import { runAll } from './logs.ts';
+import { refOf } from './settings.ts';
+
+/** The number of names that a warning lists. */
+const NAMES_SHOWN_MAX = 10;
+
+export interface TopicPositions {
+  readonly copied: readonly string[];
+  readonly skipped: readonly string[];
+}
+
+interface PartitionReaders {
+  readonly logStart: number;
+  readonly positions: readonly { readonly name: string; readonly offset: number }[];
+}
+
+/** Decides which positions of these partitions belong to the whole topic. */
+export async function topicPositions(
+  logs: Logs,
+  directory: Directory,
+  partitions: readonly Place[],
+): Promise<TopicPositions> {
+  const readers = await Promise.all(
+    partitions.map(async ({ log }) => {
+      const { logStart } = await logs.state(refOf(log));
+      return { logStart, positions: await logs.positions(refOf(log)) };
+    }),
+  );
+  const partial = partialReaders(readers);
+  const skipped = partial.length === 0 ? [] : await withoutKafkaGroups(logs, directory, partitions, partial);
+  const names = new Set(readers.flatMap(({ positions }) => positions.map(({ name }) => name)));
+  for (const name of skipped) names.delete(name);
+  return { copied: [...names], skipped };
+}
+
+/**
+ * Returns the positions that are absent from a partition which has dropped records under a position that all of their
+ * own partitions lack. Absence alone proves nothing, because a late reader has not reached every partition yet.
+ */
+function partialReaders(partitions: readonly PartitionReaders[]): string[] {
+  // Each position has the set of its partitions, with one bit for each.
+  const sets = new Map<string, bigint>();
+  const droppers = new Set<string>();
+  for (const [index, { positions }] of partitions.entries()) {
+    for (const { name } of positions) sets.set(name, (sets.get(name) ?? 0n) | (1n << BigInt(index)));
+  }
+  for (const { logStart, positions } of partitions) {
+    for (const { name, offset } of positions) if (logStart > 0 && offset >= logStart) droppers.add(name);
+  }
+  const dropperSets = [...new Set([...droppers].map((name) => sets.get(name)!))];
+  const partial = [...sets].filter(([, own]) => dropperSets.some((other) => (own & other) === 0n));
+  return partial.map(([name]) => name).sort();
+}
+
+/** A Kafka group reads every partition, whichever it has committed so far. Returns no name if that is unknown. */
+async function withoutKafkaGroups(
+  logs: Logs,
+  directory: Directory,
+  partitions: readonly Place[],
+  names: readonly string[],
+): Promise<string[]> {
+  try {
+    // Before this version, a Kafka client's commit looks like any other position.
+    const marksCommits = await hasVersion(directory.activeVersion, KAFKA_CLUSTER_VERSION);
+    if (!marksCommits && directory.find(KAFKA_GROUPS_LOG) !== null) return [];
+    const committed = await Promise.all(
+      partitions.map(({ log }) => logs.invoke(KAFKA_GROUPS, { ...refOf(log), onlyCommitted: true })),
+    );
+    const groups = new Set(committed.flatMap(({ positions }) => positions.map(({ group }) => group)));
+    return names.filter((name) => !groups.has(name));
+  } catch (error) {
+    if (error instanceof ProtocolError) return [];
+    throw error;
+  }
+}
+
+export function addPositions(logs: Logs, partition: LogFacts, names: readonly string[]): Promise<void> {
+  return runAll(names, (name) =>
+    logs.putPosition(refOf(partition), name, 0, 0).catch(nullIf('POSITION_MISMATCH')),
+  );
+}
+
+export function listNames(names: readonly string[]): string {
+  const hiddenCount = names.length - NAMES_SHOWN_MAX;
+  return names.slice(0, NAMES_SHOWN_MAX).join(', ') + (hiddenCount > 0 ? ` and ${hiddenCount} more` : '');
+}
