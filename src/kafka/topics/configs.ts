@@ -87,7 +87,7 @@ export const invalidConfig = (message: string): KafkaError =>
 
 /**
  * Returns the settings after the changes. `current` is null for a new topic.
- * @throws KafkaError for a config that a log cannot honor
+ * @throws KafkaError for a changed config that a log cannot honor
  */
 export function applyConfigs(
   { front }: KafkaCaller,
@@ -100,12 +100,19 @@ export function applyConfigs(
   if (current?.isCompacted && !isCompacted)
     throw invalidConfig('cleanup.policy must stay compact, because retention would delete current values');
   const values = current === null ? new Map<string, string>() : valuesOf(current);
+  // AlterConfigs repeats every config, so a value that the topic already has must not be refused.
+  const unchanged = new Set([...changes.keys()].filter((name) => values.get(name) === changes.get(name)));
   const ignored = new Map<string, string>();
   for (const [name, value] of changes) {
     values.delete(name);
     if (value === null) continue;
-    const reason = whyIgnored(name, value, { isCompacted, isNew: current === null, ...front.options });
-    if (reason !== null) ignored.set(name, reason);
+    try {
+      const reason = whyIgnored(name, value, { isCompacted, isNew: current === null, ...front.options });
+      if (reason !== null) ignored.set(name, reason);
+    } catch (error) {
+      if (!(error instanceof KafkaRefusal && unchanged.has(name))) throw error;
+      ignored.set(name, error.message);
+    }
     values.set(name, value);
   }
   const askedBytes = limitOf(values.get('segment.bytes'));
@@ -114,7 +121,8 @@ export function applyConfigs(
   const retainBytes = isCompacted ? 0 : limitOf(values.get('retention.bytes'));
   if (isCompacted && (limitOf(values.get('max.compaction.lag.ms')) || Infinity) < 2 * retainMs) {
     const rule = `must be at least twice delete.retention.ms, which is ${retainMs}`;
-    if (changes.has('max.compaction.lag.ms')) throw invalidConfig(`max.compaction.lag.ms ${rule}`);
+    if (changes.has('max.compaction.lag.ms') && !unchanged.has('max.compaction.lag.ms'))
+      throw invalidConfig(`max.compaction.lag.ms ${rule}`);
     ignored.set('max.compaction.lag.ms', `it ${rule}`);
   }
   return { settings: { isCompacted, retainMs, retainBytes, segmentBytes }, values, ignored };

@@ -112,6 +112,23 @@ for (const [policy, name] of [
   });
 }
 
+test('the described configs can be written back, although one of them would be refused as a change', async () => {
+  const DAY_MS = 86_400_000;
+  const writeBack = async (changes: Values): Promise<number> => {
+    const values = listOf({ ...(await configs()), ...changes });
+    const request = { resources: [{ type: 2, name: log, configs: values }], validateOnly: false };
+    return (await node.finish(client.call(ALTER_CONFIGS, request))).results[0]!.error;
+  };
+  // The second value is accepted only because it has no effect on a plain log.
+  await create(1, { 'max.compaction.lag.ms': `${2 * DAY_MS}`, 'min.compaction.lag.ms': 'soon' });
+  await node.finish(alter({ 'cleanup.policy': 'compact', 'delete.retention.ms': `${7 * DAY_MS}` }));
+  const before = await configs();
+  assert.is(await writeBack({ 'segment.ms': '5' }), KafkaCode.NONE);
+  assert.equal(await configs(), { ...before, 'segment.ms': '5' });
+  assert.is(await writeBack({ 'max.compaction.lag.ms': `${3 * DAY_MS}` }), KafkaCode.INVALID_CONFIG);
+  assert.is(await writeBack({ 'min.compaction.lag.ms': 'later' }), KafkaCode.INVALID_CONFIG);
+});
+
 test('the id changes only when a topic returns with fewer partitions, and the old id is then unknown', async () => {
   const ids: string[] = [];
   for (const count of [1, 4, 4, 3, 5, 1]) {
