@@ -167,22 +167,24 @@ function lengthOf(fixed: Schema<number>): Schema<number> {
 const shortLength = lengthOf(int16);
 const longLength = lengthOf(int32);
 
+function readString(r: MessageReader, requiresUtf8: boolean): string | null {
+  const size = shortLength.read(r);
+  if (size < 0) return null;
+  if (size > STRING_SIZE_MAX) throw new MalformedError(`a string must have at most ${STRING_SIZE_MAX} bytes`);
+  const start = r.skip(size);
+  if (requiresUtf8 && !isUtf8Range(r.buffer, start, r.position))
+    throw new MalformedError('a string is not UTF-8');
+  return r.buffer.toString('utf8', start, r.position);
+}
+
 export const nullableString: Schema<string | null> = {
-  read(r) {
-    const size = shortLength.read(r);
-    if (size < 0) return null;
-    if (size > STRING_SIZE_MAX)
-      throw new MalformedError(`a string must have at most ${STRING_SIZE_MAX} bytes`);
-    const start = r.skip(size);
-    if (!isUtf8Range(r.buffer, start, r.position)) throw new MalformedError('a string is not UTF-8');
-    return r.buffer.toString('utf8', start, r.position);
-  },
+  read: (r) => readString(r, true),
   write(w, value) {
     if (value === null) return shortLength.write(w, -1);
     if (!w.isFlexible) return w.str(value);
-    const text = Buffer.from(value);
-    shortLength.write(w, text.length);
-    w.raw(text);
+    const encoded = Buffer.from(value);
+    shortLength.write(w, encoded.length);
+    w.raw(encoded);
   },
 };
 
@@ -191,6 +193,13 @@ export const string: Schema<string> = {
   read: (r) => nullableString.read(r) ?? '',
   write: nullableString.write,
 };
+
+/**
+ * A string that identifies nothing, and into which clients in C and Go can put any bytes. As in Kafka, invalid UTF-8
+ * reads as U+FFFD. That can triple its size, so the reader must limit it before it stores or returns it.
+ */
+export const nullableText: Schema<string | null> = { ...nullableString, read: (r) => readString(r, false) };
+export const text: Schema<string> = { ...string, read: (r) => nullableText.read(r) ?? '' };
 
 /** Reading returns a view of the message. */
 export const bytes: Schema<Buffer> = {

@@ -1,6 +1,6 @@
 // The table of the served requests, and ApiVersions, which lists them for clients.
 import { KafkaCode } from '../protocol/errors.ts';
-import { array, int16, preset, since, string, struct, throttleTime } from '../protocol/schema.ts';
+import { array, int16, preset, since, struct, text, throttleTime } from '../protocol/schema.ts';
 import { DESCRIBE_ACLS, LIST_PARTITION_REASSIGNMENTS } from './absent-features.ts';
 import { type KafkaApi, kafkaApi } from './api.ts';
 import { ALTER_CONFIGS, DESCRIBE_CONFIGS, INCREMENTAL_ALTER_CONFIGS } from './configs.ts';
@@ -31,7 +31,7 @@ export const API_VERSIONS = kafkaApi({
   name: 'ApiVersions',
   versions: [0, VERSION_MAX],
   flexibleSince: 3,
-  request: struct({ software: since(3, preset(string, '')), softwareVersion: since(3, preset(string, '')) }),
+  request: struct({ software: since(3, preset(text, '')), softwareVersion: since(3, preset(text, '')) }),
   response,
   serve: ({ version }): { error: number; apis: typeof LISTED } => ({
     error: version >= 0 && version <= VERSION_MAX ? KafkaCode.NONE : KafkaCode.UNSUPPORTED_VERSION,

@@ -17,11 +17,12 @@ import { positionNameOf } from '../groups/names.ts';
 import { KafkaCode, KafkaRefusal } from '../protocol/errors.ts';
 import {
   array,
-  int8,
   int16,
   int32,
+  int8,
   nullableArray,
   nullableString,
+  nullableText,
   preset,
   type Schema,
   since,
@@ -55,7 +56,7 @@ const request = struct({
   memberId: string,
   memberEpoch: int32,
   instanceId,
-  rack: unchanged,
+  rack: preset(nullableText, null),
   rebalanceTimeoutMs: int32,
   topics: nullableArray(string),
   topicPattern: since(1, unchanged),

@@ -13,10 +13,10 @@ import {
   array,
   bytes,
   changedIn,
-  int8,
   int16,
   int32,
   int64,
+  int8,
   leaderEpoch,
   NO_BYTES,
   preset,
@@ -24,6 +24,7 @@ import {
   since,
   string,
   struct,
+  text,
   throttleTime,
   type Topics,
   until,
@@ -70,7 +71,7 @@ const request = struct({
     }),
   ),
   forgottenTopics: since(7, preset(topicsOf(int32), [])),
-  rack: since(11, preset(string, '')),
+  rack: since(11, preset(text, '')),
 });
 
 const partitionResponse = struct({

@@ -32,12 +32,13 @@ import {
   array,
   boolean,
   bytes,
-  int8,
   int16,
   int32,
+  int8,
   inVersions,
   NO_BYTES,
   nullableString,
+  nullableText,
   preset,
   since,
   string,
@@ -67,7 +68,7 @@ const ID_FIRST_VERSION = 4;
 
 export const instanceId = preset(nullableString, null);
 export const memberFields = { group: string, generation: int32, memberId: string };
-const reason = preset(nullableString, null);
+const reason = preset(nullableText, null);
 const protocolType = preset(nullableString, PROTOCOL_TYPE);
 
 export const FIND_COORDINATOR = kafkaApi({

@@ -21,7 +21,7 @@ import {
   int64,
   inVersions,
   leaderEpoch,
-  nullableString,
+  nullableText,
   preset,
   since,
   struct,
@@ -33,7 +33,7 @@ import { arrangeLike, kafkaApi } from './api.ts';
 import { EARLIEST } from './list-offsets.ts';
 import { GROUP_BUSY, instanceId, memberFields } from './membership.ts';
 
-export const metadata = preset(nullableString, '');
+export const metadata = preset(nullableText, '');
 
 const commitRequest = struct({
   ...memberFields,

@@ -3,7 +3,7 @@
 // Invariant: a request is decoded completely before its handler runs, so a malformed request has no effect.
 import type { KafkaCaller } from '../connection/caller.ts';
 import { FatalRequestError } from '../protocol/errors.ts';
-import { int16, int32, MessageReader, MessageWriter, string, struct } from '../protocol/schema.ts';
+import { int16, int32, MessageReader, MessageWriter, struct, text } from '../protocol/schema.ts';
 import { isFlexible, type KafkaApi, type KafkaCall } from './api.ts';
 import { API_VERSIONS, APIS } from './api-versions.ts';
 import { acceptBareToken, SASL_AUTHENTICATE, SASL_HANDSHAKE } from './sasl.ts';
@@ -12,7 +12,7 @@ export const requestHeader = struct({
   apiKey: int16,
   version: int16,
   correlationId: int32,
-  clientId: string,
+  clientId: text,
 });
 
 const BEFORE_AUTHENTICATION: ReadonlySet<number> = new Set([

@@ -111,7 +111,7 @@ test('a bad request ends the connection after the earlier responses, and later r
   const names = (count: number): string[] => Array<string>(count).fill('default');
   const cases: [Buffer, RegExp][] = [
     [withSize(Buffer.from('03e7000000000001ffff', 'hex')), /API key 999/],
-    [withSize(Buffer.from('00030000000000010001ff00000000', 'hex')), /not UTF-8/],
+    [withSize(Buffer.from('0003000000000001ffff000000010001ff', 'hex')), /not UTF-8/],
     [withSize(Buffer.from('0003000000000001ffff7fffffff', 'hex')), /array elements/],
     [encodeRequest(PRODUCE, produceRequest('default', ['old']), { version: 2 }), /version from 3 to/],
     [encodeRequest(FETCH, fetchRequest({}), { version: 99 }), /not 99/],

@@ -8,6 +8,7 @@ import { OFFSET_FETCH } from '../../../src/kafka/requests/offset-fetch.ts';
 import { decodeSnapshot, encodeSnapshot } from '../../../src/replica/snapshot.ts';
 import type { ReplicaState } from '../../../src/replica/state.ts';
 import { NONE } from '../../../src/wire/limits.ts';
+import { decodeResponse, encodeRequest, withInvalidUtf8 } from '../support/client.ts';
 import { nonMember } from '../support/groups.ts';
 import { SimulatedNode } from '../support/node.ts';
 
@@ -48,6 +49,23 @@ test('metadata survives a power cut, a snapshot and an undelete', async () => {
   await node.run(node.logs.delete({ log: LOG }));
   await node.run(node.world.node.directory.undelete(LOG, state.logUid.toString('hex')));
   deepEqual(await read(node, 'g', false), [3, LARGEST]);
+});
+
+test('metadata and a client id that are not UTF-8 get replacement characters', async () => {
+  const node = await SimulatedNode.start();
+  for (const [offset, size, expected] of [
+    [1, 1, 'a\ufffd'],
+    [2, 1, 'a\ufffd'],
+    [3, 30_000, ''],
+  ] as const) {
+    const { client } = node.connect();
+    const topics = [{ name: LOG, partitions: [{ index: 0, offset, metadata: `a${'~'.repeat(size)}` }] }];
+    const header = { version: offset === 1 ? 2 : 8, clientId: 'c~' };
+    const request = encodeRequest(OFFSET_COMMIT, { ...nonMember('g'), topics }, header);
+    client.socket.write(withInvalidUtf8(request, /(?<=[ac])~+/g));
+    const response = decodeResponse(OFFSET_COMMIT, await node.run(client.nextFrame()), header);
+    deepEqual([response.topics[0]!.partitions[0]!.error, await read(node, 'g')], [0, [offset, expected]]);
+  }
 });
 
 test('a native write of the same offset clears the metadata and the commit time', async () => {

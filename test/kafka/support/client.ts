@@ -71,6 +71,12 @@ export function encodeRequest<Request>(
   return withSize(Buffer.concat(w.chunks()));
 }
 
+/** Replaces each byte that `pattern` matches with 0xff, which UTF-8 never uses. */
+export function withInvalidUtf8(request: Buffer, pattern: RegExp): Buffer {
+  const text = request.toString('latin1').replace(pattern, (match) => '\xff'.repeat(match.length));
+  return Buffer.from(text, 'latin1');
+}
+
 /** `frame` is a response without its size. Throws unless it has the correlation id and no extra bytes. */
 export function decodeResponse<Response>(
   api: KafkaApi<unknown, Response>,
