@@ -7,7 +7,7 @@ export interface ConfigValue {
 }
 
 export interface DeclaredTopic {
-  /** The replication factor that the client asked for. */
+  /** The replication factor that a client last asked for. */
   readonly replicas: number;
   /** Distinguishes the topic's id from those of earlier topics with this name. */
   readonly idSalt: number;

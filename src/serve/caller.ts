@@ -191,7 +191,13 @@ export class Caller extends Exchange implements Logs {
   }
 
   async #alter({ log, logUid }: LogRef, change: SettingsChange): Promise<void> {
-    const { retainBytes = NONE, retainMs = NONE, compressions = 0, budgetBytes = NONE } = change;
+    const {
+      retainBytes = NONE,
+      retainMs = NONE,
+      compressions = 0,
+      replication = 0,
+      budgetBytes = NONE,
+    } = change;
     const dropRead = change.dropRead === undefined ? NONE : Number(change.dropRead);
     // The window is set first, because a cluster that has not been upgraded refuses this change.
     if (change.idempotencyWindowMs !== undefined) {
@@ -202,8 +208,8 @@ export class Caller extends Exchange implements Logs {
     // DESCRIBE_KEY_INDEX fails below the required active version, before anything has changed.
     if (change.keyIndex === false) await this.invoke(SET_KEY_INDEX, { log, logUid, enabled: 0 });
     if (change.keyIndex === true) await this.invoke(DESCRIBE_KEY_INDEX, { log, logUid });
-    if (retainBytes !== NONE || retainMs !== NONE || compressions !== 0) {
-      const request = { log, logUid, retainBytes, retainMs, compressions, replication: 0 } as const;
+    if (retainBytes !== NONE || retainMs !== NONE || compressions !== 0 || replication !== 0) {
+      const request = { log, logUid, retainBytes, retainMs, compressions, replication };
       await this.#send(Op.ALTER_LOG, messages.alterLogRequest, request);
     }
     if (change.keyIndex === true) await this.invoke(SET_KEY_INDEX, { log, logUid, enabled: 1 });

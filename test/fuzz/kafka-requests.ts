@@ -130,6 +130,7 @@ const SAMPLES: Readonly<Record<string, object>> = {
     operation: 1,
     permission: 1,
   },
+  AlterPartitionReassignments: { timeoutMs: 0, ...partitionOf({ index: 0, replicas: [0] }) },
   ListPartitionReassignments: { timeoutMs: 0, topics: [{ name: LOG, partitions: [0] }] },
   DescribeConfigs: { resources: [{ type: 2, name: LOG, keys: ['retention.ms'] }] },
   AlterConfigs: { resources: [{ type: 2, name: LOG, configs: CONFIGS }], validateOnly: false },

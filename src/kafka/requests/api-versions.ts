@@ -14,6 +14,7 @@ import { DESCRIBE_CLUSTER, METADATA } from './metadata.ts';
 import { OFFSET_COMMIT } from './offset-commit.ts';
 import { OFFSET_FETCH } from './offset-fetch.ts';
 import { INIT_PRODUCER_ID, PRODUCE } from './produce.ts';
+import { ALTER_PARTITION_REASSIGNMENTS } from './reassignments.ts';
 import { SASL_AUTHENTICATE, SASL_HANDSHAKE } from './sasl.ts';
 import { DELETE_RECORDS, DESCRIBE_LOG_DIRS } from './storage.ts';
 import { CREATE_PARTITIONS, CREATE_TOPICS, DELETE_TOPICS } from './topics.ts';
@@ -67,6 +68,7 @@ const SERVED: readonly KafkaApi<unknown, unknown>[] = [
   CREATE_PARTITIONS,
   DELETE_GROUPS,
   INCREMENTAL_ALTER_CONFIGS,
+  ALTER_PARTITION_REASSIGNMENTS,
   LIST_PARTITION_REASSIGNMENTS,
   OFFSET_DELETE,
   DESCRIBE_CLUSTER,

@@ -2,7 +2,6 @@
 import { ErrorCode, hasCode } from '../../wire/errors.ts';
 import { UNCOMPRESSED_ONLY } from '../../wire/keys.ts';
 import { Op } from '../../wire/ops.ts';
-import type { NewSettings } from '../../wire/session/logs.ts';
 import type { KafkaCaller } from '../connection/caller.ts';
 import { KafkaCode, KafkaError, KafkaRefusal, toKafkaError } from '../protocol/errors.ts';
 import {
@@ -30,18 +29,17 @@ import { compactTopic, requireCompactedTopics, storableLags } from '../topics/co
 import { applyConfigs, type ConfigChanges, configList, describeTopic } from '../topics/configs.ts';
 import {
   askedPartitions,
-  BY_DEFAULT,
   createLogs,
   growTopic,
   isAbandoned,
   partitionsFor,
+  REPLICATIONS,
+  replicationOf,
   storesDeclarations,
 } from '../topics/creation.ts';
 import { partitionCountOf, requireTopic } from '../topics/partitions.ts';
 import { kafkaApi, mapLimited, requireAdmin } from './api.ts';
 import { requireTopicName, topicNameOf } from './metadata.ts';
-
-const REPLICATIONS = [3, 5] as const;
 
 const newTopic = struct({
   name: string,
@@ -227,17 +225,4 @@ async function finishCompactedTopic(caller: KafkaCaller, log: string, configs: C
     applyConfigs(caller, null, configs).settings.retainMs,
     await storableLags(caller, configs),
   );
-}
-
-/**
- * Treats the factor as a minimum. Clients see one broker, so many of them ask for one replica, and the log would
- * then not survive the loss of a node.
- */
-function replicationOf({ front }: KafkaCaller, factor: number): NewSettings['replication'] {
-  if (factor === BY_DEFAULT || factor === 1) return 0;
-  const nodeCount = front.service.parts.directory.cluster?.describe().nodes.length ?? 1;
-  const replication = REPLICATIONS.find((count) => count >= factor && count <= nodeCount);
-  if (factor > 1 && replication !== undefined) return replication;
-  const message = `the replication factor ${factor} is impossible on ${nodeCount} node(s): ask for 1, which means the default`;
-  throw new KafkaRefusal(KafkaCode.INVALID_REPLICATION_FACTOR, message);
 }

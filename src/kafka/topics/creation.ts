@@ -25,6 +25,8 @@ import { requireTopic } from './partitions.ts';
 
 /** Asks for the broker's default number of partitions or replicas. */
 export const BY_DEFAULT = -1;
+/** The numbers of replicas that a replicated log can have. */
+export const REPLICATIONS = [3, 5] as const;
 /** A topic that has no partitions after this time is reported as unknown, so that its clients create it again. */
 const ABANDONED_AFTER_MS = 10_000;
 
@@ -72,6 +74,20 @@ export async function partitionsFor(caller: KafkaCaller, topic: string, count: n
     );
   }
   return asked;
+}
+
+/**
+ * Treats the factor as a minimum. Clients see one broker, so many of them ask for one replica, and the log would
+ * then not survive the loss of a node.
+ */
+export function replicationOf({ front }: KafkaCaller, factor: number): NewSettings['replication'] {
+  if (factor === BY_DEFAULT || factor === 1) return 0;
+  const nodeCount = front.service.parts.directory.cluster?.describe().nodes.length ?? 1;
+  const replication = REPLICATIONS.find((count) => count >= factor && count <= nodeCount);
+  if (factor > 1 && replication !== undefined) return replication;
+  const problem = `the replication factor ${factor} is impossible on ${nodeCount} node(s)`;
+  const message = `${problem}: ask for 1, which means the default`;
+  throw new KafkaRefusal(KafkaCode.INVALID_REPLICATION_FACTOR, message);
 }
 
 /** Also finishes a partitioned topic whose creation was interrupted. */

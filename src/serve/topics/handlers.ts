@@ -39,9 +39,10 @@ export const TOPIC_HANDLERS: Handlers = {
     const request = new LogRequest({ service, client, id, payload }, DECLARE_CONFIGS);
     const place = request.checkVersion() ? request.findLog() : null;
     if (place === null) return;
-    const { configs, removed } = request.fields;
+    const { configs, removed, replicas } = request.fields;
+    const declared = { configs, removed, ...(replicas !== undefined && { replicas }) };
     work(service, client, request.op, id, async () => {
-      await service.parts.directory.alter(place, { ...NO_CHANGE, declared: { configs, removed } });
+      await service.parts.directory.alter(place, { ...NO_CHANGE, declared });
       return (w) => emptyResponse.write(w, {});
     });
   },

@@ -48,10 +48,13 @@ const declarationOrNull: Field<NewDeclaration | null> = {
   read: (r, field) => list(declaration).read(r, field, {})[0] ?? null,
 };
 
-/** Changes the configs that a topic reports (replica/declared-topic.ts), and none of its settings. */
+/** Changes the configs or the factor that a topic reports (replica/declared-topic.ts), and none of its settings. */
 export const DECLARE_CONFIGS = logOperation({
   op: Op.DECLARE_CONFIGS,
-  request: layout({ log: name, configs, removed: list(struct({ name: str })) }, { logUid: logUidTlv }),
+  request: layout(
+    { log: name, configs, removed: list(struct({ name: str })) },
+    { logUid: logUidTlv, replicas: tlv(3, true, u8) },
+  ),
   response: emptyResponse,
   permission: 'manage',
   version: NEEDS_DECLARATIONS,

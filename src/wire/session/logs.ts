@@ -71,6 +71,7 @@ export interface SettingsChange {
   readonly retainBytes?: number | undefined;
   readonly retainMs?: number | undefined;
   readonly compressions?: number | undefined;
+  readonly replication?: NewSettings['replication'] | undefined;
   readonly budgetBytes?: number | undefined;
   readonly dropRead?: boolean | undefined;
   readonly idempotencyWindowMs?: number | undefined;

@@ -114,6 +114,18 @@ export const DIFFERENCES = [
     reason: 'Earlier releases accepted it.',
   },
   {
+    subject: 'A reassignment that moves replicas, or changes the factor of only some partitions',
+    kafka: 'Done',
+    sidelog: 'Error 39',
+    reason: 'The cluster places replicas itself, and a topic has one replication factor.',
+  },
+  {
+    subject: 'A group name, member id or config that is not UTF-8',
+    kafka: 'Invalid bytes become U+FFFD',
+    sidelog: 'The connection is closed',
+    reason: 'Different names would become the same one.',
+  },
+  {
     subject: 'Automatic creation of a topic that is in the trash',
     kafka: 'Done',
     sidelog: 'Error 3 if the topic had more than `--kafka-partitions`',

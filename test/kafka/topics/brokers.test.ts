@@ -9,9 +9,11 @@ import { LIST_GROUPS } from '../../../src/kafka/requests/group-admin.ts';
 import { FIND_COORDINATOR, JOIN_GROUP } from '../../../src/kafka/requests/membership.ts';
 import { DESCRIBE_CLUSTER, METADATA } from '../../../src/kafka/requests/metadata.ts';
 import { PRODUCE } from '../../../src/kafka/requests/produce.ts';
+import { ALTER_PARTITION_REASSIGNMENTS } from '../../../src/kafka/requests/reassignments.ts';
 import { DESCRIBE_LOG_DIRS } from '../../../src/kafka/requests/storage.ts';
 import { CREATE_TOPICS } from '../../../src/kafka/requests/topics.ts';
 import { KAFKA_GROUPS_LOG } from '../../../src/wire/hidden-logs.ts';
+import { NO_CHANGE } from '../../../src/replica/settings.ts';
 import type { KafkaConnection } from '../../sim/kafka/connection.ts';
 import { joinRequest } from '../../sim/kafka/group-requests.ts';
 import { KafkaStory } from '../../sim/kafka/story.ts';
@@ -172,6 +174,34 @@ test('a topic lists its declared number of replicas, and repeats an id while a n
   assert.equal(await shapes(), ['1 on 1', '2 on 2', '3 on 2']);
   await restart(story.nodes[1], null);
   assert.equal(await shapes(), ['1 on 1', '2 on 1', '3 on 1']);
+});
+
+test('a reassignment changes the declared factor, adds the replicas that it needs, and removes none', async () => {
+  const [node, other] = story.nodes;
+  const name = 'orders';
+  const topics = [{ name, partitionCount: 2, replicationFactor: 1, configs: [] }];
+  await story.ask(node, CREATE_TOPICS, { topics, timeoutMs: 10_000, validateOnly: false });
+  const { directory } = node.node!;
+  const logs = [name, `${name}.p0`, `${name}.p1`];
+  for (const one of logs)
+    await story.finish(directory.alter(directory.find(one), { ...NO_CHANGE, replication: 1 }));
+  const [a, b, c] = Object.values((await viewFrom(node)).ids);
+  const reassign = async (...lists: number[][]): Promise<string> => {
+    const partitions = lists.map((replicas, index) => ({ index, replicas }));
+    const request = { timeoutMs: 10_000, topics: [{ name, partitions }] };
+    const { error } = (await story.ask(node, ALTER_PARTITION_REASSIGNMENTS, request)).topics[0].partitions[0];
+    const [found] = (await story.ask(other, METADATA, { topics: [name], allowsCreation: false })).topics;
+    const real = logs.map((one) => directory.find(one).log.settings.replication);
+    return `error ${error}, listed ${found.partitions.map(({ replicas }) => replicas.length)}, real ${real}`;
+  };
+  const unchanged = 'listed 1,1, real 1,1,1';
+  assert.is(await reassign([a, b]), `error 39, ${unchanged}`, 'only one partition');
+  assert.is(await reassign([a, b], [a, b, c]), `error 39, ${unchanged}`, 'different factors');
+  assert.is(await reassign([a, 99], [a, 99]), `error 39, ${unchanged}`, 'an unknown broker');
+  assert.is(await reassign([a, b, c, a], [a, b, c, a]), `error 38, ${unchanged}`, 'too few nodes');
+  assert.is(await reassign([a, b], [b, c]), 'error 0, listed 2,2, real 3,3,3');
+  assert.is(await reassign([a, a], [a, a]), 'error 39, listed 2,2, real 3,3,3', 'a move');
+  assert.is(await reassign([a], [b]), 'error 0, listed 1,1, real 3,3,3');
 });
 
 test.run();

@@ -8,6 +8,7 @@ import { Prng, testSeed } from '../../../support/prng.ts';
 import { endAll, serve, skipUnless, temporaryFolder, until } from '../../../support/sidecar.ts';
 import { freePorts, newClusterId, startBroker } from '../broker.mjs';
 import { JARS } from '../programs.mjs';
+import { compareAdministration } from './administration.ts';
 import { Comparison } from './comparison.ts';
 import { Sequence } from './sequence.ts';
 import { Target } from './target.ts';
@@ -100,6 +101,7 @@ export async function compareWithKafka(nodeCount: 1 | 3): Promise<void> {
     await startKafka(nodeCount),
     await (nodeCount === 1 ? startNode() : startCluster()),
   );
+  await compareAdministration(both, nodeCount);
   await new Sequence(both, prng, 'topic-', factors).run();
   console.log([`# ${both.count} comparisons; listed differences:`, ...both.listed].join('\n#   '));
   assert.is(both.failureCount, 0, 'fix these differences, or add them to differences.mjs');
