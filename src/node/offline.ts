@@ -36,7 +36,7 @@ import { LogFiles, LOGS, missingFolders, TRASH } from './logs/files.ts';
 import type { FoundLog } from './logs/files.ts';
 import { RestoreError } from './logs/restore.ts';
 import { isUnbegun } from './logs/unbegun.ts';
-import { planSalvage, type SalvagePlan } from './remedy/plan.ts';
+import { type CheckedLog, planSalvage, type SalvagePlan } from './remedy/plan.ts';
 import { putSnapshotsAside, readSnapshots, type StoredLog, storeSnapshot } from './remedy/snapshots.ts';
 
 const OFFLINE_SEGMENT_BYTES = 64 * 1024 * 1024;
@@ -154,10 +154,7 @@ async function examineLog(
       ? 'start the node, and the other replicas repair or replace this one'
       : 'the log takes no records until that is accepted (--accept-loss)';
     if (rebuild.fault !== '') faults.push(`${directory}: ${rebuild.fault}: ${remedy}`);
-    // Damage is a finding of its own, which the operator can accept.
-    const mapFault = report.damage.length > 0 ? null : faultOfBlockMap(rebuild.state, manifests);
-    const mapRemedy = plan === null || hasPeers ? 'replace this replica, or restore the log' : 'put the file back, or use --accept-loss';
-    if (mapFault !== null) faults.push(`${directory}: ${mapFault}: ${mapRemedy}`);
+    faults.push(...blockMapFaults(checked, manifests, plan !== null && !hasPeers));
     const damage = [...report.damage, ...missingSegments(directory, report, rebuild)];
     const lacksEnd = isAhead || report.segments === 0 || isEndUnknown(report);
     const accepted = acceptedDamage(damage, rebuild.state);
@@ -177,6 +174,16 @@ async function acceptedBeforeRestore(
   if (damage.length === 0) return [];
   const state = (await readSnapshots({ ...stored, logUid: Buffer.from(formerUid!, 'hex') })).at(-1);
   return state === undefined ? [] : acceptedDamage(damage, state);
+}
+
+function blockMapFaults(
+  { directory, report, rebuild }: Pick<CheckedLog, 'directory' | 'report' | 'rebuild'>, manifests: Set<number>,
+  canAcceptLoss: boolean,
+): string[] {
+  // Damage is a finding of its own, which the operator can accept.
+  const fault = report.damage.length > 0 ? null : faultOfBlockMap(rebuild.state, manifests);
+  const remedy = canAcceptLoss ? 'put the file back, or use --accept-loss' : 'replace this replica, or restore the log';
+  return fault === null ? [] : [`${directory}: ${fault}: ${remedy}`];
 }
 
 function faultOfBlockMap({ modules, logStart, nextOffset }: ReplicaState, manifests: Set<number>): string | null {
