@@ -151,7 +151,9 @@ fetch_sqs_long() {
 fetch_schemathesis() {
   local folder=${schemathesis%/bin/*}
   [[ -x $schemathesis ]] && return
-  python3 -m venv "$folder" && timeout 300 "$folder/bin/pip" install -q "schemathesis==$schemathesis_version"
+  # An interrupted installation can leave the package without its program, and pip would then do nothing.
+  python3 -m venv --clear "$folder" &&
+    timeout 300 "$folder/bin/pip" install -q "schemathesis==$schemathesis_version"
 }
 
 # The earlier releases, built from the git history.
