@@ -260,9 +260,11 @@ test('a replica whose log ends below its snapshot is lost, and opens all the sam
   void leader.world!.node.stop().then(() => (stopped = true));
   await cluster.until('the end', () => stopped);
   assert.ok(leader.disk.media.files().some(([path]) => path.includes('/snapshot-')));
-  // The header of the second entry, behind the founding one.
-  const second = HEAD + batchSize(leader.disk.contents(segments(leader)[0]!), HEAD);
-  await spoilAndStart(leader, 0, [MARK_POSITIONS[0] + 20, MARK_POSITIONS[1] + 20, second + 20]);
+  // Every header after the founding one is damaged, because the replica would keep a valid entry after a gap.
+  const bytes = leader.disk.contents(segments(leader)[0]!);
+  const headers: number[] = [];
+  for (let at = HEAD + batchSize(bytes, HEAD); at < bytes.length; at += batchSize(bytes, at)) headers.push(at);
+  await spoilAndStart(leader, 0, [...MARK_POSITIONS, ...headers].map((position) => position + 20));
   assert.ok(leader.isOpen, leader.world!.node.directory.find(LOG)?.here?.failure);
   assert.is(leader.log.lastIndex, 1);
   assert.is(leader.group.core.serving, 'lost');
