@@ -81,7 +81,7 @@ export async function planRecovery({ disk, newId, nowMs, yieldTurn }: RecoverOpt
     lost: [...catalog.logs.values()].filter(({ uid }) => uid !== catalogUid && !isOver(uid) && !here.has(uid)).map(({ name }) => name),
     carryOut: async () => {
       // If this fails, the journal stays, and the next startup tries again.
-      await replayWriteJournal(disk, () => {});
+      await replayWriteJournal(disk, () => {}, { acceptsLoss: true });
       await keepIdentity(disk, { ...identity, ...version, isRecovering: true });
       const given: string[] = [];
       for (const log of found) {

@@ -186,6 +186,30 @@ test('a hole that only read errors cause is given up only on a disk that stores 
   assert.equal(await outcomes(disk, logs), COMPLETE);
 });
 
+test('an unreadable hole waits until its block can be read, although the log has a later copy', async () => {
+  const { disk, logs, frames } = await afterPowerCut();
+  disk.makeUnreadable(FILE, frames.at(-5).at / BLOCK);
+  assert.equal(await outcomes(disk, logs), ['complete', 'unknown', 'kept']);
+  disk.makeReadable();
+  assert.equal(await outcomes(disk, logs), COMPLETE);
+});
+
+test('accepting the loss of an unreadable hole costs only its own entry', async () => {
+  const { disk, logs, quiet, frames } = await afterPowerCut();
+  disk.makeUnreadable(FILE, frames.at(-5).at / BLOCK);
+  await replay(disk);
+  await replayWriteJournal(disk, () => {}, { acceptsLoss: true });
+  assert.equal(await outcomes(disk, logs), ['complete', [quiet.model.lastIndex - 1], 'removed']);
+});
+
+test('an unreadable hole does not matter if the segment has its entry', async () => {
+  const { disk: live, logs, append } = await begin();
+  for (const one of [...logs, ...logs]) await append(one);
+  const disk = live.crash({ keep: 'all' });
+  disk.makeUnreadable(FILE, (await readWriteJournal(disk)).frames.at(-3).at / BLOCK);
+  assert.equal(await outcomes(disk, logs), COMPLETE);
+});
+
 test('a lost header loses nothing', async () => {
   for (const blocks of [[0], [1], [0, 1]]) {
     const { disk, logs } = await afterPowerCut();

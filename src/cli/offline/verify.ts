@@ -78,7 +78,7 @@ async function verify(disk: NodeDisk, values: OptionValues): Promise<ExitCode> {
     checks.push(check);
   }
   // The journal was kept for the losses that are accepted now.
-  if (acceptsLoss) await replayWriteJournal(disk, () => {});
+  if (acceptsLoss) await replayWriteJournal(disk, () => {}, { acceptsLoss });
   const open = findings.filter(({ settled }) => !settled).length;
   if (values['json'] === true) printJson({ ok: open === 0, dataDir: disk.root, findings, accepted, logs: checks.map(summary) });
   else await say(open === 0 ? verdictOf(findings) : `findings: ${open}`);
@@ -100,7 +100,7 @@ async function checkNodeFiles(disk: NodeDisk, acceptsLoss: boolean): Promise<Fin
     if (!(error instanceof IdentityError || error instanceof DiskError)) throw error;
     fault(messageOf(error));
   }
-  const kept = acceptsLoss ? await replayWriteJournal(disk, () => {}) : null;
+  const kept = acceptsLoss ? await replayWriteJournal(disk, () => {}, { acceptsLoss }) : null;
   if (kept?.isStillNeeded === null) fault(`the write journal could not be replayed: ${kept.reason}`);
   const merged = await readJournal(disk);
   // The next start repairs one bad copy. Only records that are bad in both are lost.

@@ -10,7 +10,7 @@ import { messageOf } from '../../segment/damage.ts';
 import { type JournalContents, readWriteJournal } from '../../segment/write-journal/contents.ts';
 import { removeWriteJournal } from '../../segment/write-journal/files.ts';
 import type { KeptJournal } from '../../segment/write-journal/journal.ts';
-import { replayInto } from '../../segment/write-journal/replay.ts';
+import { type ReplayOptions, replayInto } from '../../segment/write-journal/replay.ts';
 import { LOGS, TRASH } from '../logs/files.ts';
 import { logFoldersIn, newestSegments, whyNeeded } from './needs.ts';
 
@@ -29,11 +29,15 @@ interface Totals {
  * Resolves with null if the directory has no journal afterwards. Otherwise the logs that need the journal replay it
  * when they are opened. The directory must be locked, and no log may be open.
  */
-export async function replayWriteJournal(disk: Disk, logEvent: LogEvent): Promise<KeptJournal | null> {
+export async function replayWriteJournal(
+  disk: Disk,
+  logEvent: LogEvent,
+  options: ReplayOptions = {},
+): Promise<KeptJournal | null> {
   try {
     const contents = await readOnWorkingDisk(disk);
     if (contents === null) return null;
-    const { segments, bytes, unknownEnds, failure } = await replayAll(disk, contents);
+    const { segments, bytes, unknownEnds, failure } = await replayAll(disk, contents, options);
     if (segments > 0) logEvent('info', 'write journal replayed', { logs: segments, bytes });
     if (contents.damage !== '' && segments + unknownEnds > 0)
       logEvent('error', 'write journal is corrupt', { reason: contents.damage, logs: unknownEnds });
@@ -49,7 +53,7 @@ export async function replayWriteJournal(disk: Disk, logEvent: LogEvent): Promis
   }
 }
 
-/** A hole is given up only if it is still unreadable after the volume has stored a write. Rejects with DiskError. */
+/** A hole counts only if it is still unreadable after the volume has stored a write. Rejects with DiskError. */
 async function readOnWorkingDisk(disk: Disk): Promise<JournalContents | null> {
   const contents = await readWriteJournal(disk);
   if (contents?.isUnreadable !== true) return contents;
@@ -63,12 +67,12 @@ async function isStillNeeded(disk: Disk, journalId: number | null): Promise<bool
   return (await whyNeeded(disk, journalId)) !== '' || (await whyNeeded(disk, journalId)) !== '';
 }
 
-async function replayAll(disk: Disk, contents: JournalContents): Promise<Totals> {
+async function replayAll(disk: Disk, contents: JournalContents, options: ReplayOptions): Promise<Totals> {
   const totals: Totals = { segments: 0, bytes: 0, unknownEnds: 0, failure: '' };
   const folders = (await logFolders(disk)).values();
   const replayInTurn = async (): Promise<void> => {
     for (const folder of folders) {
-      await replayLog(disk, folder, contents, totals).catch((error: unknown) => {
+      await replayLog(disk, folder, contents, options, totals).catch((error: unknown) => {
         totals.failure = reasonOf(error);
       });
     }
@@ -92,10 +96,11 @@ async function replayLog(
   disk: Disk,
   folder: string,
   contents: JournalContents,
+  options: ReplayOptions,
   totals: Totals,
 ): Promise<void> {
   for (const path of await newestSegments(disk, folder)) {
-    const plan = await replayInto(disk, path, contents);
+    const plan = await replayInto(disk, path, contents, options);
     if (plan?.marks === null) totals.unknownEnds++;
     if (plan === null || plan.batches.length === 0) continue;
     totals.segments++;

@@ -3,18 +3,19 @@
 //
 // Invariant: a mark stops naming the journal only after all copies are synced in the segment. If a frame after
 // the last copy may be missing, the mark stays, and the log's end counts as unknown. Copies that are missing before the
-// last one leave ordinary damage below the new mark.
+// last one leave ordinary damage below the new mark, but those in unreadable blocks only once their loss is accepted.
 import { baseName, type Disk, type DiskFile, isIoError } from '../../index/disk.ts';
 import {
   type DurableMark,
   decodeHead,
   encodeMark,
+  type LogEnd,
   MARK_POSITIONS,
   MARK_SLOT_SIZE,
   SEGMENT_HEAD_SIZE,
   segmentFirstIndex,
 } from '../head.ts';
-import { advance } from '../scan.ts';
+import { advance, Scan } from '../scan.ts';
 import { endOf, type Patch, readAroundBadBlocks, writablePart } from '../unreadable.ts';
 import { type JournalContents, readWriteJournal } from './contents.ts';
 import { type Copy, lastBatchIn } from './format.ts';
@@ -23,6 +24,11 @@ export interface ReplayPlan {
   readonly batches: readonly Patch[];
   /** Both slots of the mark after the replay, or null if the segment's end is unknown. */
   readonly marks: Patch | null;
+}
+
+export interface ReplayOptions {
+  /** Gives up the copies in unreadable blocks. Otherwise a log that needs them waits, because a later read may succeed. */
+  readonly acceptsLoss?: boolean;
 }
 
 export interface SegmentStart {
@@ -97,14 +103,32 @@ export async function replayInto(
   disk: Disk,
   path: string,
   contents: JournalContents,
+  { acceptsLoss = false }: ReplayOptions = {},
 ): Promise<ReplayPlan | null> {
-  const plan = planReplay(await withFile(await disk.open(path, 'read'), readSegmentStart), contents);
+  const start = await withFile(await disk.open(path, 'read'), readSegmentStart);
+  const plan = planReplay(start, contents);
   if (plan === null) return null;
   return withFile(await disk.open(path, 'write'), async (file) => {
     const isComplete = await writeAndSync(file, plan.batches);
-    const isMarked = isComplete && plan.marks !== null && (await writeAndSync(file, [plan.marks]));
+    const waits = contents.isUnreadable && !acceptsLoss && (await hasGap(file, start.mark!.end, plan));
+    const isMarked = isComplete && !waits && plan.marks !== null && (await writeAndSync(file, [plan.marks]));
     return isMarked ? plan : { ...plan, marks: null };
   });
+}
+
+/** Whether the segment lacks a batch between its mark and the last copy that was written into it. */
+async function hasGap(file: DiskFile, markedEnd: LogEnd, { batches }: ReplayPlan): Promise<boolean> {
+  const scan = new Scan(markedEnd.copy(), {
+    file,
+    limit: batches.at(-1)?.position ?? 0,
+    bodiesFrom: 0,
+    controlBodies: false,
+    visit: null,
+    betweenReads: null,
+    reportsBadBlocks: true,
+  });
+  await scan.run();
+  return scan.fault !== '';
 }
 
 function withFile<T>(file: DiskFile, use: (file: DiskFile) => Promise<T>): Promise<T> {

@@ -15,6 +15,8 @@ import { Survey } from './survey.ts';
 import { drawRounds, type Round, type RoundWishes } from './rounds.ts';
 
 const BUSY_THINK_US = 16_000;
+/** Few runs with every kind of target leave a corrupt frame between intact ones, so some runs damage only those. */
+const RECENT_FRAMES_EVERY = 14;
 const ENDINGS: readonly Ending[] = ['stop', 'kill', 'power', 'power', 'tear', 'tear'];
 
 export interface DamageWishes extends RoundWishes {
@@ -35,7 +37,7 @@ export class DamageWorld {
 
   constructor(seed: number, lines: ((line: string) => void) | null, wishes: DamageWishes = {}) {
     this.#seed = seed;
-    this.#wishes = wishes;
+    this.#wishes = seed % RECENT_FRAMES_EVERY === 0 ? { targets: ['recent frame'], ...wishes } : wishes;
     this.#site = new Site(seed, wishes.nodeCount ?? (seed % 2 === 0 ? 1 : 3), lines);
     this.scheduler = this.#site.scheduler;
     this.#apps = new Apps(this.#site);
