@@ -6,6 +6,7 @@ import { compactionBugs } from './compaction-bugs.ts';
 import { corruptionBugs } from './corruption-bugs.ts';
 import { damageBugs } from './damage-bugs.ts';
 import { remedyBugs } from './remedy-bugs.ts';
+import { stallBugs } from './stall-bugs.ts';
 import { fairBugs } from './fair-bugs.ts';
 import { forwardBugs } from './forward-bugs.ts';
 import { groupBugs } from './group-bugs.ts';
@@ -32,6 +33,7 @@ export const bugs: readonly Patch[] = [
   ...journalBugs,
   ...damageBugs,
   ...remedyBugs,
+  ...stallBugs,
   ...groupBugs,
   ...fairBugs,
   ...queueBugs,

@@ -19,6 +19,7 @@ which worlds
   --seconds S        simulated seconds with faults, instead of what the seed says
   --without a,b      leave these faults out
   --links            nodes talk over the connections that ship, with a bandwidth, instead of by single messages
+  --stalls           single disk operations take seconds; this combines with every kind of world below
   --operator         an operator grows, replaces, removes, restores and recovers nodes, instead of faults
   --partial          disks stall or fail, and paths between nodes break, for longer than a client waits
   --journal          busy logs share the write journal, under crashes, failed syncs and corruption
@@ -41,6 +42,7 @@ which worlds
   --bucket           three machines start, pause and die on one bucket, which fails
   --rollouts         a supervisor runs five good or failed rollouts on one bucket, whose objects expire
 what is told
+  --coverage         fail if some event never happened in these worlds, such as an election or a repair
   --trace            the readable trace (long)
   --shrink           look for a shorter world with fewer faults that fails the same way
   --quiet            no line per world
@@ -75,6 +77,8 @@ export interface Arguments extends WorldWishes {
   allSizes: boolean;
   seeds: number;
   minutes: number;
+  /** The run fails if some coverage mark is missing. */
+  coverage: boolean;
   trace: boolean;
   shrink: boolean;
   quiet: boolean;
@@ -87,7 +91,7 @@ export interface Arguments extends WorldWishes {
 }
 
 const WITH_VALUE = new Set(['seed', 'seeds', 'minutes', 'nodes', 'seconds', 'without', 'mutant', 'focus', 'part']);
-const ALONE = new Set([...WORLD_KINDS, 'links', 'trace', 'shrink', 'quiet', 'mutants', 'renew-table', 'help']);
+const ALONE = new Set([...WORLD_KINDS, 'links', 'stalls', 'coverage', 'trace', 'shrink', 'quiet', 'mutants', 'renew-table', 'help']);
 
 /** `planted` are the names of all planted bugs. Throws UsageError. */
 export function parseArguments(words: readonly string[], planted: readonly string[]): Arguments {
@@ -100,6 +104,8 @@ export function parseArguments(words: readonly string[], planted: readonly strin
   const mutants = names('mutant', text('mutant'), planted);
   if (mutants.length > 1 && !values.has('mutants')) throw new UsageError('--mutant wants one name unless --mutants is given, too');
   if (values.has('renew-table') && !values.has('mutants')) throw new UsageError('--renew-table goes with --mutants');
+  const narrower = ['focus', 'mutants', ...WORLD_KINDS].find((name) => values.has(name));
+  if (values.has('coverage') && narrower !== undefined) throw new UsageError(`--coverage does not go with --${narrower}`);
   const seconds = values.get('seconds');
   return {
     seed: list[0]!,
@@ -112,6 +118,8 @@ export function parseArguments(words: readonly string[], planted: readonly strin
     seconds: seconds === undefined ? undefined : positive('seconds', seconds),
     without,
     links: values.has('links'),
+    stalls: values.has('stalls'),
+    coverage: values.has('coverage'),
     kind: WORLD_KINDS.find((kind) => values.has(kind)),
     trace: values.has('trace'),
     shrink: values.has('shrink'),

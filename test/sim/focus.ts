@@ -1,6 +1,7 @@
 // Worlds of their own for the coverage marks and the planted bugs that few ordinary seeds reach. Each keeps what
 // its seed draws, but has few faults, often, in a setting where they show.
-import type { FaultRates, SimOptions } from './options.ts';
+import { Durability } from '../../src/wire/ops.ts';
+import type { FaultRates, LogPlan, SimOptions } from './options.ts';
 import { FAULT_KINDS } from './options.ts';
 
 export interface Focus {
@@ -10,6 +11,8 @@ export interface Focus {
   readonly nodeCount: number;
   readonly faults: Partial<FaultRates>;
   readonly changes: Partial<SimOptions>;
+  /** The groups of disk operations that stall (node/disk-stalls.ts). */
+  readonly stalls?: RegExp;
 }
 
 /** Records stay and are read from disk, so damage is met. */
@@ -40,6 +43,19 @@ const FEW_WRITERS = {
   admins: 1,
   rogues: 0,
 };
+
+/** With this many logs, each is trimmed about once a second. */
+const FOUR_LOGS = ['a', 'b', 'c', 'd'].map(
+  (name): LogPlan => ({
+    name,
+    durability: Durability.FSYNC,
+    intervalMs: 0,
+    retainBytes: 0,
+    retainMs: 0,
+    fenced: false,
+    replication: 0,
+  }),
+);
 
 export const FOCUSES: readonly Focus[] = [
   {
@@ -117,11 +133,31 @@ export const FOCUSES: readonly Focus[] = [
       network: SLOW_NETWORK,
     },
   },
+  {
+    // A sole voter with several terms in its closed segments gets replicas while its log is trimmed.
+    name: 'growth',
+    nodeCount: 3,
+    faults: { kill: 0.7 },
+    changes: {
+      logs: FOUR_LOGS,
+      trims: true,
+      cacheBytes: 0,
+      seconds: 14,
+      growsFrom1: true,
+      joinsLate: 14,
+      recordBytesMax: 400,
+      thinkUs: 300_000,
+      depth: 2,
+      scratchLogs: 0,
+      clients: { ...FEW_WRITERS, plain: 8, fetchers: 0 },
+    },
+    stalls: /^read seg header/,
+  },
 ];
 
 export function withFocus(options: SimOptions, { faults: rates, changes }: Focus): SimOptions {
   const faults = { ...options.faults };
   for (const kind of FAULT_KINDS) faults[kind] = rates[kind] ?? 0;
   const logs = options.logs.map((log) => ({ ...log, retainBytes: 0, retainMs: 0 }));
-  return { ...options, ...changes, faults, logs };
+  return { ...options, logs, ...changes, faults };
 }

@@ -15,8 +15,6 @@ import { optionsOf, sortFlags, worldOf } from './worlds.ts';
 const MINUTE_MS = 60_000;
 /** A world whose time stands still for so long hangs. */
 const STILL_MS = 60_000;
-/** A set of so many seeds must have reached every coverage mark. */
-const COVERAGE_SEEDS_MIN = 160;
 /** About nine of ten focused worlds reach their mark. */
 const FOCUS_TRIES = 8;
 /** Of --nodes all. */
@@ -65,9 +63,8 @@ async function runSeeds(wishes: Arguments): Promise<number> {
   };
   for (const { seed, nodeCount } of worldsOf(wishes, began)) await run(seed, { ...wishes, nodeCount });
 
-  const mustCover = count >= COVERAGE_SEEDS_MIN && !wishes.kind && !wishes.focus;
   const largest = wishes.allSizes ? 3 : wishes.nodeCount;
-  const missingMarks = (): string[] => (mustCover ? totals.missing(largest) : []);
+  const missingMarks = (): string[] => (wishes.coverage ? totals.missing(largest) : []);
   for (const focus of FOCUSES) {
     const focused = { ...wishes, focus, seconds: undefined, without: [], shrink: false };
     for (let i = 0; i < FOCUS_TRIES && missingMarks().some((mark) => mark === focus.mark); i++) {
@@ -118,11 +115,12 @@ function report(count: number, failures: number, totals: Counters, speeds: numbe
 }
 
 function replayCommand(seed: number, wishes: Arguments): string {
-  const { seconds, without, links, mutant } = wishes;
+  const { seconds, without, links, stalls, mutant } = wishes;
   const parts = [`npm run sim -- --seed ${seed} ${sortFlags(wishes)} --trace`];
   if (seconds !== undefined) parts.push(`--seconds ${seconds}`);
   if (without !== undefined && without.length > 0) parts.push(`--without ${without.join(',')}`);
   if (links === true) parts.push('--links');
+  if (stalls === true) parts.push('--stalls');
   if (mutant !== '') parts.push(`--mutant ${mutant}`);
   return parts.join(' ');
 }

@@ -47,6 +47,7 @@ export const MUTANTS: readonly Mutant[] = [
   { name: 'clock-jump-believed', nodes: 1, what: 'a wall clock that jumps is believed: age retention deletes young records', needs: ['clockJump'] },
   { name: 'clock-at-start-believed', nodes: 1, what: 'a start believes the wall clock at once: age retention deletes young records', needs: ['clockJump'] },
   { name: 'damaged-body-served', nodes: 3, what: 'the checksum of a body is not looked at before it is served', focus: 'repair' },
+  { name: 'terms-read-past-a-trim', nodes: 3, what: 'a sole voter that gets replicas asks for the term of an entry that was just trimmed', focus: 'growth' },
   { name: 'fence-ignored', nodes: 1, what: 'a produce under an old fence is taken' },
   { name: 'position-set-without-comparing', nodes: 1, what: 'PUT_POSITION does not compare with what is there' },
   { name: 'refusal-before-its-tail-commits', nodes: 1, what: 'a refusal is sent before what it was judged against is committed', focus: 'cuts' },

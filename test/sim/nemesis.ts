@@ -18,6 +18,7 @@ import { TraceKind } from './core/trace.ts';
 import type { Trace } from './core/trace.ts';
 import type { History } from './history/history.ts';
 import type { Network } from './net/network.ts';
+import { DiskStalls } from './node/disk-stalls.ts';
 import type { SimNode } from './node/sim-node.ts';
 import { CLUSTER_KINDS, FAULT_KINDS } from './options.ts';
 import type { FaultKind, SimOptions } from './options.ts';
@@ -91,6 +92,7 @@ export class Nemesis {
     this.stopped = true;
     trace.say(TraceKind.FAULT, 'all faults end');
     network.heal();
+    DiskStalls.of(this.#world.scheduler)?.end();
     for (const node of nodes) {
       node.resume();
       node.disk.clearFaults();

@@ -16,6 +16,7 @@ import { KafkaWorld } from './kafka/world.ts';
 import { KeyStreamWorld } from './key-streams/world.ts';
 import { MirrorWorld } from './mirrors/world.ts';
 import { MixWorld } from './mix/world.ts';
+import { DiskStalls } from './node/disk-stalls.ts';
 import { OperatorWorld } from './operator/world.ts';
 import { drawOptions, type OptionWishes, type SimOptions } from './options.ts';
 import { PartialWorld } from './partial/world.ts';
@@ -50,6 +51,8 @@ const KINDS = {
 
 export interface WorldWishes extends OptionWishes {
   readonly focus: Focus | undefined;
+  /** Single disk operations take seconds. */
+  readonly stalls?: boolean;
 }
 
 export function optionsOf(seed: number, wishes: WorldWishes): SimOptions {
@@ -60,6 +63,7 @@ export function optionsOf(seed: number, wishes: WorldWishes): SimOptions {
 
 export function worldOf(seed: number, wishes: WorldWishes, lines: ((line: string) => void) | null) {
   const world = wishes.kind ? new KINDS[wishes.kind](seed, lines) : new World(optionsOf(seed, wishes), lines);
+  if (wishes.stalls || wishes.focus?.stalls) new DiskStalls(world.scheduler, seed, wishes.focus?.stalls);
   if (!usesJournal(seed) || wishes.kind === 'damage' || wishes.kind === 'remedies') return world;
   const journal = new JournalUse(world.scheduler, seed);
   const run = async (): Promise<WorldResult> => {

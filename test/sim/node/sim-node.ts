@@ -37,6 +37,7 @@ import { ask } from '../net/calls.ts';
 import type { Asker } from '../net/calls.ts';
 import type { MessageNet } from '../net/messages.ts';
 import type { SimSocket } from '../net/stream.ts';
+import { DiskStalls } from './disk-stalls.ts';
 import { DiskPace } from './disk-pace.ts';
 import type { DiskPaceOptions } from './disk-pace.ts';
 import { MessagePeers } from './message-peers.ts';
@@ -575,7 +576,11 @@ export class SimNode {
     this.#trace.add(TraceKind.DISK, operation.number, operation.position, operation.length);
     const { folder, untilUs } = this.#stall;
     const isStalled = untilUs > this.#scheduler.nowUs && operation.call === 'write' && operation.path.startsWith(folder);
-    const stallUs = isStalled ? untilUs - this.#scheduler.nowUs : 0;
+    const stalls = DiskStalls.of(this.#scheduler);
+    stalls?.perhapsRoll(this.node, operation);
+    const singleStallUs = stalls?.delayOf(operation) ?? 0;
+    if (singleStallUs > 0) this.#trace.say(TraceKind.FAULT, `${this.name} stalls in ${operation.call} ${operation.path} for ${singleStallUs} us`);
+    const stallUs = singleStallUs + (isStalled ? untilUs - this.#scheduler.nowUs : 0);
     const proceed = (): void => process.later(stallUs + this.pace.duration(operation.call, operation.length), end);
     if (this.delayDisk?.(operation, proceed) !== true) proceed();
   }
