@@ -819,7 +819,7 @@ export const AREAS = {
     steps: ['conformance', 'clients', 'extension-mutants', 'conformance-mutants'],
   },
   simulator: {
-    tests: ['test/sim/', 'test/planted/'],
+    tests: ['test/sim/', 'test/planted/', 'test/search/'],
     slow: ['test/sim/outage'],
     long: ['test/sim/sim'],
     simulations: ['same-traces'],
