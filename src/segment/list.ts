@@ -64,6 +64,11 @@ export class SegmentList {
     return this.#lastWhere((segment) => timeBefore(segment) < ms);
   }
 
+  /** False once a trim or a truncation has removed the segment. */
+  has(segment: Segment): boolean {
+    return this.withIndex(segment.firstIndex) === segment;
+  }
+
   /** The segment after `segment`, or null. */
   after(segment: Segment): Segment | null {
     const next = this.#positionWhere((other) => other.firstIndex <= segment.firstIndex) + 1;

@@ -164,14 +164,19 @@ export class Lookup {
     return new LogEnd(position, previous, term, this.offsetAtIndex(fromIndex), time);
   }
 
-  /** Opens a segment's files, which the cache keeps. Rejects with DiskError. */
+  /** Opens a segment's files, which the cache keeps, unless it has left the log. Rejects with DiskError. */
   async load(segment: Segment): Promise<void> {
     segment.pin();
     try {
-      for (let wait = this.#handles.open(segment); wait !== null; wait = this.#handles.open(segment)) await wait;
+      for (let wait = this.#open(segment); wait !== null; wait = this.#open(segment)) await wait;
     } finally {
       segment.unpin();
     }
+  }
+
+  /** A trim or a truncation may remove the segment after a ColdError. The repeated question then does not need it. */
+  #open(segment: Segment): Promise<void> | null {
+    return this.#list.has(segment) ? this.#handles.open(segment) : null;
   }
 
   /** Asks a question of the index of a segment. Throws ColdError. */
@@ -205,7 +210,8 @@ export class Lookup {
   async #loadTerms(segment: Segment): Promise<void> {
     segment.pin();
     try {
-      for (let wait = this.#handles.open(segment); wait !== null; wait = this.#handles.open(segment)) await wait;
+      for (let wait = this.#open(segment); wait !== null; wait = this.#open(segment)) await wait;
+      if (!this.#list.has(segment)) return;
       const { cutCount } = this.#tail;
       const last = Math.min(segment.end.index, this.#tail.firstIndex - 1);
       const headers = new HeaderReader(segment, last, () => this.#tail.cutCount === cutCount);
