@@ -101,7 +101,7 @@ export class HandleCache {
     if (this.#open.delete(segment)) await segment.dropFiles();
   }
 
-  /** Closes the files of a segment that its log is about to change; the caller has set `busy`. */
+  /** Closes the files of a segment that its log is about to change. The caller has set `busy`, or unlisted it. */
   async reclaim(segment: Segment): Promise<void> {
     await this.#opening.get(segment)?.catch(() => {});
     await this.drop(segment);

@@ -72,10 +72,15 @@ export class Reader {
   async readStored(index: number, maxBytes: number, limitIndex: number): Promise<StoredRange | null> {
     const segment = this.#list.withIndex(index);
     if (index < segment.firstIndex) throw new TrimmedError(index, segment.firstIndex);
+    const { cutCount } = this.#tail;
     segment.pin();
     try {
       // No turn may pass between the last `open` and the use of the files, because a close in between would take them away.
-      for (let wait = this.#handles.open(segment); wait !== null; wait = this.#handles.open(segment)) await this.#opened(segment, wait);
+      for (let wait = this.#handles.open(segment); wait !== null; wait = this.#handles.open(segment)) {
+        await this.#opened(segment, wait);
+        // A truncation may have removed the segment.
+        if (this.#tail.cutCount !== cutCount) return null;
+      }
       if (index > segment.end.index) return this.#behind(segment, index);
       // While a truncation has not reached the file, memory is newer than the file.
       const limit = Math.min(limitIndex, segment.end.index, Math.max(index, this.#tail.firstIndex - 1));

@@ -121,8 +121,10 @@ export async function performCut(cut: PendingCut, commitIndex: number, tools: Cu
       ({ state, end }) => state === SegmentState.SEALED && end.index + 1 === segment.firstIndex,
     );
     if (previous !== undefined) await clearSuccessorFlag(tools, previous);
+    // An opening that is in progress may write an index, whose name the next segment can have too.
+    await tools.handles.reclaim(segment);
     await removeSegment(tools.disk, segment);
-    await (segment.state === SegmentState.SEALED ? tools.handles.drop(segment) : segment.dropFiles());
+    await segment.dropFiles();
   }
   const { target, end } = cut;
   if (target.state === SegmentState.PLANNED) return;
