@@ -81,4 +81,16 @@ test('a TRIM succeeds if retention deletes the segment with its offset meanwhile
   assert.equal(errorEvents(world), []);
 });
 
+test('a subscription continues if only the control entries before its next record are trimmed', async () => {
+  const cold = await coldWorld();
+  const { world, client } = cold;
+  const id = client.sendSubscribe('default', { value: 1, creditBytes: 1 });
+  await world.settle();
+  const firstSize = client.delivered(id).bytes.length;
+  await trimWhileQueued(cold, () => client.credit(id, firstSize));
+  const { bytes, end } = client.delivered(id);
+  assert.is(end?.code, undefined);
+  assert.is(baseOffset(bytes, firstSize), 2);
+});
+
 test.run();

@@ -10,6 +10,7 @@ import { isBeyondEnd, judgeStart, readErrorOptions, specOf, startOf } from '../.
 import type { LogWait, ReadSpec } from '../../replica/read.ts';
 import type { LogReplica } from '../../replica/replica.ts';
 import { ColdError } from '../../segment/lookup.ts';
+import { TrimmedError } from '../../segment/reader.ts';
 import type { Writer } from '../../wire/bytes.ts';
 import { ErrorCode } from '../../wire/errors.ts';
 import type { ErrorOptions } from '../../wire/errors.ts';
@@ -209,6 +210,8 @@ export abstract class StartingRead implements LogWait, StoredReader, Waiting {
     const isTrimmed = this.offset === NONE ? log.firstIndex !== this.#firstIndex : this.offset < logStart;
     // If the records were trimmed during the read, or the log was deleted, the next judgment says so.
     if (isTrimmed || condition.reads !== 0) return this.advance();
+    // Only control entries before the next record were trimmed.
+    if (error instanceof TrimmedError && this.offset >= log.firstOffset) return this.advance();
     const { code, options } = this.replica.readFailure(error);
     this.fail(code, options);
   }
