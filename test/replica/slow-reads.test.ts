@@ -93,4 +93,16 @@ test('a subscription continues if only the control entries before its next recor
   assert.is(baseOffset(bytes, firstSize), 2);
 });
 
+test('a FETCH does not wait for more records of a log that was deleted during its read', async () => {
+  const { slow, world, client } = await coldWorld();
+  slow.hold(({ call, path }) => call === 'read' && path.endsWith('.seg'));
+  const id = client.sendFetch('default', { value: RECORD_COUNT - 1, minBytes: 500_000, maxWaitMs: 30_000 });
+  await world.settle();
+  assert.ok(slow.isHeld);
+  await client.deleteLog('default');
+  slow.release();
+  await world.settle();
+  assert.is(client.fetched(id)?.code, 'LOG_NOT_FOUND');
+});
+
 test.run();

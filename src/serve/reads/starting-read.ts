@@ -167,6 +167,8 @@ export abstract class StartingRead implements LogWait, StoredReader, Waiting {
 
   /** Waits until `bytes` more were committed (Infinity: for a confirmation), or the deadline. */
   protected wait(bytes: number): void {
+    // The log may have ended during a read from disk, and would not wake this request.
+    if (this.replica.condition.reads !== 0) return this.fail(this.replica.condition.reads);
     if (this.replica.group.isCutOff) return this.fail(ErrorCode.NO_LEADER);
     this.#waiting = true;
     // After a wait everything is judged again (SL-READ-11).
