@@ -286,9 +286,10 @@ export class LogUpkeep {
     if (log.state !== LogState.OPEN) return;
     const before = log.segmentSummaries().length;
     const trimming = log.trimPrefix(logStart, Math.min(this.snapshots.safeIndex + 1, this.replica.group.neededFromIndex, this.#neededByBlocks()));
+    const trimmedCount = before - log.segmentSummaries().length;
     this.replica.group.trimmed();
     await trimming;
-    this.#context.counters.segmentsTrimmed += before - log.segmentSummaries().length;
+    this.#context.counters.segmentsTrimmed += trimmedCount;
   }
 
   /** Proposes an entry, so that there is a second index to make a snapshot of. The tick after its commit goes on. */

@@ -105,4 +105,16 @@ test('a FETCH does not wait for more records of a log that was deleted during it
   assert.is(client.fetched(id)?.code, 'LOG_NOT_FOUND');
 });
 
+test('the count of trimmed segments ignores the segments that begin during a trim', async () => {
+  const { slow, world, client } = await coldWorld();
+  slow.hold(({ call, path }) => call === 'unlink' && path.endsWith('.seg'));
+  await client.trim('default', 2);
+  await world.advance(3_000);
+  assert.ok(slow.isHeld);
+  for (let i = 0; i < 6; i++) await client.produce('default', sized(400_000));
+  slow.release();
+  await world.settle();
+  assert.is(world.node.counters.segmentsTrimmed, 1);
+});
+
 test.run();
