@@ -521,6 +521,8 @@ export class LogReplica implements GroupEvents, PendingVisitor<Session> {
 
   /** How a read that failed is answered. */
   readFailure(error: unknown): { code: ErrorCode; options: ErrorOptions } {
+    // The files of a log that was deleted or closed during the read may have moved, which is no damage.
+    if (this.condition.reads !== 0) return { code: this.condition.reads, options: {} };
     // The records were trimmed while the read waited for the disk. The answer is that to a read after the trim.
     if (error instanceof TrimmedError) return { code: ErrorCode.OFFSET_OUT_OF_RANGE, options: {} };
     if (error instanceof DamageError) {

@@ -184,8 +184,6 @@ export class Client {
       },
       (error: unknown) => {
         ended();
-        // If the log was deleted meanwhile, that is the reason, not the disk.
-        if (log.condition.reads !== 0) return this.fail(id, op, log.condition.reads, {});
         const { code, options } = log.readFailure(error);
         this.fail(id, op, code, options);
       },

@@ -70,6 +70,23 @@ for (const [part, text, next] of [
   });
 }
 
+test('a Fetch reports no damage if its topic is deleted before it can read a manifest', async () => {
+  const table = await withBlock();
+  const { world } = table.node;
+  const { readGate } = world.node.context;
+  // The next entry begins a new segment, so that the manifest is in a sealed one.
+  table.replica().log.completeSegment();
+  await table.write('later=1');
+  for (let i = 0; i < readGate.limit; i++) readGate.enter();
+  const fetching = fetchCompacted(table.client, 0);
+  await table.pass(1_000);
+  assert.is(readGate.load, readGate.limit + 1);
+  assert.is((await (await world.connect()).deleteLog(TOPIC)).code, 'OK');
+  for (let i = 0; i < readGate.limit; i++) readGate.leave();
+  assert.is((await table.node.finish(fetching)).error, KafkaCode.UNKNOWN_TOPIC_OR_PARTITION);
+  assert.is(world.node.counters.damageFound, 0);
+});
+
 test('a crash after any entry of a block loses no key, and hides no later record', async () => {
   // The entries after the announcement are two batches and the manifest.
   for (let storedCount = 0; storedCount <= 3; storedCount++) {
