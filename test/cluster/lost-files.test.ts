@@ -162,14 +162,21 @@ test('where all lack the oldest segment the log goes on, nothing is copied, and 
 });
 
 test('the files of a lost replica stay while the others cannot replace them, also when the next one loses its folder', async () => {
-  // If the others found their damage early, they would repair it from this replica.
   const { story, uid, node } = await written(NO_SCRUB);
   await writeSnapshots(story, uid);
   const first = replicaOn(node, LOG)!.descriptor.replicaId;
-  for (const other of story.nodes) if (other !== node) await restartAfter(story, other, uid, loseLateBit);
+  const others = story.nodes.filter((other) => other !== node);
+  for (const other of others) await restartAfter(story, other, uid);
+  const files = [await filesOf(story, others[0]!, uid), await filesOf(story, others[1]!, uid)];
+  const votes = (other: SimNode): boolean => replicaOn(other, LOG)?.group.core.config.config.voters.some(({ replicaId }) => replicaId === first) ?? true;
   for (const loss of [loseJournal, loseFolder]) {
     const { replicaId } = replicaOn(node, LOG)!.descriptor;
     await restartAfter(story, node, uid, loss);
+    if (loss === loseJournal) {
+      // The others would repair earlier damage from this replica, before they remove it.
+      await story.until(() => !others.some(votes));
+      files.forEach(loseLateBit);
+    }
     await story.pass(30);
     assert.ok(replicaOn(node, LOG)!.descriptor.replicaId > replicaId);
     assert.is(node.node!.replicas.trash.get(uid)?.replicaId, first);
