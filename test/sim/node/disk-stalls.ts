@@ -15,6 +15,8 @@ const STALL_MIN_US = 200_000;
 const STALL_MAX_US = 4 * SECOND_US;
 /** The stalls of a run take at most this long in total, so that its deadlines still hold. */
 const TOTAL_US = 30 * SECOND_US;
+/** They also take at most this share of the time that has passed, so that a run gets past its setup. */
+const TIME_SHARE = 0.75;
 const ROLL_PAUSE_US = SECOND_US;
 
 const stalls = new WeakMap<Scheduler, DiskStalls>();
@@ -54,7 +56,7 @@ export class DiskStalls {
   /** Occasionally makes the next entries of a node's logs begin new segments. */
   perhapsRoll(node: Node | null, { call }: DiskOperation): void {
     const { nowUs } = this.#scheduler;
-    if (node === null || call !== 'sync' || this.#leftUs < STALL_MIN_US) return;
+    if (node === null || call !== 'sync' || this.#leftUs < SECOND_US) return;
     const rollUs = this.#rollUs.get(node);
     if (nowUs < (rollUs ?? 0)) return;
     this.#rollUs.set(node, nowUs + this.#prng.next(ROLL_PAUSE_US));
@@ -66,12 +68,13 @@ export class DiskStalls {
 
   /** Returns the additional microseconds that an operation takes, usually 0. */
   delayOf(operation: DiskOperation): number {
-    if (this.#leftUs < STALL_MIN_US) return 0;
     const { nowUs } = this.#scheduler;
+    const allowedUs = Math.min(this.#leftUs, Math.floor(nowUs * TIME_SHARE) - (TOTAL_US - this.#leftUs));
+    if (allowedUs < SECOND_US) return 0;
     const group = groupOf(operation);
     if (!this.#dueUs.has(group)) this.#dueUs.set(group, this.#isSelected(group) ? this.#pauseUs() : Infinity);
     if (nowUs < this.#dueUs.get(group)!) return 0;
-    const delayUs = Math.min(this.#leftUs, this.#prng.between(STALL_MIN_US, STALL_MAX_US));
+    const delayUs = Math.min(allowedUs, this.#prng.between(STALL_MIN_US, STALL_MAX_US));
     this.#dueUs.set(group, nowUs + delayUs + this.#pauseUs());
     this.#leftUs -= delayUs;
     return delayUs;
