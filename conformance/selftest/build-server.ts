@@ -6,6 +6,7 @@ import { dirname, resolve } from 'node:path';
 import { bugs } from '../../test/planted/bugs.ts';
 import { planting, PRELUDE } from '../../test/planted/plant.ts';
 import type { Patch } from '../../test/planted/plant.ts';
+import { WITHOUT_ASSERTIONS } from '../../test/planted/without-assertions.ts';
 import { faultDiskPlugin } from './fault-disk-plugin.ts';
 import { patches } from './server-mutants.ts';
 
@@ -38,7 +39,7 @@ globalThis.sidelogMutant = process.env.SIDELOG_MUTANT ?? '';
   };
 }`;
 
-export const SERVER_PATCHES: readonly Patch[] = [...bugs, ...SCENERY, ...patches];
+export const SERVER_PATCHES: readonly Patch[] = [...bugs, WITHOUT_ASSERTIONS, ...SCENERY, ...patches];
 
 /** Builds the server for tests of ordinary behavior, which need its hooks but none of the planted bugs. */
 export function buildTestServer(root: string): Promise<string> {

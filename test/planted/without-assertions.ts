@@ -1,5 +1,5 @@
-// An assertion stops these planted bugs before they harm a record. They exist to test the simulator's checkers, so
-// they run with the assertions turned off.
+// An assertion stops these planted bugs before they harm a record. They exist to test the checkers of the
+// simulator, the scenarios and the conformance suite, so they run with the assertions turned off.
 import type { Patch } from './plant.ts';
 
 const BUGS = [
@@ -10,6 +10,13 @@ const BUGS = [
   'kafka-revocation-not-awaited',
   'packs-above-the-base-deleted',
   'named-runs-deleted',
+  'delayed-key-passed',
+  'fifo-batch-unlocks-early',
+  'group-delayed-job-frees-key',
+  'group-dying-job-frees-key',
+  'growth-takes-no-lock',
+  'mirror-sweep-after-trim',
+  'series-ignored',
 ];
 
 export const WITHOUT_ASSERTIONS: Patch = {

@@ -1,4 +1,5 @@
 // A binary min-heap whose items store their own index, so that any item can be removed in O(log n).
+import { assert } from '../../wire/assert.ts';
 
 export interface HeapItem {
   /** The sort key, lowest first. Must not change while the item is in a heap. */
@@ -35,6 +36,7 @@ export class Heap<Item extends HeapItem> {
 
   /** The item must be in this heap. */
   remove(item: Item): void {
+    assert(this.#items[item.place] === item, 'a heap removes only its own item');
     const last = this.#items.pop()!;
     if (last === item) return;
     if (last.rank < item.rank) this.#rise(last, item.place);

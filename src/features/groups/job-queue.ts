@@ -11,6 +11,7 @@ import type { GroupRows, Row } from '../../replica/modules/groups/group-rows.ts'
 import { NO_KEY, Ending, usesFairness } from '../../replica/modules/groups/group-rows.ts';
 import type { GroupTable } from '../../replica/modules/groups/groups.ts';
 import { pageOf } from '../../replica/modules/groups/skipped-jobs.ts';
+import { assert } from '../../wire/assert.ts';
 import type { GroupConfig } from '../../wire/groups/group-settings.ts';
 import type { TokenParts } from '../../wire/groups/tokens.ts';
 import { LEASE_MS_AFTER_DISCONNECT, Outcome, RowState, Settle } from '../../wire/groups/groups.ts';
@@ -214,6 +215,9 @@ export class JobQueue {
   /** Reserves a row that one of the `next` methods has returned. `claim` must follow immediately. */
   pick(row: Row, worker: number): void {
     const slot = this.slots.get(row.offset)!;
+    // Only the further jobs of a FIFO receive start while their key has a running job.
+    const isInOrder = slot.key === null || slot.key.slots[0] === slot || slot.key.held > 0;
+    assert(isInOrder, 'a job does not overtake an earlier job of its key');
     this.#countPick(slot.heap === this.slots.repeated);
     this.slots.hold(slot, worker, slot.heap === this.slots.isolated);
     this.slots.lanes?.endTurn(row.key);

@@ -6,6 +6,7 @@
 import type { GroupRows, Row } from '../../replica/modules/groups/group-rows.ts';
 import { NO_KEY } from '../../replica/modules/groups/group-rows.ts';
 import { OffsetList } from '../../replica/modules/groups/offset-list.ts';
+import { assert } from '../../wire/assert.ts';
 import { NONE } from '../../wire/limits.ts';
 import type { HeapItem, PriorityQueue } from './heap.ts';
 import { Heap } from './heap.ts';
@@ -208,6 +209,7 @@ export class Slots {
    * Marks the slot as due. Also accepts a slot that is already due and may now belong in a different queue.
    */
   makeDue(slot: Slot): void {
+    assert(slot.worker === NONE, 'a running job is not offered to another worker');
     this.leaveHeap(slot);
     slot.isDue = true;
     this.#offer(slot);
@@ -225,6 +227,7 @@ export class Slots {
   }
 
   #hold(slot: Slot, worker: number, isIsolated: boolean): void {
+    assert(slot.worker === NONE, 'a job has at most one worker');
     this.leaveHeap(slot);
     slot.isDue = false;
     slot.worker = worker;

@@ -8,6 +8,7 @@ import type { ScheduleCursor } from '../../replica/modules/schedules/schedule.ts
 import type { IdRun } from '../../replica/modules/schedules/schedule-history.ts';
 import type { StoredRecord } from '../../replica/records/chunk.ts';
 import { recordEnd } from '../../replica/records/unpack.ts';
+import { assert } from '../../wire/assert.ts';
 import { BatchBuilder } from '../../wire/batch.ts';
 import { ErrorCode, hasCode, ProtocolError } from '../../wire/errors.ts';
 import { BATCH_RECORDS_MAX, BATCH_SIZE_DEFAULT } from '../../wire/limits.ts';
@@ -128,6 +129,7 @@ export class Delivery {
       } else {
         if (this.#committedNumber <= outbox.start.next) await this.#commit();
         const { batch, count, runs, due } = await this.#nextBatch();
+        assert(outbox.start.next + count <= this.#committedNumber, 'only committed releases are delivered');
         await this.#enter({
           isQuestion: false,
           expected: this.#cursor,

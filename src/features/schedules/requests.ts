@@ -5,6 +5,7 @@ import { admitsRecords } from '../../replica/budget.ts';
 import { ControlType } from '../../replica/control.ts';
 import { SCHEDULE_HISTORY } from '../../replica/modules/schedules/schedule-history.ts';
 import { UnreadableError, unpack } from '../../replica/records/unpack.ts';
+import { assert } from '../../wire/assert.ts';
 import { batchCount } from '../../wire/batch.ts';
 import { crc32 } from '../../wire/checksum.ts';
 import { ErrorCode, FieldError, ProtocolError } from '../../wire/errors.ts';
@@ -82,6 +83,7 @@ async function store(journal: ScheduleJournal, addition: Addition, replaced: num
   checkRoom(journal, count - replaced.length, records.length);
   const { uid } = journal.replica;
   const firstId = journal.book.idAt(nowMs, crc32(uid, 0, uid.length));
+  assert(firstId >= journal.book.nextId, 'a new scheduled record gets an unused id');
   const key = identity && { ...identity, firstId, count, due };
   const [oldest] = replaced;
   const replaces =

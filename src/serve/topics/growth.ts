@@ -6,6 +6,7 @@ import { isDeepStrictEqual } from 'node:util';
 import type { LogFacts } from '../../node/directory.ts';
 import { findPartition, partitionOfLog } from '../../node/topics.ts';
 import { type LogSettings, NO_CHANGE } from '../../replica/settings.ts';
+import { assert } from '../../wire/assert.ts';
 import { ErrorCode, hasCode, ProtocolError } from '../../wire/errors.ts';
 import { tooManyLogs } from '../../wire/log-rules.ts';
 import type { FieldsOf } from '../../wire/operation.ts';
@@ -51,6 +52,7 @@ export async function addPartitions(
   if (action === PartitionAction.FINISH && from > 0) throw alreadyExists(head);
   if (value < from) throw invalidTopic(`the topic ${name} has ${from} partitions, and cannot have fewer`);
   requireValidCount(name, value);
+  assert(value > from, 'the partition count of a topic only rises');
   let skipped: readonly string[] = [];
   try {
     await withRetries(async () => {

@@ -15,6 +15,7 @@ import { moduleReaders } from '../../replica/modules/readers.ts';
 import { CRONS } from '../../replica/modules/schedules/crons.ts';
 import { SCHEDULE } from '../../replica/modules/schedules/schedule.ts';
 import type { LogReplica } from '../../replica/replica.ts';
+import { assert } from '../../wire/assert.ts';
 import { ErrorCode, type ProtocolError } from '../../wire/errors.ts';
 import { LIST_SCHEDULED } from '../../wire/operations/schedules.ts';
 import { type CHECK_GROWTH, GrowthStep } from '../../wire/operations/topics.ts';
@@ -50,6 +51,7 @@ export async function checkGrowth(
     const untilMs =
       step === GrowthStep.BEGIN ? replica.nextAppendTime + FIRST_LOCK_MS : Number.MAX_SAFE_INTEGER;
     if (untilMs > lockedUntilMs(replica)) modules.stage(GROWTH_LOCK, { logUid: replica.uid, untilMs });
+    assert(lockedUntilMs(replica) >= untilMs, 'a log is locked before it grows');
   }
   await modules.confirmed(deadlineMs);
   if (obstacle !== null) throw refusal(obstacle);

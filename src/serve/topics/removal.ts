@@ -2,6 +2,7 @@
 // no client sees a topic that is partly restored.
 import type { Directory, LogFacts, Place } from '../../node/directory.ts';
 import { findPartition, partitionOfLog } from '../../node/topics.ts';
+import { assert } from '../../wire/assert.ts';
 import { ErrorCode, hasCode, ProtocolError } from '../../wire/errors.ts';
 import { tooManyLogs } from '../../wire/log-rules.ts';
 import { versionForPartitions } from '../../wire/operations/topics.ts';
@@ -27,11 +28,12 @@ export async function deleteTopic({ parts: { directory } }: NodeService, head: L
 }
 
 export function deletePartitions(directory: Directory, head: LogFacts): Promise<void> {
-  return runAll(existingPartitions(directory, head), (place) =>
-    directory.delete(place).catch((error: unknown) => {
+  return runAll(existingPartitions(directory, head), (place) => {
+    assert(place.log.settings.series === head.settings.series, 'a topic deletes only its own partitions');
+    return directory.delete(place).catch((error: unknown) => {
       if (!hasCode(error, ErrorCode.LOG_NOT_FOUND)) throw error;
-    }),
-  );
+    });
+  });
 }
 
 /** Restores a deleted topic as `name`. A partition that the trash no longer has stays offline. */

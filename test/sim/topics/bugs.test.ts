@@ -6,6 +6,7 @@ import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { topicBugs } from '../../planted/topic-bugs.ts';
 import { namesIn, PRELUDE, planting } from '../../planted/plant.ts';
+import { WITHOUT_ASSERTIONS } from '../../planted/without-assertions.ts';
 
 const test = suite('sim/topics/bugs');
 let scenarios = new Map<string, () => Promise<void>>();
@@ -21,7 +22,7 @@ test.before(async () => {
     packages: 'external',
     define: { __SIDELOG_VERSION__: '"sim"' },
     banner: { js: PRELUDE },
-    plugins: [planting(topicBugs)],
+    plugins: [planting([...topicBugs, WITHOUT_ASSERTIONS])],
   });
   scenarios = (await import(pathToFileURL(outfile).href)).SCENARIOS;
 });

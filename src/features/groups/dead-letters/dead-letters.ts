@@ -16,6 +16,7 @@ import { LetterHold } from '../../dead-letters/hold.ts';
 import { DeadLetterWriter, LETTERS_AT_ONCE } from '../../dead-letters/writer.ts';
 import { SERVER_IDENTITY } from '../../../serve/permissions/policy.ts';
 import { inheritedSources } from '../../../serve/permissions/sources.ts';
+import { assert } from '../../../wire/assert.ts';
 import { ErrorCode, hasCode, nullIf, ProtocolError } from '../../../wire/errors.ts';
 import type { GroupConfig } from '../../../wire/groups/group-settings.ts';
 import { NONE } from '../../../wire/limits.ts';
@@ -124,6 +125,7 @@ export class DeadLetters {
     this.failure = '';
     // If the change cannot be staged now, the next attempt finds the dead letters already written.
     if (!this.mayStage) return;
+    assert(group.letters.written === first, 'only the rows of the written dead letters are removed');
     this.#schedule.noticeTrims();
     if (lost > 0) this.#holdSkipped(offsets.slice(0, count));
     this.#schedule.lettersWritten(count, lost);

@@ -5,6 +5,7 @@
 // it has a ready or unopened job that may start. In a fair group, suspect jobs count too.
 import type { Fairness } from '../../../replica/modules/groups/group-changes.ts';
 import { type GroupRows, NO_KEY, type Row } from '../../../replica/modules/groups/group-rows.ts';
+import { assert } from '../../../wire/assert.ts';
 import { IN_FLIGHT_PER_GROUP_MAX } from '../../../wire/groups/groups.ts';
 import { ReadAheadPause } from '../../../wire/groups/lanes.ts';
 import { KeyedQueue } from './keyed-queue.ts';
@@ -101,6 +102,7 @@ export class Lanes {
 
   /** Adds the group's first unopened job from `readTo` on, or returns the limit that prevents it. */
   add(offset: number, key: number): ReadAheadPause {
+    assert(offset >= this.readTo, 'the lanes receive each job once, in log order');
     const { next, skipped } = this.#group;
     const lacksPages = offset >= next && skipped.pageCount >= SKIPPED_PAGES_MAX;
     if (lacksPages || this.waitingJobs >= WAITING_JOBS_MAX) return ReadAheadPause.JOBS;

@@ -1,5 +1,6 @@
 // The released ids that are not known to be in the target, in the order of their numbers.
 import type { ScheduleCursor } from '../../../replica/modules/schedules/schedule.ts';
+import { assert } from '../../../wire/assert.ts';
 
 const LOW = 0x1_0000_0000;
 
@@ -32,6 +33,7 @@ export class Outbox {
 
   /** Returns the target's cursor after it has received the first `count` ids. */
   cursorAfter(count: number): ScheduleCursor {
+    assert(count <= this.ids.length, 'a cursor counts only released records');
     return { next: this.start.next + count, check: hashed(this.start.check, this.ids, count) };
   }
 
@@ -50,6 +52,7 @@ export class Outbox {
 
   /** Moves the outbox to `cursor`. The outbox must be empty. */
   restartAt(cursor: ScheduleCursor): void {
+    assert(this.ids.length === 0, 'a record in the outbox keeps its number');
     this.start = cursor;
     this.end = cursor;
   }

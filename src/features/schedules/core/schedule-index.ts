@@ -7,6 +7,7 @@
 // table.
 import type { Checkpoint, ScheduleCursor } from '../../../replica/modules/schedules/schedule.ts';
 import { recordEnd } from '../../../replica/records/unpack.ts';
+import { assert } from '../../../wire/assert.ts';
 import { BATCH_HEADER_SIZE, RECORD_FIXED_SIZE } from '../../../wire/limits.ts';
 import type { Entry, ReleasedEntry, ScheduledEntry } from './entries.ts';
 import { EntryKind, IDS_MAX } from './entries.ts';
@@ -78,6 +79,7 @@ export class ScheduleIndex {
 
   /** The state that must survive a trim. */
   get checkpoint(): Checkpoint {
+    assert(this.#stranded.size === 0, 'stranded records are released again before a checkpoint');
     return { nextId: this.nextId, entered: this.outbox.start };
   }
 
@@ -126,8 +128,10 @@ export class ScheduleIndex {
     const ids: number[] = [];
     const hasRoom = (): boolean => ids.length < Math.min(countMax, IDS_MAX);
     const take = (id: number): void => {
+      const slot = table.findWaiting(id);
+      assert(slot !== NO_SLOT, 'only a waiting record becomes due');
       ids.push(id);
-      this.#release(table.find(id));
+      this.#release(slot);
     };
     while (hasRoom() && this.nextRelease <= nowMs) take(table.idAt(table.first));
     while (hasRoom() && this.nextDelayEnd <= monotonicMs) take(delays.idAt(delays.first));
