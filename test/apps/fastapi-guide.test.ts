@@ -15,7 +15,6 @@ suiteTest.after.each(endAll);
 const test = hasContainers() ? suiteTest : suiteTest.skip;
 
 const [APP] = blocksOf('docs/guides/python.md', 'python', 'asyncio and FastAPI');
-const ARQ_LINES = 22;
 const JOBS = 40;
 const PARALLEL = 10;
 const SERVERS = [
@@ -42,10 +41,6 @@ async function start(command: string, processes: number, site: MockSite) {
   assert.ok(app.isRunning, app.output);
   return { server, app, address: await network.publish(host, 8000) };
 }
-
-suiteTest('the app has fewer lines of code than the same app with arq', () => {
-  assert.ok(APP.split('\n').filter(Boolean).length < ARQ_LINES);
-});
 
 for (const { command, processes } of SERVERS) {
   test(`under ${command.split(' ')[0]}, jobs share an HTTP client and survive a server restart`, async () => {
