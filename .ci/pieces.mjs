@@ -7,6 +7,7 @@ import { AREAS } from '../test/areas.mjs';
 import { RELEASES } from '../test/releases/builds.mjs';
 import { changedSince } from '../test/runner/changes.mjs';
 import { Selection } from '../test/runner/selection.mjs';
+import { keepOutput, keptOutputOf, removeOutput } from './outputs.mjs';
 import {
   digestOf,
   hasCurrentSources,
@@ -92,8 +93,10 @@ function plan(args) {
   for (const piece of due) console.log(piece, dirty.includes(piece) ? 'none' : commit);
 }
 
-function record([commit, piece, seconds, _processorSeconds, _passed, failed, skipped]) {
+function record([outputFile, commit, piece, seconds, _processorSeconds, _passed, failed, skipped]) {
   const commands = readPieces();
+  if (failed === '0') removeOutput(piece);
+  else keepOutput(piece, outputFile);
   if (commit === 'none') return;
   if (!isUnchangedSince(commit, piece)) {
     console.error(`The result of ${piece} is not recorded, because its sources changed during the run.`);
@@ -110,27 +113,50 @@ function show(args) {
   const options = readOptions(args);
   if (options.help) return console.log(USAGE);
   const [commands, results] = [readPieces(), readResults()];
-  let currentCount = 0;
-  const states = select([...commands.keys()], options).map((piece) => {
-    const row = results.get(piece);
-    const state = stateOf(row, commands.get(piece));
-    const details =
-      row === undefined ? [] : [`${row.verdict} at ${row.commit} on ${row.date} in ${row.seconds} s`];
-    if (Number(row?.skipped) > 0) details.push(`${row.skipped} skipped`);
-    if (state === 'passed') {
-      if (hasCurrentSources(row.commit)) currentCount++;
-      else details.push('src/ has changed since');
-    }
-    console.log(`${piece.padEnd(28)} ${state.padEnd(9)} ${details.join(', ')}`.trimEnd());
-    return state;
-  });
-  const count = (state) => states.filter((other) => other === state).length;
-  const failures = count('failed') > 0 ? `; ${count('failed')} failed` : '';
-  console.log(
-    `${count('passed')} of ${states.length} pieces of .ci/long have passed since their areas last changed; ` +
-      `${currentCount} of them ran on the current src/${failures}`,
+  const statuses = select([...commands.keys()], options).map((piece) => statusOf(piece, commands, results));
+  for (const status of statuses) console.log(describe(status));
+  console.log(totalsOf(statuses));
+  process.exitCode = statuses.every(({ state }) => state === 'passed') ? 0 : 1;
+}
+
+/** Prints the note at the end of a run: the kept outputs, and the totals of `--status`. */
+function summarize() {
+  const [commands, results] = [readPieces(), readResults()];
+  const statuses = [...commands.keys()].map((piece) => statusOf(piece, commands, results));
+  for (const { piece, output } of statuses) {
+    if (output !== null) console.log(`The output of the failed piece ${piece} is in ${output}`);
+  }
+  console.log(totalsOf(statuses));
+}
+
+/** @typedef {{ piece: string, row?: Record<string, string>, state: string, output: string | null }} Status */
+
+/** @returns {Status} */
+function statusOf(piece, commands, results) {
+  const row = results.get(piece);
+  return { piece, row, state: stateOf(row, commands.get(piece)), output: keptOutputOf(piece) };
+}
+
+/** @type {(status: Status) => string} */
+function describe({ piece, row, state, output }) {
+  const details =
+    row === undefined ? [] : [`${row.verdict} at ${row.commit} on ${row.date} in ${row.seconds} s`];
+  if (Number(row?.skipped) > 0) details.push(`${row.skipped} skipped`);
+  if (state === 'passed' && !hasCurrentSources(row.commit)) details.push('src/ has changed since');
+  if (output !== null) details.push(`the output of its last failure is in ${output}`);
+  return `${piece.padEnd(28)} ${state.padEnd(9)} ${details.join(', ')}`.trimEnd();
+}
+
+/** @type {(statuses: Status[]) => string} */
+function totalsOf(statuses) {
+  const passed = statuses.filter(({ state }) => state === 'passed');
+  const currentCount = passed.filter(({ row }) => hasCurrentSources(row.commit)).length;
+  const failedCount = statuses.filter(({ state }) => state === 'failed').length;
+  const failures = failedCount > 0 ? `; ${failedCount} failed` : '';
+  return (
+    `${passed.length} of ${statuses.length} pieces of .ci/long have passed since their areas last changed; ` +
+    `${currentCount} of them ran on the current src/${failures}`
   );
-  process.exitCode = count('passed') === states.length ? 0 : 1;
 }
 
 /** Prints each area that has long tests, with what they need. */
@@ -145,4 +171,4 @@ function releases() {
 }
 
 const [command, ...args] = process.argv.slice(2);
-({ plan, record, show, areas, releases })[command](args);
+({ plan, record, show, summarize, areas, releases })[command](args);

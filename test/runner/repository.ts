@@ -6,6 +6,7 @@ import { temporaryFolder } from '../support/sidecar.ts';
 
 const SCRIPTS = [
   '.ci',
+  '.gitignore',
   'test/run.mjs',
   'test/areas.mjs',
   'test/runner',

@@ -1,5 +1,5 @@
 // What `.ci/run` and `.ci/long` run, fetch and record. Their own steps are replaced with small ones.
-import { existsSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { existsSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
@@ -16,7 +16,7 @@ fetch() { (($# == 0)) || echo "fetch $*" >> .git/calls; }`;
 /** A piece fails while the file .git/NAME exists. Two minutes pass before the last one. */
 const PIECES = `
 pieces() {
-  local piece=(sh -c 'echo $0 >> .git/calls; test ! -e .git/$0')
+  local piece=(sh -c 'echo $0 >> .git/calls; echo stdout of $0; echo stderr of $0 >&2; test ! -e .git/$0')
   needs
   step tests.cron "\${piece[@]}" tests.cron
   step chaos "\${piece[@]}" chaos
@@ -125,24 +125,35 @@ test('--status tells the results that still count from those that ran on the cur
   assert.match(output, /^chaos +passed .*src\/ has changed since$/m);
 });
 
-test('a piece that covers uncommitted changes is not recorded', () => {
-  const { long, write, git } = repository();
+test('a piece that covers uncommitted changes is not recorded, but keeps the output of a failure', () => {
+  const { long, write, git, fail, cwd } = repository();
   write('src/features/cron/engine.ts', 'changed');
+  fail('tests.cron');
   assert.match(long().output, '1 of them cover uncommitted changes');
+  assert.equal(readdirSync(join(cwd, 'build/long')), ['tests.cron.log']);
   git('checkout', 'src');
   assert.equal(long('--resume').calls, ['tests.cron']);
 });
 
-test('a failed piece fails --status, and only a run that names it repeats it', () => {
-  const { long, fail, cwd } = repository();
-  fail('chaos');
-  assert.is(long().status, 1);
-  rmSync(join(cwd, '.git/chaos'));
+test('a failed piece fails --status and keeps its output, until a run that names it passes', () => {
+  const { long, fail, git, cwd } = repository();
+  const pieces = ['chaos', 'fair'];
+  for (const piece of pieces) fail(piece);
+  const failed = long();
+  assert.is(failed.status, 1);
+  for (const piece of pieces) {
+    const path = `build/long/${piece}.log`;
+    assert.is(readFileSync(join(cwd, path), 'utf8'), `stdout of ${piece}\nstderr of ${piece}\n`);
+    assert.match(failed.output, `The output of the failed piece ${piece} is in ${path}\n`);
+    rmSync(join(cwd, '.git', piece));
+  }
+  assert.not.match(String(git('status', '--porcelain')), 'build');
   const resumed = long('--resume');
   assert.equal([resumed.status, resumed.calls], [1, []]);
-  assert.match(long('--status').output, /^chaos +failed/m);
-  assert.equal(long('chaos').calls, ['chaos']);
+  assert.match(long('--status').output, /^chaos +failed .* build\/long\/chaos\.log$/m);
+  assert.equal(long(...pieces).calls, pieces);
   assert.is(long('--status').status, 0);
+  assert.equal(readdirSync(join(cwd, 'build/long')), []);
 });
 
 test.run();
