@@ -116,6 +116,7 @@ export const AREAS = {
       'kafka-broker',
       'kafka-suite',
       'kafka-cluster',
+      'node-26',
       'fuzz',
       'go-vet',
     ],
@@ -451,7 +452,7 @@ export const AREAS = {
       'test/features/mirrors/tables',
       'test/features/mirrors/topics',
     ],
-    needs: ['releases'],
+    needs: ['chromium', 'releases'],
     simulations: ['mirrors', 'planted-bugs'],
   },
   schedules: {

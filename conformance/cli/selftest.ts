@@ -14,11 +14,11 @@ import { UsageError, parseArgs } from './args.ts';
 const FOLDER = 'build/conformance';
 
 export async function selftestCommand(argv: readonly string[]): Promise<number> {
-  const args = parseArgs(argv, ['only', 'case', 'seed', 'report', 'part'], ['quick', 'full', 'extensions', 'verbose']);
+  const args = parseArgs(argv, ['only', 'case', 'seed', 'report', 'part'], ['quick', 'full', 'extensions', 'core', 'verbose']);
   if (!existsSync('src/main.ts') || !existsSync('conformance/selftest')) throw new UsageError('selftest works only in the root of the repository');
   const mode = args.flag('quick') ? 'quick' : 'full';
   const some = args.list('part').map(partName);
-  const only = selectMutants(args.list('only'), args.list('case'), args.flag('extensions'));
+  const only = selectMutants(args.list('only'), args.list('case'), selectCases(args.flag('core'), args.flag('extensions')));
   const seed = args.whole('seed', 1, 0);
   mkdirSync(FOLDER, { recursive: true });
   const program = await buildMutantServer(process.cwd());
@@ -42,10 +42,16 @@ export async function selftestCommand(argv: readonly string[]): Promise<number> 
   return broken === 0 ? 0 : 1;
 }
 
+/** Returns the cases of the core, of the extensions or of both, or null if neither was requested. */
+function selectCases(wantsCore: boolean, wantsExtensions: boolean): Case[] | null {
+  if (!wantsCore && !wantsExtensions) return null;
+  return allCases.filter((it) => (isOfExtension(it) ? wantsExtensions : wantsCore));
+}
+
 /** Returns the mutants that pass all filters, each with its cases, or null if there is no filter. */
-function selectMutants(words: readonly string[], patterns: readonly string[], isExtensionsOnly: boolean): Map<string, Case[]> | null {
-  if (words.length === 0 && patterns.length === 0 && !isExtensionsOnly) return null;
-  const candidates = isExtensionsOnly ? allCases.filter(isOfExtension) : allCases;
+function selectMutants(words: readonly string[], patterns: readonly string[], cases: readonly Case[] | null): Map<string, Case[]> | null {
+  if (words.length === 0 && patterns.length === 0 && cases === null) return null;
+  const candidates = cases ?? allCases;
   for (const pattern of patterns) if (!candidates.some(({ id }) => matches(pattern, id))) throw new UsageError(`--case ${pattern}: no case matches`);
   const mutants = [...plan(candidates.filter(({ id }) => patterns.length === 0 || patterns.some((pattern) => matches(pattern, id))))];
   for (const word of words) if (!mutants.some(([name]) => name.includes(word))) throw new UsageError(`--only ${word}: no mutant matches`);
