@@ -221,7 +221,8 @@ export async function runOperator({ minutes, keep }, random) {
   /** No step comes again before all others have come. */
   let due = [];
   const endMs = performance.now() + Number(minutes) * 60_000;
-  while (performance.now() < endMs && failed === 0) {
+  // Every step runs at least once, even if that takes longer than `minutes`.
+  while ((passed < Object.keys(steps).length || performance.now() < endMs) && failed === 0) {
     if (due.length === 0) due = Object.keys(steps);
     const [name] = due.splice(due.indexOf(pick(due)), 1);
     try {
