@@ -21,11 +21,14 @@ else
   check "${tools}mypy" --strict --cache-dir=/dev/null
   check "${tools}mypy" --strict --cache-dir=/dev/null ../../examples/clients/sidelog.py
 fi
-output=$(timeout 600 "${tools}pytest" -q -rpfE "$tests" 2>&1)
+output=$(timeout 600 "${tools}pytest" -q -rpfEs "$tests" 2>&1)
 status=$?
 echo "$output"
 failures=$(grep -cE '^(FAILED|ERROR) tests/' <<< "$output")
 ((status == 0 || failures > 0)) || failures=1
 passed=$((passed + $(grep -c '^PASSED ' <<< "$output"))) failed=$((failed + failures))
-echo "$passed passed, $failed failed"
+# pytest groups its skips as `SKIPPED [COUNT] PLACE: REASON`.
+sed -nE 's/^SKIPPED \[[0-9]+\] /# skipped: /p' <<< "$output"
+skipped=$(awk -F '[][]' '/^SKIPPED \[/ { sum += $2 } END { print sum + 0 }' <<< "$output")
+echo "$passed passed, $failed failed, $skipped skipped"
 ((failed == 0))
