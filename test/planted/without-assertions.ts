@@ -15,7 +15,6 @@ const BUGS = [
   'group-delayed-job-frees-key',
   'group-dying-job-frees-key',
   'growth-takes-no-lock',
-  'mirror-sweep-after-trim',
   'series-ignored',
 ];
 

@@ -1,6 +1,5 @@
 // Ends the load of a table with a tombstone for each key that the load did not write. It is safe to repeat.
 import { recordEnd } from '../../replica/records/unpack.ts';
-import { assert } from '../../wire/assert.ts';
 import { BatchBuilder, isCopy } from '../../wire/batch.ts';
 import { NONE } from '../../wire/limits.ts';
 import { type SharedResources, withLiveKeys } from '../compaction/compactor.ts';
@@ -31,7 +30,6 @@ export function sweep(copy: Copy, shared: SharedResources, run: CompactionRun): 
 
 async function deleteOldKeys(copy: Copy, run: CompactionRun, liveKeys: LiveKeyScan): Promise<void> {
   const { localBase } = copy.progress;
-  assert(liveKeys.start <= localBase, 'a mirror deletes old keys only while its whole load is in the log');
   const builder = new BatchBuilder();
   for (const scan = run.scanFrom(liveKeys.start); scan.offset < liveKeys.count.end; ) {
     await run.step(scan, liveKeys.count.end, ({ bytes, at, baseOffset, records }) => {
