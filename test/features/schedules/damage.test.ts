@@ -127,10 +127,11 @@ test('a deleted target that has lost its series gets its pending records back', 
   assert.equal(await shop.entered(), ['first']);
 });
 
-test('undelivered records before a lost release are released again, once', () => {
-  const records = batchOf(['a', 'b', 'c', 'd']).subarray(BATCH_HEADER_SIZE);
+/** The release of the third record is lost, and the second one is not known to be delivered. */
+function withLostRelease() {
+  const records = batchOf(['a', 'b', 'c', 'd', 'e']).subarray(BATCH_HEADER_SIZE);
   const entries: Entry[] = [
-    { kind: EntryKind.SCHEDULED, firstId: 1, count: 4, due: 0, by: '', key: null, records },
+    { kind: EntryKind.SCHEDULED, firstId: 1, count: 5, due: 0, by: '', key: null, records },
     { kind: EntryKind.RELEASED, firstNumber: 0, check: 0, entered: 0, ids: [1, 2] },
     { kind: EntryKind.RELEASED, firstNumber: 3, check: 7, entered: 1, ids: [4] },
   ];
@@ -139,10 +140,21 @@ test('undelivered records before a lost release are released again, once', () =>
     for (const [offset, entry] of entries.entries()) index.apply(entry, offset, records.length);
     return index;
   };
-  assert.is(load().table.size, 3);
+  return { entries, load };
+}
+
+test('undelivered records before a lost release are released again, once', () => {
+  const { entries, load } = withLostRelease();
+  assert.is(load().table.size, 4);
   entries.push(load().releaseOfStranded()!);
   assert.equal(load().outbox.ids, [4, 2]);
   assert.is(load().releaseOfStranded(), null);
+});
+
+test('a record that is run on request before that does not make them count as delivered', () => {
+  const { entries, load } = withLostRelease();
+  entries.push(load().releaseOf([5]));
+  assert.equal(load().releaseOfStranded()?.ids, [2]);
 });
 
 test.run();

@@ -140,16 +140,18 @@ export class ScheduleIndex {
 
   releaseOf(ids: readonly number[]): ReleasedEntry {
     const { start, end } = this.outbox;
-    return { kind: EntryKind.RELEASED, firstNumber: end.next, check: end.check, entered: start.next, ids };
+    // Stranded records have numbers below the outbox, but may not be in the target.
+    const entered = this.#stranded.size === 0 ? start.next : 0;
+    return { kind: EntryKind.RELEASED, firstNumber: end.next, check: end.check, entered, ids };
   }
 
   /**
    * Returns an entry that releases stranded records under new numbers, or null if there are none. The caller must apply
-   * all such entries before any other release or a checkpoint, which would count these records as delivered.
+   * all such entries before a checkpoint, which would count these records as delivered.
    */
   releaseOfStranded(): ReleasedEntry | null {
     if (this.#stranded.size === 0) return null;
-    return { ...this.releaseOf([...this.#stranded.keys()].slice(0, IDS_MAX)), entered: 0 };
+    return this.releaseOf([...this.#stranded.keys()].slice(0, IDS_MAX));
   }
 
   /** Removes the released records numbered below `next`, which are now in the target. */
