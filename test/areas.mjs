@@ -70,7 +70,7 @@ export const AREAS = {
     sources: ['src/raft/', 'src/replica/group/', 'src/replica/catch-up/'],
     tests: ['test/raft/'],
     slow: ['test/raft/driver/catch-up', 'test/raft/driver/catch-up-flow', 'test/raft/driver/repair'],
-    long: ['test/raft/driver/soak'],
+    long: ['test/raft/driver/soak', 'test/raft/exhaustive/large'],
     simulations: ['worlds', 'links-3', 'links-5', 'partial', 'damage', 'remedies', 'planted-bugs'],
   }),
   replica: onRecordPath({

@@ -11,6 +11,7 @@ import { misfits } from '../planted/plant.ts';
 import { poolBugs } from '../planted/pool-bugs.ts';
 import { pushBugs } from '../planted/push-bugs.ts';
 import { taskBugs } from '../planted/task-bugs.ts';
+import { MODEL_CHECKER_PATCHES } from '../raft/exhaustive/build.ts';
 import { SIMULATOR_PATCHES } from '../sim/patches.ts';
 
 const test = suite('planted bugs');
@@ -18,7 +19,7 @@ const test = suite('planted bugs');
 /** The patches of each test build. */
 const BUILDS = [
   NO_REPLAY_PATCHES, SERVER_PATCHES, SIMULATOR_PATCHES, lagBugs, poolBugs, pushBugs, taskBugs, topicBugs,
-  typescriptFaults,
+  typescriptFaults, MODEL_CHECKER_PATCHES,
 ];
 const ADVICE = 'the source has changed: adapt the patch, so that the bug is still the same';
 
