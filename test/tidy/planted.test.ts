@@ -11,7 +11,7 @@ import { misfits } from '../planted/plant.ts';
 import { poolBugs } from '../planted/pool-bugs.ts';
 import { pushBugs } from '../planted/push-bugs.ts';
 import { taskBugs } from '../planted/task-bugs.ts';
-import { MODEL_CHECKER_PATCHES } from '../raft/exhaustive/build.ts';
+import { MODEL_CHECKER_PATCHES } from '../planted/model-checker-build.ts';
 import { SIMULATOR_PATCHES } from '../sim/patches.ts';
 
 const test = suite('planted bugs');

@@ -1,4 +1,4 @@
-// The entry point of the model checker's build (build.ts): runs one search, and reports its result as plain data.
+// The entry point of planted/model-checker-build.ts: runs one search, and reports its result as plain data.
 import type { Bounds } from './bounds.ts';
 import { Histories, type History } from './history.ts';
 import { MARKS, type Mark } from './marks.ts';

@@ -1,7 +1,7 @@
 // Describes a replica as a string. The search merges two replicas that have the same string.
 //
-// Every field of the core is included unless this file names it, so a new field cannot be forgotten. Counters and times
-// are included as differences. random-runs.ts checks that merged replicas behave alike.
+// Every field of RaftState and Progress is included unless this file names it, so a new one cannot be forgotten.
+// Sequences and times are included as differences. random-runs.ts checks that merged replicas behave alike.
 import type { RaftNode } from '../../../src/raft/node.ts';
 import type { Progress } from '../../../src/raft/progress.ts';
 import type { RaftState } from '../../../src/raft/state.ts';
@@ -49,7 +49,7 @@ const fieldsOfPeer = fieldsExcept<Progress>([
   'roundWasShort',
 ]);
 
-/** The build adds the accessor (build.ts). */
+/** planted/model-checker-build.ts adds the accessor. */
 export function stateOf(node: RaftNode): RaftState {
   return (node as RaftNode & { readonly exposedState: RaftState }).exposedState;
 }

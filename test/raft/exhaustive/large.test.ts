@@ -5,7 +5,7 @@ import * as assert from 'uvu/assert';
 import { growthBugs } from '../../planted/growth-bugs.ts';
 import { namesIn } from '../../planted/plant.ts';
 import { type Bounds, describeBounds } from './bounds.ts';
-import { buildChecker, buildCheckerWithBugs } from './build.ts';
+import { buildChecker, buildCheckerWithBugs } from '../../planted/model-checker-build.ts';
 import type { Task } from './check.ts';
 import { assertFound, assertSafe } from './expectations.ts';
 import { MARKS } from './marks.ts';

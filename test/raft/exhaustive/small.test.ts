@@ -1,6 +1,6 @@
 // The model checker within its smallest useful bounds. large.test.ts has the others.
 import { suite } from 'uvu';
-import { buildChecker, buildCheckerWithBugs } from './build.ts';
+import { buildChecker, buildCheckerWithBugs } from '../../planted/model-checker-build.ts';
 import type { Task } from './check.ts';
 import { assertFound, assertSafe } from './expectations.ts';
 

@@ -1,11 +1,11 @@
-// Builds the model checker together with the core. The tests cannot import it directly, because it must read the
+// Builds the Raft model checker together with the core. The tests cannot import it directly, because it must read the
 // core's private state, and the sources have no accessor for that.
 import { resolve } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import { build } from 'esbuild';
-import { growthBugs } from '../../planted/growth-bugs.ts';
-import { type Patch, PRELUDE, planting } from '../../planted/plant.ts';
-import type { Report, Task } from './check.ts';
+import { growthBugs } from './growth-bugs.ts';
+import { type Patch, PRELUDE, planting } from './plant.ts';
+import type { Report, Task } from '../raft/exhaustive/check.ts';
 
 const EXPOSED_STATE: Patch = {
   file: 'src/raft/node.ts',
