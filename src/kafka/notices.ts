@@ -79,6 +79,13 @@ export class Notices {
     });
   }
 
+  /** A consumer continues at `nextOffset`, after records whose loss an operator has accepted. */
+  skippedLoss(log: string, offset: number, nextOffset: number, { clientId, address }: Culprit): void {
+    if (!this.#overtaken.isDue(log, this.#context.clock.monotonicMs())) return;
+    const fields = { log, offset, nextOffset, clientId, peer: address };
+    this.#context.logEvent('warn', 'kafka consumer skipped lost records', fields);
+  }
+
   /** A consumer got OFFSET_OUT_OF_RANGE, after which most clients silently continue elsewhere. */
   outOfRange(log: string, offset: number, reason: string, { clientId, address }: Culprit): void {
     if (!this.#overtaken.isDue(log, this.#context.clock.monotonicMs())) return;

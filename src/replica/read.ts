@@ -19,6 +19,7 @@ import { servedNameOf } from '../wire/partitions.ts';
 import { kafkaPositionOf } from './modules/kafka/missed-records.ts';
 import { moduleReaders } from './modules/readers.ts';
 import type { LogReplica } from './replica.ts';
+import { acceptedGapError } from './records/accepted-gaps.ts';
 import { isStartAccepted } from './salvage/losses.ts';
 
 /** Where a request wants to start. */
@@ -98,9 +99,6 @@ export function isBeyondEnd(replica: LogReplica, offset: number, code: ErrorCode
 export const OUT_OF_TOUCH = 'this node is not in touch with a leader of the log, which may have newer records';
 
 function describeLostStart(replica: LogReplica): string {
-  if (isStartAccepted(replica.log, replica.state)) {
-    return `these records are lost, and an operator has accepted that: continue at offset ${lostBelow(replica)}`;
-  }
   const advice = replica.group.core.isAlone ? ': "sidelog verify" says which, with the server stopped' : ' on this node: read them at another one';
   return `the segment files of these records are missing${advice}`;
 }
@@ -113,6 +111,7 @@ export function readErrorOptions(replica: LogReplica, code: ErrorCode): ErrorOpt
     case ErrorCode.BEHIND:
       return { range: { logStart: replica.logStart, committedEnd: replica.committedEnd } };
     case ErrorCode.DATA_LOSS:
+      if (isStartAccepted(replica.log, replica.state)) return acceptedGapError(replica.logStart, lostBelow(replica));
       return { range: { logStart: replica.logStart, committedEnd: lostBelow(replica) }, message: describeLostStart(replica) };
     case ErrorCode.LOG_STOPPED:
       return { message: replica.condition.message };

@@ -29,6 +29,7 @@ import type { GroupEvents } from './group/ports.ts';
 import { judgeProduce, Judgment, Verdict } from './judge.ts';
 import { ModuleWrites } from './modules/writes.ts';
 import { Overlay } from './overlay.ts';
+import { acceptedGapError } from './records/accepted-gaps.ts';
 import { PendingRing } from './pending.ts';
 import type { PendingVisitor } from './pending.ts';
 import { LogReaders } from './read.ts';
@@ -530,7 +531,7 @@ export class LogReplica implements GroupEvents, PendingVisitor<Session> {
       const committedEnd = error.lastOffset < error.firstOffset ? this.committedEnd : Math.min(error.lastOffset + 1, this.committedEnd);
       const range = { logStart: error.firstOffset, committedEnd };
       if (isWithin(this.log.acceptedRanges, error)) {
-        return { code: ErrorCode.DATA_LOSS, options: { range, message: 'these records were lost to disk damage' } };
+        return { code: ErrorCode.DATA_LOSS, options: acceptedGapError(range.logStart, committedEnd) };
       }
       this.context.counters.damageFound++;
       this.context.logEvent('error', 'damage found', { log: this.descriptor.name, damage: error.message });

@@ -2,6 +2,7 @@
 //
 // Invariant: a page that was read ahead takes its room in the order of the reads. Otherwise it could always be
 // faster than the other logs, and starve them.
+import { endOfAcceptedGap } from '../../replica/records/accepted-gaps.ts';
 import { ErrorCode, hasCode } from '../../wire/errors.ts';
 import { From } from '../../wire/ops.ts';
 import type { LogRef, ReadResult } from '../../wire/session/logs.ts';
@@ -165,7 +166,8 @@ export class PageReader {
       const isBehind = hasCode(error, ErrorCode.OFFSET_OUT_OF_RANGE) && offset < error.detail.range!.logStart;
       const needsOrder = isBehind || hasCode(error, ErrorCode.DATA_LOSS);
       if (needsOrder && (await logs.state(ref)).kafkaRange !== undefined) return null;
-      if (!needsOrder || !(await isCompactedTopic(logs, ref))) throw error;
+      if (!needsOrder) throw error;
+      if (!(await isCompactedTopic(logs, ref))) return this.#readPastLoss(ref, offset, maxBytes, error);
       // An ordered read skips an accepted loss, also before the first ordered pass.
       if (!isBehind) return null;
       const result = await logs.read(ref, { from: From.EARLIEST }, limits);
@@ -175,5 +177,13 @@ export class PageReader {
       if (offset > 0) front.notices.behindCompaction(ref.log, offset, this.#caller);
       return result;
     }
+  }
+
+  /** Kafka's protocol cannot name a range to skip, so an error at an accepted loss would stop every group for good. */
+  #readPastLoss(ref: LogRef, offset: number, maxBytes: number, error: unknown): Promise<ReadResult | null> {
+    const nextOffset = endOfAcceptedGap(error);
+    if (nextOffset === null || nextOffset <= offset) throw error;
+    this.#caller.front.notices.skippedLoss(ref.log, offset, nextOffset, this.#caller);
+    return this.#readFrom(ref, nextOffset, maxBytes);
   }
 }

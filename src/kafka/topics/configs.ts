@@ -120,7 +120,7 @@ export function applyConfigs(
   const retainMs = isCompacted ? compactedRetentionOf(values) : limitOf(values.get('retention.ms'));
   const retainBytes = isCompacted ? 0 : limitOf(values.get('retention.bytes'));
   if (isCompacted && (limitOf(values.get('max.compaction.lag.ms')) || Infinity) < 2 * retainMs) {
-    const rule = `must be at least twice delete.retention.ms, which is ${retainMs}`;
+    const rule = `must be at least twice the larger of delete.retention.ms and min.compaction.lag.ms, which is ${retainMs}`;
     if (changes.has('max.compaction.lag.ms') && !unchanged.has('max.compaction.lag.ms'))
       throw invalidConfig(`max.compaction.lag.ms ${rule}`);
     ignored.set('max.compaction.lag.ms', `it ${rule}`);

@@ -119,7 +119,7 @@ const UNMET_LAGS = {
     'set that config again at active version 9',
   shortened:
     'max.compaction.lag.ms shortens min.compaction.lag.ms → ' +
-    'raise it to twice the sum of the retention time and the minimum lag',
+    'raise it to twice the sum of the minimum lag and the larger of that lag and delete.retention.ms',
 } as const;
 
 const WARNINGS: readonly Warning[] = [

@@ -33,6 +33,11 @@ export const KAFKA_EVENTS: EventTable = {
     effect: 'the consumer gets every current value, but may have missed tombstones; writes continue',
     remedy: "rebuild the consumer's state if it must forget deleted keys, and raise delete.retention.ms",
   },
+  'kafka consumer skipped lost records': {
+    message: 'A Kafka consumer continues after records whose loss an operator has accepted.',
+    effect: 'the consumer gets no error, and never receives those records; writes continue',
+    remedy: 'produce those records again if you have a copy',
+  },
   'kafka offset out of range': {
     message: 'A Kafka consumer asked for an offset that the log does not have.',
     effect: 'the consumer follows its auto.offset.reset, and by default skips to the end; writes continue',

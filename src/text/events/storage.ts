@@ -41,7 +41,7 @@ export const STORAGE_EVENTS: EventTable = {
     message: 'Compaction cannot read or copy a record.',
     effect: 'expired and erased records stay on disk, and the log grows; writes continue',
     remedy:
-      'free disk space; after damage that no replica repairs, restore the file or copy the readable records to a new log',
+      'free disk space; after damage that no replica repairs, restore the file or run "sidelog verify --accept-loss"',
   },
   'erasure is overdue': {
     message: 'A node may still have values that a tombstone has erased.',
