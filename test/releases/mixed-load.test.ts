@@ -3,6 +3,7 @@
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { withApps } from '../client/tasks/faults/app.ts';
+import { availableLibraries } from '../external/kafka/faults/drivers.ts';
 import { ClusterNode, TestCluster, transferLeader } from '../support/cluster.ts';
 import { freeAddress, until } from '../support/sidecar.ts';
 import { current, isLatest, testEachRelease, untilHealthy, withClient } from './release.ts';
@@ -43,6 +44,8 @@ class Scenario {
   }
 
   async start() {
+    // The first call compiles drivers and blocks this process, so the server would close its idle connections.
+    const kafkaLibraries = availableLibraries();
     await Promise.all(this.nodes.map((node) => this.#startNode(node, this.builds.old)));
     for (const [name, { library }] of Object.entries(this.builds)) {
       this.clients[name] = await library.connect(this.addresses);
@@ -59,7 +62,7 @@ class Scenario {
       await forwardedJobs(this),
       await this.#table.start(this),
       await goApps(this, this.#table),
-      await kafkaClients(this),
+      await kafkaClients(this, kafkaLibraries),
     );
     await this.loops.advance();
   }

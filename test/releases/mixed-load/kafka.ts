@@ -1,7 +1,6 @@
 // The load of Kafka's clients: an idempotent producer and a consumer group for each library. See logs.ts for the form.
 import * as assert from 'uvu/assert';
 import { Group } from '../../external/kafka/faults/consumers.ts';
-import { availableLibraries } from '../../external/kafka/faults/drivers.ts';
 import { TOPIC } from '../../external/kafka/faults/nodes.ts';
 import { ProducerLoad } from '../../external/kafka/faults/producers.ts';
 import { readAll } from '../../support/clients.ts';
@@ -12,8 +11,7 @@ import { WAIT_MS } from './loops.ts';
 const seed = testSeed('the mixed load of Kafka producers');
 
 /** A group may read a record again after a restart, but never skips one. */
-export async function kafkaClients({ loops, clients, addresses, onClose }) {
-  const libraries = availableLibraries();
+export async function kafkaClients({ loops, clients, addresses, onClose }, libraries) {
   await clients.old.logs.create(TOPIC);
   const load = new ProducerLoad(libraries, addresses, new Prng(seed));
   const groups = libraries.map((library) => new Group(library, [addresses]));
