@@ -179,7 +179,7 @@ export class PageReader {
     }
   }
 
-  /** Kafka's protocol cannot name a range to skip, so an error at an accepted loss would stop every group for good. */
+  /** Kafka cannot report a range to skip, so an error at an accepted loss would stop every group permanently. */
   #readPastLoss(ref: LogRef, offset: number, maxBytes: number, error: unknown): Promise<ReadResult | null> {
     const nextOffset = endOfAcceptedGap(error);
     if (nextOffset === null || nextOffset <= offset) throw error;
