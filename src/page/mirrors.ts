@@ -10,13 +10,14 @@ const MOODS: Partial<Record<MirrorStatus['state'], Mood>> = {
   held: 'bad',
 };
 const COLUMNS = [
-  ...['Log', 'State'].map(textColumn),
+  ...['Log', 'Source', 'State'].map(textColumn),
   ...['Behind', 'Last current', 'Lost'].map(numberColumn),
 ];
 
 export function showMirrors(mirrors: readonly MirrorStatus[]): void {
-  const rows = mirrors.map(({ log, state, behind, staleMs, lost }) => [
+  const rows = mirrors.map(({ log, source, state, behind, staleMs, lost }) => [
     log,
+    source || UNKNOWN,
     badge(MOODS[state] ?? 'good', state),
     behind === null ? UNKNOWN : number(behind),
     staleMs === null ? UNKNOWN : `${duration(staleMs)} ago`,

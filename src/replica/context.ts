@@ -132,7 +132,10 @@ export interface ReplicaContext {
   isUsedByForward?: (log: string) => boolean;
   /** Whether a mirror in this node's settings names the log or its topic. */
   isNamedByMirror?: (log: Pick<LogDescriptor, 'name' | 'settings'>) => boolean;
-  isMirrorHeld?: (replica: LogReplica) => boolean;
+  /** What the log's mirror in this node's settings knows: its source's URL, and why it may lack records, or ''. */
+  describeMirror?: (replica: LogReplica) => { readonly source: string; readonly trouble: string } | null;
+  /** Called when a replica becomes the leader, before it appends any entry. */
+  onLeading?: (replica: LogReplica) => void;
   /** The notes that features add to this node's part of the cluster's status. */
   featureNotes?: () => readonly string[];
 }

@@ -64,5 +64,6 @@ async function describeBudget(errand: Errand, { log, logUid }: LogFields): Promi
     keyIndex: state.keyIndex ?? 0,
     logUid: state.logUid,
     compact: state.compact,
+    mirrorLoading: state.mirrorLoading,
   };
 }

@@ -11,6 +11,7 @@ import { keyWindowOf } from '../replica/idempotency.ts';
 import { COMPACTION, notWhileCompacted } from '../replica/modules/compaction/compaction.ts';
 import { hasKeyIndex } from '../replica/modules/key-index.ts';
 import { KEYS } from '../replica/modules/idempotency/keys.ts';
+import { isMirrorLoading } from '../replica/modules/mirror.ts';
 import { kafkaRangeOf } from '../replica/modules/kafka/record-order.ts';
 import { GROUP_POSITION_PREFIX } from '../replica/modules/readers.ts';
 import { propertiesOf } from '../replica/streams.ts';
@@ -429,6 +430,7 @@ function stateOf(log: string, replica: LogReplica): LogState {
     keyIndex: hasKeyIndex(replica.state.modules),
     compact: replica.state.modules.has(COMPACTION),
     kafkaRange: kafkaRangeOf(replica.state),
+    mirrorLoading: isMirrorLoading(replica),
   };
 }
 

@@ -5,6 +5,7 @@ import { partitionOfLog } from '../node/topics.ts';
 import { keyWindowOf } from '../replica/idempotency.ts';
 import { COMPACTION, isCompacted, notWhileCompacted } from '../replica/modules/compaction/compaction.ts';
 import { refusalByGrowth } from '../replica/modules/kafka/growth.ts';
+import { isMirrorLoading } from '../replica/modules/mirror.ts';
 import { kafkaRangeOf } from '../replica/modules/kafka/record-order.ts';
 import { hasKeyIndex } from '../replica/modules/key-index.ts';
 import type { LogReplica } from '../replica/replica.ts';
@@ -86,6 +87,7 @@ function answerDescribe(client: Client, id: number, log: LogReplica): void {
     bytes: log.figures.bytes, rules: stream.rules, unconfirmed: log.isUnconfirmed ? 1 : undefined,
     idempotencyWindowMs: keyWindowOf(log), keyIndex: hasKeyIndex(log.state.modules) ? 1 : undefined,
     compact: log.state.modules.has(COMPACTION) || undefined, kafkaRange: kafkaRangeOf(log.state),
+    mirrorLoading: isMirrorLoading(log),
   };
   client.session.reply(id, op, (w) => describeStreamResponse.write(w, answer));
 }

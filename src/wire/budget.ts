@@ -1,12 +1,14 @@
 // A log's budget and drop-read setting (docs/protocol/budget.md).
 import {
   answer,
+  bool,
   checked,
   id16,
   layout,
   marker,
   name,
   oneOf,
+  tlv,
   u8,
   u64,
   u64OrNone,
@@ -44,6 +46,10 @@ export const describeBudgetResponse = answer(
     keyIndex: u8,
     logUid: id16,
   },
-  { compact: marker(1, false) },
+  {
+    compact: marker(1, false),
+    /** Only a mirror has it. It is true before the mirror's first contact, and while it loads a table. */
+    mirrorLoading: tlv(2, false, bool),
+  },
 );
 export type BudgetDescription = Values<typeof describeBudgetResponse>;

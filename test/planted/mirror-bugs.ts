@@ -1,4 +1,4 @@
-// Planted bugs in mirrors. The simulation runs of `--mirrors` must find every one.
+// Planted bugs in mirrors. The simulation runs of `--mirrors` or `--takeover` must find every one.
 import type { Patch } from './plant.ts';
 
 export const mirrorBugs: readonly Patch[] = [
@@ -52,12 +52,12 @@ export const mirrorBugs: readonly Patch[] = [
     replace: "!mirror.followsReplaced && !MUT('mirror-follows-any-history')",
   },
   {
-    file: 'src/features/mirrors/copy.ts',
+    file: 'src/features/mirrors/positions.ts',
     find: 'const local =',
     replace: "const local = MUT('mirror-position-untranslated') ? offset :",
   },
   {
-    file: 'src/features/mirrors/copy.ts',
+    file: 'src/features/mirrors/positions.ts',
     find: 'const mayWrite =',
     replace: "const mayWrite = MUT('mirror-position-overwrites') ? true :",
   },
@@ -71,5 +71,35 @@ export const mirrorBugs: readonly Patch[] = [
     file: 'src/features/mirrors/task.ts',
     find: 'overlay.modules) === MirrorRole.PROMOTED',
     replace: "overlay.modules) === MirrorRole.PROMOTED && !MUT('mirror-ignores-promotion')",
+  },
+  {
+    file: 'src/features/mirrors/replacement.ts',
+    find: 'if (meeting === null)',
+    replace: "if (meeting === null || MUT('takeover-by-append-time'))",
+  },
+  {
+    file: 'src/features/mirrors/replacement.ts',
+    find: 'role?.role === MirrorRole.MIRROR',
+    replace: "!MUT('takeover-does-not-wait') && role?.role === MirrorRole.MIRROR",
+  },
+  {
+    file: 'src/features/mirrors/replacement.ts',
+    find: 'meeting.missed + next - offset',
+    replace: "MUT('takeover-loss-not-counted') ? 0 : meeting.missed + next - offset",
+  },
+  {
+    file: 'src/features/mirrors/replacement.ts',
+    find: 'if (extra > 0) copy',
+    replace: "if (extra > 0 && !MUT('takeover-extra-not-reported')) copy",
+  },
+  {
+    file: 'src/features/mirrors/resume.ts',
+    find: 'role?.lineage?.spans ?? []',
+    replace: "MUT('takeover-forgets-earlier-source') ? [] : (role?.lineage?.spans ?? [])",
+  },
+  {
+    file: 'src/features/mirrors/positions.ts',
+    find: 'offset === Infinity ?',
+    replace: "offset === Infinity || MUT('standby-drops-jobs') ?",
   },
 ];

@@ -23,6 +23,7 @@ import { PartialWorld } from './partial/world.ts';
 import { QueueWorld } from './queues/world.ts';
 import { RemedyWorld } from './remedies/world.ts';
 import { ScheduleWorld } from './schedules/world.ts';
+import { TakeoverWorld } from './takeover/world.ts';
 import { World, type WorldResult } from './world.ts';
 
 const KINDS = {
@@ -34,6 +35,7 @@ const KINDS = {
   cron: CronWorld,
   forwards: ForwardWorld,
   mirrors: MirrorWorld,
+  takeover: TakeoverWorld,
   keys: KeyWorld,
   'key-index': KeyIndexWorld,
   'key-streams': KeyStreamWorld,

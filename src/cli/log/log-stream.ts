@@ -83,6 +83,7 @@ export async function withStreamFacts(
       ...(compact !== undefined && { compact }),
       ...(partitions !== undefined && { partitions, offlinePartitions }),
       ...(topic !== undefined && { topic, partition }),
+      ...(whole.mirror !== undefined && { mirror: whole.mirror }),
     };
   } catch (error) {
     // Older servers lack this endpoint, and a node without a leader cannot confirm these properties.

@@ -3,6 +3,7 @@
 import type { CompactionStatus, LogAlteration, LogDescription } from '../../client/client.ts';
 import { Client, ErrorCode, SidelogError } from '../../client/client.ts';
 import { invoke } from '../../client/invoke.ts';
+import type { FullDescription } from '../../http/logs/log-settings.ts';
 import type { BufferPage } from '../../http/streams/stream-buffer.ts';
 import { exactDuration, exactSize, formatSize } from '../../text/units.ts';
 import { MIRROR_ROLE } from '../../wire/operations/mirrors.ts';
@@ -166,9 +167,11 @@ const COMMANDS: readonly LogCommand[] = [
     summary: 'end a mirror permanently, and make its log or topic writable', options: {},
     details: 'It does not contact the source. Records that the mirror has not read yet never arrive.',
     prepare: ({ values, operands: [log] }) => async (client) => {
-      const { warnings } = await invoke(Client.contextOf(client), MIRROR_ROLE, { log: log!, promotes: 1 });
+      const { warnings, sourceOffset } = await invoke(Client.contextOf(client), MIRROR_ROLE, { log: log!, promotes: 1 });
       for (const warning of warnings) process.stderr.write(`sidelog: warning: ${warning}\n`);
-      printResult(values, { log, promoted: true }, `Promoted "${log}". It now accepts appends.`);
+      const copied = sourceOffset === undefined ? [] : [`The mirror has read its source up to offset ${sourceOffset}.`];
+      const sentence = `Promoted "${log}". It now accepts appends.`;
+      printResult(values, { log, promoted: true, sourceOffset }, sentence, ...copied);
     },
   },
   {
@@ -395,6 +398,7 @@ const LABELS: Readonly<Record<string, string>> = {
   budgetBytes: 'budget',
   dropRead: 'deletes read records',
   idempotencyWindowMs: 'idempotency window',
+  mirror: 'read-only mirror of',
   keyIndex: 'key index',
   compact: 'compacted',
   keyIndexEnd: 'indexed up to offset',
@@ -434,6 +438,7 @@ function tableOf(logs: readonly (ListedLog & TopicSummary)[], timeColumn: string
 function shown(name: string, value: unknown): string {
   if (value === null || (name === 'budgetBytes' && value === 0)) return 'none';
   if (typeof value === 'boolean') return value ? 'yes' : 'no';
+  if (name === 'mirror') return shownMirror(value as NonNullable<FullDescription['mirror']>);
   if (name === 'ttlSeconds') return exactDuration((value as number) * 1000);
   if (name === 'created' || name === 'expiresAtMs') return new Date(value as number).toISOString();
   if (typeof value === 'number' && /^retain/.test(name) && value === 0) return 'everything';
@@ -441,4 +446,8 @@ function shown(name: string, value: unknown): string {
   if (typeof value === 'number' && /Ms$/.test(name)) return exactDuration(value);
   if (name === 'replicas') return (value as LogDescription['replicas']).map(({ node, role }) => `${node} (${role})`).join(', ');
   return Array.isArray(value) ? value.join(', ') || 'none' : String(value);
+}
+
+function shownMirror({ source, loading }: NonNullable<FullDescription['mirror']>): string {
+  return `${source ?? 'an unknown source'}${loading ? ' (loading)' : ''}`;
 }

@@ -3,7 +3,7 @@
 import type { LeaderService } from '../../node/leader-work.ts';
 import type { LogSlot } from '../../node/logs/opener.ts';
 import { partitionOfLog } from '../../node/topics.ts';
-import { roleOf } from '../../replica/modules/mirror.ts';
+import { MIRROR, roleOf } from '../../replica/modules/mirror.ts';
 import type { LogReplica } from '../../replica/replica.ts';
 import type { LogDescriptor } from '../../replica/settings.ts';
 import { SyncGate } from '../../segment/gates.ts';
@@ -11,9 +11,11 @@ import { SERVER_IDENTITY } from '../../serve/permissions/policy.ts';
 import type { NodeService } from '../../serve/service.ts';
 import { MirrorRole, NEEDS_MIRRORS } from '../../wire/operations/mirrors.ts';
 import type { CompactionService } from '../compaction/service.ts';
+import { storedAges } from './ages.ts';
 import { RetryLoop } from './retry-loop.ts';
 import { createLog } from './setup.ts';
 import { SourceLog } from './source.ts';
+import { troubleOf } from './status.ts';
 import { type Mirror, type MirrorSettings, MirrorTask } from './task.ts';
 
 const CHECK_EVERY_MS = 1_000;
@@ -21,7 +23,7 @@ const TURNS_MAX = 4;
 
 export class Mirrors implements LeaderService {
   /** The loops that create missing logs, by name. */
-  readonly creators = new Map<string, RetryLoop>();
+  readonly creators = new Map<string, { readonly loop: RetryLoop; readonly source: string }>();
   readonly tasks = new WeakMap<LogReplica, MirrorTask>();
   readonly #mirrors = new Map<string, Mirror>();
   readonly #promoted = new WeakSet<LogSlot>();
@@ -39,8 +41,11 @@ export class Mirrors implements LeaderService {
         compaction,
         turns: new SyncGate(TURNS_MAX),
       });
-    service.parts.context.isNamedByMirror = (log) => this.#mirrorOf(log) !== undefined;
-    service.parts.context.isMirrorHeld = (replica) => this.tasks.get(replica)?.loop.failure?.state === 'held';
+    service.parts.context.isNamedByMirror = (log) => this.mirrorOf(log) !== undefined;
+    service.parts.context.describeMirror = (replica) => {
+      const source = this.sourceOf(replica.descriptor);
+      return source === '' ? null : { source, trouble: troubleOf(replica, this.tasks.get(replica)) };
+    };
   }
 
   /** Call it once the node knows its cluster. */
@@ -48,34 +53,41 @@ export class Mirrors implements LeaderService {
     this.#service.parts.leaderWork.add(this);
     for (const mirror of this.#mirrors.values()) {
       const loop = new RetryLoop(this.#service, mirror.log);
-      this.creators.set(mirror.log, loop);
+      this.creators.set(mirror.log, { loop, source: mirror.url });
       void loop.run(() => this.#createIfMissing(mirror, loop));
     }
   }
 
   stop(): void {
-    for (const loop of this.creators.values()) loop.stop();
+    for (const { loop } of this.creators.values()) loop.stop();
     for (const { here } of this.#service.parts.directory.list(''))
       if (here?.replica) this.tasks.get(here.replica)?.stop();
     for (const { upstream } of this.#mirrors.values()) upstream.close();
   }
 
+  /** Returns the URL of the log's source, or '' if the settings do not name the log. */
+  sourceOf(log: Pick<LogDescriptor, 'name' | 'settings'>): string {
+    const mirror = this.mirrorOf(log);
+    return mirror === undefined ? '' : mirror.url + log.name.slice(mirror.log.length);
+  }
+
   start(replica: LogReplica, slot: LogSlot): MirrorTask | null {
     if (!this.needsOpen(slot)) return null;
-    const task = new MirrorTask(this.#mirrorOf(slot.descriptor)!, replica);
+    const task = new MirrorTask(this.mirrorOf(slot.descriptor)!, replica);
     this.tasks.set(replica, task);
     return task;
   }
 
   watch(replica: LogReplica, slot: LogSlot): void {
     if (roleOf(replica.state.modules) === MirrorRole.PROMOTED) this.#promoted.add(slot);
+    if (replica.state.modules.has(MIRROR)) storedAges(replica);
   }
 
   needsOpen(slot: LogSlot): boolean {
-    return this.#mirrorOf(slot.descriptor) !== undefined && !this.#promoted.has(slot);
+    return this.mirrorOf(slot.descriptor) !== undefined && !this.#promoted.has(slot);
   }
 
-  #mirrorOf(log: Pick<LogDescriptor, 'name' | 'settings'>): Mirror | undefined {
+  mirrorOf(log: Pick<LogDescriptor, 'name' | 'settings'>): Mirror | undefined {
     return this.#mirrors.get(log.name) ?? this.#mirrors.get(partitionOfLog(log)?.topic ?? '');
   }
 

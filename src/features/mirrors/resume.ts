@@ -1,13 +1,17 @@
 // Decides where a mirror continues in its source. It runs on every new connection, before the first record is read.
-import type { Progress } from '../../replica/modules/mirror.ts';
-import { NONE } from '../../wire/limits.ts';
+import { NONE, U64_MAX } from '../../wire/limits.ts';
+import { MIRROR_ROLE, MirrorRole } from '../../wire/operations/mirrors.ts';
+import { parsePartitionName } from '../../wire/partitions.ts';
 import { ForwardError } from '../forwards/retries.ts';
-import type { Copy } from './copy.ts';
+import { isLatestOfKey, isSameRecord } from './compare.ts';
+import { type Copy, OVERTAKEN } from './copy.ts';
+import { type Contact, followReplaced } from './replacement.ts';
 import { alignSettings } from './setup.ts';
 import type { SourceLog } from './source.ts';
 import type { Mirror } from './task.ts';
 
-const OVERTAKEN = 'the source deleted them before they were read';
+/** The end of a load whose source is a mirror that is loading itself. */
+export const OPEN_LOAD = U64_MAX;
 
 export async function resume(mirror: Mirror, copy: Copy, source: SourceLog): Promise<void> {
   const { name: log, context, overlay } = copy.replica;
@@ -17,43 +21,68 @@ export async function resume(mirror: Mirror, copy: Copy, source: SourceLog): Pro
     const remedy = `change its source to ${mirror.sourceLog}.p0, and add a mirror for each other partition`;
     throw new ForwardError('held', `the source is a topic, but ${log} is not: ${remedy}`);
   }
+  const role = await source.role();
   const { logStart, committedEnd } = await source.range();
+  const contact = { source, sourceUid, logStart, committedEnd, role };
   const old = copy.progress;
-  const isSame = await hasSameHistory(source, old, sourceUid, committedEnd);
-  if (!isSame && overlay.nextOffset > 0) {
-    // The uid must not count as evidence once the source has trimmed the records that differ.
-    if (old.sourceUid === sourceUid) copy.store({ sourceUid: '' });
-    if (!mirror.followsReplaced) {
-      const remedy = `set onReplaced=follow, or promote or delete ${mirror.log}`;
-      throw new ForwardError(
-        'held',
-        `the source was recreated or restored, and may lack mirrored records: ${remedy}`,
-      );
-    }
-    context.logEvent('warn', 'mirror follows a replaced log', { log });
+  const isSame = await hasSameHistory(mirror, copy, contact);
+  const isReplaced = !isSame && overlay.nextOffset > 0;
+  // The uid must not count as evidence once the source has trimmed the records that differ.
+  if (!isSame && old.sourceUid === sourceUid) copy.store({ sourceUid: '' });
+  if (isReplaced && !mirror.followsReplaced) {
+    const remedy = `set onReplaced=follow, or promote or delete ${mirror.log}`;
+    throw new ForwardError(
+      'held',
+      `the source was recreated or restored, and may lack mirrored records: ${remedy}`,
+    );
   }
+  // Such a source has neither its settings nor its start yet.
+  if (!isSame && settings.mirrorLoading && !settings.compact && committedEnd === 0)
+    throw new ForwardError('retrying', 'the source is a mirror that has not reached its own source yet');
   await alignSettings(mirror, copy, settings);
-  const isAligned = overlay.nextOffset - old.localBase === old.next - old.sourceBase;
-  if (settings.compact) {
-    // A plain mirror with exactly the source's records continues, because a replay would revive deleted values.
-    if (isSame && !old.isTable && (await source.tableStart()) <= logStart) {
-      const hasSameStart = logStart === old.sourceBase && overlay.logStart === old.localBase;
-      if (hasSameStart && isAligned) return copy.store({ sourceUid, isTable: 1, loadEnd: committedEnd });
-    }
-    if (!isSame || !old.isTable || old.next < logStart) return startLoad(copy, source, sourceUid);
-    if (old.loadEnd !== NONE && old.next < old.loadEnd)
-      return startLoad(copy, source, sourceUid, old.sourceBase);
+  if (settings.compact) await resumeTable(copy, contact, isSame);
+  else await resumePlain(mirror, copy, contact, isSame);
+  if (isReplaced) context.logEvent('warn', 'mirror follows a replaced log', { log });
+}
+
+async function resumeTable(copy: Copy, contact: Contact, isSame: boolean): Promise<void> {
+  const { source, sourceUid, logStart, committedEnd } = contact;
+  const old = copy.progress;
+  // A plain mirror with exactly the source's records continues, because a replay would revive deleted values.
+  if (isSame && !old.isTable && (await source.tableStart()) <= logStart) {
+    const hasSameStart = logStart === old.sourceBase && copy.replica.overlay.logStart === old.localBase;
+    if (hasSameStart && copy.isAligned) return copy.store({ sourceUid, isTable: 1, loadEnd: committedEnd });
+  }
+  if (!isSame || !old.isTable || old.next < logStart) return startLoad(copy, source, sourceUid);
+  if (old.loadEnd !== NONE && old.next < old.loadEnd)
+    return startLoad(copy, source, sourceUid, old.sourceBase);
+  if (old.sourceUid !== sourceUid) copy.store({ sourceUid });
+}
+
+async function resumePlain(mirror: Mirror, copy: Copy, contact: Contact, isSame: boolean): Promise<void> {
+  const { sourceUid, logStart, role } = contact;
+  const old = copy.progress;
+  if (old.sourceUid === '' && copy.replica.overlay.nextOffset === 0 && !isSame) {
+    const lost = logStart > old.next && (await isAddedPartition(mirror, copy)) ? logStart - old.next : 0;
+    copy.jump(logStart, { sourceUid });
+    copy.countLoss(lost, OVERTAKEN);
   } else if (!isSame) {
-    const { offset } = await source.find(old.lastTime + 1);
-    if (old.lastTime > 0 && offset === logStart && offset > old.next) copy.skip(offset, OVERTAKEN);
-    return copy.jump(offset, { sourceUid });
+    await followReplaced(copy, contact);
   } else if (old.next < logStart) {
     copy.skip(logStart, OVERTAKEN);
-  } else if (!isAligned) {
+  } else if (!copy.isAligned) {
     // Damage can take the latest progress from a log, but leave the offsets of its records used.
     copy.jump(old.next);
   }
-  if (old.sourceUid !== sourceUid) copy.store({ sourceUid });
+  if (copy.progress.sourceUid !== sourceUid) copy.store({ sourceUid });
+  copy.remember({ ofSource: role?.lineage?.spans ?? [] });
+}
+
+/** A mirror owes all records of a partition that was added after its first contact. */
+async function isAddedPartition({ log, logs }: Mirror, { replica }: Copy): Promise<boolean> {
+  if (replica.name === log) return false;
+  const { firstPartitions = 0 } = await logs.invoke(MIRROR_ROLE, { log, promotes: 0 });
+  return firstPartitions > 0 && parsePartitionName(replica.name)!.index >= firstPartitions;
 }
 
 /**
@@ -66,21 +95,38 @@ export async function startLoad(
   sourceUid: string,
   begunAt = Infinity,
 ): Promise<void> {
+  const { mirrorLoading } = await source.describe();
   const tableStart = await source.tableStart();
-  const { logStart, committedEnd: loadEnd } = await source.range();
+  const { logStart, committedEnd } = await source.range();
+  const loadEnd = mirrorLoading ? OPEN_LOAD : committedEnd;
   const start = Math.max(tableStart, logStart);
   if (begunAt <= start) copy.store({ sourceUid, loadEnd });
   else copy.jump(start, { sourceUid, loadEnd, isTable: 1 });
 }
 
-/** Tests whether the last record that was read still has its offset and append time. Without it, the uid decides. */
-async function hasSameHistory(source: SourceLog, old: Progress, uid: string, end: number): Promise<boolean> {
-  if (old.next > end) return false;
-  if (old.next === old.sourceBase) return old.sourceUid === uid;
+/**
+ * Tests whether the last record that was read still has its offset and append time. Without it, the uid decides. Under
+ * another uid the contents are compared too, because append times stand still after a clock was ahead.
+ */
+async function hasSameHistory(mirror: Mirror, copy: Copy, contact: Contact): Promise<boolean> {
+  const { source, sourceUid, committedEnd, role } = contact;
+  const old = copy.progress;
+  const hasSameUid = old.sourceUid === sourceUid;
+  if (old.next > committedEnd) return false;
+  if (old.next === old.sourceBase) return hasSameUid;
+  // Another mirror of the same log has other append times, unless by chance.
+  const isSibling = role !== null && role.role !== MirrorRole.NONE && role.sourceUid === old.sourceUid;
+  if (isSibling && !hasSameUid) return false;
   const first = await source.find(old.lastTime);
   const later = await source.find(old.lastTime + 1);
   if (Math.min(first.committedEnd, later.committedEnd) < old.next)
     throw new ForwardError('retrying', "the source's node is behind its leader");
-  if (Math.max(first.logStart, later.logStart) >= old.next) return old.sourceUid === uid;
-  return first.offset < old.next && old.next <= later.offset;
+  if (Math.max(first.logStart, later.logStart) >= old.next) return hasSameUid;
+  if (first.offset >= old.next || old.next > later.offset) return false;
+  if (hasSameUid) return true;
+  const lastLocal = old.localBase + old.next - old.sourceBase - 1;
+  const comparison = old.isTable
+    ? isLatestOfKey(mirror, copy, source, old.next - 1)
+    : isSameRecord(copy, lastLocal, source, old.next - 1);
+  return (await comparison) ?? true;
 }

@@ -3,6 +3,8 @@ import { findHead } from '../../node/topics.ts';
 import { requireFsync } from '../../replica/admission.ts';
 import { isCompacted } from '../../replica/modules/compaction/compaction.ts';
 import { hasKeyIndex } from '../../replica/modules/key-index.ts';
+import type { Limits } from '../../replica/modules/mirror-history.ts';
+import type { LogReplica } from '../../replica/replica.ts';
 import { existingPartitions } from '../../serve/topics/logs.ts';
 import { refOf } from '../../serve/topics/settings.ts';
 import { UNCOMPRESSED_ONLY } from '../../wire/keys.ts';
@@ -71,11 +73,23 @@ export async function alignSettings(mirror: Mirror, copy: Copy, source: SourceSe
       { log, logUid },
       { budgetBytes: source.budgetBytes, dropRead: source.dropRead === 1 },
     );
+  copy.sourceSettings = source;
+  if (copy.history.inherited === null)
+    copy.remember({ inherited: isNew ? limitsOf(source) : ownLimits(replica) });
   // A longer retention time would keep erased values for longer than the source does.
   const limitMs = Math.min(retainMs || Infinity, source.retainMs);
   if (!source.compact || (isCompacted(replica) && retainMs === limitMs)) return;
   const table = { compact: true, retainMs: limitMs, retainBytes: 0, dropRead: false };
   await mirror.logs.alter({ log, logUid }, { ...table, compressions: UNCOMPRESSED_ONLY });
+}
+
+export function limitsOf({ retainMs, retainBytes, budgetBytes, dropRead }: SourceSettings): Limits {
+  return { retainMs, retainBytes, budgetBytes, dropRead: dropRead === 1 };
+}
+
+export function ownLimits({ descriptor, state }: LogReplica): Limits {
+  const { retainMs, retainBytes } = descriptor.settings;
+  return { retainMs, retainBytes, ...state.stream.rules };
 }
 
 /** Gives a head the settings and the partitions of its source. */
@@ -97,7 +111,9 @@ export async function alignTopic(mirror: Mirror, copy: Copy, source: SourceLog):
   }
   await alignSettings(mirror, copy, settings);
   if (known !== sourceUid) copy.store({ sourceUid });
+  if (copy.history.firstPartitions === 0) copy.remember({ firstPartitions: count || settings.partitions });
+  if (settings.partitions <= count) return;
+  await copy.committed();
   const action = count === 0 ? PartitionAction.FINISH : PartitionAction.GROW;
-  if (settings.partitions > count)
-    await mirror.logs.invoke(ADD_PARTITIONS, { log, logUid, action, value: settings.partitions });
+  await mirror.logs.invoke(ADD_PARTITIONS, { log, logUid, action, value: settings.partitions });
 }

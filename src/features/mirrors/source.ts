@@ -1,4 +1,4 @@
-// The requests that a mirror sends to its source. They need only the permission `consume`, and release 0.8 serves them.
+// The requests that a mirror sends to its source. They need only the permission `consume`, and a source may run release 0.8.
 import { Reader, type Writer } from '../../wire/bytes.ts';
 import { ErrorCode, ProtocolError } from '../../wire/errors.ts';
 import type { Layout, Values } from '../../wire/layout.ts';
@@ -7,6 +7,7 @@ import * as messages from '../../wire/messages.ts';
 import type { ResponseOf } from '../../wire/operation.ts';
 import { DESCRIBE_BUDGET } from '../../wire/operations/budget.ts';
 import { DESCRIBE_COMPACTION } from '../../wire/operations/compaction.ts';
+import { MIRROR_ROLE, type RoleResponse } from '../../wire/operations/mirrors.ts';
 import { FETCH_LINEARIZABLE, From, Op } from '../../wire/ops.ts';
 import { partitionName } from '../../wire/partitions.ts';
 import { ForwardError } from '../forwards/retries.ts';
@@ -16,6 +17,13 @@ export type SourceSettings = Values<typeof messages.describeLogResponse> & Respo
 
 const DAMAGED = 'the source is damaged: restore it, or trim past the damage';
 const OLD_TOPIC = 'the source is a topic on release 0.8: upgrade its server, or mirror each partition';
+
+/** How a source refuses MIRROR_ROLE below active version 8, or if release 0.9 has stopped its log. */
+const WITHOUT_ROLE: readonly number[] = [
+  ErrorCode.UNKNOWN_OP,
+  ErrorCode.UNSUPPORTED_FEATURE,
+  ErrorCode.LOG_STOPPED,
+];
 
 const READ = {
   from: From.OFFSET,
@@ -33,6 +41,7 @@ export class SourceLog {
   readonly #ref: { readonly log: string; logUid?: Buffer };
   /** Release 0.8 describes a topic like a plain log, and only the first read shows the difference. */
   #isUnverified = false;
+  #hasRole = true;
 
   constructor(send: SendRequest, log: string) {
     this.#send = send;
@@ -75,6 +84,14 @@ export class SourceLog {
     return (await this.#ask(op, request, {}, response)).tableStart ?? 0;
   }
 
+  /** Resolves with null if the source cannot tell. */
+  async role(): Promise<RoleResponse | null> {
+    const { op, request, response } = MIRROR_ROLE;
+    const [frame] = this.#hasRole ? await this.#frames(op, request, { promotes: 0 }) : [];
+    this.#hasRole = frame !== undefined;
+    return frame === undefined ? null : response.read(new Reader(frame));
+  }
+
   async positions(): Promise<messages.PositionInfo[]> {
     const frames = await this.#frames(Op.LIST_POSITIONS, messages.listPositionsRequest, {});
     return frames.flatMap((frame) => messages.listPositionsResponse.read(new Reader(frame)).positions);
@@ -97,6 +114,7 @@ export class SourceLog {
       if (!(error instanceof ProtocolError)) throw error;
       const { status, code, message, detail } = error;
       if (op === Op.PUT_POSITION && status === ErrorCode.STORAGE_FULL) return [];
+      if (op === Op.MIRROR_ROLE && WITHOUT_ROLE.includes(status)) return [];
       if (status === ErrorCode.DATA_LOSS) throw new ForwardError('held', `${DAMAGED}; ${message}`);
       if (detail.reason === 'partitioned' && this.#isUnverified) throw new ForwardError('held', OLD_TOPIC);
       throw new ForwardError('retrying', `the source ${log} failed with ${code}: ${message}`);

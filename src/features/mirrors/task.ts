@@ -2,7 +2,9 @@
 //
 // Invariant: all durable state is in the local log (copy.ts), and every error starts over from that state.
 import type { LeaderTask } from '../../node/leader-work.ts';
-import { roleOf } from '../../replica/modules/mirror.ts';
+import { CLOCK_JUMP_MS } from '../../node/time/clock.ts';
+import { MIRROR, roleOf } from '../../replica/modules/mirror.ts';
+import { currentOf } from '../../replica/modules/whole-state.ts';
 import type { LogReplica } from '../../replica/replica.ts';
 import type { SyncGate } from '../../segment/gates.ts';
 import type { NodeService } from '../../serve/service.ts';
@@ -12,8 +14,10 @@ import type { Logs } from '../../wire/session/logs.ts';
 import { CompactionRun, InterruptedError } from '../compaction/run.ts';
 import type { CompactionService } from '../compaction/service.ts';
 import type { SessionUpstream } from '../forwards/upstream.ts';
+import { agesOf } from './ages.ts';
 import { Copy } from './copy.ts';
-import { resume, startLoad } from './resume.ts';
+import { copyPositions } from './positions.ts';
+import { OPEN_LOAD, resume, startLoad } from './resume.ts';
 import { RetryLoop } from './retry-loop.ts';
 import { adopt, alignSettings, alignTopic } from './setup.ts';
 import { SourceLog } from './source.ts';
@@ -25,6 +29,7 @@ const PAGE_SIZE_MAX = 1024 * 1024;
 const PAGE_MS = 2_000;
 const WAIT_MS = 60_000;
 const POSITIONS_EVERY_MS = 2_000;
+/** How often a head reads its source's settings. A standby, which polls for positions anyway, does the same. */
 const PARTITIONS_EVERY_MS = 10_000;
 /** How often a mirror reads its source's settings, and stores the time at which it was current. */
 const SETTINGS_EVERY_MS = 600_000;
@@ -32,6 +37,8 @@ const SETTINGS_EVERY_MS = 600_000;
 export interface MirrorSettings {
   readonly log: string;
   readonly sourceLog: string;
+  /** The source's URL, for display. */
+  readonly url: string;
   readonly upstream: SessionUpstream;
   readonly followsReplaced: boolean;
   /** The position that shows the mirror's progress at the source, and holds back its drop-read. */
@@ -52,17 +59,24 @@ export class MirrorTask implements LeaderTask {
   readonly loop: RetryLoop;
   /** The number of offsets that the source is ahead, or null while its end is unknown. */
   behind: number | null = null;
-  /** The Unix time at which this task last had every record, or 0. */
-  currentMs = 0;
+  readonly copy: Copy;
   readonly #mirror: Mirror;
-  readonly #copy: Copy;
+  /** The monotonic time at which the mirror last had every record, or null. */
+  #currentAtMs: number | null;
+  /** The value of `#currentAtMs` that the log has, and how far the wall clock was ahead of that clock then. */
+  #stored: { readonly atMs: number | null; readonly shiftMs: number };
   #sweep: CompactionRun | null = null;
   #pageSize = PAGE_SIZE_MIN;
 
   constructor(mirror: Mirror, replica: LogReplica) {
     this.loop = new RetryLoop(mirror.service, replica.name);
     this.#mirror = mirror;
-    this.#copy = new Copy(mirror.service, replica);
+    this.copy = new Copy(mirror.service, replica);
+    const { clock } = replica.context;
+    const currentMs = currentOf(replica.overlay.modules, MIRROR)?.currentMs ?? 0;
+    const ageMs = agesOf(replica).ageMs(currentMs);
+    this.#currentAtMs = ageMs === null ? null : clock.monotonicMs() - ageMs;
+    this.#stored = { atMs: this.#currentAtMs, shiftMs: currentMs - (this.#currentAtMs ?? 0) };
     replica.pin();
     void this.loop.run(() => this.#attempt());
   }
@@ -71,25 +85,32 @@ export class MirrorTask implements LeaderTask {
     return this.#sweep === null;
   }
 
+  /** The time since the mirror last had every record, or null. */
+  get staleMs(): number | null {
+    const { clock } = this.copy.replica.context;
+    return this.#currentAtMs === null
+      ? null
+      : Math.max(0, Math.floor(clock.monotonicMs() - this.#currentAtMs));
+  }
+
   tick(): void {
     this.#sweep?.tick();
-    if (roleOf(this.#copy.replica.overlay.modules) === MirrorRole.PROMOTED) this.stop();
+    if (roleOf(this.copy.replica.overlay.modules) === MirrorRole.PROMOTED) this.stop();
   }
 
   stop(): void {
-    if (!this.loop.isStopped) this.#copy.replica.unpin();
-    this.#copy.isStopped = true;
+    if (!this.loop.isStopped) this.copy.replica.unpin();
+    this.copy.isStopped = true;
     this.loop.stop();
     this.#sweep?.stop();
   }
 
   async #attempt(): Promise<void> {
-    const [mirror, copy] = [this.#mirror, this.#copy];
+    const [mirror, copy] = [this.#mirror, this.copy];
     const { name, state, descriptor } = copy.replica;
     try {
       if (roleOf(state.modules) === MirrorRole.NONE) await adopt(mirror, copy);
-      if (this.currentMs > copy.progress.currentMs && copy.hasRoomForEntry)
-        copy.store({ currentMs: this.currentMs });
+      this.#storeTimes(this.#currentAtMs, 1);
       await mirror.upstream.session((send) => {
         const source = new SourceLog(send, mirror.sourceLog + name.slice(mirror.log.length));
         return descriptor.settings.partitionCount === undefined
@@ -105,36 +126,37 @@ export class MirrorTask implements LeaderTask {
 
   async #followTopic(source: SourceLog): Promise<void> {
     while (!this.loop.isStopped) {
-      await alignTopic(this.#mirror, this.#copy, source);
+      await alignTopic(this.#mirror, this.copy, source);
       this.loop.succeeded();
       await this.loop.sleep(PARTITIONS_EVERY_MS);
     }
   }
 
   async #follow(source: SourceLog): Promise<void> {
-    const [mirror, copy] = [this.#mirror, this.#copy];
+    const [mirror, copy] = [this.#mirror, this.copy];
     const { service, position, copiesPositions, turns } = mirror;
     await resume(mirror, copy, source);
-    let [positionsAtMs, settingsAtMs, reported] = [0, service.clockMs + SETTINGS_EVERY_MS, NONE];
+    const settingsEveryMs = copiesPositions ? PARTITIONS_EVERY_MS : SETTINGS_EVERY_MS;
+    let [positionsAtMs, settingsAtMs, reported] = [0, service.clockMs + settingsEveryMs, NONE];
     for (;;) {
       const { next, loadEnd, isTable } = copy.progress;
       if (service.clockMs >= settingsAtMs) {
         const settings = await source.describe();
         if (settings.compact && !isTable) return;
         await alignSettings(mirror, copy, settings);
-        settingsAtMs = service.clockMs + SETTINGS_EVERY_MS;
+        settingsAtMs = service.clockMs + settingsEveryMs;
       }
       if (service.clockMs >= positionsAtMs) {
         // The source may delete the records before the position.
         await copy.committed();
         if (position !== null && reported !== next && (await source.putPosition(position, next)))
           reported = next;
-        if (copiesPositions)
-          copy.copyPositions((await source.positions()).filter(({ name }) => name !== position));
+        if (copiesPositions) await copyPositions(copy, source, position);
         positionsAtMs = service.clockMs + POSITIONS_EVERY_MS;
       }
       const owesPositions = copiesPositions || (position !== null && reported !== next);
       if (loadEnd !== NONE && next >= loadEnd) await this.#finishLoad(source);
+      else if (loadEnd === OPEN_LOAD && this.behind === 0) await this.#awaitLoadOfSource(source);
       else if (this.behind === 0) await this.#readPage(source, owesPositions ? POSITIONS_EVERY_MS : WAIT_MS);
       else await turns.run(() => this.#readPage(source, 0));
     }
@@ -142,18 +164,18 @@ export class MirrorTask implements LeaderTask {
 
   /** While the mirror is behind, it fetches a page during the commit of the previous one. */
   async #readPage(source: SourceLog, maxWaitMs: number): Promise<void> {
-    const copy = this.#copy;
+    const copy = this.copy;
     const { clock } = copy.replica.context;
     const startedMs = clock.monotonicMs();
     const fetching = source.fetch({ value: copy.progress.next, maxBytes: this.#pageSize, maxWaitMs });
     const [{ batches, committedEnd }] = await Promise.all([fetching, copy.committed()]);
     await copy.append(batches);
-    const { next, loadEnd, currentMs } = copy.progress;
+    const { next, loadEnd } = copy.progress;
     if (next >= committedEnd && loadEnd === NONE) {
-      const nowMs = clock.latestMs();
-      if (nowMs - currentMs >= SETTINGS_EVERY_MS && copy.hasRoomForEntry) copy.store({ currentMs: nowMs });
+      const nowMs = clock.monotonicMs();
+      this.#storeTimes(nowMs, SETTINGS_EVERY_MS);
       await copy.committed();
-      this.currentMs = nowMs;
+      this.#currentAtMs = nowMs;
     }
     this.behind = Math.max(0, committedEnd - next);
     this.loop.succeeded();
@@ -161,8 +183,26 @@ export class MirrorTask implements LeaderTask {
     this.#pageSize = Math.min(PAGE_SIZE_MAX, Math.max(PAGE_SIZE_MIN, this.#pageSize * (mayGrow ? 2 : 0.5)));
   }
 
+  /** Stores that the mirror was current at `atMs`, if the stored time is older by `gainMsMin` or the clock was stepped. */
+  #storeTimes(atMs: number | null, gainMsMin: number): void {
+    if (atMs === null) return;
+    const { clock } = this.copy.replica.context;
+    const shiftMs = clock.latestMs() - clock.monotonicMs();
+    const isStepped = Math.abs(shiftMs - this.#stored.shiftMs) > CLOCK_JUMP_MS;
+    if (!isStepped && atMs - (this.#stored.atMs ?? -Infinity) < gainMsMin) return;
+    if (!this.copy.hasRoomForEntry) return;
+    this.copy.storeTimes(Math.max(1, Math.floor(atMs + shiftMs)));
+    this.#stored = { atMs, shiftMs };
+  }
+
+  async #awaitLoadOfSource(source: SourceLog): Promise<void> {
+    const { sourceUid, sourceBase } = this.copy.progress;
+    if ((await source.describe()).mirrorLoading) await this.#readPage(source, POSITIONS_EVERY_MS);
+    else await startLoad(this.copy, source, sourceUid, sourceBase);
+  }
+
   async #finishLoad(source: SourceLog): Promise<void> {
-    const copy = this.#copy;
+    const copy = this.copy;
     this.behind = null;
     if (copy.progress.localBase === 0) return copy.store({ loadEnd: NONE });
     const shared = await this.#mirror.compaction.load(copy.replica);

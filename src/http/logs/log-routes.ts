@@ -1,6 +1,7 @@
 // /v1/logs and /v1/logs/NAME: list, create, describe, alter and delete logs, in JSON.
-import { ErrorCode, ProtocolError } from '../../wire/errors.ts';
+import { ErrorCode, ignoreError, ProtocolError } from '../../wire/errors.ts';
 import { NAME_SIZE_MAX, NONE } from '../../wire/limits.ts';
+import { MIRROR_ROLE } from '../../wire/operations/mirrors.ts';
 import { ADD_PARTITIONS, PartitionAction } from '../../wire/operations/topics.ts';
 import { partitionName } from '../../wire/partitions.ts';
 import { requireKeyIndexes } from '../../wire/session/keyed-logs.ts';
@@ -82,7 +83,11 @@ async function get(call: Call): Promise<void> {
 
 async function describe({ logs }: Call, ref: LogRef): Promise<FullDescription> {
   const state = await logs.confirmedState(ref);
-  return descriptionOf(await logs.describe(state), state, logs.topicRoleOf(ref.log));
+  const description = descriptionOf(await logs.describe(state), state, logs.topicRoleOf(ref.log));
+  if (state.mirrorLoading === undefined) return description;
+  const request = { log: ref.log, logUid: state.logUid, promotes: 0 } as const;
+  const role = await logs.invoke(MIRROR_ROLE, request).catch(ignoreError(ProtocolError, null));
+  return { ...description, mirror: { source: role?.source ?? null, loading: state.mirrorLoading } };
 }
 
 /** A description has no entity tag, so only `*` matches it. */

@@ -114,7 +114,12 @@ export interface TopicDescription {
   readonly partition?: number;
 }
 
-export type FullDescription = LogDescription & StreamDescription & TopicDescription;
+/** Only a mirror that is not promoted has this field. */
+export interface MirrorDescription {
+  readonly mirror?: { readonly source: string | null; readonly loading: boolean };
+}
+
+export type FullDescription = LogDescription & StreamDescription & TopicDescription & MirrorDescription;
 
 /**
  * Checks that durability and intervalMs agree (throws HttpError 400). The service validates the other

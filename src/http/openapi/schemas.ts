@@ -170,6 +170,16 @@ const LOG_SCHEMAS: Properties = {
     },
     {
       ...TOPIC_ROLE,
+      mirror: {
+        ...answerOf({
+          source: {
+            ...orNull(STRING),
+            description: "The source's URL, if the log's leader has reported it.",
+          },
+          loading: flag('The mirror has not reached its source yet, or is loading a table.'),
+        }),
+        description: 'Present if the log is a read-only mirror.',
+      },
       warning: {
         ...STRING,
         description:

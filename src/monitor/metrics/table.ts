@@ -37,6 +37,8 @@ export function metricsOf<Source, Data>(
 /** Returns the rows of a feature that may be disabled. */
 export const ifEnabled = <Row>(row: Row | null): Row[] => (row === null ? [] : [row]);
 
+export const secondsOf = (ms: number | null): number | null => (ms === null ? null : ms / 1000);
+
 class MetricTable<Source, Data, Row> implements Metrics<Source> {
   readonly declared: Entry<Data>[];
   readonly #collect: (source: Source) => Data | null;

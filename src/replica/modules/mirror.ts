@@ -4,6 +4,7 @@ import type { Reader, Writer } from '../../wire/bytes.ts';
 import { oneOf, str, struct, u8, u64, u64OrNone, type Values } from '../../wire/layout.ts';
 import { NONE } from '../../wire/limits.ts';
 import { MirrorRole, NEEDS_MIRRORS } from '../../wire/operations/mirrors.ts';
+import type { LogReplica } from '../replica.ts';
 import type { ModuleState, StateModule } from './module.ts';
 import { currentOf, type ModuleViews, wholeModule } from './whole-state.ts';
 
@@ -46,6 +47,18 @@ export const NO_PROGRESS: Progress = {
 
 export function roleOf(modules: ModuleViews): MirrorRole {
   return currentOf(modules, MIRROR)?.role ?? MirrorRole.NONE;
+}
+
+/**
+ * Whether a mirror's table is incomplete, which includes the time before its first contact. Returns undefined for a
+ * log that is not a mirror.
+ */
+export function isMirrorLoading({ state, context, descriptor }: LogReplica): boolean | undefined {
+  const { modules, nextOffset } = state;
+  const progress = currentOf(modules, MIRROR);
+  if (progress === null) return (nextOffset === 0 && context.isNamedByMirror?.(descriptor)) || undefined;
+  if (progress.role === MirrorRole.PROMOTED) return undefined;
+  return progress.loadEnd !== NONE || (progress.sourceUid === '' && nextOffset === 0);
 }
 
 const ownership = struct({ name: str, isCopied: u8 });

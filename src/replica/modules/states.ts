@@ -26,6 +26,7 @@ import { RECORD_ORDER } from './kafka/record-order.ts';
 import { KEY_INDEX } from './key-index.ts';
 import { KEYS } from './idempotency/keys.ts';
 import { COPIED_POSITIONS, MIRROR } from './mirror.ts';
+import { MIRROR_HISTORY } from './mirror-history.ts';
 import { LIFTED_FENCE } from './lifted-fence.ts';
 import type { AnyModule, ModuleState, StateModule } from './module.ts';
 import { FORWARD_GAPS } from './forwards/gaps.ts';
@@ -65,6 +66,7 @@ export const MODULES: readonly AnyModule[] = [
   ACCEPTED_LOSS,
   SKIPPED_RANGES,
   COMPACTION_LAG,
+  MIRROR_HISTORY,
 ];
 
 export class ModuleStates {

@@ -1,5 +1,21 @@
-// The private op with which `sidelog log promote` ends a mirror, and with which a node asks for a log's role.
-import { answer, layout, listOf, name, oneOf, str } from '../layout.ts';
+// The private op with which `sidelog log promote` ends a mirror, and with which a node or a mirror asks about a log.
+import {
+  answer,
+  bool,
+  hexId,
+  layout,
+  list,
+  listOf,
+  name,
+  oneOf,
+  str,
+  struct,
+  tlv,
+  u32,
+  u64,
+  u64OrNone,
+  type Values,
+} from '../layout.ts';
 import { logUidTlv } from '../messages.ts';
 import { logOperation, needs } from '../operation.ts';
 import { Op } from '../ops.ts';
@@ -10,11 +26,39 @@ export const NEEDS_MIRRORS = needs(8, 'a mirror');
 export const MirrorRole = { NONE: 0, MIRROR: 1, PROMOTED: 2 } as const;
 export type MirrorRole = (typeof MirrorRole)[keyof typeof MirrorRole];
 
+/** The position with which a drop-read mirror keeps the records that its source's groups and forwards still need. */
+export const SOURCE_READERS = 'source-readers';
+
+/** The records from `start` to below `end` of the log `uid` are in this log from the offset `local` on. */
+export const spanCodec = struct({ uid: hexId, start: u64, end: u64, local: u64 });
+export type Span = Readonly<Values<typeof spanCodec>>;
+
+/** `end` is the log's end at the time of the spans. With `tracksRestores`, they include the log's own earlier uids. */
+const lineageCodec = struct({ end: u64, tracksRestores: bool, spans: list(spanCodec) });
+export type Lineage = Values<typeof lineageCodec>;
+
+const roleResponse = answer(
+  { role: oneOf(...Object.values(MirrorRole)), sourceUid: str, warnings: listOf(str) },
+  // Release 0.9 sends none of these.
+  {
+    lineage: tlv(1, false, { write: lineageCodec.write, read: (r) => lineageCodec.read(r) }),
+    /** The lowest offset that a group or forward of the log still needs, or NONE. */
+    neededOffset: tlv(2, false, u64OrNone),
+    /** The number of partitions that a head's source had at the first contact, or 0. */
+    firstPartitions: tlv(3, false, u32),
+    /** The source's offset after the last mirrored record. A head has none. */
+    sourceOffset: tlv(4, false, u64),
+    /** The source's URL, if the leader's settings have one. */
+    source: tlv(5, false, str),
+  },
+);
+export type RoleResponse = Values<typeof roleResponse>;
+
 /** Returns the log's committed role, and can promote it first. The promotion of a head includes its partitions. */
 export const MIRROR_ROLE = logOperation({
   op: Op.MIRROR_ROLE,
   request: layout({ log: name, promotes: oneOf(0, 1) }, { logUid: logUidTlv }),
-  response: answer({ role: oneOf(...Object.values(MirrorRole)), sourceUid: str, warnings: listOf(str) }),
+  response: roleResponse,
   permission: ({ promotes }) => (promotes === 1 ? 'manage' : 'describe'),
   version: NEEDS_MIRRORS,
   retry: 'always',

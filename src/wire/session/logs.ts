@@ -48,6 +48,8 @@ export interface LogState extends StreamProperties {
   readonly keyIndex: boolean;
   readonly compact: boolean;
   readonly kafkaRange?: KafkaRange | undefined;
+  /** Only a mirror has it. It is true before the mirror's first contact, and while it loads a table. */
+  readonly mirrorLoading?: boolean | undefined;
   /** True if the log accepts no more records. */
   readonly closed: boolean;
 }

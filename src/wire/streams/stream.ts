@@ -157,7 +157,7 @@ export const describeStreamResponse = answer({
   bytes: u64, rules: bufferRules,
 }, {
   unconfirmed: unconfirmedTlv, idempotencyWindowMs: tlv(6, false, u64), keyIndex: tlv(7, false, u8),
-  compact: marker(8, false), kafkaRange: kafkaRangeTlv,
+  compact: marker(8, false), kafkaRange: kafkaRangeTlv, mirrorLoading: tlv(10, false, bool),
 });
 
 /** Asked with a FETCH request. `closed`: nothing comes after `committedEnd`. */

@@ -41,6 +41,7 @@ export function prepareMirrors(settings: Settings): PreparedMirrors {
       return {
         log: given.name,
         sourceLog: target.log,
+        url: `sidelog://${address.join(',')}/${target.log}`,
         upstream: new SidelogClientUpstream({ log: target.log, connect, timeoutMs: CONNECT_MS_MAX }),
         followsReplaced,
         position: values.log('position') ?? null,

@@ -68,7 +68,10 @@ test('compressed records arrive, and a batch that cannot be decompressed counts 
     await hub.ask((client) => client.produceBatch('events', batch));
   }
   await gateway.expectValues('events', ['a', 'b']);
-  assert.match(describeReports(await gateway.status()), /MIRROR +STATE.*\nevents +following +0 .* 1\n/);
+  assert.match(
+    describeReports(await gateway.status()),
+    /MIRROR +STATE.*\nevents +following +0 .* 1 +sidelog:\S+\/events\n/,
+  );
 });
 
 test('the dashboard shows a mirror, and an unknown lag without its source', async () => {
@@ -77,7 +80,7 @@ test('the dashboard shows a mirror, and an unknown lag without its source', asyn
   const browser = await Browser.start();
   try {
     await browser.open(`http://${gateway.address}/`);
-    await browser.sees('#mirrors', /events following 0 .* ago 0$/);
+    await browser.sees('#mirrors', /events sidelog:\S+\/events following 0 .* ago 0$/);
     await hub.server.end();
     await browser.sees('#mirrors', /events retrying – /);
     assert.equal(browser.faults, []);

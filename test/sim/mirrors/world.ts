@@ -114,6 +114,7 @@ export class MirrorWorld {
     const settings = [EVENTS, TABLE].map((log) => ({
       log,
       sourceLog: log,
+      url: `sidelog://hub/${log}`,
       upstream: new HubLink(this.#stage, this.#hub, node.process!, { isCut: () => this.#isCut(), reported }),
       followsReplaced: false,
       position: 'shop',

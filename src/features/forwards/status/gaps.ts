@@ -25,7 +25,8 @@ export function explainGap(
 ): [reason: string, remedy: string] {
   const problem = 'the upstream has no cursor of this forward';
   const reason = wasMirror
-    ? `${problem}, because it is a promoted mirror: it may lack the last records before offset ${before}`
+    ? `${problem}, because it is a promoted mirror: it may lack the last records before offset ${before}, ` +
+      'and may get the first later ones twice'
     : `${problem}, so it lacks what was sent before offset ${before}: ` +
       `it is another target, or its log is new or was restored`;
   const resend = wasMirror

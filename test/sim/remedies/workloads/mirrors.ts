@@ -33,6 +33,7 @@ export class MirrorWorkload implements Workload {
     return {
       log,
       sourceLog: log,
+      url: `sidelog://hub/${log}`,
       upstream,
       followsReplaced: false,
       position: 'shop',

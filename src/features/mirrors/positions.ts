@@ -1,0 +1,51 @@
+// Copies the source's positions into a plain mirror.
+//
+// Invariant: drop-read never deletes a record here that a reader of the source still needs.
+import { COPIED_POSITIONS } from '../../replica/modules/mirror.ts';
+import { NONE } from '../../wire/limits.ts';
+import { SOURCE_READERS } from '../../wire/operations/mirrors.ts';
+import type { Copy } from './copy.ts';
+import type { SourceLog } from './source.ts';
+
+interface Position {
+  readonly name: string;
+  readonly offset: number;
+}
+
+/** `own` is the mirror's position at the source, which is not copied. */
+export async function copyPositions(copy: Copy, source: SourceLog, own: string | null): Promise<void> {
+  const listed = (await source.positions()).filter(({ name }) => name !== own);
+  if (!copy.replica.overlay.stream.rules.dropRead) return store(copy, listed);
+  // Groups and forwards have no position. An older source does not report them, but has deleted nothing that they need.
+  const needed = (await source.role())?.neededOffset ?? (await source.range()).logStart;
+  const offsets = [needed, listed.find(({ name }) => name === SOURCE_READERS)?.offset ?? NONE];
+  const offset = Math.min(...offsets.filter((one) => one !== NONE));
+  const others = listed.filter(({ name }) => name !== SOURCE_READERS);
+  store(copy, offset === Infinity ? others : [{ name: SOURCE_READERS, offset }, ...others]);
+}
+
+/** Makes the copied positions equal to `wanted`, except for those that a local client has written. */
+function store(copy: Copy, wanted: readonly Position[]): void {
+  const { modules, overlay, writes, state } = copy.replica;
+  const { next, sourceBase, localBase } = copy.progress;
+  const { names } = modules.view(COPIED_POSITIONS);
+  const { dropRead } = overlay.stream.rules;
+  // An added partition has a position at 0 for each reader of its topic, including the local ones.
+  const deleted = new Set([...names].filter((name) => !dropRead || overlay.positions.get(name) !== 0));
+  if (names.has(SOURCE_READERS)) deleted.add(SOURCE_READERS);
+  for (const { name, offset } of wanted) {
+    deleted.delete(name);
+    // The place of an offset before the last jump is unknown, so its reader starts over.
+    const local = offset < sourceBase ? overlay.logStart : localBase + Math.min(offset, next) - sourceBase;
+    const current = overlay.positions.get(name);
+    const mayWrite = current === NONE ? overlay.positions.size < state.positions.limit : names.has(name);
+    if (!mayWrite || current === local) continue;
+    // A position that lets drop-read delete records is how a full disk gets room.
+    if (!copy.hasRoomForEntry && !(dropRead && local > current)) continue;
+    if (!names.has(name)) modules.stage(COPIED_POSITIONS, { name, isCopied: 1 });
+    writes.stagePosition(name, local);
+  }
+  for (const name of deleted) writes.stagePosition(name, NONE);
+  writes.flushPositions();
+  for (const name of deleted) modules.stage(COPIED_POSITIONS, { name, isCopied: 0 });
+}

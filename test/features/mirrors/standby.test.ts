@@ -1,0 +1,155 @@
+// What a second site keeps for a takeover, and what its commands tell the operator.
+import { suite } from 'uvu';
+import * as assert from 'uvu/assert';
+import { metric } from '../../kafka/support/server.ts';
+import { testEachRelease } from '../../releases/release.ts';
+import { proxyTo } from '../../support/proxy.ts';
+import { endAll, until } from '../../support/sidecar.ts';
+import { mirrorFlags, PATIENCE_MS, Site, startPair } from './support.ts';
+
+const test = suite('features/mirrors/standby');
+test.after.each(endAll);
+
+const STANDBY = ['copyPositions=true', 'position=standby'];
+
+function untilPositions(site: Site, expected: Record<string, number>): Promise<boolean> {
+  return until(async () => {
+    const positions = await site.ask((client) => client.positions.list('events'));
+    return (
+      JSON.stringify(positions.map(({ name, offset }) => [name, offset])) ===
+      JSON.stringify(Object.entries(expected))
+    );
+  }, PATIENCE_MS);
+}
+
+function finish(site: Site, limit: number): Promise<void> {
+  return site.ask(async (client) => {
+    for (const { token } of await client.claim('events', 'ship', { limit }))
+      await client.settle('events', 'ship', { token, action: 'done' });
+  });
+}
+
+const notesOf = async (site: Site): Promise<string> => (await site.status()).notes.join('\n');
+
+test("a promoted standby keeps its source's unfinished jobs until the operator releases them", async () => {
+  const [hub, site] = await startPair('--drop-read', ...STANDBY);
+  await hub.user.lines('group create events ship');
+  await hub.append('events', 'done', 'a', 'b');
+  await finish(hub, 1);
+  await hub.user.lines('position put events audit end');
+  await untilPositions(site, { audit: 3, 'source-readers': 1 });
+  await hub.server.end();
+  const { stderr } = await site.user.run('log promote events');
+  assert.match(stderr, 'keeps its records from offset 1 on');
+  await site.restart([]);
+  assert.equal((await site.values('events')).slice(-2), ['a', 'b']);
+  assert.match(await notesOf(site), 'position put events source-readers none');
+  await site.user.lines('group create events ship --from 1');
+  await site.user.lines('position put events source-readers none');
+  assert.is(await notesOf(site), '');
+  await finish(site, 2);
+  await until(async () => (await site.values('events')).length === 0, PATIENCE_MS);
+});
+
+test('a standby deletes finished jobs, and its promotion leaves no position that keeps nothing', async () => {
+  const [hub, site] = await startPair('--drop-read', ...STANDBY);
+  await hub.user.lines('group create events ship');
+  await hub.append('events', 'a');
+  await finish(hub, 1);
+  await untilPositions(site, { 'source-readers': 1 });
+  await until(async () => (await site.values('events')).length === 0, PATIENCE_MS);
+  assert.match(
+    (await site.user.run('log promote events')).stderr,
+    'lacks the groups and forwards of its source',
+  );
+  await untilPositions(site, {});
+});
+
+testEachRelease(
+  test,
+  'the standby of a source that does not report its groups keeps all that the source has',
+  async ({ program }) => {
+    const hub = await Site.start([], { program, ownProcess: true });
+    await hub.user.lines('log create events --drop-read');
+    await hub.user.lines('group create events ship');
+    await hub.append('events', 'a');
+    await hub.user.lines('position put events audit end');
+    const site = await Site.start(mirrorFlags(hub.address, 'events', ...STANDBY));
+    await site.untilState('events', 'following');
+    await untilPositions(site, { audit: 1, 'source-readers': 0 });
+    assert.equal(await site.values('events'), ['a']);
+  },
+  ({ activeVersion }) => activeVersion === 7 || activeVersion === 8,
+);
+
+test('a promotion warns of a mirror that is retrying, behind or without its setting', async () => {
+  const hub = await Site.start();
+  const logs = ['behind', 'retrying', 'removed'];
+  for (const log of logs) await hub.user.lines(`log create ${log}`);
+  const flags = logs.map((log) => mirrorFlags(hub.address, log));
+  const site = await Site.start(flags.flat());
+  for (const log of logs) await site.untilState(log, 'following');
+  await site.server.end();
+  await hub.user.lines('log delete retrying');
+  await hub.append('behind', ...['a', 'b', 'c'].map((value) => value.repeat(20_000)));
+  // The link carries the first record, and then goes silent.
+  const proxy = await proxyTo(hub.address);
+  let bytes = 0;
+  proxy.onResponse = (chunk, { client }) => {
+    bytes += chunk.length;
+    if (bytes < 30_000) client.write(chunk);
+  };
+  await site.start([...mirrorFlags(proxy.address, 'behind'), ...flags[1]]);
+  await site.untilState('behind', 'following');
+  assert.match(
+    (await site.user.run('log promote behind')).stderr,
+    'behind was behind by 2 records, so it may',
+  );
+  await site.untilState('retrying', 'retrying');
+  assert.match((await site.user.run('log promote retrying')).stderr, 'retrying was retrying, so it may lack');
+  assert.match(
+    (await site.user.run('log promote removed')).stderr,
+    'removed was not connected, so it may lack',
+  );
+});
+
+test('status reports a mirror that keeps less than its source now does, unless that was chosen', async () => {
+  const [hub, shop] = await startPair('--retain-time 1d --budget 64MiB');
+  const standby = await Site.start(mirrorFlags(hub.address, 'events', ...STANDBY));
+  await standby.untilState('events', 'following');
+  await hub.user.lines('log alter events --retain-time 7d --budget unlimited');
+  await shop.restart();
+  const command = 'log alter events --retain-time 7d --budget unlimited';
+  const note = `the mirror events keeps less than its source: run "sidelog ${command}"`;
+  for (const site of [shop, standby]) await until(async () => (await notesOf(site)) === note, PATIENCE_MS);
+  for (const site of [shop, standby])
+    await site.user.lines('log alter events --retain-time 2d --budget 32MiB --yes');
+  assert.equal([await notesOf(shop), await notesOf(standby)], ['', note]);
+  await standby.user.lines(command);
+  assert.is(await notesOf(standby), '');
+});
+
+test("log describe shows a mirror's source until the promotion", async () => {
+  const [hub, site] = await startPair();
+  const describe = async (): Promise<unknown> => (await site.user.json('log describe events'))[0]['mirror'];
+  assert.equal(await describe(), { source: `sidelog://${hub.address}/events`, loading: false });
+  await site.user.lines('log promote events');
+  assert.is(await describe(), undefined);
+});
+
+test('the trimmed records of an added partition count as lost, unlike those before the first contact', async () => {
+  const hub = await Site.start();
+  await hub.user.fill('events', 2);
+  await hub.user.lines('log trim events.p1 end');
+  const site = await Site.start(mirrorFlags(hub.address, 'events'));
+  assert.is((await site.untilState('events.p1', 'following')).lost, 0);
+  await site.server.end();
+  await hub.user.lines('log alter events --partitions 3');
+  await hub.append('events.p2', 'a', 'b', 'c');
+  await hub.user.lines('log trim events.p2 2');
+  await site.start();
+  assert.is((await site.untilState('events.p2', 'following')).lost, 2);
+  assert.ok((await metric(site.server, 'sidelog_mirror_last_loss_age_seconds{log="events.p2"}')) < 900);
+});
+
+test.run();

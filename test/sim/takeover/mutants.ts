@@ -1,0 +1,9 @@
+// The names and descriptions of the bugs in test/planted/mirror-bugs.ts that only a takeover shows.
+export const TAKEOVER_MUTANTS: readonly (readonly [name: string, what: string])[] = [
+  ['takeover-by-append-time', 'a mirror finds its place in a new source by append time'],
+  ['takeover-does-not-wait', 'a mirror that is ahead follows a mirror that is not promoted'],
+  ['takeover-loss-not-counted', 'the records that a new source has trimmed are not counted'],
+  ['takeover-extra-not-reported', 'the records that a new source lacks are not reported'],
+  ['takeover-forgets-earlier-source', "a mirror does not pass on its source's spans"],
+  ['standby-drops-jobs', "a drop-read standby ignores its source's groups"],
+];
