@@ -1,5 +1,8 @@
 # Alerts for Prometheus: name this file under `rule_files`, or take it as the `spec` of a PrometheusRule.
 # critical: records are refused, unreadable, undelivered or lost now. warning: they may be soon.
+#
+# increase() misses what happened before a server's first scrape, or while it was unreachable. The rules on losses
+# therefore also use the age of the last loss, and on a single node the counter's value before the gap.
 groups:
   - name: sidelog
     rules:
@@ -213,7 +216,9 @@ groups:
             Writes through it fail during each restart. Read its log, and check its memory limit.
 
       - alert: SidelogConnectionsRefused
-        expr: increase(sidelog_connections_refused_total[10m]) > 0
+        expr: >-
+          increase(sidelog_connections_refused_total[10m]) > 0
+          or (sidelog_connections_refused_total > 0 and on (job, instance) sidelog_uptime_seconds < 600)
         labels: { severity: warning }
         annotations:
           summary: "{{ $labels.instance }} has too many connections"
@@ -272,7 +277,9 @@ groups:
             Writes continue, but retention by age is suspended. Check the time service of its host.
 
       - alert: SidelogIdempotencyKeysEvicted
-        expr: increase(sidelog_idempotency_keys_evicted_total[15m]) > 0
+        expr: >-
+          increase(sidelog_idempotency_keys_evicted_total[15m]) > 0
+          or (sidelog_idempotency_keys_evicted_total > 0 and on (job, instance) sidelog_uptime_seconds < 900)
         labels: { severity: warning }
         annotations:
           summary: "{{ $labels.instance }} evicts idempotency keys before their window ends"
@@ -324,7 +331,10 @@ groups:
             reason under "spool refused a request"; for 413, raise --max-batch.
 
       - alert: SidelogForwardDeadLetters
-        expr: increase(sidelog_forward_dead_records_total[15m]) > 0
+        expr: >-
+          increase(sidelog_forward_dead_records_total[15m]) > 0
+          or (sidelog_forward_dead_records_total > last_over_time(sidelog_forward_dead_records_total[1d] offset 15m)
+          unless on (job, instance) sidelog_peer_alive)
         labels: { severity: warning }
         annotations:
           summary: "Forward {{ $labels.forward }} has written dead letters"
@@ -342,7 +352,10 @@ groups:
             setting, then run `sidelog forward retry-dead {{ $labels.forward }}`.
 
       - alert: SidelogForwardLostRecords
-        expr: increase(sidelog_forward_lost_records_total[15m]) > 0
+        expr: >-
+          sidelog_forward_last_loss_age_seconds < 900 or increase(sidelog_forward_lost_records_total[15m]) > 0
+          or (sidelog_forward_lost_records_total > last_over_time(sidelog_forward_lost_records_total[3d] offset 15m)
+          unless on (job, instance) sidelog_peer_alive)
         labels: { severity: critical }
         annotations:
           summary: "Forward {{ $labels.forward }} has lost records before it could send them"
@@ -361,13 +374,17 @@ groups:
             writes to other logs continue. `sidelog status` shows the last error.
 
       - alert: SidelogMirrorLostRecords
-        expr: increase(sidelog_mirror_lost_records_total[15m]) > 0
+        expr: >-
+          sidelog_mirror_last_loss_age_seconds < 900 or increase(sidelog_mirror_lost_records_total[15m]) > 0
+          or (sidelog_mirror_lost_records_total > last_over_time(sidelog_mirror_lost_records_total[3d] offset 15m)
+          unless on (job, instance) sidelog_peer_alive)
         labels: { severity: critical }
         annotations:
           summary: "Mirror {{ $labels.log }} has missed records"
           description: >-
             The source deleted them first, or they were unreadable. The mirror and other writes continue. Raise
             the source's retention, or give the mirror a position.
+
       - alert: SidelogMirrorCertificateEnds
         expr: sidelog_mirror_certificate_expiry_timestamp_seconds - time() < 14 * 86400
         labels: { severity: warning }
@@ -380,7 +397,8 @@ groups:
       - alert: SidelogCompactedLogLacksRecords
         expr: >-
           sidelog_forward_compacted_target and ignoring (target)
-          (sidelog_forward_waiting_dead_letters > 0 or increase(sidelog_forward_lost_records_total[1h]) > 0)
+          (sidelog_forward_waiting_dead_letters > 0 or sidelog_forward_last_loss_age_seconds < 3600
+          or increase(sidelog_forward_lost_records_total[1h]) > 0)
         labels: { severity: critical }
         annotations:
           summary: "The compacted log {{ $labels.target }} lacks records of {{ $labels.log }}, so its table may be wrong"
@@ -480,7 +498,11 @@ groups:
             omits the key, and send the records again.
 
       - alert: SidelogCompactionDeletedKeylessRecords
-        expr: max by (job, log) (increase(sidelog_compaction_keyless_expired_records_total[15m])) > 0
+        expr: >-
+          max by (job, log) (increase(sidelog_compaction_keyless_expired_records_total[15m]) > 0
+          or (sidelog_compaction_keyless_expired_records_total
+          > last_over_time(sidelog_compaction_keyless_expired_records_total[1d] offset 15m)
+          unless on (job, instance) sidelog_peer_alive))
         labels: { severity: warning }
         annotations:
           summary: "Records without a key have expired in the compacted log {{ $labels.log }}"
@@ -518,7 +540,10 @@ groups:
             }}` says what blocks it.
 
       - alert: SidelogGroupDeadLetters
-        expr: increase(sidelog_group_dead_records_total[15m]) > 0
+        expr: >-
+          increase(sidelog_group_dead_records_total[15m]) > 0
+          or (sidelog_group_dead_records_total > last_over_time(sidelog_group_dead_records_total[1d] offset 15m)
+          unless on (job, instance) sidelog_peer_alive)
         labels: { severity: warning }
         annotations:
           summary: "Group {{ $labels.group }} of {{ $labels.log }} has new dead jobs"
@@ -528,7 +553,10 @@ groups:
             `sidelog group retry-dead {{ $labels.log }} {{ $labels.group }}` retries all.
 
       - alert: SidelogGroupLostRecords
-        expr: increase(sidelog_group_lost_records_total[15m]) > 0
+        expr: >-
+          sidelog_group_last_loss_age_seconds < 900 or increase(sidelog_group_lost_records_total[15m]) > 0
+          or (sidelog_group_lost_records_total > last_over_time(sidelog_group_lost_records_total[3d] offset 15m)
+          unless on (job, instance) sidelog_peer_alive)
         labels: { severity: critical }
         annotations:
           summary: "Group {{ $labels.group }} of {{ $labels.log }} has lost records before they were done"

@@ -2,6 +2,7 @@
 // senders are all silent is idle, so this must also cover logs that are closed or have not been used since
 // startup.
 import { SENDERS, type SenderRow, type SenderTable } from '../replica/modules/forwards/senders.ts';
+import type { ReplicaClock } from '../replica/context.ts';
 import type { LogReplica } from '../replica/replica.ts';
 import type { LeaderService } from './leader-work.ts';
 import type { Node } from './node.ts';
@@ -29,6 +30,16 @@ export function clientRows(table: SenderTable): SenderRow[] {
   return [...table.rows()].filter(({ identity }) => identity !== LOCAL_FORWARD_IDENTITY);
 }
 
+/** The monotonic time at which a row's `lastSeen` was first found to be in the future. */
+const aheadSince = new WeakMap<SenderRow, number>();
+
+/** A time in the future ages from the first call, so that a corrected clock hides no silent sender. */
+export function silentMsOf(row: SenderRow, clock: ReplicaClock): number {
+  const [silentMs, nowMs] = [Math.floor(clock.nowMs()) - row.lastSeen, clock.monotonicMs()];
+  if (silentMs < 0 && !aheadSince.has(row)) aheadSince.set(row, nowMs);
+  return Math.max(silentMs, Math.floor(nowMs - (aheadSince.get(row) ?? nowMs)));
+}
+
 export class SenderWatch implements LeaderService {
   readonly #node: Node;
   /** The sender table of each log that has been open since startup, or null if the log has none. */
@@ -48,7 +59,10 @@ export class SenderWatch implements LeaderService {
     const table = modules.has(SENDERS) ? modules.of(SENDERS) : null;
     this.#tables.set(slot, table);
     const { ages, clock } = this.#node.context;
-    if (table !== null) ages.noteWork(slot.uid, clock.passedMsMax());
+    if (table === null) return;
+    ages.noteWork(slot.uid, clock.passedMsMax());
+    const nowMs = clock.nowMs();
+    for (const row of table.rows()) if (row.lastSeen > nowMs) silentMsOf(row, clock);
   }
 
   needsOpen(slot: LogSlot): boolean {
@@ -57,7 +71,7 @@ export class SenderWatch implements LeaderService {
 
   /** Returns the statistics, with at most `most` senders in `silent`. */
   stats(most: number): SenderStats {
-    const nowMs = Math.floor(this.#node.context.clock.nowMs());
+    const { clock } = this.#node.context;
     const counts: SenderStats['counts'] = [];
     let silent: SilentSender[] = [];
     for (const slot of this.#node.replicas.slots()) {
@@ -66,8 +80,9 @@ export class SenderWatch implements LeaderService {
       const rows = table == null ? [] : clientRows(table);
       if (rows.length === 0) continue;
       counts.push({ log: slot.name, count: rows.length });
-      for (const { origin, identity, lastSeen } of rows.slice(0, most)) {
-        silent.push({ log: slot.name, origin, identity, silentMs: Math.max(0, nowMs - lastSeen) });
+      for (const row of rows.slice(0, most)) {
+        const { origin, identity } = row;
+        silent.push({ log: slot.name, origin, identity, silentMs: silentMsOf(row, clock) });
       }
       silent = silent.sort((a, b) => b.silentMs - a.silentMs).slice(0, most);
     }

@@ -1,6 +1,6 @@
 // Records the senders of a log (wire/forwards/senders.ts) as they append, and handles the requests that list and
 // forget them.
-import { clientRows } from '../node/sender-watch.ts';
+import { clientRows, silentMsOf } from '../node/sender-watch.ts';
 import { RoomFor } from '../replica/context.ts';
 import { ORIGINS } from '../replica/modules/forwards/origins.ts';
 import { SENDERS, type SenderRow } from '../replica/modules/forwards/senders.ts';
@@ -89,7 +89,12 @@ async function forget(replica: LogReplica, origin: string, deadlineMs: number): 
   return { senders, hasMore: 0 };
 }
 
-function described({ modules, context }: LogReplica, row: SenderRow): SendersResponse['senders'][number] {
-  const silentMs = Math.max(0, Math.floor(context.clock.nowMs()) - row.lastSeen);
+function described(
+  { modules, context, state }: LogReplica,
+  row: SenderRow,
+): SendersResponse['senders'][number] {
+  // The node watches the committed rows.
+  const committed = state.modules.of(SENDERS).get(row.origin);
+  const silentMs = silentMsOf(committed?.lastSeen === row.lastSeen ? committed : row, context.clock);
   return { ...row, silentMs, cursor: modules.view(ORIGINS).get(row.origin)?.next ?? NONE };
 }

@@ -8,6 +8,7 @@ import { GroupService } from '../features/groups/service.ts';
 import { KeyIndexService } from '../features/key-index/service.ts';
 import { KeyStreamService } from '../features/key-streams/service.ts';
 import { addKafkaOnDemand } from '../kafka/service.ts';
+import { LossWatch } from '../node/loss-watch.ts';
 import type { Node } from '../node/node.ts';
 import { SenderWatch } from '../node/sender-watch.ts';
 import { ScheduleService } from '../features/schedules/service.ts';
@@ -22,6 +23,7 @@ export interface Features {
   readonly groups: GroupService;
   readonly keyIndex: KeyIndexService;
   readonly keyStreams: KeyStreamService;
+  readonly losses: LossWatch;
   readonly schedules: ScheduleService;
   readonly senders: SenderWatch;
 }
@@ -33,6 +35,7 @@ export function attachFeatures(node: Node, service: NodeService, alarm: Alarm | 
   service.addHandlers(MIRROR_HANDLERS);
   addKafkaOnDemand(service);
   const senders = new SenderWatch(node);
+  const losses = new LossWatch(node);
   const groups = new GroupService(service, node);
   const keyIndex = new KeyIndexService(service, node);
   const keyStreams = new KeyStreamService(service, keyIndex);
@@ -41,5 +44,5 @@ export function attachFeatures(node: Node, service: NodeService, alarm: Alarm | 
   const cron = new CronService(service, node);
   schedules.alarm = alarm;
   cron.alarm = alarm;
-  return { senders, groups, keyIndex, keyStreams, compaction, schedules, cron };
+  return { senders, losses, groups, keyIndex, keyStreams, compaction, schedules, cron };
 }

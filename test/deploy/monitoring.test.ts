@@ -29,7 +29,8 @@ const WELL: Course = {
   sidelog_peer_alive: '1x60', sidelog_disk_free_bytes: '1e12x60', sidelog_fsync: '0+9x60',
   sidelog_event_loop: '0+9x60', sidelog_ready: '1x60', sidelog_cluster_well: '1x60',
   sidelog_cluster_logs: '0x60', sidelog_disk_oldest: '0x60', sidelog_position_lost: '0x60',
-  sidelog_forward_compacted: '_x60',
+  sidelog_forward_compacted: '_x60', sidelog_uptime: '86400+60x60',
+  sidelog_forward_last_loss: '86400+60x60', sidelog_group_last_loss: '86400+60x60', sidelog_mirror_last_loss: '86400+60x60',
 };
 const slow = (histogram: string): Course => ({ [histogram]: '0x60', [`${histogram}_seconds_bucket{le="+Inf"`]: '0+9x60' });
 const forwardIn = (state: string): string => `sidelog_forward_state{log="out",forward="out",state="${state}"`;
@@ -93,6 +94,19 @@ const HOURS: [Course, ...string[]][] = [
   [{ sidelog_spool_refused: '7x55 8x5' }, 'SpoolRefuses'],
   // It was lost while the node was down.
   [{ sidelog_forward_lost: '0x50 stale _x4 9x5' }, 'ForwardLostRecords'],
+  // A loss before the first scrape, and one before a gap in the scrapes of a single node or of a cluster's node.
+  ...(['Forward', 'Group', 'Mirror'].flatMap((kind) => {
+    const prefix = `sidelog_${kind.toLowerCase()}`;
+    const beforeGap = { [`${prefix}_lost`]: '0x10 stale _x44 9x5', [`${prefix}_last_loss`]: '_x60' };
+    return [
+      [{ [`${prefix}_lost`]: '_x55 9x5', [`${prefix}_last_loss`]: '_x55 1+60x5' }, `${kind}LostRecords`],
+      [{ ...beforeGap, sidelog_peer_alive: '_x60' }, `${kind}LostRecords`],
+      [beforeGap],
+    ];
+  }) as [Course, ...string[]][]),
+  [{ sidelog_forward_dead: '0x10 stale _x44 9x5', sidelog_peer_alive: '_x60' }, 'ForwardDeadLetters'],
+  [{ sidelog_group_dead: '0x10 stale _x44 9x5', sidelog_peer_alive: '_x60' }, 'GroupDeadLetters'],
+  [{ sidelog_connections_refused: '_x58 3 3 3', sidelog_uptime: '_x58 5+60x2' }, 'ConnectionsRefused'],
   [{ sidelog_mirror_stale: '0+60x60' }, 'MirrorStale'],
   [{ sidelog_mirror_certificate: '86400x60' }, 'MirrorCertificateEnds'],
   [{ sidelog_mirror_lost: '0x55 9x5' }, 'MirrorLostRecords'],
@@ -192,7 +206,9 @@ async function samplesOfWork(certs: string): Promise<string> {
     const wanted = ['"out",state="idle"} 1', '"events",state="idle"} 1', 'state="active"} 1', 'target="table"', 'retention_missing{log="table"} 0'];
     return wanted.every((text) => found.includes(text)) && found;
   }, 60_000);
-  return `${text.match(/^sidelog_(bucket_|compaction_|forward_|mirror_|push_|spool_|sender|scheduled_|cron|position_lost|idempotency_window|group_|log_\w+\{log="out"}).*/gm)!.join('\n')}\n`;
+  // These have a sample only after a loss.
+  const ages = [...text.matchAll(/^# TYPE (\w+_last_loss_age_seconds) /gm)].map(([, name]) => `${name}{log="lossy"} 0\n`);
+  return `${ages.join('')}${text.match(/^sidelog_(bucket_|compaction_|forward_|mirror_|push_|spool_|sender|scheduled_|cron|position_lost|idempotency_window|group_|log_\w+\{log="out"}).*/gm)!.join('\n')}\n`;
 }
 
 async function samplesOfPool(): Promise<string> {

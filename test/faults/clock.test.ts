@@ -1,11 +1,11 @@
 // The wall clock of a running server jumps: thirty days ahead, a year back, to 2099 for a second; or it is wrong when the
 // server starts. No record is trimmed by mistake, and no stamp is poisoned: what comes afterwards has the time of its day.
-import { existsSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { endAll, run, serve, temporaryFolder, until } from '../support/sidecar.ts';
 import type { Server } from '../support/sidecar.ts';
+import { TestClock } from '../support/test-clock.ts';
 import { connect } from '../../src/client/client.ts';
 import type { Client } from '../../src/client/client.ts';
 
@@ -22,23 +22,6 @@ const RETENTION_MS = 6_000;
 /** Stamps of this test differ from the real time by no more than it may take. */
 const NEAR_MS = 60_000;
 
-/** Clocks that are off, and run faster, by what a file says at the start and at SIGUSR2; it goes when it was read. */
-const CLOCK = `
-const { readFileSync, rmSync } = require('node:fs');
-const real = performance.now.bind(performance), began = Date.now() - real();
-let setting = { offsetMs: 0, speed: 1 }, since = real(), ranMs = since;
-const now = () => ranMs + (real() - since) * setting.speed;
-const read = () => {
-  [ranMs, since] = [now(), real()];
-  setting = JSON.parse(readFileSync(process.env.TEST_CLOCK, 'utf8'));
-  rmSync(process.env.TEST_CLOCK);
-};
-performance.now = now;
-Date.now = () => Math.floor(began + now() + setting.offsetMs);
-read();
-process.on('SIGUSR2', read);
-`;
-
 interface ClockServer {
   readonly server: Server;
   readonly client: Client;
@@ -47,22 +30,14 @@ interface ClockServer {
 }
 
 async function withClock(offsetMs = 0, dataDir = join(temporaryFolder(), 'data')): Promise<ClockServer> {
-  const folder = temporaryFolder();
-  const [program, file] = [join(folder, 'clock.cjs'), join(folder, 'offset')];
-  const set = (ms: number, speed: number): void => writeFileSync(file, JSON.stringify({ offsetMs: ms, speed }));
-  writeFileSync(program, CLOCK);
-  set(offsetMs, 1);
-  const server = await serve({ dataDir, env: { NODE_OPTIONS: `--require ${program}`, TEST_CLOCK: file } });
+  const clock = new TestClock(offsetMs);
+  const server = await serve({ dataDir, env: clock.env });
   const client = await connect({ address: server.address });
   clients.push(client);
   return {
     server,
     client,
-    async jump(ms, speed = 1) {
-      set(ms, speed);
-      server.child.kill('SIGUSR2');
-      await until(() => !existsSync(file));
-    },
+    jump: (ms, speed = 1) => clock.jump(server, ms, speed),
   };
 }
 

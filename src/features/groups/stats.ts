@@ -1,4 +1,5 @@
 // A group's statistics, for DESCRIBE_GROUPS, INSPECT_GROUPS, the status page and the metrics.
+import { BacklogAge } from '../../node/time/steady-ages.ts';
 import type { Row } from '../../replica/modules/groups/group-rows.ts';
 import { ORIGINS } from '../../replica/modules/forwards/origins.ts';
 import type { StoredRecord } from '../../replica/records/chunk.ts';
@@ -27,6 +28,7 @@ const STUCK = { keptMin: 10_000, attemptsMin: 3, ageMsMin: 12 * 3_600_000 };
 class RecordAge {
   readonly #leader: Leader;
   readonly #dispatcher: Dispatcher;
+  readonly #backlog = new BacklogAge();
   #known = { offset: NONE, appendTime: 0 };
   #reading: Promise<void> | null = null;
   #readAtMs = 0;
@@ -39,9 +41,13 @@ class RecordAge {
   /** The record's age, or 0 if there is no such record. */
   get ms(): number {
     const { appendTime } = this.#known;
-    return appendTime > 0
-      ? Math.max(1, Math.floor(this.#leader.context.clock.appendTimeMs() - appendTime))
-      : 0;
+    if (appendTime === 0) return 0;
+    return Math.max(1, this.#seenMs(), Math.floor(this.#leader.context.clock.appendTimeMs() - appendTime));
+  }
+
+  #seenMs(): number {
+    const { replica, nowMs } = this.#leader;
+    return this.#backlog.atLeastMs(this.#known.offset, replica.overlay.nextOffset, nowMs);
   }
 
   /**
@@ -58,6 +64,7 @@ class RecordAge {
     if (offset === this.#known.offset) return null;
     const note = ({ appendTime }: StoredRecord): void => {
       this.#known = { offset, appendTime };
+      this.#seenMs();
     };
     const known = row === undefined ? records.peek(offset, READ_ONE_SIZE) : letters.peek(row);
     if (known !== null) {

@@ -1,6 +1,7 @@
 // The report of forwards and the spool. Only the leader of a log reports its forwards.
 import type { ForwardStatus } from '../../wire/forwards/described-forwards.ts';
 import type { ForwardControl } from '../../features/forwards/control.ts';
+import type { LossWatch } from '../../node/loss-watch.ts';
 import { counted } from '../../page/format.ts';
 import type { ForwardView } from '../../page/sight.ts';
 import {
@@ -9,7 +10,7 @@ import {
   REFUSALS_IN_A_ROW,
 } from '../../wire/forwards/forward-states.ts';
 import { FORWARD_STATISTICS, monitored } from '../../wire/statistics.ts';
-import { metricsOf } from '../metrics/table.ts';
+import { metricsOf, secondsOf } from '../metrics/table.ts';
 import { type ClusterView, emptyCache, isDue, isStale, runQuery } from '../remote.ts';
 import type { Report, Warning } from '../report.ts';
 import type { SidecarFacts } from '../status.ts';
@@ -17,6 +18,7 @@ import { ageOf, deadOf, formatOldest, UNKNOWN } from './backlog.ts';
 
 export interface ForwardWork {
   readonly forwards: Pick<ForwardControl, 'configured' | 'local' | 'list'>;
+  readonly losses: Pick<LossWatch, 'ageMs'>;
 }
 
 export interface ForwardFields {
@@ -38,7 +40,11 @@ const WITHOUT_TOTALS: ReadonlySet<string> = new Set(['behind', 'oldestAgeMs', 'r
 
 const METRICS = metricsOf((facts: SidecarFacts) => ({
   facts,
-  forwards: localForwards(facts.work, true).map((view) => ({ ...view, forward: view.name })),
+  forwards: localForwards(facts.work, true).map((view) => ({
+    ...view,
+    forward: view.name,
+    lostAgoMs: facts.work.losses.ageMs(view.log, 'forward', view.name, view.lost),
+  })),
 }))
   .per(['log', 'forward', 'state'], ({ forwards }) =>
     forwards.flatMap(({ log, forward, state: current }) =>
@@ -56,6 +62,11 @@ const METRICS = metricsOf((facts: SidecarFacts) => ({
     const hasTotals = forward.behind !== null && forward.state !== 'unconfigured';
     return hasTotals || WITHOUT_TOTALS.has(field) ? forward[field] : null;
   })
+  .gauge(
+    'sidelog_forward_last_loss_age_seconds',
+    "Time since a forward last lost a record, if this process was its log's leader then.",
+    ({ lostAgoMs }) => secondsOf(lostAgoMs),
+  )
   .per(['log', 'forward', 'target'], ({ forwards }) =>
     forwards.flatMap(({ log, forward, compactedTarget: target }) =>
       target ? [{ log, forward, target }] : [],

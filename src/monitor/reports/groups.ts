@@ -1,5 +1,6 @@
 // The report of groups. Only the leader of a log reports its groups.
 import type { LogGroupStats } from '../../features/groups/service.ts';
+import type { LossWatch } from '../../node/loss-watch.ts';
 import { duration } from '../../page/format.ts';
 import { stoppedPushOf } from '../../page/push-state.ts';
 import type { GroupView } from '../../page/sight.ts';
@@ -8,7 +9,7 @@ import { ReadAheadPause, type ReadAheadPauseName, readAheadPauseName } from '../
 import { INSPECT_GROUPS } from '../../wire/operations/groups.ts';
 import type { Logs } from '../../wire/session/logs.ts';
 import { GROUP_STATISTICS, monitored, type Statistics } from '../../wire/statistics.ts';
-import { metricsOf } from '../metrics/table.ts';
+import { metricsOf, secondsOf } from '../metrics/table.ts';
 import { type ClusterView, PerLogQuery, queryLog } from '../remote.ts';
 import type { Report, Warning } from '../report.ts';
 import type { SidecarFacts } from '../status.ts';
@@ -23,6 +24,7 @@ const UNATTENDED_MS_MIN = 10_000;
 
 export interface GroupWork {
   readonly groups: { stats(): LogGroupStats[]; names(): Map<string, string[]> };
+  readonly losses: Pick<LossWatch, 'ageMs'>;
 }
 
 export interface GroupFields {
@@ -34,9 +36,19 @@ interface GroupStatus extends GroupView {
   readonly readAheadPaused: ReadAheadPauseName | null;
 }
 
-const METRICS = metricsOf(({ work }: SidecarFacts) => busiest(localGroups(work), GROUPS_MAX))
+const METRICS = metricsOf(({ work }: SidecarFacts) =>
+  busiest(localGroups(work), GROUPS_MAX).map((view) => ({
+    ...view,
+    lostAgoMs: work.losses.ageMs(view.log, 'group', view.group, view.lost),
+  })),
+)
   .per(['log', 'group'], (groups) => groups)
   .statistics('sidelog_group_', GROUP_STATISTICS, (group, field) => group[field])
+  .gauge(
+    'sidelog_group_last_loss_age_seconds',
+    "Time since a group last lost a record, if this process was its log's leader then.",
+    ({ lostAgoMs }) => secondsOf(lostAgoMs),
+  )
   .gauge('sidelog_group_in_work_records', 'Jobs that are running.', ({ inWork }) => inWork)
   .gauge(
     'sidelog_group_failed_records',

@@ -128,6 +128,7 @@ export class ModuleWrites implements PendingVisitor<Waiter> {
   leading(): void {
     const { overlay, context, uid: logUid } = this.#replica;
     const { nextOffset, lastIndex } = overlay;
+    context.onLeading?.(this.#replica);
     for (const module of MODULES) {
       if (module.onLead === undefined || !overlay.modules.has(module)) continue;
       const log = { logUid, nextOffset, lastIndex, wallMs: context.clock.latestMs() };

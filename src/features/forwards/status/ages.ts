@@ -1,5 +1,6 @@
 // Tracks the age of the record at each forward's position. Finding the age takes a disk read, which a metrics
 // scrape must not wait for, so the result is cached and refreshed once a second while the position moves.
+import { BacklogAge } from '../../../node/time/steady-ages.ts';
 import type { ForwardRow } from '../../../replica/modules/forwards/forwards.ts';
 import type { LogReplica } from '../../../replica/replica.ts';
 import { ProtocolError } from '../../../wire/errors.ts';
@@ -14,6 +15,8 @@ interface Reading {
   readonly appendTime: number | null;
   /** When the entry was cached, in monotonic milliseconds. */
   readonly atMs: number;
+  /** It is passed from one reading to the next. */
+  readonly backlog: BacklogAge;
 }
 
 export class BacklogAges {
@@ -29,7 +32,8 @@ export class BacklogAges {
     const reading = this.#readings.get(replica)?.get(row.name);
     if (offset >= replica.committedEnd || reading?.appendTime == null) return 0;
     const isGood = reading.offset === offset || clock.monotonicMs() - reading.atMs < STALE_MS_MAX;
-    return isGood ? Math.max(0, clock.appendTimeMs() - reading.appendTime) : 0;
+    const seenMs = reading.backlog.atLeastMs(offset, replica.committedEnd, clock.monotonicMs());
+    return isGood ? Math.max(seenMs, clock.appendTimeMs() - reading.appendTime) : 0;
   }
 
   /** Refreshes the cached append time. Never rejects. */
@@ -43,7 +47,9 @@ export class BacklogAges {
       throw error;
     });
     const atMs = replica.context.clock.monotonicMs();
-    readings.set(row.name, { offset, appendTime: batch?.appendTime ?? null, atMs });
+    const backlog = readings.get(row.name)?.backlog ?? new BacklogAge();
+    backlog.atLeastMs(offset, replica.committedEnd, atMs);
+    readings.set(row.name, { offset, appendTime: batch?.appendTime ?? null, atMs, backlog });
   }
 }
 
