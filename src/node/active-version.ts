@@ -44,6 +44,8 @@ export const KAFKA_CLUSTER_VERSION = 8;
 export const SUCCESSOR_FLAG_VERSION = 9;
 /** From this version on, a Kafka group's commit records whether the group may have missed an expired tombstone. */
 export const MISSED_TOMBSTONES_VERSION = 9;
+/** From this version on, HTTP responses name the term of the last record. Earlier releases would refuse it. */
+export const HTTP_TERMS_VERSION = 9;
 
 export interface ActiveVersion {
   /**

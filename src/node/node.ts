@@ -8,7 +8,7 @@ import type { Disk } from '../index/disk.ts';
 import { PeerWatch } from '../peers/watch.ts';
 import { NO_PEERS } from '../raft/driver/ports.ts';
 import type { Transport } from '../raft/driver/ports.ts';
-import { ACTIVE_VERSION_MAX, SUCCESSOR_FLAG_VERSION } from './active-version.ts';
+import { ACTIVE_VERSION_MAX, HTTP_TERMS_VERSION, SUCCESSOR_FLAG_VERSION } from './active-version.ts';
 import type { NodeFacts, NodeRole } from '../catalog/types.ts';
 import type { PlanSettings } from '../catalog/plan.ts';
 import type { Load, PeerNode } from '../peers/peers.ts';
@@ -257,6 +257,7 @@ export class Node {
       syncGate,
       writeJournal: createWriteJournal(journalParts, config.writeJournal),
       flagsSuccessors: () => activeVersion() >= SUCCESSOR_FLAG_VERSION,
+      hasHttpTerms: () => activeVersion() >= HTTP_TERMS_VERSION,
       pausedLogs: new Set(),
       readGate: new SyncGate(concurrentReadsMax(buffers.memoryBudget.plan)),
       defer: ports.defer,

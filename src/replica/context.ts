@@ -109,6 +109,8 @@ export interface ReplicaContext {
   readonly writeJournal?: WriteJournal;
   /** Whether the active version permits the flag of segment/successor-flag.ts. */
   readonly flagsSuccessors?: () => boolean;
+  /** Whether the active version permits terms in HTTP responses, which a client sends back to any node. */
+  readonly hasHttpTerms?: () => boolean;
   /** The uids of the logs that refuse writes, because a recovery is replacing them. */
   readonly pausedLogs?: Set<string>;
   /** Disk reads at once, over all connections. */

@@ -8,13 +8,14 @@ import { sizeOf } from '../raft/codec.ts';
 import { DamageError } from '../segment/damage.ts';
 import type { DamageRange } from '../segment/damage.ts';
 import type { SegmentedLog } from '../segment/log.ts';
+import { ColdError } from '../segment/lookup.ts';
 import { assert } from '../wire/assert.ts';
 import { baseOffset, batchCount, batchSize, isControl } from '../wire/batch.ts';
 import { ErrorCode, ProtocolError } from '../wire/errors.ts';
 import type { ErrorOptions } from '../wire/errors.ts';
 import { NONE } from '../wire/limits.ts';
 import type { FetchRequest, SubscribeRequest } from '../wire/messages.ts';
-import { From } from '../wire/ops.ts';
+import { Durability, From } from '../wire/ops.ts';
 import { servedNameOf } from '../wire/partitions.ts';
 import { kafkaPositionOf } from './modules/kafka/missed-records.ts';
 import { moduleReaders } from './modules/readers.ts';
@@ -88,6 +89,40 @@ export function judgeStart(replica: LogReplica, offset: number, prevTerm: number
   return term === prevTerm ? 0 : ErrorCode.LOG_CHANGED;
 }
 
+/** Whether a crash can remove committed records, after which new records get their offsets. */
+function canRollBack({ descriptor }: LogReplica): boolean {
+  return descriptor.settings.durability !== Durability.FSYNC;
+}
+
+/**
+ * The term of the record before `offset`, with which a reader can detect a later rollback. Returns undefined if the log
+ * cannot roll back, and 0 if that record is gone or is in a closed segment, which was synced.
+ */
+export function termBefore(replica: LogReplica, offset: number): number | undefined {
+  if (!canRollBack(replica)) return undefined;
+  const { log } = replica;
+  if (offset <= lostBelow(replica) || offset > log.nextOffset) return 0;
+  try {
+    return log.termAt(log.indexOfOffset(offset - 1));
+  } catch (error) {
+    if (!(error instanceof ColdError)) throw error;
+    return 0;
+  }
+}
+
+/** Like `termBefore`, for the responses of the HTTP API. */
+export function httpTermBefore(replica: LogReplica, offset: number): number | undefined {
+  const term = termBefore(replica, offset);
+  return term !== undefined && replica.context.hasHttpTerms?.() === true ? term : undefined;
+}
+
+/** Whether a rollback has removed the record before `offset`, which a reader saw with `prevTerm`. Throws ColdError. */
+export function wasRolledBack(replica: LogReplica, offset: number, prevTerm: number): boolean {
+  if (!canRollBack(replica) || offset <= lostBelow(replica)) return false;
+  const { log } = replica;
+  return offset > log.nextOffset || log.termAt(log.indexOfOffset(offset - 1)) !== prevTerm;
+}
+
 /**
  * Whether `code` says that `offset` is too high. A follower may lag behind, and so may a leader that was replaced
  * without knowing it, so the caller confirms leadership before it gives this answer.
@@ -98,6 +133,9 @@ export function isBeyondEnd(replica: LogReplica, offset: number, code: ErrorCode
 
 export const OUT_OF_TOUCH = 'this node is not in touch with a leader of the log, which may have newer records';
 
+const ROLLED_BACK =
+  'the log has lost records that this reader had reached, and reuses their offsets; read again from an earlier offset';
+
 function describeLostStart(replica: LogReplica): string {
   const advice = replica.group.core.isAlone ? ': "sidelog verify" says which, with the server stopped' : ' on this node: read them at another one';
   return `the segment files of these records are missing${advice}`;
@@ -106,8 +144,9 @@ function describeLostStart(replica: LogReplica): string {
 /** Range and message for an error of a read. */
 export function readErrorOptions(replica: LogReplica, code: ErrorCode): ErrorOptions {
   switch (code) {
-    case ErrorCode.OFFSET_OUT_OF_RANGE:
     case ErrorCode.LOG_CHANGED:
+      return { range: { logStart: replica.logStart, committedEnd: replica.committedEnd }, message: ROLLED_BACK };
+    case ErrorCode.OFFSET_OUT_OF_RANGE:
     case ErrorCode.BEHIND:
       return { range: { logStart: replica.logStart, committedEnd: replica.committedEnd } };
     case ErrorCode.DATA_LOSS:

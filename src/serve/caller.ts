@@ -14,6 +14,7 @@ import { KEYS } from '../replica/modules/idempotency/keys.ts';
 import { isMirrorLoading } from '../replica/modules/mirror.ts';
 import { kafkaRangeOf } from '../replica/modules/kafka/record-order.ts';
 import { GROUP_POSITION_PREFIX } from '../replica/modules/readers.ts';
+import { httpTermBefore } from '../replica/read.ts';
 import { propertiesOf } from '../replica/streams.ts';
 import type { LogReplica } from '../replica/replica.ts';
 import type { Codec } from '../wire/bytes.ts';
@@ -328,6 +329,7 @@ export class Caller extends Exchange implements Logs {
       flags,
       value,
       positionName,
+      prevTerm: start.prevTerm,
       minBytes: 1,
       maxBytes,
       maxWaitMs: waitMs,
@@ -338,10 +340,11 @@ export class Caller extends Exchange implements Logs {
       const message = `"${this.identity.name}" has lost its permission to consume ${log}`;
       throw new ProtocolError(ErrorCode.FORBIDDEN, { message });
     }
-    const { startOffset, logStart, committedEnd, closed, unconfirmed, kafkaRange } =
+    const { startOffset, logStart, committedEnd, closed, unconfirmed, kafkaRange, prevTerm } =
       stream.fetchStreamResponse.read(payload);
     return {
       startOffset,
+      prevTerm,
       logStart,
       committedEnd,
       kafkaRange,
@@ -361,8 +364,15 @@ export class Caller extends Exchange implements Logs {
     return messages.getPositionResponse.read(payload).offset;
   }
 
-  async putPosition({ log, logUid }: LogRef, name: string, offset: number, expected: number): Promise<void> {
-    await this.#send(Op.PUT_POSITION, messages.putPositionRequest, { log, logUid, name, offset, expected });
+  async putPosition(
+    ref: LogRef,
+    name: string,
+    offset: number,
+    expected: number,
+    prevTerm?: number,
+  ): Promise<void> {
+    const request = { log: ref.log, logUid: ref.logUid, name, offset, expected, prevTerm };
+    await this.#send(Op.PUT_POSITION, messages.putPositionRequest, request);
   }
 
   async senders(ref: LogRef, after: string): Promise<SenderPage> {
@@ -420,6 +430,7 @@ function stateOf(log: string, replica: LogReplica): LogState {
     logUid: replica.uid,
     logStart: replica.logStart,
     nextOffset: replica.committedEnd,
+    lastTerm: httpTermBefore(replica, replica.committedEnd),
     bytes: replica.log.sizeBytes,
     rules,
     closed,

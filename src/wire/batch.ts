@@ -352,3 +352,14 @@ export function buildControlBatch(body: Uint8Array): Buffer {
   fillHeader(batch, ATTRIBUTE_CONTROL, 0, {});
   return batch;
 }
+
+/** The term of the record before `offset`, if one of these runs of batches contains that record. */
+export function termBeforeIn(runs: readonly Buffer[], offset: number): number | undefined {
+  for (const run of runs) {
+    for (let at = 0; at < run.length; at += batchSize(run, at)) {
+      const first = baseOffset(run, at);
+      if (first < offset && offset <= first + batchCount(run, at)) return batchTerm(run, at);
+    }
+  }
+  return undefined;
+}

@@ -251,13 +251,18 @@ const from = oneOf(From.OFFSET, From.EARLIEST, From.NEXT, From.TIME, From.POSITI
 const value = usedIf((sofar) => sofar.from === From.OFFSET || sofar.from === From.TIME, u64, unusedU64);
 const positionName = usedIf((sofar) => sofar.from === From.POSITION, { ...name, write: (w, v) => w.str(v) }, unusedStr);
 
+/** The term of the record before an offset. In a request, another term there causes LOG_CHANGED. */
+export const prevTermTlv = tlv(3, false, u64);
+
 const readTlvs = {
   /** Answer only from a node whose committed_end has reached this. */
   after: tlv(1, false, u64),
   logUid: logUidTlv,
-  /** Term of the record before the start; another term there → LOG_CHANGED. */
-  prevTerm: tlv(3, false, u64),
+  prevTerm: prevTermTlv,
 };
+
+/** Only a log without fsync reports `prevTerm`. It is 0 if the server has no term for the record before the start. */
+const readResponseTlvs = { logUid: logUidAnswerTlv, prevTerm: prevTermTlv };
 
 export type FetchRequest = Values<typeof fetchRequest>;
 export const fetchRequest = layout(
@@ -277,7 +282,7 @@ export const fetchRequest = layout(
 export type FetchResponse = Values<typeof fetchResponse>;
 export const fetchResponse = answerWithTail(
   { startOffset: u64, logStart: u64, committedEnd: u64 },
-  { logUid: logUidAnswerTlv },
+  readResponseTlvs,
   'batches',
 );
 
@@ -289,7 +294,7 @@ export const subscribeRequest = layout(
 
 export const subscribeResponse = answer(
   { startOffset: u64, logStart: u64, committedEnd: u64 },
-  { logUid: logUidAnswerTlv },
+  readResponseTlvs,
 );
 
 export const creditRequest = layout({ addBytes: u32 });
@@ -309,7 +314,7 @@ export const putPositionRequest = layout(
     /** NONE = any. */
     expected: u64OrNone,
   },
-  { logUid: logUidTlv },
+  { logUid: logUidTlv, prevTerm: prevTermTlv },
 );
 
 export const putPositionResponse = answer({ offset: u64OrNone });

@@ -2,7 +2,7 @@
 // take queued output, or for the disk, and is judged again after each wait.
 //
 // Invariant: it is answered exactly once, unless the connection is gone.
-import { indexToServe, readCachedData, readStoredData } from '../../replica/read.ts';
+import { indexToServe, readCachedData, readStoredData, termBefore } from '../../replica/read.ts';
 import type { DataRun } from '../../replica/read.ts';
 import type { LogReplica } from '../../replica/replica.ts';
 import type { Writer } from '../../wire/bytes.ts';
@@ -121,21 +121,36 @@ export class Fetch extends StartingRead {
   }
 
   protected writeHead(w: Writer, offset: number): void {
-    writeReadHead(w, offset, this.replica.logStart, this.replica.committedEnd, this.uid);
+    const { logStart, committedEnd } = this.replica;
+    writeReadHead(w, offset, logStart, committedEnd, this.uid, termBefore(this.replica, offset));
   }
 }
 
 // Heads of answers that are followed by data, field by field as in docs/protocol.md. Other answers use
 // wire/messages.ts.
 const TLV_LOG_UID = 0x0002;
+const TLV_PREV_TERM = 0x0003;
 const UID_SIZE = 16;
+const TERM_SIZE = 8;
 
 /** FETCH and SUBSCRIBE. */
-export function writeReadHead(w: Writer, startOffset: number, logStart: number, committedEnd: number, uid: Buffer | null): void {
+export function writeReadHead(
+  w: Writer,
+  startOffset: number,
+  logStart: number,
+  committedEnd: number,
+  uid: Buffer | null,
+  prevTerm: number | undefined,
+): void {
   w.u64(startOffset);
   w.u64(logStart);
   w.u64(committedEnd);
-  writeUidExt(w, uid);
+  if (prevTerm === undefined) return writeUidExt(w, uid);
+  w.u16((uid === null ? 0 : 4 + UID_SIZE) + 4 + TERM_SIZE);
+  if (uid !== null) writeUidTlv(w, uid);
+  w.u16(TLV_PREV_TERM);
+  w.u16(TERM_SIZE);
+  w.u64(prevTerm);
 }
 
 /** DELIVER. */
@@ -151,6 +166,10 @@ export function writeUidExt(w: Writer, uid: Buffer | null): void {
     return;
   }
   w.u16(4 + UID_SIZE);
+  writeUidTlv(w, uid);
+}
+
+function writeUidTlv(w: Writer, uid: Buffer): void {
   w.u16(TLV_LOG_UID);
   w.u16(UID_SIZE);
   w.id16(uid);

@@ -3,7 +3,7 @@
 // Credit counts bytes of batches and may be overdrawn by one batch, so that it cannot deadlock. Data is read only while
 // the connection takes output, so a slow reader costs a bounded buffer. Invariant: `offset` never skips a record,
 // and at most one read is under way.
-import { indexToServe, readCachedData, readStoredData } from '../../replica/read.ts';
+import { indexToServe, readCachedData, readStoredData, termBefore } from '../../replica/read.ts';
 import type { DataRun } from '../../replica/read.ts';
 import type { LogReplica } from '../../replica/replica.ts';
 import { assert } from '../../wire/assert.ts';
@@ -64,7 +64,7 @@ export class Subscription extends StartingRead {
     client.session.reply(
       this.id,
       Op.SUBSCRIBE,
-      (w) => writeReadHead(w, offset, replica.logStart, replica.committedEnd, this.uid),
+      (w) => writeReadHead(w, offset, replica.logStart, replica.committedEnd, this.uid, termBefore(replica, offset)),
       true,
     );
     this.pump();

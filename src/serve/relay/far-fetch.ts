@@ -135,6 +135,9 @@ export class FarFetch implements Fetching, Waiting {
     const { from, minBytes, maxBytes } = this.#request;
     this.#uid = unpooled(logUid);
     if (from === From.NEXT) this.#request = { ...this.#request, from: From.OFFSET, value: startOffset };
+    // The other node may restart and roll back while this FETCH waits.
+    if (this.#request.from === From.OFFSET && found.prevTerm)
+      this.#request = { ...this.#request, prevTerm: found.prevTerm };
     const isShort = batches.length === 0 || (batches.length < Math.min(minBytes, maxBytes) && endOf(found) >= committedEnd);
     if (isShort && closed === 0 && this.#mayWait) return this.#wait(committedEnd);
     this.drop();

@@ -2,8 +2,10 @@
 // on like those of any client (forward.ts), so it outlives the node that it reads from.
 //
 // Invariant: at most one FETCH is under way, and one is made only while there is credit and the connection takes output.
+import { termBeforeIn } from '../../wire/batch.ts';
 import { ErrorCode, optionsOf } from '../../wire/errors.ts';
 import type { ErrorOptions, ProtocolError } from '../../wire/errors.ts';
+import type { Writer } from '../../wire/bytes.ts';
 import { CREDIT_MAX } from '../../wire/limits.ts';
 import type { FetchRequest, FetchResponse, SubscribeRequest } from '../../wire/messages.ts';
 import { From, Op } from '../../wire/ops.ts';
@@ -60,16 +62,18 @@ export class Relay implements Subscribed {
     if (after > 0) {
       // This one ends as soon as `after` is reached. If it is not, or anything else is wrong, the next one says so.
       const last = { ...request, from: From.OFFSET, value: after - 1, positionName: '', maxBytes: 1, maxWaitMs: SUBSCRIBE_AFTER_MS };
-      await fetchBy(this.#exchange, Op.FETCH, last).catch(() => {});
+      await fetchBy(this.#exchange, Op.FETCH, { ...last, prevTerm: undefined }).catch(() => {});
     }
     return fetchBy(this.#exchange, Op.FETCH, request);
   }
 
   #take(found: FetchResponse): void {
-    const { startOffset, logStart, committedEnd, logUid, batches } = found;
+    const { startOffset, logStart, committedEnd, logUid, prevTerm, batches } = found;
     if (this.#exchange.dead) return;
     const { session } = this.#client;
-    if (this.#op === Op.SUBSCRIBE) session.reply(this.#id, this.#op, (w) => writeReadHead(w, startOffset, logStart, committedEnd, logUid ?? null), true);
+    const writeHead = (w: Writer): void =>
+      writeReadHead(w, startOffset, logStart, committedEnd, logUid ?? null, prevTerm);
+    if (this.#op === Op.SUBSCRIBE) session.reply(this.#id, this.#op, writeHead, true);
     this.#op = Op.DELIVER;
     let value = startOffset;
     if (batches.length > 0 && this.#balance > 0) {
@@ -78,7 +82,11 @@ export class Relay implements Subscribed {
       const fits = session.replyWithData(this.#id, this.#op, (w) => writeDeliverHead(w, committedEnd), [batches], true);
       if (!fits) return this.drop();
     }
-    this.#start = { ...this.#start, from: From.OFFSET, value, positionName: '', after: undefined, prevTerm: undefined, logUid: this.#start.logUid ?? Buffer.from(logUid!) };
+    // The client stays connected while the other node restarts, so only this term reveals a rollback there.
+    const term = termBeforeIn([batches], value) ?? (prevTerm || this.#start.prevTerm);
+    const uid = this.#start.logUid ?? Buffer.from(logUid!);
+    const start = { from: From.OFFSET, value, positionName: '', after: undefined, prevTerm: term, logUid: uid };
+    this.#start = { ...this.#start, ...start };
     this.#isAsking = false;
     this.pump();
   }

@@ -41,6 +41,8 @@ export interface LogState extends StreamProperties {
   readonly logUid: Buffer;
   readonly logStart: number;
   readonly nextOffset: number;
+  /** The term of the record before `nextOffset`, if the log can roll back. It is 0 if it is unknown. */
+  readonly lastTerm?: number | undefined;
   /** The total size of the log's segments. */
   readonly bytes: number;
   readonly rules: BufferRules;
@@ -108,6 +110,8 @@ export interface ReadStart {
   /** The offset or time, if `from` needs one. */
   readonly value?: number;
   readonly positionName?: string;
+  /** The term of the record before the start. The read fails with LOG_CHANGED if a rollback has replaced it. */
+  readonly prevTerm?: number | undefined;
 }
 
 export interface ReadLimits {
@@ -120,6 +124,8 @@ export interface ReadLimits {
 export interface ReadResult {
   /** The first batch may begin before this offset. */
   readonly startOffset: number;
+  /** The term of the record before `startOffset`, if the log can roll back. It is 0 if it is unknown. */
+  readonly prevTerm?: number | undefined;
   readonly logStart: number;
   readonly committedEnd: number;
   readonly kafkaRange?: KafkaRange | undefined;
@@ -210,9 +216,9 @@ export interface Logs {
   position(ref: LogRef, name: string): Promise<number>;
   /**
    * An `offset` of NONE deletes the position. An `expected` of NONE matches any value. A missing position
-   * compares as 0.
+   * compares as 0. `prevTerm` is the term of the record before `offset`, as in a read.
    */
-  putPosition(ref: LogRef, name: string, offset: number, expected: number): Promise<void>;
+  putPosition(ref: LogRef, name: string, offset: number, expected: number, prevTerm?: number): Promise<void>;
 
   /**
    * Sends a declared op (wire/operations/) and decodes its response. A lease that CLAIM takes this way ends only

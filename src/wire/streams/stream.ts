@@ -15,7 +15,7 @@ import { FieldError } from '../errors.ts';
 import { answer, answerWithTail, bool, id16, layout, layoutWithTail, marker, name, str, struct, tlv, u64, u64OrNone, u8 } from '../layout.ts';
 import type { Values } from '../layout.ts';
 import { BATCH_HEADER_SIZE, U64_MAX } from '../limits.ts';
-import { logUidAnswerTlv, logUidTlv } from '../messages.ts';
+import { logUidAnswerTlv, logUidTlv, prevTermTlv } from '../messages.ts';
 import { RecordReader } from '../record.ts';
 
 export const NOTED_PRODUCER = U64_MAX;
@@ -119,8 +119,14 @@ export type Outcome = (typeof Outcome)[keyof typeof Outcome];
 export const appendStreamRequest = layoutWithTail({ log: name, expectedOffset: u64OrNone, note: streamNote }, { logUid: logUidTlv }, 'batch');
 export type AppendStreamRequest = Values<typeof appendStreamRequest>;
 
+/** The term of the record before the end that a response reports. Only a log without fsync has it; 0 = unknown. */
+const lastTermTlv = tlv(10, false, u64);
+
 /** `epoch` and `seq`: the last accepted ones of this producer; NONE without one. */
-export const appendStreamResponse = answer({ outcome: u8, closed: u8, nextOffset: u64, epoch: u64OrNone, seq: u64OrNone, logUid: id16 });
+export const appendStreamResponse = answer(
+  { outcome: u8, closed: u8, nextOffset: u64, epoch: u64OrNone, seq: u64OrNone, logUid: id16 },
+  { lastTerm: lastTermTlv },
+);
 export type AppendStreamResponse = Values<typeof appendStreamResponse>;
 
 /** What makes a log a buffer (docs/guides/logs.md). As bytes: u64 budget_bytes, u8 drop_read. */
@@ -157,12 +163,12 @@ export const describeStreamResponse = answer({
   bytes: u64, rules: bufferRules,
 }, {
   unconfirmed: unconfirmedTlv, idempotencyWindowMs: tlv(6, false, u64), keyIndex: tlv(7, false, u8),
-  compact: marker(8, false), kafkaRange: kafkaRangeTlv, mirrorLoading: tlv(10, false, bool),
+  compact: marker(8, false), kafkaRange: kafkaRangeTlv, lastTerm: lastTermTlv, mirrorLoading: tlv(13, false, bool),
 });
 
 /** Asked with a FETCH request. `closed`: nothing comes after `committedEnd`. */
 export const fetchStreamResponse = answerWithTail(
   { startOffset: u64, logStart: u64, committedEnd: u64, closed: u8 },
-  { logUid: logUidAnswerTlv, unconfirmed: unconfirmedTlv, kafkaRange: kafkaRangeTlv },
+  { logUid: logUidAnswerTlv, prevTerm: prevTermTlv, unconfirmed: unconfirmedTlv, kafkaRange: kafkaRangeTlv },
   'batches',
 );
