@@ -10,7 +10,7 @@ import { ErrorCode, ProtocolError } from '../wire/errors.ts';
 import type { FrameReader } from '../wire/frame.ts';
 import type { Layout } from '../wire/layout.ts';
 import { cancelRequest } from '../wire/messages.ts';
-import { Op, opName, traitsOf } from '../wire/ops.ts';
+import { From, Op, opName, traitsOf } from '../wire/ops.ts';
 import type { Deadline, Expiring } from './deadlines.ts';
 import { callBack, forCaller, LocalCode, LocalError, tooLarge, withOutcome } from './errors.ts';
 import { lacksFeature } from './features.ts';
@@ -19,6 +19,7 @@ import type { Link, LinkListener } from './connection/link.ts';
 import type { ListenerEntry } from './connection/listeners.ts';
 import type { ClientMachine } from './connection/machine.ts';
 import { parseUid, TIMER_MS_MAX } from './options.ts';
+import type { ReadStart } from './options.ts';
 import type { AnswerSink } from './connection/pending.ts';
 import { Retry } from './retry.ts';
 import type { Receipt, ServerFeatures } from './types.ts';
@@ -33,6 +34,16 @@ export interface ClientContext {
   readonly warnOnce?: (message: string) => void;
 }
 
+interface Pin {
+  readonly uid: Buffer;
+  end: number;
+  replacement?: Buffer;
+  /** Set once a read's response had `prev_term`. Such a server also accepts it in PUT_POSITION. */
+  canRollBack?: true;
+  /** The records that the application read last. `isLost` is set once a read has reported their rollback. */
+  lastRead?: { readonly start: number; readonly end: number; readonly term: number; isLost?: true };
+}
+
 /**
  * Which log is meant by a name: the uid that this client saw first under it. A log that was deleted and made again
  * has another uid, and requests with the old one fail with LOG_CHANGED. So an offset, a fence or a producer of one
@@ -42,7 +53,7 @@ export interface ClientContext {
  * An append that names only the log depends on none of this, so it follows the name to a new log.
  */
 export class LogPins {
-  readonly #pins = new Map<string, { readonly uid: Buffer; end: number; replacement?: Buffer }>();
+  readonly #pins = new Map<string, Pin>();
   /** The last replacement of each log that the application was told of. */
   readonly #reported = new Map<string, Buffer>();
   readonly #onReplaced: (log: string) => void;
@@ -101,6 +112,46 @@ export class LogPins {
   endOf(log: string, uid: Buffer | undefined): number | undefined {
     const pin = this.#pins.get(log);
     return pin === undefined || pin.end === 0 || uid?.equals(pin.uid) === false ? undefined : pin.end;
+  }
+
+  /** The application was given the records from `start` up to `end` of the log `uid`, which all have this term. */
+  read(log: string, uid: Buffer | undefined, start: number, end: number, term: number): void {
+    const pin = this.#pins.get(log);
+    if (pin !== undefined && uid?.equals(pin.uid) !== false) pin.lastRead = { start, end, term };
+  }
+
+  noteCanRollBack(log: string): void {
+    const pin = this.#pins.get(log);
+    if (pin !== undefined) pin.canRollBack = true;
+  }
+
+  /** The `prevTerm` for storing a position. */
+  termOfPosition(log: string, uid: Buffer | undefined, offset: number): number | undefined {
+    return this.#pins.get(log)?.canRollBack ? this.#termBefore(log, uid, offset) : undefined;
+  }
+
+  hasRead(log: string): boolean {
+    return this.#pins.get(log)?.lastRead !== undefined;
+  }
+
+  /** The term of the record before `offset`, if that record is among those that the application read last. */
+  #termBefore(log: string, uid: Buffer | undefined, offset: number): number | undefined {
+    const pin = this.#pins.get(log);
+    if (pin?.lastRead === undefined || uid?.equals(pin.uid) === false) return undefined;
+    const { start, end, term } = pin.lastRead;
+    return start < offset && offset <= end ? term : undefined;
+  }
+
+  /** The `prevTerm` for a read that continues an earlier one. */
+  termAtStart(log: string, uid: Buffer | undefined, { from, value }: ReadStart): number | undefined {
+    const isLost = this.#pins.get(log)?.lastRead?.isLost === true;
+    return from === From.OFFSET && !isLost ? this.#termBefore(log, uid, value) : undefined;
+  }
+
+  /** The application was told of a rollback. It may now read at any offset, but not store a lost one as a position. */
+  readLost(log: string): void {
+    const lastRead = this.#pins.get(log)?.lastRead;
+    if (lastRead !== undefined) lastRead.isLost = true;
   }
 
   forgetEnd(log: string): void {

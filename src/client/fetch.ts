@@ -2,7 +2,7 @@
 import type { Reader } from '../wire/bytes.ts';
 import { ErrorCode, ProtocolError } from '../wire/errors.ts';
 import { fetchRequest, fetchResponse } from '../wire/messages.ts';
-import { FETCH_LINEARIZABLE, Op } from '../wire/ops.ts';
+import { FETCH_LINEARIZABLE, From, Op } from '../wire/ops.ts';
 import { walkBatches } from './batches.ts';
 import type { BatchSpan } from './batches.ts';
 import { exchange, uidFor } from './call.ts';
@@ -32,25 +32,38 @@ export async function fetchRecords(context: ClientContext, log: string, given: F
   };
   const how = { op: Op.FETCH, request: fetchRequest, answer, retry: 'always' as const, extraMs: maxWaitMs };
   const ownEnd = context.pins.endOf(log, uid);
+  const start = readStart(options.from);
+  const prevTerm = options.prevTerm ?? context.pins.termAtStart(log, uid, start);
   const got = await exchange(context, how, {
     log: checkName('log', log),
-    ...readStart(options.from),
+    ...start,
     flags: options.linearizable === true ? FETCH_LINEARIZABLE : 0,
     minBytes: options.minBytes ?? 1,
     maxBytes: options.maxBytes ?? MAX_BYTES_DEFAULT,
     maxWaitMs,
     after: options.after ?? ownEnd,
     logUid: uid,
-    prevTerm: options.prevTerm,
+    prevTerm,
   }).catch((error: ProtocolError) => {
     // What was acked is gone, by an operator's hand. This is told once.
     if (error.status === ErrorCode.BEHIND) context.pins.forgetEnd(log);
+    if (error.status === ErrorCode.LOG_CHANGED) context.pins.readLost(log);
     throw error;
   });
   context.pins.learn(log, got.logUid);
+  if (got.prevTerm !== undefined) context.pins.noteCanRollBack(log);
   const opened = await open(got.batches, got.startOffset, options);
+  const { nextOffset } = opened;
+  const lastTerm = opened.lastTerm ?? (got.prevTerm || prevTerm);
+  // An empty read at `next` only asks for the log's end, and must not displace what a reader has reached.
+  const isProbe = start.from === From.NEXT && nextOffset === got.startOffset && context.pins.hasRead(log);
+  if (lastTerm !== undefined && !isProbe) {
+    const first = opened.records.find(({ term }) => term === lastTerm)?.offset ?? nextOffset - 1;
+    context.pins.read(log, got.logUid ?? uid, first, nextOffset, lastTerm);
+  }
   return {
     ...opened,
+    lastTerm,
     startOffset: got.startOffset,
     logStart: got.logStart,
     committedEnd: got.committedEnd,

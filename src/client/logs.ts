@@ -289,6 +289,11 @@ export class LogAdmin {
 export interface PositionOptions {
   /** Store only if the position has this value now, else POSITION_MISMATCH. One that does not exist counts as 0. */
   expected?: number | undefined;
+  /**
+   * For `put`: the term of the record before the offset. If a rollback has removed that record, the call fails with
+   * LOG_CHANGED. Default: that record's term, if it is among the records that this client read last from the log.
+   */
+  prevTerm?: number | undefined;
   /** Uid (hex) of the log that is meant. Default: the one this client has seen under the name. */
   logUid?: string | undefined;
 }
@@ -336,13 +341,15 @@ export class Positions {
   }
 
   async #store(log: string, name: string, offset: number, options: PositionOptions | undefined): Promise<void> {
-    const { expected = NONE, logUid } = checkOptions('options', options, POSITION);
+    const { expected = NONE, logUid, prevTerm } = checkOptions('options', options, POSITION);
     // Storing the same offset twice changes nothing. But a compare-and-set that is sent again after an
     // unknown outcome could find its own success, and would report a mismatch.
     const retry = expected === NONE ? ('always' as const) : ('certain' as const);
     const how = { op: Op.PUT_POSITION, request: putPositionRequest, answer: putPositionResponse, retry };
     const names = { log: checkName('log', log), name: checkName('name', name) };
-    await exchange(this.#context, how, { ...names, offset, expected, logUid: uidFor(this.#context, log, logUid) });
+    const uid = uidFor(this.#context, log, logUid);
+    const term = prevTerm ?? this.#context.pins.termOfPosition(log, uid, offset);
+    await exchange(this.#context, how, { ...names, offset, expected, logUid: uid, prevTerm: term });
   }
 }
 

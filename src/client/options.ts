@@ -241,6 +241,6 @@ export const LOG_ALTERATION = { retainBytes, retainMs, replication, compressions
 
 export const LIST_LOGS: Checks<{ prefix?: string | undefined; trash?: boolean | undefined }> = { prefix: text(NAME_SIZE_MAX), trash: yesOrNo };
 
-export const POSITION: Checks<PositionOptions> = { expected: whole(), ...LOG_UID };
+export const POSITION: Checks<PositionOptions> = { expected: whole(), prevTerm: whole(), ...LOG_UID };
 
 export const REMOVE_NODE: Checks<{ force?: boolean | undefined }> = { force: yesOrNo };

@@ -5,6 +5,7 @@ import { Reader } from '../wire/bytes.ts';
 import { readErrorBody } from '../wire/error-body.ts';
 import { ErrorCode as Status, ProtocolError } from '../wire/errors.ts';
 import type { FrameReader } from '../wire/frame.ts';
+import type { Values } from '../wire/layout.ts';
 import { cancelRequest, creditRequest, deliver, subscribeRequest, subscribeResponse } from '../wire/messages.ts';
 import { Op } from '../wire/ops.ts';
 import { walkBatches } from './batches.ts';
@@ -38,7 +39,7 @@ export class Subscription implements AsyncIterable<LogRecord> {
   startOffset = -1;
   /** Offset after the last record handed out; −1 until the server has answered. */
   nextOffset = -1;
-  /** Term of the last record handed out; undefined before the first. */
+  /** Term of the record before `nextOffset`; undefined while it is unknown. */
   lastTerm: number | undefined;
   /** End of the log as last heard; −1 until the server has answered. */
   committedEnd = -1;
@@ -76,7 +77,9 @@ export class Subscription implements AsyncIterable<LogRecord> {
     this.log = log;
     this.#options = options;
     this.#uid = options.logUid === undefined ? pins.get(log) : parseUid(options.logUid);
-    this.#state = new SubscriptionState(readStart(options.from), options.creditBytes ?? CREDIT_DEFAULT, options.prevTerm ?? -1);
+    const start = readStart(options.from);
+    const prevTerm = options.prevTerm ?? pins.termAtStart(log, this.#uid, start) ?? -1;
+    this.#state = new SubscriptionState(start, options.creditBytes ?? CREDIT_DEFAULT, prevTerm);
     this.#retry = new Retry(link.random);
     way.add(this.#listener);
     this.#subscribe();
@@ -167,6 +170,7 @@ export class Subscription implements AsyncIterable<LogRecord> {
       const records = await this.#open(span);
       this.nextOffset = span.nextOffset;
       this.lastTerm = span.term;
+      this.#pins.read(this.log, this.#uid, span.baseOffset, span.nextOffset, span.term);
       if (records.length > 0 || this.#options.isTolerant) return records;
     }
   }
@@ -251,8 +255,7 @@ export class Subscription implements AsyncIterable<LogRecord> {
     if (frame.status !== 0) return this.#refused(readErrorBody(r, frame.status));
     if (!more) return this.#refused(new LocalError(LocalCode.PROTOCOL_VIOLATION, 'a subscription ended without a reason', 'none'));
     if (frame.op === Op.SUBSCRIBE) {
-      const { startOffset, committedEnd, logUid } = subscribeResponse.read(r);
-      this.#opened(startOffset, committedEnd, logUid);
+      this.#opened(subscribeResponse.read(r));
       return;
     }
     const { committedEnd, batches } = deliver.read(r);
@@ -264,7 +267,7 @@ export class Subscription implements AsyncIterable<LogRecord> {
     this.#wakeUp();
   }
 
-  #opened(startOffset: number, committedEnd: number, logUid: Buffer | undefined): void {
+  #opened({ startOffset, committedEnd, logUid, prevTerm }: Values<typeof subscribeResponse>): void {
     this.#retry.reset();
     this.#lagSinceMs = null;
     this.committedEnd = committedEnd;
@@ -272,10 +275,12 @@ export class Subscription implements AsyncIterable<LogRecord> {
       this.#uid = logUid;
       this.#pins.learn(this.log, logUid);
     }
-    this.#state.opened(startOffset);
+    if (prevTerm !== undefined) this.#pins.noteCanRollBack(this.log);
+    this.#state.opened(startOffset, prevTerm);
     if (this.startOffset < 0) {
       this.startOffset = startOffset;
       this.nextOffset = startOffset;
+      this.lastTerm = prevTerm || this.#options.prevTerm;
       if (this.#isMoving) this.#cancel();
     }
   }
@@ -285,6 +290,7 @@ export class Subscription implements AsyncIterable<LogRecord> {
     if (this.#isMoving && error.status === Status.CANCELED) return this.#subscribe();
     // What was acked to this client is gone, by an operator's hand. The read begins with what there is.
     if (error.status === Status.BEHIND) this.#pins.forgetEnd(this.log);
+    if (error.status === Status.LOG_CHANGED) this.#pins.readLost(this.log);
     // SHUTTING_DOWN, NOT_LEADER, OVERLOADED and other retriable errors can pass.
     if (!error.retriable && !this.#isLag(error)) return this.#end(error);
     this.#retryTimer = setTimeout(() => this.#subscribe(), this.#retry.nextMs(error, this.#way));
@@ -362,8 +368,10 @@ export class SubscriptionState {
   }
 
   /** The server's answer to SUBSCRIBE. */
-  opened(startOffset: number): void {
-    if (this.receivedEnd < 0) this.receivedEnd = startOffset;
+  opened(startOffset: number, prevTerm = 0): void {
+    if (this.receivedEnd >= 0) return;
+    this.receivedEnd = startOffset;
+    if (prevTerm > 0) this.receivedTerm = prevTerm;
   }
 
   /** Takes the batches of a DELIVER, whose bytes must not change. Returns why it cannot continue, or null. */

@@ -218,7 +218,10 @@ interface ReadOptions {
    * what this client itself wrote with durability fsync.
    */
   after?: number | undefined;
-  /** With an offset: the term of the record before it. Another one there → LOG_CHANGED. */
+  /**
+   * With an offset: the term of the record before it. If a rollback has replaced that record, the read fails with
+   * LOG_CHANGED. Default: that record's term, if it is among the records that this client read last from the log.
+   */
   prevTerm?: number | undefined;
   /** Uid (hex) of the log that is meant; else LOG_CHANGED. Default: the one this client has seen under the name. */
   logUid?: string | undefined;
@@ -269,7 +272,7 @@ export interface FetchResult {
   readonly startOffset: number;
   /** Where the next read starts. */
   readonly nextOffset: number;
-  /** Term of the last record; undefined when there is none. Give it as `prevTerm` with nextOffset. */
+  /** Term of the record before `nextOffset`; undefined if it is unknown. Give it as `prevTerm` with nextOffset. */
   readonly lastTerm: number | undefined;
   readonly logStart: number;
   readonly committedEnd: number;

@@ -270,7 +270,7 @@ async function read(client: Client, plan: ConsumePlan, position: ReaderPosition 
   const start = plan.last === undefined ? first.startOffset : Math.max(first.logStart, first.committedEnd - plan.last);
   const end = Math.min(plan.untilOffset, plan.follow ? Number.POSITIVE_INFINITY : first.committedEnd);
   if (readers.isStopped) return;
-  const output = new Output(plan.format, (nextOffset) => position?.passed(nextOffset));
+  const output = new Output(plan.format, (nextOffset, lastTerm) => position?.passed(nextOffset, lastTerm));
   if (start < end) {
     const creditBytes = readers.shareOf(CREDIT_SIZE);
     const subscription = client.subscribe(plan.log, { from: { offset: start }, logUid: first.logUid, creditBytes });
@@ -343,13 +343,14 @@ class Output {
   records = 0;
   bytes = 0;
   readonly #format: (record: LogRecord) => Buffer | string;
-  readonly #taken: (nextOffset: number) => void;
+  readonly #taken: (nextOffset: number, lastTerm: number) => void;
   #pieces: Buffer[] = [];
   #size = 0;
   #nextOffset = 0;
+  #lastTerm = 0;
 
   /** `taken` is called when stdout has every record before `nextOffset`. */
-  constructor(format: (record: LogRecord) => Buffer | string, taken: (nextOffset: number) => void) {
+  constructor(format: (record: LogRecord) => Buffer | string, taken: (nextOffset: number, lastTerm: number) => void) {
     this.#format = format;
     this.#taken = taken;
   }
@@ -362,6 +363,7 @@ class Output {
     this.#size += piece.length + 1;
     this.records++;
     this.#nextOffset = record.offset + 1;
+    this.#lastTerm = record.term;
     return this.#size >= WRITE_SIZE ? this.flush() : null;
   }
 
@@ -372,6 +374,7 @@ class Output {
     this.#pieces = [];
     this.#size = 0;
     const nextOffset = this.#nextOffset;
-    return writeStdout(bytes, () => this.#taken(nextOffset));
+    const lastTerm = this.#lastTerm;
+    return writeStdout(bytes, () => this.#taken(nextOffset, lastTerm));
   }
 }

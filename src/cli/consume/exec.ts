@@ -28,11 +28,12 @@ export async function consumeInto(
   position: ReaderPosition,
   readers: Readers,
 ): Promise<void> {
-  const { logUid, startOffset, committedEnd } = await findStart(client, plan.log, position.start);
+  const { logUid, startOffset, committedEnd, lastTerm } = await findStart(client, plan.log, position.start);
+  let prevTerm = lastTerm;
   const end = Math.min(plan.untilOffset, plan.follow ? Number.POSITIVE_INFINITY : committedEnd);
   const maxBytes = readers.shareOf(PORTION_SIZE);
   for (let next = startOffset, stopAt = -1; next < end && stopAt < 0 && !readers.isStopped; ) {
-    const options = { from: { offset: next }, logUid, maxBytes, maxWaitMs: WAIT_MS };
+    const options = { from: { offset: next }, logUid, prevTerm, maxBytes, maxWaitMs: WAIT_MS };
     const records = (await readers.unlessStopped(client.fetch(plan.log, options)))?.records ?? [];
     await readers.inTurn(async () => {
       stopAt = records.findIndex(
@@ -41,8 +42,9 @@ export async function consumeInto(
       const portion = stopAt < 0 ? records : records.slice(0, stopAt);
       if (portion.length === 0) return;
       next = portion.at(-1)!.offset + 1;
+      prevTerm = portion.at(-1)!.term;
       if (!(await deliver(command, readers, portion, plan))) return;
-      await readers.interrupt.finish(position.storeNow(logUid, next));
+      await readers.interrupt.finish(position.storeNow(logUid, next, prevTerm));
       readers.count(portion.length);
     });
   }

@@ -21,6 +21,8 @@ export class ReaderPosition {
   #inDoubt: number | null = null;
   /** Stdout has every record before this offset; null = none yet. */
   #taken: number | null = null;
+  /** The term of the record before `#taken`, so that the server refuses the offset after a rollback. */
+  #takenTerm: number | undefined;
   #logUid: string | undefined;
   #timer: NodeJS.Timeout | undefined;
   #storing: Promise<void> | null = null;
@@ -44,8 +46,9 @@ export class ReaderPosition {
   }
 
   /** Stdout has every record before `nextOffset`. */
-  passed(nextOffset: number): void {
+  passed(nextOffset: number, lastTerm?: number): void {
     this.#taken = nextOffset;
+    this.#takenTerm = lastTerm;
   }
 
   /** Begins to store every second; `stop` is called when this reader must end. */
@@ -71,9 +74,9 @@ export class ReaderPosition {
   }
 
   /** For a reader that stores after each portion of its work, and not by the clock. Throws as `end` does. */
-  storeNow(logUid: string, nextOffset: number): Promise<void> {
+  storeNow(logUid: string, nextOffset: number, lastTerm?: number): Promise<void> {
     this.#logUid = logUid;
-    this.passed(nextOffset);
+    this.passed(nextOffset, lastTerm);
     return this.end();
   }
 
@@ -85,7 +88,8 @@ export class ReaderPosition {
   /** Adds what to do when the records at the stored offset are gone. */
   explain(error: unknown): unknown {
     const range = error instanceof SidelogError ? error.detail.range : undefined;
-    if (range === undefined) return error;
+    // After a rollback, the stored position is still right.
+    if (range === undefined || (error as SidelogError).code === ErrorCode.LOG_CHANGED) return error;
     const next = (error as SidelogError).code === ErrorCode.DATA_LOSS ? range.committedEnd : range.logStart;
     return new CliError(`${(explain(error) as CliError).message}; to go on there: sidelog position put ${this.#log} ${this.#name} ${next}`);
   }
@@ -99,9 +103,10 @@ export class ReaderPosition {
   async #store(): Promise<void> {
     if (this.#isStored()) return;
     const offset = this.#taken!;
+    const options = { expected: this.#stored ?? 0, logUid: this.#logUid, prevTerm: this.#takenTerm };
     await syncStdout();
     try {
-      await this.#client.positions.put(this.#log, this.#name, offset, { expected: this.#stored ?? 0, logUid: this.#logUid });
+      await this.#client.positions.put(this.#log, this.#name, offset, options);
       this.#stored = offset;
       this.#inDoubt = null;
     } catch (error) {

@@ -14,6 +14,7 @@ export async function* scanPages(
   for (;;) {
     yield page.records.filter((record) => record.offset < committedEnd && record.key?.equals(wanted));
     if (page.nextOffset >= committedEnd) return;
-    page = await client.fetch(log, { from: { offset: page.nextOffset }, logUid, linearizable: true });
+    const { nextOffset: offset, lastTerm: prevTerm } = page;
+    page = await client.fetch(log, { from: { offset }, logUid, prevTerm, linearizable: true });
   }
 }

@@ -23,6 +23,10 @@ export interface TableRange {
   readonly end: number;
   /** True if `start` is the checkpoint, so the app keeps its state. */
   readonly resumes: boolean;
+  /** The term of the record before `start`, if the checkpoint has it. */
+  readonly prevTerm?: number | undefined;
+  /** True if a crash can remove the log's newest records, so checkpoints need a term. */
+  readonly canRollBack: boolean;
 }
 
 /** Rejects with INVALID_ARGUMENT if the log may have lost keys, and with LOG_CHANGED if it is replaced meanwhile. */
@@ -32,7 +36,8 @@ export async function findTableRange(
   checkpoint: Checkpoint | null,
   signal: AbortSignal,
 ): Promise<TableRange> {
-  const { logUid, logStart, committedEnd } = await invoke(context, FETCH, { log, ...READ_END }, { signal });
+  const atEnd = await invoke(context, FETCH, { log, ...READ_END }, { signal });
+  const { logUid, logStart, committedEnd } = atEnd;
   const ref = { log, logUid };
   const isCompacted =
     context.link.server?.features.compaction === true &&
@@ -43,10 +48,15 @@ export async function findTableRange(
       'could lack keys: read a compacted log, or use subscribe';
     throw new ProtocolError(ErrorCode.INVALID_ARGUMENT, { message });
   }
-  const retained = { logUid: logUid!.toString('hex'), start: logStart, end: committedEnd, resumes: false };
+  const identity = { logUid: logUid!.toString('hex'), canRollBack: atEnd.prevTerm !== undefined };
+  const retained = { ...identity, start: logStart, end: committedEnd, resumes: false };
   // A reader that has state needs the tombstones below the table start.
   if (checkpoint !== null && contains(retained, checkpoint)) {
-    return { ...retained, start: checkpoint.nextOffset, resumes: true };
+    const { nextOffset, prevTerm } = checkpoint;
+    // At the log's end, the reader would report that it has caught up before its subscription checks the term.
+    const isLost =
+      nextOffset === committedEnd && prevTerm !== undefined && (atEnd.prevTerm || prevTerm) !== prevTerm;
+    if (!isLost) return { ...retained, start: checkpoint.nextOffset, resumes: true, prevTerm };
   }
   if (!isCompacted) return retained;
   const { tableStart = 0 } = await invoke(context, DESCRIBE_COMPACTION, ref, { signal });

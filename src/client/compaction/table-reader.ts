@@ -96,7 +96,8 @@ export class TableReader implements AsyncIterable<TableEvent> {
 
   #takeRecord(): IteratorYieldResult<TableEvent> {
     const record = this.#records[this.#index++]!;
-    const checkpoint = formatCheckpoint(this.#source.logUid, record.offset + 1);
+    const { logUid, canRollBack } = this.#source;
+    const checkpoint = formatCheckpoint(logUid, record.offset + 1, canRollBack ? record.term : undefined);
     return { done: false, value: { type: 'record', record, checkpoint } };
   }
 }

@@ -27,6 +27,8 @@ const NEEDS_RESET: ReadonlySet<number> = new Set([
 export class TableSource {
   /** The uid (hex) of the log that the last event came from. */
   logUid = '';
+  /** Whether that log's checkpoints need a term. */
+  canRollBack = false;
   isClosed = false;
   readonly #context: ClientContext;
   readonly #log: string;
@@ -79,21 +81,25 @@ export class TableSource {
     this.#subscription?.close();
   }
 
-  async *#follow({ logUid, start: offset, end, resumes }: TableRange): AsyncGenerator<TableChunk, undefined> {
+  async *#follow(range: TableRange): AsyncGenerator<TableChunk, undefined> {
+    const { logUid, start: offset, end, resumes, prevTerm, canRollBack } = range;
     // The client's own pins would refuse a log that was restored or recreated.
-    const options = { from: { offset }, logUid, isTolerant: true };
+    const options = { from: { offset }, logUid, prevTerm, isTolerant: true };
     const link = this.#link.current;
     const way = link === this.#context.link ? this.#route() : undefined;
     const subscription = new Subscription(link, new LogPins(), this.#log, options, way);
     this.#subscription = subscription;
     this.logUid = logUid;
+    this.canRollBack = canRollBack;
     if (!resumes) yield { type: 'reset', checkpoint: formatCheckpoint(logUid, offset) };
     let isBehind = offset < end;
-    if (!isBehind && !this.isClosed) yield { type: 'caughtUp', checkpoint: formatCheckpoint(logUid, offset) };
+    if (!isBehind && !this.isClosed)
+      yield { type: 'caughtUp', checkpoint: formatCheckpoint(logUid, offset, prevTerm) };
     for await (const batch of subscription.chunks()) {
       this.#pauses.reset();
       const records = batch.every(hasKey) ? batch : batch.filter(hasKey);
-      const checkpoint = formatCheckpoint(logUid, subscription.nextOffset);
+      const term = canRollBack ? subscription.lastTerm : undefined;
+      const checkpoint = formatCheckpoint(logUid, subscription.nextOffset, term);
       if (records.length > 0 && !this.isClosed) yield { type: 'records', records, checkpoint };
       if (!isBehind || subscription.nextOffset < end || this.isClosed) continue;
       isBehind = false;
