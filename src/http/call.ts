@@ -217,7 +217,8 @@ export class Call implements Receiver {
     // The callback keeps the batches out of this function, which would hold them while it waits.
     const encode = (found: ReadResult): Promise<Encoded | null> => {
       if (this.#isWaiting) this.identifyAgain();
-      if (from.from === From.NEXT) from = { from: From.OFFSET, value: found.startOffset };
+      if (from.from === From.NEXT)
+        from = { from: From.OFFSET, value: found.startOffset, prevTerm: found.prevTerm || undefined };
       return this.encodeIfRoom(found, encoder);
     };
     this.#encoded = await read(from, waitMs).then(encode);

@@ -17,9 +17,11 @@ import {
   batchCount,
   BatchFault,
   batchSize,
+  batchTerm,
   checkBatch,
   faultName,
   isCopy,
+  termBeforeIn,
 } from '../wire/batch.ts';
 import { ErrorCode, ProtocolError } from '../wire/errors.ts';
 import { Compression } from '../wire/ops.ts';
@@ -33,6 +35,7 @@ export const CHUNK_SIZE = 1024 * 1024;
 export class ScannedRecord extends RecordReader {
   offset = 0;
   appendTime = 0;
+  term = 0;
   /** True if compaction has appended the record again. */
   isCopy = false;
 }
@@ -41,6 +44,8 @@ export class ScannedRecord extends RecordReader {
 export interface Chunk {
   readonly startOffset: number;
   readonly nextOffset: number;
+  /** The term of the record before `nextOffset`, if the log can roll back and the term is known. */
+  readonly lastTerm: number | undefined;
   readonly logStart: number;
   readonly committedEnd: number;
   /** True if the scan is known to have reached the end of the log. */
@@ -87,6 +92,7 @@ export async function scan(
           start = recordEnd(records, start);
         record.reset(records, start, records.length);
         record.appendTime = appendTime(run, at);
+        record.term = batchTerm(run, at);
         record.isCopy = isCopy(run, at);
         for (; nextOffset < end && !isFull(); nextOffset++) {
           if (!record.next()) throw new UnreadableError(nextOffset + 1, MALFORMED);
@@ -110,7 +116,12 @@ export function chunkOf(read: ReadResult, nextOffset: number): Chunk {
   const isAtEnd = nextOffset >= committedEnd;
   const closed = isAtEnd && read.closed;
   const upToDate = closed || (isAtEnd && read.isConfirmed);
-  return { startOffset, nextOffset, logStart, committedEnd, upToDate, closed };
+  const lastTerm = lastTermOf(read, nextOffset);
+  return { startOffset, nextOffset, lastTerm, logStart, committedEnd, upToDate, closed };
+}
+
+function lastTermOf({ prevTerm, batches }: ReadResult, nextOffset: number): number | undefined {
+  return prevTerm === undefined ? undefined : (termBeforeIn(batches, nextOffset) ?? (prevTerm || undefined));
 }
 
 /** The size of a record including its fixed fields, so that empty records count too. */

@@ -3,7 +3,7 @@
 //
 // Invariants: an encoding is charged to the outgoing budget from before its first byte is copied until its last
 // user releases it. Only the encoding is shared: each reader makes its own read, which checks its permission.
-import { baseOffset, batchSize, bodyCrc } from '../wire/batch.ts';
+import { baseOffset, batchSize, batchTerm, bodyCrc } from '../wire/batch.ts';
 import { Writer } from '../wire/bytes.ts';
 import type { ReadResult } from '../wire/session/logs.ts';
 import type { Account } from '../memory-gate/budget.ts';
@@ -15,7 +15,7 @@ export interface Encoder {
   readonly id: string;
   readonly countMax: number;
   add(body: Writer, record: ScannedRecord): void;
-  finish(body: Writer, nextOffset: number): Buffer;
+  finish(body: Writer, chunk: Chunk): Buffer;
 }
 
 export interface Encoded<Used extends Encoder = Encoder> {
@@ -79,14 +79,14 @@ export class Encodings {
 
   async #encode(entry: Entry, read: ReadResult, encoder: Encoder): Promise<Encoding> {
     const body = new Writer();
-    const { nextOffset } = await scan(read, encoder.countMax, (record) => {
+    const chunk = await scan(read, encoder.countMax, (record) => {
       encoder.add(body, record);
       // Escaping can make a record several times as large as it is in the log.
       if (body.buffer.length > entry.chargedBytes) this.#charge(entry, body.buffer.length);
     });
-    const bytes = encoder.finish(body, nextOffset);
+    const bytes = encoder.finish(body, chunk);
     this.#charge(entry, bytes.length);
-    return { bytes, nextOffset };
+    return { bytes, nextOffset: chunk.nextOffset };
   }
 
   #charge(entry: Entry, size: number): void {
@@ -101,15 +101,17 @@ export class Encodings {
   }
 }
 
-/** The checksums are part of the key, because a log without fsync can reuse offsets after its node crashes. */
+/** The checksums and the last term are part of the key, because a log without fsync can reuse offsets after its node crashes. */
 function keyOf({ startOffset, batches }: ReadResult, { id, countMax }: Encoder): string {
   let lastOffset = -1;
+  let lastTerm = 0;
   let checksum = 0;
   for (const run of batches) {
     for (let at = 0; at < run.length; at += batchSize(run, at)) {
       lastOffset = baseOffset(run, at);
+      lastTerm = batchTerm(run, at);
       checksum = (Math.imul(checksum, 31) + bodyCrc(run, at)) | 0;
     }
   }
-  return `${id} ${countMax} ${startOffset} ${lastOffset} ${checksum}`;
+  return `${id} ${countMax} ${startOffset} ${lastOffset} ${lastTerm} ${checksum}`;
 }

@@ -98,7 +98,8 @@ export class KeyReader {
 }
 
 /** Checks that the parameters suit a read by key. Throws HttpError 400. */
-export function checkKeyQuery({ from, wait = 0, last, live, lastEventId, limit }: ReadQuery): void {
+export function checkKeyQuery({ from, wait = 0, last, live, lastEventId, limit, prevTerm }: ReadQuery): void {
+  if (prevTerm !== undefined) throw new HttpError(400, 'a read by key cannot be combined with prevTerm');
   if (from?.from === From.TIME || from?.from === From.POSITION) {
     throw new HttpError(400, 'a read by key must start at an offset, or at earliest, table or next');
   }

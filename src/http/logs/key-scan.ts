@@ -2,7 +2,6 @@
 //
 // Invariant: a request reads a bounded part of the log. The client continues from `nextOffset`.
 import { randomUUID } from 'node:crypto';
-import { From } from '../../wire/ops.ts';
 import type { ReadResult, ReadStart } from '../../wire/session/logs.ts';
 import { JSON_TYPE } from '../answer.ts';
 import type { Call } from '../call.ts';
@@ -12,21 +11,24 @@ import type { Encoder } from '../encodings.ts';
 import { HttpError } from '../http-error.ts';
 import { formatUid } from '../streams/stream-offset.ts';
 import { rangeError } from '../streams/stream-read.ts';
+import { readStartOf } from './record-routes.ts';
 import { writeAscii, writeJsonRecord } from './record-writer.ts';
 
 const LIMIT_DEFAULT = 1000;
-const PARAMETERS = ['scan', 'key', 'keyBase64', 'from', 'limit', 'logUid'];
+const PARAMETERS = ['scan', 'key', 'keyBase64', 'from', 'prevTerm', 'limit', 'logUid'];
 
 interface ScanQuery {
   readonly key?: Buffer | undefined;
   readonly keyBase64?: Buffer | undefined;
   readonly from?: ReadStart | undefined;
+  readonly prevTerm?: number | undefined;
   readonly limit?: number | undefined;
   readonly logUid?: Buffer | undefined;
 }
 
 export async function scanForKey(call: Call, query: ScanQuery): Promise<void> {
-  const { from = { from: From.EARLIEST }, limit = LIMIT_DEFAULT, logUid } = query;
+  const { limit = LIMIT_DEFAULT, logUid } = query;
+  const from = readStartOf(query);
   const encoder = new MatchEncoder(keyOf(query), limit);
   const state = await call.logs.confirmedState({ log: call.log, logUid });
   const fetch = (start: ReadStart): Promise<ReadResult> =>
@@ -37,7 +39,9 @@ export async function scanForKey(call: Call, query: ScanQuery): Promise<void> {
   const nextOffset = encoder.firstOmitted ?? chunk.nextOffset;
   const committedEnd = Math.max(chunk.committedEnd, state.nextOffset);
   const upToDate = nextOffset >= committedEnd;
-  const range = { nextOffset, logStart: chunk.logStart, committedEnd };
+  const lastTerm =
+    encoder.firstOmitted === null ? chunk.lastTerm : chunk.lastTerm && encoder.termBeforeOmitted;
+  const range = { nextOffset, lastTerm, logStart: chunk.logStart, committedEnd };
   const end = { ...range, upToDate, closed: upToDate && state.closed, logUid: formatUid(state.logUid) };
   const rest = Buffer.from(`],${JSON.stringify(end).slice(1)}\n`);
   call.answerEncoded({ 'Content-Type': JSON_TYPE }, [Buffer.from('{"records":['), bytes, rest]);
@@ -60,6 +64,8 @@ class MatchEncoder implements Encoder {
   readonly countMax = Number.POSITIVE_INFINITY;
   /** The offset of the first match beyond the limit. */
   firstOmitted: number | null = null;
+  /** The term of the record before that match. */
+  termBeforeOmitted = 0;
   readonly #key: Buffer;
   #left: number;
 
@@ -69,11 +75,14 @@ class MatchEncoder implements Encoder {
   }
 
   readonly add: Encoder['add'] = (body, record) => {
-    if (this.firstOmitted !== null || !record.key()?.equals(this.#key)) return;
-    if (this.#left-- === 0) {
+    if (this.firstOmitted !== null) return;
+    const isMatch = record.key()?.equals(this.#key) === true;
+    if (isMatch && this.#left-- === 0) {
       this.firstOmitted = record.offset;
       return;
     }
+    this.termBeforeOmitted = record.term;
+    if (!isMatch) return;
     if (body.length > 0) writeAscii(body, ',');
     writeJsonRecord(body, record);
   };

@@ -13,7 +13,14 @@ export const POSITION_CONDITIONS = {
   logUid: LOG_UID,
 };
 
-export const POSITION_FIELDS = { offset: whole('The next offset to read.'), ...POSITION_CONDITIONS };
+export const POSITION_FIELDS = {
+  offset: whole('The next offset to read.'),
+  prevTerm: whole(
+    'The lastTerm of the read that ended at this offset. The request gets 410 after a rollback.',
+    1,
+  ),
+  ...POSITION_CONDITIONS,
+};
 
 export const POSITIONS: Methods = { GET: list, HEAD: list };
 export const POSITION: Methods = { GET: get, HEAD: get, PUT: put, DELETE: remove };
@@ -47,7 +54,7 @@ async function put(call: Call): Promise<void> {
   const repeated = Object.keys(conditions).find((name) => name in fields);
   if (repeated !== undefined)
     throw new HttpError(400, `${repeated} is in the query and in the body: give one`);
-  const { offset, expected = NONE, logUid } = { ...conditions, ...fields };
+  const { offset, expected = NONE, logUid, prevTerm } = { ...conditions, ...fields };
   if (offset === undefined)
     throw new HttpError(400, 'the body needs the next offset to read, as in {"offset":12}');
   let state = await logs.state({ log, logUid });
@@ -62,7 +69,7 @@ async function put(call: Call): Promise<void> {
       { code: 'OFFSET_OUT_OF_RANGE', details: { committedEnd: state.nextOffset } },
     );
   }
-  await logs.putPosition(state, position, offset, expected);
+  await logs.putPosition(state, position, offset, expected, prevTerm);
   answerPosition(call, offset, state);
 }
 

@@ -50,6 +50,10 @@ export const READ_QUERY = {
     'an offset, earliest, table, next, time:2026-01-31T12:00:00Z or position:NAME',
     startOf,
   ),
+  prevTerm: whole(
+    'The lastTerm of the response whose nextOffset is `from`. The read gets 410 if a rollback has replaced that record.',
+    1,
+  ),
   limit: whole(
     `Records in the answer, ${LIMIT_DEFAULT} by default. It also ends after about 1 MiB of them.`,
     1,
@@ -96,6 +100,17 @@ function startOf(from: string): ReadStart | undefined {
   return Number(from) <= U64_MAX ? { from: From.OFFSET, value: Number(from) } : undefined;
 }
 
+/** Throws HttpError 400 for a `prevTerm` without an offset. */
+export function readStartOf(query: {
+  readonly from?: ReadStart | undefined;
+  readonly prevTerm?: number | undefined;
+}): ReadStart {
+  const { from = { from: From.EARLIEST }, prevTerm } = query;
+  if (prevTerm === undefined) return from;
+  if (from.from !== From.OFFSET) throw new HttpError(400, 'with prevTerm, from must be an offset');
+  return { ...from, prevTerm };
+}
+
 async function read(call: Call): Promise<void> {
   const query = queryOf(call, READ_QUERY);
   if (query.scan === 'true') return (await import('./key-scan.ts')).scanForKey(call, query);
@@ -103,7 +118,8 @@ async function read(call: Call): Promise<void> {
   if (query.key !== undefined || query.keyBase64 !== undefined || query.last === 'true' || isLive) {
     return (await import('./key-routes.ts')).readByKey(call, query);
   }
-  const { from = { from: From.EARLIEST }, limit = LIMIT_DEFAULT, wait: waitMs = 0, logUid } = query;
+  const { limit = LIMIT_DEFAULT, wait: waitMs = 0, logUid } = query;
+  const from = readStartOf(query);
   if (waitMs > 0) call.willWait(waitMs);
   let state = await call.logs.state({ log: call.log, logUid });
   // The offset is past this node's end of the log, but this node may lag, so confirm with the leader.
@@ -118,9 +134,10 @@ async function read(call: Call): Promise<void> {
     { start: from, waitMs },
     jsonEncoder(state.logUid, limit),
   );
-  const { nextOffset, logStart, committedEnd, closed } = chunk;
+  const { nextOffset, lastTerm, logStart, committedEnd, closed } = chunk;
   const upToDate = chunk.upToDate && (await endsAt(call, state, nextOffset));
-  const end = { nextOffset, logStart, committedEnd, upToDate, closed, logUid: formatUid(state.logUid) };
+  const range = { nextOffset, lastTerm, logStart, committedEnd };
+  const end = { ...range, upToDate, closed, logUid: formatUid(state.logUid) };
   const rest = Buffer.from(`],${JSON.stringify(end).slice(1)}\n`);
   call.answerEncoded({ 'Content-Type': JSON_TYPE }, [RECORDS_START, bytes, rest]);
 }

@@ -101,13 +101,16 @@ const RECORD_SCHEMAS: Properties = {
     },
     { ...RECORD_PARTS, copy: flag('True if compaction has appended this unchanged record again.') },
   ),
-  Records: answerOf({
-    records: listOf(ref('Record')),
-    nextOffset: count('The `from` of the next request.'),
-    upToDate: flag('True if the response reaches the end of the log.'),
-    closed: flag('True if the log is closed, so that no more records follow.'),
-    ...RANGE,
-  }),
+  Records: answerOf(
+    {
+      records: listOf(ref('Record')),
+      nextOffset: count('The `from` of the next request.'),
+      upToDate: flag('True if the response reaches the end of the log.'),
+      closed: flag('True if the log is closed, so that no more records follow.'),
+      ...RANGE,
+    },
+    { lastTerm: count('The `prevTerm` of the next request. Only a log without fsync has it.') },
+  ),
   Appended: answerOf(
     {
       baseOffset: orNull(count("Of the first record; null for a producer's duplicate.")),

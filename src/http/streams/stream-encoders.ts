@@ -1,7 +1,7 @@
 // The two forms in which a stream's records are sent: as a response body, and as a server-sent event.
 import type { Writer } from '../../wire/bytes.ts';
 import { NO_BODY } from '../body.ts';
-import type { ScannedRecord } from '../chunk.ts';
+import type { Chunk, ScannedRecord } from '../chunk.ts';
 import { notReadableAsStream } from '../compaction/streams.ts';
 import type { Encoder } from '../encodings.ts';
 import { dataEvent, type Format, formatOf } from './stream-format.ts';
@@ -47,10 +47,10 @@ export class EventEncoder implements Encoder {
     this.#format.add(body, dataOf(record));
   }
 
-  finish(values: Writer, nextOffset: number): Buffer {
+  finish(values: Writer, { nextOffset, lastTerm }: Chunk): Buffer {
     const { base64, isText, finish } = this.#format;
     const body = finish(values);
-    const id = formatOffset(this.#logUid, nextOffset);
+    const id = formatOffset(this.#logUid, nextOffset, lastTerm);
     if (base64) return dataEvent(Buffer.from(body.toString('base64')), id);
     if (!isText || body.length === 0) return dataEvent(body, id);
     this.lacksTail = this.tail === null && needsTail(body);

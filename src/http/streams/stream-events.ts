@@ -130,11 +130,11 @@ class StreamEvents {
     const hasRecords = chunk.nextOffset > chunk.startOffset;
     this.#begin();
     this.#sent = chunk;
-    this.#start = { from: From.OFFSET, value: chunk.nextOffset };
+    this.#start = { from: From.OFFSET, value: chunk.nextOffset, prevTerm: chunk.lastTerm };
     this.#tail = encoder.tail;
     if (!hasRecords && waitMs > 0 && !chunk.closed && chunk.upToDate === previous?.upToDate)
       return [HEARTBEAT];
-    const offset = formatOffset(this.#stream.state.logUid, chunk.nextOffset);
+    const offset = formatOffset(this.#stream.state.logUid, chunk.nextOffset, chunk.lastTerm);
     const parts = hasRecords ? [bytes] : [];
     // The rest of the last character will never arrive, so the client decodes what there is.
     const rest = chunk.closed ? unsentPart(this.#tail ?? NO_TAIL) : NO_TAIL;

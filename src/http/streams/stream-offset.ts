@@ -2,13 +2,15 @@
 //
 // An offset names the log by the beginning of its log_uid, then the record: 3f0c9a1be2d45a77_0000000000000042. So a
 // client that comes back to a log which was deleted and made again is told, instead of reading on in another one.
+// In a log without fsync, the term of the previous record follows, so a client is also told of a rollback.
 import { U64_MAX } from '../../wire/limits.ts';
 import type { LogState } from '../../wire/session/logs.ts';
 import type { StreamProperties } from '../../wire/streams/stream.ts';
 import { HttpError } from '../http-error.ts';
 
 /** What the handlers need to know about a stream. For a stream under a key, `logUid` is the stream's id. */
-export type StreamInfo = StreamProperties & Pick<LogState, 'logUid' | 'logStart' | 'nextOffset' | 'closed'>;
+export type StreamInfo = StreamProperties &
+  Pick<LogState, 'logUid' | 'logStart' | 'nextOffset' | 'lastTerm' | 'closed'>;
 
 /** Hex digits of the log_uid: 64 bits. */
 const UID_LENGTH = 16;
@@ -16,11 +18,13 @@ const UID_LENGTH = 16;
 const OFFSET_LENGTH = 16;
 
 export const OFFSET_TOKEN = /^([0-9a-f]{16})_([0-9]{16})$/;
+const TOKEN_WITH_TERM = /^([0-9a-f]{16})_([0-9]{16})(?:_([0-9]{1,15}))?$/;
 /** What a person types. */
 const PLAIN = /^[0-9]{1,16}$/;
 
-export function formatOffset(logUid: Buffer, offset: number): string {
-  return `${prefixOf(logUid)}_${String(offset).padStart(OFFSET_LENGTH, '0')}`;
+export function formatOffset(logUid: Buffer, offset: number, prevTerm = 0): string {
+  const token = `${prefixOf(logUid)}_${String(offset).padStart(OFFSET_LENGTH, '0')}`;
+  return prevTerm === 0 ? token : `${token}_${prevTerm}`;
 }
 
 /** A replica hands out the same buffer each time, and converting it is a call into C++. */
@@ -42,8 +46,8 @@ function prefixOf(logUid: Buffer): string {
 }
 
 /** The entity tag, without its quotes, of the records from `start` up to `end`. */
-export function formatTag(logUid: Buffer, start: number, end: number, closed: boolean): string {
-  return `${formatOffset(logUid, start)}:${end}${closed ? ':closed' : ''}`;
+export function formatTag(logUid: Buffer, start: number, end: number, closed: boolean, lastTerm?: number): string {
+  return `${formatOffset(logUid, start, lastTerm)}:${end}${closed ? ':closed' : ''}`;
 }
 
 /** Tests whether a tag is of an answer that reached the stream's present end, wherever it began. */
@@ -56,12 +60,18 @@ export function tagsOf({ logUid, nextOffset, closed }: StreamInfo): (tag: string
  * 410 for an offset of another log.
  */
 export function parseOffset(text: string, logUid: Buffer): number {
-  const token = OFFSET_TOKEN.exec(text);
+  const token = TOKEN_WITH_TERM.exec(text);
   if (token === null && !PLAIN.test(text)) throw new HttpError(400, 'offset is not accepted; expected -1, now, or what Stream-Next-Offset said');
   const offset = Number(token === null ? text : token[2]);
   if (offset > U64_MAX) throw new HttpError(400, 'offset is too large');
   if (token === null || token[1] === prefixOf(logUid)) return offset;
   throw new HttpError(410, 'this offset belongs to an earlier log of this name: begin again with offset=-1');
+}
+
+/** The term of the record before an offset that `parseOffset` accepts, if the offset names one. */
+export function prevTermOf(text: string): number | undefined {
+  const term = TOKEN_WITH_TERM.exec(text)?.[3];
+  return term === undefined ? undefined : Number(term);
 }
 
 /** Cursors count intervals of 20 s since October 9, 2024, 00:00 UTC. */

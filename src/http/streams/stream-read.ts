@@ -6,7 +6,7 @@ import type { Call } from '../call.ts';
 import { CHUNK_SIZE } from '../chunk.ts';
 import { notReadableAsStream } from '../compaction/streams.ts';
 import { HttpError } from '../http-error.ts';
-import { parseOffset, type StreamInfo } from './stream-offset.ts';
+import { parseOffset, prevTermOf, type StreamInfo } from './stream-offset.ts';
 
 /** The `offset` of a request; '-1' is the beginning. */
 export function offsetAsked(query: URLSearchParams, isLive: boolean): string {
@@ -52,13 +52,18 @@ async function findStart({ logs, log }: Call, wanted: string): Promise<{ state: 
   if (state.compact) throw notReadableAsStream();
   if (wanted === '-1') return { state, start: { from: From.EARLIEST } };
   if (wanted === 'now') return { state, start: { from: From.NEXT } };
+  const startIn = ({ logUid }: LogState): ReadStart => ({
+    from: From.OFFSET,
+    value: parseOffset(wanted, logUid),
+    prevTerm: prevTermOf(wanted),
+  });
   try {
-    return { state, start: { from: From.OFFSET, value: parseOffset(wanted, state.logUid) } };
+    return { state, start: startIn(state) };
   } catch (error) {
     if (!(error instanceof HttpError) || error.status !== 410) throw error;
     // The offset may be of a newer log than this node knows.
     const current = await logs.confirmedState({ log });
-    return { state: current, start: { from: From.OFFSET, value: parseOffset(wanted, current.logUid) } };
+    return { state: current, start: startIn(current) };
   }
 }
 

@@ -64,7 +64,9 @@ export async function getStream(call: Call, open: StreamOpener): Promise<void> {
   const { state, start } = stream;
   const waitMs = live === null ? 0 : LONG_POLL_MS;
   const { chunk, bytes } = await call.encode(stream.read.bind(stream), { start, waitMs }, bodyEncoder(state));
-  const headers: Headers = { 'Stream-Next-Offset': formatOffset(state.logUid, chunk.nextOffset) };
+  const headers: Headers = {
+    'Stream-Next-Offset': formatOffset(state.logUid, chunk.nextOffset, chunk.lastTerm),
+  };
   if (chunk.upToDate) headers['Stream-Up-To-Date'] = 'true';
   if (chunk.closed) headers['Stream-Closed'] = 'true';
   if (live !== null)
@@ -72,7 +74,7 @@ export async function getStream(call: Call, open: StreamOpener): Promise<void> {
   if (live !== null && chunk.nextOffset === chunk.startOffset) return answer(response, 204, headers);
   // "now" refers to a different offset each time, so its response gets no ETag.
   if (wanted !== 'now') {
-    const tag = formatTag(state.logUid, chunk.startOffset, chunk.nextOffset, chunk.closed);
+    const tag = formatTag(state.logUid, chunk.startOffset, chunk.nextOffset, chunk.closed, chunk.lastTerm);
     headers.ETag = `"${tag}"`;
     // A 304 tells the client that its copy is current, so a node that may lack records must not send it.
     const isCertain = chunk.upToDate || chunk.nextOffset < chunk.committedEnd;
@@ -84,11 +86,11 @@ export async function getStream(call: Call, open: StreamOpener): Promise<void> {
 }
 
 export function answerHead({ request, response }: Call, state: StreamInfo): void {
-  const { logUid, logStart, nextOffset, closed } = state;
+  const { logUid, logStart, nextOffset, lastTerm, closed } = state;
   answer(response, isUnchanged(request.headers, tagsOf(state)) ? 304 : 200, {
     'Content-Type': formatOf(state.contentType).type,
-    'Stream-Next-Offset': formatOffset(logUid, nextOffset),
-    ETag: `"${formatTag(logUid, logStart, nextOffset, closed)}"`,
+    'Stream-Next-Offset': formatOffset(logUid, nextOffset, lastTerm),
+    ETag: `"${formatTag(logUid, logStart, nextOffset, closed, lastTerm)}"`,
     ...(closed ? { 'Stream-Closed': 'true' } : {}),
     ...propertyHeaders(state),
   });

@@ -211,8 +211,8 @@ export function refusalOf(answer: AppendStreamResponse, { producer }: StreamNote
   }
 }
 
-function endOf({ logUid, nextOffset, closed }: AppendStreamResponse | StreamInfo): Headers {
-  const headers: Headers = { 'Stream-Next-Offset': formatOffset(logUid, nextOffset) };
+function endOf({ logUid, nextOffset, lastTerm, closed }: AppendStreamResponse | StreamInfo): Headers {
+  const headers: Headers = { 'Stream-Next-Offset': formatOffset(logUid, nextOffset, lastTerm) };
   if (closed) headers['Stream-Closed'] = 'true';
   return headers;
 }

@@ -1,0 +1,74 @@
+// HTTP readers after a log has lost its unsynced end, and new records have reused the offsets.
+import { suite } from 'uvu';
+import * as assert from 'uvu/assert';
+import { RollingLog } from '../support/rollback.ts';
+import { endAll } from '../support/sidecar.ts';
+
+const test = suite('http/rollback');
+
+test.after.each(endAll);
+
+function send(log: RollingLog, path: string, init: RequestInit = {}): Promise<Response> {
+  return fetch(`http://${log.address}/v1/${path}`, {
+    ...init,
+    headers: { Connection: 'close', ...init.headers },
+  });
+}
+
+async function assertChanged(pending: Promise<Response>): Promise<void> {
+  const response = await pending;
+  assert.is(response.status, 410, response.url);
+  if (response.url.includes('/logs/')) assert.is((await response.json()).code, 'LOG_CHANGED');
+}
+
+async function offsetOf(pending: Promise<Response>): Promise<string> {
+  return (await pending).headers.get('Stream-Next-Offset') ?? 'none';
+}
+
+test('a poll, a scan and a position that name the last term get 410, unless their record was kept', async () => {
+  const log = await RollingLog.start();
+  const read = async (query: string) => (await send(log, `logs/clicks/records?${query}`)).json();
+  const pages = await Promise.all(['', 'from=next', 'scan=true&key=kept'].map(read));
+  const kept = await read('limit=1');
+  await log.rollBack();
+  for (const { nextOffset: offset, lastTerm: prevTerm } of pages) {
+    const from = `from=${offset}&prevTerm=${prevTerm}`;
+    await assertChanged(send(log, `logs/clicks/records?${from}`));
+    await assertChanged(send(log, `logs/clicks/records?${from}&scan=true&key=kept`));
+    const body = JSON.stringify({ offset, prevTerm });
+    await assertChanged(send(log, 'logs/clicks/positions/reader', { method: 'PUT', body }));
+  }
+  assert.is((await read(`from=${kept.nextOffset}&prevTerm=${kept.lastTerm}`)).records.length, 6);
+  assert.is((await send(log, 'logs/clicks/records?prevTerm=1')).status, 400);
+});
+
+test("a stream's offset after lost records gets 410, wherever it came from", async () => {
+  const log = await RollingLog.start();
+  const headers = { 'Content-Type': 'text/plain' };
+  const offset = await offsetOf(send(log, 'stream/clicks', { method: 'POST', body: 'lost4', headers }));
+  assert.is(await offsetOf(send(log, 'stream/clicks', { method: 'HEAD' })), offset);
+  for (const start of ['-1', 'now', offset])
+    assert.is(await offsetOf(send(log, `stream/clicks?offset=${start}`)), offset);
+  let events = '';
+  for await (const bytes of (await send(log, 'stream/clicks?offset=-1&live=sse')).body ?? []) {
+    events += Buffer.from(bytes);
+    if (events.includes('upToDate')) break;
+  }
+  assert.equal([...new Set([...events.matchAll(/^id: ?(.*)$/gm)].map(([, id]) => id))], [offset]);
+
+  await log.rollBack();
+  for (const live of ['', '&live=long-poll', '&live=sse'])
+    await assertChanged(send(log, `stream/clicks?offset=${offset}${live}`));
+  await assertChanged(
+    send(log, 'stream/clicks?offset=-1&live=sse', { headers: { 'Last-Event-ID': offset } }),
+  );
+  const end = await offsetOf(send(log, 'stream/clicks?offset=-1'));
+  const expected = { ...headers, 'Stream-Expected-Offset': end };
+  assert.is(
+    (await send(log, 'stream/clicks', { method: 'POST', body: 'new7', headers: expected })).status,
+    204,
+  );
+  assert.match(await (await send(log, `stream/clicks?offset=${end}`)).text(), /^new7\n?$/);
+});
+
+test.run();
