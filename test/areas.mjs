@@ -763,6 +763,7 @@ export const AREAS = {
       'test/libraries/guides',
       'test/libraries/habits',
       'test/libraries/python',
+      'test/libraries/rollback',
     ],
     steps: ['python', 'released-python', 'clients', 'capabilities', 'python-tasks', 'released-libraries'],
   },

@@ -37,7 +37,7 @@ public final class Sidelog implements Closeable {
   private static final int RESPONSE = 1;
   private static final int LINEARIZABLE = 1; // answer with all that was acknowledged before, whichever node it is
   private static final int POSITION_NOT_FOUND = 209, SEQ_GAP = 303, POSITION_MISMATCH = 307;
-  private static final int TLV_LOG_UID = 2, TLV_CRITICAL = 0x8000;
+  private static final int TLV_LOG_UID = 2, TLV_PREV_TERM = 3, TLV_CRITICAL = 0x8000;
   private static final long PREFACE = 0xfa534c4743010100L, ACCEPTED = 0xfa534c4743010000L;
   private static final int BATCH_MAGIC = 0x534c4231, BATCH_HEAD = 72;
   private static final int MAX_FRAME = 64 << 20;
@@ -151,6 +151,7 @@ public final class Sidelog implements Closeable {
   public final class Position {
     private final String log, name;
     private final byte[] sameLog;
+    private final TermRange read = new TermRange();
     private long offset;
 
     private Position(String log, String name, byte[] sameLog) throws IOException {
@@ -167,7 +168,7 @@ public final class Sidelog implements Closeable {
 
     /** Hands over the records from here up to the end. It stores nothing. */
     public void consume(RecordHandler each) throws IOException {
-      Sidelog.this.consume(log, offset, sameLog, each);
+      Sidelog.this.consume(log, offset, sameLog, read, each);
     }
 
     /**
@@ -177,7 +178,7 @@ public final class Sidelog implements Closeable {
     public void store(long next) throws IOException {
       long expected = offset == EARLIEST ? 0 : offset;
       try {
-        ask(PUT_POSITION, new Message().text(log).text(name).u64(next).u64(expected).sized(sameLog));
+        ask(PUT_POSITION, new Message().text(log).text(name).u64(next).u64(expected).sized(read.ext(sameLog, next)));
       } catch (RefusedException refused) {
         // After a lost answer, the repeated request finds its own change.
         if (refused.code != POSITION_MISMATCH || stored() != next) throw refused;
@@ -197,21 +198,45 @@ public final class Sidelog implements Closeable {
 
   /** Hands over the records from an offset on, or from {@link #EARLIEST}, up to the end. */
   public void consume(String log, long from, RecordHandler each) throws IOException {
-    consume(log, from, EMPTY, each);
+    consume(log, from, EMPTY, new TermRange(), each);
   }
 
-  private void consume(String log, long from, byte[] same, RecordHandler each) throws IOException {
+  /**
+   * The records from start to before end have this term. A log without fsync can lose its newest records in a crash.
+   * New records then get their offsets, but have a higher term.
+   */
+  private static final class TermRange {
+    private long start, end, term;
+
+    /** Returns the optional fields of a request at this offset, which the server refuses after such a rollback. */
+    byte[] ext(byte[] sameLog, long offset) {
+      if (offset <= start || offset > end) return sameLog;
+      var fields = ByteBuffer.allocate(sameLog.length + 12).put(sameLog);
+      return fields.putShort((short) TLV_PREV_TERM).putShort((short) 8).putLong(term).array();
+    }
+
+    void add(long start, long end, long term) {
+      this.start = term == this.term ? Math.min(start, this.start) : start;
+      this.end = end;
+      this.term = term;
+    }
+  }
+
+  private void consume(String log, long from, byte[] same, TermRange read, RecordHandler each) throws IOException {
     int minBytes = 1, maxBytes = 1 << 20, maxWaitMs = 0;
     while (true) {
       var start = new Message().text(log).u8(from == EARLIEST ? 1 : 0).u8(LINEARIZABLE).u64(from == EARLIEST ? 0 : from).text("");
-      var answer = ask(FETCH, start.u32(minBytes).u32(maxBytes).u32(maxWaitMs).sized(same));
+      var answer = ask(FETCH, start.u32(minBytes).u32(maxBytes).u32(maxWaitMs).sized(read.ext(same, from)));
       from = answer.getLong();
       take(answer, 16); // log_start, committed_end
       byte[] ext = sized(answer);
       if (same.length == 0) same = sameLog(ext);
       if (!answer.hasRemaining()) return;
       while (answer.hasRemaining()) {
-        for (var record : readBatch(answer)) {
+        var batch = answer.slice();
+        var records = readBatch(answer);
+        read.add(records.get(0).offset, records.get(0).offset + records.size(), batch.getLong(16));
+        for (var record : records) {
           if (record.offset < from) continue;
           each.accept(record);
           from = record.offset + 1;

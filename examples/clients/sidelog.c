@@ -30,7 +30,7 @@ enum { RETRIABLE = 1, FATAL = 4 };           // bits of an error's class
 enum { KEY = 1, HEADERS = 2, NO_VALUE = 4 }; // the flags of a record
 enum { LINEARIZABLE = 1 };                   // answer with all that was acknowledged before, whichever node it is
 enum { POSITION_NOT_FOUND = 209, SEQ_GAP = 303, POSITION_MISMATCH = 307 };
-enum { RESPONSE = 1, TLV_LOG_UID = 2, TLV_CRITICAL = 0x8000 };
+enum { RESPONSE = 1, TLV_LOG_UID = 2, TLV_PREV_TERM = 3, TLV_CRITICAL = 0x8000 };
 enum { BATCH_MAGIC = 0x534c4231, BATCH_HEAD = 72, ID_SIZE = 16, MAX_FRAME = 64 << 20 };
 enum { TIMEOUT_S = 5, PATIENCE_S = 60 };
 
@@ -81,12 +81,19 @@ struct sidelog_producer {
   struct buffer body; // `count` records that are not sent yet
 };
 
+// The records from `start` to before `end` have this term. A log without fsync can lose its newest records in a crash.
+// New records then get their offsets, but have a higher term.
+struct term_range {
+  uint64_t start, end, term;
+};
+
 // A reader's next offset, stored in the log under a name.
 struct sidelog_position {
   struct sidelog *client;
   const char *log, *name;
   uint8_t log_uid[ID_SIZE];
   uint64_t offset; // SIDELOG_EARLIEST until one is stored
+  struct term_range read;
 };
 
 // ---- Fields
@@ -433,9 +440,34 @@ static bool take_batch(struct sidelog *client, struct bytes *from, struct bytes 
   return (count > 0 && rest.size == 0) || fail(client, "a batch has another number of records than it says");
 }
 
+// The optional fields of a request at `offset`, which the server refuses after a rollback.
+static void put_ext_at(struct buffer *to, const uint8_t *log_uid, struct term_range read, uint64_t offset) {
+  if (offset <= read.start || offset > read.end) {
+    put_ext(to, log_uid);
+    return;
+  }
+  put_number(to, 2, 4 + ID_SIZE + 4 + 8);
+  put_number(to, 2, TLV_CRITICAL | TLV_LOG_UID);
+  put_sized(to, log_uid, ID_SIZE);
+  put_number(to, 2, TLV_PREV_TERM);
+  put_number(to, 2, 8);
+  put_number(to, 8, read.term);
+}
+
+// Adds a batch that take_batch has checked.
+static void add_batch(struct term_range *read, struct bytes batch) {
+  take(&batch, 16); // magic, header_crc, index
+  uint64_t term = take_number(&batch, 8), start = take_number(&batch, 8);
+  take(&batch, 16); // append_time, body_crc, body_len
+  if (term != read->term || start < read->start) read->start = start;
+  read->end = start + take_number(&batch, 4);
+  read->term = term;
+}
+
 enum start { AT_OFFSET, AT_EARLIEST, AT_END };
 
-static struct buffer fetch_request(const char *log, enum start at, uint64_t offset, const uint8_t *log_uid) {
+static struct buffer fetch_request(const char *log, enum start at, uint64_t offset, const uint8_t *log_uid,
+                                   struct term_range read) {
   struct buffer request = {0};
   put_text(&request, log);
   put_number(&request, 1, at);
@@ -445,17 +477,17 @@ static struct buffer fetch_request(const char *log, enum start at, uint64_t offs
   put_number(&request, 4, 1);       // min_bytes
   put_number(&request, 4, 1 << 20); // max_bytes
   put_number(&request, 4, 0);       // without waiting for more
-  put_ext(&request, log_uid);
+  put_ext_at(&request, log_uid, read, offset);
   return request;
 }
 
 // `same` is the log_uid that the log must have, or NULL.
 static bool consume_same(struct sidelog *client, const char *log, const uint8_t *same, uint64_t from,
-                         sidelog_handler *each, void *context) {
+                         struct term_range *read, sidelog_handler *each, void *context) {
   uint8_t log_uid[ID_SIZE] = {0};
   if (same) memcpy(log_uid, same, ID_SIZE);
   for (;; same = log_uid) {
-    struct buffer request = fetch_request(log, from == SIDELOG_EARLIEST ? AT_EARLIEST : AT_OFFSET, from, same);
+    struct buffer request = fetch_request(log, from == SIDELOG_EARLIEST ? AT_EARLIEST : AT_OFFSET, from, same, *read);
     struct bytes answer, body;
     if (!ask(client, FETCH, request, &answer)) return false;
     from = take_number(&answer, 8);
@@ -464,7 +496,9 @@ static bool consume_same(struct sidelog *client, const char *log, const uint8_t 
     if (answer.size == 0) return answer.data || fail(client, "an answer is not whole");
     while (answer.size > 0) {
       struct sidelog_record record;
+      struct bytes batch = answer;
       if (!take_batch(client, &answer, &body, &record.offset)) return false;
+      add_batch(read, batch);
       for (; take_record(&body, &record); record.offset++)
         if (record.offset >= from) each(&record, context);
       from = record.offset;
@@ -475,7 +509,7 @@ static bool consume_same(struct sidelog *client, const char *log, const uint8_t 
 // Calls `each` for the records from an offset on, or from SIDELOG_EARLIEST, up to the end.
 bool sidelog_consume(struct sidelog *client, const char *log, uint64_t from, sidelog_handler *each,
                      void *context) {
-  return consume_same(client, log, NULL, from, each, context);
+  return consume_same(client, log, NULL, from, &(struct term_range){0}, each, context);
 }
 
 // ---- Positions
@@ -499,7 +533,7 @@ bool sidelog_position_open(struct sidelog_position *position, struct sidelog *cl
   *position = (struct sidelog_position){.client = client, .log = log, .name = name};
   // An empty read at the end tells which log this is. An offset means nothing in another one.
   struct bytes answer;
-  if (!ask(client, FETCH, fetch_request(log, AT_END, 0, NULL), &answer)) return false;
+  if (!ask(client, FETCH, fetch_request(log, AT_END, 0, NULL, position->read), &answer)) return false;
   take(&answer, 24); // start_offset, log_start, committed_end
   take_ext(&answer, position->log_uid);
   if (!answer.data) return fail(client, "an answer is not whole");
@@ -508,7 +542,9 @@ bool sidelog_position_open(struct sidelog_position *position, struct sidelog *cl
 
 // Calls `each` for the records from the position up to the end. It stores nothing.
 bool sidelog_position_consume(const struct sidelog_position *position, sidelog_handler *each, void *context) {
-  return consume_same(position->client, position->log, position->log_uid, position->offset, each, context);
+  // The parameter is const for existing callers. sidelog_position_open has written the object, so it is mutable.
+  struct term_range *read = (struct term_range *)&position->read;
+  return consume_same(position->client, position->log, position->log_uid, position->offset, read, each, context);
 }
 
 // Call it after the work is done, with the last record's offset + 1.
@@ -520,7 +556,7 @@ bool sidelog_position_store(struct sidelog_position *position, uint64_t offset) 
   put_text(&request, position->name);
   put_number(&request, 8, offset);
   put_number(&request, 8, position->offset == SIDELOG_EARLIEST ? 0 : position->offset); // expected
-  put_ext(&request, position->log_uid);
+  put_ext_at(&request, position->log_uid, position->read, offset);
   struct bytes answer;
   if (!ask(client, PUT_POSITION, request, &answer)) {
     struct sidelog_error refusal = client->error;

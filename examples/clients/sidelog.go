@@ -45,6 +45,7 @@ const (
 	codePositionNotFound           = 209
 	codeSeqGap                     = 303
 	codePositionMismatch           = 307
+	tlvPrevTerm                    = 3
 	tlvLogUID, tlvCritical         = 2, 0x8000
 
 	preface, accepted = "\xfaSLGC\x01\x01\x00", "\xfaSLGC\x01\x00\x00"
@@ -277,17 +278,37 @@ func (p *Producer) send(body []byte, count int) error {
 
 // Consume calls each for the records from an offset on, or from Earliest, up to the end or the first error.
 func (c *Client) Consume(log string, from uint64, each func(Record) error) error {
-	return c.consume(log, from, nil, each)
+	return c.consume(log, from, nil, &termRange{}, each)
 }
 
-func (c *Client) consume(log string, from uint64, same message, each func(Record) error) error {
+// A termRange says that the records from start to before end have this term. A log without fsync can lose its newest
+// records in a crash. New records then get their offsets, but have a higher term.
+type termRange struct{ start, end, term uint64 }
+
+// ext returns the optional fields of a request at this offset, which the server refuses after such a rollback.
+func (t *termRange) ext(same message, offset uint64) message {
+	if offset <= t.start || offset > t.end {
+		return same
+	}
+	return message{}.raw(same).u16(tlvPrevTerm).sized(message{}.u64(t.term))
+}
+
+func (t *termRange) add(start, end, term uint64) {
+	if term != t.term || start < t.start {
+		t.start = start
+	}
+	t.end, t.term = end, term
+}
+
+func (c *Client) consume(log string, from uint64, same message, read *termRange, each func(Record) error) error {
 	const atOffset, atEarliest, minBytes, maxBytes, noWait = 0, 1, 1, 1 << 20, 0
 	for {
 		where := message{atOffset, linearizable}.u64(from)
 		if from == Earliest {
 			where = message{atEarliest, linearizable}.u64(0)
 		}
-		answer, err := c.ask(opFetch, message{}.text(log).raw(where).text("").u32(minBytes).u32(maxBytes).u32(noWait).sized(same))
+		request := message{}.text(log).raw(where).text("").u32(minBytes).u32(maxBytes).u32(noWait)
+		answer, err := c.ask(opFetch, request.sized(read.ext(same, from)))
 		if err != nil {
 			return err
 		}
@@ -300,10 +321,13 @@ func (c *Client) consume(log string, from uint64, same message, each func(Record
 			return answer.err
 		}
 		for len(answer.rest) > 0 {
+			head := reader{rest: answer.rest}
 			records, err := readBatch(answer)
 			if err != nil {
 				return fmt.Errorf("the batch of offset %d: %w", from, err)
 			}
+			head.take(16) // magic, header_crc, index
+			read.add(records[0].Offset, records[0].Offset+uint64(len(records)), head.u64())
 			for _, record := range records {
 				if record.Offset < from {
 					continue
@@ -324,6 +348,7 @@ type Position struct {
 	client    *Client
 	log, name string
 	sameLog   message
+	read      termRange
 }
 
 // OpenPosition reads the position of this name.
@@ -345,7 +370,7 @@ func (c *Client) OpenPosition(log, name string) (*Position, error) {
 
 // Consume calls each for the records from here up to the end or the first error. It stores nothing.
 func (p *Position) Consume(each func(Record) error) error {
-	return p.client.consume(p.log, p.Offset, p.sameLog, each)
+	return p.client.consume(p.log, p.Offset, p.sameLog, &p.read, each)
 }
 
 // Store is called after the work is done, with the last record's offset + 1.
@@ -355,7 +380,7 @@ func (p *Position) Store(offset uint64) error {
 	if expected == Earliest {
 		expected = 0 // what a position that does not exist is compared as
 	}
-	request := message{}.text(p.log).text(p.name).u64(offset).u64(expected).sized(p.sameLog)
+	request := message{}.text(p.log).text(p.name).u64(offset).u64(expected).sized(p.read.ext(p.sameLog, offset))
 	_, err := p.client.ask(opPutPosition, request)
 	if hasCode(err, codePositionMismatch) {
 		// After a lost answer, the repeated request finds its own change.

@@ -4658,10 +4658,54 @@ class KeyedAppend:
         return Receipt(self.known.issue(self.log, offset, pin), duplicate=bool(flags & 1)), pin
 
 
+# ---- _core/rollback.py
+
+_TLV_PREV_TERM = 3
+
+
+class TermRange(NamedTuple):
+    """The records from `start` up to `end` have this term. The term 0 means that it is unknown."""
+
+    start: int = 0
+    end: int = 0
+    term: int = 0
+
+    def term_before(self, offset: int | None) -> int:
+        return self.term if offset is not None and self.start < offset <= self.end else 0
+
+    def followed_by(self, later: TermRange) -> TermRange:
+        """Older terms are dropped, because the restart that ended them has made their records durable."""
+        if later.term != self.term or later.start > self.end or later.end < self.start:
+            return later
+        return TermRange(min(self.start, later.start), max(self.end, later.end), self.term)
+
+
+def term_of_batch(header: bytes) -> int:
+    return int(unpack_from(">Q", header, 16)[0])
+
+
+def reported_term(ext: dict[int, bytes]) -> int | None:
+    """The term of the record before a read's start. Only a log that can roll back reports it."""
+    return int(unpack(">Q", ext[_TLV_PREV_TERM])[0]) if _TLV_PREV_TERM in ext else None
+
+
+def with_prev_term(ext: bytes, term: int) -> bytes:
+    return merge_ext(ext, NO_EXT + pack(">HHQ", _TLV_PREV_TERM, 8, term)) if term else ext
+
+
 # ---- _core/read.py
 
 OnDamage = Optional[Callable[[DamagedBatch], object]]
 _FROM_OFFSET_read, _FROM_EARLIEST, _FROM_END = range(3)
+
+
+class FetchResponse(NamedTuple):
+    start: int
+    pin: bytes  # for the next request
+    batches: bytes
+    log_start: int
+    committed_end: int
+    prev_term: Optional[int]  # noqa: UP045 (None if the log cannot roll back)
 
 
 class ReadHistory:
@@ -4670,6 +4714,8 @@ class ReadHistory:
     def __init__(self, router: Router, known: KnownLogs):
         self._router, self._known = router, known
         self._pins: dict[str, tuple[bytes, bytes]] = {}
+        # The pin and the latest batch of each log, for a call that continues where an earlier one stopped.
+        self.last_batches: dict[str, tuple[bytes, TermRange]] = {}
 
     def note(self, log: str, pin: bytes) -> None:
         self._pins[log] = self._router.cluster, pin
@@ -4677,6 +4723,7 @@ class ReadHistory:
 
     def forget(self, log: str) -> None:
         self._pins.pop(log, None)
+        self.last_batches.pop(log, None)
         self._known.forget(log)
         self._router.accept_new_cluster()  # a restore also changes the cluster's id
 
@@ -4689,20 +4736,53 @@ class Cursor:
     """The progress of one `consume` call."""
 
     def __init__(
-        self, history: ReadHistory, log: str, start: int | None, pin: bytes, follow: bool, on_damage: OnDamage
+        self,
+        history: ReadHistory,
+        log: str,
+        start: int | None,
+        pin: bytes,
+        follow: bool,
+        on_damage: OnDamage,
+        position: PositionState | None = None,
     ):
         self._history, self._log, self._offset = history, log, start
-        self._pin = history.pin_for(log) if start and pin == NO_EXT else pin
-        self._follow, self._on_damage = follow, on_damage
+        self._follow, self._on_damage, self._position = follow, on_damage, position
+        self._has_response = False
+        last_pin, last = history.last_batches.get(log, (NO_EXT, TermRange()))
+        if position is not None:
+            last_pin, last = pin, position._terms
+        self._term = last.term_before(start) if pin in (NO_EXT, last_pin) else 0
+        if start and pin == NO_EXT:
+            pin = last_pin if self._term else history.pin_for(log)
+        self._pin = pin
 
     def next_page(self) -> Operation[Iterator[Record] | None]:
         """Returns the next records, or None at the end. The caller must exhaust them before the next call."""
         origin = _FROM_EARLIEST if self._offset is None else _FROM_OFFSET_read
-        request = _fetch(self._log, origin, self._offset or 0, self._pin, LONG_POLL if self._follow else 0)
-        start, self._pin, batches = yield from send(request)
-        self._offset = start
+        # A long wait needs the log's identity and term, or a retry could miss a replacement or a rollback.
+        wait = LONG_POLL if self._follow and self._has_response else 0
+        request = _fetch(self._log, origin, self._offset or 0, self._pin, wait, self._term)
+        request.patience = math.inf if self._follow else None
+        try:
+            page = yield from send(request)
+        except Refused as error:
+            if error.code == Code.LOG_CHANGED:  # the app knows now, and may read at any offset
+                self._history.last_batches.pop(self._log, None)
+            raise
+        self._offset, self._pin, self._has_response = page.start, page.pin, True
         self._history.note(self._log, self._pin)
-        return self._decode(batches, start) if batches or self._follow else None
+        if self._position is not None and page.prev_term is not None:
+            self._position._can_roll_back = True
+        if page.prev_term and not self._term:
+            self._note(TermRange(page.start - 1, page.start, page.prev_term))
+        return self._decode(page.batches, page.start) if page.batches or self._follow else None
+
+    def _note(self, records: TermRange) -> None:
+        self._term = records.term
+        if self._position is None:
+            self._history.last_batches[self._log] = self._pin, records
+        else:
+            self._position._terms = self._position._terms.followed_by(records)
 
     def _decode(self, batches: bytes, start: int) -> Iterator[Record]:
         at = 0
@@ -4710,6 +4790,8 @@ class Cursor:
             header = batches[at : at + BATCH_HEADER_SIZE]
             first, _, _, size, count = unpack_from(">QQIII", header.ljust(BATCH_HEADER_SIZE), 24)
             end = at + BATCH_HEADER_SIZE + size
+            if has_valid_header(header):
+                self._note(TermRange(first, first + count, term_of_batch(header)))
             try:
                 records = decode_batch(batches[at:end])
             except DamagedBatch as cause:
@@ -4731,6 +4813,8 @@ class PositionState:
     def __init__(self, log: str, name: str):
         self.log, self.name, self.same_log = log, name, NO_EXT
         self.offset: int | None = None
+        self._terms = TermRange()  # of the records that `consume` has read
+        self._can_roll_back = False  # a server that reports this also accepts a term with a position
 
     def _open(self, known: KnownLogs) -> Operation[None]:
         self.same_log = yield from identify_log(self.log)  # the offset would be meaningless in another log
@@ -4748,10 +4832,9 @@ class PositionState:
 
     def _store(self, offset: int) -> Operation[None]:
         change = pack(">QQ", ranged("offset", offset, 0, NONE), self.offset or 0)
+        ext = with_prev_term(self.same_log, self._terms.term_before(offset) if self._can_roll_back else 0)
         try:
-            yield Request(
-                PUT_POSITION, text(self.log) + text(self.name) + change + self.same_log, numbers("Q")
-            )
+            yield Request(PUT_POSITION, text(self.log) + text(self.name) + change + ext, numbers("Q"))
         except Refused as error:
             # After a lost response, the resent request conflicts with its own change.
             if error.code != Code.POSITION_MISMATCH or (yield from self._load()) != offset:
@@ -4762,40 +4845,40 @@ class PositionState:
 def identify_log(log: str) -> Operation[bytes]:
     """Returns the pin of the log that has this name now. It comes from an empty read at the log's end."""
     try:
-        return (yield from send(end_request(log, NO_EXT)))[1]
+        return (yield from send(end_request(log, NO_EXT))).pin
     except Error as error:
         error.outcome_unknown = False  # callers ask about their writes, and none was sent
         raise
 
 
-def end_request(log: str, pin: bytes) -> Request[tuple[int, bytes, bytes]]:
-    """An empty read at the log's end. The response begins with that offset and the log's pin."""
+def end_request(log: str, pin: bytes) -> Request[FetchResponse]:
+    """An empty read at the log's end."""
     return _fetch(log, _FROM_END, 0, pin, 0)
 
 
-def range_request(log: str, pin: bytes) -> Request[tuple[int, int, bytes]]:
-    """Like `end_request`, but waits for an unavailable log. The response is its start, end and pin."""
-
-    def parse(fields: Fields) -> tuple[int, int, bytes]:
-        _offset, log_start, committed_end = fields.numbers("3Q")
-        return log_start, committed_end, log_pin(fields.ext()) or pin
-
-    return Request(FETCH, end_request(log, pin).payload, parse, patience=math.inf)
+def range_request(log: str, pin: bytes) -> Request[FetchResponse]:
+    """Like `end_request`, but waits for an unavailable log."""
+    request = end_request(log, pin)
+    request.patience = math.inf
+    return request
 
 
-def follow_request(log: str, offset: int, pin: bytes) -> Request[tuple[int, bytes, bytes]]:
-    """A read that waits at the log's end. The response ends with the batches."""
-    return _fetch(log, _FROM_OFFSET_read, offset, pin, LONG_POLL)
+def follow_request(log: str, offset: int, pin: bytes, prev_term: int) -> Request[FetchResponse]:
+    """A read that waits at the log's end."""
+    return _fetch(log, _FROM_OFFSET_read, offset, pin, LONG_POLL, prev_term)
 
 
-def _fetch(log: str, origin: int, offset: int, pin: bytes, wait: float) -> Request[tuple[int, bytes, bytes]]:
-    """The response is the first offset, the pin for the next request, and the batches."""
-
-    def parse(fields: Fields) -> tuple[int, bytes, bytes]:
-        return fields.numbers("3Q")[0], log_pin(fields.ext()) or pin, fields.take(fields.left)
+def _fetch(
+    log: str, origin: int, offset: int, pin: bytes, wait: float, prev_term: int = 0
+) -> Request[FetchResponse]:
+    def parse(fields: Fields) -> FetchResponse:
+        (start, log_start, end), ext = fields.numbers("3Q"), fields.ext()
+        batches = fields.take(fields.left)
+        return FetchResponse(start, log_pin(ext) or pin, batches, log_start, end, reported_term(ext))
 
     where = pack(">BBQ", origin, LINEARIZABLE, ranged("start", offset, 0, 2**53 - 1)) + text("")
-    payload = text(log) + where + pack(">III", 1, 1 << 20, int(wait * 1000)) + pin
+    limits = pack(">III", 1, 1 << 20, int(wait * 1000))
+    payload = text(log) + where + limits + with_prev_term(pin, prev_term)
     return Request(FETCH, payload, parse, wait=wait, patience=math.inf if wait else None)
 
 
@@ -4963,8 +5046,8 @@ class KeyFollowerState:
     def _fill(self) -> Operation[None]:
         """Waits until the buffer has a record."""
         if self._offset is None and self._start == "latest":
-            end, pin, _ = yield from send_pinned(end_request(self._log, self._pin))
-            self._advance(end, pin)
+            end = yield from send_pinned(end_request(self._log, self._pin))
+            self._advance(end.start, end.pin)
         # In a compacted log, the offset 0 is the earliest record. In any other, it is the whole history.
         first, delay = 0, 0.0
         while not self._buffer:
@@ -5072,7 +5155,7 @@ class Permits:
 
 # ---- _core/table.py
 
-_CHECKPOINT = re.compile("([0-9a-f]{32}):([0-9]{1,16})")
+_CHECKPOINT = re.compile("([0-9a-f]{32}):([0-9]{1,16})(?::([0-9]{1,15}))?")
 _PAUSE_MIN, _PAUSE_MAX = 0.025, 1.0  # seconds before the reader starts again
 # After these errors, the app's state may not match the log that has the name now.
 _RESET_CODES = (Code.OFFSET_OUT_OF_RANGE, Code.LOG_CHANGED, Code.LOG_NOT_FOUND, Code.WRONG_CLUSTER)
@@ -5112,6 +5195,8 @@ class _LogRange(NamedTuple):
     start: int
     end: int
     pin: bytes
+    can_roll_back: bool = False
+    last_term: int = 0  # of the record before `end`, or 0 if it is unknown
 
 
 # The log's range at a start, the next batches, or None if the reader must start again.
@@ -5123,8 +5208,10 @@ class TableState:
 
     def __init__(self, router: Router, log: str, checkpoint: str | None):
         self._router, self._log = router, log
-        self._pin, self._offset = (NO_EXT, 0) if checkpoint is None else _parse_checkpoint(checkpoint)
-        self._is_started = self._must_reset = False
+        # The term is that of the record before the offset, or 0 if it is unknown.
+        self._pin, self._offset, self._term = _parse_checkpoint(checkpoint)
+        self._batch_term = 0
+        self._is_started = self._must_reset = self._can_roll_back = False
         self._caught_up_at: int | None = None  # None after the event
         self._batches, self._at = b"", 0
         self._records: deque[Record] = deque()
@@ -5138,7 +5225,7 @@ class TableState:
         while self._caught_up_at is None or self._offset < self._caught_up_at:
             if self._records:
                 record = self._records.popleft()
-                self._offset = record.offset + 1
+                self._offset, self._term = record.offset + 1, self._batch_term
                 if record.key is not None:
                     return TableRecord(record.key, record.value, record, self._checkpoint())
             elif self._at < len(self._batches):
@@ -5152,7 +5239,8 @@ class TableState:
         cluster, is_started = self._router.cluster, self._is_started
         try:
             if is_started:
-                return (yield from send(follow_request(self._log, self._offset, self._pin)))[2]
+                request = follow_request(self._log, self._offset, self._pin, self._term)
+                return (yield from send(request)).batches
             return (yield from self._find_range())
         except Refused as error:
             if error.code not in _RESET_CODES or (error.code == Code.LOG_NOT_FOUND and not is_started):
@@ -5171,12 +5259,18 @@ class TableState:
         else:
             if not self._can_resume(response):
                 self._pin, self._offset, self._must_reset = response.pin, response.start, True
+                self._term = 0
+            if self._offset == response.end:
+                self._term = self._term or response.last_term
+            self._can_roll_back = response.can_roll_back
             self._is_started, self._caught_up_at = True, response.end
 
     def _find_range(self) -> Operation[_LogRange]:
         request = range_request(self._log, NO_EXT)
         request.delay, self._delay = self._delay, 0
-        found = _LogRange(*(yield from send(request)))
+        at_end = yield from send(request)
+        term = at_end.prev_term
+        found = _LogRange(at_end.log_start, at_end.committed_end, at_end.pin, term is not None, term or 0)
         is_compacted = yield from self._is_compacted(found.pin)
         if found.start > 0 and not is_compacted:
             message = (
@@ -5196,10 +5290,13 @@ class TableState:
         if table_start is None or table_start <= retained.start:
             return retained
         # Only an end that is read after the table start includes the copies that it relies on.
-        start, end, pin = yield from send(range_request(self._log, retained.pin))
-        return _LogRange(max(table_start, start), end, pin)
+        later = yield from send(range_request(self._log, retained.pin))
+        return _LogRange(max(table_start, later.log_start), later.committed_end, later.pin)
 
     def _can_resume(self, found: _LogRange) -> bool:
+        # At the log's end, the reader would report that it has caught up before a read checks the term.
+        if self._offset == found.end and self._term and found.last_term not in (0, self._term):
+            return False
         return found.pin == self._pin and found.start <= self._offset <= found.end
 
     def _is_compacted(self, pin: bytes) -> Operation[bool]:
@@ -5225,16 +5322,20 @@ class TableState:
             self._batches = b""
             raise violation(f"a batch does not contain the offset {self._offset}")
         self._records, self._at = deque(records[self._offset - records[0].offset :]), end
+        self._batch_term = term_of_batch(header)
 
     def _checkpoint(self) -> str:
-        return f"{uid_of_pin(self._pin).hex()}:{self._offset}"
+        term = f":{self._term}" if self._can_roll_back and self._term else ""
+        return f"{uid_of_pin(self._pin).hex()}:{self._offset}{term}"
 
 
-def _parse_checkpoint(checkpoint: object) -> tuple[bytes, int]:
+def _parse_checkpoint(checkpoint: object) -> tuple[bytes, int, int]:
+    if checkpoint is None:
+        return NO_EXT, 0, 0
     match = _CHECKPOINT.fullmatch(checkpoint) if isinstance(checkpoint, str) else None
     if match is None or int(match[2]) > U64_MAX:
         raise ValueError(f"checkpoint must come from an event of read_table, not {checkpoint!r:.100}")
-    return pin_of_uid(bytes.fromhex(match[1])), int(match[2])
+    return pin_of_uid(bytes.fromhex(match[1])), int(match[2]), int(match[3] or 0)
 
 
 # ---- _tables.py
@@ -5789,7 +5890,7 @@ class AsyncPosition(PositionState):
         self, *, follow: bool = False, on_damage: OnDamage = None, timeout: Duration | None = None
     ) -> AsyncIterator[Record]:
         """Yields the records from this position. It does not move the position."""
-        cursor = Cursor(self.client._history, self.log, self.offset, self.same_log, follow, on_damage)
+        cursor = Cursor(self.client._history, self.log, self.offset, self.same_log, follow, on_damage, self)
         return self.client._read(cursor, timeout)
 
     async def store(self, offset: int, *, timeout: Duration | None = None) -> None:
@@ -5910,11 +6011,15 @@ class Position(PositionState, _Locked):
         self, *, follow: bool = False, on_damage: OnDamage = None, timeout: Duration | None = None
     ) -> Iterator[Record]:
         """Yields the records from this position, like `Client.consume`. It does not move the position."""
-        start, pin = self.offset, self.same_log
-        return consume(self.client, self.log, start, pin, follow=follow, on_damage=on_damage, timeout=timeout)
+        cursor = Cursor(self.client._history, self.log, self.offset, self.same_log, follow, on_damage, self)
+        return _read(self.client, cursor, timeout)
 
     def store(self, offset: int, *, timeout: Duration | None = None) -> None:
-        """Stores the next offset to read. Raises POSITION_MISMATCH if another reader has moved it."""
+        """Stores the next offset to read.
+
+        Raises POSITION_MISMATCH if another reader has moved it, and LOG_CHANGED if a rollback has removed the
+        record that `consume` returned before that offset.
+        """
         with self._lock:
             self.client._run(self._store(offset), timeout)
 
@@ -5951,6 +6056,10 @@ def consume(
 ) -> Iterator[Record]:
     """See `Client.consume`."""
     cursor = Cursor(client._history, log, start, same, follow, on_damage)
+    yield from _read(client, cursor, timeout)
+
+
+def _read(client: Client, cursor: Cursor, timeout: Duration | None) -> Iterator[Record]:
     while (records := client._run(cursor.next_page(), timeout)) is not None:
         yield from records
 

@@ -35,6 +35,7 @@ const POSITION_NOT_FOUND: u16 = 209;
 const SEQ_GAP: u16 = 303;
 const POSITION_MISMATCH: u16 = 307;
 const TLV_LOG_UID: u16 = 2;
+const TLV_PREV_TERM: u16 = 3;
 const TLV_CRITICAL: u16 = 0x8000;
 
 const BATCH_HEAD: usize = 72;
@@ -120,7 +121,7 @@ impl Client {
         let mut answer = Reader(&answer);
         answer.take(24)?; // start_offset, log_start, committed_end
         let same_log = same_log(answer.sized()?)?;
-        let mut position = Position { client: self, log, name, same_log, offset: None };
+        let mut position = Position { client: self, log, name, same_log, read: TermRange::default(), offset: None };
         position.offset = position.stored()?;
         Ok(position)
     }
@@ -132,7 +133,7 @@ impl Client {
         from: Option<u64>,
         each: impl FnMut(Record) -> io::Result<()>,
     ) -> Result<()> {
-        self.consume_same(log, from, Vec::new(), each)
+        self.consume_same(log, from, Vec::new(), &mut TermRange::default(), each)
     }
 
     fn consume_same(
@@ -140,12 +141,14 @@ impl Client {
         log: &str,
         mut from: Option<u64>,
         mut same: Vec<u8>,
+        read: &mut TermRange,
         mut each: impl FnMut(Record) -> io::Result<()>,
     ) -> Result<()> {
         let (min_bytes, max_bytes, max_wait_ms) = (1, 1 << 20, 0);
         loop {
             let start = Message::default().sized(log).raw([from.is_none().into(), LINEARIZABLE]).u64(from.unwrap_or(0));
-            let answer = self.ask(FETCH, &start.sized("").u32(min_bytes).u32(max_bytes).u32(max_wait_ms).sized(&same))?;
+            let ext = read.ext(&same, from.unwrap_or(0));
+            let answer = self.ask(FETCH, &start.sized("").u32(min_bytes).u32(max_bytes).u32(max_wait_ms).sized(ext))?;
             let mut answer = Reader(&answer);
             let (first, _log_start, _end, ext) = (answer.u64()?, answer.u64()?, answer.u64()?, answer.sized()?);
             if same.is_empty() {
@@ -155,7 +158,10 @@ impl Client {
                 return Ok(());
             }
             while !answer.0.is_empty() {
-                for record in read_batch(&mut answer)?.into_iter().filter(|record| record.offset >= first) {
+                let batch = answer.0;
+                let records = read_batch(&mut answer)?;
+                read.add(records[0].offset, records[0].offset + records.len() as u64, Reader(&batch[16..]).u64()?);
+                for record in records.into_iter().filter(|record| record.offset >= first) {
                     each(record)?;
                     from = Some(record.offset + 1);
                 }
@@ -320,6 +326,7 @@ pub struct Position<'a> {
     log: &'a str,
     name: &'a str,
     same_log: Vec<u8>,
+    read: TermRange,
     /// `None` until one is stored.
     pub offset: Option<u64>,
 }
@@ -327,7 +334,7 @@ pub struct Position<'a> {
 impl Position<'_> {
     /// Calls `each` for the records from here up to the end or the first error. It stores nothing.
     pub fn consume(&mut self, each: impl FnMut(Record) -> io::Result<()>) -> Result<()> {
-        self.client.consume_same(self.log, self.offset, self.same_log.clone(), each)
+        self.client.consume_same(self.log, self.offset, self.same_log.clone(), &mut self.read, each)
     }
 
     /// Call it after the work is done, with the last record's offset + 1.
@@ -335,7 +342,7 @@ impl Position<'_> {
     pub fn store(&mut self, offset: u64) -> Result<()> {
         let expected = self.offset.unwrap_or(0);
         let change = Message::default().sized(self.log).sized(self.name).u64(offset).u64(expected);
-        match self.client.ask(PUT_POSITION, &change.sized(&self.same_log)) {
+        match self.client.ask(PUT_POSITION, &change.sized(self.read.ext(&self.same_log, offset))) {
             Ok(_) => {}
             // After a lost answer, the repeated request finds its own change.
             Err(Error::Refused { code: POSITION_MISMATCH, .. }) if self.stored()? == Some(offset) => {}
@@ -352,6 +359,30 @@ impl Position<'_> {
             Err(Error::Refused { code: POSITION_NOT_FOUND, .. }) => Ok(None),
             Err(error) => Err(error),
         }
+    }
+}
+
+/// The records from `start` to before `end` have this term. A log without fsync can lose its newest records in a
+/// crash. New records then get their offsets, but have a higher term.
+#[derive(Default)]
+struct TermRange {
+    start: u64,
+    end: u64,
+    term: u64,
+}
+
+impl TermRange {
+    /// Returns the optional fields of a request at this offset, which the server refuses after such a rollback.
+    fn ext(&self, same_log: &[u8], offset: u64) -> Vec<u8> {
+        if offset <= self.start || offset > self.end {
+            return same_log.to_vec();
+        }
+        Message(same_log.to_vec()).u16(TLV_PREV_TERM).sized(self.term.to_be_bytes()).0
+    }
+
+    fn add(&mut self, start: u64, end: u64, term: u64) {
+        let start = if term == self.term { start.min(self.start) } else { start };
+        *self = TermRange { start, end, term };
     }
 }
 

@@ -156,6 +156,43 @@ func follow(ctx context.Context, client *sidelog.Client, log, name string) error
 	}, sidelog.Follow())
 }
 
+// read follows a log, or polls it with separate calls.
+func read(ctx context.Context, client *sidelog.Client, log string, from uint64, with ...sidelog.ReadOption) error {
+	for {
+		err := client.Read(ctx, log, from, func(record sidelog.Record) error {
+			from = record.Offset + 1
+			_, err := fmt.Println(string(record.Value))
+			return err
+		}, with...)
+		if err != nil {
+			return err
+		}
+		time.Sleep(50 * time.Millisecond)
+	}
+}
+
+func storeLater(ctx context.Context, client *sidelog.Client, log, name string) error {
+	position, err := client.OpenPositionContext(ctx, log, name)
+	if err != nil {
+		return err
+	}
+	var last sidelog.Record
+	if err := position.Read(ctx, func(record sidelog.Record) error { last = record; return nil }); err != nil {
+		return err
+	}
+	fmt.Println(string(last.Value))
+	os.Stdin.Read(make([]byte, 1))
+	return position.StoreContext(ctx, last.Offset+1)
+}
+
+func printLastCheckpoint(event sidelog.TableEvent) error {
+	if event.Type == sidelog.TableCaughtUp {
+		fmt.Println(event.Checkpoint)
+		os.Exit(0)
+	}
+	return nil
+}
+
 func printTableEvent(event sidelog.TableEvent) error {
 	line := string(event.Record.Key)
 	switch {
@@ -188,6 +225,14 @@ func run(ctx context.Context, command, log, argument string, rest []string) erro
 		return bulk(ctx, client, log, number)
 	case "append":
 		return appendOne(ctx, client, log, argument, append(rest, "{}")[0])
+	case "read":
+		return read(ctx, client, log, uint64(number), sidelog.Follow())
+	case "poll":
+		return read(ctx, client, log, uint64(number))
+	case "store_later":
+		return storeLater(ctx, client, log, argument)
+	case "last_checkpoint":
+		return client.ReadTable(ctx, log, sidelog.TableOptions{}, printLastCheckpoint)
 	case "follow_key":
 		_, err := client.FollowKey(ctx, log, argument, 0, func(record sidelog.Record) error {
 			_, err := fmt.Println(string(record.Value))

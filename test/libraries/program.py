@@ -5,6 +5,7 @@ import json
 import os
 import sys
 import threading
+import time
 from concurrent.futures import ThreadPoolExecutor
 
 import sidelog
@@ -97,6 +98,41 @@ def follow(client, log, name):
         position.store(record.offset + 1)
         headers = (f"{name}={value.decode()}" for name, value in record.headers)
         say(record.offset, record.value.decode(), *headers)
+
+
+def read(client, log, start):
+    for record in client.consume(log, int(start), follow=True):
+        say(record.value.decode())
+
+
+def read_async(_, log, start):
+    async def run():
+        async with sidelog.AsyncClient() as client:
+            async for record in client.consume(log, int(start), follow=True):
+                say(record.value.decode())
+
+    asyncio.run(run())
+
+
+def poll(client, log, start):
+    start = int(start)
+    while True:
+        for record in client.consume(log, start):
+            say(record.value.decode())
+            start = record.offset + 1
+        time.sleep(0.05)
+
+
+def store_later(client, log, name):
+    position = client.position(log, name)
+    *_, last = position.consume()
+    say(last.value.decode())
+    sys.stdin.read()
+    position.store(last.offset + 1)
+
+
+def last_checkpoint(client, log, _):
+    say(next(event.checkpoint for event in client.read_table(log) if event.type == "caught_up"))
 
 
 def follow_key(client, log, key):

@@ -487,7 +487,7 @@ class AsyncPosition(PositionState):
         self, *, follow: bool = False, on_damage: OnDamage = None, timeout: Duration | None = None
     ) -> AsyncIterator[Record]:
         """Yields the records from this position. It does not move the position."""
-        cursor = Cursor(self.client._history, self.log, self.offset, self.same_log, follow, on_damage)
+        cursor = Cursor(self.client._history, self.log, self.offset, self.same_log, follow, on_damage, self)
         return self.client._read(cursor, timeout)
 
     async def store(self, offset: int, *, timeout: Duration | None = None) -> None:

@@ -65,11 +65,15 @@ class Position(PositionState, _Locked):
         self, *, follow: bool = False, on_damage: OnDamage = None, timeout: Duration | None = None
     ) -> Iterator[Record]:
         """Yields the records from this position, like `Client.consume`. It does not move the position."""
-        start, pin = self.offset, self.same_log
-        return consume(self.client, self.log, start, pin, follow=follow, on_damage=on_damage, timeout=timeout)
+        cursor = Cursor(self.client._history, self.log, self.offset, self.same_log, follow, on_damage, self)
+        return _read(self.client, cursor, timeout)
 
     def store(self, offset: int, *, timeout: Duration | None = None) -> None:
-        """Stores the next offset to read. Raises POSITION_MISMATCH if another reader has moved it."""
+        """Stores the next offset to read.
+
+        Raises POSITION_MISMATCH if another reader has moved it, and LOG_CHANGED if a rollback has removed the
+        record that `consume` returned before that offset.
+        """
         with self._lock:
             self.client._run(self._store(offset), timeout)
 
@@ -106,5 +110,9 @@ def consume(
 ) -> Iterator[Record]:
     """See `Client.consume`."""
     cursor = Cursor(client._history, log, start, same, follow, on_damage)
+    yield from _read(client, cursor, timeout)
+
+
+def _read(client: Client, cursor: Cursor, timeout: Duration | None) -> Iterator[Record]:
     while (records := client._run(cursor.next_page(), timeout)) is not None:
         yield from records

@@ -52,6 +52,7 @@ type Client struct {
 	refusedAt    atomic.Pointer[time.Time] // when all addresses last refused connections
 	closings     atomic.Uint64
 	pools        sync.Map // log name to *producerPool
+	lastBatches  sync.Map // log name to its lastBatch
 	readClusters sync.Map // log name to the clusterID of its latest read
 	keyedPins    sync.Map // log name to the log_uid field of FetchKey and AppendIf
 	identities   sync.Map // log name to the log_uid field of calls that take an offset or ID

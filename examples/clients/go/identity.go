@@ -27,6 +27,7 @@ func (c *Client) Forget(log string) {
 	c.identities.Delete(log)
 	c.replacements.Delete(log)
 	c.keyedPins.Delete(log)
+	c.lastBatches.Delete(log)
 	c.readClusters.Store(log, clusterID{})
 }
 

@@ -32,6 +32,8 @@ func (c *Client) Consume(log string, from uint64, each func(Record) error) error
 }
 
 // Read calls each for the records from an offset on, or from Earliest, up to the end or the first error.
+// The error is LogChanged if the log is replaced, or if a rollback has removed records that were read. That includes
+// the records of the previous call, if from continues where it stopped.
 func (c *Client) Read(ctx context.Context, log string, from uint64, each func(Record) error, with ...ReadOption) error {
 	if err := checkOffset(from); err != nil {
 		return err
@@ -40,7 +42,15 @@ func (c *Client) Read(ctx context.Context, log string, from uint64, each func(Re
 	if from != Earliest {
 		r.cluster = c.clusterOfOffsets(log)
 	}
-	return r.run(ctx, each, with)
+	if stored, ok := c.lastBatches.Load(log); ok && stored.(lastBatch).termBefore(from) != 0 {
+		r.term, r.sameLog = stored.(lastBatch).term, stored.(lastBatch).pin
+	}
+	r.onRead = func(records termRange) { c.lastBatches.Store(log, lastBatch{records, r.sameLog}) }
+	err := r.run(ctx, each, with)
+	if errors.Is(err, LogChanged) { // The caller knows now, and may read at any offset.
+		c.lastBatches.Delete(log)
+	}
+	return err
 }
 
 // clusterOfOffsets returns the cluster that the caller's offsets are assumed to come from. An append that has
@@ -55,13 +65,24 @@ func (c *Client) clusterOfOffsets(log string) clusterID {
 }
 
 type reading struct {
-	client   *Client
-	log      string
-	next     uint64
-	sameLog  message
-	cluster  clusterID
-	follows  bool
-	onDamage func(error) error
+	client      *Client
+	log         string
+	next        uint64
+	sameLog     message
+	cluster     clusterID
+	follows     bool
+	onDamage    func(error) error
+	term        uint64          // of the record before next
+	onRead      func(termRange) // nil for a read that only identifies the log
+	hasResponse bool
+	canRollBack bool
+}
+
+func (r *reading) note(records termRange) {
+	r.term = records.term
+	if r.onRead != nil {
+		r.onRead(records)
+	}
 }
 
 func (r *reading) run(ctx context.Context, each func(Record) error, options []ReadOption) error {
@@ -90,13 +111,22 @@ func (r *reading) fetch(ctx context.Context, origin uint8, offset uint64) (*read
 	q, batches := &request{op: opFetch, cluster: r.cluster}, &reader{}
 	q.acceptsNewCluster = r.client.isForgotten(r.log)
 	if r.follows {
-		q.wait, q.patience = longPoll, math.MaxInt64
+		q.patience = math.MaxInt64
 	}
-	q.payload = fetchPayload(r.log, origin, offset, q.wait, r.sameLog)
+	// A long wait needs the log's identity and term, or a retry could miss a replacement or a rollback.
+	if r.follows && r.hasResponse {
+		q.wait = longPoll
+	}
+	q.payload = fetchPayload(r.log, origin, offset, q.wait, withPrevTerm(r.sameLog, r.term))
 	q.parse = func(answer *reader) {
 		r.next = answer.u64()
 		answer.take(16) // log_start, committed_end
-		r.sameLog = sameLog(answer.ext(), r.sameLog)
+		ext := answer.ext()
+		r.sameLog, r.hasResponse = sameLog(ext, r.sameLog), true
+		var term uint64
+		if term, r.canRollBack = reportedTerm(ext); term != 0 && r.term == 0 {
+			r.note(termRange{r.next - 1, r.next, term})
+		}
 		batches.rest = answer.rest
 		r.client.readClusters.Store(r.log, q.cluster)
 		r.client.remember(r.log, r.sameLog)
@@ -113,7 +143,11 @@ func fetchPayload(log string, origin uint8, offset uint64, wait time.Duration, p
 
 // deliver hands out the next batch.
 func (r *reading) deliver(ctx context.Context, batches *reader, each func(Record) error) error {
+	batch := batches.rest
 	records, next, err := readBatch(batches)
+	if next != 0 {
+		r.note(rangeOfBatch(batch))
+	}
 	if err != nil {
 		err = fmt.Errorf("the batch of offset %d: %w", r.next, err)
 		if r.onDamage == nil || next <= r.next {
@@ -141,10 +175,13 @@ func (r *reading) deliver(ctx context.Context, batches *reader, each func(Record
 type Position struct {
 	Offset uint64 // Earliest until one is stored; Store changes it
 
-	client    *Client
-	log, name string
-	sameLog   message
-	mu        sync.Mutex
+	client      *Client
+	log, name   string
+	canRollBack bool // a server that reports this also accepts a term with a position
+	sameLog     message
+	mu          sync.Mutex
+	termsMu     sync.Mutex // separate from mu, so that a read does not wait for a slow Store
+	terms       termRange  // of the records that Read has read
 }
 
 // OpenPosition is OpenPositionContext without a context.
@@ -162,7 +199,7 @@ func (c *Client) OpenPositionContext(ctx context.Context, log, name string) (*Po
 	if err != nil {
 		return nil, err
 	}
-	p := &Position{client: c, log: log, name: name, sameLog: probe.sameLog}
+	p := &Position{client: c, log: log, name: name, sameLog: probe.sameLog, canRollBack: probe.canRollBack}
 	if p.Offset, err = p.stored(ctx); err != nil {
 		return nil, err
 	}
@@ -177,9 +214,20 @@ func (p *Position) Consume(each func(Record) error) error { return p.Read(contex
 // Read calls each for the records from here up to the end or the first error. It stores nothing.
 func (p *Position) Read(ctx context.Context, each func(Record) error, with ...ReadOption) error {
 	p.mu.Lock()
-	from := p.Offset
+	r := &reading{client: p.client, log: p.log, next: p.Offset, sameLog: p.sameLog, term: p.termBefore(p.Offset)}
 	p.mu.Unlock()
-	return (&reading{client: p.client, log: p.log, next: from, sameLog: p.sameLog}).run(ctx, each, with)
+	r.onRead = func(records termRange) {
+		p.termsMu.Lock()
+		defer p.termsMu.Unlock()
+		p.terms = p.terms.followedBy(records)
+	}
+	return r.run(ctx, each, with)
+}
+
+func (p *Position) termBefore(offset uint64) uint64 {
+	p.termsMu.Lock()
+	defer p.termsMu.Unlock()
+	return p.terms.termBefore(offset)
 }
 
 // Store is StoreContext without a context.
@@ -188,7 +236,8 @@ func (p *Position) Read(ctx context.Context, each func(Record) error, with ...Re
 func (p *Position) Store(offset uint64) error { return p.StoreContext(context.Background(), offset) }
 
 // StoreContext is called after the work is done, with the last record's offset + 1.
-// It fails with PositionMismatch if another reader has moved the position.
+// It fails with PositionMismatch if another reader has moved the position, and with LogChanged if a rollback has
+// removed the record that Read delivered before that offset.
 func (p *Position) StoreContext(ctx context.Context, offset uint64) error {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -196,7 +245,11 @@ func (p *Position) StoreContext(ctx context.Context, offset uint64) error {
 	if expected == Earliest {
 		expected = 0 // what a position that does not exist is compared as
 	}
-	payload := message{}.text(p.log).text(p.name).u64(offset).u64(expected).sized(p.sameLog)
+	ext := p.sameLog
+	if p.canRollBack {
+		ext = withPrevTerm(ext, p.termBefore(offset))
+	}
+	payload := message{}.text(p.log).text(p.name).u64(offset).u64(expected).sized(ext)
 	err := p.client.call(ctx, &request{op: opPutPosition, payload: payload, parse: func(r *reader) { r.u64(); r.end() }})
 	if errors.Is(err, PositionMismatch) {
 		// After a lost answer, the repeated request finds its own change.

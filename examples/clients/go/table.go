@@ -51,7 +51,7 @@ func (c *Client) ReadTable(ctx context.Context, log string, options TableOptions
 	t := &tableReader{client: c, log: log, each: each, closings: c.closings.Load(), pause: tablePauseMin}
 	if options.Checkpoint != "" {
 		var err error
-		if t.uid, t.next, err = parseCheckpoint(options.Checkpoint); err != nil {
+		if t.uid, t.next, t.term, err = parseCheckpoint(options.Checkpoint); err != nil {
 			return err
 		}
 	}
@@ -81,22 +81,26 @@ func isReplaced(err error) bool { return errors.Is(err, LogChanged) || errors.Is
 // log's start, and have no gap. Compaction commits its copies before it moves either offset, so the records up to any
 // later end contain every key.
 type tableReader struct {
-	client   *Client
-	log      string
-	each     func(TableEvent) error
-	closings uint64
-	pause    time.Duration
-	uid      []byte // of the log that the application's state comes from, or nil
-	next     uint64
-	isBehind bool   // TableCaughtUp is still due
-	end      uint64 // the log's end when the reader started
+	client      *Client
+	log         string
+	each        func(TableEvent) error
+	closings    uint64
+	pause       time.Duration
+	uid         []byte // of the log that the application's state comes from, or nil
+	next        uint64
+	term        uint64 // of the record before next, or 0 if it is unknown
+	canRollBack bool   // checkpoints need the term
+	isBehind    bool   // TableCaughtUp is still due
+	end         uint64 // the log's end when the reader started
 }
 
 // A tablePage is the response to a FETCH.
 type tablePage struct {
-	uid        []byte // nil if the request has named it
-	start, end uint64 // of the log
-	batches    *reader
+	uid         []byte // nil if the request has named it
+	start, end  uint64 // of the log
+	batches     *reader
+	prevTerm    uint64 // of the record before the read's start, or 0 if it is unknown
+	canRollBack bool
 }
 
 // findRange identifies the log with an empty read at its end, and checks that it has every key. Unless the reader
@@ -146,23 +150,31 @@ func (t *tableReader) fromTableStart(ctx context.Context, kept tablePage) (table
 }
 
 func (t *tableReader) canResume(kept tablePage) bool {
+	// At the log's end, the reader would report that it has caught up before a read checks the term.
+	if t.next == kept.end && t.term != 0 && kept.prevTerm != 0 && t.term != kept.prevTerm {
+		return false
+	}
 	return bytes.Equal(t.uid, kept.uid) && t.next >= kept.start && t.next <= kept.end
 }
 
 // follow never returns nil.
 func (t *tableReader) follow(ctx context.Context, kept tablePage) error {
+	t.canRollBack = kept.canRollBack
 	if !t.canResume(kept) {
-		t.uid, t.next = kept.uid, kept.start
+		t.uid, t.next, t.term = kept.uid, kept.start, 0
 		if err := t.emit(ctx, TableReset, Record{}); err != nil {
 			return err
 		}
+	}
+	if t.next == kept.end && t.term == 0 {
+		t.term = kept.prevTerm
 	}
 	t.isBehind, t.end = true, kept.end
 	if err := t.emitIfCaughtUp(ctx); err != nil {
 		return err
 	}
 	for pin := critical(tlvLogUID, t.uid); ; t.pause = tablePauseMin {
-		page, err := t.fetch(ctx, fetchPayload(t.log, fromOffset, t.next, longPoll, pin), longPoll)
+		page, err := t.fetch(ctx, fetchPayload(t.log, fromOffset, t.next, longPoll, withPrevTerm(pin, t.term)), longPoll)
 		if isReplaced(err) || errors.Is(err, OffsetOutOfRange) || errors.Is(err, LogNotFound) {
 			return errMustReset
 		} else if err != nil {
@@ -177,6 +189,7 @@ func (t *tableReader) follow(ctx context.Context, kept tablePage) error {
 }
 
 func (t *tableReader) deliverBatch(ctx context.Context, batches *reader) error {
+	batch := batches.rest
 	records, next, err := readReadableRecords(batches)
 	if err != nil {
 		return fmt.Errorf("the batch of offset %d: %w", t.next, err)
@@ -184,6 +197,7 @@ func (t *tableReader) deliverBatch(ctx context.Context, batches *reader) error {
 	if next <= t.next {
 		return violation("a batch does not contain the offset %d", t.next)
 	}
+	t.term = rangeOfBatch(batch).term
 	for _, record := range records {
 		if record.Offset < t.next || record.Key == nil {
 			continue
@@ -209,14 +223,21 @@ func (t *tableReader) emit(ctx context.Context, kind TableEventType, record Reco
 	if err := ctx.Err(); err != nil {
 		return err
 	}
-	return t.each(TableEvent{kind, record, hex.EncodeToString(t.uid) + ":" + strconv.FormatUint(t.next, 10)})
+	checkpoint := hex.EncodeToString(t.uid) + ":" + strconv.FormatUint(t.next, 10)
+	if t.canRollBack && t.term != 0 {
+		checkpoint += ":" + strconv.FormatUint(t.term, 10)
+	}
+	return t.each(TableEvent{kind, record, checkpoint})
 }
 
 func (t *tableReader) fetch(ctx context.Context, payload message, wait time.Duration) (page tablePage, err error) {
 	r := &request{op: opFetch, payload: payload, wait: wait}
 	r.parse = func(answer *reader) {
 		answer.u64() // start_offset
-		page.start, page.end, page.uid = answer.u64(), answer.u64(), bytes.Clone(answer.ext()[tlvLogUID])
+		page.start, page.end = answer.u64(), answer.u64()
+		ext := answer.ext()
+		page.uid = bytes.Clone(ext[tlvLogUID])
+		page.prevTerm, page.canRollBack = reportedTerm(ext)
 		page.batches = &reader{rest: answer.rest}
 	}
 	err = t.call(ctx, r)
@@ -232,12 +253,17 @@ func (t *tableReader) call(ctx context.Context, r *request) error {
 	return t.client.call(ctx, r)
 }
 
-func parseCheckpoint(checkpoint string) (uid []byte, next uint64, err error) {
-	uidText, digits, _ := strings.Cut(checkpoint, ":")
+func parseCheckpoint(checkpoint string) (uid []byte, next, term uint64, err error) {
+	uidText, numbers, _ := strings.Cut(checkpoint, ":")
+	digits, termDigits, hasTerm := strings.Cut(numbers, ":")
+	if hasTerm {
+		term, err = strconv.ParseUint(termDigits, 10, 53)
+	}
 	uid, uidErr := hex.DecodeString(uidText)
 	next, offsetErr := strconv.ParseUint(digits, 10, 53)
-	if uidErr != nil || offsetErr != nil || len(uid) != 16 || uidText != strings.ToLower(uidText) {
-		return nil, 0, permanent(InvalidArgument, "Checkpoint must come from an event of ReadTable, not %.100q", checkpoint)
+	if err != nil || uidErr != nil || offsetErr != nil || len(uid) != 16 || uidText != strings.ToLower(uidText) {
+		const format = "Checkpoint must come from an event of ReadTable, not %.100q"
+		return nil, 0, 0, permanent(InvalidArgument, format, checkpoint)
 	}
-	return uid, next, nil
+	return uid, next, term, nil
 }

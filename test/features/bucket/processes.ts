@@ -17,8 +17,8 @@ export class Prefix {
   }
 
   /** On a new directory, unless one is given. */
-  serve(args: readonly string[] = [], dataDir?: string): Promise<Server> {
-    return serve({ args: ['--bucket', this.url, ...args], env: this.#env, dataDir });
+  serve(args: readonly string[] = [], dataDir?: string, listen?: string): Promise<Server> {
+    return serve({ args: ['--bucket', this.url, ...args], env: this.#env, dataDir, listen });
   }
 
   /** A start that is expected to end by itself. */

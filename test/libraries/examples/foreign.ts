@@ -12,6 +12,7 @@ import type { Mutation } from '../../../conformance/selftest/proxy.ts';
 import { files } from '../../../conformance/vectors/rows.ts';
 import type { Row } from '../../../conformance/vectors/rows.ts';
 import { connect } from '../../../src/client/client.ts';
+import { RollingLog } from '../../support/rollback.ts';
 import { run, serve } from '../../support/in-process.ts';
 import { cleanEnvironment, endAll, skipUnless, temporaryFolder, until } from '../../support/sidecar.ts';
 
@@ -25,6 +26,7 @@ export interface Foreign {
 }
 
 const PRODUCE = 0x20;
+const FETCH = 0x30;
 const PUT_POSITION = 0x35;
 const HELLO = 0x01;
 const DUPLICATE = 1;
@@ -172,6 +174,35 @@ function addPositionTests(test: Test, built: ReturnType<Foreign['build']>): void
   }
 }
 
+function addRollbackTests(test: Test, built: ReturnType<Foreign['build']>): void {
+  // The first FETCH identifies the log, and the second returns its records.
+  for (const [what, heldOp, passes] of [['next read', FETCH, 2], ['position', PUT_POSITION, 0]] as const) {
+    test(`after a rollback, the reader's ${what} is refused`, async () => {
+      const { client } = await built;
+      const log = await RollingLog.start();
+      let [count, isRolledBack] = [0, false];
+      const request: Mutation['request'] = ({ op }, link) => {
+        if (op !== heldOp || ++count <= passes || isRolledBack) return null;
+        link.destroy();
+        return [];
+      };
+      const proxy = new Proxy(() => ({ host: '127.0.0.1', port: log.server.port }), { request });
+      try {
+        const env = { SIDELOG_TO: `127.0.0.1:${await proxy.listen()}` };
+        const ended = execute([...client, 'consume', 'clicks', '--position', 'reader'], { env });
+        await until(() => count > passes, 60_000);
+        await log.rollBack();
+        isRolledBack = true;
+        assert.match((await ended).stderr, /^sidelog: error 210: /);
+        assert.is(await log.position('reader'), null);
+      } finally {
+        await proxy.close();
+        await log.server.end();
+      }
+    });
+  }
+}
+
 export function addTests(test: Test, { needs, build, hasTls, hasGzip }: Foreign): void {
   test.after(endAll);
   if (!skipUnless(isInstalled(needs), `needs ${needs.ask[0]} ${needs.version} or newer`)) return test.skip('needs what is not here');
@@ -233,6 +264,7 @@ export function addTests(test: Test, { needs, build, hasTls, hasGzip }: Foreign)
   });
 
   addPositionTests(test, built);
+  addRollbackTests(test, built);
 
   test('the batches of the vectors are read and written as they should be, and bad ones are refused', async () => {
     const { vectors } = await built;

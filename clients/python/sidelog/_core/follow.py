@@ -50,8 +50,8 @@ class KeyFollowerState:
     def _fill(self) -> Operation[None]:
         """Waits until the buffer has a record."""
         if self._offset is None and self._start == "latest":
-            end, pin, _ = yield from send_pinned(end_request(self._log, self._pin))
-            self._advance(end, pin)
+            end = yield from send_pinned(end_request(self._log, self._pin))
+            self._advance(end.start, end.pin)
         # In a compacted log, the offset 0 is the earliest record. In any other, it is the whole history.
         first, delay = 0, 0.0
         while not self._buffer:

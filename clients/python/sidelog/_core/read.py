@@ -4,17 +4,27 @@ from __future__ import annotations
 
 import math
 from struct import pack, unpack_from
-from typing import Callable, Iterator, Optional
+from typing import Callable, Iterator, NamedTuple, Optional
 
 from .errors import Code, DamagedBatch, Error, Refused
 from .identity import KnownLogs
 from .records import BATCH_HEADER_SIZE, Record, decode_batch, has_valid_header
 from .request import LONG_POLL, Operation, Request, numbers, send
+from .rollback import TermRange, reported_term, term_of_batch, with_prev_term
 from .routing import Router
 from .wire import FETCH, GET_POSITION, LINEARIZABLE, NO_EXT, NONE, PUT_POSITION, Fields, log_pin, ranged, text
 
 OnDamage = Optional[Callable[[DamagedBatch], object]]
 _FROM_OFFSET, _FROM_EARLIEST, _FROM_END = range(3)
+
+
+class FetchResponse(NamedTuple):
+    start: int
+    pin: bytes  # for the next request
+    batches: bytes
+    log_start: int
+    committed_end: int
+    prev_term: Optional[int]  # noqa: UP045 (None if the log cannot roll back)
 
 
 class ReadHistory:
@@ -23,6 +33,8 @@ class ReadHistory:
     def __init__(self, router: Router, known: KnownLogs):
         self._router, self._known = router, known
         self._pins: dict[str, tuple[bytes, bytes]] = {}
+        # The pin and the latest batch of each log, for a call that continues where an earlier one stopped.
+        self.last_batches: dict[str, tuple[bytes, TermRange]] = {}
 
     def note(self, log: str, pin: bytes) -> None:
         self._pins[log] = self._router.cluster, pin
@@ -30,6 +42,7 @@ class ReadHistory:
 
     def forget(self, log: str) -> None:
         self._pins.pop(log, None)
+        self.last_batches.pop(log, None)
         self._known.forget(log)
         self._router.accept_new_cluster()  # a restore also changes the cluster's id
 
@@ -42,20 +55,53 @@ class Cursor:
     """The progress of one `consume` call."""
 
     def __init__(
-        self, history: ReadHistory, log: str, start: int | None, pin: bytes, follow: bool, on_damage: OnDamage
+        self,
+        history: ReadHistory,
+        log: str,
+        start: int | None,
+        pin: bytes,
+        follow: bool,
+        on_damage: OnDamage,
+        position: PositionState | None = None,
     ):
         self._history, self._log, self._offset = history, log, start
-        self._pin = history.pin_for(log) if start and pin == NO_EXT else pin
-        self._follow, self._on_damage = follow, on_damage
+        self._follow, self._on_damage, self._position = follow, on_damage, position
+        self._has_response = False
+        last_pin, last = history.last_batches.get(log, (NO_EXT, TermRange()))
+        if position is not None:
+            last_pin, last = pin, position._terms
+        self._term = last.term_before(start) if pin in (NO_EXT, last_pin) else 0
+        if start and pin == NO_EXT:
+            pin = last_pin if self._term else history.pin_for(log)
+        self._pin = pin
 
     def next_page(self) -> Operation[Iterator[Record] | None]:
         """Returns the next records, or None at the end. The caller must exhaust them before the next call."""
         origin = _FROM_EARLIEST if self._offset is None else _FROM_OFFSET
-        request = _fetch(self._log, origin, self._offset or 0, self._pin, LONG_POLL if self._follow else 0)
-        start, self._pin, batches = yield from send(request)
-        self._offset = start
+        # A long wait needs the log's identity and term, or a retry could miss a replacement or a rollback.
+        wait = LONG_POLL if self._follow and self._has_response else 0
+        request = _fetch(self._log, origin, self._offset or 0, self._pin, wait, self._term)
+        request.patience = math.inf if self._follow else None
+        try:
+            page = yield from send(request)
+        except Refused as error:
+            if error.code == Code.LOG_CHANGED:  # the app knows now, and may read at any offset
+                self._history.last_batches.pop(self._log, None)
+            raise
+        self._offset, self._pin, self._has_response = page.start, page.pin, True
         self._history.note(self._log, self._pin)
-        return self._decode(batches, start) if batches or self._follow else None
+        if self._position is not None and page.prev_term is not None:
+            self._position._can_roll_back = True
+        if page.prev_term and not self._term:
+            self._note(TermRange(page.start - 1, page.start, page.prev_term))
+        return self._decode(page.batches, page.start) if page.batches or self._follow else None
+
+    def _note(self, records: TermRange) -> None:
+        self._term = records.term
+        if self._position is None:
+            self._history.last_batches[self._log] = self._pin, records
+        else:
+            self._position._terms = self._position._terms.followed_by(records)
 
     def _decode(self, batches: bytes, start: int) -> Iterator[Record]:
         at = 0
@@ -63,6 +109,8 @@ class Cursor:
             header = batches[at : at + BATCH_HEADER_SIZE]
             first, _, _, size, count = unpack_from(">QQIII", header.ljust(BATCH_HEADER_SIZE), 24)
             end = at + BATCH_HEADER_SIZE + size
+            if has_valid_header(header):
+                self._note(TermRange(first, first + count, term_of_batch(header)))
             try:
                 records = decode_batch(batches[at:end])
             except DamagedBatch as cause:
@@ -84,6 +132,8 @@ class PositionState:
     def __init__(self, log: str, name: str):
         self.log, self.name, self.same_log = log, name, NO_EXT
         self.offset: int | None = None
+        self._terms = TermRange()  # of the records that `consume` has read
+        self._can_roll_back = False  # a server that reports this also accepts a term with a position
 
     def _open(self, known: KnownLogs) -> Operation[None]:
         self.same_log = yield from identify_log(self.log)  # the offset would be meaningless in another log
@@ -101,10 +151,9 @@ class PositionState:
 
     def _store(self, offset: int) -> Operation[None]:
         change = pack(">QQ", ranged("offset", offset, 0, NONE), self.offset or 0)
+        ext = with_prev_term(self.same_log, self._terms.term_before(offset) if self._can_roll_back else 0)
         try:
-            yield Request(
-                PUT_POSITION, text(self.log) + text(self.name) + change + self.same_log, numbers("Q")
-            )
+            yield Request(PUT_POSITION, text(self.log) + text(self.name) + change + ext, numbers("Q"))
         except Refused as error:
             # After a lost response, the resent request conflicts with its own change.
             if error.code != Code.POSITION_MISMATCH or (yield from self._load()) != offset:
@@ -115,38 +164,38 @@ class PositionState:
 def identify_log(log: str) -> Operation[bytes]:
     """Returns the pin of the log that has this name now. It comes from an empty read at the log's end."""
     try:
-        return (yield from send(end_request(log, NO_EXT)))[1]
+        return (yield from send(end_request(log, NO_EXT))).pin
     except Error as error:
         error.outcome_unknown = False  # callers ask about their writes, and none was sent
         raise
 
 
-def end_request(log: str, pin: bytes) -> Request[tuple[int, bytes, bytes]]:
-    """An empty read at the log's end. The response begins with that offset and the log's pin."""
+def end_request(log: str, pin: bytes) -> Request[FetchResponse]:
+    """An empty read at the log's end."""
     return _fetch(log, _FROM_END, 0, pin, 0)
 
 
-def range_request(log: str, pin: bytes) -> Request[tuple[int, int, bytes]]:
-    """Like `end_request`, but waits for an unavailable log. The response is its start, end and pin."""
-
-    def parse(fields: Fields) -> tuple[int, int, bytes]:
-        _offset, log_start, committed_end = fields.numbers("3Q")
-        return log_start, committed_end, log_pin(fields.ext()) or pin
-
-    return Request(FETCH, end_request(log, pin).payload, parse, patience=math.inf)
+def range_request(log: str, pin: bytes) -> Request[FetchResponse]:
+    """Like `end_request`, but waits for an unavailable log."""
+    request = end_request(log, pin)
+    request.patience = math.inf
+    return request
 
 
-def follow_request(log: str, offset: int, pin: bytes) -> Request[tuple[int, bytes, bytes]]:
-    """A read that waits at the log's end. The response ends with the batches."""
-    return _fetch(log, _FROM_OFFSET, offset, pin, LONG_POLL)
+def follow_request(log: str, offset: int, pin: bytes, prev_term: int) -> Request[FetchResponse]:
+    """A read that waits at the log's end."""
+    return _fetch(log, _FROM_OFFSET, offset, pin, LONG_POLL, prev_term)
 
 
-def _fetch(log: str, origin: int, offset: int, pin: bytes, wait: float) -> Request[tuple[int, bytes, bytes]]:
-    """The response is the first offset, the pin for the next request, and the batches."""
-
-    def parse(fields: Fields) -> tuple[int, bytes, bytes]:
-        return fields.numbers("3Q")[0], log_pin(fields.ext()) or pin, fields.take(fields.left)
+def _fetch(
+    log: str, origin: int, offset: int, pin: bytes, wait: float, prev_term: int = 0
+) -> Request[FetchResponse]:
+    def parse(fields: Fields) -> FetchResponse:
+        (start, log_start, end), ext = fields.numbers("3Q"), fields.ext()
+        batches = fields.take(fields.left)
+        return FetchResponse(start, log_pin(ext) or pin, batches, log_start, end, reported_term(ext))
 
     where = pack(">BBQ", origin, LINEARIZABLE, ranged("start", offset, 0, 2**53 - 1)) + text("")
-    payload = text(log) + where + pack(">III", 1, 1 << 20, int(wait * 1000)) + pin
+    limits = pack(">III", 1, 1 << 20, int(wait * 1000))
+    payload = text(log) + where + limits + with_prev_term(pin, prev_term)
     return Request(FETCH, payload, parse, wait=wait, patience=math.inf if wait else None)

@@ -18,10 +18,11 @@ from .identity import pin_of_uid, uid_of_pin
 from .read import follow_request, range_request
 from .records import BATCH_HEADER_SIZE, Record, decode_readable_records
 from .request import Operation, send
+from .rollback import term_of_batch
 from .routing import Router
 from .wire import NO_EXT, U64_MAX
 
-_CHECKPOINT = re.compile("([0-9a-f]{32}):([0-9]{1,16})")
+_CHECKPOINT = re.compile("([0-9a-f]{32}):([0-9]{1,16})(?::([0-9]{1,15}))?")
 _PAUSE_MIN, _PAUSE_MAX = 0.025, 1.0  # seconds before the reader starts again
 # After these errors, the app's state may not match the log that has the name now.
 _RESET_CODES = (Code.OFFSET_OUT_OF_RANGE, Code.LOG_CHANGED, Code.LOG_NOT_FOUND, Code.WRONG_CLUSTER)
@@ -61,6 +62,8 @@ class _LogRange(NamedTuple):
     start: int
     end: int
     pin: bytes
+    can_roll_back: bool = False
+    last_term: int = 0  # of the record before `end`, or 0 if it is unknown
 
 
 # The log's range at a start, the next batches, or None if the reader must start again.
@@ -72,8 +75,10 @@ class TableState:
 
     def __init__(self, router: Router, log: str, checkpoint: str | None):
         self._router, self._log = router, log
-        self._pin, self._offset = (NO_EXT, 0) if checkpoint is None else _parse_checkpoint(checkpoint)
-        self._is_started = self._must_reset = False
+        # The term is that of the record before the offset, or 0 if it is unknown.
+        self._pin, self._offset, self._term = _parse_checkpoint(checkpoint)
+        self._batch_term = 0
+        self._is_started = self._must_reset = self._can_roll_back = False
         self._caught_up_at: int | None = None  # None after the event
         self._batches, self._at = b"", 0
         self._records: deque[Record] = deque()
@@ -87,7 +92,7 @@ class TableState:
         while self._caught_up_at is None or self._offset < self._caught_up_at:
             if self._records:
                 record = self._records.popleft()
-                self._offset = record.offset + 1
+                self._offset, self._term = record.offset + 1, self._batch_term
                 if record.key is not None:
                     return TableRecord(record.key, record.value, record, self._checkpoint())
             elif self._at < len(self._batches):
@@ -101,7 +106,8 @@ class TableState:
         cluster, is_started = self._router.cluster, self._is_started
         try:
             if is_started:
-                return (yield from send(follow_request(self._log, self._offset, self._pin)))[2]
+                request = follow_request(self._log, self._offset, self._pin, self._term)
+                return (yield from send(request)).batches
             return (yield from self._find_range())
         except Refused as error:
             if error.code not in _RESET_CODES or (error.code == Code.LOG_NOT_FOUND and not is_started):
@@ -120,12 +126,18 @@ class TableState:
         else:
             if not self._can_resume(response):
                 self._pin, self._offset, self._must_reset = response.pin, response.start, True
+                self._term = 0
+            if self._offset == response.end:
+                self._term = self._term or response.last_term
+            self._can_roll_back = response.can_roll_back
             self._is_started, self._caught_up_at = True, response.end
 
     def _find_range(self) -> Operation[_LogRange]:
         request = range_request(self._log, NO_EXT)
         request.delay, self._delay = self._delay, 0
-        found = _LogRange(*(yield from send(request)))
+        at_end = yield from send(request)
+        term = at_end.prev_term
+        found = _LogRange(at_end.log_start, at_end.committed_end, at_end.pin, term is not None, term or 0)
         is_compacted = yield from self._is_compacted(found.pin)
         if found.start > 0 and not is_compacted:
             message = (
@@ -145,10 +157,13 @@ class TableState:
         if table_start is None or table_start <= retained.start:
             return retained
         # Only an end that is read after the table start includes the copies that it relies on.
-        start, end, pin = yield from send(range_request(self._log, retained.pin))
-        return _LogRange(max(table_start, start), end, pin)
+        later = yield from send(range_request(self._log, retained.pin))
+        return _LogRange(max(table_start, later.log_start), later.committed_end, later.pin)
 
     def _can_resume(self, found: _LogRange) -> bool:
+        # At the log's end, the reader would report that it has caught up before a read checks the term.
+        if self._offset == found.end and self._term and found.last_term not in (0, self._term):
+            return False
         return found.pin == self._pin and found.start <= self._offset <= found.end
 
     def _is_compacted(self, pin: bytes) -> Operation[bool]:
@@ -174,13 +189,17 @@ class TableState:
             self._batches = b""
             raise violation(f"a batch does not contain the offset {self._offset}")
         self._records, self._at = deque(records[self._offset - records[0].offset :]), end
+        self._batch_term = term_of_batch(header)
 
     def _checkpoint(self) -> str:
-        return f"{uid_of_pin(self._pin).hex()}:{self._offset}"
+        term = f":{self._term}" if self._can_roll_back and self._term else ""
+        return f"{uid_of_pin(self._pin).hex()}:{self._offset}{term}"
 
 
-def _parse_checkpoint(checkpoint: object) -> tuple[bytes, int]:
+def _parse_checkpoint(checkpoint: object) -> tuple[bytes, int, int]:
+    if checkpoint is None:
+        return NO_EXT, 0, 0
     match = _CHECKPOINT.fullmatch(checkpoint) if isinstance(checkpoint, str) else None
     if match is None or int(match[2]) > U64_MAX:
         raise ValueError(f"checkpoint must come from an event of read_table, not {checkpoint!r:.100}")
-    return pin_of_uid(bytes.fromhex(match[1])), int(match[2])
+    return pin_of_uid(bytes.fromhex(match[1])), int(match[2]), int(match[3] or 0)
