@@ -1,4 +1,4 @@
-// docs/writing-a-client.md: its bytes are those of the vectors, and its client in Python works as it stands there.
+// docs/reference/minimal-client.md: its bytes are those of the vectors, and its client in Python works as it stands there.
 import { spawnSync } from 'node:child_process';
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -7,7 +7,7 @@ import * as assert from 'uvu/assert';
 import { endAll, hasProgram, serve, skipUnless, temporaryFolder } from '../support/sidecar.ts';
 
 const test = suite('cli/client-doc');
-const text = readFileSync('docs/writing-a-client.md', 'utf8');
+const text = readFileSync('docs/reference/minimal-client.md', 'utf8');
 const { rows } = JSON.parse(readFileSync('conformance/vectors/frames.json', 'utf8')) as { rows: { id: string; hex: string }[] };
 const golden = (id: string): string => rows.find((row) => row.id === id)!.hex;
 

@@ -1,4 +1,4 @@
-// The worker in docs/writing-a-client.md runs as printed.
+// The worker in docs/reference/minimal-client.md runs as printed.
 import { execFile } from 'node:child_process';
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -27,7 +27,7 @@ print(calls)`;
 test('the worker reads values, retries a failed job and extends its lease', async () => {
   if (!skipUnless(hasProgram('python3'), 'needs python3')) return;
   const cwd = temporaryFolder();
-  const [clientSource, workerSource] = blocksOf('docs/writing-a-client.md', 'python');
+  const [clientSource, workerSource] = blocksOf('docs/reference/minimal-client.md', 'python');
   writeFileSync(join(cwd, 'client.py'), clientSource);
   writeFileSync(join(cwd, 'worker.py'), workerSource);
   const { address } = await serve();
