@@ -3649,7 +3649,7 @@ def _encode_tlv_settings(settings: GroupChanges) -> bytes:
 
 # ---- _core/compaction.py
 
-TLV_COMPACTED = 1  # in the response to DESCRIBE_BUDGET
+TLV_COMPACTED, _TLV_MIRROR_LOADING = 1, 2  # in the response to DESCRIBE_BUDGET
 _TLV_TABLE_START, _TLV_KEYLESS_RETAINED = 1, 2  # in the response to DESCRIBE_COMPACTION
 
 
@@ -3698,11 +3698,16 @@ def enable_compaction(log: str, retain_ms: int) -> Operation[None]:
         )
 
 
-def compacted_request(log: str, pin: bytes) -> Request[bool]:
-    """Asks whether a log is compacted. Unlike DESCRIBE_COMPACTION, this works at every active version."""
+def table_kind_request(log: str, pin: bytes) -> Request[tuple[bool, bool | None]]:
+    """Asks whether a log is compacted, and whether it is loading if it is a mirror.
 
-    def parse(fields: Fields) -> bool:
-        return TLV_COMPACTED in numbers("Q?QQ?16s")(fields)[-1]
+    Unlike DESCRIBE_COMPACTION, this works at every active version.
+    """
+
+    def parse(fields: Fields) -> tuple[bool, bool | None]:
+        tlvs = numbers("Q?QQ?16s")(fields)[-1]
+        loading = tlvs.get(_TLV_MIRROR_LOADING)
+        return TLV_COMPACTED in tlvs, None if loading is None else any(loading)
 
     return Request(DESCRIBE_BUDGET, text(log) + pin, parse, Feature.BUDGET | Feature.COMPACTION)
 
@@ -4086,7 +4091,7 @@ def _check_compacted_settings(settings: LogSettings) -> None:
 
 def _require_plain_log(log: str) -> Operation[None]:
     try:
-        is_compacted = yield compacted_request(log, NO_EXT)
+        is_compacted, _ = yield table_kind_request(log, NO_EXT)
     except Refused as error:
         if error.code not in (Code.LOG_NOT_FOUND, Code.UNSUPPORTED_FEATURE):
             raise
@@ -5186,6 +5191,7 @@ class TableCaughtUp:
 
     checkpoint: str
     type: Literal["caught_up"] = "caught_up"
+    loading: bool = False  # the log is a mirror that was loading, so keys may be missing or outdated
 
 
 TableEvent = Union[TableReset, TableRecord, TableCaughtUp]
@@ -5197,6 +5203,7 @@ class _LogRange(NamedTuple):
     pin: bytes
     can_roll_back: bool = False
     last_term: int = 0  # of the record before `end`, or 0 if it is unknown
+    is_loading: bool = False
 
 
 # The log's range at a start, the next batches, or None if the reader must start again.
@@ -5206,12 +5213,12 @@ TableResponse = Union[_LogRange, bytes, None]
 class TableState:
     """The progress of one `read_table` call. Only `accept` and `take` move it, so a wait can be canceled."""
 
-    def __init__(self, router: Router, log: str, checkpoint: str | None):
-        self._router, self._log = router, log
+    def __init__(self, router: Router, log: str, checkpoint: str | None, wait_for_load: bool = False):
+        self._router, self._log, self._wait_for_load = router, log, wait_for_load
         # The term is that of the record before the offset, or 0 if it is unknown.
         self._pin, self._offset, self._term = _parse_checkpoint(checkpoint)
         self._batch_term = 0
-        self._is_started = self._must_reset = self._can_roll_back = False
+        self._is_started = self._must_reset = self._can_roll_back = self._is_loading = False
         self._caught_up_at: int | None = None  # None after the event
         self._batches, self._at = b"", 0
         self._records: deque[Record] = deque()
@@ -5233,7 +5240,7 @@ class TableState:
             else:
                 return None
         self._caught_up_at = None
-        return TableCaughtUp(self._checkpoint())
+        return TableCaughtUp(self._checkpoint(), loading=self._is_loading)
 
     def fetch(self) -> Operation[TableResponse]:
         cluster, is_started = self._router.cluster, self._is_started
@@ -5262,16 +5269,20 @@ class TableState:
                 self._term = 0
             if self._offset == response.end:
                 self._term = self._term or response.last_term
-            self._can_roll_back = response.can_roll_back
+            self._can_roll_back, self._is_loading = response.can_roll_back, response.is_loading
             self._is_started, self._caught_up_at = True, response.end
 
-    def _find_range(self) -> Operation[_LogRange]:
+    def _find_range(self) -> Operation[_LogRange | None]:
         request = range_request(self._log, NO_EXT)
         request.delay, self._delay = self._delay, 0
         at_end = yield from send(request)
-        term = at_end.prev_term
-        found = _LogRange(at_end.log_start, at_end.committed_end, at_end.pin, term is not None, term or 0)
-        is_compacted = yield from self._is_compacted(found.pin)
+        is_compacted, is_loading = yield from self._table_kind(at_end.pin)
+        if is_loading and self._wait_for_load:
+            return None
+        if is_loading is False:  # the mirror may have finished its load after the first read
+            at_end = yield from send(range_request(self._log, at_end.pin))
+        start, end, term = at_end.log_start, at_end.committed_end, at_end.prev_term
+        found = _LogRange(start, end, at_end.pin, term is not None, term or 0, bool(is_loading))
         if found.start > 0 and not is_compacted:
             message = (
                 f"the log {self._log} is not compacted, and its records before offset {found.start} were "
@@ -5291,7 +5302,7 @@ class TableState:
             return retained
         # Only an end that is read after the table start includes the copies that it relies on.
         later = yield from send(range_request(self._log, retained.pin))
-        return _LogRange(max(table_start, later.log_start), later.committed_end, later.pin)
+        return retained._replace(start=max(table_start, later.log_start), end=later.committed_end)
 
     def _can_resume(self, found: _LogRange) -> bool:
         # At the log's end, the reader would report that it has caught up before a read checks the term.
@@ -5299,15 +5310,15 @@ class TableState:
             return False
         return found.pin == self._pin and found.start <= self._offset <= found.end
 
-    def _is_compacted(self, pin: bytes) -> Operation[bool]:
-        request = compacted_request(self._log, pin)
+    def _table_kind(self, pin: bytes) -> Operation[tuple[bool, bool | None]]:
+        request = table_kind_request(self._log, pin)
         request.patience = float("inf")
         try:
             return (yield from send(request))
         except Refused as error:
             if error.code != Code.UNSUPPORTED_FEATURE:
                 raise
-            return False
+            return False, None
 
     def _decode_batch(self) -> None:
         """Decodes one batch at a time, because a page of compressed batches can be far larger unpacked."""
@@ -5343,8 +5354,10 @@ def _parse_checkpoint(checkpoint: object) -> tuple[bytes, int, int]:
 class _ClosableTable:
     """Runs each request in a task of its own, which `_close` can cancel from any thread."""
 
-    def __init__(self, router: Router, log: str, checkpoint: str | None, timeout: Duration | None):
-        self._table, self._timeout = TableState(router, log, checkpoint), timeout
+    def __init__(
+        self, router: Router, log: str, checkpoint: str | None, timeout: Duration | None, wait: bool = False
+    ):
+        self._table, self._timeout = TableState(router, log, checkpoint, wait), timeout
         self._is_closed = False
         self._fetches: set[asyncio.Task[TableResponse]] = set()
         self._response_count = 0
@@ -5380,8 +5393,10 @@ class _ClosableTable:
 class TableReader(_ClosableTable):
     """An iterator over the events of a table, for one thread. `Client.read_table` creates it."""
 
-    def __init__(self, client: Client, log: str, checkpoint: str | None, timeout: Duration | None):
-        super().__init__(client._dialer.router, log, checkpoint, timeout)
+    def __init__(
+        self, client: Client, log: str, checkpoint: str | None, timeout: Duration | None, wait: bool = False
+    ):
+        super().__init__(client._dialer.router, log, checkpoint, timeout, wait)
         self._client = client
 
     def __enter__(self) -> TableReader:
@@ -5410,8 +5425,10 @@ class TableReader(_ClosableTable):
 class AsyncTableReader(_ClosableTable):
     """The asyncio counterpart of `TableReader`. A canceled wait loses no event."""
 
-    def __init__(self, client: AsyncClient, log: str, checkpoint: str | None, timeout: Duration | None):
-        super().__init__(client._router, log, checkpoint, timeout)
+    def __init__(
+        self, client: AsyncClient, log: str, checkpoint: str | None, timeout: Duration | None, wait: bool = False
+    ):
+        super().__init__(client._router, log, checkpoint, timeout, wait)
         self._client = client
 
     async def __aenter__(self) -> AsyncTableReader:
@@ -5792,10 +5809,15 @@ class AsyncClient:
         return self._read(Cursor(self._history, log, start, NO_EXT, follow, on_damage), timeout)
 
     def read_table(
-        self, log: str, checkpoint: str | None = None, *, timeout: Duration | None = None
+        self,
+        log: str,
+        checkpoint: str | None = None,
+        *,
+        wait_for_load: bool = False,
+        timeout: Duration | None = None,
     ) -> AsyncTableReader:
         """Yields the events of a compacted log to `async for`. See `Client.read_table`."""
-        return AsyncTableReader(self, log, checkpoint, timeout)
+        return AsyncTableReader(self, log, checkpoint, timeout, wait_for_load)
 
     async def position(self, log: str, name: str, *, timeout: Duration | None = None) -> AsyncPosition:
         """Opens a reader's position, which the server stores under this name."""
@@ -6625,19 +6647,24 @@ class Client:
         return consume(self, log, start, follow=follow, on_damage=on_damage, timeout=timeout)
 
     def read_table(
-        self, log: str, checkpoint: str | None = None, *, timeout: Duration | None = None
+        self,
+        log: str,
+        checkpoint: str | None = None,
+        *,
+        wait_for_load: bool = False,
+        timeout: Duration | None = None,
     ) -> TableReader:
         """Yields the events that keep an app's state equal to the keys of a compacted log, until closed.
 
         An event's `type` is "reset" (clear the state), "record" (set `key` to `value`, or delete it for None)
         or "caught_up". To resume, store the event's `checkpoint` atomically with the state. The reader
         continues across restarts and failovers. It resets if compaction has overtaken it, or if the log was
-        restored or recreated.
+        restored or recreated. With `wait_for_load`, it waits while the log is a mirror that is loading.
 
         The iterator raises LOG_NOT_FOUND, INVALID_ARGUMENT for a trimmed log that is not compacted, and
         TIMED_OUT if no event arrives for `timeout`. After an error, it can be used again.
         """
-        return TableReader(self, log, checkpoint, timeout)
+        return TableReader(self, log, checkpoint, timeout, wait_for_load)
 
     def position(self, log: str, name: str, *, timeout: Duration | None = None) -> Position:
         """Opens a reader's position, which the server stores under this name."""

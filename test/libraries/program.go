@@ -198,6 +198,8 @@ func printTableEvent(event sidelog.TableEvent) error {
 	switch {
 	case event.Type == sidelog.TableReset:
 		line = "reset " + strings.Split(event.Checkpoint, ":")[1]
+	case event.Loading:
+		line = "caught up while loading"
 	case event.Type == sidelog.TableCaughtUp:
 		line = "caught up"
 	case event.Record.Value != nil:
@@ -240,7 +242,8 @@ func run(ctx context.Context, command, log, argument string, rest []string) erro
 		})
 		return err
 	case "read_table":
-		return client.ReadTable(ctx, log, sidelog.TableOptions{Checkpoint: argument}, printTableEvent)
+		options := sidelog.TableOptions{Checkpoint: argument, WaitForLoad: os.Getenv("WAIT_FOR_LOAD") != ""}
+		return client.ReadTable(ctx, log, options, printTableEvent)
 	case "limit_per_key":
 		return client.EnsureGroup(ctx, log, "g", sidelog.GroupSettings{MaxHeldPerKey: uint32(number)})
 	case "cancel":

@@ -150,11 +150,11 @@ def follow_key_async(_, log, key):
 
 
 def read_table(client, log, checkpoint):
-    for event in client.read_table(log, checkpoint or None):
+    for event in client.read_table(log, checkpoint or None, wait_for_load="WAIT_FOR_LOAD" in os.environ):
         if event.type == "reset":
             say("reset", event.checkpoint.split(":")[1])
         elif event.type == "caught_up":
-            say("caught up")
+            say("caught up while loading" if event.loading else "caught up")
         else:
             say((event.key if event.value is None else event.key + b"=" + event.value).decode())
 

@@ -4,9 +4,11 @@ import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import type { Client } from '../../src/client/client.ts';
 import { consumeOnly, HOUR_MS, TABLE_START_MIN, write, writeHistory } from '../client/compaction/support.ts';
+import { mirrorFlags, Site } from '../features/mirrors/support.ts';
 import { current, testEachRelease } from '../releases/release.ts';
 import { withClient } from '../support/clients.ts';
 import { TestCluster } from '../support/cluster.ts';
+import { proxyTo } from '../support/proxy.ts';
 import {
   BUILT,
   endAll,
@@ -28,10 +30,10 @@ test.after.each(endAll);
 let built: Promise<string[][]> | null = null;
 
 /** Each reader prints `reset OFFSET`, `caught up` and records in the notation of `write`. */
-async function startReaders(addresses: readonly string[], checkpoint = ''): Promise<Program[]> {
+async function startReaders(addresses: readonly string[], checkpoint = '', options = {}): Promise<Program[]> {
   built ??= Promise.all([PYTHON.build(), GO.build()]);
   const programs = [[process.execPath, 'test/libraries/program.cjs', BUILT], ...(await built)];
-  const env = { SIDELOG_TO: addresses.join() };
+  const env = { SIDELOG_TO: addresses.join(), ...options };
   return programs.map((program) => new Program(program, ['read_table', LOG, checkpoint], env));
 }
 
@@ -129,5 +131,29 @@ testEachRelease(
   checkUpgrade,
   ({ version }) => version === '0.7.0',
 );
+
+test("readers of a mirror's mirror learn of its load, and wait for it on request", async () => {
+  if (!hasToolchains()) return;
+  const hub = await Site.start();
+  const rows = ['a', 'b', 'c'].map((key) => `${key}=${'x'.repeat(20_000)}`);
+  await hub.ask((client) => createTable(client, rows[0]));
+  for (const row of rows.slice(1)) await hub.ask((client) => write(client, LOG, row));
+  // The link carries the first record, and then goes silent.
+  const proxy = await proxyTo(hub.address);
+  let bytes = 0;
+  proxy.onResponse = (chunk, { client }) => {
+    bytes += chunk.length;
+    if (bytes < 30_000) client.write(chunk);
+  };
+  const gateway = await Site.start(mirrorFlags(proxy.address, LOG));
+  await gateway.expectValues(LOG, [rows[0].slice(2)]);
+  const device = await Site.start(mirrorFlags(gateway.address, LOG));
+  await device.expectValues(LOG, [rows[0].slice(2)]);
+  const waiting = await startReaders([device.address], '', { WAIT_FOR_LOAD: '1' });
+  await expectLines(await startReaders([device.address]), ['reset 0', rows[0]], 'caught up while loading');
+  proxy.onResponse = null;
+  proxy.cut();
+  await expectLines(waiting, ['reset 0', ...rows], 'caught up');
+});
 
 test.run();

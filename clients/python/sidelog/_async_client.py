@@ -389,10 +389,15 @@ class AsyncClient:
         return self._read(Cursor(self._history, log, start, NO_EXT, follow, on_damage), timeout)
 
     def read_table(
-        self, log: str, checkpoint: str | None = None, *, timeout: Duration | None = None
+        self,
+        log: str,
+        checkpoint: str | None = None,
+        *,
+        wait_for_load: bool = False,
+        timeout: Duration | None = None,
     ) -> AsyncTableReader:
         """Yields the events of a compacted log to `async for`. See `Client.read_table`."""
-        return AsyncTableReader(self, log, checkpoint, timeout)
+        return AsyncTableReader(self, log, checkpoint, timeout, wait_for_load)
 
     async def position(self, log: str, name: str, *, timeout: Duration | None = None) -> AsyncPosition:
         """Opens a reader's position, which the server stores under this name."""

@@ -503,19 +503,24 @@ class Client:
         return consume(self, log, start, follow=follow, on_damage=on_damage, timeout=timeout)
 
     def read_table(
-        self, log: str, checkpoint: str | None = None, *, timeout: Duration | None = None
+        self,
+        log: str,
+        checkpoint: str | None = None,
+        *,
+        wait_for_load: bool = False,
+        timeout: Duration | None = None,
     ) -> TableReader:
         """Yields the events that keep an app's state equal to the keys of a compacted log, until closed.
 
         An event's `type` is "reset" (clear the state), "record" (set `key` to `value`, or delete it for None)
         or "caught_up". To resume, store the event's `checkpoint` atomically with the state. The reader
         continues across restarts and failovers. It resets if compaction has overtaken it, or if the log was
-        restored or recreated.
+        restored or recreated. With `wait_for_load`, it waits while the log is a mirror that is loading.
 
         The iterator raises LOG_NOT_FOUND, INVALID_ARGUMENT for a trimmed log that is not compacted, and
         TIMED_OUT if no event arrives for `timeout`. After an error, it can be used again.
         """
-        return TableReader(self, log, checkpoint, timeout)
+        return TableReader(self, log, checkpoint, timeout, wait_for_load)
 
     def position(self, log: str, name: str, *, timeout: Duration | None = None) -> Position:
         """Opens a reader's position, which the server stores under this name."""

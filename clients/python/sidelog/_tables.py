@@ -19,8 +19,10 @@ if TYPE_CHECKING:
 class _ClosableTable:
     """Runs each request in a task of its own, which `_close` can cancel from any thread."""
 
-    def __init__(self, router: Router, log: str, checkpoint: str | None, timeout: Duration | None):
-        self._table, self._timeout = TableState(router, log, checkpoint), timeout
+    def __init__(
+        self, router: Router, log: str, checkpoint: str | None, timeout: Duration | None, wait: bool = False
+    ):
+        self._table, self._timeout = TableState(router, log, checkpoint, wait), timeout
         self._is_closed = False
         self._fetches: set[asyncio.Task[TableResponse]] = set()
         self._response_count = 0
@@ -56,8 +58,10 @@ class _ClosableTable:
 class TableReader(_ClosableTable):
     """An iterator over the events of a table, for one thread. `Client.read_table` creates it."""
 
-    def __init__(self, client: Client, log: str, checkpoint: str | None, timeout: Duration | None):
-        super().__init__(client._dialer.router, log, checkpoint, timeout)
+    def __init__(
+        self, client: Client, log: str, checkpoint: str | None, timeout: Duration | None, wait: bool = False
+    ):
+        super().__init__(client._dialer.router, log, checkpoint, timeout, wait)
         self._client = client
 
     def __enter__(self) -> TableReader:
@@ -86,8 +90,10 @@ class TableReader(_ClosableTable):
 class AsyncTableReader(_ClosableTable):
     """The asyncio counterpart of `TableReader`. A canceled wait loses no event."""
 
-    def __init__(self, client: AsyncClient, log: str, checkpoint: str | None, timeout: Duration | None):
-        super().__init__(client._router, log, checkpoint, timeout)
+    def __init__(
+        self, client: AsyncClient, log: str, checkpoint: str | None, timeout: Duration | None, wait: bool = False
+    ):
+        super().__init__(client._router, log, checkpoint, timeout, wait)
         self._client = client
 
     async def __aenter__(self) -> AsyncTableReader:

@@ -33,11 +33,13 @@ type TableEvent struct {
 	Type       TableEventType
 	Record     Record // set for TableRecord; it has a key, and may be a copy of the key's current value
 	Checkpoint string // valid once the event is applied; store it atomically with the state
+	Loading    bool   // with TableCaughtUp: the log is a mirror that was loading, so keys may be missing or outdated
 }
 
 // TableOptions may be left at its zero value, which begins with TableReset.
 type TableOptions struct {
-	Checkpoint string // of the last event that the application's state includes
+	Checkpoint  string // of the last event that the application's state includes
+	WaitForLoad bool   // wait while the log is a mirror that is loading its table
 }
 
 // ReadTable calls each with the events that keep an application's state equal to the keys of a compacted log. It
@@ -57,13 +59,14 @@ func (c *Client) ReadTable(ctx context.Context, log string, options TableOptions
 	}
 	for {
 		kept, err := t.findRange(ctx)
-		if err == nil {
+		if err != nil && !isReplaced(err) {
+			return err
+		}
+		if err == nil && !(t.isLoading && options.WaitForLoad) {
 			if err = t.follow(ctx, kept); err != errMustReset {
 				return err
 			}
 			t.uid = nil
-		} else if !isReplaced(err) {
-			return err
 		}
 		if !sleep(ctx, t.pause) {
 			return ctx.Err()
@@ -90,6 +93,7 @@ type tableReader struct {
 	next        uint64
 	term        uint64 // of the record before next, or 0 if it is unknown
 	canRollBack bool   // checkpoints need the term
+	isLoading   bool   // the log is a mirror that was loading when the reader started
 	isBehind    bool   // TableCaughtUp is still due
 	end         uint64 // the log's end when the reader started
 }
@@ -110,7 +114,12 @@ func (t *tableReader) findRange(ctx context.Context) (tablePage, error) {
 	if err != nil {
 		return kept, err
 	}
-	isCompacted, err := t.isCompacted(ctx, kept.uid)
+	uid := kept.uid
+	isCompacted, isMirror, err := t.describe(ctx, uid)
+	if err == nil && isMirror && !t.isLoading { // It may have finished its load after the first read.
+		kept, err = t.fetch(ctx, fetchPayload(t.log, fromEnd, 0, 0, critical(tlvLogUID, uid)), 0)
+		kept.uid = uid
+	}
 	switch {
 	case err != nil:
 		return kept, err
@@ -124,18 +133,23 @@ func (t *tableReader) findRange(ctx context.Context) (tablePage, error) {
 	return t.fromTableStart(ctx, kept)
 }
 
-func (t *tableReader) isCompacted(ctx context.Context, uid []byte) (isCompacted bool, err error) {
-	const tlvCompacted = 1
+// describe also sets isLoading.
+func (t *tableReader) describe(ctx context.Context, uid []byte) (isCompacted, isMirror bool, err error) {
+	const tlvCompacted, tlvMirrorLoading = 1, 2
+	var loading []byte
 	r := &request{op: opDescribeBudget, needs: featureBudget | featureCompaction}
 	r.payload = message{}.text(t.log).sized(critical(tlvLogUID, uid))
 	r.parse = func(answer *reader) {
 		answer.take(42) // budget_bytes, drop_read, bytes, idempotency_window_ms, key_index, log_uid
-		_, isCompacted = answer.end()[tlvCompacted]
+		tlvs := answer.end()
+		_, isCompacted = tlvs[tlvCompacted]
+		loading, isMirror = tlvs[tlvMirrorLoading]
 	}
 	if err := t.call(ctx, r); err != nil && !errors.Is(err, UnsupportedFeature) {
-		return false, err
+		return false, false, err
 	}
-	return isCompacted, nil
+	t.isLoading = len(loading) > 0 && loading[0] != 0
+	return isCompacted, isMirror, nil
 }
 
 func (t *tableReader) fromTableStart(ctx context.Context, kept tablePage) (tablePage, error) {
@@ -227,7 +241,7 @@ func (t *tableReader) emit(ctx context.Context, kind TableEventType, record Reco
 	if t.canRollBack && t.term != 0 {
 		checkpoint += ":" + strconv.FormatUint(t.term, 10)
 	}
-	return t.each(TableEvent{kind, record, checkpoint})
+	return t.each(TableEvent{kind, record, checkpoint, kind == TableCaughtUp && t.isLoading})
 }
 
 func (t *tableReader) fetch(ctx context.Context, payload message, wait time.Duration) (page tablePage, err error) {

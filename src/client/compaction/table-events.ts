@@ -7,6 +7,8 @@ export interface ReadTableOptions {
   checkpoint?: string | null | undefined;
   /** Ends the iteration without an error, like `close()`. */
   signal?: AbortSignal | undefined;
+  /** If the log is a mirror that is loading its table, waits for the end of that load. It needs the mirror's source. */
+  waitForLoad?: boolean | undefined;
 }
 
 /** A record that sets its key's value, or deletes the key if `value` is null. */
@@ -24,6 +26,8 @@ export interface TableResetEvent {
 /** The app has received every record that was committed when the reader started, or when it was last reset. */
 export interface TableCaughtUpEvent {
   readonly type: 'caughtUp';
+  /** Present if the log is a mirror that was loading its table, so keys may be missing or outdated. */
+  readonly loading?: boolean;
   /** Store it atomically with the state, and pass it to `readTable` to resume. */
   readonly checkpoint: string;
 }

@@ -27,6 +27,8 @@ export interface TableRange {
   readonly prevTerm?: number | undefined;
   /** True if a crash can remove the log's newest records, so checkpoints need a term. */
   readonly canRollBack: boolean;
+  /** True if the log is a mirror that has not finished loading its table. */
+  readonly isLoading: boolean;
 }
 
 /** Rejects with INVALID_ARGUMENT if the log may have lost keys, and with LOG_CHANGED if it is replaced meanwhile. */
@@ -36,20 +38,26 @@ export async function findTableRange(
   checkpoint: Checkpoint | null,
   signal: AbortSignal,
 ): Promise<TableRange> {
-  const atEnd = await invoke(context, FETCH, { log, ...READ_END }, { signal });
-  const { logUid, logStart, committedEnd } = atEnd;
-  const ref = { log, logUid };
-  const isCompacted =
-    context.link.server?.features.compaction === true &&
-    (await invoke(context, DESCRIBE_BUDGET, ref, { signal })).compact === true;
+  const first = await invoke(context, FETCH, { log, ...READ_END }, { signal });
+  const ref = { log, logUid: first.logUid };
+  const hasTables = context.link.server?.features.compaction === true;
+  const settings = hasTables ? await invoke(context, DESCRIBE_BUDGET, ref, { signal }) : null;
+  const isCompacted = settings?.compact === true;
+  // A mirror may have finished its load after the first read.
+  const atEnd =
+    settings?.mirrorLoading === false
+      ? await invoke(context, FETCH, { ...ref, ...READ_END }, { signal })
+      : first;
+  const { logStart, committedEnd } = atEnd;
   if (logStart > 0 && !isCompacted) {
     const message =
       `the log ${log} is not compacted, and its records before offset ${logStart} were deleted, so a table ` +
       'could lack keys: read a compacted log, or use subscribe';
     throw new ProtocolError(ErrorCode.INVALID_ARGUMENT, { message });
   }
-  const identity = { logUid: logUid!.toString('hex'), canRollBack: atEnd.prevTerm !== undefined };
-  const retained = { ...identity, start: logStart, end: committedEnd, resumes: false };
+  const identity = { logUid: ref.logUid!.toString('hex'), canRollBack: atEnd.prevTerm !== undefined };
+  const isLoading = settings?.mirrorLoading === true;
+  const retained = { ...identity, isLoading, start: logStart, end: committedEnd, resumes: false };
   // A reader that has state needs the tombstones below the table start.
   if (checkpoint !== null && contains(retained, checkpoint)) {
     const { nextOffset, prevTerm } = checkpoint;

@@ -13,6 +13,9 @@ const OPTIONS: Checks<ReadTableOptions> = {
   signal(field, value) {
     if (!(value instanceof AbortSignal)) throw refused(field, value, 'an AbortSignal');
   },
+  waitForLoad(field, value) {
+    if (typeof value !== 'boolean') throw refused(field, value, 'true or false');
+  },
 };
 
 /**
@@ -34,8 +37,9 @@ export class TableReader implements AsyncIterable<TableEvent> {
 
   /** Use `client.readTable`. */
   constructor(context: ClientContext, log: string, route: () => Way | undefined, options?: ReadTableOptions) {
-    const { checkpoint = null, signal } = checkOptions('options', options, OPTIONS);
+    const { checkpoint = null, signal, waitForLoad = false } = checkOptions('options', options, OPTIONS);
     this.#source = new TableSource(context, checkName('log', log), route);
+    this.#source.waitsForLoad = waitForLoad;
     this.#chunks = this.#source.chunks(checkpoint === null ? null : parseCheckpoint(checkpoint), signal);
     context.link.demandOpen();
   }

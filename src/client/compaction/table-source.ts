@@ -30,6 +30,8 @@ export class TableSource {
   /** Whether that log's checkpoints need a term. */
   canRollBack = false;
   isClosed = false;
+  /** Whether each range waits until a mirror has loaded its table. */
+  waitsForLoad = false;
   readonly #context: ClientContext;
   readonly #log: string;
   readonly #route: () => Way | undefined;
@@ -92,9 +94,10 @@ export class TableSource {
     this.logUid = logUid;
     this.canRollBack = canRollBack;
     if (!resumes) yield { type: 'reset', checkpoint: formatCheckpoint(logUid, offset) };
+    const caughtUp = { type: 'caughtUp', ...(range.isLoading && { loading: true }) } as const;
     let isBehind = offset < end;
     if (!isBehind && !this.isClosed)
-      yield { type: 'caughtUp', checkpoint: formatCheckpoint(logUid, offset, prevTerm) };
+      yield { ...caughtUp, checkpoint: formatCheckpoint(logUid, offset, prevTerm) };
     for await (const batch of subscription.chunks()) {
       this.#pauses.reset();
       const records = batch.every(hasKey) ? batch : batch.filter(hasKey);
@@ -103,7 +106,7 @@ export class TableSource {
       if (records.length > 0 && !this.isClosed) yield { type: 'records', records, checkpoint };
       if (!isBehind || subscription.nextOffset < end || this.isClosed) continue;
       isBehind = false;
-      yield { type: 'caughtUp', checkpoint };
+      yield { ...caughtUp, checkpoint };
     }
   }
 
@@ -114,11 +117,12 @@ export class TableSource {
       const { signal } = this.#attempt;
       const context = { ...this.#context, link: this.#link.current };
       try {
-        return await findTableRange(context, this.#log, checkpoint, signal);
+        const range = await findTableRange(context, this.#log, checkpoint, signal);
+        if (!range.isLoading || !this.waitsForLoad) return range;
       } catch (error) {
         if (!signal.aborted && !isTransient(error)) throw error;
-        await this.#pause();
       }
+      await this.#pause();
     }
     return null;
   }

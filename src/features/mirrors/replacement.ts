@@ -16,6 +16,8 @@ export interface Contact {
   readonly logStart: number;
   readonly committedEnd: number;
   readonly role: RoleResponse | null;
+  /** A log without fsync can lose its end, and keeps its uid. */
+  readonly canRollBack: boolean;
 }
 
 export async function followReplaced(copy: Copy, contact: Contact): Promise<void> {

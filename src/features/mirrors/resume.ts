@@ -1,6 +1,7 @@
 // Decides where a mirror continues in its source. It runs on every new connection, before the first record is read.
 import { NONE, U64_MAX } from '../../wire/limits.ts';
 import { MIRROR_ROLE, MirrorRole } from '../../wire/operations/mirrors.ts';
+import { Durability } from '../../wire/ops.ts';
 import { parsePartitionName } from '../../wire/partitions.ts';
 import { ForwardError } from '../forwards/retries.ts';
 import { isLatestOfKey, isSameRecord } from './compare.ts';
@@ -23,7 +24,8 @@ export async function resume(mirror: Mirror, copy: Copy, source: SourceLog): Pro
   }
   const role = await source.role();
   const { logStart, committedEnd } = await source.range();
-  const contact = { source, sourceUid, logStart, committedEnd, role };
+  const canRollBack = settings.durability !== Durability.FSYNC;
+  const contact = { source, sourceUid, logStart, committedEnd, role, canRollBack };
   const old = copy.progress;
   const isSame = await hasSameHistory(mirror, copy, contact);
   const isReplaced = !isSame && overlay.nextOffset > 0;
@@ -105,8 +107,8 @@ export async function startLoad(
 }
 
 /**
- * Tests whether the last record that was read still has its offset and append time. Without it, the uid decides. Under
- * another uid the contents are compared too, because append times stand still after a clock was ahead.
+ * Tests whether the last record that was read still has its offset and append time. Without it, the uid decides. After a
+ * restore or a possible rollback the contents are compared too, because append times stand still after a clock was ahead.
  */
 async function hasSameHistory(mirror: Mirror, copy: Copy, contact: Contact): Promise<boolean> {
   const { source, sourceUid, committedEnd, role } = contact;
@@ -123,7 +125,7 @@ async function hasSameHistory(mirror: Mirror, copy: Copy, contact: Contact): Pro
     throw new ForwardError('retrying', "the source's node is behind its leader");
   if (Math.max(first.logStart, later.logStart) >= old.next) return hasSameUid;
   if (first.offset >= old.next || old.next > later.offset) return false;
-  if (hasSameUid) return true;
+  if (hasSameUid && !contact.canRollBack) return true;
   const lastLocal = old.localBase + old.next - old.sourceBase - 1;
   const comparison = old.isTable
     ? isLatestOfKey(mirror, copy, source, old.next - 1)

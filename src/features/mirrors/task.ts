@@ -8,6 +8,7 @@ import { currentOf } from '../../replica/modules/whole-state.ts';
 import type { LogReplica } from '../../replica/replica.ts';
 import type { SyncGate } from '../../segment/gates.ts';
 import type { NodeService } from '../../serve/service.ts';
+import { termBeforeIn } from '../../wire/batch.ts';
 import { NONE } from '../../wire/limits.ts';
 import { MirrorRole } from '../../wire/operations/mirrors.ts';
 import type { Logs } from '../../wire/session/logs.ts';
@@ -67,6 +68,8 @@ export class MirrorTask implements LeaderTask {
   #stored: { readonly atMs: number | null; readonly shiftMs: number };
   #sweep: CompactionRun | null = null;
   #pageSize = PAGE_SIZE_MIN;
+  /** The source's term of the last record. Another node can roll back a log while the connection lasts. */
+  #prevTerm: number | undefined;
 
   constructor(mirror: Mirror, replica: LogReplica) {
     this.loop = new RetryLoop(mirror.service, replica.name);
@@ -120,6 +123,7 @@ export class MirrorTask implements LeaderTask {
     } finally {
       this.behind = null;
       this.#pageSize = PAGE_SIZE_MIN;
+      this.#prevTerm = undefined;
       if (roleOf(state.modules) === MirrorRole.PROMOTED) this.stop();
     }
   }
@@ -167,10 +171,17 @@ export class MirrorTask implements LeaderTask {
     const copy = this.copy;
     const { clock } = copy.replica.context;
     const startedMs = clock.monotonicMs();
-    const fetching = source.fetch({ value: copy.progress.next, maxBytes: this.#pageSize, maxWaitMs });
+    const prevTerm = copy.progress.isTable ? undefined : this.#prevTerm;
+    const fetching = source.fetch({
+      value: copy.progress.next,
+      maxBytes: this.#pageSize,
+      maxWaitMs,
+      prevTerm,
+    });
     const [{ batches, committedEnd }] = await Promise.all([fetching, copy.committed()]);
     await copy.append(batches);
     const { next, loadEnd } = copy.progress;
+    this.#prevTerm = termBeforeIn([batches], next) ?? prevTerm;
     if (next >= committedEnd && loadEnd === NONE) {
       const nowMs = clock.monotonicMs();
       this.#storeTimes(nowMs, SETTINGS_EVERY_MS);

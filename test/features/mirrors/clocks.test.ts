@@ -1,4 +1,5 @@
 // Mirrors, and the ages behind the alerts of other features, on servers whose clocks were wrong.
+import { cpSync } from 'node:fs';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { endAll, freeAddress, until } from '../../support/sidecar.ts';
@@ -69,6 +70,32 @@ for (const settings of ['', ' --compact --retain-time 1d']) {
     await shop.untilState('events', 'held', /recreated or restored/);
   });
 }
+
+test('the rollback of a log without fsync is noticed while its append times stand still', async () => {
+  const [hub, clock] = await startWith(8 * HOUR_MS);
+  await hub.user.lines('log create events --durability interval:1s');
+  await hub.append('events', 'a');
+  await hub.server.end();
+  const snapshot = `${hub.dataDir}-snapshot`;
+  cpSync(hub.dataDir, snapshot, { recursive: true });
+  const shop = await Site.start(mirrorFlags(hub.address, 'events'));
+  await shop.server.end();
+  for (const value of ['lost', 'new']) {
+    // The server follows the earlier date after ten minutes, and its append times then stand still.
+    clock.set(0);
+    await hub.start();
+    await clock.jump(hub.server, 0, 300);
+    await untilMetric(hub, 'sidelog_uptime_seconds', (seconds) => seconds > 700);
+    await clock.jump(hub.server, 0);
+    await hub.append('events', value);
+    await shop.start();
+    if (value === 'new') break;
+    await shop.expectValues('events', ['a', 'lost']);
+    await Promise.all([hub.server.end(), shop.server.end()]);
+    hub.dataDir = snapshot;
+  }
+  await shop.untilState('events', 'held', /recreated or restored/);
+});
 
 test('backlogs and silent senders age while their stored times are in the future', async () => {
   const [site, clock] = await startWith(8 * HOUR_MS, [`--forward=default=sidelog://${await freeAddress()}`]);

@@ -12,7 +12,7 @@ from .errors import Code, Refused
 from .request import Operation, Request, numbers, send
 from .wire import NO_EXT, Feature, Fields, text
 
-TLV_COMPACTED = 1  # in the response to DESCRIBE_BUDGET
+TLV_COMPACTED, _TLV_MIRROR_LOADING = 1, 2  # in the response to DESCRIBE_BUDGET
 _TLV_TABLE_START, _TLV_KEYLESS_RETAINED = 1, 2  # in the response to DESCRIBE_COMPACTION
 
 
@@ -61,11 +61,16 @@ def enable_compaction(log: str, retain_ms: int) -> Operation[None]:
         )
 
 
-def compacted_request(log: str, pin: bytes) -> Request[bool]:
-    """Asks whether a log is compacted. Unlike DESCRIBE_COMPACTION, this works at every active version."""
+def table_kind_request(log: str, pin: bytes) -> Request[tuple[bool, bool | None]]:
+    """Asks whether a log is compacted, and whether it is loading if it is a mirror.
 
-    def parse(fields: Fields) -> bool:
-        return TLV_COMPACTED in numbers("Q?QQ?16s")(fields)[-1]
+    Unlike DESCRIBE_COMPACTION, this works at every active version.
+    """
+
+    def parse(fields: Fields) -> tuple[bool, bool | None]:
+        tlvs = numbers("Q?QQ?16s")(fields)[-1]
+        loading = tlvs.get(_TLV_MIRROR_LOADING)
+        return TLV_COMPACTED in tlvs, None if loading is None else any(loading)
 
     return Request(wire.DESCRIBE_BUDGET, text(log) + pin, parse, Feature.BUDGET | Feature.COMPACTION)
 

@@ -147,7 +147,7 @@ def _check_compacted_settings(settings: LogSettings) -> None:
 
 def _require_plain_log(log: str) -> Operation[None]:
     try:
-        is_compacted = yield compaction.compacted_request(log, NO_EXT)
+        is_compacted, _ = yield compaction.table_kind_request(log, NO_EXT)
     except Refused as error:
         if error.code not in (Code.LOG_NOT_FOUND, Code.UNSUPPORTED_FEATURE):
             raise

@@ -12,7 +12,7 @@ from dataclasses import dataclass
 from struct import unpack_from
 from typing import Literal, NamedTuple, Union
 
-from .compaction import compacted_request, compaction_request
+from .compaction import compaction_request, table_kind_request
 from .errors import Code, DamagedBatch, Refused, refusal, violation
 from .identity import pin_of_uid, uid_of_pin
 from .read import follow_request, range_request
@@ -53,6 +53,7 @@ class TableCaughtUp:
 
     checkpoint: str
     type: Literal["caught_up"] = "caught_up"
+    loading: bool = False  # the log is a mirror that was loading, so keys may be missing or outdated
 
 
 TableEvent = Union[TableReset, TableRecord, TableCaughtUp]
@@ -64,6 +65,7 @@ class _LogRange(NamedTuple):
     pin: bytes
     can_roll_back: bool = False
     last_term: int = 0  # of the record before `end`, or 0 if it is unknown
+    is_loading: bool = False
 
 
 # The log's range at a start, the next batches, or None if the reader must start again.
@@ -73,12 +75,12 @@ TableResponse = Union[_LogRange, bytes, None]
 class TableState:
     """The progress of one `read_table` call. Only `accept` and `take` move it, so a wait can be canceled."""
 
-    def __init__(self, router: Router, log: str, checkpoint: str | None):
-        self._router, self._log = router, log
+    def __init__(self, router: Router, log: str, checkpoint: str | None, wait_for_load: bool = False):
+        self._router, self._log, self._wait_for_load = router, log, wait_for_load
         # The term is that of the record before the offset, or 0 if it is unknown.
         self._pin, self._offset, self._term = _parse_checkpoint(checkpoint)
         self._batch_term = 0
-        self._is_started = self._must_reset = self._can_roll_back = False
+        self._is_started = self._must_reset = self._can_roll_back = self._is_loading = False
         self._caught_up_at: int | None = None  # None after the event
         self._batches, self._at = b"", 0
         self._records: deque[Record] = deque()
@@ -100,7 +102,7 @@ class TableState:
             else:
                 return None
         self._caught_up_at = None
-        return TableCaughtUp(self._checkpoint())
+        return TableCaughtUp(self._checkpoint(), loading=self._is_loading)
 
     def fetch(self) -> Operation[TableResponse]:
         cluster, is_started = self._router.cluster, self._is_started
@@ -129,16 +131,20 @@ class TableState:
                 self._term = 0
             if self._offset == response.end:
                 self._term = self._term or response.last_term
-            self._can_roll_back = response.can_roll_back
+            self._can_roll_back, self._is_loading = response.can_roll_back, response.is_loading
             self._is_started, self._caught_up_at = True, response.end
 
-    def _find_range(self) -> Operation[_LogRange]:
+    def _find_range(self) -> Operation[_LogRange | None]:
         request = range_request(self._log, NO_EXT)
         request.delay, self._delay = self._delay, 0
         at_end = yield from send(request)
-        term = at_end.prev_term
-        found = _LogRange(at_end.log_start, at_end.committed_end, at_end.pin, term is not None, term or 0)
-        is_compacted = yield from self._is_compacted(found.pin)
+        is_compacted, is_loading = yield from self._table_kind(at_end.pin)
+        if is_loading and self._wait_for_load:
+            return None
+        if is_loading is False:  # the mirror may have finished its load after the first read
+            at_end = yield from send(range_request(self._log, at_end.pin))
+        start, end, term = at_end.log_start, at_end.committed_end, at_end.prev_term
+        found = _LogRange(start, end, at_end.pin, term is not None, term or 0, bool(is_loading))
         if found.start > 0 and not is_compacted:
             message = (
                 f"the log {self._log} is not compacted, and its records before offset {found.start} were "
@@ -158,7 +164,7 @@ class TableState:
             return retained
         # Only an end that is read after the table start includes the copies that it relies on.
         later = yield from send(range_request(self._log, retained.pin))
-        return _LogRange(max(table_start, later.log_start), later.committed_end, later.pin)
+        return retained._replace(start=max(table_start, later.log_start), end=later.committed_end)
 
     def _can_resume(self, found: _LogRange) -> bool:
         # At the log's end, the reader would report that it has caught up before a read checks the term.
@@ -166,15 +172,15 @@ class TableState:
             return False
         return found.pin == self._pin and found.start <= self._offset <= found.end
 
-    def _is_compacted(self, pin: bytes) -> Operation[bool]:
-        request = compacted_request(self._log, pin)
+    def _table_kind(self, pin: bytes) -> Operation[tuple[bool, bool | None]]:
+        request = table_kind_request(self._log, pin)
         request.patience = float("inf")
         try:
             return (yield from send(request))
         except Refused as error:
             if error.code != Code.UNSUPPORTED_FEATURE:
                 raise
-            return False
+            return False, None
 
     def _decode_batch(self) -> None:
         """Decodes one batch at a time, because a page of compressed batches can be far larger unpacked."""
