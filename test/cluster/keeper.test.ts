@@ -12,7 +12,7 @@ const test = suite('cluster/keeper');
 const NODE = 'a'.repeat(32);
 const LOG = 'b'.repeat(32);
 
-test('a deleted log whose folder is missing is done with', async () => {
+test('a deleted log whose folder is missing is done with, once no step for it is under way', async () => {
   const node = { nodeId: NODE, name: 'n1', address: 'n1:1', zone: '', version: '1', activeVersionMax: 1, role: 'server' } as const;
   const commands: Command[] = [
     { kind: 'found', clusterId: 'd'.repeat(32), logUid: 'e'.repeat(32), node },
@@ -31,7 +31,14 @@ test('a deleted log whose folder is missing is done with', async () => {
     peers: { list: () => [] },
     trashKeepMs: 0,
   } as never);
+  let endStep!: () => void;
+  keeper.begin(LOG, 0, () => new Promise((resolve) => (endStep = resolve)));
   keeper.tick(1);
+  await Promise.resolve();
+  assert.equal(asked, [], 'a step that is under way may still create the files');
+  endStep();
+  await new Promise(setImmediate);
+  keeper.tick(2);
   await Promise.resolve();
   assert.equal(asked, [{ kind: 'filesGone', replicas: [{ uid: LOG, replicaId: 1 }] }]);
 });

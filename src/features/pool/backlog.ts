@@ -47,6 +47,16 @@ export async function measure(
   return statuses === null ? null : { backlog: backlogOf(extents, statuses), extents };
 }
 
+/**
+ * Like `measure`, for a node whose forwards still run. Each forward's status is from another moment, so a dead letter
+ * that was appended meanwhile may be in none of them, and counts as unsent.
+ */
+export async function measureRunning(node: Node, forwards: Forwards): Promise<Backlog | null> {
+  const measured = await measure(node, forwards);
+  const added = measured === null ? Number.NaN : addedSince(measured.extents, extentsOf(node));
+  return Number.isNaN(added) ? null : { ...measured!.backlog, unsent: measured!.backlog.unsent + added };
+}
+
 /** Returns the number of records appended between `before` and `now`, or NaN if that is unknown. */
 export function addedSince(before: readonly LogExtent[], now: readonly LogExtent[]): number {
   const ends = new Map(before.map(({ uid, end }) => [uid, end]));

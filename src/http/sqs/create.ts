@@ -8,6 +8,8 @@ import { ErrorCode, hasCode, nullIf, ProtocolError } from '../../wire/errors.ts'
 import { INSPECT_GROUPS } from '../../wire/operations/groups.ts';
 import type { LogRef } from '../../wire/session/logs.ts';
 import { DEFAULT_SETTINGS } from '../../wire/session/logs.ts';
+import { NO_NOTE, Outcome } from '../../wire/streams/stream.ts';
+import { NO_BODY } from '../body.ts';
 import { createGroup } from '../groups/calls.ts';
 import { invalid, SqsError } from './errors.ts';
 import { differingFairness } from './fairness.ts';
@@ -95,7 +97,13 @@ async function create(call: Call, wanted: Wanted, labels: Record<string, string>
 async function removeUnused({ logs }: Call, ref: LogRef): Promise<void> {
   try {
     const { groups } = await logs.invoke(INSPECT_GROUPS, { ...ref, group: '' });
-    if (groups.length === 0 && (await logs.confirmedState(ref)).nextOffset === 0) await logs.delete(ref);
+    if (groups.length > 0) return;
+    // A closed log accepts no message, so none can arrive between this check and the deletion.
+    const closing = { batch: NO_BODY, note: { ...NO_NOTE, closes: true }, expectedOffset: 0 };
+    const isEmpty = logs.mayAppend(ref.log)
+      ? (await logs.append(ref, closing)).outcome === Outcome.APPENDED
+      : (await logs.confirmedState(ref)).nextOffset === 0;
+    if (isEmpty) await logs.delete(ref);
   } catch (error) {
     if (!(error instanceof ProtocolError)) throw error;
   }

@@ -2,7 +2,7 @@
 import { RoomFor } from '../../replica/context.ts';
 import { COMPACTION, firstState } from '../../replica/modules/compaction/compaction.ts';
 import { KEY_INDEX } from '../../replica/modules/key-index.ts';
-import { LogRecords, READ_AHEAD_SIZE } from '../../replica/records/log-records.ts';
+import { LogRecords, READ_AHEAD_SIZE, TRIMMED } from '../../replica/records/log-records.ts';
 import type { LogReplica } from '../../replica/replica.ts';
 import { buildBatch } from '../../wire/batch.ts';
 import { RecordReader } from '../../wire/record.ts';
@@ -68,6 +68,8 @@ async function readValues(replica: LogReplica): Promise<Map<string, Buffer>> {
   const reader = new RecordReader();
   for (let offset = replica.logStart; offset < replica.committedEnd; await replica.context.yieldTurn()) {
     const chunk = await records.loadChunk(offset, READ_AHEAD_SIZE);
+    // The trimmed records may have included the tombstone of a value that was read.
+    if (chunk.fault === TRIMMED) values.clear();
     for (; chunk.fault === '' && offset < chunk.end; offset++) {
       const { body, start, end, fault } = chunk.at(offset);
       if (fault !== '' || !reader.reset(body, start, end).next()) continue;

@@ -1,8 +1,10 @@
 // ListOffsets: the start or the end of a log, or the first record that was appended at or after a time.
+import { endOfAcceptedGap } from '../../replica/records/accepted-gaps.ts';
 import { appendTime } from '../../wire/batch.ts';
+import { ErrorCode, hasCode, type ProtocolError } from '../../wire/errors.ts';
 import { NONE } from '../../wire/limits.ts';
 import { From } from '../../wire/ops.ts';
-import type { Logs, ReadStart } from '../../wire/session/logs.ts';
+import type { Logs, LogState, ReadStart } from '../../wire/session/logs.ts';
 import { KAFKA_READ, Seek } from '../leader/operations.ts';
 import { KafkaCode, KafkaError } from '../protocol/errors.ts';
 import {
@@ -75,19 +77,40 @@ async function findOffset(logs: Logs, log: string, timestamp: number): Promise<t
   const { logStart, nextOffset } = state.kafkaRange ?? state;
   if (timestamp === NEWEST_RECORD && state.kafkaRange !== undefined)
     return findInOrder(logs, log, Seek.LAST, 0);
-  // Append times never decrease, so the last record has the highest one.
-  if (timestamp === NEWEST_RECORD)
-    return nextOffset > logStart
-      ? findRecord(logs, log, { from: From.OFFSET, value: nextOffset - 1 })
-      : NOT_FOUND;
+  if (timestamp === NEWEST_RECORD) return findNewest(logs, state);
   if (timestamp < 0) return { timestamp: NONE, offset: timestamp === LATEST ? nextOffset : logStart };
-  return findRecord(logs, log, { from: From.TIME, value: Math.min(timestamp, Number.MAX_SAFE_INTEGER) });
+  const value = Math.min(timestamp, Number.MAX_SAFE_INTEGER);
+  if (state.kafkaRange !== undefined) return findInOrder(logs, log, Seek.TIME, value);
+  for (let start: ReadStart = { from: From.TIME, value }; ; ) {
+    try {
+      return await findRecord(logs, state, start);
+    } catch (error) {
+      const afterGap = endOfAcceptedGap(error);
+      if (afterGap === null || (start.from === From.OFFSET && afterGap <= start.value!)) throw error;
+      start = { from: From.OFFSET, value: afterGap };
+    }
+  }
 }
 
-async function findRecord(logs: Logs, log: string, start: ReadStart): Promise<typeof NOT_FOUND> {
-  const { batches, startOffset, kafkaRange } = await logs.read({ log }, start, { maxBytes: 1, waitMs: 0 });
+/** Append times never decrease, so the last readable record has the highest one. */
+async function findNewest(logs: Logs, state: LogState): Promise<typeof NOT_FOUND> {
+  for (let offset = state.nextOffset - 1; offset >= state.logStart; ) {
+    try {
+      return await findRecord(logs, state, { from: From.OFFSET, value: offset });
+    } catch (error) {
+      // A trim has deleted every record that the log had at the time of the request.
+      if (hasCode(error, ErrorCode.OFFSET_OUT_OF_RANGE)) break;
+      if (endOfAcceptedGap(error) === null) throw error;
+      offset = Math.min(offset, (error as ProtocolError).detail.range!.logStart) - 1;
+    }
+  }
+  return NOT_FOUND;
+}
+
+async function findRecord(logs: Logs, state: LogState, start: ReadStart): Promise<typeof NOT_FOUND> {
+  const { batches, startOffset, kafkaRange } = await logs.read(state, start, { maxBytes: 1, waitMs: 0 });
   if (kafkaRange !== undefined && start.from === From.TIME)
-    return findInOrder(logs, log, Seek.TIME, start.value!);
+    return findInOrder(logs, state.log, Seek.TIME, start.value!);
   const first = batches.find((run) => run.length > 0);
   return first === undefined ? NOT_FOUND : { timestamp: appendTime(first, 0), offset: startOffset };
 }

@@ -82,7 +82,9 @@ export class Keeper {
     if (context.journal.mayMissReplicas) this.begin('enter', nowMs, () => this.#enterWished());
     const logs = this.#logsToLookAt(nowMs);
     this.#confirming = null;
-    for (const step of this.#replicaSteps(logs)) {
+    // A replica that is still being created has no slot yet, and must not be reported as gone.
+    for (const { uid } of logs) if (this.#busy.has(uid)) own.changedLogs.add(uid);
+    for (const step of this.#replicaSteps(logs.filter(({ uid }) => !this.#busy.has(uid)))) {
       if (step.kind !== 'tell') own.changedLogs.add(step.log.uid);
       this.begin(keyOf(step), nowMs, () => this.#replicaStep(step));
     }

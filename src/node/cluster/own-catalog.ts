@@ -232,13 +232,14 @@ export class OwnCatalog {
 
   async #serve(request: CatalogRequest): Promise<CatalogAnswer> {
     const replica = this.replica!;
-    const decided = request.ask === 'read' ? NOTHING : this.decide(request);
-    if (!('ok' in decided)) {
-      return { outcome: await this.#proposals.propose(replica, decided), index: replica.state.appliedIndex };
+    let decided = request.ask === 'read' ? NOTHING : this.decide(request);
+    if ('ok' in decided) {
+      // A refusal, too, is worth something only if this node still leads, and has applied all earlier entries.
+      await confirmed(replica);
+      if (request.ask !== 'read') decided = this.decide(request);
     }
-    // A refusal, too, is worth something only if this node still leads.
-    await confirmed(replica);
-    return { outcome: decided, index: replica.state.appliedIndex };
+    const outcome = 'ok' in decided ? decided : await this.#proposals.propose(replica, decided);
+    return { outcome, index: replica.state.appliedIndex };
   }
 
   /** Proposes a command here. Rejects with ProtocolError when this node does not lead. */

@@ -105,6 +105,11 @@ export class CatchUpPeer {
     this.#source.endAll();
   }
 
+  /** The next replica of this log stages its copy in the same folder, so it must not open before this resolves. */
+  get released(): Promise<void> {
+    return this.#sink.released;
+  }
+
   close(): void {
     this.#source.endAll();
     this.#sink.end();

@@ -39,6 +39,8 @@ export class CatchUpSink {
   #piece: Piece = Piece.SNAPSHOT;
   #at = 0;
   #ended = false;
+  /** Resolves once the staged files are removed, or belong to an install. */
+  released: Promise<void> = Promise.resolve();
 
   constructor(ports: SinkPorts) {
     this.#ports = ports;
@@ -90,6 +92,8 @@ export class CatchUpSink {
 
   async #run(offer: Offer): Promise<void> {
     let staging: Staging | null = null;
+    let release!: () => void;
+    this.released = new Promise((resolve) => (release = resolve));
     try {
       staging = await this.#ports.stage(offer);
       const fault = (await this.#fetch(offer, staging)) ?? (await staging.check());
@@ -97,6 +101,7 @@ export class CatchUpSink {
       if (fault === '' && !this.#ended && this.#ports.mayInstall() && this.#isNeeded(offer)) {
         const taken = staging;
         staging = null;
+        release();
         // The install closes this replica, and this object with it.
         await this.#ports.install(taken);
         this.#sayDone(offer, offer.snapshotIndex);
@@ -108,6 +113,7 @@ export class CatchUpSink {
       this.#ports.report(error.message);
     } finally {
       await staging?.discard();
+      release();
     }
     this.#offer = null;
     this.#early.clear();

@@ -114,7 +114,7 @@ export class Staging implements Replacement {
     this.#snapshot = null;
     const { state, damaged } = await new SnapshotStore(disk, this.#directory, yieldTurn).load(logUid);
     this.#state = state;
-    return state ?? damaged.join('; ');
+    return state ?? (damaged.join('; ') || 'the snapshot is missing');
   }
 
   /** Appends entries; false when they are wrong or do not follow the last one. Rejects with DiskError. */

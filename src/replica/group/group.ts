@@ -165,7 +165,7 @@ export class RaftGroup implements LoopSink, LogEvents, WatchedGroup {
    * vote are on disk or could not be stored, because the next opening of this replica must find them. Never rejects.
    */
   close(): Promise<unknown> {
-    if (this.#loop.closed) return this.#terms.settled;
+    if (this.#loop.closed) return this.#whenClosed();
     if (this.office === 'leading' && !this.core.isSoleVoter) this.transferLeadership(NOBODY);
     this.office = 'none';
     this.#feed.ended = true;
@@ -175,7 +175,11 @@ export class RaftGroup implements LoopSink, LogEvents, WatchedGroup {
     this.#loop.close();
     this.#judge();
     this.#wake();
-    return this.#terms.settled;
+    return this.#whenClosed();
+  }
+
+  #whenClosed(): Promise<unknown> {
+    return Promise.all([this.#terms.settled, this.#catchUp.released]);
   }
 
   // What the replica asks

@@ -27,8 +27,9 @@ export async function deleteTopic({ parts: { directory } }: NodeService, head: L
   await deletePartitions(directory, head);
 }
 
-export function deletePartitions(directory: Directory, head: LogFacts): Promise<void> {
-  return runAll(existingPartitions(directory, head), (place) => {
+export function deletePartitions(directory: Directory, head: LogFacts, from = 0): Promise<void> {
+  const places = existingPartitions(directory, head).filter(({ log }) => log.settings.partition! >= from);
+  return runAll(places, (place) => {
     assert(place.log.settings.series === head.settings.series, 'a topic deletes only its own partitions');
     return directory.delete(place).catch((error: unknown) => {
       if (!hasCode(error, ErrorCode.LOG_NOT_FOUND)) throw error;

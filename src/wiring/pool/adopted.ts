@@ -8,7 +8,7 @@ import type { Forwards } from '../../features/forwards/forwards.ts';
 import { DiskError } from '../../index/disk.ts';
 import { IdentityError, openIdentity } from '../../node/identity.ts';
 import { Node } from '../../node/node.ts';
-import { measure } from '../../features/pool/backlog.ts';
+import { measureRunning } from '../../features/pool/backlog.ts';
 import { type AdoptedNode, AdoptionError, type Backlog } from '../../features/pool/ports.ts';
 import type { LogEvent } from '../../replica/context.ts';
 import { NodeDisk } from '../../segment/disk/node-disk.ts';
@@ -77,7 +77,7 @@ export class Adopted implements AdoptedNode {
   }
 
   async backlog(): Promise<Backlog> {
-    return (await measure(this.#node!, this.#forwards!))?.backlog ?? NOT_KNOWN;
+    return (await measureRunning(this.#node!, this.#forwards!)) ?? NOT_KNOWN;
   }
 
   async retryDead(): Promise<void> {

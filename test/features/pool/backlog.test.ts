@@ -1,7 +1,7 @@
 // When a node counts as drained.
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
-import { addedSince, backlogOf, type LogExtent } from '../../../src/features/pool/backlog.ts';
+import { addedSince, backlogOf, type LogExtent, measureRunning } from '../../../src/features/pool/backlog.ts';
 
 const test = suite('features/pool/backlog');
 
@@ -48,6 +48,24 @@ test('dead letters that a forward of their own has delivered are none', () => {
 test('records that came during a stop are counted, also in a new log', () => {
   assert.is(addedSince(LOGS, [log('hooks', 9, 11), log('new', 0, 3)]), 5);
   assert.ok(Number.isNaN(addedSince(LOGS, [log('hooks', Number.NaN, Number.NaN)])));
+});
+
+test('a dead letter that is appended while the forwards report is unsent', async () => {
+  const slots = [0, 1].map((n) => ({
+    name: `log${n}`,
+    uid: n,
+    figures: { logStart: 0, committedEnd: 0 },
+    failure: '',
+  }));
+  const node = {
+    replicas: { slots: () => slots.map((slot) => ({ ...slot, replica: null })), opener: { makeKnown() {} } },
+  };
+  const list = async () => {
+    slots[1].figures = { logStart: 0, committedEnd: 1 };
+    const first = { ...IDLE, name: 'first', log: 'log0', deadLetterLog: 'log1', dead: 1, deadWaiting: 1 };
+    return [first, { ...IDLE, name: 'letters', log: 'log1', deadLetterLog: 'letters.dead' }];
+  };
+  assert.equal(await measureRunning(node, { list }), { unsent: 1, obstacles: [] });
 });
 
 test.run();

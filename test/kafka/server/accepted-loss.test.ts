@@ -2,8 +2,9 @@
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { KafkaCode } from '../../../src/kafka/protocol/errors.ts';
+import { LIST_OFFSETS } from '../../../src/kafka/requests/list-offsets.ts';
 import { acceptDamage, destroy, storedLog } from '../../features/compaction/accept-loss.ts';
-import { Table, TOPIC } from '../compaction/support.ts';
+import { NEWEST, Table, TOPIC } from '../compaction/support.ts';
 import { SimulatedNode } from '../support/node.ts';
 import { createTopic } from '../support/server.ts';
 
@@ -58,6 +59,23 @@ test('a consumer at an accepted loss of the last record waits for the next one',
   assert.equal([error, records], [KafkaCode.NONE, []]);
   await topic.write('g=1');
   assert.match(await topic.load(), /4:e=1 6:g=1$/);
+});
+
+test('ListOffsets finds the records beside an accepted loss', async () => {
+  const topic = await plainTopic();
+  const lost = batchesAt(topic, [0, 1, 5]);
+  await topic.continueIn((world) => acceptDamage(world, (disk) => destroy(disk, lost)));
+  const request = {
+    topics: [{ name: TOPIC, partitions: [0, NEWEST].map((timestamp) => ({ index: 0, timestamp })) }],
+  };
+  const { topics } = await topic.node.finish(topic.client.call(LIST_OFFSETS, request));
+  assert.equal(
+    topics[0].partitions.map(({ error, offset }) => [error, offset]),
+    [
+      [0, 2],
+      [0, 4],
+    ],
+  );
 });
 
 test.run();

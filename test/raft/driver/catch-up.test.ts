@@ -103,6 +103,21 @@ test('a trimmed replica that has no whole snapshot any more catches up from noth
   await cluster.stop();
 });
 
+test('a replica that is closed during a catch-up removes its staged files before the close ends', async () => {
+  const { cluster, laggard } = await withLaggard();
+  let parts = 0;
+  cluster.onBytes = (kind) => kind !== CatchUpKind.Part || ++parts < 3;
+  await laggard.start(true);
+  await cluster.until('the first parts', () => parts >= 3);
+  const staged = (): string[] => laggard.disk.media.files().map(([path]) => path).filter((path) => path.includes('.tmp/'));
+  assert.ok(staged().length > 0);
+  let left: string[] | null = null;
+  void laggard.group.close().then(() => (left = staged()));
+  await cluster.until('the close', () => left !== null);
+  assert.equal(left, []);
+  await cluster.stop();
+});
+
 test('it votes and leads afterwards like any other', async () => {
   const { cluster, leader, laggard } = await withLaggard();
   await laggard.start(true);

@@ -292,4 +292,15 @@ test('messages of catching up come back as they went, and nothing else is one', 
   assert.is(decodeCatchUp(want), null);
 });
 
+test('a snapshot that was removed meanwhile is a fault', async () => {
+  const rig = new Rig();
+  await rig.oldLog([1]);
+  const { offer, snapshot } = leader([1, 1]);
+  const staging = await rig.stage(offer);
+  await staging.writeSnapshot(0, snapshot);
+  const folder = `${FOLDER}/00000002.tmp`;
+  for (const name of await rig.disk.list(folder)) if (name.startsWith('snapshot')) await rig.disk.unlink(`${folder}/${name}`);
+  assert.is(await staging.loadSnapshot(), 'the snapshot is missing');
+});
+
 test.run();

@@ -61,10 +61,11 @@ async function open(parts: ClusterParts, slot: LogSlot): Promise<LogReplica> {
 }
 
 /** Makes the missing files of a replica known to its repairer, and returns the range of one of them. */
-async function findMissingFiles({ log, group, logStart }: LogReplica): Promise<DamageRange | null> {
+async function findMissingFiles(replica: LogReplica): Promise<DamageRange | null> {
+  const { log, group } = replica;
   const { missingSegments } = log;
   await missingSegments.noteDeleted();
-  group.repairs.repairer.oldestRange = missingSegments.beforeOldest(logStart);
+  group.repairs.repairer.oldestRange = missingSegments.beforeOldest(replica.logStart);
   return (
     group.repairs.repairer.oldestRange ?? log.damage.find((range) => missingSegments.covers(range)) ?? null
   );
