@@ -20,7 +20,7 @@ export class DecodeError extends Error {
 }
 
 type Input = Record<string, unknown>;
-const LISTS: Partial<Record<FieldType, readonly Field[]>> = {
+export const LISTS: Partial<Record<FieldType, readonly Field[]>> = {
   logs: LOG_FIELDS, nodes: NODE_FIELDS, replicas: REPLICA_FIELDS, positions: POSITION_FIELDS,
   groups: GROUP_FIELDS, open: OPEN_FIELDS, claimed: CLAIMED_FIELDS, settlements: SETTLEMENT_FIELDS,
   details: DETAILS_FIELDS, workers: WORKER_FIELDS, labels: LABEL_FIELDS, 'label-changes': LABEL_CHANGE_FIELDS,
@@ -32,7 +32,7 @@ const LISTS: Partial<Record<FieldType, readonly Field[]>> = {
   crons: CRON_FIELDS,
 };
 /** Lists of plain values. */
-const ELEMENTS = { strings: 'str', tokens: 'token', outcomes: 'u8', ids: 'u64' } as const;
+export const ELEMENTS = { strings: 'str', tokens: 'token', outcomes: 'u8', ids: 'u64' } as const;
 const UTF8 = new TextDecoder('utf-8', { fatal: true, ignoreBOM: true });
 
 export function u16(value: number): Buffer {

@@ -7,7 +7,7 @@ type AddedTlv = readonly [op: OpName, type: number, name: string, feature: Featu
 const LOG_UID = 2;
 export const PARTITIONS = 3;
 
-const IN_REQUESTS: readonly AddedTlv[] = [
+export const IN_REQUESTS: readonly AddedTlv[] = [
   ['FETCH_KEY', 3, 'max_wait_ms', 'follow-key'],
   ['CREATE_GROUP', 16, 'backlog', 'jobs'],
   ['CLAIM', 16, 'worker_name', 'jobs'],
@@ -21,7 +21,7 @@ const IN_REQUESTS: readonly AddedTlv[] = [
   ]),
 ];
 
-const IN_RESPONSES: readonly AddedTlv[] = [
+export const IN_RESPONSES: readonly AddedTlv[] = [
   ['DESCRIBE_LOG', PARTITIONS, 'partitions', null],
   ['CREATE_GROUP', 16, 'backlog', 'jobs'],
   ['DEFINE_GROUP', 16, 'backlog', 'jobs'],

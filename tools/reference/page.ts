@@ -8,6 +8,7 @@ import { alertsTable, metricsTable } from './monitoring.ts';
 import { commandSections } from './commands.ts';
 import { errorSections, eventSections, featureTable } from './declarations.ts';
 import { capitalize, code, head, row, table } from './markdown.ts';
+import { protocolJson } from './protocol/document.ts';
 
 /** The tree of a data directory, with a note for each file. */
 export const FILES = /```\n(data\/\n[^`]*)```/.exec(readFileSync('docs/storage-format.md', 'utf8'))![1]!;
@@ -98,6 +99,10 @@ const indexText = (): string => `# Generated reference
 
 ${SUBJECTS.map(({ title, file, summary }) => `## ${title}\n\n[${summary}](reference/generated/${file})`).join('\n\n')}
 
+## Protocol
+
+[The wire protocol as JSON](reference/generated/protocol.json), for writing or generating a client
+
 ## Files
 
 [The files of a data directory](storage-format.md)
@@ -109,5 +114,6 @@ export function referencePages(): Map<string, string> {
   for (const { title, file, body } of SUBJECTS) {
     pages.set(`${GENERATED_FOLDER}/${file}`, `# ${title}\n\n${NOTICE}\n\n${body()}\n`);
   }
+  pages.set(`${GENERATED_FOLDER}/protocol.json`, protocolJson());
   return pages;
 }
