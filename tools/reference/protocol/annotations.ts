@@ -102,6 +102,16 @@ const READING: readonly Row[] = [
     'prev_term',
     { doc: 'The term of the batch with the record before the start. A mismatch is LOG_CHANGED.' },
   ],
+  [
+    'FETCH.response SUBSCRIBE.response',
+    'prev_term',
+    { doc: 'Only for a log that can roll back: the term of the record before start_offset, or 0 for none.' },
+  ],
+  [
+    'PUT_POSITION',
+    'prev_term',
+    { doc: 'The term of the record before the offset. Send it only if reads of the log report prev_term.' },
+  ],
   ['FETCH', 'flags', { flags: 'fetch' }],
   ['FETCH', 'max_bytes', { doc: 'The first batch is sent even if it is larger.' }],
   ['FETCH', 'max_wait_ms', { doc: 'How long to wait for min_bytes, or for one batch. 0 does not wait.' }],

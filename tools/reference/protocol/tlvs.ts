@@ -7,6 +7,7 @@ import type { JsonField, JsonTlv } from './notation.ts';
 
 /** The types of the TLVs that extensions add, by `name` or by `place name`. */
 const ADDED_TYPES: Readonly<Record<string, Pick<JsonField, 'type' | 'of'>>> = {
+  prev_term: { type: 'u64' },
   max_wait_ms: { type: 'u32' },
   backlog: { type: 'u64' },
   'CREATE_GROUP backlog': { type: 'empty' },
@@ -31,8 +32,11 @@ const ADDED_TYPES: Readonly<Record<string, Pick<JsonField, 'type' | 'of'>>> = {
   keyless_retained: { type: 'u64' },
 };
 
-/** The specification has these TLVs too, but the suite does not test them. */
-const UNTESTED: typeof IN_RESPONSES = [
+/** TLVs that the protocol has even if the suite's tables lack them. */
+const FURTHER_IN_REQUESTS: typeof IN_REQUESTS = [['PUT_POSITION', 3, 'prev_term', null]];
+const FURTHER_IN_RESPONSES: typeof IN_RESPONSES = [
+  ['FETCH', 3, 'prev_term', null],
+  ['SUBSCRIBE', 3, 'prev_term', null],
   ['JOB_STATUS', 17, 'snooze_reason', 'attempts'],
   ['LIST_POSITIONS', 9, 'kafka_groups', null],
 ];
@@ -57,7 +61,9 @@ export function tlvsOf(op: OpName, isResponse: boolean): JsonTlv[] {
     : Object.entries(tlvs).map(([tlv, [name, type]]) => ({ tlv: Number(tlv), name, type }));
   if (isResponse && answersUid)
     own.push({ tlv: 2, name: 'log_uid', type: 'id16', doc: 'Unless the request had it.' });
-  const added = (isResponse ? [...IN_RESPONSES, ...UNTESTED] : IN_REQUESTS)
+  const added = (
+    isResponse ? [...IN_RESPONSES, ...FURTHER_IN_RESPONSES] : [...IN_REQUESTS, ...FURTHER_IN_REQUESTS]
+  )
     .filter((row) => row[0] === op)
     .map(([, tlv, suiteName, feature]): JsonTlv => {
       const name = SPECIFIED_NAMES[suiteName] ?? suiteName;
@@ -65,7 +71,8 @@ export function tlvsOf(op: OpName, isResponse: boolean): JsonTlv[] {
       if (type === undefined) throw new Error(`the TLV ${name} of ${place} must have a type`);
       return { tlv, name, ...type, feature: feature ?? undefined };
     });
-  return [...own, ...added].map((entry) => ({
+  const byNumber = new Map([...own, ...added].map((entry) => [entry.tlv, entry]));
+  return [...byNumber.values()].map((entry) => ({
     ...entry,
     critical: isResponse ? undefined : !NOT_CRITICAL.includes(entry.name),
     ...annotationOf(place, entry.name),
