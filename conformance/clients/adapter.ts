@@ -21,6 +21,7 @@ export interface Answer {
     readonly code?: string;
     readonly retriable?: boolean;
     readonly outcome_unknown?: boolean;
+    readonly range?: readonly number[] | null;
   };
   readonly offset?: number;
   readonly records?: readonly ReadRecord[];
@@ -79,6 +80,15 @@ export class Adapter {
     this.#journal.note(`> ${line}`);
     this.#child.stdin.write(`${line}\n`);
     return this.#lastN;
+  }
+
+  /** Suspends the adapter and its children while `steps` run. */
+  async pauseDuring(steps: () => Promise<void>): Promise<void> {
+    this.#journal.note('the adapter is paused');
+    process.kill(-this.pid, 'SIGSTOP');
+    await steps();
+    process.kill(-this.pid, 'SIGCONT');
+    this.#journal.note('the adapter continues');
   }
 
   async end(): Promise<void> {

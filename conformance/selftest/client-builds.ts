@@ -7,7 +7,8 @@ import { build } from 'esbuild';
 import { located, plant, planting } from '../../test/planted/plant.ts';
 import type { Program } from '../clients/adapter.ts';
 import type { ClientFault } from '../clients/faults/fault.ts';
-import { GO_HELPERS, GO_LIBRARY, goFaults } from '../clients/faults/go.ts';
+import { goFaults } from '../clients/faults/go.ts';
+import { GO_HELPERS, GO_LIBRARY } from '../clients/faults/go-source.ts';
 import { PYTHON_HELPERS, PYTHON_LIBRARY, pythonFaults } from '../clients/faults/python.ts';
 import { typescriptFaults } from '../clients/faults/typescript.ts';
 

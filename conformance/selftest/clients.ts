@@ -10,10 +10,12 @@ import { LIBRARIES } from './client-builds.ts';
 
 /** Cases mostly wait, and one with a fault often for the whole patience. */
 const JOBS = { sound: 8, faulty: 24 };
-/** This case counts attempts within a time limit, so it can miss its fault while 23 other programs are starting. */
-const RUNS_ALONE = 'errors/backoff';
+/** These cases count attempts within a time limit, so they can miss a fault while 23 other programs are starting. */
+const RUN_ALONE = ['errors/backoff', 'session/outage', 'read/no-busy-polling', 'failover/cluster-down'];
+/** These cases wait for timers of several seconds, so they start first and do not take a job's place. */
+const WAITING = /session\/(silent-|long-wait|paused|outage|ping-while)|reader-cut-off|lease-runs-out/;
 /** Skips that say something true of a library, or of this machine. Any other would hide a hole. */
-const FREE_SKIPS = ['subscribe', 'far', 'pid'];
+const FREE_SKIPS = ['subscribe', 'far', 'pid', 'busy'];
 
 type Settings = Omit<ClientRun, 'program'>;
 type Trial = Pick<ClientRun, 'program'> & { language: string; name: string; id: string };
@@ -32,14 +34,31 @@ function count(label: string, result: CaseResult, isRight: boolean): void {
   }
 }
 
-async function judge(language: string, settings: Settings): Promise<void> {
-  const program = await LIBRARIES[language]!.build([]);
-  const results = await inParallel(clientCases, JOBS.sound, (it) =>
-    runClientCase(it, { ...settings, program }),
-  );
-  for (const result of results) count(language, result, result.status === 'pass');
-  const isWhole = CLIENT_PROFILES.every((profile) => whyNot(profile, results) === null);
-  console.log(`${language}: ${isWhole ? clientVerdict(results) : 'not conformant'}`);
+/** Like `inParallel`, but the items whose cases mostly wait all run beside the others. */
+async function runAll<T extends { id: string }>(
+  items: readonly T[],
+  jobs: number,
+  run: (item: T) => Promise<void>,
+) {
+  const waiting = items.filter(({ id }) => WAITING.test(id));
+  const others = items.filter(({ id }) => !WAITING.test(id));
+  await Promise.all([...waiting.map(run), inParallel(others, jobs, run)]);
+}
+
+async function judge(languages: readonly string[], settings: Settings): Promise<void> {
+  const libraries = [];
+  for (const language of languages) {
+    libraries.push({ language, program: await LIBRARIES[language]!.build([]), results: [] as CaseResult[] });
+  }
+  const trials = libraries.flatMap((library) => clientCases.map((it) => ({ ...library, it, id: it.id })));
+  await runAll(trials, JOBS.sound, async ({ it, program, results }) => {
+    results.push(await runClientCase(it, { ...settings, program }));
+  });
+  for (const { language, results } of libraries) {
+    for (const result of results) count(language, result, result.status === 'pass');
+    const isWhole = CLIENT_PROFILES.every((profile) => whyNot(profile, results) === null);
+    console.log(`${language}: ${isWhole ? clientVerdict(results) : 'not conformant'}`);
+  }
 }
 
 async function catchFaults(
@@ -63,9 +82,9 @@ async function catchFaults(
     count(label, result, result.status === (name === '' ? 'pass' : 'fail'));
     if (isVerbose) console.log(`${label}, ${id}: ${result.reason} (${result.actual})`);
   };
-  const concurrent = trials.filter(({ id }) => id !== RUNS_ALONE);
-  await inParallel(concurrent, JOBS.faulty, run);
-  for (const trial of trials) if (trial.id === RUNS_ALONE) await run(trial);
+  const concurrent = trials.filter(({ id }) => !RUN_ALONE.includes(id));
+  await runAll(concurrent, JOBS.faulty, run);
+  for (const trial of trials) if (RUN_ALONE.includes(trial.id)) await run(trial);
 }
 
 endInOrder(1);
@@ -80,7 +99,7 @@ try {
     level: 'should',
     far: args.text('far'),
   } as const;
-  for (const language of languages) await judge(language, settings);
+  await judge(languages, settings);
   await catchFaults(languages, settings, args.flag('verbose'));
   console.log(`${counts.passed} passed, ${counts.failed} failed, ${counts.skipped} skipped`);
   process.exit(counts.failed > 0 ? 1 : 0);

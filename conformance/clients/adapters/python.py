@@ -64,6 +64,11 @@ def status_of(job):
     }
 
 
+def range_of(error):
+    offsets = getattr(error, "range", None)
+    return None if offsets is None else [offsets.start, offsets.stop]
+
+
 def names_of(items):
     return {"names": [item.name for item in items]}
 
@@ -218,6 +223,16 @@ class Commands(Capabilities):
             place.store(records[-1].offset + 1)
         return {"damage": damage, "records": list(map(record_of, records))}
 
+    def consume(self, log, position):
+        place = self.client.position(log, position)
+        for record in place.consume():
+            self.outcomes[record.offset] = queue.SimpleQueue()
+            say({"event": "job", "offset": record.offset, "value": text(record.value)})
+            error = self.outcomes[record.offset].get()
+            if error is not None:
+                raise RuntimeError(error)
+            place.store(record.offset + 1)
+
     def work(self, log, group, parallel, **options):
         self.worker = sidelog.Worker(self.client, log, group, self._handle, parallel=parallel, **options)
         self.worker.run()
@@ -254,6 +269,7 @@ def answer(commands, n, do, **fields):
                 "retriable": error.retriable,
                 "outcome_unknown": error.outcome_unknown,
                 "text": str(error),
+                "range": range_of(error),
             }
         }
     except Exception as error:

@@ -45,6 +45,7 @@ async function read({ log, from: offset, position, count }: Command): Promise<ob
   const damage: string[] = [];
   const onBadBatch = (error: Error): number => damage.push((error as SidelogError).code);
   let from: ReadFrom = position === undefined ? { offset } : { position };
+  let expected: number | undefined;
   if (count !== undefined) {
     for await (const record of client.subscribe(log, { from, onBadBatch })) {
       if (records.push(record) === count) break;
@@ -52,11 +53,13 @@ async function read({ log, from: offset, position, count }: Command): Promise<ob
   }
   for (let isAtEnd = count !== undefined; !isAtEnd; ) {
     const got = await client.fetch(log, { from, onBadBatch });
+    expected ??= got.startOffset;
     records.push(...got.records);
     from = { offset: got.nextOffset };
     isAtEnd = got.nextOffset >= got.committedEnd;
   }
-  if (position !== undefined) await client.positions.put(log, position, records.at(-1)!.offset + 1);
+  if (position !== undefined)
+    await client.positions.put(log, position, records.at(-1)!.offset + 1, { expected });
   const shown = records.map(({ offset, value, key, headers, appendTime, copy }) => ({
     offset,
     copy,
@@ -68,12 +71,21 @@ async function read({ log, from: offset, position, count }: Command): Promise<ob
   return { records: shown, damage };
 }
 
-function handle({ offset, value }: LogRecord, { attempt, signal }: Job): Promise<void> {
+function handle({ offset, value }: LogRecord, { attempt, signal }: Partial<Job>): Promise<void> {
   say({ event: 'job', offset, value: String(value), attempt });
-  signal.addEventListener('abort', () => say({ event: 'lost', offset }));
+  signal?.addEventListener('abort', () => say({ event: 'lost', offset }));
   return new Promise((resolve, reject) => {
     finishers.set(offset, (error) => (error === undefined ? resolve() : reject(new Error(error))));
   });
+}
+
+async function consume({ log, position }: Command): Promise<void> {
+  const subscription = client.subscribe(log, { from: { position: position! } });
+  for await (const record of subscription) {
+    await handle(record, {});
+    await client.positions.put(log, position!, record.offset + 1, { expected: record.offset });
+    if (record.offset + 1 === subscription.committedEnd) return;
+  }
 }
 
 const COMMANDS: Record<string, (command: Command) => unknown> = {
@@ -103,6 +115,7 @@ const COMMANDS: Record<string, (command: Command) => unknown> = {
     await Promise.all(values.map((value) => producer.send({ value })));
   },
   read,
+  consume,
   work: ({ log, group, parallel }) => client.work(log, group, handle, { parallel, signal: stopping.signal }),
   work_with_grace: ({ log, group, parallel, grace_ms: shutdownTimeoutMs }) =>
     client.work(log, group, handle, { parallel, shutdownTimeoutMs, signal: stopping.signal }),
@@ -121,8 +134,11 @@ async function answer(command: Command): Promise<object | undefined> {
     return run === undefined ? { skip: `no command ${command.do}` } : ((await run(command)) as object);
   } catch (error) {
     if (!(error instanceof SidelogError)) return { error: { message: String(error) } };
-    const { code, message, retriable, outcomeUnknown } = error;
-    return { error: { code, message, text: String(error), retriable, outcome_unknown: outcomeUnknown } };
+    const { code, message, retriable, outcomeUnknown, detail } = error;
+    const range = detail.range && [detail.range.logStart, detail.range.committedEnd];
+    return {
+      error: { code, message, text: String(error), retriable, outcome_unknown: outcomeUnknown, range },
+    };
   }
 }
 

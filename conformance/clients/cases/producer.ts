@@ -7,21 +7,21 @@ import { editFields, refusal } from '../server/request.ts';
 import { replaceLog } from './help.ts';
 
 const define = clientArea('producer', 'idempotence');
-const NAME = 'importer';
-const VALUES = ['a', 'b', 'c', 'd', 'e', 'f'];
+export const NAME = 'importer';
+export const VALUES = ['a', 'b', 'c', 'd', 'e', 'f'];
 /** For so long an answer is held back, so that a client which does not wait for it shows that. */
 const DELAY_MS = 30;
 
-const produce = (t: ClientContext, values: readonly string[]): number =>
+export const produce = (t: ClientContext, values: readonly string[]): number =>
   t.send('produce', { log: LOG, name: NAME, values });
 
-async function storesAll(t: ClientContext): Promise<void> {
+export async function storesAll(t: ClientContext): Promise<void> {
   await t.ok(produce(t, VALUES));
   t.equal(t.server.values(LOG), VALUES, 'the log');
 }
 
 /** The second PRODUCE goes to `script`. */
-function atSecondBatch(t: ClientContext, script: Script): void {
+export function atSecondBatch(t: ClientContext, script: Script): void {
   t.server.once(['PRODUCE'], (request) => request.serve());
   t.server.once(['PRODUCE'], script);
 }

@@ -13,26 +13,22 @@ import {
 } from '../../wire/batch.ts';
 import { u32 } from '../../wire/codec.ts';
 import { TLV_NUMBER } from '../../wire/errors.ts';
-import type { OpName } from '../../wire/layouts.ts';
-import type { Answer } from '../adapter.ts';
 import { clientArea } from '../case.ts';
 import type { ClientContext } from '../context.ts';
 import { LOG } from '../context.ts';
 import { peakMemory } from '../memory.ts';
 import { fill, replaceLog } from './help.ts';
+import { followTwo, read, seen } from './reading.ts';
 
 const define = clientArea('read');
 const definePosition = clientArea('position', 'conditional');
-const READS: readonly OpName[] = ['FETCH', 'SUBSCRIBE'];
 const [AT_HEADER_CRC, AT_BODY_LENGTH, AT_ATTRIBUTES] = [4, 44, 52];
 /** Where the first record of a batch has what follows its length, flags and time. */
 const AT_RECORD_FIELDS = BATCH_HEADER_SIZE + 13;
+const AT_GZIP_TIME = BATCH_HEADER_SIZE + 8;
 const GZIP = 1;
 const RESERVED_COMPRESSION = 9;
 const BOMB_MIB = 256;
-
-const read = (t: ClientContext, fields: object): number => t.send('read', { log: LOG, ...fields });
-const seen = ({ records = [] }: Answer): string[] => records.map(({ offset, value }) => `${offset} ${value}`);
 
 /** A change of a stored batch. */
 type Damage = (batch: Buffer) => Buffer;
@@ -94,6 +90,26 @@ const damageCases = [
   define('body-crc', 'BATCH-27', 'A batch with a wrong body_crc is reported, and passed.', (t) =>
     readsPast(t, 'CORRUPT_BATCH', [flip(AT_RECORD_FIELDS)]),
   ),
+  define('body-crc-gzip', 'BATCH-27', 'The body_crc of a compressed batch is checked too.', (t) =>
+    // gzip's own checksum does not cover the time in its header.
+    readsPast(t, 'CORRUPT_BATCH', [
+      (batch) => flip(AT_GZIP_TIME)(withGzip(RECORD.length, gzipSync(RECORD))(batch)),
+    ]),
+  ),
+  define('corrupt-page', 'BATCH-28', 'A read continues after all records of a corrupt batch.', async (t) => {
+    fill(t, [batchOf('a'), batchOf('b', 'c', 'd'), batchOf('e')]);
+    const { batches } = t.server.store.log(LOG);
+    batches[1] = { ...batches[1]!, bytes: withBody(RECORD)(Buffer.from(batches[1]!.bytes)) };
+    t.server.history.pageBatchesMax = 1;
+    // A reader that sends prev_term must take it from the corrupt batch too.
+    t.server.history.beginTerm(1n);
+    await t.connect();
+    for (const fields of [{ from: 0 }, { from: 0, count: 2 }, { from: 2 }]) {
+      const answer = await t.ok(read(t, fields));
+      t.equal(seen(answer), fields.from === 0 ? ['0 a', '4 e'] : ['4 e'], 'the records');
+      t.equal(answer.damage, ['CORRUPT_BATCH'], 'what was reported');
+    }
+  }),
   define('header-crc', 'BATCH-27 BATCH-31', 'A batch with a wrong header_crc is reported.', async (t) => {
     fillDamaged(t, [flip(AT_HEADER_CRC)]);
     await t.connect();
@@ -140,17 +156,6 @@ const damageCases = [
     );
   }),
 ];
-
-/** Begins a read that waits for four records. Resolves when it has got two, and waits for more. */
-async function followTwo(t: ClientContext): Promise<number> {
-  fill(t, [batchOf('a', 'b')]);
-  await t.connect();
-  const n = read(t, { from: 0, count: 4 });
-  const isWaiting = (): boolean =>
-    t.server.requestsOf(READS).some(({ op, fields }) => op === 'SUBSCRIBE' || fields['value'] === 2n);
-  await t.until('a read at the end of the log', isWaiting, n);
-  return n;
-}
 
 export const readCases = [
   define(

@@ -7,7 +7,7 @@ import { refusal } from '../server/request.ts';
 
 const define = clientArea('work', 'groups');
 /** Short enough to see an extension within the patience, also of a client that extends late. */
-const SHORT_LEASE_MS = 3_000;
+export const SHORT_LEASE_MS = 3_000;
 const ERROR_SIZE_MAX = 1_024;
 
 interface Running {
@@ -17,7 +17,7 @@ interface Running {
 }
 
 /** Resolves once the handler has a job. */
-async function begin(t: ClientContext, parallel = 1): Promise<Running> {
+export async function begin(t: ClientContext, parallel = 1): Promise<Running> {
   const job = t.server.group.offer('mail to ada');
   await t.connect();
   const work = t.send('work', { log: LOG, group: 'mail', parallel });
@@ -26,7 +26,7 @@ async function begin(t: ClientContext, parallel = 1): Promise<Running> {
   return { work, job };
 }
 
-function beginShortLease(t: ClientContext): Promise<Running> {
+export function beginShortLease(t: ClientContext): Promise<Running> {
   t.server.group.leaseMs = Math.ceil(SHORT_LEASE_MS * t.settings.scale);
   return begin(t);
 }

@@ -1,20 +1,12 @@
 // Faults for the Go library.
 import type { ClientFault } from './fault.ts';
-import { faultsIn } from './fault.ts';
-
-export const GO_LIBRARY = 'examples/clients/go';
-
-/** A further file of the copy. */
-export const GO_HELPERS = `package sidelog
-
-import "os"
-
-func MUT(name string) bool { return os.Getenv("SIDELOG_FAULT") == name }
-`;
-
-const at = (file: string) => faultsIn(`${GO_LIBRARY}/${file}.go`);
+import { goReadingFaults } from './go-reading.ts';
+import { goRecoveryFaults } from './go-recovery.ts';
+import { inGo as at } from './go-source.ts';
 
 export const goFaults: readonly ClientFault[] = [
+  ...goRecoveryFaults,
+  ...goReadingFaults,
   at('connection')('silent-reader', 'session/ping-while-receiving', 'case seemsIdle', '$& && !BUG'),
   at('append')(
     'strict-flags',
@@ -32,11 +24,16 @@ export const goFaults: readonly ClientFault[] = [
   at('read')('whole-first-batch', 'read/within-batch', 'record.Offset < r.next', '$& && !BUG'),
   at('read')(
     'read-without-uid',
-    'read/log-replaced position/log-uid',
-    'r.sameLog = sameLog(answer.ext(), r.sameLog)',
+    'read/log-replaced read/replaced-between-pages position/log-uid position/log-replaced',
+    'batches.rest = answer.rest',
     '$&; if BUG { r.sameLog = nil }',
   ),
-  at('record')('body-unchecked', 'read/body-crc', 'if bodyCRC !=', 'if !BUG && bodyCRC !='),
+  at('record')(
+    'body-unchecked',
+    'read/body-crc read/body-crc-gzip',
+    'if bodyCRC !=',
+    'if !BUG && bodyCRC !=',
+  ),
   at('record')('header-unchecked', 'read/header-crc', '|| headCRC !=', '|| !BUG && headCRC !='),
   at('record')('count-unchecked', 'read/wrong-sizes', 'len(records) != int(count)', '$& && !BUG'),
   at('record')('time-unchecked', 'read/bad-records', 'record.Time >= 1<<53', '$& && !BUG'),

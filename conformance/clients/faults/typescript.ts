@@ -9,6 +9,25 @@ export const typescriptFaults: readonly ClientFault[] = [
   at('machine')('any-status', 'handshake/refused', 'answer.status !== 0 ||', '!BUG && $&'),
   at('machine')('ping-ignored', 'session/ping', 'const { data } = ping.read(', 'if (BUG) return; $&'),
   at('machine')('silent-reader', 'session/ping-while-receiving', 'const seemsIdle =', '$& !BUG &&'),
+  at('machine')(
+    'waits-forever',
+    'session/silent-read',
+    'if (silentMs > this.#idleMs)',
+    'if (!BUG && silentMs > this.#idleMs)',
+  ),
+  at('machine')(
+    'own-pause-counts',
+    'session/paused',
+    'this.#lastReceivedMs += lateMs;',
+    'this.#lastReceivedMs = BUG ? this.#lastTickMs : this.#lastReceivedMs + lateMs;',
+  ),
+  at('subscription')('no-further-credit', 'read/credit', 'if (addBytes > 0', '$& && !BUG'),
+  at('subscription')(
+    'no-prev-term',
+    'read/rollback read/rollback-then-growth',
+    'state.receivedTerm < 0 ?',
+    'BUG || $&',
+  ),
   at('call')('features-ignored', 'handshake/old-server', '!server.features[feature]', '$& && !BUG'),
   at('invoke')('later-tlvs-sent', 'work/done', 'jobs && withJobs', '(jobs || BUG) && withJobs'),
   at('call')(
@@ -19,13 +38,13 @@ export const typescriptFaults: readonly ClientFault[] = [
   ),
   at('call')(
     'lost-counts-as-refused',
-    'append/lost-request',
+    'append/lost-request append/lost-together',
     'this.#wasLost = true;',
     "$& if (BUG) return this.#fail(withOutcome(error, 'none'));",
   ),
   at('call')(
     'lost-is-sent-again',
-    'append/lost-answer',
+    'append/lost-answer session/silent-append',
     "this.#spec.retry === 'always' && !this.#link.isClosed",
     'BUG || ($&)',
   ),

@@ -3,11 +3,11 @@ import type { Socket } from 'node:net';
 import { Failure } from '../../engine/failure.ts';
 import { errorFrame } from '../../mock/answers.ts';
 import { GOOD_PREFACE, isGoodPreface, RequestJudge } from '../../mock/judge.ts';
-import type { MockRead } from '../../mock/read.ts';
 import { DecodeError, decodeRequest, decodeResponse, encodeRequest } from '../../wire/codec.ts';
 import type { Frame } from '../../wire/frame.ts';
 import { buildFrame, FLAG_RESPONSE, FrameSplitter } from '../../wire/frame.ts';
 import { LAYOUTS, opName } from '../../wire/layouts.ts';
+import type { ScriptedRead } from './read.ts';
 import { Request } from './request.ts';
 import { breachOf } from './rules.ts';
 import type { ScriptedServer } from './server.ts';
@@ -19,7 +19,7 @@ export class Connection {
   /** The address of the node. */
   readonly node: string;
   readonly number: number;
-  readonly reads = new Map<number, MockRead>();
+  readonly reads = new Map<number, ScriptedRead>();
   /** The data of the client's answers to PINGs, by id. */
   readonly pongs = new Map<number, Buffer>();
   /** The active feature bits. */
@@ -29,6 +29,8 @@ export class Connection {
   endedBy: 'client' | 'server' | null = null;
   /** Stops reading in a frame of which so many bytes have come. */
   stallsAt = Infinity;
+  /** The connection stays open, but carries nothing in either direction, as after a power failure. */
+  isSilent = false;
   readonly #socket: Socket;
   /** The output that waits while the connection is throttled. */
   #delayed: Buffer | null = null;
@@ -66,7 +68,7 @@ export class Connection {
   }
 
   send(frame: Buffer): void {
-    if (this.endedBy !== null) return;
+    if (this.endedBy !== null || this.isSilent) return;
     if ((frame[5]! & FLAG_RESPONSE) !== 0) this.#judge.answered(frame);
     if (this.#delayed === null) this.#socket.write(frame);
     else this.#delayed = Buffer.concat([this.#delayed, frame]);
@@ -112,6 +114,7 @@ export class Connection {
   }
 
   #receive(chunk: Buffer): void {
+    if (this.isSilent) return;
     this.#splitter.push(this.#preface === null ? chunk : this.#takePreface(chunk));
     for (let frame = this.#nextFrame(); frame !== null; frame = this.#nextFrame()) {
       try {

@@ -30,11 +30,12 @@ interface WaitingClaim {
 
 export class ScriptedGroup {
   leaseMs = 600_000;
+  firstOffset = 40;
   readonly #jobs: Job[] = [];
   readonly #waiting = new Set<WaitingClaim>();
 
   offer(value: string): Job {
-    const offset = 40 + this.#jobs.length;
+    const offset = this.firstOffset + this.#jobs.length;
     const token = randomBytes(TOKEN_SIZE);
     token.writeBigUInt64BE(BigInt(offset), AT_CLAIM_NUMBER);
     const job: Job = { offset, value, token, isClaimed: false, lease: 'OK', extensions: 0, settlements: [] };

@@ -6,6 +6,7 @@ import { OUTCOME_UNKNOWN, RETRIABLE, TLV_NUMBER } from '../../wire/errors.ts';
 import { FRAME_HEADER_SIZE } from '../../wire/frame.ts';
 import type { ResponseOf } from '../../wire/layouts.ts';
 import { FEATURE_BITS, featureBitOf, GREASE_TLVS, layoutOf } from '../../wire/layouts.ts';
+import { TLV_PREV_TERM } from './history.ts';
 import type { Request } from './request.ts';
 
 const AT_BODY_CRC = 40;
@@ -25,7 +26,9 @@ export function breachOf(request: Request): string | null {
   if (!hasJobs && settlements.some(({ action }) => action === SNOOZE))
     return 'SL-HELLO-22: SNOOZE, whose feature is not active';
   const isActive = (type: number): boolean => (type < JOBS_TLVS_FROM ? type in layoutOf(op).tlvs : hasJobs);
-  const unknown = request.tlvTypes.find((type) => !isActive(type) && !isGrease(type));
+  const wasOffered = (type: number): boolean =>
+    op === 'PUT_POSITION' && type === TLV_PREV_TERM && connection.server.history.canRollBack;
+  const unknown = request.tlvTypes.find((type) => !isActive(type) && !isGrease(type) && !wasOffered(type));
   if (unknown !== undefined && op !== 'GOAWAY') return `SL-HELLO-22: ${op} has the TLV ${unknown}`;
   if (fields['batch'] === undefined) return null;
   try {

@@ -12,6 +12,7 @@ import type { Journal } from '../journal.ts';
 import { Connection } from './connection.ts';
 import { ScriptedGroup } from './group.ts';
 import { GroupCatalog } from './group-catalog.ts';
+import { History } from './history.ts';
 import { KeyedWrites } from './keys.ts';
 import type { Request } from './request.ts';
 import { Tables } from './tables.ts';
@@ -26,6 +27,7 @@ interface NodeOptions {
 export class ScriptedServer {
   readonly journal: Journal;
   readonly store = new MockStore();
+  readonly history = new History();
   readonly keyed = new KeyedWrites(this.store);
   readonly tables = new Tables(this.store);
   readonly group = new ScriptedGroup();
@@ -37,6 +39,8 @@ export class ScriptedServer {
   failedHandshakes = 0;
   /** What the first connection gets in place of a good preface. */
   firstPreface: Buffer | null = null;
+  /** Sees each new connection before its first byte. */
+  onConnection: (connection: Connection) => void = () => undefined;
   /** A case may change this. Of minor, max_frame and features a client gets what it has offered too. */
   readonly hello: Omit<ResponseOf<'HELLO'>, 'ext' | 'node'> = {
     minor: 1,
@@ -62,6 +66,7 @@ export class ScriptedServer {
     let address = '';
     const accept = (socket: net.Socket): void => {
       this.connections.push(new Connection(this, socket, address, this.connections.length + 1));
+      this.onConnection(this.connections.at(-1)!);
     };
     const listener =
       certificate === undefined

@@ -1,17 +1,18 @@
 // What a sound server does with a request.
 import { errorFrame, okFrame } from '../../mock/answers.ts';
-import { MockRead } from '../../mock/read.ts';
-import type { Answer } from '../../mock/store.ts';
+import type { Answer, MockLog } from '../../mock/store.ts';
 import { parseBatches } from '../../wire/batch.ts';
 import { tlv, u64 } from '../../wire/codec.ts';
 import { TLV_NUMBER } from '../../wire/errors.ts';
 import type { RequestOf } from '../../wire/layouts.ts';
 import { LAYOUTS, NONE } from '../../wire/layouts.ts';
+import { TLV_PREV_TERM } from './history.ts';
+import { rangeTlv, ScriptedRead } from './read.ts';
 import type { Fields, Request } from './request.ts';
 
 export function carryOut(request: Request, send: (frame: Buffer) => void): void {
   const { connection, op, id, fields } = request;
-  const { store, group } = connection.server;
+  const { group } = connection.server;
   const reply = (answer: Answer): void =>
     send(
       'error' in answer
@@ -26,14 +27,8 @@ export function carryOut(request: Request, send: (frame: Buffer) => void): void 
     connection.reads.get(id)?.end('CANCELED');
     group.cancel(request);
   } else if (op === 'CLAIM') group.claim(request, reply);
-  else if (op === 'FETCH' || op === 'SUBSCRIBE') {
-    const read = new MockRead(store.log(String(fields['log'])), op, id, fields, {}, (frame, isLast) => {
-      if (isLast) connection.reads.delete(id);
-      send(frame);
-    });
-    connection.reads.set(id, read);
-    read.step();
-  } else reply(answerTo(request));
+  else if (op === 'FETCH' || op === 'SUBSCRIBE') new ScriptedRead(request, send).step();
+  else reply(answerTo(request));
 }
 
 function answerTo(request: Request): Answer {
@@ -71,7 +66,7 @@ export function nodeName(address: string): string {
   return `node-${address.split(':').at(-1)}`;
 }
 
-/** The refusal of a request that means another log, or another end of it. */
+/** The refusal of a request that means another log, another end of it, or another value of a position. */
 function mismatchOf(request: Request): Answer | null {
   const { log: name, expected_offset: expected = NONE, batch } = request.fields;
   if (typeof name !== 'string') return null;
@@ -79,8 +74,20 @@ function mismatchOf(request: Request): Answer | null {
   if (request.tlv(TLV_NUMBER.log_uid)?.equals(log.uid) === false) {
     return { error: 'LOG_CHANGED', tlv: tlv(TLV_NUMBER.log_uid, log.uid) };
   }
+  if (request.op === 'PUT_POSITION') return positionMismatchOf(request, log);
   if (request.op !== 'PRODUCE' || expected === NONE || expected === log.end) return null;
   // A producer's batch may be a duplicate, which is judged first.
   if (parseBatches(batch as Buffer)[0]!.producer.id !== 0n) return null;
   return { error: 'OFFSET_MISMATCH', tlv: tlv(TLV_NUMBER.next_offset, u64(log.end)) };
+}
+
+function positionMismatchOf(request: Request, log: MockLog): Answer | null {
+  const { name, offset, expected } = request.fields as RequestOf<'PUT_POSITION'>;
+  const term = request.tlv(TLV_PREV_TERM)?.readBigUInt64BE();
+  if (term !== undefined && term !== request.connection.server.history.termAt(offset - 1n)) {
+    return { error: 'LOG_CHANGED', tlv: rangeTlv(log) };
+  }
+  const current = log.positions.get(name) ?? 0n;
+  if (expected === NONE || expected === current) return null;
+  return { error: 'POSITION_MISMATCH', tlv: tlv(TLV_NUMBER.next_offset, u64(current)) };
 }

@@ -169,6 +169,19 @@ func read(c command, answer fields) error {
 	return position.StoreContext(ctx, next)
 }
 
+func consume(c command) error {
+	position, err := client.OpenPositionContext(ctx, c.Log, c.Position)
+	if err != nil {
+		return err
+	}
+	return position.Read(ctx, func(r sidelog.Record) error {
+		if err := handle(ctx, &sidelog.Job{Record: r}); err != nil {
+			return err
+		}
+		return position.StoreContext(ctx, r.Offset+1)
+	})
+}
+
 func handle(held context.Context, job *sidelog.Job) error {
 	outcome := make(chan string, 1)
 	outcomes.Store(job.Offset, outcome)
@@ -190,6 +203,8 @@ func run(c command, answer fields) error {
 		return produce(c)
 	case "read":
 		return read(c, answer)
+	case "consume":
+		return consume(c)
 	case "work", "work_with_grace":
 		options := sidelog.WorkOptions{Parallel: c.Parallel, ShutdownTimeout: time.Duration(c.GraceMs) * time.Millisecond}
 		return client.Work(working, c.Log, c.Group, handle, options)
@@ -214,6 +229,14 @@ func run(c command, answer fields) error {
 	return nil
 }
 
+func rangeOf(err error) []uint64 {
+	var refusal *sidelog.ServerError
+	if !errors.As(err, &refusal) || refusal.RangeEnd == 0 {
+		return nil
+	}
+	return []uint64{refusal.RangeStart, refusal.RangeEnd}
+}
+
 func main() {
 	for input := json.NewDecoder(os.Stdin); ; {
 		var c command
@@ -226,6 +249,7 @@ func main() {
 				answer["error"] = fields{
 					"code": sidelog.CodeOf(err), "message": err.Error(), "retriable": sidelog.IsRetriable(err),
 					"outcome_unknown": errors.Is(err, sidelog.ErrOutcomeUnknown), "text": err.Error(),
+					"range": rangeOf(err),
 				}
 			}
 			say(answer)
