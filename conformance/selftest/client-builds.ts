@@ -62,7 +62,7 @@ async function buildPython(written: readonly ClientFault[]): Promise<Program> {
     writeFileSync(copy, planted(faults, file) + PYTHON_HELPERS);
   }
   // The import compiles it once for all cases. `python3` may be a script that takes longer than a case.
-  const script = 'import sidelog, sys; print(sys.executable)';
+  const script = 'import sys; sys.dont_write_bytecode = False; import sidelog; print(sys.executable)';
   const { stdout } = await promisify(execFile)('python3', ['-c', script], { cwd: folder });
   return { command: [stdout.trim(), `${ADAPTERS}/python.py`], env: { PYTHONPATH: folder } };
 }
