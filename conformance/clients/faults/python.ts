@@ -171,8 +171,8 @@ export const pythonFaults: readonly ClientFault[] = [
   table(
     'table-end-read-first',
     'table/end-last',
-    'max(table_start, start), end, pin',
-    'max(table_start, start), retained.end if BUG else end, pin',
+    'later.committed_end, later.pin',
+    'retained.end if BUG else $&',
   ),
   table(
     'table-start-of-other-log',
