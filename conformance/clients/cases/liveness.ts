@@ -50,7 +50,8 @@ async function keepsConnection(t: ClientContext, wait: () => Promise<void>): Pro
   measureGap();
   connection.ping(++id, Buffer.alloc(0));
   await t.until('the response to a PING', () => connection.pongs.has(id) || connection.endedBy !== null);
-  if (gapMs > IDLE_MS / 2) throw new Skip('busy', 'the machine is too busy to send PINGs in time');
+  if (connection.endedBy !== null && gapMs > IDLE_MS / 2)
+    throw new Skip('busy', 'the machine is too busy to send PINGs in time');
   t.equal(connection.endedBy, null, 'who has ended the connection');
   fill(t, [batchOf('c', 'd')]);
   t.equal(seen(await t.ok(n)), FOUR, 'the records');
