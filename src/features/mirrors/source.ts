@@ -98,8 +98,8 @@ export class SourceLog {
   }
 
   /** Resolves with false if the source's disk is full. Reading must continue, because that may free the disk. */
-  async putPosition(name: string, offset: number): Promise<boolean> {
-    const fields = { name, offset, expected: NONE };
+  async putPosition(name: string, offset: number, prevTerm?: number): Promise<boolean> {
+    const fields = { name, offset, expected: NONE, prevTerm };
     return (await this.#frames(Op.PUT_POSITION, messages.putPositionRequest, fields)).length > 0;
   }
 

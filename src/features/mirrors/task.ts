@@ -153,7 +153,11 @@ export class MirrorTask implements LeaderTask {
       if (service.clockMs >= positionsAtMs) {
         // The source may delete the records before the position.
         await copy.committed();
-        if (position !== null && reported !== next && (await source.putPosition(position, next)))
+        if (
+          position !== null &&
+          reported !== next &&
+          (await source.putPosition(position, next, this.#prevTerm))
+        )
           reported = next;
         if (copiesPositions) await copyPositions(copy, source, position);
         positionsAtMs = service.clockMs + POSITIONS_EVERY_MS;
