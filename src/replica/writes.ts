@@ -403,7 +403,7 @@ export function answerWrite(replica: LogReplica, ring: PendingRing<Session>, slo
     case PendingKind.BUFFER:
       return onceSynced(replica, session, id, op, () => {});
     case PendingKind.TRIM:
-      return session.reply(id, op, (w) => trimResponse.write(w, { logStart: value }));
+      return onceSynced(replica, session, id, op, (w) => trimResponse.write(w, { logStart: value }));
     case PendingKind.PUT_POSITION:
       return session.reply(id, op, (w) => putPositionResponse.write(w, { offset: value }));
   }
@@ -412,7 +412,7 @@ export function answerWrite(replica: LogReplica, ring: PendingRing<Session>, slo
 /**
  * Answers once the entry is synced, whatever the log's durability. An epoch or a fence admits one writer and shuts out
  * the others. If a power cut took it back, two writers could have the same epoch, and a batch of one could pass for a
- * duplicate of the other's.
+ * duplicate of the other's. A trim must survive too, or deleted records would return (SL-LOG-38).
  */
 function onceSynced(replica: LogReplica, session: Session, id: number, op: Op, write: (w: Writer) => void): void {
   if (replica.descriptor.settings.durability === Durability.FSYNC) return session.reply(id, op, write);

@@ -47,6 +47,19 @@ for (const [name, settings] of [['memory', { durability: 3 }], ['interval', { du
     assert.equal([heir.producerId, heir.epoch], [old.producerId, old.epoch + 1]);
     await after.stop();
   });
+
+  test(`a power cut does not undo an acked trim of a log of durability ${name}`, async () => {
+    const world = await World.start();
+    const client = await world.connect();
+    await client.createLog('soft', settings);
+    for (let i = 0; i < 3; i++) await client.produce('soft', sized(100));
+    await client.trim('soft', 2);
+
+    const after = await world.crash({ mode: 'power', keep: 'none' });
+    const { value } = await (await after.connect()).fetch('soft', { from: From.EARLIEST });
+    assert.is(value.logStart, 2);
+    await after.stop();
+  });
 }
 
 test('a writer is not let in when the disk fails to keep that it was', async () => {
