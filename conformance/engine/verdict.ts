@@ -52,7 +52,7 @@ function count(results: readonly CaseResult[]): Counts {
   return counts;
 }
 
-/** `sidelog 1.1: core, tls; suite 1.0.3`, or empty when core is not conformant. */
+/** `sidelog 1.1: core, tls; suite 0.10.0`, or empty when core is not conformant. */
 export function verdict(summary: readonly ProfileSummary[], results: readonly CaseResult[]): string {
   const good = summary.filter((profile) => profile.conformant).map((profile) => profile.profile);
   if (!good.includes('core')) return '';

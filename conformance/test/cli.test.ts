@@ -34,7 +34,8 @@ function suiteOf(...argv: string[]): Promise<{ code: number; out: string; err: s
 }
 
 test('help, version, list, explain and coverage need no server', async () => {
-  assert.equal([(await suiteOf('help')).code, (await suiteOf('--version')).out], [0, '1.0.0\n']);
+  const { version } = JSON.parse(readFileSync('package.json', 'utf8')) as { version: string };
+  assert.equal([(await suiteOf('help')).code, (await suiteOf('--version')).out], [0, `${version}\n`]);
   const runHelp = await suiteOf('run', '--help');
   assert.equal([runHelp.code, runHelp.out.includes('--rerun')], [0, true]);
   const list = JSON.parse((await suiteOf('list', '--json')).out) as { id: string }[];
