@@ -2,6 +2,7 @@
 // over plaintext with every hook (the test build, whose kill is a loss of power), the shipped file over
 // TLS, three nodes as a cluster, and the second implementation. `--selftest` also tries every mutant. Takes
 // a build (node build.mjs --all); the reports lie in build/conformance/. Ends with `N passed, N failed`.
+// `--smallest-limits` instead tests one server and a cluster with every limit at its minimum.
 import { spawn, spawnSync } from 'node:child_process';
 import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -12,6 +13,7 @@ const OUT = 'build/conformance';
 const ALL = 'core, tls, idempotence, conditional, streaming, durability (L3), http, peer-refusal, origin, groups, jobs, schedules, idempotency, keys, outcomes, cron, schedule-ids, budget, append-id-check, attempts, follow-key, fair, job-search, compaction, table-start';
 /** A run begins with its busiest part, and has cases there whose limits the protocol sets. So the next one begins this much later. */
 const APART_MS = 20_000;
+const SMALLEST = '--smallest-limits';
 const cleanups = [];
 const children = new Set();
 let isBrokenOff = false;
@@ -98,13 +100,17 @@ mkdirSync(OUT, { recursive: true });
 const began = Date.now();
 let counts = [];
 try {
-  counts = await Promise.all([
+  counts = await Promise.all((process.argv.includes(SMALLEST) ? [
+    () => verdict('our server, smallest limits', 'smallest', ALL, () => ownServer('--test-build', SMALLEST)),
+    () => verdict('three of our servers, smallest limits', 'smallest-cluster', null,
+      () => ownServer('--test-build', '--cluster', SMALLEST), '--profile', 'cluster'),
+  ] : [
     () => verdict('our server, plaintext, with power loss', 'plaintext', ALL, () => ownServer('--test-build')),
     () => verdict('our server, the shipped file, TLS', 'tls', ALL.replace('L3', 'L2'), () => ownServer(), '--transport', 'tls'),
     () => verdict('the second implementation', 'second', 'core, streaming, peer-refusal', secondServer),
     () => verdict('three of our servers', 'cluster', null, () => ownServer('--test-build', '--cluster'), '--profile', 'cluster'),
     ...(process.argv.includes('--selftest') ? [mutants] : []),
-  ].map((begin, i) => delay(i * APART_MS).then(begin)));
+  ]).map((begin, i) => delay(i * APART_MS).then(begin)));
 } finally {
   if (isBrokenOff) await new Promise(() => undefined);
   for (const end of cleanups) end();

@@ -347,7 +347,8 @@ export const recordCases = [
       const client = await t.ready();
       const log = await t.log(client);
       const batch = buildBatch({ records: [
-        { value: null }, { value: '' }, { key: '', value: 'v' }, { headers: [], value: 'v' }, { key: '', headers: [], value: null }, { key: Buffer.alloc(65_535, 3), value: '' },
+        { value: null }, { value: '' }, { key: '', value: 'v' }, { headers: [], value: 'v' }, { key: '', headers: [], value: null },
+        { key: Buffer.alloc(Math.min(65_535, client.hello.max_batch - 200), 3), value: '' },
       ] });
       await client.ok('PRODUCE', put(log, batch));
       t.equal((await readAll(client, log))[0]!.bytes.subarray(40).toString('hex'), batch.subarray(40).toString('hex'), 'the batch that is read back');

@@ -2,7 +2,9 @@
 import { area } from '../engine/case.ts';
 import { batchOf } from '../wire/batch.ts';
 import { NONE, U64_MAX } from '../wire/layouts.ts';
-import { committedEnd, describe, fetch, holds, listPositions, notAnswered, produce, put } from './help.ts';
+import {
+  barrierBehind, committedEnd, describe, fetch, holds, listPositions, notAnswered, produce, put,
+} from './help.ts';
 
 const offset = area('offset', 'conditional');
 
@@ -122,7 +124,7 @@ export const fenceCases = [
         const id = client.request('FENCE', { log, token: 3n });
         const put1 = client.request('PUT_POSITION', { log, name: 'p', offset: 2n, expected: 1n });
         const put2 = client.request('PUT_POSITION', { log, name: 'p', offset: 3n, expected: 1n });
-        await client.barrier();
+        await barrierBehind(t, client, 3);
         notAnswered(t, client, id, 'a FENCE before its sync ended');
         notAnswered(t, client, put1, 'a PUT_POSITION before its sync ended');
         notAnswered(t, client, put2, 'POSITION_MISMATCH before what it was judged against is committed');

@@ -99,6 +99,18 @@ export async function waitingFetch(t: Context, client: Client, log: string, inpu
   return id;
 }
 
+/** Skips the case if the server may stop reading a connection before it has this many unanswered requests. */
+export function requireInflight(t: Context, client: Client, count: number): void {
+  const { max_inflight } = client.hello;
+  if (max_inflight >= count) return;
+  t.skip('limit:max_inflight', `the case needs a max_inflight of ${count}, not ${max_inflight}`);
+}
+
+/** Waits until the server has read `count` slow requests. It need not read a PING behind max_inflight of them. */
+export function barrierBehind(t: Context, client: Client, count: number): Promise<void> {
+  return client.hello.max_inflight > count ? client.barrier() : t.pause(300);
+}
+
 /** Demands that no answer to `id` has come yet. */
 export function notAnswered(t: Context, client: Client, id: number, what: string): void {
   const early = client.conn.inbox.find((frame) => frame.id === id && (frame.flags & 1) !== 0);

@@ -4,6 +4,7 @@ import type { Context, Transport } from '../engine/context.ts';
 import type { Endpoint } from '../net/conn.ts';
 import { Failure } from '../engine/failure.ts';
 import { batchOf } from '../wire/batch.ts';
+import { barrierBehind } from './help.ts';
 
 const define = area('http', 'http');
 
@@ -153,7 +154,7 @@ export const httpCases = [
       const log = await t.log(client);
       await t.hook('slowsync', { ms: 1_200 });
       client.request('PRODUCE', { log, batch: batchOf('keeps the connection open') });
-      await client.barrier();
+      await barrierBehind(t, client, 1);
       const stopping = t.hook('stop');
       try {
         await client.goaway(t.ms(10_000));

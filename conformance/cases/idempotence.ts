@@ -5,7 +5,7 @@ import type { Client } from '../net/client.ts';
 import { buildBatch } from '../wire/batch.ts';
 import { NONE, U64_MAX } from '../wire/layouts.ts';
 import type { ResponseOf } from '../wire/layouts.ts';
-import { committedEnd, fetch, holds, initProducer, produce, put } from './help.ts';
+import { committedEnd, fetch, holds, initProducer, produce, put, requireInflight } from './help.ts';
 
 const define = area('idem', 'idempotence');
 
@@ -110,6 +110,7 @@ export const idempotenceCases = [
   define('duplicate-waits-for-commit', 'OK with DUPLICATE is answered only when the original is committed.', 'IDEM-17',
     { needs: ['hook:slowsync'], exclusive: true, kills: ['srv:duplicate-before-commit'] }, async (t) => {
       const client = await t.ready();
+      requireInflight(t, client, 2);
       const other = await t.ready({ label: 'another connection' });
       const log = await t.log(client);
       const producer = await producerOf(client, log);

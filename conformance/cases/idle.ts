@@ -5,7 +5,7 @@ import type { Client } from '../net/client.ts';
 import { batchOf } from '../wire/batch.ts';
 import { errorByName } from '../wire/errors.ts';
 import { FLAG_RESPONSE, buildFrame, buildPreface } from '../wire/frame.ts';
-import { holds, produce, put, waitingFetch } from './help.ts';
+import { holds, produce, put, requireInflight, waitingFetch } from './help.ts';
 
 const define = area('idle', 'core');
 /** The shortest idle time that a server grants. */
@@ -141,6 +141,7 @@ export const stopCases = [
   stop('not-ready', 'While a server that stops finishes its requests, connections before HELLO end at once, and a preface that comes now is refused.', 'SESS-43 SESS-44 SESS-10',
     { needs: ['hook:slowsync'], exclusive: true, kills: ['srv:stop-keeps-handshakes'] }, async (t) => {
       const client = await t.ready();
+      requireInflight(t, client, 2);
       const log = await t.log(client);
       const silent = await t.connect({ label: 'before the preface' });
       const prefaced = await t.client({ label: 'before HELLO' });
@@ -170,11 +171,13 @@ export const stopCases = [
   stop('finishes-requests', 'What the server had read before its GOAWAY is finished and answered.', 'SESS-11',
     { exclusive: true, kills: ['srv:goaway-drops-inflight'] }, async (t) => {
       const client = await t.ready();
+      requireInflight(t, client, 2);
       const log = await t.log(client);
       // If the disk can be made slow, all of it is still in flight when the stop comes.
       if (t.target.hooks.has('slowsync')) await t.hook('slowsync', { ms: 700 });
       const sent: { id: number; value: string }[] = [];
-      for (let i = 0; i < 200; i++) {
+      // The server must also read the PING behind them.
+      for (let i = 0; i < Math.min(200, client.hello.max_inflight - 1); i++) {
         const value = `v${i}`;
         sent.push({ id: client.request('PRODUCE', put(log, batchOf(value.padEnd(2_000, '.')))), value });
       }
@@ -220,6 +223,7 @@ export const stopCases = [
   stop('later-requests', 'Requests after the GOAWAY of the server get SHUTTING_DOWN while it still reads; PING is answered as always.', 'SESS-14',
     { needs: ['hook:slowsync'], exclusive: true, kills: ['status:SHUTTING_DOWN', 'srv:draining-accepts'] }, async (t) => {
       const client = await t.ready();
+      requireInflight(t, client, 2);
       const log = await t.log(client);
       await t.hook('slowsync', { ms: 1_500 });
       const sentMs = performance.now();

@@ -185,8 +185,9 @@ export const tlsCases = [
       const client = await t.ready({ transport: 'tls' });
       const log = await t.log(client);
       await produce(client, log, 'one', 'two');
-      await produce(client, log, 'x'.repeat(100_000));
-      await holds(t, client, log, ['one', 'two', 'x'.repeat(100_000)]);
+      const large = 'x'.repeat(Math.min(100_000, client.hello.max_batch - 100));
+      await produce(client, log, large);
+      await holds(t, client, log, ['one', 'two', large]);
     }),
 
   define('far-plaintext', 'A plaintext preface from another address than loopback is refused with TLS_REQUIRED; TLS is taken.', 'TLS-16 PRE-8 PRE-9',

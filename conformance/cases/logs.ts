@@ -1,5 +1,6 @@
 // §8: names, log_uid, creating, deleting, describing and listing logs.
 import { area } from '../engine/case.ts';
+import { Inconclusive } from '../engine/failure.ts';
 import { batchOf, buildBatch, recordValues } from '../wire/batch.ts';
 import { tlv } from '../wire/codec.ts';
 import { CRITICAL } from '../wire/layouts.ts';
@@ -323,8 +324,13 @@ export const logCases = [
       const prefix = t.name('many').padEnd(190, 'm');
       // Enough entries of about 340 bytes to fill more than one frame, if that is at all possible here.
       const wanted = Math.ceil((least * 1.2) / 340);
-      if (wanted > 700 && !(t.target.limits.logs! > wanted + 100)) return listSmall(wanted);
-      for (let i = 0; i < wanted; i++) await t.log(client, { log: `${prefix}${i}`, durability: 3 });
+      if (wanted + 100 > (t.target.limits.logs ?? 800)) return listSmall(wanted);
+      for (let i = 0; i < wanted; i++) {
+        await t.log(client, { log: `${prefix}${i}`, durability: 3 }).catch((error: unknown) => {
+          if (error instanceof Inconclusive) listSmall(wanted);
+          throw error;
+        });
+      }
       const { logs, frames } = await listLogs(small, prefix);
       const names = Array.from({ length: wanted }, (_, i) => `${prefix}${i}`).sort();
       t.equal(logs.length, wanted, 'entries over all frames');
@@ -347,12 +353,16 @@ export const logCases = [
       for (let i = 0; i < limit - have; i++) {
         t.logs.push(`${prefix}-${i}`);
         ids.push(client.request('CREATE_LOG', { log: `${prefix}-${i}`, durability: 3 }));
-        if (ids.length >= 50) for (const id of ids.splice(0)) await client.okAnswer('CREATE_LOG', id, t.ms(20_000));
+        if (ids.length < 50 && i < limit - have - 1) continue;
+        for (const id of ids.splice(0)) {
+          t.equal((await client.answer('CREATE_LOG', id, t.ms(20_000))).status, 'OK', 'CREATE_LOG within the limit');
+        }
       }
-      for (const id of ids) await client.okAnswer('CREATE_LOG', id, t.ms(20_000));
       await client.refused('CREATE_LOG', { log: `${prefix}-over`, durability: 3 }, 'INVALID_ARGUMENT', { field: 'log', limit: BigInt(limit) });
       await client.ok('DELETE_LOG', { log: `${prefix}-0` });
-      await t.log(client, { log: `${prefix}-over`, durability: 3 });
+      t.logs.push(`${prefix}-over`);
+      const again = await client.call('CREATE_LOG', { log: `${prefix}-over`, durability: 3 });
+      t.equal(again.status, 'OK', 'CREATE_LOG after a deletion');
       for (let i = 1; i < 4; i++) await client.ok('DELETE_LOG', { log: `${prefix}-${i}` }); // room for the log of the liveness probe
     }),
 ];

@@ -2,7 +2,10 @@
 import { area } from '../engine/case.ts';
 import { demandError } from '../net/client.ts';
 import { batchOf, buildBatch } from '../wire/batch.ts';
-import { committedEnd, describe, fetch, holds, initProducer, logUid, notAnswered, produce, put, readAll, values } from './help.ts';
+import {
+  barrierBehind, committedEnd, describe, fetch, holds, initProducer, logUid, notAnswered, produce, put, readAll,
+  requireInflight, values,
+} from './help.ts';
 
 const define = area('produce', 'core');
 
@@ -46,7 +49,7 @@ export const produceCases = [
       await t.hook('slowsync', { ms: 1_500 });
       await t.within(1_500, 'the slow sync', async () => {
         const id = client.request('PRODUCE', put(log, batchOf('not yet')));
-        await client.barrier();
+        await barrierBehind(t, client, 1);
         notAnswered(t, client, id, 'a PRODUCE before its sync ended');
         t.equal(await values(reader, log), ['committed'], 'what a reader sees before the commit');
         t.equal(await committedEnd(reader, log), 1n, 'committed_end before the commit');
@@ -182,6 +185,8 @@ export const produceCases = [
       t.inTime(took < syncMs - 200, began, 'TIMEOUT after 500 ms', `${response.status} after ${Math.round(took)} ms`);
       demandError(response, 'PRODUCE', 'TIMEOUT');
       t.ok(took >= 450, 'TIMEOUT after 500 ms', `after ${Math.round(took)} ms`);
+      // The first PRODUCE may still count as in flight.
+      if (client.hello.max_inflight < 3) return t.note('max_inflight is too small to test the order of timeouts');
       // A later one with less time waits for the earlier one's time.
       const slow = client.request('PRODUCE', put(log, batchOf('second'), { timeout_ms: 4 * syncMs }));
       const hasty = client.request('PRODUCE', put(log, batchOf('third'), { timeout_ms: 1 }));
@@ -211,6 +216,7 @@ export const produceCases = [
   define('refusal-waits-for-commit', 'A refusal that depends on state is sent only when all that it was judged against is committed.', 'PROD-17 COND-3',
     { needs: ['hook:slowsync', 'feature:conditional'], exclusive: true, kills: ['srv:refusal-before-commit'] }, async (t) => {
       const client = await t.ready();
+      requireInflight(t, client, 2);
       const log = await t.log(client);
       const other = await t.ready({ label: 'another client' });
       await t.hook('slowsync', { ms: 1_500 });

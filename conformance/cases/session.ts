@@ -3,7 +3,9 @@ import { area } from '../engine/case.ts';
 import { batchOf } from '../wire/batch.ts';
 import { buildFrame } from '../wire/frame.ts';
 import { sizedBatch } from './batches.ts';
-import { committedEnd, fetch, holds, notAnswered, produce, put, values, waitingFetch } from './help.ts';
+import {
+  committedEnd, fetch, holds, notAnswered, produce, put, requireInflight, values, waitingFetch,
+} from './help.ts';
 
 const define = area('session', 'core');
 /** SL-SESS-8 and SL-SESS-42. */
@@ -38,6 +40,7 @@ export const sessionCases = [
   define('ping-overtakes-produce', 'A PING is answered while a PRODUCE before it waits for the disk.', 'SESS-4',
     { needs: ['hook:slowsync'], exclusive: true, kills: ['in-order-only'] }, async (t) => {
       const client = await t.ready();
+      requireInflight(t, client, 2);
       const log = await t.log(client);
       await t.hook('slowsync', { ms: 1_500 });
       const sentMs = performance.now();
@@ -79,7 +82,9 @@ export const sessionCases = [
     { kills: ['reset-on-goaway'] }, async (t) => {
       const client = await t.ready();
       await t.within(CLOSING_MS, 'the state CLOSING', async () => {
-        client.conn.write(Buffer.concat([buildFrame({ op: 3, id: 0, payload: Buffer.alloc(6) }), Buffer.alloc(512 * 1024, 0xaa)]));
+        // The server may stop discarding after one max_frame of bytes.
+        const excess = Buffer.alloc(Math.min(512 * 1024, client.hello.max_frame / 2), 0xaa);
+        client.conn.write(Buffer.concat([buildFrame({ op: 3, id: 0, payload: Buffer.alloc(6) }), excess]));
         await client.endedWith('MALFORMED');
         // A connection that was destroyed answers further bytes with a reset, which the write after that one sees.
         for (let i = 0; i < 8; i++) {

@@ -81,8 +81,14 @@ export class Guard {
   }
 
   async close(): Promise<void> {
-    await this.cleanUp([...this.probeLogs.values()]);
+    await this.deleteProbeLogs();
     await this.own.close();
+  }
+
+  /** The probes of earlier starts would use up a small limit of logs. */
+  private async deleteProbeLogs(): Promise<void> {
+    await this.cleanUp([...this.probeLogs.values()]);
+    this.probeLogs.clear();
   }
 
   private async checkCanary(): Promise<void> {
@@ -100,8 +106,9 @@ export class Guard {
   private async probe(t: Context): Promise<void> {
     const mark = `probe ${t.caseId} ${performance.now()}`;
     try {
-      const client = await this.own.ready({ label: 'liveness probe' });
       const { starts } = this.run;
+      if (!this.probeLogs.has(starts)) await this.deleteProbeLogs();
+      const client = await this.own.ready({ label: 'liveness probe' });
       const log = this.probeLogs.get(starts) ?? (await this.own.log(client, { log: `probe-${this.run.runId}-${this.label}-${starts}` }));
       this.probeLogs.set(starts, log);
       const ack = await client.ok('PRODUCE', { log, batch: batchOf(mark) });

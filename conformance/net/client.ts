@@ -1,6 +1,6 @@
 // A client of plane C for cases: preface and HELLO, requests by name, answers decoded strictly, and
 // errors checked against the table of §11. Sends wrong things as readily as right ones.
-import { Failure, show, UnexpectedStatus } from '../engine/failure.ts';
+import { Failure, Inconclusive, show, UnexpectedStatus } from '../engine/failure.ts';
 import type { Rules } from '../engine/rules.ts';
 import { BatchError, parseBatches } from '../wire/batch.ts';
 import type { Batch } from '../wire/batch.ts';
@@ -44,6 +44,9 @@ export interface RequestOptions {
 const JOINED_IDS = 0xf000_0000;
 /** idle_ms that means never: no PING disturbs a case. */
 export const NEVER = 0xffff_ffff;
+
+/** A server may have any limit of logs (SL-LOG-21). With this many, no case is inconclusive for lack of logs. */
+export const LOGS_NEEDED = 64;
 
 export function decodeAnswerError(frame: Frame): ErrorAnswer {
   try {
@@ -169,6 +172,10 @@ export class Client {
 
   async okAnswer<K extends OpName>(name: K, id: number, ms?: number): Promise<Answer<K>> {
     const answer = await this.answer(name, id, ms);
+    const { field, limit } = answer.error?.tlvs ?? {};
+    if (name === 'CREATE_LOG' && answer.status === 'INVALID_ARGUMENT' && field === 'log' && limit !== undefined) {
+      throw new Inconclusive(`the server allows only ${limit} logs; the suite needs room for ${LOGS_NEEDED}`);
+    }
     if (answer.error) throw new UnexpectedStatus(`the answer to ${name}`, 'OK', `${answer.status}: ${answer.error.message}`, answer.status);
     return answer;
   }

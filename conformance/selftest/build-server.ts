@@ -18,6 +18,11 @@ const SCENERY: readonly Patch[] = [
     file: 'src/text/units.ts', find: 'export function isLoopback(host: string): boolean {',
     replace: "export function isLoopback(host: string): boolean {\n  if (host.replace('::ffff:', '') === process.env.SIDELOG_FAR && !MUT('far-is-near')) return false;",
   },
+  // sidelog reads a PING behind max_inflight requests, which a server need not do. At the smallest limit, it does not.
+  {
+    file: 'src/wire/session/session.ts', find: '#isRequest(frame: FrameReader): boolean {',
+    replace: '#isRequest(frame: FrameReader): boolean {\n    if (this.config.maxInflight === 1) return true;',
+  },
 ];
 
 const BANNER = `${PRELUDE}

@@ -12,7 +12,7 @@ const NODES = 3;
 /** The test build looks for new cuts every 20 ms. */
 const CUT_SEEN_MS = 60;
 
-export interface OwnClusterOptions extends Omit<OwnServerOptions, 'name' | 'port' | 'flags' | 'tls'> {
+export interface OwnClusterOptions extends Omit<OwnServerOptions, 'name' | 'port' | 'tls'> {
   readonly ports: readonly number[];
 }
 
@@ -38,6 +38,7 @@ export class OwnCluster implements Hooks {
     writeFileSync(secret, `${'5e'.repeat(32)}\n`, { mode: 0o600 });
     const addresses = ports.map((port) => `127.0.0.1:${port}`).join(',');
     const flags = ['--cluster-secret-file', secret, '--join', addresses, '--bootstrap-expect', String(ports.length)];
+    flags.push(...(options.flags ?? []));
     this.nodes = ports.map((port, i) => new OwnServer({ ...shared, folder: join(folder, `n${i + 1}`), port, name: `n${i + 1}`, tls: false, flags }));
     // After the nodes, which end first.
     this.release = onExit(() => {

@@ -1,11 +1,13 @@
 // Our own server as a target for `run`, and the command behind its hooks.
 //   init FOLDER [--test-build] [--no-tls | --cluster | --guarded]   makes FOLDER/target.json and starts the server, or three
+//     --smallest-limits            sets every limit to its minimum
 //   HOOK FOLDER [name=value ...]   what target.json calls
 //   end FOLDER                     kills the server and removes FOLDER
 // Build it with `node conformance/build.mjs`; it lies in build/conformance/target.mjs then.
 import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import { endInOrder } from '../engine/ending.ts';
+import { LOGS_NEEDED } from '../net/client.ts';
 import { HOOK_NAMES } from '../engine/hooks.ts';
 import type { HookName } from '../engine/hooks.ts';
 import { buildTestServer } from '../selftest/build-server.ts';
@@ -19,6 +21,18 @@ const VARS: Partial<Record<HookName, string[]>> = {
   topic: ['log={log}'], unfence: ['log={log}'], mirror: ['log={log}', 'source={source}'],
 };
 
+/**
+ * The minimums of §12. The other limits there are fixed, or at their minimum by default. The limit of logs has no
+ * minimum, so it is the number that the suite needs.
+ */
+const SMALLEST_LIMITS = {
+  flags: [
+    '--max-batch', '64KiB', '--max-frame', '72KiB', '--max-inflight', '1', '--idle', '5s', '--segment-bytes', '1MiB',
+    '--max-logs', String(LOGS_NEEDED),
+  ],
+  limits: { logs: LOGS_NEEDED },
+};
+
 function serverOf(options: OwnServerOptions | OwnClusterOptions): OwnServer | OwnCluster {
   return 'ports' in options ? new OwnCluster(options) : new OwnServer(options);
 }
@@ -30,7 +44,7 @@ async function main([action, where, ...rest]: string[]): Promise<void> {
   if (action === 'init') {
     const isTestBuild = rest.includes('--test-build');
     const program = isTestBuild ? await buildTestServer(process.cwd()) : resolve('dist/sidelog.cjs');
-    const common = { folder, program, isTestBuild };
+    const common = { folder, program, isTestBuild, ...(rest.includes('--smallest-limits') ? SMALLEST_LIMITS : {}) };
     const options = rest.includes('--cluster') ? { ...common, ports: await freePorts() } : { ...common, tls: !rest.includes('--no-tls'), isGuarded: rest.includes('--guarded') };
     const server = serverOf(options);
     writeFileSync(settings, JSON.stringify(options));
