@@ -818,11 +818,12 @@ export const AREAS = {
       'conformance/test/broken-mutants',
       'conformance/test/cli',
       'conformance/test/clients',
+      'conformance/test/correct-servers',
       'conformance/test/inconclusive',
       'conformance/test/run',
     ],
     long: ['conformance/selftest', 'conformance/test/ending', 'conformance/test/unknown-outcomes'],
-    steps: ['conformance', 'clients', 'extension-mutants', 'conformance-mutants'],
+    steps: ['conformance', 'clients', 'extension-mutants', 'conformance-mutants', 'conformance-smallest-limits'],
   },
   simulator: {
     tests: ['test/sim/', 'test/planted/', 'test/search/'],

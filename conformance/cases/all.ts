@@ -24,6 +24,7 @@ import { pressureCases } from './pressure.ts';
 import { produceCases } from './produce.ts';
 import { readCases } from './read.ts';
 import { requestCases } from './requests.ts';
+import { restartCases } from './restarts/index.ts';
 import { budgetCases } from './budget.ts';
 import { scheduleCases } from './schedules/index.ts';
 import { sessionCases } from './session.ts';
@@ -44,6 +45,6 @@ export const allCases: readonly Case[] = [
   ...originCases, ...groupCases, ...jobCases,
   ...idempotencyKeyCases, ...keyIndexCases, ...scheduleCases, ...budgetCases, ...compactionCases,
   ...likeProduceCases, ...logStateCases, ...extensionOpCases,
-  ...httpCases, ...tlsCases, ...peerCases, ...authCases, ...stopCases, ...durabilityCases, ...clusterCases,
-  ...clusterFeatureCases, ...alwaysCases,
+  ...httpCases, ...tlsCases, ...peerCases, ...authCases, ...stopCases, ...durabilityCases,
+  ...restartCases, ...clusterCases, ...clusterFeatureCases, ...alwaysCases,
 ];

@@ -210,24 +210,6 @@ export const durabilityCases = [
       t.equal((await produce(again, log, 'next')).base_offset, 1n, 'the offset of the next record');
     }),
 
-  define('damage-is-not-sent', 'A batch on disk whose checksums do not match is never sent: its range is answered with DATA_LOSS.', 'DUR-10',
-    { needs: ['hook:damage', 'hook:stop'], exclusive: true, kills: ['srv:damaged-body-served', 'status:DATA_LOSS'] }, async (t) => {
-      const client = await t.ready();
-      const log = await t.log(client);
-      for (let i = 0; i < 20; i++) await produce(client, log, `record number ${i} `.repeat(20));
-      t.disruptive = true;
-      await t.hook('stop');
-      await t.hook('damage', { log });
-      await t.start();
-      const again = await t.ready({ label: 'after the damage' });
-      const answer = await again.call('FETCH', { log, from: 1, max_bytes: 1 << 20 });
-      // A server that knows of the damage may also refuse at the first touch; what it may not do is send it.
-      if (answer.error === null) t.ok(answer.fields.batches.length === 0, 'no batch out of a damaged range', 'batches');
-      else t.equal([answer.status, answer.error.class], ['DATA_LOSS', 8], 'the answer to a read of a damaged range');
-      const other = await t.log(again);
-      await produce(again, other, 'other logs go on');
-    }),
-
   define('failed-sync', 'After a sync failed nothing is acked any more: LEADERSHIP_LOST for what is in flight, LOG_STOPPED after that.', 'DUR-11 PROD-21',
     { needs: ['hook:failsync', 'hook:kill'], exclusive: true, kills: ['status:LOG_STOPPED', 'status:LEADERSHIP_LOST', 'srv:ack-after-failed-sync'] }, async (t) => {
       const client = await t.ready();

@@ -2,7 +2,7 @@
 import { area } from '../engine/case.ts';
 import type { Context } from '../engine/context.ts';
 import type { Client } from '../net/client.ts';
-import { batchOf, buildBatch } from '../wire/batch.ts';
+import { BATCH_HEADER_SIZE, batchOf, buildBatch, editBatch } from '../wire/batch.ts';
 import { tlv } from '../wire/codec.ts';
 import { CRITICAL } from '../wire/layouts.ts';
 import type { LogEntry, Tlv } from '../wire/layouts.ts';
@@ -59,20 +59,27 @@ export const alterCases = [
 
 const retention = area('retention', 'core');
 
+const FIRST_CLIENT_TIME_AT = BATCH_HEADER_SIZE + 5;
+
 /** Writes `n` batches of `size` bytes. */
-async function fill(client: Client, log: string, n: number, size = 65_536): Promise<void> {
-  const ids = Array.from({ length: n }, () => client.request('PRODUCE', put(log, sizedBatch(size))));
+async function fill(client: Client, log: string, n: number, size = 65_536, time = 0n): Promise<void> {
+  const batch = editBatch(sizedBatch(size), (copy) => copy.writeBigUInt64BE(time, FIRST_CLIENT_TIME_AT));
+  const ids = Array.from({ length: n }, () => client.request('PRODUCE', put(log, batch)));
   for (const id of ids) await client.okAnswer('PRODUCE', id, 30_000);
 }
 
 export const retentionCases = [
   retention('none', 'With retain_bytes and retain_ms 0, or large enough, nothing is removed.', 'LOG-45 LOG-43 LOG-44',
-    { slow: true, kills: ['srv:retention-ignores-settings', 'answer:DESCRIBE_LOG.log_start'] }, async (t) => {
+    {
+      slow: true,
+      kills: ['srv:retention-ignores-settings', 'srv:retention-by-client-time', 'answer:DESCRIBE_LOG.log_start'],
+    }, async (t) => {
       const client = await t.ready();
       const kept = await t.log(client, { segment_bytes: MiB });
       const byAge = await t.log(client, { segment_bytes: MiB, retain_ms: 86_400_000n });
       const bySize = await t.log(client, { segment_bytes: MiB, retain_bytes: 1_000n * MiB });
-      for (const log of [kept, byAge, bySize]) await fill(client, log, 48);
+      // The client_time is far older than retain_ms, and a server must not trust it.
+      for (const log of [kept, byAge, bySize]) await fill(client, log, 48, 65_536, 1_000_000_000_000n);
       await t.pause(65_000);
       await fill(client, kept, 1);
       for (const log of [kept, byAge, bySize]) t.equal((await describe(client, log)).log_start, 0n, 'log_start after a minute');
@@ -103,7 +110,7 @@ export const retentionCases = [
     }),
 
   retention('by-age', 'A record is not removed before it has been stored for retain_ms.', 'LOG-43',
-    { slow: true, kills: ['srv:retention-one-check-early'] }, async (t) => {
+    { slow: true, kills: ['srv:retention-one-check-early', 'srv:retention-by-client-time'] }, async (t) => {
       const client = await t.ready();
       // This is not a multiple of a likely interval between a server's checks.
       const retainMs = 7_700;
@@ -112,7 +119,9 @@ export const retentionCases = [
       const sentMs: number[] = [];
       do {
         sentMs.push(performance.now());
-        await produce(client, log, 'x');
+        // A record's age does not depend on its client_time, which is unset, ancient or a day old here.
+        const time = [0n, 1n, BigInt(Date.now() - 86_400_000)][sentMs.length % 3];
+        await client.ok('PRODUCE', put(log, buildBatch({ records: [{ value: 'x', time }] })));
         await t.pause(250);
         const removed = Number((await describe(client, log)).log_start) - 1;
         const ageMs = Math.round(performance.now() - (sentMs[removed] ?? -Infinity));

@@ -10,6 +10,7 @@ import { tableStartMutants } from './mutants/table-start.ts';
 import { logStateMutants } from './mutants/log-states.ts';
 import { groupMutants } from './mutants/groups/index.ts';
 import { listenerMutants } from './mutants/listener.ts';
+import { restartMutants } from './mutants/restarts.ts';
 import { replicaMutants } from './mutants-replica.ts';
 import { jobMutants } from './mutants/jobs/index.ts';
 import { scheduleMutants } from './mutants/schedules/index.ts';
@@ -31,6 +32,7 @@ export const patches: readonly Fault[] = [
   ...logStateMutants,
   ...listenerMutants,
   ...boundaryMutants,
+  ...restartMutants,
 ];
 
 /** The faults of the table, by the names that cases use: `srv:` and its own. */
