@@ -48,6 +48,8 @@ export interface ConnectOptions {
   readonly tls?: tls.ConnectionOptions;
   readonly label?: string;
   readonly mode?: WriteMode;
+  /** How long each response may take. It is not scaled. */
+  readonly patienceMs?: number;
 }
 
 export interface ReadyOptions extends ConnectOptions {
@@ -104,7 +106,7 @@ export class Context {
       tls: transport === 'tls' ? { ALPNProtocols: ['sidelog/1'], ...tlsOptions(this.target), ...options.tls } : undefined,
       label: options.label ?? `connection ${this.conns.length + 1}`,
       began: this.began,
-      patienceMs: this.ms(PATIENCE_MS),
+      patienceMs: options.patienceMs ?? this.ms(PATIENCE_MS),
       bytewise: (options.mode ?? this.mode) === 'bytes',
     });
     this.conns.push(conn);

@@ -16,6 +16,7 @@ const BUGS = [
   'group-dying-job-frees-key',
   'growth-takes-no-lock',
   'series-ignored',
+  'append-time-not-recovered',
 ];
 
 export const WITHOUT_ASSERTIONS: Patch = {

@@ -7,7 +7,7 @@ import { batchOf } from '../../wire/batch.ts';
 import { FROM, produce, put } from '../help.ts';
 import { expectBatch } from './check-records.ts';
 import type { StoredBatch } from './model.ts';
-import { RestartedServer } from './server.ts';
+import { connect, RestartedServer } from './server.ts';
 import { fill } from './steps.ts';
 import { TrackedLog } from './tracked-log.ts';
 
@@ -27,7 +27,7 @@ const LAST: Layout = { before: 4, after: 0 };
 
 /** Writes one log for each layout, and damages them while the server is stopped. */
 async function damagedLogs(t: Context, layouts: readonly Layout[]): Promise<TrackedLog[]> {
-  const server = new RestartedServer(t, await t.ready(), false);
+  const server = new RestartedServer(t, await connect(t, 'first'), false);
   const logs = layouts.map((_, i) => new TrackedLog(server, t.name(), t.random.fork(`log ${i}`)));
   for (const [i, { before, after, hasMoreSegments }] of layouts.entries()) {
     await logs[i]!.create();
@@ -38,7 +38,7 @@ async function damagedLogs(t: Context, layouts: readonly Layout[]): Promise<Trac
   await t.hook('stop');
   for (const { name } of logs) await t.hook('damage', { log: name });
   await t.start();
-  server.client = await t.ready({ label: 'after the damage' });
+  server.client = await connect(t, 'after the damage');
   return logs;
 }
 
@@ -112,7 +112,7 @@ export const damageCases = [
       await produce(server.client, await t.log(server.client), 'other logs continue');
       // A server that has noticed the damage may store the consequences, and load them at its next start.
       await t.restart('stop');
-      server.client = await t.ready({ label: 'after another restart' });
+      server.client = await connect(t, 'after another restart');
       await expectNoSilentLoss(logs);
     },
   ),

@@ -6,7 +6,7 @@ import type { Context } from '../../engine/context.ts';
 import { TimingFailure } from '../../engine/failure.ts';
 import { listLogs } from '../help.ts';
 import { checkLog, checkPositions } from './check-state.ts';
-import { type Ending, RestartedServer } from './server.ts';
+import { connect, type Ending, RestartedServer } from './server.ts';
 import type { Shape } from './shapes.ts';
 import { appendSome, randomSteps } from './steps.ts';
 import { TrackedLog } from './tracked-log.ts';
@@ -42,7 +42,7 @@ export class Sequence {
 
   static async begin(t: Context, shapes: readonly Shape[], crashes: boolean): Promise<Sequence> {
     if (t.target.endpoints.length > 1) t.skip('single-node', 'the case needs a single node');
-    const sequence = new Sequence(new RestartedServer(t, await t.ready(), crashes), shapes);
+    const sequence = new Sequence(new RestartedServer(t, await connect(t, 'first'), crashes), shapes);
     await sequence.#forEach(({ log, shape }) => log.create(shape.settings));
     return sequence;
   }

@@ -6,6 +6,13 @@ import type { InputOf, OpName, ResponseOf } from '../../wire/layouts.ts';
 
 export type Ending = 'stop' | 'kill' | 'powerloss';
 
+/** Concurrent writes wait for each other on a slow disk, and these cases do not test latency. */
+const RESPONSE_TIMEOUT_MS = 20_000;
+
+export function connect(t: Context, label: string): Promise<Client> {
+  return t.ready({ label, patienceMs: Math.max(RESPONSE_TIMEOUT_MS, t.ms(RESPONSE_TIMEOUT_MS)) });
+}
+
 export class RestartedServer {
   readonly t: Context;
   client: Client;
@@ -61,7 +68,7 @@ export class RestartedServer {
     } finally {
       this.client.conn.destroy();
     }
-    this.client = await this.t.ready({ label: `after ${how}` });
+    this.client = await connect(this.t, `after ${how}`);
   }
 
   async #identity(): Promise<unknown[]> {

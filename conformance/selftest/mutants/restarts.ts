@@ -44,8 +44,8 @@ export const restartMutants = [
     {
       name: 'append-time-not-recovered',
       bug: 'after a restart, append_time follows the clock back',
-      at: '«»const index = this.append(buffer, start, end, appendTime, end - start);',
-      code: 'if (this.isRecovered) appendTime = Date.now()',
+      at: 'const appendTime = «this.nextAppendTime»;',
+      code: 'this.isRecovered ? Date.now() : this.nextAppendTime',
     },
     {
       name: 'retention-by-client-time',
