@@ -8,7 +8,9 @@ import type { Answer, Client } from '../net/client.ts';
 import { batchOf } from '../wire/batch.ts';
 import { tlv, u64 } from '../wire/codec.ts';
 import { OUTCOME_UNKNOWN } from '../wire/errors.ts';
-import { describe, fetch, initProducer, listPositions, logUid, NONE, produce, put, values } from './help.ts';
+import {
+  describe, fetch, initProducer, listPositions, logUid, NONE, produce, put, requireInflight, values,
+} from './help.ts';
 import { owned, producerOf } from './idempotence.ts';
 import { clusterCase, IN_A_CHANGE } from './nodes.ts';
 import type { Led, Nodes } from './nodes.ts';
@@ -248,7 +250,9 @@ const asking = [
 const changing = [
   clusterCase('order-over-transfers', 'PRODUCEs of one connection keep their order while the lead goes from node to node.', 'CLUS-30 CLUS-26 CLUS-22',
     { needs: ['feature:transfer-leader'], slow: true, kills: ['status-after-effect'] }, (t, nodes) => writtenDuring(t, nodes, async ({ log, others }) => {
-      for (let i = 0; i < 6; i++) await (await nodes.at(others[0]!)).call('TRANSFER_LEADER', { log, node: '' });
+      // On a writer's connection, the request would wait behind all PRODUCEs beyond max_inflight.
+      const admin = await t.ready({ endpoint: others[0]!, label: 'admin' });
+      for (let i = 0; i < 6; i++) await admin.call('TRANSFER_LEADER', { log, node: '' });
     })),
 
   clusterCase('leader-stops', 'When the leader is stopped, a client at another node hears neither SHUTTING_DOWN nor anything untrue.', 'CLUS-28 CLUS-30',
@@ -296,6 +300,7 @@ const changing = [
     { needs: ['hook:partition', 'hook:heal', 'feature:idempotence'], exclusive: true, kills: ['status:LEADERSHIP_LOST', 'srv:lease-answered-as-read'] }, async (t, nodes) => {
       const { log, leader } = await nodes.log();
       const client = await nodes.at(leader);
+      requireInflight(t, client, 4);
       await produce(client, log, 'first');
       const producer = await producerOf(client, log);
       await nodes.hold(leader, 'partition');
