@@ -823,7 +823,13 @@ export const AREAS = {
       'conformance/test/run',
     ],
     long: ['conformance/selftest', 'conformance/test/ending', 'conformance/test/unknown-outcomes'],
-    steps: ['conformance', 'clients', 'extension-mutants', 'conformance-mutants', 'conformance-smallest-limits'],
+    steps: [
+      'conformance',
+      'clients',
+      'extension-mutants',
+      'conformance-mutants',
+      'conformance-smallest-limits',
+    ],
   },
   simulator: {
     tests: ['test/sim/', 'test/planted/', 'test/search/'],
