@@ -10,7 +10,7 @@ import { join } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
 
 const OUT = 'build/conformance';
-const ALL = 'core, tls, idempotence, conditional, streaming, durability (L3), http, peer-refusal, origin, groups, jobs, schedules, idempotency, keys, outcomes, cron, schedule-ids, budget, append-id-check, attempts, follow-key, fair, job-search, compaction, table-start';
+const ALL = 'core, tls, idempotence, conditional, streaming, durability (L3), http, peer-refusal, origin, groups, jobs, schedules, idempotency, keys, outcomes, cron, schedule-ids, budget, append-id-check, attempts, follow-key, fair, job-search, compaction, table-start, prev-term';
 /** A run begins with its busiest part, and has cases there whose limits the protocol sets. So the next one begins this much later. */
 const APART_MS = 20_000;
 const SMALLEST = '--smallest-limits';

@@ -5,6 +5,7 @@ import { authCases } from './auth.ts';
 import { batchCases, recordCases } from './batches.ts';
 import { clusterCases } from './cluster.ts';
 import { clusterFeatureCases } from './cluster-features.ts';
+import { rollbackCases } from './rollback.ts';
 import { compactionCases } from './compaction/index.ts';
 import { expectedOffsetCases, fenceCases, positionCases } from './conditional.ts';
 import { durabilityCases } from './durability.ts';
@@ -44,6 +45,7 @@ export const allCases: readonly Case[] = [
   ...idempotenceCases, ...expectedOffsetCases, ...fenceCases, ...positionCases, ...streamingCases,
   ...originCases, ...groupCases, ...jobCases,
   ...idempotencyKeyCases, ...keyIndexCases, ...scheduleCases, ...budgetCases, ...compactionCases,
+  ...rollbackCases,
   ...likeProduceCases, ...logStateCases, ...extensionOpCases,
   ...httpCases, ...tlsCases, ...peerCases, ...authCases, ...stopCases, ...durabilityCases,
   ...restartCases, ...clusterCases, ...clusterFeatureCases, ...alwaysCases,

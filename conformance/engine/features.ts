@@ -29,6 +29,7 @@ const FEATURE_PROBES: Readonly<Record<Feature, readonly [OpName, object]>> = {
   'job-search': ['FIND_JOBS', { group: 'g', states: 1 }],
   compaction: ['DESCRIBE_COMPACTION', {}],
   'table-start': ['DESCRIBE_COMPACTION', {}],
+  'prev-term': ['FETCH', {}],
 };
 const NO_LOG = 'no-such-log-anywhere';
 

@@ -6,6 +6,7 @@ import { namesIn } from '../../test/planted/plant.ts';
 import type { Patch } from '../../test/planted/plant.ts';
 import { boundaryMutants } from './mutants/boundaries.ts';
 import { compactionMutants } from './mutants/compaction.ts';
+import { prevTermMutants } from './mutants/prev-term.ts';
 import { tableStartMutants } from './mutants/table-start.ts';
 import { logStateMutants } from './mutants/log-states.ts';
 import { groupMutants } from './mutants/groups/index.ts';
@@ -28,7 +29,7 @@ export const patches: readonly Fault[] = [
   ...jobMutants,
   ...groupMutants,
   ...compactionMutants,
-  ...tableStartMutants,
+  ...tableStartMutants, ...prevTermMutants,
   ...logStateMutants,
   ...listenerMutants,
   ...boundaryMutants,

@@ -18,7 +18,7 @@ export type Profile =
   | Feature;
 
 /** The profiles of version 1.1, with the feature bit that makes their ops known. */
-export const FEATURE_BITS = { origin: 1n, groups: 2n, jobs: 4n, schedules: 8n, idempotency: 16n, keys: 32n, outcomes: 128n, cron: 64n, 'schedule-ids': 256n, budget: 512n, 'append-id-check': 1024n, attempts: 2048n, 'follow-key': 4096n, fair: 8192n, 'job-search': 16384n, compaction: 32768n, 'table-start': 65536n } as const;
+export const FEATURE_BITS = { origin: 1n, groups: 2n, jobs: 4n, schedules: 8n, idempotency: 16n, keys: 32n, outcomes: 128n, cron: 64n, 'schedule-ids': 256n, budget: 512n, 'append-id-check': 1024n, attempts: 2048n, 'follow-key': 4096n, fair: 8192n, 'job-search': 16384n, compaction: 32768n, 'table-start': 65536n, 'prev-term': 131072n } as const;
 export type Feature = keyof typeof FEATURE_BITS;
 export const FEATURES = Object.keys(FEATURE_BITS) as Feature[];
 export const ALL_FEATURE_BITS = FEATURES.reduce((bits, feature) => bits | FEATURE_BITS[feature], 0n);

@@ -9,6 +9,7 @@ export const PARTITIONS = 3;
 
 export const IN_REQUESTS: readonly AddedTlv[] = [
   ['FETCH_KEY', 3, 'max_wait_ms', 'follow-key'],
+  ['PUT_POSITION', 3, 'prev_term', 'prev-term'],
   ['CREATE_GROUP', 16, 'backlog', 'jobs'],
   ['CLAIM', 16, 'worker_name', 'jobs'],
   ['EXTEND', 16, 'worker_name', 'jobs'],
@@ -23,6 +24,9 @@ export const IN_REQUESTS: readonly AddedTlv[] = [
 
 export const IN_RESPONSES: readonly AddedTlv[] = [
   ['DESCRIBE_LOG', PARTITIONS, 'partitions', null],
+  ['FETCH', 3, 'prev_term', 'prev-term'],
+  ['SUBSCRIBE', 3, 'prev_term', 'prev-term'],
+  ['LIST_POSITIONS', 9, 'kafka_groups', null],
   ['CREATE_GROUP', 16, 'backlog', 'jobs'],
   ['DEFINE_GROUP', 16, 'backlog', 'jobs'],
   ['CLAIM', 16, 'timeout_ms', 'jobs'],
@@ -31,7 +35,9 @@ export const IN_RESPONSES: readonly AddedTlv[] = [
   ['INSPECT_GROUPS', 17, 'fairness', 'fair'],
   ['INSPECT_GROUPS', 18, 'lanes', 'fair'],
   ['JOB_STATUS', 16, 'completion', 'attempts'],
+  ['JOB_STATUS', 17, 'snooze_reason', 'attempts'],
   ['DESCRIBE_BUDGET', 1, 'compacted', 'compaction'],
+  ['DESCRIBE_BUDGET', 2, 'mirror_loading', null],
   ['FETCH_KEY', 3, 'first_is_copy', 'compaction'],
   ['DESCRIBE_COMPACTION', 1, 'table_start', 'table-start'],
   ['DESCRIBE_COMPACTION', 2, 'keyless_retained', 'table-start'],

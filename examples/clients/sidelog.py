@@ -109,6 +109,7 @@ class Feature(enum.IntFlag):
     JOB_SEARCH = 16384
     COMPACTION = 32768
     TABLE_START = 65536
+    PREV_TERM = 131072
 
 
 @functools.lru_cache(maxsize=None)

@@ -6,9 +6,9 @@ import type { ServerFeatures, ServerInfo } from './types.ts';
 
 export type Feature = keyof ServerFeatures;
 
-/** No call requires `attempts` or `tableStart`, so the client does not report them. */
+/** No call requires `attempts`, `tableStart` or `prevTerm`, so the client does not report them. */
 const REPORTED = FEATURE_NAMES.filter(
-  (name): name is Feature => name !== 'attempts' && name !== 'tableStart',
+  (name): name is Feature => name !== 'attempts' && name !== 'tableStart' && name !== 'prevTerm',
 );
 
 export function featuresOf(bits: number): ServerFeatures {

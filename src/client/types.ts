@@ -102,7 +102,7 @@ export interface ServerInfo {
 }
 
 /** What older servers lack. A call that needs it fails there with UNSUPPORTED_FEATURE, and sends nothing. */
-export interface ServerFeatures extends Omit<FeatureFlags, 'attempts' | 'tableStart'> {}
+export interface ServerFeatures extends Omit<FeatureFlags, 'attempts' | 'tableStart' | 'prevTerm'> {}
 
 export type CompressionName = 'none' | 'gzip' | 'zstd';
 export type DurabilityName = 'fsync' | 'interval' | 'memory';

@@ -113,6 +113,14 @@ export const FEATURE_TABLE = {
     noun: 'the table start of compacted logs',
     isForwarded: true,
   },
+  prevTerm: {
+    bit: 17,
+    specName: 'prev-term',
+    description:
+      'A log without fsync reports the term before a read, and checks it when a position is stored.',
+    noun: 'the terms with which a reader detects a rollback',
+    isForwarded: true,
+  },
 } as const satisfies Record<string, FeatureRow>;
 
 export type FeatureName = keyof typeof FEATURE_TABLE;

@@ -63,7 +63,7 @@ export const mirrorBugs: readonly Patch[] = [
   },
   {
     file: 'src/features/mirrors/task.ts',
-    find: 'await copy.committed(); if (position',
+    find: 'await copy.committed(); if ( position',
     replace: `if (!MUT('mirror-reports-uncommitted'))
       await copy.committed(); if (position`,
   },

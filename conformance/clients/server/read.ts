@@ -4,7 +4,7 @@ import type { MockLog } from '../../mock/store.ts';
 import { tlv, u64 } from '../../wire/codec.ts';
 import { TLV_NUMBER } from '../../wire/errors.ts';
 import type { RequestOf, Tlv } from '../../wire/layouts.ts';
-import { LAYOUTS } from '../../wire/layouts.ts';
+import { FEATURE_BITS, LAYOUTS } from '../../wire/layouts.ts';
 import { READ_FLAGS } from '../../wire/names.ts';
 import { type History, type OffsetRange, TLV_PREV_TERM } from './history.ts';
 import type { Fields, Request } from './request.ts';
@@ -129,7 +129,8 @@ export class ScriptedRead {
   #head(): Fields {
     const ext = this.#request.tlv(TLV_NUMBER.log_uid) ? [] : [tlv(TLV_NUMBER.log_uid, this.#log.uid)];
     const term = this.#next === this.#log.start ? 0n : this.#history.termAt(this.#next! - 1n);
-    if (this.#history.canRollBack) ext.push(tlv(TLV_PREV_TERM, u64(term)));
+    const isActive = (this.#request.connection.features & FEATURE_BITS['prev-term']) !== 0n;
+    if (isActive && this.#history.canRollBack) ext.push(tlv(TLV_PREV_TERM, u64(term)));
     return { start_offset: this.#next, log_start: this.#log.start, committed_end: this.#end, ext };
   }
 

@@ -46,7 +46,8 @@ export class ScriptedServer {
     minor: 1,
     max_frame: 17 << 20,
     idle_ms: 600_000,
-    features: FEATURE_BITS.groups | FEATURE_BITS.idempotency | FEATURE_BITS.schedules,
+    features:
+      FEATURE_BITS.groups | FEATURE_BITS.idempotency | FEATURE_BITS.schedules | FEATURE_BITS['prev-term'],
     cluster_id: this.store.clusterId,
     max_batch: 1 << 20,
     max_inflight: 1024,

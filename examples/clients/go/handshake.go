@@ -39,7 +39,8 @@ func (c *Client) greet(ctx context.Context, made *connection, expected clusterID
 	const minor, serversIdleTime, tlvGrease = 1, 0, 0x0a0a
 	const features = featureGroups | featureJobs | featureSchedules | featureIdempotency |
 		featureKeys | featureCron | featureOutcomes | featureScheduleIDs | featureBudget | featureAppendIDCheck |
-		featureAttempts | featureFollowKey | featureFair | featureJobSearch | featureCompaction | featureTableStart
+		featureAttempts | featureFollowKey | featureFair | featureJobSearch | featureCompaction | featureTableStart |
+		featurePrevTerm
 	var wantsToken bool
 	grease := message{}.u16(tlvGrease).sized([]byte{byte(rand.Uint32())})
 	limits := message{}.u16(minor).u32(maxFrame).u32(serversIdleTime).u64(features)

@@ -67,7 +67,7 @@ const (
 	featureKeys, featureCron, featureOutcomes, featureScheduleIDs    = 32, 64, 128, 256
 	featureBudget, featureAppendIDCheck, featureAttempts             = 512, 1024, 2048
 	featureFollowKey, featureFair, featureJobSearch                  = 4096, 8192, 16384
-	featureCompaction, featureTableStart                             = 32768, 65536
+	featureCompaction, featureTableStart, featurePrevTerm            = 32768, 65536, 131072
 
 	flagResponse, flagMore    = 1, 2
 	tlvLogUID, tlvCritical    = 2, 0x8000

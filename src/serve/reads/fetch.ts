@@ -6,6 +6,7 @@ import { indexToServe, readCachedData, readStoredData, termBefore } from '../../
 import type { DataRun } from '../../replica/read.ts';
 import type { LogReplica } from '../../replica/replica.ts';
 import type { Writer } from '../../wire/bytes.ts';
+import { FEATURE } from '../../wire/features.ts';
 import { ErrorCode } from '../../wire/errors.ts';
 import { NONE, TIMEOUT_MS_MAX } from '../../wire/limits.ts';
 import { fetchRequest } from '../../wire/messages.ts';
@@ -122,7 +123,7 @@ export class Fetch extends StartingRead {
 
   protected writeHead(w: Writer, offset: number): void {
     const { logStart, committedEnd } = this.replica;
-    writeReadHead(w, offset, logStart, committedEnd, this.uid, termBefore(this.replica, offset));
+    writeReadHead(w, offset, logStart, committedEnd, this.uid, termFor(this.client, termBefore(this.replica, offset)));
   }
 }
 
@@ -132,6 +133,11 @@ const TLV_LOG_UID = 0x0002;
 const TLV_PREV_TERM = 0x0003;
 const UID_SIZE = 16;
 const TERM_SIZE = 8;
+
+/** The TLV `prev_term` of a response belongs to a feature bit. */
+export function termFor({ session }: Client, term: number | undefined): number | undefined {
+  return term === undefined || session.lacksFeature?.(FEATURE.prevTerm) ? undefined : term;
+}
 
 /** FETCH and SUBSCRIBE. */
 export function writeReadHead(

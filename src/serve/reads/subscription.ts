@@ -15,7 +15,7 @@ import type { SubscribeRequest } from '../../wire/messages.ts';
 import { Op } from '../../wire/ops.ts';
 import { GROWN_REFUSAL } from '../../wire/partitions.ts';
 import type { Client } from '../client.ts';
-import { READ_OVERHEAD_SIZE, writeDeliverHead, writeReadHead } from './fetch.ts';
+import { termFor, READ_OVERHEAD_SIZE, writeDeliverHead, writeReadHead } from './fetch.ts';
 import { StartingRead } from './starting-read.ts';
 
 /** Batch bytes per DELIVER: large enough for an efficient read, small enough to share the connection with others. */
@@ -61,10 +61,11 @@ export class Subscription extends StartingRead {
     this.#nextIndex = indexToServe(replica, offset);
     this.#started = true;
     replica.readers.addSubscription(this);
+    const prevTerm = termFor(client, termBefore(replica, offset));
     client.session.reply(
       this.id,
       Op.SUBSCRIBE,
-      (w) => writeReadHead(w, offset, replica.logStart, replica.committedEnd, this.uid, termBefore(replica, offset)),
+      (w) => writeReadHead(w, offset, replica.logStart, replica.committedEnd, this.uid, prevTerm),
       true,
     );
     this.pump();

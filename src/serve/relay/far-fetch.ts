@@ -16,6 +16,7 @@ import type { Client, Fetching } from '../client.ts';
 import type { NodeService } from '../service.ts';
 import { NOT_QUEUED } from '../tasks.ts';
 import type { Waiting } from '../tasks.ts';
+import { termFor } from '../reads/fetch.ts';
 
 /** How long the other node waits for records, also when nobody wants them any more. */
 export const POLL_MS = 5_000;
@@ -142,6 +143,7 @@ export class FarFetch implements Fetching, Waiting {
     if (isShort && closed === 0 && this.#mayWait) return this.#wait(committedEnd);
     this.drop();
     const head = { ...found, closed, logUid: this.#hasUid ? undefined : logUid, batches: Buffer.alloc(0) };
+    head.prevTerm = termFor(this.#client, head.prevTerm);
     this.#client.session.replyWithData(this.#id, this.#op, (w) => layoutOf(this.#op).write(w, head), [batches], false);
   }
 

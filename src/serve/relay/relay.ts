@@ -13,7 +13,7 @@ import type { Service } from '../../wire/session/ports.ts';
 import { Errand } from '../client.ts';
 import type { Client, Subscribed } from '../client.ts';
 import { endOf, fetchBy, POLL_MS } from './far-fetch.ts';
-import { READ_OVERHEAD_SIZE, writeDeliverHead, writeReadHead } from '../reads/fetch.ts';
+import { termFor, READ_OVERHEAD_SIZE, writeDeliverHead, writeReadHead } from '../reads/fetch.ts';
 import { DELIVER_BYTES_MAX, SUBSCRIBE_AFTER_MS } from '../reads/subscription.ts';
 
 export class Relay implements Subscribed {
@@ -72,7 +72,7 @@ export class Relay implements Subscribed {
     if (this.#exchange.dead) return;
     const { session } = this.#client;
     const writeHead = (w: Writer): void =>
-      writeReadHead(w, startOffset, logStart, committedEnd, logUid ?? null, prevTerm);
+      writeReadHead(w, startOffset, logStart, committedEnd, logUid ?? null, termFor(this.#client, prevTerm));
     if (this.#op === Op.SUBSCRIBE) session.reply(this.#id, this.#op, writeHead, true);
     this.#op = Op.DELIVER;
     let value = startOffset;

@@ -35,7 +35,6 @@ export type Span = Readonly<Values<typeof spanCodec>>;
 
 /** `end` is the log's end at the time of the spans. With `tracksRestores`, they include the log's own earlier uids. */
 const lineageCodec = struct({ end: u64, tracksRestores: bool, spans: list(spanCodec) });
-export type Lineage = Values<typeof lineageCodec>;
 
 const roleResponse = answer(
   { role: oneOf(...Object.values(MirrorRole)), sourceUid: str, warnings: listOf(str) },

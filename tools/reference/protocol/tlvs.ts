@@ -27,19 +27,12 @@ const ADDED_TYPES: Readonly<Record<string, Pick<JsonField, 'type' | 'of'>>> = {
   snooze_reason: { type: 'str' },
   kafka_groups: { type: 'KafkaGroups' },
   compacted: { type: 'empty' },
+  mirror_loading: { type: 'u8' },
   first_is_copy: { type: 'empty' },
   table_start: { type: 'u64' },
   keyless_retained: { type: 'u64' },
 };
 
-/** TLVs that the protocol has even if the suite's tables lack them. */
-const FURTHER_IN_REQUESTS: typeof IN_REQUESTS = [['PUT_POSITION', 3, 'prev_term', null]];
-const FURTHER_IN_RESPONSES: typeof IN_RESPONSES = [
-  ['FETCH', 3, 'prev_term', null],
-  ['SUBSCRIBE', 3, 'prev_term', null],
-  ['JOB_STATUS', 17, 'snooze_reason', 'attempts'],
-  ['LIST_POSITIONS', 9, 'kafka_groups', null],
-];
 /** The specification's name, where the suite's reports use another. */
 const SPECIFIED_NAMES: Readonly<Record<string, string>> = { interrupted: 'failed_together' };
 /** Clients send these without the critical bit, so that a server may ignore them. */
@@ -61,9 +54,7 @@ export function tlvsOf(op: OpName, isResponse: boolean): JsonTlv[] {
     : Object.entries(tlvs).map(([tlv, [name, type]]) => ({ tlv: Number(tlv), name, type }));
   if (isResponse && answersUid)
     own.push({ tlv: 2, name: 'log_uid', type: 'id16', doc: 'Unless the request had it.' });
-  const added = (
-    isResponse ? [...IN_RESPONSES, ...FURTHER_IN_RESPONSES] : [...IN_REQUESTS, ...FURTHER_IN_REQUESTS]
-  )
+  const added = (isResponse ? IN_RESPONSES : IN_REQUESTS)
     .filter((row) => row[0] === op)
     .map(([, tlv, suiteName, feature]): JsonTlv => {
       const name = SPECIFIED_NAMES[suiteName] ?? suiteName;
