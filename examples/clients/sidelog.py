@@ -5427,7 +5427,12 @@ class AsyncTableReader(_ClosableTable):
     """The asyncio counterpart of `TableReader`. A canceled wait loses no event."""
 
     def __init__(
-        self, client: AsyncClient, log: str, checkpoint: str | None, timeout: Duration | None, wait: bool = False
+        self,
+        client: AsyncClient,
+        log: str,
+        checkpoint: str | None,
+        timeout: Duration | None,
+        wait: bool = False,
     ):
         super().__init__(client._router, log, checkpoint, timeout, wait)
         self._client = client

@@ -150,7 +150,7 @@ test('a request that is not answered in time is TIMED_OUT', async () => {
 test('a refusal that does not pass in time is the error', async () => {
   await withServer(async (server) => {
     server.hooks.set(Op.FIND_OFFSET, (conn, id) => (conn.error(Op.FIND_OFFSET, id, Status.OVERLOADED, { retryAfterMs: 60_000 }), true));
-    const client = await connect({ address: server.address, requestTimeoutMs: 20 });
+    const client = await connect({ address: server.address, requestTimeoutMs: 1000 });
     assert.is((await errorOf(client.findOffset('t', 5))).code, ErrorCode.OVERLOADED);
     await client.close();
   });

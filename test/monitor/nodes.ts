@@ -1,8 +1,11 @@
 // Starts nodes that together use every feature. A bucket, a pool and a cluster exclude each other.
 import { join } from 'node:path';
 import { connect } from '../../src/client/client.ts';
+import { BatchBuilder } from '../../src/wire/batch.ts';
+import { Compression } from '../../src/wire/ops.ts';
 import { linkFlags } from '../http/links/support.ts';
 import { KafkaClient } from '../kafka/support/client.ts';
+import { withClient } from '../support/clients.ts';
 import { TestCluster } from '../support/cluster.ts';
 import { S3Mock } from '../support/s3-mock.ts';
 import { run, serve } from '../support/in-process.ts';
@@ -28,13 +31,15 @@ async function busyNode(program) {
   const certs = join(temporaryFolder(), 'certs');
   await run(['certs', 'init', '--dir', certs]);
   const store = await S3Mock.start();
+  const source = (await serve({ program })).address;
   const args = [
     ...['--tls-cert', `${certs}/server.pem`, '--tls-key', `${certs}/server-key.pem`],
     ...['--forward', `out=https://127.0.0.1:${await freePort()}`, '--forward-option', `out.tlsDir=${certs}`],
     ...['--push', `out/mail=${store.env['AWS_ENDPOINT_URL']}`, '--bucket', store.url('shop')],
     ...['--forward', 'events=local://table'],
     ...['--mirror', `far=sidelog://127.0.0.1:${await freePort()}/far`, `--mirror-option=far.tlsDir=${certs}`],
-    ...['--mirror', `copy=sidelog://${(await serve({ program })).address}/default`],
+    ...['--mirror', `copy=sidelog://${source}/default`],
+    ...['--forward', `lossy=http://127.0.0.1:${await freePort()}`],
     ...linkFlags(),
     '--kafka',
   ];
@@ -55,6 +60,7 @@ async function busyNode(program) {
   await client.schedule('orders', record, { afterMs: 3_600_000 });
   await client.cron.set('orders', 'report', record, { expression: '@yearly' });
   await client.logs.describe('missing').catch(() => null);
+  await loseRecords(client, source);
   await client.close();
   const kafka = await KafkaClient.connect(address);
   await kafka.metadata(['missing']);
@@ -69,7 +75,20 @@ async function busyNode(program) {
     'target="table"',
     'live_keys{',
     'mirror_lag_records{',
+    ...['mirror', 'forward', 'group'].map((kind) => `${kind}_last_loss_age_seconds{`),
   );
+}
+
+/** A trim overtakes a forward and a group, and the mirror gets a batch that cannot be decompressed. */
+async function loseRecords(client, source) {
+  await until(() => client.produce('lossy', { value: 'a' }).catch(() => false), TIMEOUT_MS);
+  await client.groups.create('lossy', 'slow');
+  await client.logs.trim('lossy', 1);
+  const builder = new BatchBuilder();
+  builder.add({ value: 'a' });
+  const packed = builder.records();
+  const batch = builder.finish({}, { compression: Compression.GZIP, rawLen: packed.length, packed });
+  await withClient(source, (hub) => hub.produceBatch('default', batch));
 }
 
 async function poolNode(program) {

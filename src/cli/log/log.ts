@@ -169,7 +169,7 @@ const COMMANDS: readonly LogCommand[] = [
     prepare: ({ values, operands: [log] }) => async (client) => {
       const { warnings, sourceOffset } = await invoke(Client.contextOf(client), MIRROR_ROLE, { log: log!, promotes: 1 });
       for (const warning of warnings) process.stderr.write(`sidelog: warning: ${warning}\n`);
-      const copied = sourceOffset === undefined ? [] : [`The mirror has read its source up to offset ${sourceOffset}.`];
+      const copied = sourceOffset === undefined ? [] : [`It lacks any records of its source from offset ${sourceOffset} on.`];
       const sentence = `Promoted "${log}". It now accepts appends.`;
       printResult(values, { log, promoted: true, sourceOffset }, sentence, ...copied);
     },

@@ -142,10 +142,12 @@ export class Survey {
       const next = this.nextFrameAt(path);
       if (!hasHeader || touched(faults, path, next, next + FRAME_SIZE_MAX + BLOCK_SIZE)) return false;
     }
-    // A replay waits for the copies in unreadable blocks.
-    const isAwaited = ({ frame }: Entry): boolean =>
-      frame !== undefined && touched(unreadable(faults), frame.path, frame.at, endOfFrame(frame));
-    if (active.entries.some(isAwaited)) return false;
+    // A replay waits for a missing copy while any frame is unreadable, because it cannot tell which frame had that copy.
+    const isUnreadable = holes.some((hole) =>
+      touched(unreadable(faults), hole.path, hole.at, endOfFrame(hole)),
+    );
+    if (isUnreadable && active.entries.some(({ frame }) => frame !== undefined && holes.includes(frame)))
+      return false;
     const lastHole = holes.at(-1);
     return lastHole === undefined || (active.entries.at(-1)?.frame?.number ?? 0) > lastHole.number;
   }

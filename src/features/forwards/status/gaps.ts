@@ -33,7 +33,9 @@ export function explainGap(
     ? 'Append only the missing records there, because moving the forward back would duplicate the others'
     : `To send the offsets ${logStart} to ${before - 1} and all later ones again, ` +
       `run "sidelog forward move ${name} ${logStart}"`;
-  const deleted = 'This log has deleted those records: only the former upstream or a backup has them';
+  const deleted = wasMirror
+    ? "If it lacks any, copy them from the mirror's former source, because this log has deleted them"
+    : 'This log has deleted those records: only the former upstream or a backup has them';
   return [
     reason,
     `${logStart < before ? resend : deleted}. "sidelog forward dismiss ${name}" removes this note`,
