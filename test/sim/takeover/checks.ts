@@ -10,6 +10,8 @@ export interface Commands {
   /** The first hub's commands after those. */
   readonly abandoned: readonly string[];
   readonly wereTrimmed: boolean;
+  /** The commands that a standby has counted as lost. A shop that reads across its gap does not count them again. */
+  readonly lostByStandbys: number;
 }
 
 /** `mayGuess` says that no log remains through which the shop's place could be translated. */
@@ -17,7 +19,7 @@ export function checkCommands(
   shop: string,
   got: readonly string[],
   status: MirrorStatus,
-  { continued, abandoned, wereTrimmed }: Commands,
+  { continued, abandoned, wereTrimmed, lostByStandbys }: Commands,
   mayGuess: boolean,
 ): void {
   const told = (): string => `${shop} has ${got}, and reports ${JSON.stringify(status)}`;
@@ -29,7 +31,11 @@ export function checkCommands(
   demand(isInOrder && new Set(got).size === got.length, 'commands', () => `repeated or reordered: ${told()}`);
   const missing = continued.length - places.length;
   const lostMax = wereTrimmed ? missing + abandoned.length - extra.length : 0;
-  demand(missing <= status.lost && status.lost <= lostMax, 'commands', () => `${missing} missing: ${told()}`);
+  demand(
+    missing <= status.lost + lostByStandbys && status.lost <= lostMax,
+    'commands',
+    () => `${missing} missing: ${told()}`,
+  );
   // A shop no longer knows the origin of its records before a gap.
   const isCounted = status.lost > 0 ? status.extra <= extra.length : status.extra === extra.length;
   demand(isCounted, 'commands', () => `${extra.length} extra: ${told()}`);

@@ -28,6 +28,7 @@ export class TakeoverWorld {
   readonly #jobs: Jobs;
   readonly #trims: boolean;
   #isRunning = false;
+  #lostByStandbys = 0;
 
   constructor(seed: number, lines: ((line: string) => void) | null) {
     const stage = new Stage(seed, lines);
@@ -63,7 +64,7 @@ export class TakeoverWorld {
     newHub.source = second;
     newHub.installation.start();
     newHub.installation.beginFaults();
-    const middle = new Writer(second, COMMANDS, takenOver - owedFrom);
+    const middle = new Writer(second, COMMANDS, takenOver - owedFrom - this.#lostByStandbys);
     await this.#phase(
       middle,
       shops.map((shop) => this.#later(() => shop.pointAt(newHub))),
@@ -77,6 +78,7 @@ export class TakeoverWorld {
       continued: [...first.values.slice(owedFrom, takenOver), ...middle.values, ...last.values],
       abandoned: first.values.slice(takenOver),
       wereTrimmed: this.#trims,
+      lostByStandbys: this.#lostByStandbys,
     };
     await this.#check(last.end, commands);
   }
@@ -122,6 +124,7 @@ export class TakeoverWorld {
       [COMMANDS, HUB_LOG, JOBS].map((log) => promote(second, log)),
     );
     await Promise.all([this.#jobs.takeOver(second, jobs!), ...moves]);
+    await this.#countLosses(second);
     return commands!;
   }
 
@@ -132,7 +135,19 @@ export class TakeoverWorld {
     await this.#untilAt(newHub, HUB_LOG, (await valuesOf(stage, this.#second, HUB_LOG)).length);
     await this.#untilAt(newHub, COMMANDS, commands.end);
     for (const log of [COMMANDS, HUB_LOG]) await promote(newHub, log);
+    await this.#countLosses(newHub);
     return (await invoke(newHub.app, MIRROR_ROLE, { log: COMMANDS, promotes: 0 })).lineage!.end;
+  }
+
+  async #countLosses(site: Site): Promise<void> {
+    for (; ; await this.#stage.sleep(200)) {
+      // The request opens the log, which status omits otherwise.
+      await invoke(site.app, MIRROR_ROLE, { log: COMMANDS, promotes: 0 });
+      const row = site.mirror(COMMANDS);
+      if (row?.state !== 'promoted') continue;
+      this.#lostByStandbys += row.lost;
+      return;
+    }
   }
 
   async #check(end: number, commands: Parameters<typeof checkCommands>[3]): Promise<void> {
