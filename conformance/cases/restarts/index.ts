@@ -5,6 +5,7 @@ import { damageCases } from './damage.ts';
 import { type Round, Sequence, type Writes } from './sequence.ts';
 import type { Ending } from './server.ts';
 import { CLEAN_STOP_SHAPES, CLOCK_SHAPES, SHAPES, TIMER_SHAPES } from './shapes.ts';
+import { stateCases } from './state.ts';
 
 const define = area('durability', 'durability', ['hook:start', 'hook:stop']);
 
@@ -107,5 +108,6 @@ export const restartCases = [
     },
   ),
 
+  ...stateCases,
   ...damageCases,
 ];

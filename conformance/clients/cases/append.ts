@@ -55,6 +55,13 @@ export const appendCases = [
     const records = parseRecords(batch!).map(({ value, key, headers }) => [value, key, headers].map(String));
     t.equal(records, [['grüß', 'k', 'trace,t1']], 'value, key and headers');
   }),
+  define('empty-key', 'CLIENT-61', 'An empty key or value is not sent as a missing one.', async (t) => {
+    await t.connect();
+    const request = await t.hold(APPENDS, t.append('', { key: '' }));
+    const [batch] = parseBatches(request.fields['batch'] as Buffer);
+    const lengths = parseRecords(batch!).map(({ value, key }) => [value?.length, key?.length]);
+    t.equal(lengths, [[0, 0]], 'the lengths of value and key');
+  }),
   define('lost-answer', 'FRAME-28 ERR-9', 'An append whose answer is lost is there once.', async (t) => {
     await t.connectAndAppend();
     const n = t.append('x');
@@ -110,6 +117,16 @@ export const appendCases = [
     await t.connectAndAppend();
     const { error } = await t.answer(t.append('x', KEY));
     t.equal(t.server.values(LOG), ['first'], 'the log');
+    t.check(error !== undefined, 'the outcome', 'an error', 'success');
+  }),
+  defineKeyed('downgraded-server', 'CLIENT-3', 'Each connection has its own features.', async (t) => {
+    await t.connectAndAppend();
+    t.server.hello.features = 0n;
+    t.server.dropConnections();
+    // This append may fail, because it may be the one that finds the connection closed.
+    await t.answer(t.append('second'));
+    const { error } = await t.answer(t.append('x', KEY));
+    t.check(!t.server.values(LOG).includes('x'), 'the log', 'no record with a key', t.server.values(LOG));
     t.check(error !== undefined, 'the outcome', 'an error', 'success');
   }),
   defineScheduled(

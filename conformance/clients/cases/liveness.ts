@@ -90,6 +90,20 @@ export const livenessCases = [
   define('long-wait', 'CLIENT-42', 'A read may wait for longer than idle_ms.', (t) =>
     keepsConnection(t, () => outlastIdleTime(t)),
   ),
+  define('slow-frame', 'CLIENT-42', 'One frame may take longer than idle_ms to arrive.', async (t) => {
+    const value = 'r'.repeat(10_000);
+    t.server.hello.idle_ms = IDLE_MS;
+    fill(t, [batchOf(value)], 'slow');
+    await t.connectAndAppend();
+    const n = t.send('read', { log: 'slow', from: 0 });
+    const request = await t.hold(['FETCH', 'SUBSCRIBE'], n);
+    await request.connection.throttleDuring(async () => {
+      request.serve();
+      await t.journal.within(2 * IDLE_MS, () => request.connection.endedBy ?? undefined);
+    });
+    t.equal(request.connection.endedBy, null, 'who has ended the connection');
+    t.equal((await t.ok(n)).records?.[0]?.value, value, 'the record');
+  }),
   define('paused', 'CLIENT-42', "The client's own pause does not count as the server's silence.", (t) =>
     keepsConnection(t, async () => {
       if (process.platform === 'win32') throw new Skip('pid', 'this system cannot pause a process');

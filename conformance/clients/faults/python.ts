@@ -52,6 +52,19 @@ export const pythonFaults: readonly ClientFault[] = [
     'min(ping_at, self._sent_at',
     'ping_at if BUG else $&',
   ),
+  protocol(
+    'only-frames-are-heard',
+    'session/slow-frame',
+    '        self._heard_at, self._pinged_at = now, math.inf\n        if not self._input:',
+    '        self._heard_at, self._pinged_at = (self._heard_at, self._pinged_at) if BUG and self._input else (now, math.inf)\n        if not self._input:',
+  ),
+  dialer(
+    'first-features-kept',
+    'key/downgraded-server',
+    'self.router.connected(connection.protocol.terms)',
+    '$&; connection.protocol.terms = vars(self).setdefault("first", connection.protocol.terms) if BUG else connection.protocol.terms',
+  ),
+  append('empty-key-omitted', 'append/empty-key', 'None if key is None', '$& or (BUG and not key)'),
   tls('authority-ignored', 'tls/trusted', 'return self.ca or', 'return None if BUG else self.ca or'),
   tls('any-name', 'tls/other-name', TLS, '$&; context.check_hostname &= not BUG'),
   tls(
@@ -171,8 +184,8 @@ export const pythonFaults: readonly ClientFault[] = [
   table(
     'table-end-read-first',
     'table/end-last',
-    'later.committed_end, later.pin',
-    'retained.end if BUG else $&',
+    'end=later.committed_end',
+    'end=retained.end if BUG else later.committed_end',
   ),
   table(
     'table-start-of-other-log',

@@ -32,6 +32,24 @@ export const restartMutants = [
       code: 'replica.isRecovered = !isEmpty',
     },
     {
+      name: 'lifted-fence-returns',
+      bug: 'a lifted fence is in force again after a restart',
+      at: '«»group.begin(replica);',
+      code: `const { modules } = scan.rebuild.state;
+        const { LIFTED_FENCE } = require('./modules/lifted-fence.ts');
+        if (modules.has(LIFTED_FENCE)) modules.of(LIFTED_FENCE).current = { token: 0 }`,
+    },
+    {
+      name: 'producers-recovered-by-id',
+      bug: 'after a restart, producers are evicted in the order of their ids',
+      at: '«»group.begin(replica);',
+      code: `const { producers } = scan.rebuild.state, all = [];
+        for (let p = producers.oldest; p !== null; p = p.newer) all.push(p);
+        const used = all.map((p) => p.usedIndex);
+        for (const p of all) producers.remove(p);
+        all.sort((a, b) => a.id - b.id).forEach((p, i) => { p.usedIndex = used[i]; producers.add(p); })`,
+    },
+    {
       name: 'replay-keeps-deleted-positions',
       bug: 'the deletion of a position is not replayed after a crash',
       at: '«»state.plugIn(context.machineOf(descriptor));',
