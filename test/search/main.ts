@@ -8,6 +8,8 @@ import { type Command, MODES } from './modes.ts';
 import { type Outcome, search, type Trial } from './search.ts';
 
 const FAILURES_FOLDER = 'build/search/failures';
+/** A failure at the start of every world would otherwise print thousands of seeds. */
+const SHOWN_PER_TRIAL = 10;
 const TRIAL_MAX_MS = 20 * 60_000;
 /** Seeds have 32 bits. A fresh one is far from those of the scripts, and leaves room for a long search. */
 const FRESH_SEEDS = [1_000_000, 2_000_000_000] as const;
@@ -94,10 +96,11 @@ function ended({ mode, seed, output, passed, failures }: Trial): void {
   const path = `${FAILURES_FOLDER}/${mode}-${seed}.txt`;
   mkdirSync(FAILURES_FOLDER, { recursive: true });
   writeFileSync(path, output);
-  for (const { message, repeat } of failures) {
+  for (const { message, repeat } of failures.slice(0, SHOWN_PER_TRIAL)) {
     console.log(`  ${message}\n    repeat: ${repeat}`);
     repeats.push(repeat);
   }
+  if (failures.length > SHOWN_PER_TRIAL) console.log(`  and ${failures.length - SHOWN_PER_TRIAL} more`);
   console.log(`  output: ${path}`);
 }
 
@@ -107,6 +110,7 @@ function summarize(): void {
   console.log(`\n${minutes} minutes, seeds from ${values.seed} to below ${nextSeed}`);
   console.log(rows.map(({ name, passed, failed }) => `${name} ${passed + failed}`).join(', '));
   if (repeats.length > 0) console.log(`\nTo repeat the failures:\n${repeats.join('\n')}\n`);
-  console.log(`${rows.reduce((sum, { passed }) => sum + passed, 0)} passed, ${repeats.length} failed`);
+  const sumOf = (key: 'passed' | 'failed'): number => rows.reduce((sum, row) => sum + row[key], 0);
+  console.log(`${sumOf('passed')} passed, ${sumOf('failed')} failed`);
   process.exitCode = repeats.length === 0 ? 0 : 1;
 }

@@ -55,8 +55,8 @@ export const pythonFaults: readonly ClientFault[] = [
   protocol(
     'only-frames-are-heard',
     'session/slow-frame',
-    '        self._heard_at, self._pinged_at = now, math.inf\n        if not self._input:',
-    '        self._heard_at, self._pinged_at = (self._heard_at, self._pinged_at) if BUG and self._input else (now, math.inf)\n        if not self._input:',
+    'now, math.inf if not self._input:',
+    '(self._heard_at, self._pinged_at) if BUG and self._input else (now, math.inf)\n        if not self._input:',
   ),
   dialer(
     'first-features-kept',

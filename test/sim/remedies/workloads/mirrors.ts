@@ -2,6 +2,7 @@
 import { mirrorStatus } from '../../../../src/features/mirrors/status.ts';
 import type { MirrorSettings } from '../../../../src/features/mirrors/task.ts';
 import { COPIED_POSITIONS, MIRROR } from '../../../../src/replica/modules/mirror.ts';
+import { MIRROR_HISTORY } from '../../../../src/replica/modules/mirror-history.ts';
 import type { AnyModule } from '../../../../src/replica/modules/module.ts';
 import { NONE } from '../../../../src/wire/limits.ts';
 import { HubLink } from '../../mirrors/link.ts';
@@ -22,7 +23,7 @@ export class MirrorWorkload implements Workload {
 
   constructor(log: string, isTable: boolean) {
     this.log = log;
-    this.modules = isTable ? [MIRROR] : [MIRROR, COPIED_POSITIONS];
+    this.modules = [MIRROR, MIRROR_HISTORY, ...(isTable ? [] : [COPIED_POSITIONS])];
     this.#isTable = isTable;
   }
 
