@@ -190,7 +190,7 @@ export const pythonFaults: readonly ClientFault[] = [
   table(
     'table-start-of-other-log',
     'table/replaced',
-    'range_request(self._log, retained.pin)',
-    'range_request(self._log, NO_EXT if BUG else retained.pin)',
+    'range_request(self._log, retained.pin))',
+    'range_request(self._log, NO_EXT if BUG else retained.pin)); retained = retained._replace(pin=later.pin)',
   ),
 ];
