@@ -158,7 +158,7 @@ async function deletePlainLog({ parts: { directory } }: NodeService, place: Plac
   await directory.delete(place);
   const settings = findSecond()?.settings;
   if (!wasFree || settings?.partition !== 1 || directory.find(name) !== null) return;
-  await (await import('./topics/removal.ts')).deletePartitions(directory, { ...place.log, settings });
+  await (await import('./topics/removal.ts')).deleteAddedPartitions(directory, { ...place.log, settings }, 0);
 }
 
 function describeLog(service: NodeService, client: Client, id: number, payload: Reader): void {

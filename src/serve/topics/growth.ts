@@ -3,7 +3,7 @@
 // Invariants: the head's count rises only when all new partitions exist and have the head's settings. A partition
 // below the count is created only on an explicit request, because its records may be in a backup or in the trash.
 import { isDeepStrictEqual } from 'node:util';
-import type { Directory, LogFacts } from '../../node/directory.ts';
+import type { LogFacts } from '../../node/directory.ts';
 import { findPartition, partitionOfLog } from '../../node/topics.ts';
 import { type LogSettings, NO_CHANGE } from '../../replica/settings.ts';
 import { assert } from '../../wire/assert.ts';
@@ -20,7 +20,7 @@ import { faultOfTopic, nameTakenError, partitionName } from '../../wire/partitio
 import { SERIES_SIZE } from '../../wire/schedules/schedule-log.ts';
 import type { NodeService } from '../service.ts';
 import { addGroups, countOwnLogs, sharedGroups } from './groups.ts';
-import { absenceOf, confirmedHead, indexesBelow, runAll } from './logs.ts';
+import { confirmedHead, indexesBelow, isGone, runAll } from './logs.ts';
 import { addPositions, listNames, topicPositions } from './positions.ts';
 import { invalidTopic } from './refusals.ts';
 import { deletePartitions } from './removal.ts';
@@ -98,13 +98,6 @@ async function withRetries(work: () => Promise<void>): Promise<void> {
       if (!(error instanceof ProtocolError && error.retriable) || attempt === ATTEMPTS_MAX) throw error;
     }
   }
-}
-
-/** A node does not find a head while it is being recovered or undeleted, so only a confirmed absence counts. */
-async function isGone(directory: Directory, { name, settings }: LogFacts): Promise<boolean> {
-  const now = directory.find(name)?.log;
-  if (now !== undefined) return now.settings.series !== settings.series;
-  return (await absenceOf(directory, name, null)).status === ErrorCode.LOG_NOT_FOUND;
 }
 
 function isDeleted(error: unknown): boolean {

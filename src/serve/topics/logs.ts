@@ -33,6 +33,13 @@ export function absenceOf(directory: Directory, name: string, uid: string | null
   });
 }
 
+/** A node does not find a head while it is being recovered or undeleted, so only a confirmed absence counts. */
+export async function isGone(directory: Directory, { name, settings }: LogFacts): Promise<boolean> {
+  const now = directory.find(name)?.log;
+  if (now !== undefined) return now.settings.series !== settings.series;
+  return (await absenceOf(directory, name, null)).status === ErrorCode.LOG_NOT_FOUND;
+}
+
 /** Rejects with a transient error while a log of this name is being created or restored, or may be unreadable. */
 export async function requireAbsent(directory: Directory, name: string): Promise<void> {
   const absence = await absenceOf(directory, name, null);

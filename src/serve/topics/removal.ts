@@ -10,7 +10,7 @@ import { faultOfTopic, partitionName } from '../../wire/partitions.ts';
 import { whyUndeletable } from '../relay/explain.ts';
 import type { NodeService } from '../service.ts';
 import { rememberDeletedHead } from './declaration.ts';
-import { confirmedHead, existingPartitions, indexesBelow, requireAbsent, runAll } from './logs.ts';
+import { confirmedHead, existingPartitions, indexesBelow, isGone, requireAbsent, runAll } from './logs.ts';
 import { invalidTopic } from './refusals.ts';
 
 /** Rejects with ProtocolError or DiskError. */
@@ -20,11 +20,25 @@ export async function deleteTopic({ parts: { directory } }: NodeService, head: L
     const message = whyUndeletable(directory.cluster, partition);
     if (message !== '') throw new ProtocolError(ErrorCode.LOG_STOPPED, { message });
   }
+  const count = place.log.settings.partitionCount!;
   rememberDeletedHead(directory, place.log);
   await deletePartitions(directory, head);
   await directory.delete(place);
-  // A concurrent request may have added partitions meanwhile.
-  await deletePartitions(directory, head);
+  await deleteAddedPartitions(directory, head, count);
+}
+
+/**
+ * Deletes the partitions from index `from` on, which a concurrent growth has added to the deleted log `head`. An
+ * undeletion may have begun since, and it restores the partitions of this or an earlier topic before their head.
+ */
+export async function deleteAddedPartitions(
+  directory: Directory,
+  head: LogFacts,
+  from: number,
+): Promise<void> {
+  const deleted = directory.listDeleted(head.name, true).find(({ uid }) => uid === head.uid);
+  if (deleted !== undefined && deleted.settings.series !== head.settings.series) return;
+  if (await isGone(directory, head)) await deletePartitions(directory, head, from);
 }
 
 export function deletePartitions(directory: Directory, head: LogFacts, from = 0): Promise<void> {
