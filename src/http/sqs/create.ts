@@ -6,7 +6,7 @@ import type { Call } from '../call.ts';
 import { ensureLog } from '../ensure-log.ts';
 import { ErrorCode, hasCode, nullIf, ProtocolError } from '../../wire/errors.ts';
 import { INSPECT_GROUPS } from '../../wire/operations/groups.ts';
-import type { LogRef } from '../../wire/session/logs.ts';
+import type { LogRef, LogService } from '../../wire/session/logs.ts';
 import { DEFAULT_SETTINGS } from '../../wire/session/logs.ts';
 import { NO_NOTE, Outcome } from '../../wire/streams/stream.ts';
 import { NO_BODY } from '../body.ts';
@@ -34,6 +34,9 @@ const DEDUPLICATION_WINDOW_MS = 300_000;
  */
 const GROUP_DEFAULTS = { ...NO_REDRIVE, delayMs: 0, maxDelayMs: 0, isolation: false };
 
+/** The last creation that each node has begun for a name, until that creation ends. */
+const creations = new WeakMap<LogService, Map<string, Promise<unknown>>>();
+
 interface Wanted extends QueueChanges {
   readonly name: string;
   readonly isFifo: boolean;
@@ -51,8 +54,13 @@ export async function createQueue(call: Call, input: Input): Promise<object> {
   const wanted = { name, isFifo, ...parseAttributes(attributes, isFifo) };
   const labels = { ...parseTags(input, 'tags'), ...wanted.labels };
   checkLabels(name, labels);
-  const existing = await findQueue(call, name).catch(nullWithoutLeader);
-  if (existing === null) await create(call, wanted, labels);
+  const find = (): Promise<Queue | null> => findQueue(call, name).catch(nullWithoutLeader);
+  const existing = await find();
+  if (existing === null) {
+    await serialize(call, name, async () => {
+      if ((await find()) === null) await create(call, wanted, labels);
+    });
+  }
   // Another client may have created the queue concurrently, with different attributes.
   await checkSame(call, existing ?? (await getQueue(call, name)), wanted);
   return { QueueUrl: urlOf(call, name) };
@@ -63,6 +71,22 @@ export async function createQueue(call: Call, input: Input): Promise<object> {
  * `ensureLog` waits for.
  */
 const nullWithoutLeader = nullIf(ErrorCode.NO_LEADER);
+
+/**
+ * Runs this node's creations of one queue in order. A creation alters the log before it knows whether it will create
+ * the group, so a concurrent one would overwrite the retention of the winner.
+ */
+async function serialize({ ports }: Call, name: string, work: () => Promise<void>): Promise<void> {
+  const byName = creations.get(ports.service) ?? new Map<string, Promise<unknown>>();
+  creations.set(ports.service, byName);
+  const creation = byName.get(name)?.then(work, work) ?? work();
+  byName.set(name, creation);
+  try {
+    await creation;
+  } finally {
+    if (byName.get(name) === creation) byName.delete(name);
+  }
+}
 
 function checkName(name: string, isFifo: boolean): void {
   if (isFifo && !name.endsWith(FIFO_SUFFIX)) {
@@ -98,12 +122,11 @@ async function removeUnused({ logs }: Call, ref: LogRef): Promise<void> {
   try {
     const { groups } = await logs.invoke(INSPECT_GROUPS, { ...ref, group: '' });
     if (groups.length > 0) return;
+    // This client cannot close the log, so the log must stay. A later queue must not inherit its retention.
+    if (!logs.mayAppend(ref.log)) return await logs.alter(ref, { retainMs: DEFAULT_SETTINGS.retainMs });
     // A closed log accepts no message, so none can arrive between this check and the deletion.
     const closing = { batch: NO_BODY, note: { ...NO_NOTE, closes: true }, expectedOffset: 0 };
-    const isEmpty = logs.mayAppend(ref.log)
-      ? (await logs.append(ref, closing)).outcome === Outcome.APPENDED
-      : (await logs.confirmedState(ref)).nextOffset === 0;
-    if (isEmpty) await logs.delete(ref);
+    if ((await logs.append(ref, closing)).outcome === Outcome.APPENDED) await logs.delete(ref);
   } catch (error) {
     if (!(error instanceof ProtocolError)) throw error;
   }
