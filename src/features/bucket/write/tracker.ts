@@ -213,7 +213,8 @@ export class Tracker implements Offsite {
   giveBack(cut: ConsistentCut): void {
     assert(cut === this.#underWay?.cut, 'the abandoned cut is the one that was captured last');
     const { uids, waiters } = cut;
-    for (const uid of uids) this.#dirty.add(uid);
+    // A log's end may have become unknown since the capture.
+    for (const uid of uids) if (!this.#withheld.has(uid)) this.#dirty.add(uid);
     this.#waitingSinceMs = this.#underWay.sinceMs ?? this.#waitingSinceMs;
     this.#underWay = null;
     if (waiters !== null) this.confirm().then(waiters.resolve, waiters.reject);
