@@ -8,8 +8,6 @@ import { ErrorCode, hasCode, nullIf, ProtocolError } from '../../wire/errors.ts'
 import { INSPECT_GROUPS } from '../../wire/operations/groups.ts';
 import type { LogRef, LogService } from '../../wire/session/logs.ts';
 import { DEFAULT_SETTINGS } from '../../wire/session/logs.ts';
-import { NO_NOTE, Outcome } from '../../wire/streams/stream.ts';
-import { NO_BODY } from '../body.ts';
 import { createGroup } from '../groups/calls.ts';
 import { invalid, SqsError } from './errors.ts';
 import { differingFairness } from './fairness.ts';
@@ -112,21 +110,19 @@ async function create(call: Call, wanted: Wanted, labels: Record<string, string>
     await createGroup(logs, ref, GROUP, { ...GROUP_DEFAULTS, ...changes, byKey: isFifo });
   } catch (error) {
     if (hasCode(error, ErrorCode.GROUP_EXISTS)) return;
-    if (found === null && error instanceof ProtocolError && !error.retriable) await removeUnused(call, ref);
+    if (found === null && error instanceof ProtocolError && !error.retriable) await resetUnused(call, ref);
     throw error;
   }
 }
 
-/** Removes the log of a refused queue, unless another client has begun to use it. */
-async function removeUnused({ logs }: Call, ref: LogRef): Promise<void> {
+/**
+ * Restores the default retention of a refused queue's log, so that no later user inherits it. The log stays, because
+ * another node may create the queue and accept a delayed message at any time.
+ */
+async function resetUnused({ logs }: Call, ref: LogRef): Promise<void> {
   try {
     const { groups } = await logs.invoke(INSPECT_GROUPS, { ...ref, group: '' });
-    if (groups.length > 0) return;
-    // This client cannot close the log, so the log must stay. A later queue must not inherit its retention.
-    if (!logs.mayAppend(ref.log)) return await logs.alter(ref, { retainMs: DEFAULT_SETTINGS.retainMs });
-    // A closed log accepts no message, so none can arrive between this check and the deletion.
-    const closing = { batch: NO_BODY, note: { ...NO_NOTE, closes: true }, expectedOffset: 0 };
-    if ((await logs.append(ref, closing)).outcome === Outcome.APPENDED) await logs.delete(ref);
+    if (groups.length === 0) await logs.alter(ref, { dropRead: false, retainMs: DEFAULT_SETTINGS.retainMs });
   } catch (error) {
     if (!(error instanceof ProtocolError)) throw error;
   }

@@ -67,31 +67,22 @@ for (const [title, first, retainMs] of [
   });
 }
 
-test('a refused creation removes its log, and a concurrent one then succeeds', async () => {
+test('a creation succeeds beside a refused one', async () => {
   const node = await start();
-  assert.is(await node.finish(create(node, open(node, 'owner'), REFUSED)), 'FORBIDDEN');
-  assert.equal(node.logs.list(log, '', 1), []);
   const creations = [REFUSED, {}].map((attributes) => create(node, open(node, 'owner'), attributes));
   assert.equal(await node.finish(Promise.all(creations)), ['FORBIDDEN', 'created']);
   assert.ok(await node.finish(produce(node)));
 });
 
 for (const name of ['owner', 'manager']) {
-  test(`a refused creation by the ${name} deletes no acknowledged record`, async () => {
+  test(`a refused creation by the ${name} neither closes nor deletes the log`, async () => {
     const node = await start();
-    const logs = open(node, name);
-    const remove = logs.delete.bind(logs);
-    let isAcknowledged = false;
-    logs.delete = async (ref) => {
-      isAcknowledged = await produce(node);
-      await remove(ref);
-    };
-    assert.is(await node.finish(create(node, logs, REFUSED)), 'FORBIDDEN');
-    assert.not.ok(isAcknowledged);
+    assert.is(await node.finish(create(node, open(node, name), REFUSED)), 'FORBIDDEN');
+    assert.ok(await node.finish(produce(node)));
   });
 }
 
-test('a queue does not inherit the retention of a refused creation whose log remains', async () => {
+test('a queue does not inherit the retention of a refused creation', async () => {
   const node = await start();
   const logs = open(node, 'manager');
   assert.is(await node.finish(create(node, logs, { ...REFUSED, MessageRetentionPeriod: '60' })), 'FORBIDDEN');

@@ -162,8 +162,9 @@ async function* fifoBatch({ sqs }: Clients) {
 async function holdMessages({ sqs, name }: Queue, count: number): Promise<void> {
   for (let left = count; left > 0; ) {
     const url = `http://${sqs.address}/v1/logs/${name}/groups/sqs/claim?limit=${Math.min(left, 1_000)}`;
-    const { records } = await (await fetch(url, { method: 'POST' })).json();
-    assert.ok(records.length > 0, `${left} of ${count} messages cannot be claimed`);
+    const body = await (await fetch(url, { method: 'POST' })).text();
+    const { records = [] } = JSON.parse(body);
+    assert.ok(records.length > 0, `${left} of ${count} messages cannot be claimed: ${body}`);
     left -= records.length;
   }
 }
