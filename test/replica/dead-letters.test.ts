@@ -24,7 +24,7 @@ function dying(first, offsets, more = {}) {
       details: { reason: 'no' },
     };
   };
-  return { series: 'one', first, offsets, load, confirm: async () => {}, ...more };
+  return { series: 'one', first, offsets, activeVersion: 9, load, confirm: async () => {}, ...more };
 }
 
 async function settled(world, work) {
@@ -47,6 +47,22 @@ test('letters that were written before a crash are found, with their stubs, and 
   assert.equal(await settled(world, writerOf(world).write(dying(0, [20, 13, 5]))), { count: 2, lost: 1 });
   assert.equal(await settled(world, writerOf(world).write(dying(2, [5]))), { count: 1, lost: 0 });
   assert.equal(await letters(world), ['20 whole', '13 lost', '5 whole']);
+});
+
+test('a letter that was written before a crash is no stub, although its record was trimmed since', async () => {
+  const world = await World.start();
+  await settled(world, writerOf(world).write(dying(0, [20, 13, 21])));
+  const load = async (at) => ({ offset: [20, 13, 21][at], record: null, details: { lost: 'trimmed' } });
+  const found = await settled(world, writerOf(world).write(dying(0, [20, 13, 21], { load })));
+  assert.equal(found, { count: 3, lost: 1 });
+  assert.equal(await letters(world), ['20 whole', '13 lost', '21 whole']);
+});
+
+test('letters that were written below active version 9 are found after the upgrade', async () => {
+  const world = await World.start();
+  await settled(world, writerOf(world).write(dying(0, [20, 13], { activeVersion: 8 })));
+  assert.equal(await settled(world, writerOf(world).write(dying(0, [20, 13]))), { count: 2, lost: 1 });
+  assert.equal(await letters(world), ['20 whole', '13 lost']);
 });
 
 test('a cursor of an earlier group, or of a history that was lost, makes no letter pass for written', async () => {

@@ -26,6 +26,8 @@ interface Dying {
   readonly first: number;
   /** The offsets of the dying records, ordered by number: all of them, or at least LETTERS_AT_ONCE. */
   readonly offsets: readonly number[];
+  /** The cluster's active version, which decides the form of the cursor's check. */
+  readonly activeVersion: number;
   /** False if a missing dead-letter log must fail the write. By default the writer creates the log. */
   readonly mayCreateLog?: boolean;
   /**
@@ -51,6 +53,8 @@ export interface Written {
 export const LETTERS_AT_ONCE = 256;
 
 const CHECK_SIZE = 16;
+/** From this active version, the check covers the number of stubs. An older node would not recognize it. */
+const CHECK_HAS_STUBS_VERSION = 9;
 const NO_BYTES = Buffer.alloc(0);
 
 export class DeadLetterWriter {
@@ -127,12 +131,8 @@ export class DeadLetterWriter {
   async #reconcile(dying: Dying, { detail }: ProtocolError): Promise<Written> {
     const { nextOffset: cursor = NONE, check = NO_BYTES } = detail;
     const count = cursor - dying.first;
-    const isOurs = count > 0 && count <= dying.offsets.length && check.equals(checkOf(dying, count));
-    if (isOurs) {
-      let lost = 0;
-      for (let at = 0; at < count; at++) lost += Number((await this.#load(dying, at)).isStub);
-      return { count, lost };
-    }
+    const lost = count > 0 && count <= dying.offsets.length ? await this.#stubsOf(dying, count, check) : null;
+    if (lost !== null) return { count, lost };
     // A newer leader may have written these dead letters and more. If it writes after this confirmation, our
     // append fails with a cursor mismatch.
     await dying.confirm();
@@ -142,6 +142,18 @@ export class DeadLetterWriter {
       this.#takeLimit(error);
       throw error;
     }
+  }
+
+  /** Counts the stubs among the first `count` dead letters. Returns null if `check` does not identify those. */
+  async #stubsOf(dying: Dying, count: number, check: Buffer): Promise<number | null> {
+    for (let lost = 0; lost <= Math.min(count, LETTERS_AT_ONCE); lost++) {
+      if (check.equals(checkOf(dying, count, lost))) return lost;
+    }
+    if (!check.equals(checkOf(dying, count, null))) return null;
+    // This is an estimate, because a record may have been trimmed since its dead letter was written.
+    let lost = 0;
+    for (let at = 0; at < count; at++) lost += Number((await this.#load(dying, at)).isStub);
+    return lost;
   }
 
   async #append(dying: Dying, expected: number): Promise<Written> {
@@ -158,7 +170,8 @@ export class DeadLetterWriter {
     const { log, kind, name } = this.#source;
     const origin = `${SERVER_ORIGIN_PREFIX}${log}/${kind}/${name}`;
     const inherited = dying.inherited?.length ? dying.inherited : undefined;
-    const move = { origin, expected, next: dying.first + count, check: checkOf(dying, count) };
+    const check = checkOf(dying, count, dying.activeVersion >= CHECK_HAS_STUBS_VERSION ? lost : null);
+    const move = { origin, expected, next: dying.first + count, check };
     const response = await this.#logs.appendOrigin(
       { log: this.#log },
       { ...move, inherited, batch: builder.finish() },
@@ -208,8 +221,9 @@ function withShorterError(letter: DeadLetter, bytes: number): DeadLetter {
   };
 }
 
-/** Returns the cursor check that identifies the last of the first `count` dead letters. */
-function checkOf({ series, first, offsets }: Dying, count: number): Buffer {
-  const digest = sha256(Buffer.from(`${series} ${first + count} ${offsets[count - 1]}`));
+/** Returns the cursor check that identifies the last of the first `count` dead letters, of which `lost` are stubs. */
+function checkOf({ series, first, offsets }: Dying, count: number, lost: number | null): Buffer {
+  const stubs = lost === null ? '' : ` ${lost}`;
+  const digest = sha256(Buffer.from(`${series} ${first + count} ${offsets[count - 1]}${stubs}`));
   return Buffer.from(digest.subarray(0, CHECK_SIZE));
 }

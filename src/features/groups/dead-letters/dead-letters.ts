@@ -109,6 +109,7 @@ export class DeadLetters {
       series: this.#writerSeries(logUid),
       first,
       offsets,
+      activeVersion: service.parts.directory.activeVersion.current,
       inherited: inheritedSources(replica),
       mayCreateLog: !this.#hasDeadQueue,
       load: async (at) => {
