@@ -41,7 +41,7 @@ export class Servers {
   }
 
   async snapshot(): Promise<void> {
-    for (const node of this.site.nodes) await slotOf(node)?.upkeep?.snapshot();
+    for (const node of this.site.nodes) await slotOf(node)?.upkeep?.freshSnapshot();
   }
 
   /** Kills, stops or isolates the leader, or cuts the power of all nodes. An isolation lasts until the next fault. */
