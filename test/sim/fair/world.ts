@@ -1,6 +1,7 @@
 // The simulation of fair groups, order by key and limits per key. Every third seed selects a concurrent run.
 import { Prng } from '../../support/prng.ts';
 import { GroupWorld } from '../delivery/group-world.ts';
+import { DiskStalls } from '../node/disk-stalls.ts';
 import type { WorldResult } from '../world.ts';
 import { TENANTS } from './concurrent.ts';
 import { type LaneLimits, setLaneLimits } from './limits.ts';
@@ -26,6 +27,8 @@ export class FairWorld {
   }
 
   run(): Promise<WorldResult> {
+    // A stall can change the leader during a step, but the model of a sequential run needs the outcome of each request.
+    if (this.#run instanceof SequentialRun) DiskStalls.of(this.scheduler)?.end();
     setLaneLimits(this.#limits);
     return this.#run.run().finally(() => setLaneLimits({}));
   }

@@ -33,6 +33,7 @@ export class DiskStalls {
   /** The time from which the next sync of each node completes its segments. */
   readonly #rollUs = new WeakMap<Node, number>();
   #leftUs = TOTAL_US;
+  #lastEndUs = -Infinity;
 
   /** From now on, the disks of the nodes that run on `scheduler` stall. The groups that match `only` stall without a pause. */
   constructor(scheduler: Scheduler, seed: number, only?: RegExp) {
@@ -51,6 +52,11 @@ export class DiskStalls {
   /** No further operation stalls. */
   end(): void {
     this.#leftUs = 0;
+  }
+
+  /** Whether an operation stalls now, or has stalled in the last `us` microseconds. */
+  hasStalledWithin(us: number): boolean {
+    return this.#scheduler.nowUs < this.#lastEndUs + us;
   }
 
   /** Occasionally makes the next entries of a node's logs begin new segments. */
@@ -77,6 +83,7 @@ export class DiskStalls {
     const delayUs = Math.min(allowedUs, this.#prng.between(STALL_MIN_US, STALL_MAX_US));
     this.#dueUs.set(group, nowUs + delayUs + this.#pauseUs());
     this.#leftUs -= delayUs;
+    this.#lastEndUs = Math.max(this.#lastEndUs, nowUs + delayUs);
     return delayUs;
   }
 

@@ -5,6 +5,7 @@ import { LogFiles } from '../../../src/node/logs/files.ts';
 import { readIdentity } from '../../../src/node/identity.ts';
 import { becomeRestored, planRecovery } from '../../../src/node/recover.ts';
 import { SimDisk } from '../../support/sim-disk.ts';
+import { DiskStalls } from '../node/disk-stalls.ts';
 import { createLog, type Day, joinEmpty, remove } from './chores.ts';
 import { SECOND_US, type Site } from './site.ts';
 
@@ -32,6 +33,9 @@ async function tempt({ site, apps }: Day, node): Promise<void> {
   const append = () => apps.withLink(node, (link, done) => apps.append(link, 'default', done));
   await append();
   await site.pass(SECOND_US);
+  // An isolated node knows of its retirement only from its disk, so the write must end before a power cut.
+  const stalls = DiskStalls.of(site.scheduler);
+  await site.until(() => (stalls?.hasStalledWithin(SECOND_US / 10) ? 'a disk stalls' : ''));
   await site.stop(node);
   const reconnect = site.isolate([node]);
   site.start(node, 'barred');
