@@ -10,6 +10,8 @@ import { committedEnd, fetch, notAnswered, produce, put, residentKiB } from './h
 const define = area('pressure', 'core');
 /** SL-SESS-40 and SL-SESS-41. */
 const FLOOD_LIMIT = 10_000;
+/** The memory of each target before the first attempt of `unread-data`. A second attempt would reuse what the first took. */
+const firstMemory = new WeakMap<Context['target'], number>();
 
 /** Writes until the kernel takes no more for a while: how many bytes the other side let in. */
 async function writeUntilStuck(t: Context, client: Client, helper: Client, chunk: Buffer, limit: number): Promise<number> {
@@ -163,7 +165,8 @@ export const pressureCases = [
       client.conn.socket.pause();
       const request = client.bytesOf('FETCH', { log, from: 1, max_bytes: 1 << 20 }, { id: 77 });
       client.rules!.strictIds = false;
-      const before = pidMemory(t);
+      const before = firstMemory.get(t.target) ?? pidMemory(t);
+      firstMemory.set(t.target, before);
       // 1,000 answers of 1 MiB: a server that queues them all needs a gigabyte.
       for (let i = 0; i < 1_000; i++) {
         const frame = Buffer.from(request);
