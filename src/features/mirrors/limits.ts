@@ -1,6 +1,8 @@
 // Finds the limits under which a mirror keeps less than its source does.
 import type { Limits } from '../../replica/modules/mirror-history.ts';
+import type { LogReplica } from '../../replica/replica.ts';
 import { exactDuration, exactSize } from '../../text/units.ts';
+import type { SourceSettings } from './source.ts';
 
 interface Comparison {
   readonly own: Limits;
@@ -9,6 +11,15 @@ interface Comparison {
   readonly inherited: Limits | null;
   /** A table keeps its keys beyond its retention time. */
   readonly isTable: boolean;
+}
+
+export function limitsOf({ retainMs, retainBytes, budgetBytes, dropRead }: SourceSettings): Limits {
+  return { retainMs, retainBytes, budgetBytes, dropRead: dropRead === 1 };
+}
+
+export function ownLimits({ descriptor, state }: LogReplica): Limits {
+  const { retainMs, retainBytes } = descriptor.settings;
+  return { retainMs, retainBytes, ...state.stream.rules };
 }
 
 /** Returns the options of `sidelog log alter` that give the mirror its source's limits. */

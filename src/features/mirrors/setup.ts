@@ -3,8 +3,6 @@ import { findHead } from '../../node/topics.ts';
 import { requireFsync } from '../../replica/admission.ts';
 import { isCompacted } from '../../replica/modules/compaction/compaction.ts';
 import { hasKeyIndex } from '../../replica/modules/key-index.ts';
-import type { Limits } from '../../replica/modules/mirror-history.ts';
-import type { LogReplica } from '../../replica/replica.ts';
 import { existingPartitions } from '../../serve/topics/logs.ts';
 import { refOf } from '../../serve/topics/settings.ts';
 import { UNCOMPRESSED_ONLY } from '../../wire/keys.ts';
@@ -14,6 +12,7 @@ import { partitionName } from '../../wire/partitions.ts';
 import { DEFAULT_SETTINGS } from '../../wire/session/logs.ts';
 import { ForwardError } from '../forwards/retries.ts';
 import type { Copy } from './copy.ts';
+import { limitsOf, ownLimits } from './limits.ts';
 import type { SourceLog, SourceSettings } from './source.ts';
 import type { Mirror } from './task.ts';
 
@@ -81,15 +80,6 @@ export async function alignSettings(mirror: Mirror, copy: Copy, source: SourceSe
   if (!source.compact || (isCompacted(replica) && retainMs === limitMs)) return;
   const table = { compact: true, retainMs: limitMs, retainBytes: 0, dropRead: false };
   await mirror.logs.alter({ log, logUid }, { ...table, compressions: UNCOMPRESSED_ONLY });
-}
-
-export function limitsOf({ retainMs, retainBytes, budgetBytes, dropRead }: SourceSettings): Limits {
-  return { retainMs, retainBytes, budgetBytes, dropRead: dropRead === 1 };
-}
-
-export function ownLimits({ descriptor, state }: LogReplica): Limits {
-  const { retainMs, retainBytes } = descriptor.settings;
-  return { retainMs, retainBytes, ...state.stream.rules };
 }
 
 /** Gives a head the settings and the partitions of its source. */

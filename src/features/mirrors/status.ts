@@ -9,9 +9,8 @@ import { NONE } from '../../wire/limits.ts';
 import { MirrorRole, SOURCE_READERS } from '../../wire/operations/mirrors.ts';
 import type { MirrorStatus } from '../../wire/statistics.ts';
 import { agesOf, storedAges } from './ages.ts';
-import { optionsToKeepAsMuch } from './limits.ts';
+import { limitsOf, optionsToKeepAsMuch, ownLimits } from './limits.ts';
 import type { Mirrors } from './mirrors.ts';
-import { limitsOf, ownLimits } from './setup.ts';
 import type { MirrorSettings, MirrorTask } from './task.ts';
 
 const UNKNOWN = {
