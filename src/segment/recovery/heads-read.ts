@@ -16,6 +16,7 @@ import { firstBatchMs } from '../index-build.ts';
 import { Segment, SegmentState } from '../segment.ts';
 import { readAroundBadBlocks, UNREADABLE } from '../unreadable.ts';
 import { rangeOf } from '../walk.ts';
+import { withoutDuplicates } from './duplicates.ts';
 import { firstLaterBatch } from './last-end.ts';
 
 /** Segment files whose heads are read at once. */
@@ -44,8 +45,8 @@ export async function isTrimmed(disk: Disk, directory: string): Promise<boolean>
 
 /**
  * The segments of the log in `directory` as their heads describe them; the last one's end is that of its
- * mark, if it has one. Rejects with DiskError, and with DamageError when a file belongs to another log
- * or nothing can stand in for a damaged head.
+ * mark, if it has one. Files that only repeat entries are left out. Rejects with DiskError, and with DamageError when
+ * a file belongs to another log or nothing can stand in for a damaged head.
  */
 export async function readHeads(
   disk: Disk,
@@ -54,11 +55,12 @@ export async function readHeads(
   firstIndexes: readonly number[],
   damaged: (range: DamageRange) => void,
 ): Promise<ReadSegment[]> {
-  const raw: RawHead[] = [];
+  const found: RawHead[] = [];
   for (let i = 0; i < firstIndexes.length; i += HEADS_AT_ONCE) {
     const some = firstIndexes.slice(i, i + HEADS_AT_ONCE).map((first) => readRaw(disk, directory, first));
-    raw.push(...(await Promise.all(some)));
+    found.push(...(await Promise.all(some)));
   }
+  const raw = await withoutDuplicates(disk, found);
   if (raw.length === 1) raw[0] = await withLaterOffset(disk, raw[0]!);
   const read: ReadSegment[] = [];
   for (const [i, head] of raw.entries()) {
@@ -177,7 +179,8 @@ async function fit(disk: Disk, read: ReadSegment, next: Segment, damaged: (range
   const { end } = segment;
   if (mark !== null && agrees(end, wanted)) return;
   if (mark !== null && end.index >= wanted.index) {
-    throw new DamageError(rangeOf(segment.path, wanted, end, `disagrees with ${segmentName(next.firstIndex)}`));
+    const remedy = 'if you put one of these two files back, move it out of the data directory';
+    throw new DamageError(rangeOf(segment.path, wanted, end, `disagrees with ${segmentName(next.firstIndex)}; ${remedy}`));
   }
   const size = await sizeOf(disk, segment.path);
   if (mark !== null && size <= end.position) {

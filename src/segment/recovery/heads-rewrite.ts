@@ -68,7 +68,7 @@ export async function rewriteKnownHeads(
     for (const [i, head] of heads.entries()) {
       const range = damage.find((one) => one.file === head.segment.path && isHeadDamage(one));
       if (range === undefined || rewritten.has(range.file)) continue;
-      if (!(await rewriteIfKnown(folder, head, firstIndexes[i + 1] ?? null))) continue;
+      if (!(await rewriteIfKnown(folder, head, heads[i + 1]?.segment.firstIndex ?? null))) continue;
       rewritten.add(range.file);
       onRewritten(range);
     }

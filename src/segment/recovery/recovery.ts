@@ -14,7 +14,7 @@ import { DamageError } from '../damage.ts';
 import type { DamageRange } from '../damage.ts';
 import type { HandleCache } from '../handles.ts';
 import {
-  endBefore, indexFirstIndex, indexName, MARK_SLOT_SIZE, needsJournal, showsEnd, TEMPORARY_SUFFIX,
+  endBefore, indexFirstIndex, indexName, MARK_SLOT_SIZE, needsJournal, segmentName, showsEnd, TEMPORARY_SUFFIX,
 } from '../head.ts';
 import type { LogEnd } from '../head.ts';
 import { listSegments, noSegment, readHeads, unknownEnd } from './heads-read.ts';
@@ -65,6 +65,7 @@ export async function recoverLog(recovery: RecoveryOptions): Promise<RecoveredLo
   const firstIndexes = await tidy(recovery);
   if (firstIndexes.length === 0) throw new DamageError(noSegment(directory));
   const read = await readReplayedHeads(recovery.options, firstIndexes, damage);
+  if (read.length < firstIndexes.length) await removeDuplicates(recovery.options, firstIndexes, read);
   const newest = read[read.length - 1]!;
   await visitSealed(recovery, read);
   let ending: Ending;
@@ -113,6 +114,18 @@ async function tidy(recovery: RecoveryOptions): Promise<number[]> {
     if (orphan || name.endsWith(`.seg${TEMPORARY_SUFFIX}`)) await disk.unlink(`${directory}/${name}`);
   }
   return firstIndexes;
+}
+
+/** Removes the files that `readHeads` left out. After a trim or a truncation, they would pass for a part of the log. */
+async function removeDuplicates(
+  { disk, directory }: LogOptions, firstIndexes: readonly number[], read: readonly ReadSegment[],
+): Promise<void> {
+  const kept = new Set(read.map(({ segment }) => segment.firstIndex));
+  for (const first of firstIndexes.filter((one) => !kept.has(one))) {
+    await unlinkIfThere(disk, `${directory}/${indexName(first)}`);
+    await disk.unlink(`${directory}/${segmentName(first)}`);
+  }
+  await disk.syncDirectory(directory);
 }
 
 /** Calls the visitor for the batches of sealed segments that it asked for. */
