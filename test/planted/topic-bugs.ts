@@ -46,8 +46,8 @@ export const topicBugs: readonly (Patch & { readonly scenario: string })[] = [
   },
   {
     file: GROWTH,
-    find: 'if (isDeleted(error) &&',
-    replace: "if (!MUT('partition-outlives-topic') && isDeleted(error) &&",
+    find: 'if (isDeleted(error))',
+    replace: "if (!MUT('partition-outlives-topic') && isDeleted(error))",
     scenario: 'created after a deletion',
   },
   {

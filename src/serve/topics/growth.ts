@@ -20,10 +20,10 @@ import { faultOfTopic, nameTakenError, partitionName } from '../../wire/partitio
 import { SERIES_SIZE } from '../../wire/schedules/schedule-log.ts';
 import type { NodeService } from '../service.ts';
 import { addGroups, countOwnLogs, sharedGroups } from './groups.ts';
-import { confirmedHead, indexesBelow, isGone, runAll } from './logs.ts';
+import { confirmedHead, indexesBelow, runAll } from './logs.ts';
 import { addPositions, listNames, topicPositions } from './positions.ts';
 import { invalidTopic } from './refusals.ts';
-import { deletePartitions } from './removal.ts';
+import { deleteOrphans } from './removal.ts';
 import { applyTemplate, refOf, restoreHeadSettings, templateOf } from './settings.ts';
 import { mirrorRole, promote } from './mirrors.ts';
 import { MirrorRole } from '../../wire/operations/mirrors.ts';
@@ -63,7 +63,7 @@ export async function addPartitions(
     });
   } catch (error) {
     // A concurrent deletion may have missed the new partitions.
-    if (isDeleted(error) && (await isGone(directory, head))) await deletePartitions(directory, head, from);
+    if (isDeleted(error)) await deleteOrphans(directory, head, from);
     const isOvertaken = hasCode(error, ErrorCode.INVALID_ARGUMENT) && error.detail.field === 'partitions';
     throw action === PartitionAction.FINISH && isOvertaken ? alreadyExists(head) : error;
   }

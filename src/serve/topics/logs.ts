@@ -12,7 +12,7 @@ export function indexesBelow(count: number): number[] {
  * Returns the partitions that exist, including those that an unfinished change has left beyond the count. Omits
  * partition 0 of a grown log, which is altered and deleted as the head.
  */
-export function existingPartitions(directory: Directory, head: LogFacts): Place[] {
+export function existingPartitions(directory: Directory, head: Pick<LogFacts, 'name' | 'settings'>): Place[] {
   return indexesBelow(PARTITIONS_MAX)
     .slice(head.settings.isGrown ? 1 : 0)
     .flatMap((index) => findPartition(directory, head, index) ?? []);

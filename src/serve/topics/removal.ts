@@ -38,11 +38,43 @@ export async function deleteAddedPartitions(
 ): Promise<void> {
   const deleted = directory.listDeleted(head.name, true).find(({ uid }) => uid === head.uid);
   if (deleted !== undefined && deleted.settings.series !== head.settings.series) return;
-  if (await isGone(directory, head)) await deletePartitions(directory, head, from);
+  await deleteOrphans(directory, head, from);
 }
 
-export function deletePartitions(directory: Directory, head: LogFacts, from = 0): Promise<void> {
+/** Deletes the partitions from index `from` on if their head is gone. */
+export async function deleteOrphans(directory: Directory, head: LogFacts, from: number): Promise<void> {
+  if (!(await isGone(directory, head))) return;
   const places = existingPartitions(directory, head).filter(({ log }) => log.settings.partition! >= from);
+  await deletePartitions(directory, head, places);
+  await restoreIfHeadExists(directory, head, places);
+}
+
+/**
+ * Restores those of `places` that were deleted as orphans during an undeletion of their head. The deletion and the
+ * undeletion both call this after their own change, so the later one sees both changes.
+ */
+async function restoreIfHeadExists(
+  directory: Directory,
+  { name, settings }: Pick<LogFacts, 'name' | 'settings'>,
+  places: readonly Place[],
+): Promise<void> {
+  if (places.length === 0) return;
+  await directory.refresh();
+  if (directory.find(name)?.log.settings.series !== settings.series) return;
+  const inTrash = new Set(directory.listDeleted(name).map(({ uid }) => uid));
+  await runAll(places, async ({ log }) => {
+    if (!inTrash.has(log.uid)) return;
+    await directory.undelete(log.name, log.uid).catch((error: unknown) => {
+      if (directory.find(log.name) === null) throw error;
+    });
+  });
+}
+
+function deletePartitions(
+  directory: Directory,
+  head: LogFacts,
+  places: readonly Place[] = existingPartitions(directory, head),
+): Promise<void> {
   return runAll(places, (place) => {
     assert(place.log.settings.series === head.settings.series, 'a topic deletes only its own partitions');
     return directory.delete(place).catch((error: unknown) => {
@@ -80,12 +112,15 @@ export async function undeleteTopic(service: NodeService, deleted: LogFacts, nam
   for (const index of missing) requireFree(directory, partitionName(name, index), 'partitions');
   if (directory.size + missing.filter((index) => uids.has(index)).length >= context.logsMax)
     throw new ProtocolError(ErrorCode.INVALID_ARGUMENT, tooManyLogs(context.logsMax));
+  const present = existingPartitions(directory, head);
   await runAll(missing, (index) => {
     const uid = uids.get(index);
     const partition = partitionName(name, index);
     return uid === undefined ? requireAbsent(directory, partition) : directory.undelete(partition, uid);
   });
-  return directory.undelete(name, deleted.uid);
+  const place = await directory.undelete(name, deleted.uid);
+  await restoreIfHeadExists(directory, head, present);
+  return place;
 }
 
 function requireFree(directory: Directory, name: string, field: string): void {

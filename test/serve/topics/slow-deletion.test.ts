@@ -71,6 +71,19 @@ class Scene {
     };
     return node.finish(node.logs.delete({ log }));
   }
+
+  /** Runs `step` before the directory next deletes or undeletes the log `name`. */
+  intercept(method: 'delete' | 'undelete', name: string, step: Step): void {
+    const { directory } = this;
+    const original = directory[method];
+    directory[method] = async (target, other) => {
+      if ((target.log?.name ?? target) === name) {
+        directory[method] = original;
+        await step();
+      }
+      return original.call(directory, target, other);
+    };
+  }
 }
 
 for (const count of [1, 2]) {
@@ -86,6 +99,34 @@ for (const count of [1, 2]) {
     const scene = await Scene.start(count);
     const { uid } = scene;
     await scene.delete({ before: () => scene.grow(3), after: () => scene.undelete(uid) });
+    assert.equal(scene.names, ['orders', 'orders.p0', 'orders.p1', 'orders.p2']);
+  });
+
+  test(`the deletion of ${kind} restores an added partition that it removes after an undeletion`, async () => {
+    const scene = await Scene.start(count);
+    const { uid } = scene;
+    const after = async () => scene.intercept('delete', 'orders.p2', () => scene.undelete(uid));
+    await scene.delete({ before: () => scene.grow(3), after });
+    assert.equal(scene.names, ['orders', 'orders.p0', 'orders.p1', 'orders.p2']);
+  });
+
+  test(`the undeletion of ${kind} restores an added partition that is removed meanwhile`, async () => {
+    const scene = await Scene.start(count);
+    const { uid } = scene;
+    let undeletion: Promise<Place>;
+    let resume: () => void;
+    const stallAtHead = () =>
+      new Promise<void>((stalled) => {
+        scene.intercept('undelete', log, () => {
+          stalled();
+          return new Promise<void>((resolve) => (resume = resolve));
+        });
+        undeletion = scene.undelete(uid);
+      });
+    const after = async () => scene.intercept('delete', 'orders.p2', stallAtHead);
+    await scene.delete({ before: () => scene.grow(3), after });
+    resume();
+    await scene.node.finish(undeletion);
     assert.equal(scene.names, ['orders', 'orders.p0', 'orders.p1', 'orders.p2']);
   });
 
