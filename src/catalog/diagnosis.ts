@@ -69,7 +69,7 @@ function outageOf(catalog: Catalog, sight: StatusSight, judged: JudgedLog): Find
   const stuck = voters.filter(({ fault, disk }) => fault === 'stopped' || disk?.isExhausted === true);
   if (stuck[0] !== undefined && isMajorityLost([...new Set([...down, ...stuck])])) return faultOf(stuck[0]);
   if (report === undefined) {
-    const remedy = `an election takes about a second; if this stays, read the logs of ${names(voters)}`;
+    const remedy = `an election takes about a second; if this persists, read the logs of ${names(voters)}`;
     const faulty = voters.find(({ fault }) => fault !== '');
     const cause = faulty === undefined ? '' : `; ${faultOf(faulty).problem}`;
     return { problem: `no leader is known${cause}`, remedy };
@@ -79,7 +79,7 @@ function outageOf(catalog: Catalog, sight: StatusSight, judged: JudgedLog): Find
   }
   const leader = replicas.find(({ nodeId }) => nodeId === report.leader);
   if (report.refusal) {
-    const remedy = `if this stays, read the log of ${leader?.node ?? 'its leader'}`;
+    const remedy = `if this persists, read the log of ${leader?.node ?? 'its leader'}`;
     return { problem: `its leader accepts no records: ${report.refusal}`, remedy };
   }
   // The catalog's log is exempt: its entries are small and may use the disk reserve.
@@ -99,7 +99,7 @@ function lossOf(catalog: Catalog, { log, replicas }: JudgedLog): Finding {
   if (down.length > 0) causes.push(`${names(down)} down`);
   const command = log === catalog.own ? RECOVER_CLUSTER : recoverCommandFor(log);
   const isRepairable = voters.some((voter) => voter.fault === 'damaged' && !hasLastingDamage(voter));
-  const repair = isRepairable ? 'wait for the replicas to repair each other; if this stays: ' : '';
+  const repair = isRepairable ? 'wait for the replicas to repair each other; if this persists: ' : '';
   const first = down.length > 0 ? `bring ${names(down)} back; if that is impossible: ` : repair;
   return { problem: `no leader can be elected: ${causes.join('; ')}`, remedy: first + command };
 }
@@ -114,7 +114,7 @@ function wayBack(catalog: Catalog, sight: StatusSight, log: CatalogLog, down: Ju
   const recovery = log.name === KAFKA_GROUPS_LOG ? 'remove --force NODE' : `recover ${log.name}`;
   const command = isCatalogUp ? `sidelog cluster ${recovery}` : 'sidelog recover';
   if (down.every(({ isRemoved }) => isRemoved)) {
-    return `a removed or replaced node cannot come back: ${command}`;
+    return `a removed or replaced node cannot rejoin: ${command}`;
   }
   return `bring ${down.length === 1 ? 'it' : 'one of them'} back; if that is impossible: ${command}`;
 }
@@ -154,7 +154,7 @@ function weaknessOf(catalog: Catalog, sight: StatusSight, judged: JudgedLog): Fi
   if (lag !== null) return lag;
   const servers = serversOf(catalog).length;
   if (servers < copiesWished) {
-    const problem = `${copiesWished} replicas need ${copiesWished} servers, there are ${servers}`;
+    const problem = `${copiesWished} replicas need ${copiesWished} servers, but the cluster has ${servers}`;
     return { problem, remedy: joins };
   }
   const remedy = `if this takes more than seconds, read the logs of ${names(voters)}`;
@@ -167,7 +167,7 @@ function faultOf({ node, fault, found, disk }: JudgedReplica): Finding {
     return { problem: `the replica on ${node} is damaged: ${found?.detail}`, remedy };
   }
   if (fault === 'stopped') {
-    const remedy = `if this stays, read the log of ${node}`;
+    const remedy = `if this persists, read the log of ${node}`;
     return { problem: `the replica on ${node} accepts no entries: ${found?.detail}`, remedy };
   }
   return { problem: `${node} has no room for records: ${disk?.reason}`, remedy: MAKE_ROOM };
@@ -193,8 +193,8 @@ function lagOf(replicas: readonly JudgedReplica[]): Finding | null {
     };
   }
   if (unheard.length > 0) {
-    const remedy = `if this stays, read the log of ${names(unheard)}`;
-    return { problem: `its leader does not hear ${names(unheard)}`, remedy };
+    const remedy = `if this persists, read the log of ${names(unheard)}`;
+    return { problem: `its leader gets no response from ${names(unheard)}`, remedy };
   }
   return { problem: `${first.node} lacks ${first.behind} entries`, remedy: 'it is catching up' };
 }

@@ -47,7 +47,7 @@ export function shortfalls(
     const voting = filled.filter(({ votes }) => votes);
     if (filled.length >= possible && voting.length >= votersOfCopies(possible)) return [];
     const count = filled.length < possible ? filled.length : voting.length;
-    const reason = `${log.name} has ${count} of ${possible} whole replicas`;
+    const reason = `${log.name} has ${count} of ${possible} replicas in sync`;
     return [{ log, reason, obstacle: obstacleOf(judged, isThere) }];
   });
 }

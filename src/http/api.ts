@@ -135,7 +135,7 @@ export class Api {
     if (this.#drained !== null) throw notNow('the node is shutting down: try again', ErrorCode.SHUTTING_DOWN);
     if (this.#calls.size < this.#callsMax) return identity;
     response.setHeader('Connection', 'close');
-    throw notNow(`${this.#callsMax} requests are in progress, which is the most: try again`);
+    throw notNow(`${this.#callsMax} requests are in progress, which is the limit: try again`);
   }
 
   #end(call: Call): void {
@@ -187,6 +187,6 @@ export class Api {
  */
 function answerOtherMethod(response: ServerResponse, method: string, methods: Methods): void {
   const allowed = [...Object.keys(methods), 'OPTIONS'].join(', ');
-  if (method !== 'OPTIONS') throw new HttpError(405, `this path takes ${allowed}`, { Allow: allowed });
+  if (method !== 'OPTIONS') throw new HttpError(405, `this path accepts ${allowed}`, { Allow: allowed });
   answer(response, 204, { Allow: allowed });
 }

@@ -310,7 +310,7 @@ export class Call implements Receiver {
 /** Validates a log or position name from a path or query. Throws HttpError 400. */
 export function checkName(what: string, name: string): string {
   if (isNameText(name)) return name;
-  const rule = `1 to ${NAME_SIZE_MAX} of the characters A-Z a-z 0-9 . _ - and no dot in front`;
+  const rule = `1 to ${NAME_SIZE_MAX} of the characters A-Z a-z 0-9 . _ -, not beginning with a dot`;
   const advice = name.includes('/') ? '; write a dot in the place of each slash' : '';
   throw new HttpError(400, `${quoted(name)} is not a name for a ${what}: expected ${rule}${advice}`);
 }

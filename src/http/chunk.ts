@@ -84,7 +84,7 @@ export async function scan(
         const end = first + batchCount(run, at);
         if (fault !== BatchFault.OK) throw new UnreadableError(end, faultName(fault));
         if (isSparse) nextOffset = first;
-        if (first > nextOffset) throw new UnreadableError(end, `offset ${first} comes in its place`);
+        if (first > nextOffset) throw new UnreadableError(end, `the read returned offset ${first} instead`);
         const isPlain = batchCompression(run, at) === Compression.NONE;
         const records = isPlain ? unpack(run, at) : await unpackInBackground(run, at);
         let start = 0;

@@ -145,7 +145,7 @@ export async function refuseBody(call: Call): Promise<void> {
 function fieldOf(fields: Fields, name: string, kind: string): Field<unknown> {
   if (Object.hasOwn(fields, name)) return fields[name]!;
   const known = Object.keys(fields).join(', ') || 'none';
-  throw new HttpError(400, `there is no ${kind} ${quoted(name)}; this request takes ${known}`);
+  throw new HttpError(400, `there is no ${kind} ${quoted(name)}; this request accepts ${known}`);
 }
 
 function readField(field: Field<unknown>, name: string, given: unknown): unknown {

@@ -20,12 +20,12 @@ const NAME_SIZE_SHOWN = 1024;
  */
 export function recordOf(object: JsonValue, wholeLines: string, headersMax = U16_MAX): RecordBytes {
   if (kindOf(object) !== 'object') {
-    throw new RangeError('expected an object with "value", and "key" and "headers" if wanted');
+    throw new RangeError('expected an object with "value", and optionally "key" and "headers"');
   }
   const fields = new Array<JsonValue | undefined>(FIELDS.length);
   for (const [name, given] of membersOf(object, FIELDS.length)) {
     const index = fieldIndexOf(name, wholeLines);
-    if (fields[index] !== undefined) throw new RangeError(`"${FIELDS[index]}" is there twice`);
+    if (fields[index] !== undefined) throw new RangeError(`"${FIELDS[index]}" appears twice`);
     fields[index] = given;
   }
   const [value, key, headers, clientTime] = fields;
@@ -63,13 +63,13 @@ function headersOf(headers: JsonValue | undefined, countMax: number): [string, B
     throw new RangeError('"headers" must be an object or a list of pairs');
   }
   const pairs = isList ? partsOf(headers, countMax).map(pairOf) : membersOf(headers, countMax);
-  if (pairs.length > countMax) throw new RangeError(`a record has at most ${countMax} headers`);
+  if (pairs.length > countMax) throw new RangeError(`a record must have at most ${countMax} headers`);
   return pairs.map(([written, value]) => {
     const name = utf8Of(written, 'a name').toString();
     const bytes = bytesOf(value, `header ${excerpt(name)}`);
     if (bytes !== null) return [name, bytes];
     throw new RangeError(
-      `header "${excerpt(name)}" is null, which a header cannot be; give "" or leave it out`,
+      `header "${excerpt(name)}" must not be null; use "" or omit it`,
     );
   });
 }
@@ -86,7 +86,7 @@ function fieldIndexOf(written: JsonValue, wholeLines: string): number {
   if (plain >= 0) return plain;
   const name = utf8Of(written, 'a name').toString('utf8', 0, NAME_SIZE_SHOWN);
   if (FIELDS.includes(name)) return FIELDS.indexOf(name);
-  const known = 'there are value, key, headers and clientTime';
+  const known = 'the fields are value, key, headers and clientTime';
   throw new RangeError(`unknown field "${excerpt(name)}"; ${known}; to store whole lines use ${wholeLines}`);
 }
 

@@ -81,7 +81,7 @@ export const WARNINGS: readonly Warning[] = [
       'has been down for',
       'it does not answer',
       'cannot connect to it',
-      'its leader does not hear',
+      'its leader gets no response from',
     ],
     explanation:
       'A node is down or unreachable. Writes continue on a majority. Check the node and the network.',
@@ -142,7 +142,7 @@ export const WARNINGS: readonly Warning[] = [
     explanation: "The cluster has too few servers for the log's replication. Add a server.",
   },
   {
-    phrases: ['this node gave way', 'this node was removed', 'it was leaving its cluster'],
+    phrases: ['this node has retired', 'this node was removed', 'it was leaving its cluster'],
     explanation: 'The node is no longer a member. To rejoin, start it with an empty `--data-dir`.',
   },
   {

@@ -47,23 +47,23 @@ export async function keepStanding(disk: Disk, note: StandingNote | null): Promi
 /** Returns a message that tells the operator what happened and what to do. */
 export function explainStanding(note: StandingNote): string {
   if (note.state === 'restored') {
-    return 'it was restored from a backup, and first listens whether a running cluster expects it here';
+    return 'it was restored from a backup, and is checking whether a running cluster expects another node at this address';
   }
   if (note.state === 'damaged') {
     return (
-      `${PATH} is damaged, so this node may have been removed and takes no writes. ` +
+      `${PATH} is damaged, so this node may have been removed and accepts no writes. ` +
       'To rejoin, start it with an empty --data-dir; to continue with its files, see sidelog recover'
     );
   }
   const causes = {
-    'gave-way': `this node gave way to a running cluster that expects another node at ${note.address}`,
+    'gave-way': `this node has retired, because a running cluster expects another node at ${note.address}`,
     superseded:
-      `this node gave way, because ${note.peer} was recovered into a new cluster, ` +
+      `this node has retired, because ${note.peer} was recovered into a new cluster, ` +
       'which may lack acknowledged records that this directory has',
     removed: 'this node was removed from its cluster, or replaced',
   };
   return (
-    `${causes[note.state]}. It takes no writes and keeps its files: to read them, start it at another ` +
+    `${causes[note.state]}. It accepts no writes and keeps its files: to read them, start it at another ` +
     `address. To rejoin, start it with another, empty --data-dir and --join ${note.peer}`
   );
 }

@@ -64,7 +64,7 @@ const whyUnready = async (host) => (await get(host, '/status'))?.text().catch(()
 
 const ready = (host) => until(`${host.name} is ready`, async () => (await get(host, '/readyz'))?.ok);
 const retired = (host) =>
-  until(`${host.name} is out of service`, async () => /takes no writes/.test(await whyUnready(host)));
+  until(`${host.name} is out of service`, async () => /accepts no writes/.test(await whyUnready(host)));
 
 async function joinEmpty(host) {
   await stop(host);

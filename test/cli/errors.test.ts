@@ -145,7 +145,7 @@ test('wrong JSON is named by its line; what came before it is stored', async () 
     ['[1]', /^sidelog: line 2: expected an object with "value"/],
     ['{"value":"\\ud83d"}', /^sidelog: line 2: "value" contains half of a surrogate pair/],
     ['{"key":"k"}', /^sidelog: line 2: "value" is missing/],
-    ['{"value":1,"headers":{"a":null}}', /^sidelog: line 2: header "a" is null/],
+    ['{"value":1,"headers":{"a":null}}', /^sidelog: line 2: header "a" must not be null/],
     ['{"value":"v","vlaue":1}', /^sidelog: line 2: unknown field "vlaue"/],
     ['{"value":{"base64":"!!"}}', /^sidelog: line 2: "value" is not base64/],
     ['{"value":"v","headers":[["a"]]}', /^sidelog: line 2: each header must be a pair/],

@@ -43,7 +43,7 @@ async function assertAcksNothing(node) {
   await until(async () => {
     const outcome = await tryToProduce(node);
     assert.is.not(outcome, 'acked');
-    return /takes no writes|cannot accept this request/.test(outcome);
+    return /(accepts|takes) no writes|cannot accept this request/.test(outcome);
   }, PATIENCE_MS);
   assert.is((await post(node)).status, 503);
 }
@@ -71,14 +71,14 @@ test('a wiped first node gives way, remembers that, and is read out at another a
   await wiped.start();
   await produce(wiped, 'second history');
   await startAll(others);
-  await becomesUnready(wiped, /gave way.*another address.*empty --data-dir and --join/);
+  await becomesUnready(wiped, /has retired.*another address.*empty --data-dir and --join/);
   await assertAcksNothing(wiped);
   await produce(others[0], 'second');
 
   await wiped.end();
   await killAll(others);
   await wiped.start();
-  assert.match(await whyUnready(wiped), 'gave way');
+  assert.match(await whyUnready(wiped), 'has retired');
   await assertAcksNothing(wiped);
   await wiped.end();
 
@@ -108,7 +108,7 @@ test('a backup that is restored into one member acks nothing, also with certific
   await node.start();
   // The start is over only when it has listened.
   const reason = await whyUnready(node);
-  assert.match(reason, 'gave way', `the restored node is not fenced: ${reason || 'it is ready'}`);
+  assert.match(reason, 'has retired', `the restored node is not fenced: ${reason || 'it is ready'}`);
   await assertAcksNothing(node);
   assert.is(await valuesAt(other), 'first\nsecond\n');
 });
@@ -206,7 +206,7 @@ test('a first node that is set back to a snapshot from before it had peers gives
   // Its catalog grows beyond the entries with which the others joined, and still lacks them.
   for (let i = 0; i < 12; i++) await first.ask((client) => client.logs.create(`log-${i}`));
   await startAll(others);
-  await becomesUnready(first, /gave way/);
+  await becomesUnready(first, /has retired/);
   await produce(others[0], 'second');
   assert.is(await valuesAt(others[1]), 'first\nsecond\n');
 });

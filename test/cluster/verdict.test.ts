@@ -68,7 +68,7 @@ test('a new server also waits for replicas that are filled on another node', asy
   await remove(story, other, old);
   late.start();
   await story.pass(5);
-  assert.match(partOf(late).notReady ?? '', /default has 2 of 3 whole replicas/);
+  assert.match(partOf(late).notReady ?? '', /default has 2 of 3 replicas in sync/);
   assert.ok(isReady(early), 'a new replica makes no node unready');
   await story.until(() => isReady(late), 120);
   assert.is(replicaOn(early, 'default')?.committedEnd, RECORDS);
@@ -86,7 +86,7 @@ test('a new server beside a dead one is unready until it has taken over, also if
   await story.pass(2);
   fresh.start();
   await story.pass(90);
-  assert.match(partOf(fresh).notReady ?? '', /2 of 3 whole replicas|1 of 3/);
+  assert.match(partOf(fresh).notReady ?? '', /2 of 3 replicas in sync|1 of 3/);
   await remove(story, other, old);
   await story.until(() => isReady(fresh));
 });

@@ -43,13 +43,13 @@ test('objects, arrays, numbers and booleans are stored as their JSON text, with 
 
 test('what a record cannot hold is refused with its line', () => {
   const wrong = [
-    ['{"value":"a","headers":[["b",null]]}', /^line 7: header "b" is null/],
-    ['{"value":"a","headers":{"b":null}}', /^line 7: header "b" is null/],
+    ['{"value":"a","headers":[["b",null]]}', /^line 7: header "b" must not be null/],
+    ['{"value":"a","headers":{"b":null}}', /^line 7: header "b" must not be null/],
     ['{"value":"a","headers":{"\\ud800":"b"}}', /^line 7: a name contains half of a surrogate pair/],
-    ['{"value":"a","value":"b"}', /^line 7: "value" is there twice/],
+    ['{"value":"a","value":"b"}', /^line 7: "value" appears twice/],
     ['{', /^line 7: not JSON: .*each line must be one whole object/],
     [`{"value":${'['.repeat(1000)}${']'.repeat(1000)}}`, /^line 7: .*nested more than 1000 levels deep/],
-    [`{"value":1,"headers":[${'["a",1],'.repeat(65_535)}["a",1]]}`, /^line 7: a record has at most 65535/],
+    [`{"value":1,"headers":[${'["a",1],'.repeat(65_535)}["a",1]]}`, /^line 7: a record must have at most 65535/],
   ];
   for (const [text, message] of wrong) assert.match(refusalOf(() => parse(text)) ?? '', message);
 });

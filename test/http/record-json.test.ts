@@ -24,7 +24,7 @@ test('each field reaches its place, in any order, with or without escapes in its
 });
 
 test('a name that comes twice is refused, however it is written', () => {
-  assert.throws(() => read('{"value":1,"\\u0076alue":2}'), /"value" is there twice/);
+  assert.throws(() => read('{"value":1,"\\u0076alue":2}'), /"value" appears twice/);
 });
 
 test('a name that is nearly that of a field is refused', () => {

@@ -77,7 +77,7 @@ async function drainAll(
   const unknown = options.discard.find((name) => !views.some(({ instance }) => instance === name));
   if (unknown !== undefined) {
     throw new CliError(
-      `--discard ${printable(unknown)}: the pool has no such instance, or somebody holds it`,
+      `--discard ${printable(unknown)}: the pool has no such instance, or another node owns it`,
     );
   }
   if (all.length > views.length) process.stderr.write(passedOver(all.length - views.length));

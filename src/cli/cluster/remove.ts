@@ -70,7 +70,7 @@ async function dryRun(values: OptionValues, node: string): Promise<ExitCode> {
   const status = await statusWithLeader(values);
   if (status.doubt) throw new CliError(`ask another node: ${status.doubt}`);
   const known = status.nodes.map((one) => one.node);
-  if (!known.includes(node)) throw new CliError(`no node has this name; there are ${abridged(known)}`);
+  if (!known.includes(node)) throw new CliError(`no node has this name; the nodes are ${abridged(known)}`);
   const left = remaindersOf(status, node);
   tell(node, left);
   const dangers = left.map(({ danger }) => danger).filter((danger) => danger !== '');

@@ -182,7 +182,7 @@ const OUTCOME_SENTENCES: Readonly<Record<NonNullable<JobDescription['outcome']>,
   done: 'done',
   dead: 'dead',
   canceled: 'canceled',
-  discarded: 'discarded: it failed, and its dead letter was given up',
+  discarded: 'discarded: it failed, and its dead letter was discarded',
   lost: 'lost: its record was trimmed before it succeeded',
   unknown: 'unknown: it is older than the group, or than what the group remembers',
 };

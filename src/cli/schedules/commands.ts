@@ -207,7 +207,7 @@ function tell(
 
 function cancelAll({ values, operands }: CommandInput): Promise<ExitCode> {
   const [log, id] = operands as [string, string?];
-  if (id !== undefined) throw new CliError('--all and an ID do not go together', Exit.usage);
+  if (id !== undefined) throw new CliError('--all cannot be combined with an ID', Exit.usage);
   return withClient(values, async (client) => {
     const { pending } = await client.schedules.describe(log);
     const loss = `log "${log}" has ${counted(pending, 'scheduled record')}, which will never be appended`;

@@ -47,7 +47,7 @@ async function list({ values, operands }: CommandInput): Promise<ExitCode> {
   const all = await withClient(values, (client) => client.senders.list(log));
   const senders = all.filter(({ silentMs }) => silentMs >= leastMs).sort((a, b) => b.silentMs - a.silentMs);
   const none =
-    all.length === 0 ? `Nobody has forwarded to ${log}.` : 'No sender has been silent for so long.';
+    all.length === 0 ? `No sender has forwarded to ${log}.` : 'No sender has been silent for so long.';
   printRows(values, senders, COLUMNS, none);
   return Exit.ok;
 }

@@ -153,5 +153,5 @@ export class Origins {
 /** @throws TypeError */
 export function checkOrigin(origin: unknown): string {
   if (typeof origin === 'string' && isClientOrigin(origin)) return origin;
-  throw refused('origin', origin, `1 to ${ORIGIN_SIZE_MAX} visible ASCII characters with no $ in front`);
+  throw refused('origin', origin, `1 to ${ORIGIN_SIZE_MAX} visible ASCII characters, not beginning with $`);
 }

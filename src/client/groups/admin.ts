@@ -19,7 +19,7 @@ import { JobWaits } from './waits.ts';
 const OF_OLDER_SERVERS: readonly number[] = [ErrorCode.UNSUPPORTED_FEATURE, ErrorCode.UNKNOWN_OP];
 
 /**
- * Manages consumer groups, in which workers share the records of a log. If the server is too old for an
+ * Manages job groups, in which workers share the records of a log. If the server is too old for an
  * operation, or the cluster still needs `sidelog upgrade finalize`, the call rejects with UNSUPPORTED_FEATURE
  * and changes nothing.
  */

@@ -54,7 +54,7 @@ export class RefusalRun {
     }
     this.#note(rejection, REFUSALS_IN_A_ROW);
     const problem = this.problem!;
-    return { ...problem, kind: 'held', advice: `${problem.advice}. To give up this record, run "${wayOut}"` };
+    return { ...problem, kind: 'held', advice: `${problem.advice}. To skip this record, run "${wayOut}"` };
   }
 
   /** Counts a refusal whose record becomes a dead letter. */

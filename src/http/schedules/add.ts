@@ -102,7 +102,7 @@ export async function scheduleRecords(
     const others = 'expectedOffset, Producer-Id, Stream-Seq or Stream-Closed';
     throw new HttpError(
       400,
-      `at and after do not go with ${others}: to repeat safely, send an Idempotency-Key`,
+      `at and after cannot be combined with ${others}: to repeat safely, send an Idempotency-Key`,
     );
   }
   const { scheduled, headers } = await storeUntraced(

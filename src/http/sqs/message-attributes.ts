@@ -69,7 +69,7 @@ export function parseSystemAttributes(message: Input): Attribute[] {
 
 function wrongName(name: string): SqsError {
   const rule = NAME_CHARACTERS.test(name)
-    ? `It has at most ${NAME_LENGTH_MAX} characters, no AWS. or Amazon. in front, and periods only between others.`
+    ? `It must have at most ${NAME_LENGTH_MAX} characters, must not begin with AWS. or Amazon., and may have periods only between other characters.`
     : 'Attribute name can contain A-Z, a-z, 0-9, underscore (_), hyphen (-), and period (.) characters.';
   return invalid(`The message attribute name '${shown(name)}' is invalid. ${rule}`);
 }

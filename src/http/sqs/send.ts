@@ -115,7 +115,7 @@ function parseMessage(call: Call, queue: Queue, input: Input): Outgoing {
   const record = recordOf(message);
   const size = BATCH_HEADER_SIZE + recordSize(record);
   if (size > call.ports.maxBatch) {
-    const problem = `The message takes ${size} bytes as a record, and the server takes ${call.ports.maxBatch}`;
+    const problem = `The message needs ${size} bytes as a record, but the server accepts ${call.ports.maxBatch}`;
     throw invalid(`${problem}: send less, or raise --max-batch.`);
   }
   const digests = {

@@ -66,7 +66,7 @@ export const BUCKET_METRICS = metricsOf((fields: BucketFields) => fields)
 
 const WARNINGS: readonly Warning[] = [
   {
-    phrases: ['UNREACHABLE', 'the bucket is behind', 'the bucket has not taken the last writes'],
+    phrases: ['UNREACHABLE', 'the bucket is behind', 'the bucket has not stored the last writes'],
     explanation:
       'Uploads are failing or slow, so recent records are only on this disk. The server log has the cause.',
     findings({ status: { bucket, node } }) {

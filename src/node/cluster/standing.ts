@@ -165,7 +165,7 @@ export class Standing {
   #suspendWrites(peer: string, call: Call): void {
     const wasSuspended = this.#suspension !== null;
     const reason =
-      `this node takes no writes while ${peer} at ${call.address} expects a member of its own cluster here. ` +
+      `this node accepts no writes while ${peer} at ${call.address} expects a member of its own cluster here. ` +
       `To continue with this node's data, stop ${peer} and start it with an empty --data-dir. ` +
       `To keep the cluster of ${peer}, start its other nodes and replace this one`;
     this.#suspension = { reason, untilMs: this.#parts.context.clock.monotonicMs() + SUSPEND_MS };

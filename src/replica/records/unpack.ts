@@ -123,7 +123,7 @@ function zlibOptions(buffer: Buffer, at: number): ZlibOptions {
 function checked(buffer: Buffer, at: number, records: Buffer): Buffer {
   const size = unpackedSize(buffer, at);
   if (records.length !== size)
-    throw broken(buffer, at, `${records.length} bytes came out instead of ${size}`);
+    throw broken(buffer, at, `decompression produced ${records.length} bytes instead of ${size}`);
   if (batch.checkRecords(records, 0, size, batch.batchCount(buffer, at)) !== 0) {
     throw broken(buffer, at, 'its records are malformed');
   }

@@ -11,7 +11,7 @@ type Cluster = Directory['cluster'];
 /** Explains why a log has no leader, and what to do if waiting may not help. */
 export function whyLeaderless(cluster: Cluster, place: Place | null): ErrorOptions {
   if (place?.here !== null || place.leader === null || cluster?.hasLivingVoter(place.log.uid) !== false) {
-    return { message: 'nobody leads this log at the moment' };
+    return { message: 'this log has no leader at the moment' };
   }
   const message =
     `no node with a replica of this log is reachable. Start ${place.leader.node} again; ` +
@@ -31,7 +31,7 @@ export function whyUndeletable(cluster: Cluster, place: Place): string {
   if (names.length === 0 || !names.every((name) => dead.some(({ node }) => node === name))) return '';
   return (
     `the log was not deleted: it is only on ${names.join(', ')}, which cannot be reached. Start ${names[0]} ` +
-    `again; if it is lost, give the log up with "sidelog cluster recover ${place.log.name}"`
+    `again; if it is lost, accept the loss with "sidelog cluster recover ${place.log.name}"`
   );
 }
 

@@ -157,7 +157,7 @@ export function keptHeadersOf(values: Values): string[] {
   }
   const never = names.find((name) => !name.endsWith('*') && !canBeKept(name));
   if (never === undefined) return names;
-  throw values.fault('keepHeaders', `the header ${never} is never kept; credentials belong into headersFile`);
+  throw values.fault('keepHeaders', `the header ${never} is never kept; put credentials in headersFile`);
 }
 
 export function targetOf(values: Values): Target {
@@ -191,7 +191,7 @@ function checkTogether(values: Values, target: Target, settings: ForwardSettings
   }
   const limit = settings.joinRecords > 1 ? 'joinRecords' : 'joinBytes';
   if (values.has(limit) && !values.has('join')) {
-    throw values.fault(limit, `${limit} needs join, which says how: lines, array or concat`);
+    throw values.fault(limit, `${limit} needs join, which must be lines, array or concat`);
   }
   if (settings.deadLetterLog === settings.log) {
     throw values.fault('deadLetterLog', 'deadLetterLog is the log that is forwarded; choose another');

@@ -91,7 +91,7 @@ export function parseHeaders(text: string): Record<string, string> {
       const name = written.toLowerCase();
       if (OWN_HEADERS.some((own) => own.test(name)))
         throw new RangeError(`line ${number}: sidelog sets this header; leave it out`);
-      if (headers.has(name)) throw new RangeError(`line ${number}: this header is there twice`);
+      if (headers.has(name)) throw new RangeError(`line ${number}: this header appears twice`);
       headers.set(name, plainValue(number, value));
     }
   }

@@ -6,7 +6,7 @@ import { endAll, run, until } from '../../support/sidecar.ts';
 import { Prefix, post } from './processes.ts';
 
 const test = suite('a bucket that refuses writes');
-const CAUSE = 'the bucket has not taken the last writes';
+const CAUSE = 'the bucket has not stored the last writes';
 let mock: S3Mock;
 
 test.before(async () => {
@@ -41,7 +41,7 @@ test('HTTP appends and `sidelog produce` name the bucket as the cause of their f
   }
   assert.match(
     (await produced).stderr,
-    /acks wait for the bucket: .*403 AccessDenied|the bucket has not taken/,
+    /acks wait for the bucket: .*403 AccessDenied|the bucket has not stored/,
   );
   await server.end('SIGKILL');
   await waiting;

@@ -39,11 +39,11 @@ test('flags, the environment, YAML and JSON give the same pushes', () => {
 test('a wrong setting gets an error that says what to do, and does not repeat the URL', () => {
   const push = 'jobs/mail=https://app.example/secret-path';
   const cases: [Record<string, unknown>, RegExp][] = [
-    [{ push: 'jobs=https://app.example/secret-path' }, /the name of a push has the form LOG\/GROUP/],
+    [{ push: 'jobs=https://app.example/secret-path' }, /the name of a push must have the form LOG\/GROUP/],
     [{ push: 'https://app.example/secret-path' }, /expected LOG\/GROUP=URL/],
     [{ push: 'jobs/mail=sidelog://hub/secret-path' }, /expected a URL that begins with https:\/\/ or http/],
     [{ push: push.replace('https', 'http') }, /add --push-option jobs\/mail.allowPlaintext=true/],
-    [{ push: [push, push] }, /push jobs\/mail is there twice/],
+    [{ push: [push, push] }, /push jobs\/mail appears twice/],
     [{ 'push-option': 'jobs/mail.parallel=2' }, /add --push jobs\/mail=URL/],
     [{ push, 'push-option': 'jobs/mail.parallel=0' }, /expected a whole number from 1 to 256/],
     [{ push, 'push-option': 'jobs/mail.fair=maybe' }, /expected true or false/],

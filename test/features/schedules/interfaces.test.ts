@@ -195,8 +195,8 @@ test('HTTP refuses a wrong time, and what needs an offset, and stores nothing', 
     ['after=600', 'a duration with its unit'],
     ['after=-5s', 'a duration with its unit'],
     [`after=1s&at=${NEXT_YEAR}`, 'either a due time or a delay'],
-    ['after=1s&expectedOffset=0', 'do not go with'],
-    ['after=1s', 'do not go with', producer],
+    ['after=1s&expectedOffset=0', 'cannot be combined with'],
+    ['after=1s', 'cannot be combined with', producer],
     ['', 'to schedule records', { 'sidelog-after': '1s' }],
   ];
   for (const [query, words, headers] of refusals) {

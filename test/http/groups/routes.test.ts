@@ -90,7 +90,7 @@ test('a wrong request says what is expected, and changes nothing', async ({ serv
   const wrong = [
     ['claim?lease=1ms', undefined, 400, /100ms to 12h/],
     ['claim?limit=1001', undefined, 400, /1 to 1000/],
-    ['claim?max=2', undefined, 400, /takes limit, wait/],
+    ['claim?max=2', undefined, 400, /accepts limit, wait/],
     ['claim', { limit: 2 }, 400, /in the query/],
     ['settle', undefined, 400, /"token"/],
     ['settle', [token], 400, /item 1: expected/],

@@ -114,5 +114,5 @@ function baseLogOf({ descriptor, end }: StoredLog, plan: LogPlan | undefined): B
 }
 
 async function createNew(requests: Requests, key: string, bytes: Buffer): Promise<void> {
-  if (!(await requests.create(key, bytes))) throw new BucketError(`${key} was written by somebody else`);
+  if (!(await requests.create(key, bytes))) throw new BucketError(`${key} was written by another node`);
 }

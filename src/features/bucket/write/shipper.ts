@@ -209,7 +209,7 @@ export class Shipper {
       this.readError = error.message;
       this.#parts.ports.logEvent('error', 'logs cannot be shipped', {
         reason: error.message,
-        effect: 'the bucket gets nothing more of any log, and with --bucket-ack bucket nothing is acked',
+        effect: 'no log is uploaded any more, and with --bucket-ack bucket no record is acknowledged',
         remedy: 'check the disk; a node with an empty --data-dir restores from the bucket',
       });
     }

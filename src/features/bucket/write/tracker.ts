@@ -15,7 +15,7 @@ import type { BucketOptions, BucketPorts } from '../ports.ts';
 import type { Traffic } from '../requests.ts';
 
 const UNREACHABLE_MESSAGE =
-  'the bucket has not taken the last writes yet, and acks wait for it; the server log says why';
+  'the bucket has not stored the last writes yet, and acks wait for it; the server log says why';
 
 /** A log as of one instant. */
 export interface CapturedLog extends LocalLog {

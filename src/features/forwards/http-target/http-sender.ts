@@ -277,7 +277,7 @@ function adviceFor(forward: string, { first, next }: Request, status: number): s
   const skip = `"${skipCommand(forward, first)}"`;
   const setting = `add ${status} to the forward's deadStatuses`;
   if (next - first > 1 && status >= 400) {
-    return `If one of the offsets ${first} to ${next - 1} is the cause, ${setting}, or give up the first with ${skip}`;
+    return `If one of the offsets ${first} to ${next - 1} is the cause, ${setting}, or skip the first with ${skip}`;
   }
   return `If the record at offset ${first} is the cause, make it a dead letter with ${skip}`;
 }

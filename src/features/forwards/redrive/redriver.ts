@@ -168,7 +168,7 @@ export class Redriver {
         delivered.push(letter);
         refusals.accepted();
       } else if (outcome?.kind === 'failed') {
-        const advice = `If dead letter ${letter.letter} is the cause, give it up with "${discard}"`;
+        const advice = `If dead letter ${letter.letter} is the cause, discard it with "${discard}"`;
         failure ??= outcome.status === null ? outcome.failure : { ...outcome.failure, advice };
       } else if (outcome !== undefined && dying === null && failure?.kind !== 'held') {
         const hold = refusals.judge(outcome.rejection, discard);

@@ -14,7 +14,7 @@ export function explainSkipped(name: string, replica: LogReplica): string {
   return (
     `the forward skipped offsets ${firstOffset} to ${endOffset - 1}, because a segment file was missing. ` +
     `To send them and resend all later records, ${isMissing ? 'put the file back, restart, and ' : ''}` +
-    `run "sidelog forward move ${name} ${firstOffset}". To give them up, run "sidelog forward dismiss ${name}"`
+    `run "sidelog forward move ${name} ${firstOffset}". To accept their loss, run "sidelog forward dismiss ${name}"`
   );
 }
 

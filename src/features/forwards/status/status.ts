@@ -154,7 +154,7 @@ export function notInSettings(node: string, names: Names, isReplicated: boolean)
 
 /** The advice covers several cases, because a leader does not know the settings of the other nodes. */
 export function remedyForOrphan({ name, log }: Names, isReplicated: boolean): string {
-  const forget = `give up its backlog with "sidelog forward forget ${name}"`;
+  const forget = `discard its backlog with "sidelog forward forget ${name}"`;
   if (!isReplicated) return `add it to the settings, or ${forget}`;
   const transfer = `let a node that has it lead with "sidelog cluster transfer ${log} NODE"`;
   return `add it to the leader's settings, or ${transfer}. Only if no node is meant to have it, ${forget}`;

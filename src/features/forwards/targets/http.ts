@@ -135,7 +135,7 @@ export class NodeHttpUpstream implements HttpUpstream {
 
   abort(delivery: Delivery): void {
     for (const [open, carried] of this.#open) {
-      if (carried === delivery) open.end(new Error('the request was given up'));
+      if (carried === delivery) open.end(new Error('the request was canceled'));
     }
   }
 

@@ -104,7 +104,7 @@ test('a store that hangs meets the timeout, and closing ends what is under way',
   await mock.until(() => mock.requests.some(({ method }) => method === 'PUT'));
   store.close();
   await hanging;
-  assert.match((await failureOf(store.get('a'))).message, 'given up');
+  assert.match((await failureOf(store.get('a'))).message, 'canceled');
 });
 
 test('after a slow-down all requests wait as long as it asks', async () => {

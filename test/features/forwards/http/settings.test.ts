@@ -82,8 +82,8 @@ test('the target that is shown has no user, password, path or query', () => {
 const HTTPS = 'https://a.example';
 const MISTAKES = [
   [[`https://u:${SECRET}@a.example/?k=${SECRET}`], /expected NAME=URL/],
-  [[`.a=${HTTPS}`], /the name of a forward has/],
-  [[`a=${HTTPS}`, `a=${HTTPS}/${SECRET}`], /forward a is there twice/],
+  [[`.a=${HTTPS}`], /the name of a forward must have/],
+  [[`a=${HTTPS}`, `a=${HTTPS}/${SECRET}`], /forward a appears twice/],
   [[`a=u:${SECRET}@a.example`], /begins with https:\/\/, http:\/\/ or sidelog:\/\//],
   [['a='], /begins with https/],
   [[`a=https://u:${SECRET}@`], /no valid host/],
@@ -105,7 +105,7 @@ const MISTAKES = [
   [['a=sidelog://localhost:8400/a'], /leads back to log a/],
   [['a=http://127.0.0.1:8400/v1/spool/b', 'b=sidelog://localhost/a'], /leads back to log a/],
   [{ a: { parallel: 2 } }, /forward a: it has no url/],
-  [{ url: `${HTTPS}/${SECRET}` }, /below the name of a forward/],
+  [{ url: `${HTTPS}/${SECRET}` }, /nested under the name of a forward/],
   [{ a: { url: HTTPS, token: SECRET } }, /into a file, and set tokenFile/],
   [{ a: { url: HTTPS, paralel: 2 } }, /did you mean parallel/],
   [{ a: { url: HTTPS, parallel: 65 } }, /1 to 64/],
@@ -176,7 +176,7 @@ test('a mistake in the file names its own line', () => {
   assertRefused(() => inFile(NESTED.replace('    parallel', '   parallel')), /line 4: its indentation/);
   assertRefused(
     () => inFile(NESTED.replace('parallel: 4', `url: ${SECRET}`)),
-    /line 4: .*url is there twice/,
+    /line 4: .*url appears twice/,
   );
   assertRefused(() => inFile('{"forward":\n{"a":\n{"url":"x"}}}'), /line 3: forward a: the target/);
   assertRefused(() => inFile(`forward: {a: ${HTTPS}/${SECRET}`), /line 1: a bracket is not closed/);

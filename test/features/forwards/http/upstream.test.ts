@@ -237,7 +237,7 @@ test('a request that hangs can be aborted', async () => {
   const fault = faultOf(upstream.send(hanging));
   await until(() => receiver.requests.length > 0);
   upstream.abort(hanging);
-  assert.match(await fault, 'given up');
+  assert.match(await fault, 'canceled');
 });
 
 test.run();

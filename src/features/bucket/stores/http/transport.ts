@@ -142,12 +142,12 @@ export class Transport {
 
   readonly close = (): void => {
     this.#closed.removeEventListener('abort', this.close);
-    for (const exchange of this.#inFlight.keys()) exchange.end(new Error('the request was given up'));
+    for (const exchange of this.#inFlight.keys()) exchange.end(new Error('the request was canceled'));
     this.#connections.close();
   };
 
   async #exchange(request: HttpRequest, attempts: HttpExchange[]): Promise<HttpResponse> {
-    if (this.#closed.aborted) throw new Error('the request was given up');
+    if (this.#closed.aborted) throw new Error('the request was canceled');
     const { body = EMPTY, responseSizeMax } = request;
     const pool = this.#usablePool();
     const exchange = this.#start(request, pool);

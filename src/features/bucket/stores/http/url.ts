@@ -14,10 +14,10 @@ export const PREFIX_SIZE_MAX = 512;
 
 const EXPECTED = {
   s3:
-    's3://BUCKET/PREFIX, gs://BUCKET/PREFIX or az://CONTAINER/PREFIX; the endpoint of an S3 store goes into ' +
+    's3://BUCKET/PREFIX, gs://BUCKET/PREFIX or az://CONTAINER/PREFIX; set the endpoint of an S3 store in ' +
     'AWS_ENDPOINT_URL, and its keys into AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY',
   gs: 'gs://BUCKET/PREFIX',
-  az: 'az://CONTAINER/PREFIX; the storage account goes into AZURE_STORAGE_ACCOUNT',
+  az: 'az://CONTAINER/PREFIX; set the storage account in AZURE_STORAGE_ACCOUNT',
 } as const;
 
 /** Throws StoreSettingError. The error does not repeat a malformed URL, which may contain a password. */
