@@ -450,6 +450,7 @@ export const AREAS = {
       'test/features/mirrors/histories',
       'test/features/mirrors/kills',
       'test/features/mirrors/operating',
+      'test/releases/mirrors',
       'test/features/mirrors/resources',
       'test/features/mirrors/standby',
       'test/features/mirrors/tables',
