@@ -130,8 +130,10 @@ export class LogPins {
     return this.#pins.get(log)?.canRollBack ? this.#termBefore(log, uid, offset) : undefined;
   }
 
+  /** Whether the application has read records, and has not been told of their loss. */
   hasRead(log: string): boolean {
-    return this.#pins.get(log)?.lastRead !== undefined;
+    const lastRead = this.#pins.get(log)?.lastRead;
+    return lastRead !== undefined && lastRead.isLost !== true;
   }
 
   /** The term of the record before `offset`, if that record is among those that the application read last. */

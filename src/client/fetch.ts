@@ -54,7 +54,7 @@ export async function fetchRecords(context: ClientContext, log: string, given: F
   if (got.prevTerm !== undefined) context.pins.noteCanRollBack(log);
   const opened = await open(got.batches, got.startOffset, options);
   const { nextOffset } = opened;
-  const lastTerm = opened.lastTerm ?? (got.prevTerm || prevTerm);
+  const lastTerm = opened.lastTerm ?? (got.prevTerm === undefined ? undefined : got.prevTerm || prevTerm);
   // An empty read at `next` only asks for the log's end, and must not displace what a reader has reached.
   const isProbe = start.from === From.NEXT && nextOffset === got.startOffset && context.pins.hasRead(log);
   if (lastTerm !== undefined && !isProbe) {

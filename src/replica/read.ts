@@ -85,8 +85,22 @@ export function judgeStart(replica: LogReplica, offset: number, prevTerm: number
   if (offset < readable) return ErrorCode.DATA_LOSS;
   // At the first readable offset, the batch before it is gone, and its term with it.
   if (prevTerm === NONE || offset <= readable) return 0;
-  const term = replica.log.termAt(replica.log.indexOfOffset(offset - 1));
-  return term === prevTerm ? 0 : ErrorCode.LOG_CHANGED;
+  return hasOtherTerm(replica.log, offset - 1, prevTerm) ? ErrorCode.LOG_CHANGED : 0;
+}
+
+/** The term of the record `offset`, or null if damage hides it. Throws ColdError. */
+function termOfRecord(log: SegmentedLog, offset: number): number | null {
+  try {
+    return log.termAt(log.indexOfOffset(offset));
+  } catch (error) {
+    if (!(error instanceof DamageError)) throw error;
+    return null;
+  }
+}
+
+/** A hidden term is no evidence of a rollback, and the intact records after it must stay readable. Throws ColdError. */
+function hasOtherTerm(log: SegmentedLog, offset: number, term: number): boolean {
+  return (termOfRecord(log, offset) ?? term) !== term;
 }
 
 /** Whether a crash can remove committed records, after which new records get their offsets. */
@@ -96,14 +110,14 @@ function canRollBack({ descriptor }: LogReplica): boolean {
 
 /**
  * The term of the record before `offset`, with which a reader can detect a later rollback. Returns undefined if the log
- * cannot roll back, and 0 if that record is gone or is in a closed segment, which was synced.
+ * cannot roll back, and 0 if that record is gone, is damaged, or is in a closed segment, which was synced.
  */
 export function termBefore(replica: LogReplica, offset: number): number | undefined {
   if (!canRollBack(replica)) return undefined;
   const { log } = replica;
   if (offset <= lostBelow(replica) || offset > log.nextOffset) return 0;
   try {
-    return log.termAt(log.indexOfOffset(offset - 1));
+    return termOfRecord(log, offset - 1) ?? 0;
   } catch (error) {
     if (!(error instanceof ColdError)) throw error;
     return 0;
@@ -120,7 +134,7 @@ export function httpTermBefore(replica: LogReplica, offset: number): number | un
 export function wasRolledBack(replica: LogReplica, offset: number, prevTerm: number): boolean {
   if (!canRollBack(replica) || offset <= lostBelow(replica)) return false;
   const { log } = replica;
-  return offset > log.nextOffset || log.termAt(log.indexOfOffset(offset - 1)) !== prevTerm;
+  return offset > log.nextOffset || hasOtherTerm(log, offset - 1, prevTerm);
 }
 
 /**

@@ -1,5 +1,5 @@
 // The TypeScript client's readers after a log has lost its unsynced end, and new records have reused the offsets.
-import { rmSync } from 'node:fs';
+import { readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
@@ -7,7 +7,7 @@ import type { Client, TableEvent } from '../../src/client/client.ts';
 import { withClient } from '../support/clients.ts';
 import { TestCluster } from '../support/cluster.ts';
 import { append, copyDirectory, LOST, NEW, RollingLog } from '../support/rollback.ts';
-import { endAll, temporaryFolder, until } from '../support/sidecar.ts';
+import { endAll, serve, temporaryFolder, until } from '../support/sidecar.ts';
 
 const test = suite('client/rollback');
 
@@ -111,5 +111,47 @@ for (const values of [NEW, NEW.slice(0, 3)]) {
     });
   });
 }
+
+test('after a reported rollback, the end that a fetch at `next` returns can be stored', async () => {
+  const log = await RollingLog.start();
+  await withClient(log.address, async (client) => {
+    await client.fetch('clicks');
+    await log.rollBack(['new1']);
+    assert.is(await outcomeOf(client.fetch('clicks', { from: { offset: 2 } })), 'LOG_CHANGED');
+    const end = await client.fetch('clicks', { from: 'next' });
+    await client.positions.put('clicks', 'reader', end.nextOffset);
+    assert.is(await log.position('reader'), 2);
+  });
+});
+
+test('an empty fetch from a log with fsync has no lastTerm', async () => {
+  await withClient((await serve()).address, async (client) => {
+    await client.produce('default', [{ value: 'a' }]);
+    const { nextOffset: offset } = await client.fetch('default');
+    assert.is((await client.fetch('default', { from: { offset } })).lastTerm, undefined);
+  });
+});
+
+test('a reader continues after damage that hides the term of the previous record', async () => {
+  const server = await serve();
+  const { logUid, lastTerm: prevTerm } = await withClient(server.address, async (client) => {
+    await client.logs.create('clicks', { durability: 'interval', intervalMs: 50, segmentBytes: 1 << 20 });
+    for (let i = 0; i < 30; i++) await client.produce('clicks', [{ value: Buffer.alloc(50_000, 65) }]);
+    return client.fetch('clicks');
+  });
+  await server.end();
+  const folder = join(server.dataDir, 'logs', logUid, '00000001');
+  const first = join(folder, readdirSync(folder).sort().find((name) => name.endsWith('.seg')) ?? '');
+  writeFileSync(first, readFileSync(first).fill(0, 100 * 4096, 160 * 4096));
+  await withClient((await serve({ dataDir: server.dataDir })).address, async (client) => {
+    const outcomes: string[] = [];
+    for (let offset = 1; offset < 20; offset++) {
+      const from = { offset };
+      outcomes.push(await outcomeOf(client.fetch('clicks', { from, prevTerm, maxBytes: 1 })));
+      assert.is(await outcomeOf(client.positions.put('clicks', 'reader', offset, { prevTerm })), 'OK');
+    }
+    assert.match(outcomes.join(' '), /^(OK )+(DATA_LOSS )+(OK ?)+$/);
+  });
+});
 
 test.run();
