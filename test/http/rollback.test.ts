@@ -1,6 +1,7 @@
 // HTTP readers after a log has lost its unsynced end, and new records have reused the offsets.
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
+import { withClient } from '../support/clients.ts';
 import { RollingLog } from '../support/rollback.ts';
 import { endAll } from '../support/sidecar.ts';
 
@@ -69,6 +70,13 @@ test("a stream's offset after lost records gets 410, wherever it came from", asy
     204,
   );
   assert.match(await (await send(log, `stream/clicks?offset=${end}`)).text(), /^new7\n?$/);
+});
+
+test('an empty read returns the offset that it was given, even after a trim', async () => {
+  const log = await RollingLog.start();
+  const offset = await offsetOf(send(log, 'stream/clicks?offset=-1'));
+  await withClient(log.address, (client) => client.logs.trim('clicks', 4));
+  assert.is(await offsetOf(send(log, `stream/clicks?offset=${offset}`)), offset);
 });
 
 test.run();
