@@ -44,6 +44,17 @@ func TestJobCallsRefuseARecreatedLog(t *testing.T) {
 	wantEqual(t, statusOf(t, other, "jobs", 0).Outcome, "")
 }
 
+func TestAClientReadsAtAnyOffsetOfALogThatItHasRecreated(t *testing.T) {
+	ignore := func(sidelog.Record) error { return nil }
+	client := newClient(t)
+	for range 2 {
+		enqueue(t, client, "jobs", 2)
+		must(t, client.Read(ctx, "jobs", 2, ignore))
+		must(t, client.Read(ctx, "jobs", 1, ignore))
+		runCommand(t, client, "log", "delete", "jobs", "--yes")
+	}
+}
+
 func TestJobCallsAcceptOnlyTheNumbersThatTheNewLogReturned(t *testing.T) {
 	client := newClient(t)
 	other := connect(t, &sidelog.Client{Addresses: client.Addresses})

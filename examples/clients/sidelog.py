@@ -1542,6 +1542,41 @@ async def _connect_socket(family: int, target: Any, timeout: float) -> socket.so
     return sock
 
 
+# ---- _core/rollback.py
+
+_TLV_PREV_TERM = 3
+
+
+class TermRange(NamedTuple):
+    """The records from `start` up to `end` have this term. The term 0 means that it is unknown."""
+
+    start: int = 0
+    end: int = 0
+    term: int = 0
+
+    def term_before(self, offset: int | None) -> int:
+        return self.term if offset is not None and self.start < offset <= self.end else 0
+
+    def followed_by(self, later: TermRange) -> TermRange:
+        """Older terms are dropped, because the restart that ended them has made their records durable."""
+        if later.term != self.term or later.start > self.end or later.end < self.start:
+            return later
+        return TermRange(min(self.start, later.start), max(self.end, later.end), self.term)
+
+
+def term_of_batch(header: bytes) -> int:
+    return int(unpack_from(">Q", header, 16)[0])
+
+
+def reported_term(ext: dict[int, bytes]) -> int | None:
+    """The term of the record before a read's start. Only a log that can roll back reports it."""
+    return int(unpack(">Q", ext[_TLV_PREV_TERM])[0]) if _TLV_PREV_TERM in ext else None
+
+
+def with_prev_term(ext: bytes, term: int) -> bytes:
+    return merge_ext(ext, NO_EXT + pack(">HHQ", _TLV_PREV_TERM, 8, term)) if term else ext
+
+
 # ---- _core/identity.py
 
 # The errors after which a log or its group must be looked up again, for example after a restore.
@@ -1603,6 +1638,8 @@ class KnownLogs:
         self._replacements: dict[str, _Replacement] = {}
         # Reads by key take no offset from other calls, so they start with the log of their first response.
         self.key_pins: dict[str, bytes] = {}
+        # The pin and the latest batch of each log, for a call that continues where an earlier one stopped.
+        self.last_batches: dict[str, tuple[bytes, TermRange]] = {}
 
     @classmethod
     def only(cls, log: str, pin: bytes) -> KnownLogs:
@@ -1618,6 +1655,7 @@ class KnownLogs:
         self._pins.pop(log, None)
         self._replacements.pop(log, None)
         self.key_pins.pop(log, None)
+        self.last_batches.pop(log, None)
 
     def issue(self, log: str, number: int, pin: bytes, *, is_id: bool = False) -> int:
         """Prepares a number for the caller. It is normally a plain int, which every serializer accepts."""
@@ -4664,41 +4702,6 @@ class KeyedAppend:
         return Receipt(self.known.issue(self.log, offset, pin), duplicate=bool(flags & 1)), pin
 
 
-# ---- _core/rollback.py
-
-_TLV_PREV_TERM = 3
-
-
-class TermRange(NamedTuple):
-    """The records from `start` up to `end` have this term. The term 0 means that it is unknown."""
-
-    start: int = 0
-    end: int = 0
-    term: int = 0
-
-    def term_before(self, offset: int | None) -> int:
-        return self.term if offset is not None and self.start < offset <= self.end else 0
-
-    def followed_by(self, later: TermRange) -> TermRange:
-        """Older terms are dropped, because the restart that ended them has made their records durable."""
-        if later.term != self.term or later.start > self.end or later.end < self.start:
-            return later
-        return TermRange(min(self.start, later.start), max(self.end, later.end), self.term)
-
-
-def term_of_batch(header: bytes) -> int:
-    return int(unpack_from(">Q", header, 16)[0])
-
-
-def reported_term(ext: dict[int, bytes]) -> int | None:
-    """The term of the record before a read's start. Only a log that can roll back reports it."""
-    return int(unpack(">Q", ext[_TLV_PREV_TERM])[0]) if _TLV_PREV_TERM in ext else None
-
-
-def with_prev_term(ext: bytes, term: int) -> bytes:
-    return merge_ext(ext, NO_EXT + pack(">HHQ", _TLV_PREV_TERM, 8, term)) if term else ext
-
-
 # ---- _core/read.py
 
 OnDamage = Optional[Callable[[DamagedBatch], object]]
@@ -4720,8 +4723,7 @@ class ReadHistory:
     def __init__(self, router: Router, known: KnownLogs):
         self._router, self._known = router, known
         self._pins: dict[str, tuple[bytes, bytes]] = {}
-        # The pin and the latest batch of each log, for a call that continues where an earlier one stopped.
-        self.last_batches: dict[str, tuple[bytes, TermRange]] = {}
+        self.last_batches = known.last_batches
 
     def note(self, log: str, pin: bytes) -> None:
         self._pins[log] = self._router.cluster, pin
@@ -4729,7 +4731,6 @@ class ReadHistory:
 
     def forget(self, log: str) -> None:
         self._pins.pop(log, None)
-        self.last_batches.pop(log, None)
         self._known.forget(log)
         self._router.accept_new_cluster()  # a restore also changes the cluster's id
 

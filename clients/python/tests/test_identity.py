@@ -126,3 +126,13 @@ def test_forget_accepts_a_server_whose_data_was_replaced(server, tmp_path):
             assert "client.forget" in str(refusal.value)
     finally:
         own.kill()
+
+
+def test_a_client_reads_at_any_offset_of_a_log_that_it_has_recreated(client, log):
+    for _ in range(2):
+        client.append(log, "first")
+        client.append(log, "second")
+        assert list(client.consume(log, 2)) == []
+        assert [record.value for record in client.consume(log, 1)] == [b"second"]
+        client.delete_log(log)
+        client.create_log(log)

@@ -82,6 +82,7 @@ func (c *Client) createLog(ctx context.Context, log string, s LogSettings) error
 	if err == nil {
 		c.identities.Store(log, critical(tlvLogUID, uid))
 		c.replacements.Delete(log)
+		c.lastBatches.Delete(log)
 	} else if !errors.Is(err, LogExists) {
 		return err
 	}

@@ -12,6 +12,7 @@ from bisect import bisect_right
 from . import wire
 from .errors import Code, Error, Refused
 from .request import Operation, Request, T, send
+from .rollback import TermRange
 from .wire import NO_EXT, Fields, text
 
 # The errors after which a log or its group must be looked up again, for example after a restore.
@@ -73,6 +74,8 @@ class KnownLogs:
         self._replacements: dict[str, _Replacement] = {}
         # Reads by key take no offset from other calls, so they start with the log of their first response.
         self.key_pins: dict[str, bytes] = {}
+        # The pin and the latest batch of each log, for a call that continues where an earlier one stopped.
+        self.last_batches: dict[str, tuple[bytes, TermRange]] = {}
 
     @classmethod
     def only(cls, log: str, pin: bytes) -> KnownLogs:
@@ -88,6 +91,7 @@ class KnownLogs:
         self._pins.pop(log, None)
         self._replacements.pop(log, None)
         self.key_pins.pop(log, None)
+        self.last_batches.pop(log, None)
 
     def issue(self, log: str, number: int, pin: bytes, *, is_id: bool = False) -> int:
         """Prepares a number for the caller. It is normally a plain int, which every serializer accepts."""

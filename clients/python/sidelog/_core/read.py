@@ -33,8 +33,7 @@ class ReadHistory:
     def __init__(self, router: Router, known: KnownLogs):
         self._router, self._known = router, known
         self._pins: dict[str, tuple[bytes, bytes]] = {}
-        # The pin and the latest batch of each log, for a call that continues where an earlier one stopped.
-        self.last_batches: dict[str, tuple[bytes, TermRange]] = {}
+        self.last_batches = known.last_batches
 
     def note(self, log: str, pin: bytes) -> None:
         self._pins[log] = self._router.cluster, pin
@@ -42,7 +41,6 @@ class ReadHistory:
 
     def forget(self, log: str) -> None:
         self._pins.pop(log, None)
-        self.last_batches.pop(log, None)
         self._known.forget(log)
         self._router.accept_new_cluster()  # a restore also changes the cluster's id
 
