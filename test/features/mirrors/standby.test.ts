@@ -82,6 +82,28 @@ testEachRelease(
   ({ activeVersion }) => activeVersion === 7 || activeVersion === 8,
 );
 
+testEachRelease(
+  test,
+  'a mirror that is the only reader of such a source keeps the records until a local reader has them',
+  async ({ program }) => {
+    const hub = await Site.start([], { program, ownProcess: true });
+    await hub.user.lines('log create events --drop-read');
+    await hub.append('events', 'a', 'b');
+    const site = await Site.start(mirrorFlags(hub.address, 'events', ...STANDBY));
+    await until(async () => (await hub.values('events')).length === 0, PATIENCE_MS);
+    // The restart makes the mirror copy the positions after the source has deleted its records.
+    await site.restart();
+    await site.untilState('events', 'following');
+    await hub.append('events', 'c');
+    await until(async () => (await hub.values('events')).length === 0, PATIENCE_MS);
+    await untilPositions(site, { 'source-readers': 0 });
+    assert.equal(await site.values('events'), ['a', 'b', 'c']);
+    await site.user.lines('position put events till end');
+    await until(async () => (await site.values('events')).length === 0, PATIENCE_MS);
+  },
+  ({ activeVersion }) => activeVersion === 8,
+);
+
 test('a promotion warns of a mirror that is retrying, behind or without its setting', async () => {
   const hub = await Site.start();
   const logs = ['behind', 'retrying', 'removed'];
