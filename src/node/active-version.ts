@@ -46,6 +46,8 @@ export const SUCCESSOR_FLAG_VERSION = 9;
 export const MISSED_TOMBSTONES_VERSION = 9;
 /** From this version on, HTTP responses name the term of the last record. Earlier releases would refuse it. */
 export const HTTP_TERMS_VERSION = 9;
+/** From this version on, a group's copy has a label with its original settings. Earlier releases would compare it. */
+export const ORIGINAL_LABEL_VERSION = 9;
 
 export interface ActiveVersion {
   /**

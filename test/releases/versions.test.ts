@@ -184,4 +184,22 @@ test('no command mends or copies a directory of a newer build', async () => {
   assert.not.match((await run(['verify', '--data-dir', dataDir])).stdout, 'DAMAGE');
 });
 
+testEachRelease(
+  test,
+  'the release copies a group to new partitions after this build has added one',
+  async (release) => {
+    const dataDir = newFolder();
+    const runWith = async (build, ...commands) => {
+      const server = await serve({ dataDir, program: build.program });
+      for (const command of commands) await build.command([...command.split(' '), '--to', server.address]);
+      await server.end();
+    };
+    const settings = ['group create t g --attempts 5', 'group alter t g --attempts 7'];
+    await runWith(release, 'log create t --partitions 2', ...settings);
+    await runWith(current, 'log alter t --partitions 3');
+    await runWith(release, 'log alter t --partitions 4', 'group show t.p3 g');
+  },
+  ({ activeVersion }) => activeVersion === 8,
+);
+
 test.run();
