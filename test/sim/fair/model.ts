@@ -30,8 +30,10 @@ export class Job {
   hasStarted = false;
   /** False if the job had started at a time when the group ignored keys. It may then count toward no key. */
   isCounted = true;
-  /** True if a later job started first. */
+  /** True if a later job started first, while this one had no row. */
   wasSkipped = false;
+  /** A group without lanes opens the rows of waiting jobs in order, instead of skipping them. */
+  mayHaveRow = false;
   /** True if the job was retried from the dead-letter log, so that trims do not affect it. */
   isRetried = false;
   /** True if the job's last failure was an expired lease. */
@@ -136,6 +138,8 @@ export class GroupModel {
 
   /** Checks the jobs of one claim, in the order of the response, and marks them as running. */
   claimed(jobs: readonly Job[], nowMs: number): void {
+    const hasLanes = this.settings.fair || this.settings.maxHeldPerKey > 0;
+    if (!hasLanes) for (const job of this.unfinished) job.mayHaveRow = true;
     if (jobs.length === 0) {
       const [first] = this.eligible();
       demand(first === undefined, 'idle claim', () => `a claim got nothing, although ${first} may start`);
@@ -147,7 +151,7 @@ export class GroupModel {
       demand(isAlone, 'isolation', () => `${job} is suspect, but shares its claim`);
       this.#checkTurn(job, this.#mayBeOverdue(job, nowMs));
       for (const other of this.unfinished)
-        other.wasSkipped ||= other.offset < job.offset && !other.hasStarted;
+        other.wasSkipped ||= other.offset < job.offset && !other.hasStarted && !other.mayHaveRow;
       job.state = 'running';
       job.attempts++;
       job.hasStarted = true;
