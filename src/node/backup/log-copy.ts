@@ -5,7 +5,7 @@
 // can still go wrong (a trim before the files are open, a tail that a new leader replaces) fails the check.
 //
 // Invariant: nothing is written to the source.
-import { baseName, type Disk, type DiskFile, isUnreadable } from '../../index/disk.ts';
+import { baseName, type Disk, DiskError, type DiskFile, isUnreadable } from '../../index/disk.ts';
 import { LogFiles, LOGS } from '../logs/files.ts';
 import { beginLog, checkLog, loadSnapshot, stateAt } from '../offline.ts';
 import { CRONS } from '../../replica/modules/schedules/crons.ts';
@@ -48,13 +48,12 @@ export async function copyLog(
   const names = (await source.list(from)).filter(
     (file) => isSnapshotName(file) || isReplayStartName(file) || segmentFirstIndex(file) > 0,
   );
-  const opened: DiskFile[] = [];
+  const opened = new Map<string, DiskFile>();
   try {
-    for (const file of names) opened.push(await source.open(`${from}/${file}`, 'read'));
-    for (const [i, file] of opened.entries())
-      await copyFile(file, await target.open(`${to}/${names[i]}`, 'create'));
+    await openFiles(source, from, names, opened);
+    for (const [name, file] of opened) await copyFile(file, await target.open(`${to}/${name}`, 'create'));
   } finally {
-    for (const file of opened) await file.close();
+    for (const file of opened.values()) await file.close();
   }
   const newest = listSegments(names).at(-1);
   if (newest !== undefined) {
@@ -67,6 +66,27 @@ export async function copyLog(
     await beginLog(target, to, Buffer.from(uid, 'hex'), yieldTurn);
   }
   return verifyCopy(target, descriptor, yieldTurn);
+}
+
+/**
+ * Adds the files to `opened`. The snapshots come first, because a busy log replaces them often. A copy needs only the
+ * newest one, so the server may delete the others meanwhile.
+ */
+async function openFiles(
+  source: Disk,
+  folder: string,
+  names: readonly string[],
+  opened: Map<string, DiskFile>,
+): Promise<void> {
+  const snapshots = names.filter(isSnapshotName).sort().reverse();
+  for (const name of [...snapshots, ...names.filter((other) => !isSnapshotName(other))]) {
+    try {
+      opened.set(name, await source.open(`${folder}/${name}`, 'read'));
+    } catch (error) {
+      const isDeleted = error instanceof DiskError && error.code === 'ENOENT';
+      if (!isDeleted || snapshots.indexOf(name) < 1) throw error;
+    }
+  }
 }
 
 /** Checks every byte of a copy, and rebuilds its state. Rejects like `copyLog`. */
