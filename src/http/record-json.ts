@@ -68,9 +68,7 @@ function headersOf(headers: JsonValue | undefined, countMax: number): [string, B
     const name = utf8Of(written, 'a name').toString();
     const bytes = bytesOf(value, `header ${excerpt(name)}`);
     if (bytes !== null) return [name, bytes];
-    throw new RangeError(
-      `header "${excerpt(name)}" must not be null; use "" or omit it`,
-    );
+    throw new RangeError(`header "${excerpt(name)}" must not be null; use "" or omit it`);
   });
 }
 

@@ -141,7 +141,12 @@ test('a reader continues after damage that hides the term of the previous record
   });
   await server.end();
   const folder = join(server.dataDir, 'logs', logUid, '00000001');
-  const first = join(folder, readdirSync(folder).sort().find((name) => name.endsWith('.seg')) ?? '');
+  const first = join(
+    folder,
+    readdirSync(folder)
+      .sort()
+      .find((name) => name.endsWith('.seg')) ?? '',
+  );
   writeFileSync(first, readFileSync(first).fill(0, 100 * 4096, 160 * 4096));
   await withClient((await serve({ dataDir: server.dataDir })).address, async (client) => {
     const outcomes: string[] = [];

@@ -49,7 +49,10 @@ test('what a record cannot hold is refused with its line', () => {
     ['{"value":"a","value":"b"}', /^line 7: "value" appears twice/],
     ['{', /^line 7: not JSON: .*each line must be one whole object/],
     [`{"value":${'['.repeat(1000)}${']'.repeat(1000)}}`, /^line 7: .*nested more than 1000 levels deep/],
-    [`{"value":1,"headers":[${'["a",1],'.repeat(65_535)}["a",1]]}`, /^line 7: a record must have at most 65535/],
+    [
+      `{"value":1,"headers":[${'["a",1],'.repeat(65_535)}["a",1]]}`,
+      /^line 7: a record must have at most 65535/,
+    ],
   ];
   for (const [text, message] of wrong) assert.match(refusalOf(() => parse(text)) ?? '', message);
 });

@@ -93,7 +93,10 @@ testEachRelease(
     const sites = await Sites.start(release);
     const { hub, standby, flags } = sites;
     for (const build of [current, release, current]) {
-      for (const [site, args] of [[standby, flags], [hub, []]]) {
+      for (const [site, args] of [
+        [standby, flags],
+        [hub, []],
+      ]) {
         await restartWith(site, build, args);
         await sites.writeAndCheck(hub);
         await sites.expectReadOnly();
@@ -125,7 +128,12 @@ for (const promoter of ['this build', 'the release']) {
       // A setting that the operator has not removed yet must not revive the mirror.
       await restartWith(hub, release);
       for (const log of PLAIN_LOGS) await hub.append(log, 'at the old hub');
-      for (const [build, args] of [[second, flags], [first, flags], [second, []], [current, []]]) {
+      for (const [build, args] of [
+        [second, flags],
+        [first, flags],
+        [second, []],
+        [current, []],
+      ]) {
         await restartWith(standby, build, args);
         await sites.writeAndCheck(standby);
       }

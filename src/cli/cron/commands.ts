@@ -66,7 +66,10 @@ function set({ values, operands }: CommandInput): Promise<ExitCode> {
     throw new CliError("give an expression such as '0 9 * * *', or --every", Exit.usage);
   }
   if (rest.length > 1) {
-    const advice = everyMs === undefined ? 'put the expression in quotes' : '--every cannot be combined with an expression';
+    const advice =
+      everyMs === undefined
+        ? 'put the expression in quotes'
+        : '--every cannot be combined with an expression';
     throw new CliError(`too many arguments: ${advice}`, Exit.usage);
   }
   const text = (option: string): string | undefined => values[option] as string | undefined;

@@ -200,7 +200,9 @@ export class LocalClaim extends Claim implements Claimant {
       this.wakeAt(this.service.clockMs + TIMEOUT_MS_DEFAULT);
       this.#dispatcher.hurry(this);
     } else if (this.service.clockMs >= this.deadlineMs) {
-      this.fail(ErrorCode.OVERLOADED, { message: 'the records could not be read and claimed in time: claim again' });
+      this.fail(ErrorCode.OVERLOADED, {
+        message: 'the records could not be read and claimed in time: claim again',
+      });
     }
   }
 

@@ -17,7 +17,8 @@ export async function copyPositions(copy: Copy, source: SourceLog, own: string |
   const listed = (await source.positions()).filter(({ name }) => name !== own);
   if (!copy.replica.overlay.stream.rules.dropRead) return store(copy, listed);
   // Groups and forwards have no position.
-  const needed = (await source.role())?.neededOffset ?? (await neededByOlderSource(copy, source, own, listed));
+  const needed =
+    (await source.role())?.neededOffset ?? (await neededByOlderSource(copy, source, own, listed));
   const offsets = [needed, listed.find(({ name }) => name === SOURCE_READERS)?.offset ?? NONE];
   const offset = Math.min(...offsets.filter((one) => one !== NONE));
   const others = listed.filter(({ name }) => name !== SOURCE_READERS);

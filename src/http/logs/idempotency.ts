@@ -36,7 +36,8 @@ export const KEY_PARAMETER = {
 
 const NOT_UPGRADED =
   'Idempotency-Key was ignored: an administrator has to run "sidelog upgrade finalize" once';
-const WITH_NOTE = 'Idempotency-Key was ignored: it cannot be combined with Producer-Id, Stream-Seq or Stream-Closed';
+const WITH_NOTE =
+  'Idempotency-Key was ignored: it cannot be combined with Producer-Id, Stream-Seq or Stream-Closed';
 
 /**
  * Returns the request's key, without surrounding quotes. `scope` is a prefix that keeps equal keys distinct.

@@ -21,7 +21,10 @@ test('a backup does without an older snapshot that is deleted after it was liste
   await new LogFiles(target).prepare();
   const list = source.list.bind(source);
   assert.ok((await list(directory)).some((name) => name.startsWith('snapshot-')));
-  source.list = async (folder) => [...(folder === directory ? [snapshotName(1)] : []), ...(await list(folder))];
+  source.list = async (folder) => [
+    ...(folder === directory ? [snapshotName(1)] : []),
+    ...(await list(folder)),
+  ];
   const { fault, state } = await copyLog(source, target, descriptor, async () => {});
   assert.equal([fault, state.nextOffset], ['', 1]);
 });

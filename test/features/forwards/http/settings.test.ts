@@ -174,10 +174,7 @@ test('a mistake in the file names its own line', () => {
     /file: line 4: forward a: parallel is not accepted/,
   );
   assertRefused(() => inFile(NESTED.replace('    parallel', '   parallel')), /line 4: its indentation/);
-  assertRefused(
-    () => inFile(NESTED.replace('parallel: 4', `url: ${SECRET}`)),
-    /line 4: .*url appears twice/,
-  );
+  assertRefused(() => inFile(NESTED.replace('parallel: 4', `url: ${SECRET}`)), /line 4: .*url appears twice/);
   assertRefused(() => inFile('{"forward":\n{"a":\n{"url":"x"}}}'), /line 3: forward a: the target/);
   assertRefused(() => inFile(`forward: {a: ${HTTPS}/${SECRET}`), /line 1: a bracket is not closed/);
   assertRefused(() => inFile(`forward: ${'['.repeat(1000)}`), /nest too deeply/);
