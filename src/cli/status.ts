@@ -26,7 +26,10 @@ export const statusCommand: Command = {
     json: { type: 'boolean', help: 'print the full response as JSON (default when piped)' },
     ...CONNECTION_OPTIONS,
   },
-  details: 'Exits 1 when the server is not ready or a log has stopped.',
+  details: `"data directory" is the disk space that the node occupies, as du counts it. A node with many logs
+measures it in the background, and shows the previous result with its age.
+
+Exits 1 when the server is not ready or a log has stopped.`,
   async run({ values }) {
     const status = await readyStatus(connectOptions(values), parsedOption(values, 'wait', parseDuration) ?? 0);
     if (values['json'] === true || !process.stdout.isTTY) printJson(status);
@@ -55,7 +58,7 @@ function describe(status: Status): string {
     ['node', `${status.node}, sidelog ${status.version} on Node ${status.runtime}, up ${formatAge(status.uptimeSeconds * 1000)}`],
     ['address', status.address],
     ['state', status.ready ? 'ready' : `not ready: ${status.notReady}`],
-    ['logs', `${status.logs}, ${formatSize(status.bytes)}`],
+    ['logs', `${status.logs}, ${formatSize(status.bytes)} of records`],
     ['disk', `${formatSize(status.freeBytes)} free, ${formatSize(status.reserveBytes)} kept in reserve${status.storageFull ? `: FULL, records are refused: ${status.storageReason}` : ''}`],
     ...summaryRows(status),
     ['connections', String(status.connections)],
