@@ -608,6 +608,7 @@ export const AREAS = {
       'test/cli/control-characters',
       'test/cli/destroy',
       'test/cli/habits',
+      'test/cli/help-examples',
       'test/cli/interrupted-creation',
       'test/cli/life',
       'test/cli/no-majority',

@@ -128,7 +128,8 @@ onSubmit('find', () => {
 });
 onSubmit('go', () => {
   const where = inputOf('where');
-  const route = parseWhere(currentRoute().log, where.value, Date.now() + serverAheadMs);
+  const endOffset = typeof page === 'object' ? (page?.committedEnd ?? 0) : 0;
+  const route = parseWhere(currentRoute().log, where.value, Date.now() + serverAheadMs, endOffset);
   where.setCustomValidity(route === null ? WHERE_HELP : '');
   if (route === null) where.reportValidity();
   else location.hash = hrefOf(route);

@@ -1,6 +1,6 @@
 // The viewer's location in the dashboard. All of it is in the URL fragment, so that Back works and records
 // can be linked to.
-import { parseDuration, parseTime } from '../text/units.ts';
+import { meansUnixMs, parseDuration, parseTime } from '../text/units.ts';
 import { type Child, element } from './dom.ts';
 import { day, visible } from './format.ts';
 import { CONTEXT_LENGTH } from './sight.ts';
@@ -127,9 +127,10 @@ export function routeTo(log: string, offset: number): Route {
  * Parses an offset, an age (`5m`) or a time, which is local unless it names a zone. Returns null for other
  * input.
  */
-export function parseWhere(log: string, typed: string, serverNowMs: number): Route | null {
+export function parseWhere(log: string, typed: string, serverNowMs: number, endOffset: number): Route | null {
   const text = typed.trim();
   const digits = text.replace(/,(?=\d{3}\b)/g, '');
+  if (/^\d+$/.test(text) && meansUnixMs(Number(text), endOffset)) return { log, time: Number(text) };
   if (/^\d{1,14}$/.test(digits)) return routeTo(log, Number(digits));
   for (const parse of [parseLocalTime, parseTime, (ago: string) => serverNowMs - parseAgo(ago)]) {
     try {

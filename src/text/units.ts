@@ -167,6 +167,20 @@ function inIsoOrder(text: string): string {
   return `${parts.year}-${month}-${parts.day!.padStart(2, '0')} ${parts.clock} ${parts.zone}`;
 }
 
+/** A smaller number would be a time before 2017, which no record has. */
+const UNIX_SECONDS_MIN = 1_500_000_000;
+
+/** Returns the unit in which a number that was given as an offset could be a Unix time, or null. */
+export function unixTimeUnit(number: number): 'seconds' | 'milliseconds' | null {
+  if (number >= UNIX_SECONDS_MIN && number < 1e10) return 'seconds';
+  return number >= UNIX_SECONDS_MIN * 1000 && number < 1e13 ? 'milliseconds' : null;
+}
+
+/** Whether a number that may be an offset or a time means Unix milliseconds, in a log that ends at `endOffset`. */
+export function meansUnixMs(number: number, endOffset: number): boolean {
+  return unixTimeUnit(number) === 'milliseconds' && endOffset < 1e12;
+}
+
 /** As `parseTime`, for a URL query, in which an unescaped plus sign arrives as a space. */
 export function parseQueryTime(text: string): number {
   return parseTime(text.replace(/(?<=:.*) (?=\d\d(?::?\d\d)?$)/, '+'));

@@ -41,7 +41,14 @@ test('the commands for producing, consuming and retention work in their order', 
   const { code, stdout, stderr } = await runScript(script, folder, { SIDELOG_TO: server.address });
   assert.is(code, 0, stderr);
   assert.match(stdout, '"dropRead":true');
-  assert.match(readFileSync(join(folder, 'archive.txt'), 'utf8'), /^\{"id":7\}\n1\n.*\n300\n$/s);
+  const archived = readFileSync(join(folder, 'archive.ndjson'), 'utf8')
+    .trim()
+    .split('\n')
+    .map((line) => JSON.parse(line));
+  assert.equal(
+    [archived.length, archived[0].key, archived[0].value, archived[300].value],
+    [301, '7', '{"id":7}', '300'],
+  );
 });
 
 test('the examples of the compaction guide print what it says', async () => {

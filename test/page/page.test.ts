@@ -84,6 +84,10 @@ inBrowser('pages through records, pauses, and goes to an offset or a time', asyn
   await browser.sees('.open', /^\s?50 /);
   await browser.enter('where', '1h');
   await browser.sees('.open', /^\s?0 /);
+  await browser.enter('where', String(appendTime));
+  await browser.sees('.open', /^\s?50 /);
+  await browser.enter('where', '1h');
+  await browser.sees('.open', /^\s?0 /);
   await client.logs.trim('default', 10);
   await browser.sees('#notice', /records before offset 10 were deleted/);
   await shows(29, 10);

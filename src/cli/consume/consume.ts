@@ -1,7 +1,7 @@
 // `sidelog consume`: each value and a newline, byte for byte, or a JSON object per record. It stops at the
 // end that the log had at the start, unless it follows. --position continues where the last reader ended.
 import { fstatSync } from 'node:fs';
-import type { Client, FetchResult, LogRecord, ReadFrom, Subscription } from '../../client/client.ts';
+import type { Client, LogRecord, ReadFrom, Subscription } from '../../client/client.ts';
 import { partitionsOf, watchPartitions } from '../../client/partitions.ts';
 import type { BufferPage } from '../../http/streams/stream-buffer.ts';
 import { describeHead } from '../../wire/partitions.ts';
@@ -12,19 +12,20 @@ import { findTableStart } from '../compaction/table-start.ts';
 import {
   choiceOption, CONNECTION_OPTIONS, connectOptions, numberOption, parsedOption, withClient,
 } from '../connection.ts';
-import { consumeInto } from './exec.ts';
-import { checkKeyOptions, consumeKey } from './key.ts';
+import { consumeInto, warningOfAmbiguousLines } from './exec.ts';
+import { checkKeyOptions, consumeKey, scanTopic } from './key.ts';
 import type { Interrupt } from '../interrupt.ts';
 import { jsonLine } from './large-json.ts';
 import { A_MOMENT, type Moment, parseMoment, resolveMoments } from './moment.ts';
 import { checkName, parseWhere } from '../operands.ts';
-import { counted } from '../output/output.ts';
 import { fetchPage } from '../page.ts';
 import { ReaderPosition } from './reader-position.ts';
 import { Readers } from './readers.ts';
+import { isReversed, Shortfall } from './shortfall.ts';
 import { findStart } from './start.ts';
 import { isStdoutGone, outputTaken, writeStdout } from '../output/stdout.ts';
 import { compileTemplate, forTerminal, ownHeaders, TEMPLATE_HELP } from './template.ts';
+import { explainOffset, resolveUntil, timeAdvice, type Until } from './unix-times.ts';
 import { Progress } from '../output/terminal.ts';
 
 /** Output is gathered into writes of about this size, in bytes. */
@@ -43,7 +44,7 @@ export const consumeCommand: Command = {
   options: {
     from: { type: 'string', hint: 'WHERE', help: 'an offset, earliest (default), table, next, time:ISO or position:NAME' },
     offset: { type: 'string', help: 'the old name of --from', unlisted: true },
-    since: { type: 'string', hint: 'TIME', help: 'begin this long ago, such as 5m, or at an ISO time' },
+    since: { type: 'string', hint: 'TIME', help: 'begin this long ago, such as 5m, or at a time (ISO or Unix milliseconds)' },
     last: { type: 'string', hint: 'N', implied: '1', help: 'begin with the last N records (default 1)' },
     key: { type: 'string', hint: 'KEY', help: 'only the records of this key; the log needs a key index' },
     scan: { type: 'boolean', help: 'with --key: read the whole log instead of using a key index' },
@@ -54,7 +55,7 @@ export const consumeCommand: Command = {
     },
     until: {
       type: 'string', hint: 'WHERE',
-      help: 'stop before this offset or time (ISO, or how long ago), or at the present end: end or now',
+      help: 'stop before this offset or time (ISO, Unix milliseconds, or how long ago), or at the present end: end or now',
     },
     count: { type: 'string', hint: 'N', help: 'stop after N records' },
     follow: { type: 'boolean', short: 'f', help: 'wait for new records until interrupted' },
@@ -71,7 +72,8 @@ exits. A record without a value is an empty line; --format json shows the differ
 interrupted, and 0 when stdout is closed. On a terminal, control characters are escaped.
 
 If LOG is a topic, all partitions are read, each in its own order. --last and --position apply to each
-partition, and --follow reads an added partition from its start.
+partition, and --follow reads an added partition from its start. --key needs --scan, which
+searches one partition after another.
 
 ${TEMPLATE_HELP}
 
@@ -81,14 +83,21 @@ old records, but prints the current value of every key.
 A new --position starts at the earliest record. It is stored every second and at the end, so a
 crash may repeat a second of records. If two consumers use one name, one of them exits.
 
-Whatever a pipe accepts counts as read, so records are lost if its reader fails. --exec loses
-none: it runs COMMAND once per chunk of about 1 MiB, and repeats a failed chunk next time.
-  sidelog consume readings --position shipper --exec 'sidelog produce readings --to central:8400'`,
+To export or copy records, use --json. The default format omits keys and headers, prints a
+tombstone as an empty line, and prints a value that contains newlines as several lines.
+  sidelog consume readings --json > readings.ndjson
+  sidelog produce restored --input json < readings.ndjson
+
+Whatever a pipe accepts counts as read, so records are lost if its reader fails. --exec skips
+none: it runs COMMAND once per chunk of about 1 MiB, and repeats a failed chunk next time, so
+COMMAND may get a record twice. A forward (sidelog serve --forward) copies without duplicates.
+  sidelog consume readings --position shipper --json \\
+    --exec 'sidelog produce readings --input json --to central:8400'`,
   run(input) {
     const asked = planOf(input);
     if (input.values['key'] !== undefined) {
       checkKeyOptions(input.values, asked);
-      return withClient(input.values, async (client) => consumeKey(client, await withTableStart(client, asked, input.values), input.values));
+      return withClient(input.values, (client) => consumeByKey(client, asked, input.values));
     }
     if (input.values['scan'] === true) throw new CliError('--scan needs --key', Exit.usage);
     return withClient(input.values, (client) => consumeAll(client, asked, input.values));
@@ -114,11 +123,6 @@ export interface ConsumePlan {
 export interface AskedPlan extends Omit<ConsumePlan, 'untilOffset' | 'untilMs'> {
   readonly since: Moment | undefined;
   readonly until: Until;
-}
-
-interface Until {
-  readonly offset?: number | 'end';
-  readonly time?: Moment;
 }
 
 function planOf({ values, operands }: CommandInput): AskedPlan {
@@ -167,7 +171,9 @@ function formatOf(values: OptionValues, isForPerson: boolean): ConsumePlan['form
     if (!isForPerson) return jsonLine;
     return (record) => forTerminal(jsonLine({ ...record, headers: ownHeaders(record) }));
   }
-  return unmarked(isForPerson ? (record) => forTerminal(record.value ?? '') : (record) => record.value ?? NO_VALUE);
+  if (isForPerson) return unmarked((record) => forTerminal(record.value ?? ''));
+  const bare: ConsumePlan['format'] = (record) => record.value ?? NO_VALUE;
+  return unmarked(values['exec'] !== undefined && given.length === 0 ? warningOfAmbiguousLines(bare) : bare);
 }
 
 /** `withTableStart` resolves `table` once there is a connection. */
@@ -209,11 +215,6 @@ async function withBounds(client: Client, asked: AskedPlan, times: (number | und
   return bounded;
 }
 
-function isReversed({ from, untilOffset, untilMs }: ConsumePlan): boolean {
-  if (typeof from !== 'object') return false;
-  return ('time' in from && from.time > untilMs) || ('offset' in from && from.offset > untilOffset);
-}
-
 /** Where read records are deleted, what the reader of a pipe drops cannot be read again. */
 async function warnOfPipe(values: OptionValues, log: string): Promise<void> {
   const stdout = fstatSync(1);
@@ -227,29 +228,64 @@ async function warnOfPipe(values: OptionValues, log: string): Promise<void> {
   process.stderr.write(`sidelog: warning: ${risk}; --exec COMMAND loses nothing\n`);
 }
 
-/** Reads a log, or all partitions of a topic. */
-async function consumeAll(client: Client, asked: AskedPlan, values: OptionValues): Promise<ExitCode> {
+/** Throws CliError (usage) if `offset` is a number. */
+function refuseOffsetInTopic(option: 'from' | 'until', offset: unknown, topic: string, partitions: number): void {
+  if (typeof offset !== 'number') return;
+  const problem = `an offset belongs to one partition, and ${describeHead(topic, partitions)}`;
+  throw new CliError(problem + timeAdvice(option, offset), Exit.usage);
+}
+
+function offsetOf(from: ReadFrom): number | undefined {
+  return typeof from === 'object' && 'offset' in from ? from.offset : undefined;
+}
+
+function forPartition(asked: AskedPlan, log: string, partition: number): AskedPlan {
+  return { ...asked, log, format: (record) => asked.format(Object.assign(record, { partition })) };
+}
+
+/** Reads the records of --key from a log, or with --scan from all partitions of a topic. */
+async function consumeByKey(client: Client, asked: AskedPlan, values: OptionValues): Promise<ExitCode> {
   const logs = await partitionsOf(client.logs, asked.log);
-  const isTopic = logs[0] !== asked.log;
-  const { from, until } = asked;
-  if (isTopic && (typeof until.offset === 'number' || (typeof from === 'object' && 'offset' in from))) {
-    throw new CliError(`an offset belongs to one partition, and ${describeHead(asked.log, logs.length)}`, Exit.usage);
+  if (logs[0] === asked.log) return consumeKey(client, await withTableStart(client, asked, values), values);
+  if (values['scan'] !== true) {
+    throw new CliError(`a key index belongs to one partition, and ${describeHead(asked.log, logs.length)}; --scan searches all of them`);
+  }
+  refuseOffsetInTopic('from', offsetOf(asked.from), asked.log, logs.length);
+  const plans = logs.map((log, partition) => withTableStart(client, forPartition(asked, log, partition), values));
+  return scanTopic(client, await Promise.all(plans), values['key'] as string, asked.count);
+}
+
+/** Reads a log, or all partitions of a topic. */
+async function consumeAll(client: Client, given: AskedPlan, values: OptionValues): Promise<ExitCode> {
+  const logs = await partitionsOf(client.logs, given.log);
+  const isTopic = logs[0] !== given.log;
+  const until = await resolveUntil(client, isTopic ? null : given.log, given.until);
+  const asked = { ...given, until };
+  if (isTopic) {
+    refuseOffsetInTopic('from', offsetOf(asked.from), asked.log, logs.length);
+    refuseOffsetInTopic('until', until.offset, asked.log, logs.length);
   }
   const times = await resolveMoments(connectOptions(values), [asked.since, until.time]);
   if (asked.position !== undefined && asked.exec === undefined) await warnOfPipe(values, logs[0]!);
   const readers = new Readers(asked.count, logs.length);
+  const shortfall = new Shortfall(isTopic ? asked.log : null);
   const readLog = async (log: string, partition: number): Promise<void> => {
-    const format = isTopic ? (record: LogRecord) => asked.format(Object.assign(record, { partition })) : asked.format;
-    const plan = await withBounds(client, await withTableStart(client, { ...asked, log, format }, values), times);
-    await consume(client, partition < logs.length ? plan : { ...plan, from: 'earliest', last: undefined }, readers);
+    const ofLog = isTopic ? forPartition(asked, log, partition) : asked;
+    const plan = await withBounds(client, await withTableStart(client, ofLog, values), times);
+    await consume(client, partition < logs.length ? plan : { ...plan, from: 'earliest', last: undefined }, readers, shortfall);
   };
   const stopWatching = watchPartitions(client.logs, asked.log, logs, (log, i) => readers.add(readLog(log, i)));
   if (!asked.follow || until.offset === 'end') stopWatching();
   readers.onStop.add(stopWatching);
-  return readers.finish();
+  const code = await readers.finish();
+  // Scripts get no more than records.
+  if (process.stderr.isTTY === true && !readers.interrupt.raised && !isStdoutGone()) {
+    for (const note of shortfall.notes()) process.stderr.write(`sidelog: ${note}\n`);
+  }
+  return code;
 }
 
-async function consume(client: Client, plan: ConsumePlan, readers: Readers): Promise<void> {
+async function consume(client: Client, plan: ConsumePlan, readers: Readers, shortfall: Shortfall): Promise<void> {
   const position = plan.position === undefined ? null : await ReaderPosition.open(client, plan.log, plan.position);
   try {
     // Drop-read must also wait for this reader in the partitions from which it prints nothing yet.
@@ -258,19 +294,22 @@ async function consume(client: Client, plan: ConsumePlan, readers: Readers): Pro
       await position.storeNow(logUid, logStart);
     }
     if (plan.exec !== undefined) await consumeInto(plan.exec, client, plan, position!, readers);
-    else await read(client, plan, position, readers);
+    else await read(client, plan, position, readers, shortfall);
   } catch (error) {
     const lost = await explainLostRecords(client, { ...plan, from: position?.start ?? plan.from }, error);
-    throw lost ?? position?.explain(error) ?? error;
+    throw lost ?? position?.explain(error) ?? explainOffset(offsetOf(plan.from), error);
   }
 }
 
-async function read(client: Client, plan: ConsumePlan, position: ReaderPosition | null, readers: Readers): Promise<void> {
+async function read(
+  client: Client, plan: ConsumePlan, position: ReaderPosition | null, readers: Readers, shortfall: Shortfall,
+): Promise<void> {
   const first = await findStart(client, plan.log, plan.last === undefined ? position?.start ?? plan.from : 'next');
   const start = plan.last === undefined ? first.startOffset : Math.max(first.logStart, first.committedEnd - plan.last);
   const end = Math.min(plan.untilOffset, plan.follow ? Number.POSITIVE_INFINITY : first.committedEnd);
-  if (readers.isStopped) return;
   const output = new Output(plan.format, (nextOffset, lastTerm) => position?.passed(nextOffset, lastTerm));
+  shortfall.add({ plan, log: first, start, output });
+  if (readers.isStopped) return;
   if (start < end) {
     const creditBytes = readers.shareOf(CREDIT_SIZE);
     const subscription = client.subscribe(plan.log, { from: { offset: start }, logUid: first.logUid, creditBytes });
@@ -283,31 +322,6 @@ async function read(client: Client, plan: ConsumePlan, position: ReaderPosition 
       if (position !== null) await finish(position, readers.interrupt);
     }
   }
-  if (readers.width === 1 && !readers.interrupt.raised && !isStdoutGone()) tellShortfall(plan, first, start, output.records);
-}
-
-/** Tells a person why there were fewer records than the options ask for. Scripts get no more than records. */
-function tellShortfall(plan: ConsumePlan, log: FetchResult, start: number, printed: number): void {
-  const reason = process.stderr.isTTY === true ? shortfallOf(plan, log, start, printed) : null;
-  if (reason !== null) process.stderr.write(`sidelog: ${reason}\n`);
-}
-
-function shortfallOf(plan: ConsumePlan, log: FetchResult, start: number, printed: number): string | null {
-  if (isReversed(plan)) return null;
-  const { logStart, committedEnd } = log;
-  const next = start + printed;
-  const isAtEnd = !plan.follow && next >= committedEnd && next < plan.untilOffset;
-  const wantsMore = printed < plan.count && Number.isFinite(Math.min(plan.count, plan.untilOffset));
-  if (isAtEnd && (printed === 0 || wantsMore)) {
-    const found = printed === 0 ? 'no records' : `only ${counted(printed, 'record')}`;
-    const why = logStart === committedEnd ? 'is empty' : `ends at offset ${committedEnd - 1}`;
-    return `${found}: log "${plan.log}" ${why}; --follow waits for more`;
-  }
-  if (printed === 0 && plan.last !== 0) return 'no records: none lies between that start and --until';
-  const reachesBack = typeof plan.from === 'object' && 'time' in plan.from;
-  const wantsOlder = reachesBack || (plan.last ?? 0) > committedEnd - logStart;
-  const isCut = wantsOlder && start === logStart && logStart > 0;
-  return isCut ? `the records before offset ${logStart} are deleted, so this began there` : null;
 }
 
 /** Stores how far stdout took the records, also those before an error. */

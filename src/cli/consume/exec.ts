@@ -97,6 +97,24 @@ async function deliver(
   return true;
 }
 
+/** For the default format. The returned format warns at the first record that a reader of lines would misread. */
+export function warningOfAmbiguousLines(format: ConsumePlan['format']): ConsumePlan['format'] {
+  let hasWarned = false;
+  return (record) => {
+    const { offset, value } = record;
+    if (!hasWarned && (value === null || value.includes(NEWLINE))) {
+      hasWarned = true;
+      const problem =
+        value === null
+          ? 'is a tombstone, which the command of --exec gets as an empty line'
+          : 'contains a newline, so the command of --exec gets it as several lines';
+      const advice = '--json passes records unchanged, and --format value turns this warning off';
+      process.stderr.write(`sidelog: warning: record ${offset} ${problem}; ${advice}\n`);
+    }
+    return format(record);
+  };
+}
+
 function inputOf(records: readonly LogRecord[], format: ConsumePlan['format']): Buffer {
   const lines = records.map(format);
   let size = 0;

@@ -1,4 +1,4 @@
-// `sidelog consume --key`: prints the records of one key from a log that has a key index.
+// `sidelog consume --key`: prints the records of one key, by using the log's key index or a scan.
 import { type Client, ErrorCode, type LogRecord, SidelogError } from '../../client/client.ts';
 import { CliError, Exit, type ExitCode, type OptionValues } from '../command.ts';
 import type { AskedPlan } from './consume.ts';
@@ -42,6 +42,21 @@ export async function consumeKey(client: Client, plan: AskedPlan, values: Option
       : pagesOf(client, plan, key, cursor);
   const left = await printPages(pages, plan);
   if (plan.follow) await follow(client.followKey(plan.log, key, cursor), plan, left);
+  return Exit.ok;
+}
+
+/** Searches every partition, because the producer chooses the partition of a key, and a topic can grow. */
+export async function scanTopic(
+  client: Client,
+  partitions: readonly AskedPlan[],
+  key: string,
+  count: number,
+): Promise<ExitCode> {
+  let left = count;
+  for (const plan of partitions) {
+    if (left <= 0 || isStdoutGone()) break;
+    left = await printPages(scanPages(client, plan.log, key, plan.from), { ...plan, count: left });
+  }
   return Exit.ok;
 }
 
