@@ -643,6 +643,7 @@ export const AREAS = {
     slow: [
       'test/http/cluster',
       'test/http/compaction',
+      'test/http/connections/cluster',
       'test/http/deadlines',
       'test/http/metrics',
       'test/http/small-heap',
@@ -845,6 +846,7 @@ export const AREAS = {
     sources: ['tools/release/'],
     tests: ['test/releases/'],
     slow: [
+      'test/releases/connections',
       'test/releases/data',
       'test/releases/jobs',
       'test/releases/surface',

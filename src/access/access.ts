@@ -88,6 +88,8 @@ function watch<T extends { readonly size: number }>(
 
 /** A connected client whose access can be revoked: a session, or an HTTP read that waits for records. */
 type Admitted = Pick<Connection, 'identity' | 'shown'>;
+/** The parts of an HTTP request that identify its client. */
+type Credentials = Pick<IncomingMessage, 'socket' | 'headers'>;
 type ReasonFor = (client: Admitted) => Withdrawal | null;
 
 export class Access {
@@ -156,12 +158,12 @@ export class Access {
   }
 
   /** Like `identify`, for a page that needs no identity. An unknown client gets null, and is not audited. */
-  identityIfKnown(request: IncomingMessage, transport: Transport): Identity | null {
+  identityIfKnown(request: Credentials, transport: Transport): Identity | null {
     const { identity, refusal } = this.#admitRequest(request, transport);
     return refusal === undefined ? identity : null;
   }
 
-  #admitRequest({ socket, headers }: IncomingMessage, transport: Transport): Admission {
+  #admitRequest({ socket, headers }: Credentials, transport: Transport): Admission {
     const takesTokens = this.#files.tokens !== null;
     const bearer = takesTokens ? /^Bearer +(\S+)$/i.exec(headers.authorization ?? '')?.[1] : undefined;
     if (bearer === undefined) return this.#admit(shownBy(socket), transport, () => peerOf(socket));

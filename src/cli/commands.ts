@@ -32,6 +32,7 @@ const TABLE: Readonly<Record<string, Readonly<Record<string, Load>>>> = {
   },
   'a running server': {
     status: async () => (await import('./status.ts')).statusCommand,
+    connections: async () => (await import('./connections.ts')).connectionsCommand,
     ready: async () => (await import('./ready.ts')).readyCommand,
     'log-level logs': async () => (await import('./level.ts')).levelCommand,
     'upgrade cluster': async () => (await import('./cluster/upgrade.ts')).finalizeUpgradeCommand,

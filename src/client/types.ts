@@ -37,7 +37,7 @@ export interface ConnectOptions {
   tls?: TlsOptions | true | undefined;
   /** Bearer token; refused without TLS unless the address is loopback or a Unix socket. */
   token?: string | undefined;
-  /** Name of the client in the server's log. Default `sidelog-js`. */
+  /** Name of the client in `sidelog connections`. Default `sidelog-js`. */
   name?: string | undefined;
   /**
    * 32 hex digits: the cluster that must answer; WRONG_CLUSTER for another. Default: with several addresses the

@@ -15,6 +15,7 @@ import { answer, beginAnswer, JSON_TYPE } from './answer.ts';
 import { readBody, TOO_MUCH_AT_ONCE } from './body.ts';
 import type { Receiver } from './body.ts';
 import { type Budget, SMALL_SIZE } from '../memory-gate/budget.ts';
+import type { NodeConnections } from './connections/list.ts';
 import { WORK_MS_MAX } from './deadlines.ts';
 import type { Encoded, Encoder, Encodings } from './encodings.ts';
 import type { SpoolWatch } from './forwards/spool-watch.ts';
@@ -33,6 +34,8 @@ export interface ApiPorts {
   readonly logger: Logger;
   /** Whether the client is an administrator of all logs. */
   isAdmin(request: IncomingMessage): boolean;
+  /** Collects the open connections of this node. */
+  connections(): Promise<NodeConnections>;
   /** Authenticates the client. */
   identify(request: IncomingMessage): Admission;
   /**

@@ -7,6 +7,7 @@ import { STATUS_CODES } from 'node:http';
 import type { Socket } from 'node:net';
 import type { Duplex } from 'node:stream';
 import { refuse } from './answer.ts';
+import { type RequestSummary, summarizeRequest } from './connections/request-summary.ts';
 import { HttpError } from './http-error.ts';
 
 /** Time allowed to send a request's headers, to send the next part of its body, and to read a response. */
@@ -36,7 +37,17 @@ const WORK_TOO_SLOW =
 /** `new`: no tick has seen the request yet. */
 type Phase = 'head' | 'new' | 'body' | 'work' | 'answer' | 'idle';
 
+export interface HttpConnection {
+  readonly socket: Socket;
+  readonly ageMs: number;
+  /** The latest request, or null before the first one. */
+  readonly request: RequestSummary | null;
+}
+
 interface Watched {
+  readonly openedMs: number;
+  /** The last request that a tick has seen finished. A request itself records nothing for the list of connections. */
+  finished: RequestSummary | null;
   /** The response to the latest request, or null once that request is finished. */
   response: ServerResponse | null;
   phase: Phase;
@@ -60,6 +71,8 @@ export class HttpDeadlines {
     server.on('connection', (socket: Socket) => {
       const sinceMs = nowMs();
       const watched: Watched = {
+        openedMs: sinceMs,
+        finished: null,
         response: null,
         phase: 'head',
         sinceMs,
@@ -91,6 +104,15 @@ export class HttpDeadlines {
     return this.#watched.size;
   }
 
+  connections(): HttpConnection[] {
+    const nowMs = this.#nowMs();
+    return [...this.#watched].map(([socket, { openedMs, response, finished }]) => ({
+      socket,
+      ageMs: nowMs - openedMs,
+      request: response === null ? finished : summarizeRequest(response.req),
+    }));
+  }
+
   /**
    * Whether any request or response is in transit. Otherwise all deadlines are long, and may be enforced a
    * second late.
@@ -112,11 +134,16 @@ export class HttpDeadlines {
       if (nowMs < deadlineOf(watched)) continue;
       expire(socket, watched);
       // Give the client time to read the error status before the connection is closed.
-      watched.response = null;
+      releaseResponse(watched);
       watched.phase = 'answer';
       watched.sinceMs = nowMs;
     }
   }
+}
+
+function releaseResponse(watched: Watched): void {
+  if (watched.response !== null) watched.finished = summarizeRequest(watched.response.req);
+  watched.response = null;
 }
 
 function phaseOf(response: ServerResponse): Phase {
@@ -134,7 +161,7 @@ function advance(socket: Socket, watched: Watched, nowMs: number): void {
     watched.phase = phase;
     watched.lookedMs = watched.progressMs = nowMs;
     watched.bytesRead = socket.bytesRead;
-    if (phase === 'idle') watched.response = null;
+    if (phase === 'idle') releaseResponse(watched);
   } else if (nowMs - watched.lookedMs >= LOOK_MS) {
     watched.lookedMs = nowMs;
     if (socket.bytesRead === watched.bytesRead) return;

@@ -1,6 +1,7 @@
 // The features that have their own routes. An entry here both serves the routes and adds them to the OpenAPI
 // document.
 import { COMPACTION_ROUTES } from './compaction/table.ts';
+import { CONNECTION_ROUTES } from './connections/table.ts';
 import { CRON_ROUTES } from './cron/table.ts';
 import { FORWARD_ROUTES } from './forwards/table.ts';
 import { JOB_ID_ROUTES } from './groups/job-id-table.ts';
@@ -19,4 +20,5 @@ export const ROUTE_TABLES: readonly RouteTable[] = [
   JOB_ID_ROUTES,
   COMPACTION_ROUTES,
   CONSUMER_ROUTES,
+  CONNECTION_ROUTES,
 ];

@@ -13,6 +13,7 @@ import { errorName, ErrorCode } from '../wire/errors.ts';
 import { FRAME_SIZE_MAX, PREFACE_SIZE } from '../wire/limits.ts';
 import { decodePrefaceResponse, encodePrefaceRequest, encodePrefaceResponse } from '../wire/messages.ts';
 import { MAJOR_VERSION } from '../wire/ops.ts';
+import type { ClientSummary } from '../wire/session/client-summary.ts';
 import { OutputQueue } from '../wire/session/output.ts';
 import { CallError, Calls } from './calls.ts';
 import {
@@ -148,6 +149,10 @@ export class PeerLink {
       this.#next = this.#readOpen;
       this.#write(encodePrefaceResponse({ plane, major: MAJOR_VERSION, status: 0 }));
     }
+  }
+
+  get summary(): ClientSummary {
+    return { protocol: 'peer', identity: (this.open && this.peerName) || null, name: '' };
   }
 
   /** One of the two is in no cluster yet: only questions about joining are taken. */

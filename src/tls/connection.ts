@@ -6,6 +6,7 @@ import { formatAddress } from '../text/units.ts';
 import type { Address } from '../text/units.ts';
 import type { ErrorCode } from '../wire/errors.ts';
 import { PREFACE_SIZE } from '../wire/limits.ts';
+import type { ClientSummary } from '../wire/session/client-summary.ts';
 import type { ConnectedSession, Identity, SessionHost } from '../wire/session/ports.ts';
 import { isTls } from './node-tls.ts';
 import { shownBy } from './shown.ts';
@@ -29,7 +30,7 @@ export interface ConnectionPorts {
 }
 
 /** What a connection moves bytes for. */
-export type Talker = Pick<ConnectedSession, 'receive' | 'peerEnded' | 'peerClosed' | 'turnEnd' | 'takeOutput' | 'written' | 'outputBytes'>;
+export type Talker = Pick<ConnectedSession, 'receive' | 'peerEnded' | 'peerClosed' | 'turnEnd' | 'takeOutput' | 'written' | 'outputBytes' | 'summary'>;
 
 /** What a connection needs of a client's session, whichever protocol it speaks. */
 export type ClientSession = Talker & Pick<ConnectedSession, 'identity' | 'dueMs' | 'tick' | 'goAway'>;
@@ -40,6 +41,8 @@ export function peerOf({ remoteAddress, remotePort }: Socket): string {
 }
 
 export class Connection implements SessionHost {
+  /** When the connection was established, in monotonic time. */
+  readonly openedMs: number;
   readonly #socket: Socket;
   readonly #ports: ConnectionPorts;
   readonly #writeSizeMax: number;
@@ -58,9 +61,20 @@ export class Connection implements SessionHost {
   #stall: StallTimer | null = null;
 
   constructor(socket: Socket, encrypted: boolean, ports: ConnectionPorts) {
+    this.openedMs = ports.monotonicMs();
     this.#socket = socket;
     this.#ports = ports;
     this.#writeSizeMax = encrypted ? TLS_WRITE_SIZE_MAX : PLAIN_WRITE_SIZE_MAX;
+  }
+
+  /** For its address and its counters. Only this class may read from it or write to it. */
+  get socket(): Socket {
+    return this.#socket;
+  }
+
+  /** Describes the other side. Null once the connection is closed. */
+  get summary(): ClientSummary | null {
+    return this.#talker?.summary ?? null;
   }
 
   /** The address of the client, for log lines; '' for a Unix socket. */

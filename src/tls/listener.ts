@@ -129,6 +129,11 @@ export class Listener {
     return this.#connections.size;
   }
 
+  /** The connections that `sessionCount` counts. */
+  get sessions(): ReadonlySet<Connection> {
+    return this.#connections;
+  }
+
   /** Listens; resolves with the bound address, since port 0 takes a free one. Rejects with the errno error or UnixSocketError. */
   async start(): Promise<Address> {
     const { address, unixSocket } = this.#options;

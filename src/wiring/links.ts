@@ -3,6 +3,7 @@
 import { type LinkSecrets, linkSecretSource } from '../access/link-secrets.ts';
 import { oldSpaceSize } from '../memory-gate/budget.ts';
 import type { ApiPorts } from '../http/call.ts';
+import type { HttpDeadlines } from '../http/deadlines.ts';
 import type { LinkStatistics } from '../monitor/reports/links.ts';
 import { LinkPort } from '../http/links/port.ts';
 import { LinkReaders } from '../http/links/readers.ts';
@@ -55,6 +56,10 @@ export class Links {
 
   get connectionCount(): number {
     return this.#port.deadlines.size;
+  }
+
+  get deadlines(): HttpDeadlines {
+    return this.#port.deadlines;
   }
 
   get hasReaders(): boolean {

@@ -5,6 +5,7 @@ import type { TlsFiles } from '../access/certificate.ts';
 import { API_PATH } from '../http/answer.ts';
 import { Api } from '../http/api.ts';
 import type { ApiPorts } from '../http/call.ts';
+import type { NodeConnections } from '../http/connections/list.ts';
 import { HttpDeadlines } from '../http/deadlines.ts';
 import { createHttpHandler, type HttpPorts } from '../http/handler.ts';
 import type { Live } from '../http/live.ts';
@@ -58,6 +59,7 @@ export class MainPort {
       forwards: parts.forwards,
       loadSqs: async () => (await import('../http/sqs/front.ts')).front,
       isAdmin: (request) => access.mayUsePages(request, transportOf(request.socket), 'admin'),
+      connections: () => this.#connections(),
       identify: (request) => access.identify(request, transportOf(request.socket)),
       whenWithdrawn: (request, response, end) =>
         access.whenWithdrawn(request, transportOf(request.socket), response, end),
@@ -116,6 +118,19 @@ export class MainPort {
       () => this.#sidecar.facts(),
       (request, status) => this.#statusFor(request, status),
     );
+  }
+
+  async #connections(): Promise<NodeConnections> {
+    const { openConnections } = await import('./connections.ts');
+    const { settings, access, links } = this.#parts;
+    const sessions = [...this.listener.sessions, ...this.#peerConnections];
+    const open = openConnections({
+      access,
+      sessions,
+      http: this.httpDeadlines,
+      links: links?.deadlines ?? null,
+    });
+    return { node: settings.nodeName, open };
   }
 
   #createListener(): Listener {

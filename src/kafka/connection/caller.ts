@@ -1,6 +1,7 @@
 // What the requests of one Kafka connection share: the client's identity, its access to the logs, and its memory.
 import { printable } from '../../text/printable.ts';
 import type { Address } from '../../text/units.ts';
+import type { ClientSummary } from '../../wire/session/client-summary.ts';
 import type { Logs } from '../../wire/session/logs.ts';
 import type { Identity } from '../../wire/session/ports.ts';
 import type { KafkaFront } from '../front.ts';
@@ -92,6 +93,11 @@ export class KafkaCaller {
 
   set clientId(clientId: string) {
     this.#clientId = clientId;
+  }
+
+  get summary(): ClientSummary {
+    const isAuthenticated = !this.needsToken && this.entry.refusal === null;
+    return { protocol: 'kafka', identity: isAuthenticated ? this.identity.name : null, name: this.#clientId };
   }
 
   /** The typed service. The identity cannot change after its first use. */

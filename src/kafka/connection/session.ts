@@ -7,6 +7,7 @@ import { SMALL_SIZE } from '../../memory-gate/budget.ts';
 import { ErrorCode } from '../../wire/errors.ts';
 import { FRAME_SIZE_BEFORE_READY_MAX } from '../../wire/limits.ts';
 import { AUTH_DEADLINE_MS } from '../../wire/session/life.ts';
+import type { ClientSummary } from '../../wire/session/client-summary.ts';
 import type { Identity, SessionHost } from '../../wire/session/ports.ts';
 import type { KafkaFront } from '../front.ts';
 import { FatalRequestError, MalformedError } from '../protocol/errors.ts';
@@ -103,6 +104,10 @@ export class KafkaSession implements MemoryUser {
 
   get identity(): Identity {
     return this.#caller.identity;
+  }
+
+  get summary(): ClientSummary {
+    return this.#caller.summary;
   }
 
   get isClosed(): boolean {

@@ -97,6 +97,8 @@ export interface Agreement {
   readonly minor: number;
   /** The feature bits that both sides know. */
   readonly features: number;
+  /** The name that the client has given itself. */
+  readonly client: string;
 }
 
 /**
@@ -120,6 +122,7 @@ export function agree(payload: Reader, config: SessionConfig): Agreement {
     // Without a feature of a later minor, the connection speaks 1.0.
     minor: features === 0 ? 0 : FEATURES_MINOR,
     features,
+    client: request.client,
   };
 }
 

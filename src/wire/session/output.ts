@@ -72,6 +72,7 @@ export abstract class SessionOutput implements ConnectedSession {
   abstract peerEnded(nowMs: number): void;
   abstract peerClosed(): void;
   abstract readonly dueMs: number;
+  abstract readonly summary: ConnectedSession['summary'];
   abstract tick(nowMs: number, hostReads?: boolean): void;
   abstract turnEnd(): void;
   abstract written(bytes: number): void;

@@ -7,6 +7,7 @@ import type { ErrorCode, ErrorOptions, ErrorReason } from '../errors.ts';
 import type { Op } from '../ops.ts';
 import type { AppendStreamResponse } from '../streams/stream.ts';
 import type { WaitingReads } from './open-requests.ts';
+import type { ClientSummary } from './client-summary.ts';
 
 /** Who is at the other end, as far as it was proved. */
 export interface Identity {
@@ -177,6 +178,7 @@ export interface Session {
 
 /** One connection, as its host sees it. The class in session.ts satisfies it. */
 export interface ConnectedSession extends Session {
+  readonly summary: ClientSummary;
   /** Ends the connection: SHUTTING_DOWN lets it finish what was read, a fatal code ends it now. */
   goAway(code: ErrorCode, message: string): void;
 

@@ -15,6 +15,7 @@ import { FrameReader } from '../frame.ts';
 import { cancelRequest, creditRequest, encodePrefaceResponse } from '../messages.ts';
 import { FLAG_RESPONSE, MAJOR_VERSION, Op, opKind, OpKind, PLANE_CLIENT, traitsOf } from '../ops.ts';
 import { writeError } from './answers.ts';
+import { CLIENT_NAME_LENGTH_MAX, type ClientSummary, truncatedCopy } from './client-summary.ts';
 import { answerAuth, answerHello, answerPing, AuthVerdict, judgePreface, PrefaceReader } from './handshake.ts';
 import { AUTH_DEADLINE_MS, FloodCounter, HELLO_DEADLINE_MS, NOT_ENDED, SessionLife } from './life.ts';
 import { State } from './output.ts';
@@ -34,6 +35,8 @@ export class Session extends SessionLife implements ConnectedSession {
   /** Holds what has come of a frame that is not whole yet. */
   readonly reader = new FrameReader();
   #authDone = false;
+  /** Null until a HELLO has been accepted. */
+  #clientName: string | null = null;
   readonly #flood = new FloodCounter();
   /** Null once the preface was read. */
   #preface: PrefaceReader | null = new PrefaceReader();
@@ -41,6 +44,11 @@ export class Session extends SessionLife implements ConnectedSession {
   #requestsInTurn = 0;
   /** The host was told to stop reading. */
   #paused = false;
+
+  get summary(): ClientSummary {
+    const isAuthenticated = this.#clientName !== null && (this.#authDone || !this.config.authRequired);
+    return { protocol: 'native', identity: isAuthenticated ? this.identity.name : null, name: this.#clientName ?? '' };
+  }
 
   receive(chunk: Buffer, nowMs: number): void {
     this.nowMs = nowMs;
@@ -163,6 +171,7 @@ export class Session extends SessionLife implements ConnectedSession {
     if (agreement === null) return this.close();
     this.peerMaxFrame = agreement.peerMaxFrame;
     this.#features = agreement.features;
+    this.#clientName = truncatedCopy(agreement.client, CLIENT_NAME_LENGTH_MAX);
     this.idle.start(agreement.idleMs);
     if (this.config.authRequired) this.enter(State.AUTH, AUTH_DEADLINE_MS, this.nowMs);
     else this.#becomeReady();
