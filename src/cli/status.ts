@@ -58,7 +58,7 @@ function describe(status: Status): string {
     ['node', `${status.node}, sidelog ${status.version} on Node ${status.runtime}, up ${formatAge(status.uptimeSeconds * 1000)}`],
     ['address', status.address],
     ['state', status.ready ? 'ready' : `not ready: ${status.notReady}`],
-    ['logs', `${status.logs}, ${formatSize(status.bytes)} of records`],
+    ['logs', `${status.logs}, ${formatSize(status.bytes)} in segments`],
     ['disk', `${formatSize(status.freeBytes)} free, ${formatSize(status.reserveBytes)} kept in reserve${status.storageFull ? `: FULL, records are refused: ${status.storageReason}` : ''}`],
     ...summaryRows(status),
     ['connections', String(status.connections)],
