@@ -259,6 +259,7 @@ export const AREAS = {
       'test/hostile/port',
       'test/hostile/readers',
       'test/hostile/strangers',
+      'test/node/idle-stores',
       'test/node/scrub',
       'test/hostile/waiting-reads',
       'test/memory/garbage',
@@ -850,6 +851,7 @@ export const AREAS = {
       'test/releases/data',
       'test/releases/jobs',
       'test/releases/surface',
+      'test/releases/time-file',
       'test/releases/write-journal',
     ],
     long: [

@@ -16,6 +16,7 @@ import { crc32 } from '../../wire/checksum.ts';
 import type { StreamProperties } from '../../wire/streams/stream.ts';
 import type { StoredScrub } from '../disk/scrub.ts';
 import type { StoredTime } from './clock.ts';
+import { IdleStores } from './idle-stores.ts';
 
 /** Between two marks of a log lies at most this part (1/8) of its retention. Records may be kept that much too long. */
 const MARKS_PER_RETENTION = 8;
@@ -216,12 +217,12 @@ function storedTimes(times: ReadonlyMap<string, number>): Record<string, number>
   return Object.fromEntries([...times].map(([uid, atMs]) => [uid, Math.ceil(atMs)]));
 }
 
-/** Written every 15 s and at the end. Without it no record is lost: ages then count from the next start. */
+/** Written within 15 s of a change, less often while idle, and at the end. Without it no record is lost: ages then count from the next start. */
 const PATH = 'time.json';
 const FORMAT = 1;
 /** A few hundred bytes for each log with an age limit. */
 const FILE_BYTES_MAX = 64 * 1024 * 1024;
-/** Shorter than a clock step that a start accepts, so that after a crash the clock is still believed. */
+/** Shorter than a clock step that a start accepts, so that after the crash of a busy node the clock is still believed. */
 const STORE_EVERY_MS = 15_000;
 
 export interface TimeKept {
@@ -236,6 +237,7 @@ export class TimeFile {
   readonly #disk: Disk;
   readonly #take: () => TimeKept;
   readonly #logEvent: LogEvent;
+  readonly #idleStores = new IdleStores();
   #storing: Promise<void> | null = null;
   #atMs = -Infinity;
   #failed = false;
@@ -250,7 +252,9 @@ export class TimeFile {
   tick(monotonicMs: number): void {
     if (this.#storing !== null || monotonicMs - this.#atMs < STORE_EVERY_MS) return;
     this.#atMs = monotonicMs;
-    this.#storing = this.#store().finally(() => {
+    const kept = this.#idleStores.next(this.#take());
+    if (kept === null) return;
+    this.#storing = this.#store(kept).finally(() => {
       this.#storing = null;
     });
   }
@@ -258,18 +262,19 @@ export class TimeFile {
   /** Stores the last state. Never rejects. */
   async close(): Promise<void> {
     await this.#storing;
-    await this.#store();
+    await this.#store(this.#take());
   }
 
-  async #store(): Promise<void> {
+  async #store(kept: TimeKept): Promise<void> {
     try {
-      await replaceFile(this.#disk, PATH, encode(this.#take()));
+      await replaceFile(this.#disk, PATH, encode(kept));
       this.#failed = false;
     } catch (error) {
       if (!(error instanceof DiskError)) throw error;
       // Reported once. A shortage is reported by space.ts.
       if (!this.#failed && !isShortage(error)) this.#logEvent('warn', 'time not stored', { reason: messageOf(error) });
       this.#failed = true;
+      this.#idleStores.noteFailure();
     }
   }
 }

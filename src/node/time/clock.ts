@@ -33,6 +33,9 @@ export const CLOCK_SUSPECT_MS = 600_000;
 /** At startup, append times follow a forward gap of up to this length immediately. It covers a long weekend. */
 const STARTUP_GAP_MS_MAX = 4 * 24 * 3_600_000;
 
+/** Stamps from older steps than these count as too old, by the length of their step. */
+const EARLIER_LATE_STAMPS_MAX = 16;
+
 /** Clocks of two nodes agree when they differ by no more than this. */
 export const CLOCKS_AGREE_MS = 10_000;
 
@@ -61,6 +64,19 @@ export interface StoredTime {
   /** See `TrustedClock.vagueSinceMs`: its start, and how long it still lasts after a clock that was not set. */
   readonly vagueSinceMs: number;
   readonly silentLeftMs: number;
+  /** How long the node may have run idle after this state was stored (idle-stores.ts). Release 0.9 ignores these fields. */
+  readonly idleMs?: number | undefined;
+  readonly hiddenStepBack?: HiddenStepBack | undefined;
+  readonly earlierLateStamps?: readonly LateStamps[] | undefined;
+}
+
+/**
+ * How far the wall clock may have been set back, undetected, when an idle node crashed. Its correction would look like
+ * time that has passed, so that much of the next forward steps does not age the marks from `sinceMs` on.
+ */
+interface HiddenStepBack {
+  readonly sinceMs: number;
+  readonly lengthMs: number;
 }
 
 /**
@@ -107,6 +123,9 @@ export class TrustedClock {
   #agreedStepBack: { readonly lengthMs: number; readonly untilMs: number } | null = null;
   /** The records before the last step that counted after ten minutes. */
   #lateStamps: LateStamps = { fromMs: 0, toMs: -1, passedMs: 0 };
+  /** The same for the steps before it, newest first. */
+  #earlierLateStamps: readonly LateStamps[] = [];
+  #hiddenStepBack: HiddenStepBack | undefined;
   #suspect = false;
   /** Times noted from this `passedMs` on are uncertain, after a start or after a clock that was not set. */
   #vagueSinceMs = 0;
@@ -140,10 +159,23 @@ export class TrustedClock {
       this.#lateStamps = stored.lateStamps;
       this.#silentLeftMs = stored.silentLeftMs;
       this.#vagueSinceMs = stored.silentLeftMs > 0 ? stored.vagueSinceMs : this.#passedMs;
+      this.#earlierLateStamps = stored.earlierLateStamps ?? [];
+      this.#hiddenStepBack = stored.hiddenStepBack;
+      if (stored.idleMs !== undefined) this.#allowForIdleTime(stored.idleMs, gapMs);
+      this.#vagueLeftMs = Math.max(this.#vagueLeftMs, this.#silentLeftMs);
     }
     this.#endTurn = () => {
       this.#fresh = false;
     };
+  }
+
+  /** The last process may have run until `idleMs` after the stored time, so a wall clock before then may be behind. */
+  #allowForIdleTime(idleMs: number, gapMs: number): void {
+    if (gapMs >= idleMs) return;
+    const { sinceMs = this.#passedMs, lengthMs = 0 } = this.#hiddenStepBack ?? {};
+    this.#hiddenStepBack = { sinceMs, lengthMs: lengthMs + idleMs };
+    // A clock that is visibly behind keeps marks uncertain until it is trusted, and for as long again.
+    if (idleMs - gapMs > CLOCK_JUMP_MS) this.#silentLeftMs = 2 * CLOCK_SUSPECT_MS + SPAN_MS;
   }
 
   /** Unix milliseconds: the same value until the turn ends or more input arrives. */
@@ -227,7 +259,11 @@ export class TrustedClock {
     if (this.#agreedAheadMs === null) return this.passedMs();
     const { fromMs, toMs, passedMs } = this.#lateStamps;
     if (appendTimeMs >= fromMs && appendTimeMs <= toMs) return passedMs;
-    return this.passedMsMax() - Math.max(0, this.nowMs() - appendTimeMs);
+    let atMs = this.passedMsMax() - Math.max(0, this.nowMs() - appendTimeMs);
+    for (const earlier of this.#earlierLateStamps) {
+      if (appendTimeMs >= earlier.fromMs && appendTimeMs <= earlier.toMs) atMs = Math.max(atMs, earlier.passedMs);
+    }
+    return atMs;
   }
 
   /** The time that has certainly passed since `stampMs` returned this stamp, on this node or another. */
@@ -249,6 +285,8 @@ export class TrustedClock {
       lateStamps: this.#lateStamps,
       vagueSinceMs: Math.floor(this.#vagueSinceMs),
       silentLeftMs: Math.ceil(this.#silentLeftMs),
+      hiddenStepBack: this.#hiddenStepBack,
+      earlierLateStamps: this.#earlierLateStamps,
     };
   }
 
@@ -301,7 +339,7 @@ export class TrustedClock {
       return;
     }
     if (this.#vagueLeftMs === 0) this.#vagueSinceMs = this.#passedMs;
-    this.#vagueLeftMs = this.#silentLeftMs = CLOCK_SUSPECT_MS;
+    this.#vagueLeftMs = this.#silentLeftMs = Math.max(CLOCK_SUSPECT_MS, this.#silentLeftMs - ranMs);
   }
 
   /** The first agreed time counts at once. Later jumps have to last, because all servers may have one wrong source. */
@@ -346,6 +384,7 @@ export class TrustedClock {
     if (stepMs !== 0) {
       const toMs = this.#nowMs;
       this.#move(stepMs);
+      if (this.#lateStamps.toMs >= 0) this.#earlierLateStamps = [this.#lateStamps, ...this.#earlierLateStamps].slice(0, EARLIER_LATE_STAMPS_MAX);
       this.#lateStamps = { fromMs: Math.floor(toMs - 2 * CLOCK_SUSPECT_MS), toMs: Math.ceil(toMs), passedMs: Math.ceil(this.#passedMs) };
       this.#doubt.moved(stepMs);
       this.#aheadMs -= stepMs;
@@ -375,6 +414,12 @@ export class TrustedClock {
     const passingMs = this.#passingMs(stepMs);
     this.#passedMs += passingMs;
     if (passingMs < stepMs || stepMs < 0) this.#putBackMs = Math.max(0, this.#putBackMs - stepMs);
+    if (passingMs > 0 && this.#hiddenStepBack !== undefined) this.#undoHiddenStepBack(this.#hiddenStepBack, passingMs);
+  }
+
+  #undoHiddenStepBack({ sinceMs, lengthMs }: HiddenStepBack, passingMs: number): void {
+    this.#hiddenStepBack = passingMs < lengthMs ? { sinceMs, lengthMs: lengthMs - passingMs } : undefined;
+    this.onLateStep?.(sinceMs, Math.min(passingMs, lengthMs));
   }
 
   /**

@@ -27,7 +27,7 @@ function afterDowntime({ clock, ages: stored }: TimeKept, downMs: number): TimeK
   // A clock that was behind has not counted an earlier downtime, so `downMs` includes time before its marks.
   if (clock.silentLeftMs > 0) ages.shift(clock.vagueSinceMs, downMs);
   const moved = { nowMs: clock.nowMs + downMs, passedMs: clock.passedMs + downMs };
-  return { clock: { ...clock, ...moved, doubt: [], silentLeftMs: 0 }, ages: ages.store() };
+  return { clock: { ...clock, ...moved, doubt: [], silentLeftMs: 0, idleMs: undefined }, ages: ages.store() };
 }
 
 function underPresentUids({ clock, ages }: TimeKept, ledger: Ledger): TimeKept {
