@@ -33,6 +33,8 @@ export interface ScanOptions {
   readonly reportsBadBlocks?: boolean;
   /** The term at `limit`, or 0 if it is unknown. A batch of a higher term belongs to another log. */
   readonly termMax?: number;
+  /** The `buffer` of a finished scan, which this one reuses. */
+  readonly buffer?: Buffer | undefined;
 }
 
 /** '' when the header at `at` continues `end`, else what is wrong. The header itself must be valid. */
@@ -70,7 +72,11 @@ export class Scan {
   constructor(end: LogEnd, options: ScanOptions) {
     this.end = end;
     this.#options = options;
-    this.#window = new FileWindow(options.file, options.limit, options.betweenReads);
+    this.#window = new FileWindow(options.file, options.limit, options.betweenReads, options.buffer);
+  }
+
+  get buffer(): Buffer {
+    return this.#window.bytes;
   }
 
   /** Continues until `limit` or the first bad batch. Rejects with DiskError. */
@@ -159,11 +165,11 @@ export class FileWindow {
   badBlocks: readonly number[] = [];
   readonly #betweenReads: (() => Promise<void> | null) | null;
 
-  constructor(file: DiskFile, limit: number, betweenReads: (() => Promise<void> | null) | null) {
+  constructor(file: DiskFile, limit: number, betweenReads: (() => Promise<void> | null) | null, buffer?: Buffer) {
     this.file = file;
     this.limit = limit;
     this.#betweenReads = betweenReads;
-    this.bytes = Buffer.allocUnsafe(Math.min(WINDOW_SIZE, Math.max(SMALL_WINDOW_SIZE, limit)));
+    this.bytes = buffer ?? Buffer.allocUnsafe(Math.min(WINDOW_SIZE, Math.max(SMALL_WINDOW_SIZE, limit)));
   }
 
   /** Whether [position, position + size) is in memory. */

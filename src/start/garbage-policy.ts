@@ -109,7 +109,7 @@ export class GarbagePolicy {
       this.#releasedResidentBytes = runtime.residentBytes();
     }
     const bytes = runtime.bufferBytes() + runtime.oldHeapBytes();
-    if (Math.abs(bytes - this.#previousBytes) > IDLE_GROWTH_BYTES_MAX) this.#activeAtMs = nowMs;
+    if (bytes - this.#previousBytes > IDLE_GROWTH_BYTES_MAX) this.#activeAtMs = nowMs;
     if (this.#callsSinceSample > IDLE_CALLS_MAX) this.#activeAtMs = nowMs;
     this.#callsSinceSample = 0;
     this.#previousBytes = bytes;

@@ -103,6 +103,18 @@ test('an idle node releases memory once after a busy period, and never without o
   assert.equal(runtime.calls, ['all', 'trim']);
 });
 
+test('the collection of small garbage does not count as activity', () => {
+  const runtime = new ModelRuntime();
+  const policy = new GarbagePolicy(planMemory(null), runtime);
+  runtime.oldGarbage += 60 * MIB;
+  for (let nowMs = 0; nowMs < 30_000; nowMs += 1000) {
+    runtime.youngGarbage += 0.75 * MIB;
+    policy.limit(nowMs);
+    policy.releaseIfIdle(nowMs);
+  }
+  assert.ok(runtime.calls.includes('all'));
+});
+
 test('a busy node whose memory is steady does not count as idle', () => {
   const runtime = new ModelRuntime();
   const policy = new GarbagePolicy(planMemory(null), runtime);

@@ -92,6 +92,22 @@ test('the scrubber keeps its rate, and checks several small logs in a second', a
   await firstPass(small, 10 + 10);
 });
 
+test('the scrubber reuses its buffer, so that its node counts as idle and releases memory', async () => {
+  const world = await start();
+  for (const log of ['a', 'b', 'c']) await fill(world, log, 8, 500 * KIB);
+  const { allocUnsafe } = Buffer;
+  let allocatedBytes = 0;
+  Buffer.allocUnsafe = (size) => {
+    allocatedBytes += size;
+    return allocUnsafe(size);
+  };
+  await firstPass(world).finally(() => {
+    Buffer.allocUnsafe = allocUnsafe;
+  });
+  // A full collection may free the buffer a few times.
+  assert.ok(allocatedBytes < 8192 * KIB, `${allocatedBytes} bytes`);
+});
+
 test('a node with more data than its rate covers in a week reads faster', async () => {
   // At one byte a second, a week covers 0.6 MB.
   const world = await start({ scrubBytes: 1 });

@@ -31,6 +31,12 @@ export interface SuspicionParts {
 /** `discontinuous`: the checksums match, but an index, term, offset or time does not follow from the batch before. */
 export type ScanOutcome = 'valid' | 'invalid' | 'discontinuous';
 
+/**
+ * The buffer of the last scan, unless another scan is using it. With a new buffer for each scan, the scrubber would
+ * allocate so much that the node never counted as idle, and never released its memory (start/garbage-policy.ts).
+ */
+let spareBuffer: WeakRef<Buffer> | null = null;
+
 /** Moves `end` over about `size` bytes of valid batches, but not past `final`. Rejects with DiskError. */
 export async function scanFile(
   file: DiskFile,
@@ -50,8 +56,11 @@ export async function scanFile(
       controlBodies: true,
       visit: null,
       betweenReads: null,
+      buffer: spareBuffer?.deref(),
     });
+    spareBuffer = null;
     await scan.run();
+    spareBuffer = new WeakRef(scan.buffer);
     if (scan.breaksChain || contradicts(end, final)) return 'discontinuous';
     if (scan.fault !== '' && (isLast || scan.fault !== faultName(BatchFault.SHORT))) return 'invalid';
     if (end.position > from) return 'valid';
