@@ -1,4 +1,4 @@
-// Decides when time.json must be replaced. One replacement costs the device about 80 KB, so an idle node skips most.
+// Decides when time.json must be replaced. One replacement costs the device about 100 KB, so an idle node skips most.
 //
 // Invariant: a store is skipped only if the file has the current ages and clock state, except that time has passed. A
 // crash then leaves the same file as a crash directly after the last store, followed by a longer downtime. The file
