@@ -2,13 +2,18 @@
 // exceeds its target. The budget is set with --memory-budget, so no container is needed. The benchmark reads
 // /proc, so it needs Linux. The case `bucket` also needs the stores that .ci/long installs.
 //
+// A budget sets the target for the memory that it limits. Other memory depends on the version of Node and on the C
+// allocator, so its target is a ratio to release 0.8, which runs the same case first.
+//
 // --size scales the amount of data; at 1 the cases write about 7 GB. --minutes is the length of each mixed load.
-// --baseline runs each case on another build first, and adds that build's memory and the ratio to each line.
-import { writeFileSync } from 'node:fs';
+// --baseline runs every case on another build first, and adds that build's memory and the ratio to each line.
+import { existsSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
 import { buildSync } from 'esbuild';
+import { CACHE } from '../.ci/cache.mjs';
+import { buildRelease, RELEASES } from '../test/releases/builds.mjs';
 import { readOptions } from '../test/support/run-options.mjs';
 import { cpuMicroseconds, freeAddress, here, Processes, product, residentMiB } from './support/processes.mjs';
 import * as loads from './support/memory-loads.mjs';
@@ -18,11 +23,16 @@ import { startNode } from './support/nodes.mjs';
 const MIB = 1024 * 1024;
 /** The highest acceptable peak for each budget, in MiB. */
 const TARGET_MIB = { 128: 120, 256: 230 };
-const IDLE_TARGET_MIB = 110;
+/** Without a budget, the timing of V8's collections moves one build's result by up to 15%. */
+const UNLIMITED_TARGET = { ratio: 1.2 };
+/** Each stalled follower holds its own response of 1 MiB, which the budget does not limit. */
+const STALLED_FOLLOWERS_TARGET = { ratio: 1.05 };
+const REFERENCE = RELEASES.find(({ version }) => version === '0.8.0');
 const CASES = {
-  idle,
+  idle: () => withBaseline(idle),
   logs: () => peak('1,000 written logs', 256, (node) => loads.writeLogs(node, 1000, scaled(1024 * MIB))),
   reads,
+  keys: () => withBaseline(keys),
   bucket,
   busy: () => peak('30 busy logs', 128, (node) => loads.busyLogs(node, 30, scaled(512 * MIB))),
   large: () => peak('500 KB records', 128, (node) => loads.largeRecords(node, scaled(1024 * MIB))),
@@ -53,6 +63,11 @@ const values = readOptions({
   isValid: (given) =>
     given.size > 0 && given.minutes > 0 && given.case.split(',').every((name) => name in CASES),
 });
+if (values.case.split(',').includes('bucket') && !existsSync(join(CACHE, 'stores', 'bin', 'minio'))) {
+  console.error('memory: the case bucket needs MinIO. Install it, or name the other cases with --case:');
+  console.error("  bash -c '. .ci/fetch/common.sh && fetch_stores'");
+  process.exit(2);
+}
 const processes = new Processes(values.node, values.dir);
 let hasMissed = false;
 let isBaselineRun = false;
@@ -63,6 +78,16 @@ for (const name of values.case.split(',')) {
 }
 process.exit(hasMissed ? 1 : 0);
 
+/** Runs `measure` on release 0.8 first, unless --baseline names another build. */
+async function withBaseline(measure) {
+  if (values.baseline !== undefined) return measure();
+  for (isBaselineRun of [true, false]) await measure();
+}
+
+function baselineBuild() {
+  return values.baseline ?? join(buildRelease(REFERENCE.commit), 'dist', 'sidelog.cjs');
+}
+
 function scaled(amount) {
   return Math.ceil(amount * values.size);
 }
@@ -71,19 +96,21 @@ function scaled(amount) {
 async function start(budgetMiB, { flags = [], data } = {}) {
   const budget = budgetMiB === null ? [] : ['--memory-budget', `${budgetMiB}MiB`];
   const common = ['--max-logs', '2000', '--shutdown-grace', '5m'];
-  const build = isBaselineRun ? values.baseline : values.build;
+  const build = isBaselineRun ? baselineBuild() : values.build;
   return startNode(processes, { flags: [...budget, ...common, ...flags], data, build });
 }
 
-function report(label, mebibytes, targetMiB, note) {
+/** `target` is a size in MiB, or has the highest `ratio` to the baseline. */
+function report(label, mebibytes, target, note) {
   if (isBaselineRun) {
     baselineMiB.set(label, mebibytes);
     return;
   }
+  const baseline = baselineMiB.get(label);
+  const targetMiB = target.ratio === undefined ? target : Math.round(target.ratio * baseline);
   const isMet = mebibytes < targetMiB;
   hasMissed ||= !isMet;
   const figure = `${mebibytes.toFixed(0).padStart(4)} MiB`;
-  const baseline = baselineMiB.get(label);
   const ratio =
     baseline === undefined ? '' : `  ${(mebibytes / baseline).toFixed(2)} of ${baseline.toFixed(0)} MiB`;
   console.log(`${label.padEnd(62)}${figure}  ${isMet ? 'under' : 'OVER '} ${targetMiB}${ratio}  (${note})`);
@@ -108,7 +135,7 @@ async function idle() {
   await loads.fillAndEmptyQueues(node, 100, scaled(5_000_000));
   await delay(60_000);
   const note = `${startMiB.toFixed(0)} at startup, peak ${residentMiB(node, 'VmHWM').toFixed(0)}`;
-  report('no limit: 100 queues, a minute after they were emptied', residentMiB(node), IDLE_TARGET_MIB, note);
+  report('no limit: 100 queues, a minute after they were emptied', residentMiB(node), UNLIMITED_TARGET, note);
   await node.end();
 }
 
@@ -120,6 +147,16 @@ async function reads() {
     await processes.client('load.mjs', { ...shape, ...run });
     await loads.scatteredReads(node, 'default', total, scaled(20_000));
   });
+}
+
+async function keys() {
+  const node = await start(null);
+  const count = scaled(1_000_000);
+  await loads.writeAndReadKeys(node, count, scaled(50_000));
+  const note = `${residentMiB(node).toFixed(0)} at the end`;
+  const label = `peak without a limit: ${count.toLocaleString('en')} keys`;
+  report(label, residentMiB(node, 'VmHWM'), UNLIMITED_TARGET, note);
+  await node.end();
 }
 
 async function forEachKindOfReader(measure) {
@@ -150,7 +187,12 @@ async function together(name, kind) {
   await node.end();
 }
 
-async function stalled(name, kind) {
+function stalled(name, kind) {
+  if (name !== 'followers of a key') return measureStalled(name, kind, TARGET_MIB[256]);
+  return withBaseline(() => measureStalled(name, kind, STALLED_FOLLOWERS_TARGET));
+}
+
+async function measureStalled(name, kind, target) {
   const count = scaled(100);
   const { node, jobId } = await startForReaders(kind, 8_000_000);
   const disconnect = await readers.stall(node, kind, { count, jobId });
@@ -159,7 +201,7 @@ async function stalled(name, kind) {
   const beganMs = performance.now();
   await node.end();
   const note = `shutdown in ${((performance.now() - beganMs) / 1000).toFixed(1)} s`;
-  report(`peak with 256 MiB: ${count} stalled, ${name}`, peakMiB, TARGET_MIB[256], note);
+  report(`peak with 256 MiB: ${count} stalled, ${name}`, peakMiB, target, note);
   await disconnect();
 }
 

@@ -3,6 +3,7 @@ import { once } from 'node:events';
 import { createServer, get } from 'node:http';
 import { createRequire } from 'node:module';
 import { setTimeout as delay } from 'node:timers/promises';
+import { DataSet, forEachConcurrently, VALUE } from './keys/data.mjs';
 import { product } from './processes.mjs';
 
 const { connect } = createRequire(import.meta.url)(product);
@@ -81,6 +82,18 @@ export function scatteredReads(node, log, recordCount, readCount) {
       client.fetch(log, { from: { offset: randomBelow(recordCount) }, maxBytes: 1000 }),
     ),
   );
+}
+
+/** The load of bench/keys.mjs, with a fixed number of reads, so that the machine's speed does not change the work. */
+export function writeAndReadKeys(node, keyCount, readCount) {
+  const data = new DataSet(keyCount);
+  return withClient(node, async (client) => {
+    await client.logs.create('keys', { keyIndex: true });
+    const recordsOf = (keys) => keys.map((key) => ({ key, value: VALUE }));
+    await forEachConcurrently(data.chunks(20), 256, (keys) => client.produce('keys', recordsOf(keys)));
+    await forEach(readCount, 16, () => client.fetchKey('keys', data.randomKey(), { last: true }));
+    await forEach(readCount, 16, () => client.fetchKey('keys', data.randomHistoryKey()));
+  });
 }
 
 /** Appends of all sizes, jobs, reads of old records, HTTP and scrapes. Retention bounds the disk usage. */
