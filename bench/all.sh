@@ -41,6 +41,7 @@ run kafka-groups
 run kafka-recovery --rounds 1
 run bucket
 run memory
+run disk-writes --redis "$redis" --nats "$nats"
 run scrub --rounds 7
 run cluster --case hung,cut
 exit $status
