@@ -178,6 +178,23 @@ groups:
           description: >-
             Writes continue. Check this consumer before retention deletes what it has not read.
 
+      # A member may have begun at the end. If its first fetch is unknown, only records that arrive later count.
+      # The two minutes bridge the restarts of a member that keeps crashing.
+      - alert: SidelogKafkaGroupNotCommitting
+        expr: >-
+          max by (job, log, position)
+          (max_over_time(sidelog_kafka_unread_records{state="running",from="first_fetch"}[2m])) > 0
+          or max by (job, log, position) (sidelog_kafka_unread_records{state="running",from="log_start"})
+          > max by (job, log, position)
+          (min_over_time(sidelog_kafka_unread_records{state="running",from="log_start"}[1h]))
+        for: 15m
+        labels: { severity: warning }
+        annotations:
+          summary: "Kafka group {{ $labels.position }} has records in {{ $labels.log }}, but has never committed there"
+          description: >-
+            Writes continue. The member may be failing on its first record. `sidelog log describe {{ $labels.log }}`
+            shows its host. If the group keeps its offsets elsewhere, exclude it from this rule.
+
       - alert: SidelogReaderLostRecords
         expr: max by (job, log, position) (sidelog_position_lost_records) > 0
         for: 2m

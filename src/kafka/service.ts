@@ -5,7 +5,8 @@ import type { Handlers, NodeService } from '../serve/service.ts';
 import { Reader } from '../wire/bytes.ts';
 import { ProtocolError } from '../wire/errors.ts';
 import { KAFKA_GROUPS_LOG } from '../wire/hidden-logs.ts';
-import { type ActiveGroup, LIST_CONSUMERS } from '../wire/operations/consumers.ts';
+import type { ResponseOf } from '../wire/operation.ts';
+import { LIST_CONSUMERS, type UnreadRecords } from '../wire/operations/consumers.ts';
 import { Op } from '../wire/ops.ts';
 
 const KAFKA_OPS = [
@@ -45,8 +46,18 @@ async function listConsumers(
   service: NodeService,
   identity: string,
   topic: string,
-): Promise<{ groups: ActiveGroup[] }> {
-  if (service.find(KAFKA_GROUPS_LOG, null) === null) return { groups: [] };
+): Promise<ResponseOf<typeof LIST_CONSUMERS>> {
+  if (service.find(KAFKA_GROUPS_LOG, null) === null) return { groups: [], mayListCommits: 0 };
   const { findReaders } = await import('./coordinator/readers.ts');
-  return { groups: await findReaders(service, identity, topic) };
+  return findReaders(service, identity, topic);
+}
+
+/** For the metrics. `startTimeout` returns a promise that ends the wait for the coordinator. */
+export async function listUnreadRecords(
+  service: NodeService,
+  startTimeout: () => Promise<unknown>,
+): Promise<UnreadRecords[]> {
+  if (service.find(KAFKA_GROUPS_LOG, null) === null) return [];
+  const { findUnreadRecords } = await import('./lag/unread.ts');
+  return findUnreadRecords(service, startTimeout());
 }

@@ -48,6 +48,8 @@ export const MISSED_TOMBSTONES_VERSION = 9;
 export const HTTP_TERMS_VERSION = 9;
 /** From this version on, a group's copy has a label with its original settings. Earlier releases would compare it. */
 export const ORIGINAL_LABEL_VERSION = 9;
+/** From this version on, nodes tell Kafka's coordinator where consumers begin to read. */
+export const FIRST_FETCH_VERSION = 9;
 
 export interface ActiveVersion {
   /**

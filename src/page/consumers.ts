@@ -6,12 +6,18 @@ import { showSection } from './readers.ts';
 import { currentRoute } from './route.ts';
 
 const REFRESH_MS = 3000;
-const COLUMNS = [...['Group', 'State', 'Members'].map(textColumn), numberColumn('Behind')];
+const COLUMNS = [...['Group', 'State', 'Members'].map(textColumn), ...['Behind', 'Unread'].map(numberColumn)];
 
 interface ConsumerGroup {
   readonly group: string;
   readonly state: string;
   readonly lag: number;
+  readonly unread: number;
+  readonly unreadPartitions: readonly {
+    readonly partition: number;
+    readonly startOffset: number | null;
+    readonly unread: number;
+  }[];
   readonly members: readonly {
     readonly clientId: string;
     readonly clientHost: string;
@@ -36,7 +42,17 @@ export async function refreshConsumers(log: string, isPartitioned: boolean): Pro
   showSection('consumers', 'Consumer groups', COLUMNS, shown.map(cellsOf));
 }
 
-function cellsOf({ group, state, lag, members }: ConsumerGroup): Cell[] {
+/** The records in the partitions in which the group has not committed. */
+function unreadCell({ unread, unreadPartitions }: ConsumerGroup): Cell {
+  const behind = unreadPartitions.filter((one) => one.unread > 0);
+  if (behind.length === 0) return '0';
+  const bound = behind.some(({ startOffset }) => startOffset === null) ? 'up to ' : '';
+  const where = behind.length === 1 ? `partition ${behind[0]!.partition}` : `${behind.length} partitions`;
+  return stacked(bound + number(unread), `no commit in ${where}`);
+}
+
+function cellsOf(consumers: ConsumerGroup): Cell[] {
+  const { group, state, lag, members } = consumers;
   const lines = members.flatMap(({ clientId, clientHost, partitions }) =>
     stacked(
       visible(clientId || clientHost),
@@ -44,5 +60,6 @@ function cellsOf({ group, state, lag, members }: ConsumerGroup): Cell[] {
     ),
   );
   const mood = state === 'Stable' ? 'good' : 'warn';
-  return [group, members.length === 0 ? small(state) : badge(mood, state), lines, number(lag)];
+  const stateCell = members.length === 0 ? small(state) : badge(mood, state);
+  return [group, stateCell, lines, number(lag), unreadCell(consumers)];
 }

@@ -18,11 +18,19 @@ import type { Connection } from '../tls/connection.ts';
 import { Listener } from '../tls/listener.ts';
 import type { ErrorCode } from '../wire/errors.ts';
 import type { SessionConfig } from '../wire/session/ports.ts';
+import { listUnreadRecords } from '../kafka/service.ts';
+import type { UnreadRecords } from '../wire/operations/consumers.ts';
 import { httpPorts, sessionConfig, transportOf } from './from-settings.ts';
 import type { KafkaPort } from './kafka.ts';
 import { monotonicMs } from './monotonic.ts';
 import type { Parts } from './parts.ts';
 import { channelOf } from './peering.ts';
+
+/** How long a scrape waits for Kafka's coordinator. */
+const SCRAPE_WAIT_MS = 1_000;
+
+const scrapeTimeout = (): Promise<void> =>
+  new Promise((resolve) => setTimeout(resolve, SCRAPE_WAIT_MS).unref());
 
 /** What the port asks the running sidecar. */
 export interface SidecarState {
@@ -71,8 +79,9 @@ export class MainPort {
     };
     this.apiPorts = apiPorts;
     this.api = new Api(apiPorts);
+    const findUnread = (): Promise<UnreadRecords[]> => listUnreadRecords(service, scrapeTimeout);
     const metrics = async (): Promise<string> =>
-      (await import('../monitor/metrics/scrape.ts')).renderMetrics(this.#sidecar.facts());
+      (await import('../monitor/metrics/scrape.ts')).renderMetrics(this.#sidecar.facts(), findUnread);
     const probes = { notReady: sidecar.notReady, metrics };
     parts.probes.ports = probes;
     this.#http = createHttp(

@@ -6,6 +6,8 @@ import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { connect } from '../../src/client/client.ts';
 import { ErrorCode } from '../../src/wire/errors.ts';
+import { KafkaClient } from '../kafka/support/client.ts';
+import { commit, joinGroup, nonMember } from '../kafka/support/groups.ts';
 import { TestCluster } from '../support/cluster.ts';
 import { S3Mock } from '../support/s3-mock.ts';
 import {
@@ -29,11 +31,13 @@ const WELL: Course = {
   sidelog_peer_alive: '1x60', sidelog_disk_free_bytes: '1e12x60', sidelog_fsync: '0+9x60',
   sidelog_event_loop: '0+9x60', sidelog_ready: '1x60', sidelog_cluster_well: '1x60',
   sidelog_cluster_logs: '0x60', sidelog_disk_oldest: '0x60', sidelog_position_lost: '0x60',
+  sidelog_kafka_unread: '0x60',
   sidelog_forward_compacted: '_x60', sidelog_uptime: '86400+60x60',
   sidelog_forward_last_loss: '86400+60x60', sidelog_group_last_loss: '86400+60x60', sidelog_mirror_last_loss: '86400+60x60',
 };
 const slow = (histogram: string): Course => ({ [histogram]: '0x60', [`${histogram}_seconds_bucket{le="+Inf"`]: '0+9x60' });
 const forwardIn = (state: string): string => `sidelog_forward_state{log="out",forward="out",state="${state}"`;
+const unreadOf = (group: string): string => `sidelog_kafka_unread_records{log="topic.p${group === 'stopped' ? 1 : 0}",position="${group}"`;
 const pushIn = (state: string): string => `sidelog_push_state{log="out",group="mail",state="${state}"`;
 
 /** An hour, and the alerts that fire at its end. */
@@ -67,6 +71,14 @@ const HOURS: [Course, ...string[]][] = [
   [{ sidelog_scrub_age: '604800+60x60' }],
   [{ sidelog_scrub_age: '691200+60x60' }, 'ScrubOverdue'],
   [{ sidelog_position_lag: '0+100x60' }, 'ReaderFallsBehind'],
+  [{ [unreadOf('fetched')]: '500x60' }, 'KafkaGroupNotCommitting'],
+  // A member that keeps crashing, and one that commits its first record.
+  [{ [unreadOf('fetched')]: '500 500 stale '.repeat(20) + '500' }, 'KafkaGroupNotCommitting'],
+  [{ [unreadOf('fetched')]: '0x30 7 stale' }],
+  // An election loses the start of a member that began at the end.
+  [{ [unreadOf('fetched')]: '0x20 stale', [unreadOf('joined')]: '_x21 500x39' }],
+  [{ [unreadOf('joined')]: '500x30 501x29' }, 'KafkaGroupNotCommitting'],
+  [{ [unreadOf('stopped')]: '500+100x60' }],
   [{ sidelog_position_lost: '3x60' }, 'ReaderLostRecords'],
   [slow('sidelog_fsync'), 'SlowDisk'],
   [slow('sidelog_event_loop_delay'), 'Stalls'],
@@ -175,7 +187,7 @@ test('a node of a cluster with TLS, a reader and an error can be scraped', async
     const wanted = ['position="reader"', 'peer="n2"', 'peer="n3"', '\nsidelog_cluster_well 1\n'];
     return wanted.every((text) => scrape.includes(text));
   }, 60_000);
-  scrape += (await samplesOfWork(certs)) + (await samplesOfPool());
+  scrape += (await samplesOfWork(certs)) + (await samplesOfPool()) + (await samplesOfKafka());
   await endAll();
   // Which errors a start meets is chance.
   scrape = scrape.replace(/^sidelog_errors_total\{code="(?!LOG_NOT_FOUND).*\n/gm, '');
@@ -209,6 +221,20 @@ async function samplesOfWork(certs: string): Promise<string> {
   // These have a sample only after a loss.
   const ages = [...text.matchAll(/^# TYPE (\w+_last_loss_age_seconds) /gm)].map(([, name]) => `${name}{log="lossy"} 0\n`);
   return `${ages.join('')}${text.match(/^sidelog_(bucket_|compaction_|forward_|mirror_|push_|spool_|sender|scheduled_|cron|position_lost|idempotency_window|group_|log_\w+\{log="out"}).*/gm)!.join('\n')}\n`;
+}
+
+/** Of a group whose first fetch is known, one whose first fetch is not, and one without members. */
+async function samplesOfKafka(): Promise<string> {
+  const { address } = await serve({ args: ['--kafka'] });
+  await run(['log', 'create', 'topic', '--partitions', '2', '--to', address]);
+  const kafka = await KafkaClient.connect(address);
+  await joinGroup(kafka, 'fetched', ['topic']);
+  await kafka.fetch('topic', 0);
+  await joinGroup(kafka, 'joined', ['topic']);
+  await commit(kafka, nonMember('stopped'), 'topic', 0);
+  kafka.close();
+  const text = await (await fetch(`http://${address}/metrics`)).text();
+  return `${text.match(/^sidelog_kafka_unread.*/gm)!.join('\n')}\n`;
 }
 
 async function samplesOfPool(): Promise<string> {

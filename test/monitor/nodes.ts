@@ -5,6 +5,7 @@ import { BatchBuilder } from '../../src/wire/batch.ts';
 import { Compression } from '../../src/wire/ops.ts';
 import { linkFlags } from '../http/links/support.ts';
 import { KafkaClient } from '../kafka/support/client.ts';
+import { joinGroup } from '../kafka/support/groups.ts';
 import { withClient } from '../support/clients.ts';
 import { TestCluster } from '../support/cluster.ts';
 import { S3Mock } from '../support/s3-mock.ts';
@@ -64,6 +65,7 @@ async function busyNode(program) {
   await client.close();
   const kafka = await KafkaClient.connect(address);
   await kafka.metadata(['missing']);
+  await joinGroup(kafka, 'billing', ['orders']);
   kafka.close();
   await fetch(`http://${address}/v1/spool/out`, { method: 'PUT' });
   return untilScraped(

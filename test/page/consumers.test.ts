@@ -51,9 +51,9 @@ test("a group's lag covers all partitions, and a plain log shows only the groups
   );
   assert.match(
     await describe('orders'),
-    /\naudit +Empty +4 +- +- +-\nbilling +Stable +1 +<b>app<\/b> +\S+ +0\n$/,
+    /\naudit +Empty +4 +0 +- +- +-\nbilling +Stable +1 +up to 3 +<b>app<\/b> +\S+ +0\n\nUNREAD counts/,
   );
-  assert.match(await describe('default'), /PARTITIONS\nbilling +Stable +0 /);
+  assert.match(await describe('default'), /PARTITIONS\nbilling +Stable +0 +up to 3 /);
   assert.is((await fetch(`http://${address}/v1/logs/missing/consumers`)).status, 404);
   assert.equal((await (await fetch(`http://${address}/status`)).json()).compactedLogs, []);
 });
@@ -63,7 +63,10 @@ inBrowser("a topic's screen lists the groups", async () => {
   try {
     await browser.open(`http://${address}/`);
     await browser.click('orders');
-    await browser.sees('#consumers', /audit Empty 4 billing Stable <b>app<\/b> ?partitions 0 1$/);
+    await browser.sees(
+      '#consumers',
+      /audit Empty 4 0 billing Stable <b>app<\/b> ?partitions 0 1 up to 3 ?no commit in partition 1$/,
+    );
     assert.equal(browser.faults, []);
   } finally {
     await browser.close();

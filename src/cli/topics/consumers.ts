@@ -1,39 +1,75 @@
-// Shows the consumer groups of a topic in `sidelog log describe`.
-import type { ConsumerGroup } from '../../http/logs/consumer-table.ts';
+// Finds the consumer groups of a topic, and shows them in `sidelog log describe`.
+import type { ConsumerGroup as CurrentGroup } from '../../http/logs/consumer-groups.ts';
 import { CliError, type OptionValues } from '../command.ts';
 import { connectOptions } from '../connection.ts';
-import { fetchPage } from '../page.ts';
+import { writeStderr } from '../output/stdout.ts';
 import { formatTable } from '../output/terminal.ts';
+import { fetchPage, hasStatus } from '../page.ts';
 
-/**
- * Returns no groups if the server cannot list them. The positions of a plain log have their own command, so they are
- * left out unless they have members.
- */
+type AddedField = 'kafka' | 'unread' | 'unreadPartitions';
+/** A server of release 0.9 omits the added fields. */
+export type ConsumerGroup = Omit<CurrentGroup, AddedField> & Partial<Pick<CurrentGroup, AddedField>>;
+
+/** The client lacks the permission, or the server is too old to have the route. */
+const LASTING_STATUSES = [400, 401, 403, 404, 405];
+
+const UNREAD_NOTE =
+  'UNREAD counts the records in partitions in which the group has not committed, and is not part of LAG.\n';
+const BOUND_NOTE = '"up to" includes the records that a consumer skips if it begins at the end.\n';
+
+/** Returns no groups if the server never lists them for this client. Rejects with CliError if it cannot do so now. */
+export async function listConsumerGroups(values: OptionValues, log: string): Promise<ConsumerGroup[]> {
+  try {
+    const path = `/v1/logs/${log}/consumers`;
+    return (await fetchPage<{ groups: ConsumerGroup[] }>(connectOptions(values), path, 'groups')).groups;
+  } catch (error) {
+    if (hasStatus(error, ...LASTING_STATUSES)) return [];
+    throw error;
+  }
+}
+
+/** Like `listConsumerGroups`, but prints a warning and returns null instead of rejecting. */
+export async function tryListConsumerGroups(
+  values: OptionValues,
+  log: string,
+): Promise<ConsumerGroup[] | null> {
+  try {
+    return await listConsumerGroups(values, log);
+  } catch (error) {
+    if (!(error instanceof CliError)) throw error;
+    writeStderr(`sidelog: warning: the consumer groups of "${log}" cannot be listed: ${error.message}\n`);
+    return null;
+  }
+}
+
+/** The positions of a plain log have their own command, so they are left out unless they have members. */
 export async function findConsumerGroups(
   values: OptionValues,
   log: string,
   isPartitioned: boolean,
 ): Promise<ConsumerGroup[]> {
-  try {
-    const path = `/v1/logs/${log}/consumers`;
-    const { groups } = await fetchPage<{ groups: ConsumerGroup[] }>(connectOptions(values), path, 'groups');
-    return groups.filter(({ members }) => isPartitioned || members.length > 0);
-  } catch (error) {
-    if (error instanceof CliError) return [];
-    throw error;
-  }
+  const groups = (await tryListConsumerGroups(values, log)) ?? [];
+  return groups.filter(({ members }) => isPartitioned || members.length > 0);
+}
+
+function isUpperBound({ unreadPartitions = [] }: ConsumerGroup): boolean {
+  return unreadPartitions.some(({ startOffset, unread }) => startOffset === null && unread > 0);
 }
 
 /** Has one row for each member, and names the group in its first row. */
 export function consumerTable(groups: readonly ConsumerGroup[]): string {
-  const rows = groups.flatMap(({ group, state, lag, members }) => {
+  const rows = groups.flatMap((one) => {
+    const { group, state, lag, unread = '?', members } = one;
     const cells = members.map(({ clientId, clientHost, partitions }) => [
       clientId || '-',
       clientHost || '-',
       partitions.join(',') || '-',
     ]);
     const [first = ['-', '-', '-'], ...others] = cells;
-    return [[group, state, `${lag}`, ...first], ...others.map((member) => ['', '', '', ...member])];
+    const totals = [group, state, `${lag}`, isUpperBound(one) ? `up to ${unread}` : `${unread}`];
+    return [[...totals, ...first], ...others.map((member) => [...totals.map(() => ''), ...member])];
   });
-  return formatTable([['CONSUMER GROUP', 'STATE', 'LAG', 'MEMBER', 'HOST', 'PARTITIONS'], ...rows]);
+  const heads = ['CONSUMER GROUP', 'STATE', 'LAG', 'UNREAD', 'MEMBER', 'HOST', 'PARTITIONS'];
+  const note = groups.some(({ unread }) => unread) ? `\n${UNREAD_NOTE}` : '';
+  return formatTable([heads, ...rows]) + note + (groups.some(isUpperBound) ? BOUND_NOTE : '');
 }

@@ -1,41 +1,15 @@
 // /v1/logs/NAME/consumers: the groups that read a topic, with their members and their lag over all partitions.
-import { LIST_CONSUMERS, type ActiveGroup } from '../../wire/operations/consumers.ts';
-import { partitionNames, type TopicRole } from '../../wire/partitions.ts';
 import { answerJson } from '../answer.ts';
 import type { Call } from '../call.ts';
 import { queryOf } from '../fields.ts';
 import { LOG_NAME, OF_READS, ok, responses } from '../openapi/parts.ts';
-import { answerOf, count, listOf, STRING } from '../openapi/schemas.ts';
+import { answerOf, count, flag, listOf, orNull, STRING } from '../openapi/schemas.ts';
 import type { RouteTable } from '../route-table.ts';
-import { lagOf } from './position-routes.ts';
-
-export interface ConsumerGroup extends ActiveGroup {
-  lag: number;
-}
-
-function recordLogsOf(log: string, role: TopicRole | null): string[] {
-  if (role === null || !('partitions' in role)) return [log];
-  return partitionNames(log, role.partitions, role.offlinePartitions);
-}
+import { listConsumerGroups } from './consumer-groups.ts';
 
 async function list(call: Call): Promise<void> {
-  const { logs, log } = call;
   queryOf(call, {});
-  await logs.state({ log });
-  const active = (await logs.invoke(LIST_CONSUMERS, { log })).groups;
-  const groups = new Map<string, ConsumerGroup>(active.map((group) => [group.group, { ...group, lag: 0 }]));
-  for (const name of recordLogsOf(log, logs.topicRoleOf(log))) {
-    const positions = await logs.positions({ log: name });
-    const state = await logs.state({ log: name });
-    // Only the positions of forwards and job groups have a colon.
-    for (const { name: group, offset } of positions.filter((position) => !position.name.includes(':'))) {
-      if (!groups.has(group)) groups.set(group, { group, state: 'Empty', members: [], lag: 0 });
-      groups.get(group)!.lag += lagOf(offset, { ...state, ...state.kafkaRange });
-    }
-  }
-  answerJson(call.response, 200, {
-    groups: [...groups.values()].sort((a, b) => (a.group < b.group ? -1 : 1)),
-  });
+  answerJson(call.response, 200, { groups: await listConsumerGroups(call.logs, call.log) });
 }
 
 const DOCUMENT = {
@@ -54,6 +28,12 @@ const MEMBER = answerOf({
   partitions: listOf(count('A partition of this topic that the member reads.')),
 });
 
+const UNREAD_PARTITION = answerOf({
+  partition: count('A partition in which the group has no position.'),
+  startOffset: orNull(count('Where its member began to read, or null if that is unknown.')),
+  unread: count('The records from that offset on, or else all retained records.'),
+});
+
 export const CONSUMER_ROUTES: RouteTable = {
   routes: { '/v1/logs/{log}/consumers': { methods: { GET: list, HEAD: list }, document: DOCUMENT } },
   schemas: {
@@ -67,6 +47,9 @@ export const CONSUMER_ROUTES: RouteTable = {
           },
           members: listOf(MEMBER),
           lag: count('The records after its positions, in the partitions in which it has one.'),
+          kafka: flag('Whether it has members, or a position that a Kafka client has committed.'),
+          unread: count('The records in the other partitions. It is 0 unless this is a Kafka group.'),
+          unreadPartitions: listOf(UNREAD_PARTITION),
         }),
       ),
     }),

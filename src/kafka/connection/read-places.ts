@@ -16,6 +16,8 @@ export interface ReadPlace {
 
 export class ReadPlaces {
   readonly #byLog = new Map<string, ReadPlace>();
+  /** Unlike a place, an entry stays while its log is absent from a Fetch. */
+  readonly #begun = new Set<string>();
   readonly #directory: LogFinder;
 
   constructor(directory: LogFinder) {
@@ -38,9 +40,19 @@ export class ReadPlaces {
     this.#byLog.set(this.#keyOf(log), place);
   }
 
+  /** Whether the consumer has sent a Fetch for the log since it last asked where to start. */
+  hasBegun(log: string): boolean {
+    return this.#begun.has(log);
+  }
+
+  begin(log: string): void {
+    this.#begun.add(log);
+  }
+
   /** Called when the consumer asks where to start, or has been told that its offset is invalid. */
   forget(log: string): void {
     this.#byLog.delete(this.#keyOf(log));
+    this.#begun.delete(log);
   }
 
   /** Forgets the logs that have left the consumer's Fetch. */

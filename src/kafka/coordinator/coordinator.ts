@@ -6,6 +6,7 @@ import { KafkaCode, KafkaError, KafkaRefusal } from '../protocol/errors.ts';
 import { MessageReader, NO_BYTES } from '../protocol/schema.ts';
 import { ClassicGroup } from './classic-group.ts';
 import { ConsumerGroup, Epoch, NO_ASSIGNOR } from './consumer-group.ts';
+import { noteFirstFetches, subscriptionsOf } from './first-fetches.ts';
 import type { Group, GroupContext } from './group.ts';
 import {
   type Call,
@@ -101,6 +102,15 @@ export class Coordinator {
   call(origin: Origin, call: Call, context: CoordinatorContext): CallResponse<CallName> | null {
     if (call.name === 'list') return this.#list(origin.identity, context);
     if (call.name === 'readers') return this.#readers(origin.identity, call.request.topic, context);
+    if (call.name === 'subscriptions')
+      return [...this.#groups].flatMap(([name, { group }]) =>
+        subscriptionsOf(name, group, call.request.topic),
+      );
+    if (call.name === 'fetched') {
+      const groups = [...this.#groups.values()].map(({ group }) => group);
+      noteFirstFetches(groups, origin.identity, call.request, context.nowMs);
+      return {};
+    }
     const groupContext = this.#groupContextOf(origin, context);
     const known = this.#groups.get(origin.group)?.group;
     if (known !== undefined) this.#change(origin.group, known, context, () => known.advance(groupContext));
@@ -116,7 +126,7 @@ export class Coordinator {
   #run(
     origin: Origin,
     group: Group,
-    { name, request }: Exclude<Call, { name: 'list' | 'readers' }>,
+    { name, request }: Exclude<Call, { name: 'list' | 'readers' | 'subscriptions' | 'fetched' }>,
     context: GroupContext,
     { stamp, term }: CoordinatorContext,
   ): CallResponse<CallName> | null {

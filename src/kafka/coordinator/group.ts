@@ -3,6 +3,7 @@
 // Invariant: a member holds a partition from its assignment until another member is assigned it. Every change that a
 // client can learn of increases `revision`, and the caller stores the group before it responds.
 import { assert } from '../../wire/assert.ts';
+import { NONE } from '../../wire/limits.ts';
 import type { TopicPartition } from '../../wire/partitions.ts';
 import { KafkaCode, KafkaError, KafkaRefusal } from '../protocol/errors.ts';
 import { type CallResponse, type DescribedGroup, IGNORED_COMMIT, type Sender } from './messages.ts';
@@ -36,6 +37,15 @@ export interface Member extends Omit<MemberRecord, 'holdings'> {
   seenMs: number;
 }
 
+/** Where the member that holds a partition began to read it. See first-fetches.ts. */
+export interface FirstFetch {
+  readonly assignedMs: number;
+  isAwaited: boolean;
+  /** The Fetch requests that may be the member's, and their offset. It is NONE unless they agree. */
+  fetchCount: number;
+  offset: number;
+}
+
 type Verdict = CallResponse<'stamp'>['verdicts'][number];
 
 export const keyOf = ({ topic, index }: TopicPartition): string => `${index} ${topic}`;
@@ -67,6 +77,8 @@ export function profileSizeOf(member: Member): number {
 export abstract class Group<M extends Member = Member> {
   /** In the order in which they joined. */
   readonly members = new Map<string, M>();
+  /** Not stored, so a holding from an earlier coordinator has no entry. */
+  readonly firstFetches = new WeakMap<Holding, FirstFetch>();
   generation = 0;
   revision = 0;
   /** Counts the joins, which can change the group's size without a new revision. */
@@ -209,7 +221,14 @@ export abstract class Group<M extends Member = Member> {
     if (held?.state === HoldingState.ASSIGNED) return;
     const logUid = context.logUidOf(partition);
     const since = held?.logUid === logUid ? held.since : generation;
-    member.holdings.set(key, { ...partition, state: HoldingState.ASSIGNED, since, logUid });
+    const holding: Holding = { ...partition, state: HoldingState.ASSIGNED, since, logUid };
+    member.holdings.set(key, holding);
+    this.firstFetches.set(holding, {
+      assignedMs: context.nowMs,
+      isAwaited: true,
+      fetchCount: 0,
+      offset: NONE,
+    });
   }
 
   /** Ends the former holdings of the partitions that other members now have, and of topics that are no longer read. */

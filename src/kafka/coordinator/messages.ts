@@ -130,6 +130,16 @@ const readersResponse = array(
   }),
 );
 
+const fetchedRequest = struct({
+  clientId: string,
+  clientHost: string,
+  partitions: array(struct({ ...partitionFields, offset: int64 })),
+});
+
+const subscriptionsResponse = array(
+  struct({ group: string, topic: string, starts: array(struct({ index: int32, offset: int64 })) }),
+);
+
 export const CALLS = {
   /** Reserves a member id, with which the client then joins. */
   issue: { request: struct({ memberId: string, sessionMs: int32 }), response: nothing },
@@ -155,6 +165,10 @@ export const CALLS = {
   describe: { request: nothing, response: describedGroup },
   list: { request: nothing, response: array(struct({ name: string, ...summaryFields })) },
   readers: { request: struct({ topic: string }), response: readersResponse },
+  /** From active version 9: the offsets of a connection's first Fetch in these partitions. */
+  fetched: { request: fetchedRequest, response: nothing },
+  /** From active version 9: the groups whose members subscribe to a topic, or to any. No client sees the response. */
+  subscriptions: { request: struct({ topic: nullableString }), response: subscriptionsResponse },
 } as const;
 
 export type CallName = keyof typeof CALLS;

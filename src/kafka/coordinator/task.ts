@@ -1,7 +1,8 @@
 // Runs the coordinator on the leader of `$kafka-groups`, for one term.
 //
 // Invariant: a response leaves only after the state behind it is committed and the leadership is confirmed, so the
-// next leader continues every group, and a deposed one decides nothing. The only exception is a successful Heartbeat.
+// next leader continues every group, and a deposed one decides nothing. The exceptions are a successful Heartbeat, and
+// the report of a first Fetch, which stores nothing.
 import type { LeaderTask } from '../../node/leader-work.ts';
 import { requireWritable, writeError } from '../../replica/admission.ts';
 import type { LogReplica } from '../../replica/replica.ts';
@@ -79,7 +80,8 @@ export class CoordinatorTask implements LeaderTask {
     if (coordinator.revisionOf(origin.group) !== revision) this.#wakeWaiters();
     if (outcome === null)
       return this.#wait(origin.group, 'memberId' in call.request ? String(call.request.memberId) : '');
-    if (call.name === 'heartbeat' && !(outcome instanceof KafkaError)) return outcome;
+    if ((call.name === 'heartbeat' || call.name === 'fetched') && !(outcome instanceof KafkaError))
+      return outcome;
     const unstored = await this.#write();
     if (unstored.has(origin.group) && !UNSTORED_CALLS.includes(call.name))
       throw writeError(this.#replica, ErrorCode.STORAGE_FULL);

@@ -4,10 +4,9 @@ import { ErrorCode, hasCode, ProtocolError } from '../../wire/errors.ts';
 import type { TopicPartition } from '../../wire/partitions.ts';
 import type { KafkaCaller } from '../connection/caller.ts';
 import { type CallResponse, IGNORED_COMMIT, type Sender } from '../coordinator/messages.ts';
-import { KAFKA_COMMIT } from '../leader/operations.ts';
+import { KAFKA_COMMIT, NO_CLAIM } from '../../wire/operations/kafka-offsets.ts';
 import { type KafkaCode, KafkaError } from '../protocol/errors.ts';
 import { callCoordinator } from './coordinator-calls.ts';
-import { NO_CLAIM } from './subscription.ts';
 
 export interface OffsetCommit extends TopicPartition {
   readonly log: string;

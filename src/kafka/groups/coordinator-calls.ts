@@ -17,7 +17,8 @@ import {
   type CallResponse,
   decodeMessage,
 } from '../coordinator/messages.ts';
-import { CallOutcome, COORDINATOR_VERSION, KAFKA_COORDINATE } from '../leader/operations.ts';
+import { COORDINATOR_VERSION } from '../../wire/operations/kafka-offsets.ts';
+import { CallOutcome, KAFKA_COORDINATE } from '../leader/operations.ts';
 import { KafkaCode, KafkaError, KafkaRefusal } from '../protocol/errors.ts';
 import { encodeMessage, type Schema } from '../protocol/schema.ts';
 

@@ -6,7 +6,7 @@ import type { KafkaCaller } from '../connection/caller.ts';
 import type { Sender } from '../coordinator/messages.ts';
 import { KAFKA_LEASE, LeaseAction } from '../leader/operations.ts';
 import { STAMP_USE_MS } from '../leader/stamps.ts';
-import { NO_CLAIM } from './subscription.ts';
+import { NO_CLAIM } from '../../wire/operations/kafka-offsets.ts';
 
 const TABLE_IDS_MAX = 100_000;
 const WAIT_MS_MIN = 1_000;

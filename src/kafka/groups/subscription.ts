@@ -5,9 +5,9 @@
 import { unpooled } from '../../wire/bytes.ts';
 import type { NodeService } from '../../serve/service.ts';
 import { ErrorCode, hasCode, ignoreError, ProtocolError } from '../../wire/errors.ts';
-import { NONE } from '../../wire/limits.ts';
 import type { Logs } from '../../wire/session/logs.ts';
-import { KAFKA_COMMIT, KAFKA_LEASE, LeaseAction, type LeaseClaim } from '../leader/operations.ts';
+import { KAFKA_COMMIT, type LeaseClaim, NO_LEASE } from '../../wire/operations/kafka-offsets.ts';
+import { KAFKA_LEASE, LeaseAction } from '../leader/operations.ts';
 import { KafkaCode, KafkaError } from '../protocol/errors.ts';
 import { randomId } from '../random-id.ts';
 
@@ -21,11 +21,6 @@ interface HeldLease {
   seenOffset: number;
   sentOffset: number;
 }
-
-/** The fields of a request that is made without a lease. */
-const NO_LEASE = { token: 0, serial: 0, seenOffset: NONE, sentOffset: NONE };
-/** The fields of a request that is not made for a holder of leases. */
-export const NO_CLAIM = { ...NO_LEASE, memberId: '', clientId: '', clientHost: '', leaseMs: 0 };
 
 export class LogSubscription {
   readonly log: string;

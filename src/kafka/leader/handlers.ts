@@ -17,16 +17,8 @@ import { randomId } from '../random-id.ts';
 import { appendBatches } from './append.ts';
 import { checkExpiredTombstones, newDetails, setUnusedSince } from './details.ts';
 import { LeaseTable } from '../leases/leases.ts';
-import {
-  type AppendRequest,
-  COORDINATOR_VERSION,
-  KAFKA_APPEND,
-  KAFKA_COMMIT,
-  KAFKA_LEASE,
-  KAFKA_READ,
-  KAFKA_VERSION,
-  LeaseAction,
-} from './operations.ts';
+import { COORDINATOR_VERSION, KAFKA_COMMIT, KAFKA_READ } from '../../wire/operations/kafka-offsets.ts';
+import { type AppendRequest, KAFKA_APPEND, KAFKA_LEASE, KAFKA_VERSION, LeaseAction } from './operations.ts';
 import { readInOrder } from './ordered-read.ts';
 import { StampTable } from './stamps.ts';
 

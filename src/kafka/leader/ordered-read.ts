@@ -25,7 +25,7 @@ import { KafkaError } from '../protocol/errors.ts';
 import { encodeBatches, encodeSurvivors, type StoredBatch, type Survivor } from '../records/encode.ts';
 import { offsetAfterBatch } from '../records/format.ts';
 import { BatchSelector, offsetAfter } from '../records/selection.ts';
-import { type KAFKA_READ, Seek } from './operations.ts';
+import { type KAFKA_READ, Seek } from '../../wire/operations/kafka-offsets.ts';
 
 /** The offset delta of a Kafka record has 31 bits. */
 const OFFSET_DELTA_END = 2 ** 31;

@@ -6,7 +6,7 @@
 import { ErrorCode, ProtocolError } from '../../wire/errors.ts';
 import { POSITIONS_MAX, TIMEOUT_MS_DEFAULT } from '../../wire/limits.ts';
 import type { LeaseHolder } from '../../wire/operations/consumers.ts';
-import type { LeaseClaim } from '../leader/operations.ts';
+import type { LeaseClaim } from '../../wire/operations/kafka-offsets.ts';
 
 /** An ended lease is remembered until no request of its holder can arrive. */
 const REMEMBER_MS = 2 * TIMEOUT_MS_DEFAULT;

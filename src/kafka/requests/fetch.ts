@@ -8,6 +8,7 @@ import { partitionName } from '../../wire/partitions.ts';
 import type { KafkaCaller } from '../connection/caller.ts';
 import type { LogEnd } from '../connection/watches.ts';
 import type { Deliveries } from '../groups/deliveries.ts';
+import { reportFirstFetches } from '../lag/report-fetches.ts';
 import { KafkaCode, KafkaError } from '../protocol/errors.ts';
 import {
   array,
@@ -118,6 +119,7 @@ async function fetch(
   });
   if (front.brokerLosses.announcesTo(caller, version, front.nowMs) && seesCluster(caller))
     for (const one of wanted) one.refusal ??= new KafkaError(KafkaCode.NOT_LEADER_OR_FOLLOWER);
+  reportFirstFetches(caller, wanted);
   places.keepOnly(wanted.map(({ log }) => log));
   const order = fetchOrder.arrange(wanted);
 

@@ -5,7 +5,7 @@ import { ErrorCode, hasCode, type ProtocolError } from '../../wire/errors.ts';
 import { NONE } from '../../wire/limits.ts';
 import { From } from '../../wire/ops.ts';
 import type { Logs, LogState, ReadStart } from '../../wire/session/logs.ts';
-import { KAFKA_READ, Seek } from '../leader/operations.ts';
+import { KAFKA_READ, Seek } from '../../wire/operations/kafka-offsets.ts';
 import { KafkaCode, KafkaError } from '../protocol/errors.ts';
 import {
   int8,

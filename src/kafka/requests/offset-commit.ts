@@ -12,8 +12,7 @@ import { requireLeasedMember, usesLeases } from '../leases/leased-join.ts';
 import { positionNameOf } from '../groups/names.ts';
 import { PartitionFinder } from '../groups/partition-finder.ts';
 import { NON_MEMBER } from '../groups/stamped-commits.ts';
-import { NO_CLAIM } from '../groups/subscription.ts';
-import { KAFKA_COMMIT } from '../leader/operations.ts';
+import { NO_CLAIM, KAFKA_COMMIT } from '../../wire/operations/kafka-offsets.ts';
 import { KafkaCode, KafkaError } from '../protocol/errors.ts';
 import {
   int16,

@@ -1,5 +1,18 @@
 // The private ops with which the rest of the server asks about Kafka's consumer groups (kafka/service.ts).
-import { answer, layout, list, listOf, marker, name, str, struct, u16, u64, type Values } from '../layout.ts';
+import {
+  answer,
+  layout,
+  list,
+  listOf,
+  marker,
+  name,
+  str,
+  struct,
+  u8,
+  u16,
+  u64,
+  type Values,
+} from '../layout.ts';
 import { logUidTlv } from '../messages.ts';
 import { logOperation, needs } from '../operation.ts';
 import { Op } from '../ops.ts';
@@ -7,14 +20,17 @@ import { Op } from '../ops.ts';
 export const GROUPS_VERSION = needs(6, 'a Kafka consumer group');
 
 const member = struct({ memberId: str, clientId: str, clientHost: str, partitions: listOf(u16) });
-const group = struct({ group: name, state: str, members: list(member) });
+/** The offset at which a member began to read a partition. */
+const start = struct({ index: u16, offset: u64 });
+const group = struct({ group: name, state: str, members: list(member), starts: list(start) });
 export type ActiveGroup = Values<typeof group>;
 
 /** Lists the members that subscribe to the topic `log`. A client that may not consume the topic sees none. */
 export const LIST_CONSUMERS = logOperation({
   op: Op.LIST_CONSUMERS,
   request: layout({ log: name }),
-  response: answer({ groups: list(group) }),
+  /** `mayListCommits` is 1 if Kafka groups may exist, and every leader applies `onlyCommitted` of KAFKA_GROUPS. */
+  response: answer({ groups: list(group), mayListCommits: u8 }),
   permission: 'describe',
   version: null,
   retry: 'always',
@@ -41,3 +57,21 @@ export const KAFKA_GROUPS = logOperation({
   retry: 'always',
   audit: null,
 });
+
+/** The backlog of a Kafka group in a partition in which it has no position. */
+export interface UnreadRecords {
+  readonly log: string;
+  readonly position: string;
+  readonly unread: number;
+  /** Whether a member subscribes to the topic. */
+  readonly isRunning: boolean;
+  readonly isStartKnown: boolean;
+}
+
+/** Counts all retained records if the offset at which the group's member began is unknown. */
+export function unreadRecordsOf(
+  startOffset: number | null,
+  { logStart, nextOffset }: { readonly logStart: number; readonly nextOffset: number },
+): number {
+  return Math.max(0, nextOffset - Math.max(startOffset ?? 0, logStart));
+}

@@ -3,7 +3,7 @@ import { join } from 'node:path';
 import { InterruptedError } from '../../../src/features/compaction/run.ts';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
-import { KAFKA_READ, Seek } from '../../../src/kafka/leader/operations.ts';
+import { KAFKA_READ, Seek } from '../../../src/wire/operations/kafka-offsets.ts';
 import { KafkaCode } from '../../../src/kafka/protocol/errors.ts';
 import { compactTopic } from '../../../src/kafka/topics/compacted.ts';
 import { checkLog, findLogs } from '../../../src/node/offline.ts';

@@ -2,8 +2,8 @@
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { encodeAssignment } from '../../../src/kafka/groups/consumer-protocol.ts';
-import { NO_CLAIM } from '../../../src/kafka/groups/subscription.ts';
-import { KAFKA_COMMIT, KAFKA_LEASE, LeaseAction } from '../../../src/kafka/leader/operations.ts';
+import { NO_CLAIM, KAFKA_COMMIT } from '../../../src/wire/operations/kafka-offsets.ts';
+import { KAFKA_LEASE, LeaseAction } from '../../../src/kafka/leader/operations.ts';
 import { KafkaCode } from '../../../src/kafka/protocol/errors.ts';
 import { HEARTBEAT, JOIN_GROUP, LEAVE_GROUP, SYNC_GROUP } from '../../../src/kafka/requests/membership.ts';
 import { OFFSET_COMMIT } from '../../../src/kafka/requests/offset-commit.ts';

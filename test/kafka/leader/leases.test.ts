@@ -2,7 +2,7 @@
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { LeaseTable } from '../../../src/kafka/leases/leases.ts';
-import type { LeaseClaim } from '../../../src/kafka/leader/operations.ts';
+import type { LeaseClaim } from '../../../src/wire/operations/kafka-offsets.ts';
 import { POSITIONS_MAX } from '../../../src/wire/limits.ts';
 
 const test = suite('kafka/leader/leases');

@@ -1,6 +1,7 @@
 // Delivers commits to a partition's leader a second time, as if a first attempt had been delayed. It does so only
 // when the leader must refuse the commit, so the position never moves back.
-import { KAFKA_COMMIT, KAFKA_LEASE } from '../../../src/kafka/leader/operations.ts';
+import { KAFKA_COMMIT } from '../../../src/wire/operations/kafka-offsets.ts';
+import { KAFKA_LEASE } from '../../../src/kafka/leader/operations.ts';
 import type { LogReplica } from '../../../src/replica/replica.ts';
 import { SERVER_IDENTITY } from '../../../src/serve/permissions/policy.ts';
 import { Reader } from '../../../src/wire/bytes.ts';

@@ -2,7 +2,7 @@
 // and then through `sidelog upgrade finalize`, which gives them a coordinator.
 import { setTimeout as delay } from 'node:timers/promises';
 import { suite } from 'uvu';
-import { COORDINATOR_VERSION } from '../../../../src/kafka/leader/operations.ts';
+import { COORDINATOR_VERSION } from '../../../../src/wire/operations/kafka-offsets.ts';
 import { current, testEachRelease } from '../../../releases/release.ts';
 import { endAll, until } from '../../../support/sidecar.ts';
 import { ConsumerLoad, SESSION_TIMEOUT_MS } from './consumers.ts';

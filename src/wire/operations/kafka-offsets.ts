@@ -1,0 +1,127 @@
+// The private ops that store a Kafka group's offset, and that find an offset in a compacted topic. Kafka's requests and
+// the HTTP API share them. A client connection cannot send them.
+import { Reader } from '../bytes.ts';
+import {
+  answer,
+  bytes,
+  type Layout,
+  layout,
+  layoutWithTail,
+  name,
+  oneOf,
+  str,
+  struct,
+  tlv,
+  u32,
+  u64,
+  u64OrNone,
+  type Values,
+} from '../layout.ts';
+import { NONE } from '../limits.ts';
+import { logUidTlv, putPositionResponse } from '../messages.ts';
+import { logOperation, needs } from '../operation.ts';
+import { Op } from '../ops.ts';
+import { GROUPS_VERSION } from './consumers.ts';
+
+export const COORDINATOR_VERSION = needs(7, "the coordinator of Kafka's consumer groups");
+const METADATA_VERSION = needs(8, 'commit metadata');
+
+/** Identifies the holder of a lease on the position `group`. */
+export const claimFields = {
+  log: name,
+  group: name,
+  /** Empty in the commit of a client that is not a member of the group. */
+  memberId: str,
+  clientId: str,
+  clientHost: str,
+  /** Each acquisition has a new random token. */
+  token: u64,
+  /** Numbers the requests under one token, so that a delayed commit cannot replace a later one. */
+  serial: u64,
+  leaseMs: u32,
+  /** The position as the holder last saw it, and the offset of its latest commit, whose outcome may be unknown. */
+  seenOffset: u64OrNone,
+  sentOffset: u64OrNone,
+};
+const claimLayout = struct(claimFields);
+export type LeaseClaim = Values<typeof claimLayout>;
+
+/** The fields of a request that is made without a lease. */
+export const NO_LEASE = { token: 0, serial: 0, seenOffset: NONE, sentOffset: NONE };
+/** The fields of a request that is not made for a holder of leases. */
+export const NO_CLAIM = { ...NO_LEASE, memberId: '', clientId: '', clientHost: '', leaseMs: 0 };
+
+export const stampTlv = tlv(3, true, u64);
+const NO_TAIL = Buffer.alloc(0);
+
+/** A commit's metadata does not fit into a TLV, so it follows them as an optional `str`, from active version 8 on. */
+export function withMetadata<T>(
+  head: Layout<T & { tail: Buffer }>,
+): Layout<Omit<T, 'tail'> & { metadata?: string | undefined }> {
+  return {
+    write(w, value, grease) {
+      head.write(w, { ...(value as T), tail: NO_TAIL }, grease);
+      if (value.metadata !== undefined) w.str(value.metadata);
+    },
+    read(r) {
+      const value = head.read(r);
+      return {
+        ...value,
+        metadata: value.tail.length === 0 ? undefined : new Reader(value.tail).str('metadata'),
+      };
+    },
+  };
+}
+
+/**
+ * Stores a position, or deletes it if `offset` is NONE. Fails with FENCED unless the lease allows that. A commit with
+ * the coordinator's `stamp` has no member, and its `token` is the id of the log's StampTable. With `metadata`, even
+ * an empty one, the position gets details (replica/commit-details.ts).
+ */
+export const KAFKA_COMMIT = logOperation({
+  op: Op.KAFKA_COMMIT,
+  request: withMetadata(
+    layoutWithTail(
+      { ...claimFields, offset: u64OrNone },
+      { logUid: logUidTlv, stamp: stampTlv, stampedAt: tlv(4, true, struct({ term: u64, ms: u64 })) },
+      'tail',
+    ),
+  ),
+  response: putPositionResponse,
+  permission: 'consume',
+  version: ({ stamp, metadata }) => {
+    if (metadata !== undefined) return METADATA_VERSION;
+    return stamp === undefined ? GROUPS_VERSION : COORDINATOR_VERSION;
+  },
+  retry: 'certain',
+  audit: null,
+});
+
+/** Where a KAFKA_READ begins: at the offset `value`, at the append time `value`, or at the last record. */
+export const Seek = { OFFSET: 0, TIME: 1, LAST: 2 } as const;
+export type Seek = (typeof Seek)[keyof typeof Seek];
+
+/** Reads an ordered log on any replica. The caller has seen the log's `kafkaRange`, which proves the version. */
+export const KAFKA_READ = logOperation({
+  op: Op.KAFKA_READ,
+  request: layout(
+    { log: name, seek: oneOf(...Object.values(Seek)), value: u64, maxBytes: u32 },
+    { logUid: logUidTlv },
+  ),
+  response: answer({
+    /** Kafka's start and end, and the end of the log with its copies. */
+    logStart: u64,
+    end: u64,
+    logEnd: u64,
+    /** The offset and the append time of the first record, or NONE. */
+    offset: u64OrNone,
+    timeMs: u64OrNone,
+    nextOffset: u64,
+    /** Batches in Kafka's format. */
+    records: bytes,
+  }),
+  permission: 'consume',
+  version: null,
+  retry: 'always',
+  audit: null,
+});
