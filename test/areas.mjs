@@ -613,6 +613,7 @@ export const AREAS = {
       'test/cli/interrupted-creation',
       'test/cli/life',
       'test/cli/no-majority',
+      'test/cli/position-seek',
       'test/cli/orphans',
       'test/cli/package',
       'test/cli/pipes',

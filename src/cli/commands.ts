@@ -18,7 +18,7 @@ const TABLE: Readonly<Record<string, Readonly<Record<string, Load>>>> = {
   },
   'logs and positions': {
     log: async () => (await import('./log/log.ts')).logCommands,
-    position: async () => (await import('./position.ts')).positionCommands,
+    position: async () => (await import('./positions/position.ts')).positionCommands,
     schedule: async () => (await import('./schedules/commands.ts')).scheduleCommands,
     cron: async () => (await import('./cron/commands.ts')).cronCommands,
   },

@@ -7,6 +7,7 @@ import { FORWARD_ROUTES } from './forwards/table.ts';
 import { JOB_ID_ROUTES } from './groups/job-id-table.ts';
 import { GROUP_ROUTES } from './groups/table.ts';
 import { CONSUMER_ROUTES } from './logs/consumer-table.ts';
+import { KAFKA_OFFSET_ROUTES } from './logs/kafka-offset-table.ts';
 import type { RouteTable } from './route-table.ts';
 import { SENDER_ROUTES } from './senders/table.ts';
 import { SCHEDULE_ROUTES } from './schedules/table.ts';
@@ -18,6 +19,7 @@ export const ROUTE_TABLES: readonly RouteTable[] = [
   FORWARD_ROUTES,
   SENDER_ROUTES,
   JOB_ID_ROUTES,
+  KAFKA_OFFSET_ROUTES,
   COMPACTION_ROUTES,
   CONSUMER_ROUTES,
   CONNECTION_ROUTES,

@@ -60,17 +60,19 @@ async function put(call: Call): Promise<void> {
   let state = await logs.state({ log, logUid });
   if (offset > state.nextOffset) state = await logs.confirmedState({ log, logUid });
   // With a position beyond the end, later records would count as read, and dropRead would delete them.
-  if (offset > state.nextOffset) {
-    const message = `offset ${offset} is beyond the end of the log, which is ${state.nextOffset}`;
-    throw new HttpError(
-      409,
-      message,
-      {},
-      { code: 'OFFSET_OUT_OF_RANGE', details: { committedEnd: state.nextOffset } },
-    );
-  }
+  if (offset > state.nextOffset) throw beyondEndError(offset, state);
   await logs.putPosition(state, position, offset, expected, prevTerm);
   answerPosition(call, offset, state);
+}
+
+export function beyondEndError(offset: number, { nextOffset }: LogState): HttpError {
+  const message = `offset ${offset} is beyond the end of the log, which is ${nextOffset}`;
+  return new HttpError(
+    409,
+    message,
+    {},
+    { code: 'OFFSET_OUT_OF_RANGE', details: { committedEnd: nextOffset } },
+  );
 }
 
 async function remove(call: Call): Promise<void> {

@@ -46,7 +46,7 @@ test('the head refuses offsets, writers, jobs, schedules and streams, and names 
     'consume orders --from 0',
     'consume orders --until 1',
     'consume orders --key a',
-    'position list orders',
+    'position get orders reader',
     'job list orders mail',
     'cron set orders nightly @daily a',
     'log trim orders 0',

@@ -1,12 +1,13 @@
 // `sidelog position …`: named positions, each the next offset that a reader wants.
-import type { PositionEntry } from '../client/types.ts';
-import { CliError, Exit } from './command.ts';
-import type { Command } from './command.ts';
-import { CONNECTION_OPTIONS, numberOption, withClient } from './connection.ts';
-import { didYouMean } from '../text/nearest.ts';
-import { lostRecordsOf } from '../wire/operations/position-list.ts';
-import { offsetWithin, placeOperand } from './operands.ts';
-import { type Columns, JSON_OPTION, printResult, printRows, wantsJson } from './output/output.ts';
+import { CliError, Exit } from '../command.ts';
+import type { Command } from '../command.ts';
+import { CONNECTION_OPTIONS, numberOption, withClient } from '../connection.ts';
+import { didYouMean } from '../../text/nearest.ts';
+import { offsetWithin, placeOperand } from '../operands.ts';
+import { JSON_OPTION, printResult, wantsJson } from '../output/output.ts';
+import { listPositions } from './list.ts';
+import { seekCommand } from './seek.ts';
+import { warn, warningsOfPut } from './warnings.ts';
 
 export const positionCommands: readonly Command[] = [
   {
@@ -37,6 +38,7 @@ export const positionCommands: readonly Command[] = [
       ...JSON_OPTION,
       ...CONNECTION_OPTIONS,
     },
+    details: 'To move a position to a time, or in all partitions of a topic, use position seek.',
     run({ values, operands }) {
       const [log, name, text] = operands as [string, string, string];
       const place = text === 'none' ? null : placeOperand(text);
@@ -45,45 +47,24 @@ export const positionCommands: readonly Command[] = [
         const offset = place === null ? null : await offsetWithin(client, log, place);
         const isAsked = offset === null && !wantsJson(values);
         const isAbsent = isAsked && (await client.positions.get(log, name)) === null;
+        const warnings = await warningsOfPut(client, values, log, name, offset !== null && options.expected === undefined);
         if (offset === null) await client.positions.delete(log, name, options);
         else await client.positions.put(log, name, offset, options);
         const deleted = isAbsent ? 'does not exist, so nothing was deleted' : 'is deleted';
         const state = offset === null ? deleted : `is now at offset ${offset}`;
         printResult(values, { log, name, offset }, `Position "${name}" of log "${log}" ${state}.`);
+        warnings.forEach(warn);
         return Exit.ok;
       });
     },
   },
   {
     name: 'position list',
-    operands: 'LOG',
-    summary: 'list the named positions of a log, with their lag',
-    arity: [1, 1],
+    operands: 'LOG [NAME]',
+    summary: 'list the named positions of a log or a topic, with their lag',
+    arity: [1, 2],
     options: { json: { type: 'boolean', help: 'a JSON object per position (default when piped)' }, ...CONNECTION_OPTIONS },
-    run: ({ values, operands }) => withClient(values, async (client) => {
-      const [log] = operands as [string];
-      const positions = await client.positions.list(log);
-      // Asked for last, so that no reader is ahead of the end.
-      const { logStart, committedEnd } = await client.logs.describe(log);
-      const entries = positions.map(({ kafka, ...entry }) => ({
-        ...entry, lag: Math.max(0, (kafka?.nextOffset ?? committedEnd) - entry.offset),
-        lost: lostRecordsOf(entry.offset, kafka ?? { logStart }),
-        ...(kafka?.mayHaveMissedDeletions && { mayHaveMissedDeletions: true }),
-      }));
-      const columns = entries.some(({ lost }) => lost > 0) ? COLUMNS_WITH_LOST : COLUMNS;
-      printRows(values, entries, columns, `Log "${log}" has no positions.`);
-      return Exit.ok;
-    }),
+    run: listPositions,
   },
+  seekCommand,
 ];
-
-const COLUMNS: Columns<PositionEntry & { lag: number; lost: number; mayHaveMissedDeletions?: boolean }> = {
-  POSITION: ({ name }) => name,
-  OFFSET: ({ offset }) => offset,
-  'RECORDS BEHIND': ({ lag }) => lag,
-  STORED: ({ updated }) => new Date(updated).toISOString(),
-};
-
-const COLUMNS_WITH_LOST: typeof COLUMNS = {
-  ...COLUMNS, LOST: ({ lost, mayHaveMissedDeletions }) => (mayHaveMissedDeletions ? 'possibly deletions' : lost),
-};
