@@ -54,29 +54,40 @@ export async function withGroupOf(
   checkName('GROUP', group);
   await withClient(values, (client) =>
     use(client).catch(async (error: unknown) => {
-      for (const log of isMissingGroup(error) ? logs : []) await demandGroup(client, log, group);
+      for (const log of isMissingGroup(error) ? logs : []) await demandGroup(client, values, log, group);
       throw error;
     }),
   );
   return Exit.ok;
 }
 
-async function demandGroup(client: Client, log: string, group: string): Promise<void> {
+async function demandGroup(client: Client, values: OptionValues, log: string, group: string): Promise<void> {
   const [first = log] = await partitionsOf(client.logs, log).catch(() => []);
   const others = await client.groups.list(first).catch(() => []);
   if (others.some((other) => other.group === group)) return;
   const names = others.map((other) => other.group);
   const meant = nearest(group, names);
   const existing = meant === null && names.length > 0 ? ` (it has ${names.join(', ')})` : '';
-  const advice = meant === null ? await adviceFor(client, log, first, group) : `did you mean ${meant}?`;
+  const otherwise =
+    meant === null ? `create it with: sidelog group create ${log} ${group}` : `did you mean ${meant}?`;
+  const commands = `sidelog log describe ${log}, or sidelog position list ${log} ${group}`;
+  const advice = (await isConsumerGroup(client, values, log, first, group))
+    ? `that name belongs to a position or a Kafka consumer group; see: ${commands}`
+    : otherwise;
   throw new CliError(`GROUP_NOT_FOUND: log "${log}" has no group "${group}"${existing}; ${advice}`);
 }
 
-/** Kafka's consumer groups store positions, and are not job groups. */
-async function adviceFor(client: Client, log: string, first: string, group: string): Promise<string> {
-  const position = await client.positions.get(first, group).catch(() => null);
-  if (position === null) return `create it with: sidelog group create ${log} ${group}`;
-  return `that name belongs to a position or a Kafka consumer group; see: sidelog log describe ${log}`;
+/** A Kafka consumer group is not a job group. It may have members but no position, or positions in only some partitions. */
+async function isConsumerGroup(
+  client: Client,
+  values: OptionValues,
+  log: string,
+  first: string,
+  group: string,
+): Promise<boolean> {
+  if ((await client.positions.get(first, group).catch(() => null)) !== null) return true;
+  const { tryListConsumerGroups } = await import('../topics/consumers.ts');
+  return (await tryListConsumerGroups(values, log))?.some((one) => one.group === group) === true;
 }
 
 /**

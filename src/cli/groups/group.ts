@@ -184,6 +184,8 @@ function list({ values, operands: [log] }: CommandInput): Promise<number> {
     const groups = await groupsOfLogs(client, logs);
     const none = `There are no groups. Create one with: sidelog group create ${log ?? 'LOG'} GROUP`;
     printRows(values, groups, GROUP_COLUMNS, none);
+    if (groups.length === 0 && !wantsJson(values))
+      void writeStdout(`For Kafka's consumer groups, run: sidelog log describe ${log ?? 'TOPIC'}\n`);
     return Exit.ok;
   });
 }
