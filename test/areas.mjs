@@ -901,9 +901,15 @@ export const AREAS = {
   docs: {
     sources: ['docs/', 'tools/site/', 'README.md'],
     tests: ['test/manual/', 'test/site/'],
-    slow: ['test/manual/edge', 'test/manual/fleet', 'test/manual/guides', 'test/manual/readme'],
+    slow: [
+      'test/manual/edge',
+      'test/manual/fleet',
+      'test/manual/guides',
+      'test/manual/on-call',
+      'test/manual/readme',
+    ],
     long: ['test/site/examples', 'test/site/site'],
-    needs: ['go', 'chromium', 'pythontools', 'site'],
+    needs: ['go', 'chromium', 'kcat', 'pythontools', 'site'],
   },
   conventions: {
     sources: [
