@@ -39,10 +39,11 @@ test('the page finds the backlog of a consumer, and replays its last ten minutes
   await section('Replay or skip records');
   assert.is((await sh(`${kcat} -X auto.offset.reset=error -e orders`)).match(/\d+/g)!.length, 60);
 
-  assert.is(jsonLines(await section('Find a record')).length, 1 + 60 + 10);
+  assert.is(jsonLines(await section('Find a record')).length, 1 + 60 + 60);
   await section('Export and import records');
   assert.is(await sh('sidelog consume orders-copy --template "{key} {value}" --last'), 'order-7 10\n');
   await sh(blocksOf(PAGE, 'sh')[0]!);
+  await sh('sidelog connections --protocol kafka');
   await section('Check the disk');
   await section('Report a bug');
   assert.is(jsonLines(readFileSync(join(folder, 'positions.ndjson'), 'utf8')).length, 6);
