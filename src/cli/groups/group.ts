@@ -25,7 +25,7 @@ export const groupCommands: readonly Command[] = [
     name: 'group create',
     mayRaiseVersion: true,
     ...OF_ONE_GROUP,
-    summary: 'create a consumer group, in which workers share the records of a log as a job queue',
+    summary: 'create a job group, in which workers share the records of a log as a queue',
     options: { ...CREATE_OPTIONS, ...COMMON_OPTIONS },
     details: `Each record is delivered at least once. Creating a group again with its original or current
 settings does nothing; to change them, use group alter. If LOG is a topic, each partition gets the group.

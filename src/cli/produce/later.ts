@@ -37,7 +37,7 @@ export function dueOption(values: OptionValues): DueTime | undefined {
   const other = ['after', 'expect', ...OF_STREAMS].find(
     (name) => name !== option && values[name] !== undefined,
   );
-  if (other !== undefined) throw new CliError(`--${option} and --${other} do not go together`, Exit.usage);
+  if (other !== undefined) throw new CliError(`--${option} cannot be combined with --${other}`, Exit.usage);
   if (option === 'at') return { at: parsedOption(values, option, parseTime)! };
   return { afterMs: parsedOption(values, option, parseDelay)! };
 }

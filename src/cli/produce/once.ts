@@ -29,7 +29,7 @@ export const OF_STREAMS = ['producer', 'resume', 'batch', 'compression'];
 export function idempotencyKeyOption(values: OptionValues): Buffer | undefined {
   if (values[OPTION] === undefined) return undefined;
   const other = OF_STREAMS.find((name) => values[name] !== undefined);
-  if (other !== undefined) throw new CliError(`--${OPTION} and --${other} do not go together`, Exit.usage);
+  if (other !== undefined) throw new CliError(`--${OPTION} cannot be combined with --${other}`, Exit.usage);
   try {
     return checkIdempotencyKey(`--${OPTION}`, values[OPTION]);
   } catch (error) {
