@@ -108,7 +108,10 @@ atTerminal('commands answer in sentences, and say where they did less than was a
     ['consume talk', /no records: log "talk" is empty; --follow waits/],
     ['produce talk hello', /^Appended 1 record to log "talk", at offset 0\.\n$/],
     ['consume talk --count 5', /^hello\nsidelog: only 1 record: log "talk" ends at offset 0/],
-    ['position put talk p end', /^Position "p" of log "talk" is now at offset 1\.\nsidelog: warning: "p" is a new position.*\n$/],
+    [
+      'position put talk p end',
+      /^Position "p" of log "talk" is now at offset 1\.\nsidelog: warning: "p" is a new position.*\n$/,
+    ],
     ['position put talk q none', /does not exist, so nothing was deleted/],
     ['position get talk p --json', /^{"log":"talk","name":"p","offset":1}\n$/],
     ['log alter talk --retain-time 7d', /^Changed log "talk":\n {2}retention by age: 7d\n$/],
