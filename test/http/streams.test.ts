@@ -175,7 +175,7 @@ test('a mistake is answered with what to do', async () => {
     [fetch(`${base}/default?offset=99`), 400, /ends at/],
     [fetch(`${base}/default?live=sse`), 400, /needs an offset/],
     [fetch(`${base}/default?live=no&offset=-1`), 400, /long-poll or sse/],
-    [fetch(`${base}/default`, { method: 'PURGE' }), 405, /take/],
+    [fetch(`${base}/default`, { method: 'PURGE' }), 405, /accepts/],
     [put('forked', { 'Stream-Forked-From': '/v1/stream/default' }), 501, /forked/],
     [put('default', JSON_TYPE), 409, /has records and no content type/],
     [put('bad', { 'Content-Type': 'json' }), 400, /like application/],

@@ -88,11 +88,11 @@ for (const others of [[], ['kept=1']]) {
 for (const others of [[], ['kept=1']]) {
   test(`only the last record's tombstone stays until the next record, beside ${others.length} live keys`, async () => {
     const table = await Table.start();
-    await table.write(...others, 'earlier=secret', 'latest=secret');
+    await table.write(...others, 'erased-key=secret', 'latest=secret');
     await table.pass(RETAIN_MS);
-    const at = (await table.write('earlier', 'latest')) + 1;
+    const at = (await table.write('erased-key', 'latest')) + 1;
     const live = others.map((text) => `0:${text}`);
-    await table.until(() => table.findOnDisk('earlier').length === 0);
+    await table.until(() => table.findOnDisk('erased-key').length === 0);
     await table.continueIn((world) => world.crash());
     await table.pass(3 * RETAIN_MS);
     assert.is(await table.load(), [...live, `${at}:latest`].join(' '));
