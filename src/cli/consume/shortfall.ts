@@ -64,7 +64,9 @@ function endNote({ plan, log, start, output: { records: printed } }: Read): stri
     const why = logStart === committedEnd ? 'is empty' : `ends at offset ${committedEnd - 1}`;
     return `${found}: log "${plan.log}" ${why}; --follow waits for more`;
   }
-  return printed === 0 && plan.last !== 0 ? 'no records: there are none between that start and --until' : null;
+  return printed === 0 && plan.last !== 0
+    ? 'no records: there are none between that start and --until'
+    : null;
 }
 
 function topicNotes(topic: string, reads: readonly Read[]): (string | null)[] {
