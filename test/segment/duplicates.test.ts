@@ -65,6 +65,23 @@ for (const [title, rolls, oldRolls] of [
   });
 }
 
+test('a file that was put back without a sync is synced before its duplicates are removed', async () => {
+  const { disk, model } = await replica(12, [3, 6, 9]);
+  const bytes = (await replica(12, [3, 9])).disk.contents(pathOf(3));
+  const file = await disk.open(pathOf(3), 'write');
+  await file.write(bytes, 0, bytes.length, 0);
+  await file.close();
+
+  const log = await openLog(disk);
+  const afterPowerCut = disk.after({ keep: 'none' });
+  await log.close();
+  assert.equal(await segmentsOf(afterPowerCut), [1, 3, 9]);
+  const reopened = await openLog(afterPowerCut);
+  assert.equal(reopened.damage, []);
+  await expectHolds(reopened, model);
+  await reopened.close();
+});
+
 test('a file with entries that the others lack is kept', async () => {
   const { disk } = await replica(8, [3]);
   await putBack(disk, (await replica(12, [6])).disk, 6);

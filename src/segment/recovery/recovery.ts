@@ -5,7 +5,7 @@
 //
 // Invariant: when this resolves, every byte that the log will serve is synced, and so is the name of its file. After a
 // crash of the process alone, valid batches above the mark may be in the page cache only.
-import { type DiskFile, unlinkIfThere } from '../../index/disk.ts';
+import { type DiskFile, unlinkIfThere, withOpen } from '../../index/disk.ts';
 import type { OffsetIndex } from '../../index/offset-index.ts';
 import type { TermTable } from '../../index/terms.ts';
 import { batchIndex, batchTerm } from '../../wire/batch.ts';
@@ -121,7 +121,13 @@ async function removeDuplicates(
   { disk, directory }: LogOptions, firstIndexes: readonly number[], read: readonly ReadSegment[],
 ): Promise<void> {
   const kept = new Set(read.map(({ segment }) => segment.firstIndex));
-  for (const first of firstIndexes.filter((one) => !kept.has(one))) {
+  const duplicates = firstIndexes.filter((one) => !kept.has(one));
+  // The remaining copy may be the file that an operator has put back, and `cp` syncs neither its bytes nor its name.
+  for (const { segment } of read) {
+    if (segment.end.index >= duplicates[0]!) await withOpen(disk.open(segment.path, 'read'), (file) => file.sync());
+  }
+  await disk.syncDirectory(directory);
+  for (const first of duplicates) {
     await unlinkIfThere(disk, `${directory}/${indexName(first)}`);
     await disk.unlink(`${directory}/${segmentName(first)}`);
   }
