@@ -88,6 +88,12 @@ test('a file with entries that the others lack is kept', async () => {
   await expectRefusal(disk);
 });
 
+test('a file is kept if it alone shows that later segments are missing', async () => {
+  const { disk } = await replica(8, [3]);
+  await putBack(disk, (await replica(12, [6, 9])).disk, 6);
+  await expectRefusal(disk);
+});
+
 test('a file with the entries of another term is kept', async () => {
   const { disk } = await replica(12, [3], 7);
   await putBack(disk, (await replica(12, [5, 9])).disk, 5);

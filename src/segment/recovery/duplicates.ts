@@ -39,6 +39,9 @@ async function isDuplicate(
   const last = await withOpen(disk.open(file.path, 'read'), (opened) =>
     lastValidEnd(opened, mark.end, () => Promise.resolve()),
   );
+  const newest = (later.at(-1) ?? first).decoded.mark;
+  // Without this file, the log would seem to end here.
+  if (mark.hasSuccessor && newest?.hasSuccessor === false && newest.end.index === last.index) return false;
   for (let holder: SegmentFile | undefined = first; holder?.decoded.head?.logUid.equals(head.logUid); ) {
     const end = await intactEnd(disk, holder, last.index);
     if (end === null) return false;
