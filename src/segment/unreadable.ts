@@ -58,9 +58,9 @@ export async function readAroundBadBlocks(
   }
 }
 
-/** Whether the block with the byte at `position` is bad. Rejects with DiskError. */
+/** Whether the block with the byte at `position` is bad, even if the file ends before that byte. Rejects with DiskError. */
 export async function isBadBlock(file: DiskFile, position: number): Promise<boolean> {
-  return (await readAroundBadBlocks(file, Buffer.alloc(1), 0, 1, position)).badBlocks.length > 0;
+  return (await readAroundBadBlocks(file, Buffer.alloc(1), 0, 1, blockStart(position))).badBlocks.length > 0;
 }
 
 async function tryRead(file: DiskFile, target: Buffer, position: number): Promise<boolean> {

@@ -11,6 +11,7 @@ import { acceptLoss } from '../../src/segment/recovery/repair.ts';
 import { readWriteJournal } from '../../src/segment/write-journal/contents.ts';
 import { WriteJournal } from '../../src/segment/write-journal/journal.ts';
 import { journalLimits } from '../../src/segment/write-journal/limits.ts';
+import { readSegmentStart } from '../../src/segment/write-journal/replay.ts';
 import { Prng } from '../support/prng.ts';
 import { SimDisk } from '../support/sim-disk.ts';
 import { batchOf, expectHolds, LOG_UID, Model, openLog, optionsOn } from './support.ts';
@@ -237,6 +238,19 @@ test('a bad block of a segment keeps the journal, and accepting the loss saves t
   await acceptLoss(disk, busy.directory, LOG_UID, turn);
   const [lost, , journal] = await outcomes(disk, logs);
   // The log joined the journal with its second entry.
+  assert.equal([lost, journal], [[1, 2], 'removed']);
+});
+
+test('a segment that ends inside a bad block has an unknown end, instead of failing to open', async () => {
+  const { disk, logs, busy } = await afterPowerCut();
+  const path = `${busy.directory}/00000000000000000001.seg`;
+  const file = await disk.open(path, 'write');
+  await file.truncate((await readSegmentStart(file)).mark.end.position);
+  await file.close();
+  disk.makeUnreadable(path, 1);
+  assert.equal(await outcomes(disk, logs), ['unknown', 'complete', 'kept']);
+  await acceptLoss(disk, busy.directory, LOG_UID, turn);
+  const [lost, , journal] = await outcomes(disk, logs);
   assert.equal([lost, journal], [[1, 2], 'removed']);
 });
 
