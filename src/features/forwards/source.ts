@@ -18,7 +18,7 @@ export class ForwardSource {
   readonly #records: LogRecords;
 
   constructor(replica: LogReplica) {
-    this.#records = new LogRecords(replica, { seesUncommitted: false, chunksMax: CHUNKS_MAX });
+    this.#records = new LogRecords(replica, { chunksMax: CHUNKS_MAX });
   }
 
   /** Null unless the record is in memory and can be read. */

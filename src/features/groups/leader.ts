@@ -106,7 +106,9 @@ export class Leader {
     this.term = replica.group.term;
     this.table = replica.modules.view(GROUPS);
     this.inheritedClaim = this.table.lastClaim;
-    this.records = new LogRecords(replica, { seesUncommitted: true });
+    this.records = new LogRecords(replica, {
+      waitForCommit: () => replica.modules.committed(service.deadline()),
+    });
   }
 
   get nowMs(): number {

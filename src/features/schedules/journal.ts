@@ -71,7 +71,7 @@ export class ScheduleJournal {
     this.target = targetOf(replica.name);
     this.book = new ScheduleIndex(keepsFrom);
     this.finishedKeys = new FinishedKeys(replica);
-    this.#records = new LogRecords(replica, { seesUncommitted: true });
+    this.#records = new LogRecords(replica, { waitForCommit: () => this.committed() });
     this.#view = replica.modules.view(SCHEDULE);
   }
 
@@ -149,7 +149,7 @@ export class ScheduleJournal {
     visit: (entry: Entry, offset: number, size: number) => void,
     pause: () => Promise<void> = this.context.yieldTurn,
   ): Promise<void> {
-    const records = new LogRecords(this.replica, { seesUncommitted: false, chunksMax: 1 });
+    const records = new LogRecords(this.replica, { chunksMax: 1 });
     for (let offset = from; offset < end; await pause()) {
       const chunk = await records.loadChunk(offset, READ_AHEAD_SIZE);
       this.checkLead();
@@ -196,7 +196,6 @@ export class ScheduleJournal {
    */
   async fetch(slot: number): Promise<void> {
     const offset = this.book.table.offsets[slot]!;
-    if (offset >= this.replica.committedEnd) await this.committed();
     await this.#records.load(offset, this.#readSizeAt(offset));
     this.checkLead();
   }

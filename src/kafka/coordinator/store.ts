@@ -64,7 +64,7 @@ export class GroupStore {
  */
 async function readValues(replica: LogReplica): Promise<Map<string, Buffer>> {
   const values = new Map<string, Buffer>();
-  const records = new LogRecords(replica, { seesUncommitted: false, chunksMax: 1 });
+  const records = new LogRecords(replica, { chunksMax: 1 });
   const reader = new RecordReader();
   for (let offset = replica.logStart; offset < replica.committedEnd; await replica.context.yieldTurn()) {
     const chunk = await records.loadChunk(offset, READ_AHEAD_SIZE);

@@ -27,23 +27,23 @@ const ENTRIES_MAX = 2_048;
 
 interface LogRecordsOptions {
   /**
-   * Whether the reader sees uncommitted records. A claim's entry follows its records, so it cannot be
-   * committed without them, and both can share one sync. Such a reader must be used within one term of
-   * leadership, during which no entry is replaced.
+   * Waits until all appended records are committed. With it, the reader also sees the uncommitted records in
+   * memory. A claim's entry follows its records, so it cannot be committed without them, and both can share
+   * one sync. Such a reader must be used within one term of leadership, during which no entry is replaced.
    */
-  readonly seesUncommitted: boolean;
+  readonly waitForCommit?: () => Promise<void>;
   readonly chunksMax?: number;
 }
 
 export class LogRecords {
   readonly #replica: LogReplica;
   readonly #cache: ChunkCache;
-  readonly #seesUncommitted: boolean;
+  readonly #waitForCommit: LogRecordsOptions['waitForCommit'];
 
-  constructor(replica: LogReplica, { seesUncommitted, chunksMax }: LogRecordsOptions) {
+  constructor(replica: LogReplica, { waitForCommit, chunksMax }: LogRecordsOptions) {
     this.#replica = replica;
     this.#cache = new ChunkCache(replica.context.recordBudget, chunksMax);
-    this.#seesUncommitted = seesUncommitted;
+    this.#waitForCommit = waitForCommit;
   }
 
   /**
@@ -72,6 +72,8 @@ export class LogRecords {
   async loadChunk(offset: number, readSize: number): Promise<Chunk> {
     let chunk = this.#peekChunk(offset, readSize);
     if (chunk !== null) return chunk;
+    // Only committed records are read from disk, where a new leader may have uncommitted ones.
+    if (offset >= this.#replica.committedEnd) await this.#waitForCommit?.();
     try {
       chunk = chunkOf(await readBatches(this.#replica, offset, readSize, ENTRIES_MAX));
     } catch (error) {
@@ -90,7 +92,7 @@ export class LogRecords {
     const { log } = replica;
     try {
       const index = indexToRead(log, offset);
-      const lastIndex = this.#seesUncommitted ? log.lastIndex : replica.commitIndex;
+      const lastIndex = this.#waitForCommit === undefined ? replica.commitIndex : log.lastIndex;
       const run = readCachedData(log, index, readSize, Math.min(index + ENTRIES_MAX, lastIndex));
       if (run === null || run.bytes === 0) return null;
       this.#cache.add(chunkOf(run.buffers));

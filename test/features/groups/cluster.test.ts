@@ -242,6 +242,26 @@ test('a new leader goes on with a delay', async () => {
   assert.is((await worker.claim({ waitMs: 9_500 })).length, 1);
 });
 
+test('a new leader waits for the commit of a job that it must read from disk, and reports no failure', async () => {
+  const { story, leader } = await begin();
+  const changes = { ...NAMES, changes: { fair: true } };
+  await story.call(leader, Op.ALTER_GROUP, ALTER_GROUP.request, changes, ALTER_GROUP.response);
+  await story.produce(leader, 'jobs', 'a');
+  kill(...story.nodes);
+  for (const node of story.nodes) node.start();
+  await story.until(() => story.nodes.every(({ listening }) => listening));
+  const isElected = (node) => replicaOn(node, 'jobs')?.group.office === 'leading';
+  await story.until(() => story.nodes.some(isElected));
+  const elected = story.nodes.find(isElected);
+  story.cutOff(elected);
+  await story.pass(0.1);
+  story.network.heal();
+  await story.pass(0.5);
+  const worker = await workerAt(story, elected);
+  const answer = await story.finish(worker.sendClaim());
+  assert.equal(answer.records?.map(textOf), ['a'], answer.message);
+});
+
 test('a node whose catalog lags still reports the settings of active version 3', async () => {
   const { story, others } = await begin();
   const names = { ...NAMES, changes: { paused: true } };

@@ -104,7 +104,7 @@ export class PageScan {
     const offsets = this.#led.jobs.unfinishedOffsets(cursor, count, filter);
     const needsRecords = filter.needsRecord || this.#page.showsRecords;
     // The scan has its own reader, so that it does not replace the chunks that are cached for claims.
-    const records = new LogRecords(this.#leader.replica, { seesUncommitted: false, chunksMax: 1 });
+    const records = new LogRecords(this.#leader.replica, { chunksMax: 1 });
     let chunk: Chunk | null = null;
     for (const offset of offsets) {
       cursor.from = offset;
