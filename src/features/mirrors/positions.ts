@@ -17,8 +17,7 @@ export async function copyPositions(copy: Copy, source: SourceLog, own: string |
   const listed = (await source.positions()).filter(({ name }) => name !== own);
   if (!copy.replica.overlay.stream.rules.dropRead) return store(copy, listed);
   // Groups and forwards have no position.
-  const needed =
-    (await source.role())?.neededOffset ?? (await neededByOlderSource(copy, source, own, listed));
+  const needed = (await source.role())?.neededOffset ?? (await neededByOlderSource(copy, source, listed));
   const offsets = [needed, listed.find(({ name }) => name === SOURCE_READERS)?.offset ?? NONE];
   const offset = Math.min(...offsets.filter((one) => one !== NONE));
   const others = listed.filter(({ name }) => name !== SOURCE_READERS);
@@ -26,20 +25,20 @@ export async function copyPositions(copy: Copy, source: SourceLog, own: string |
 }
 
 /**
- * An older source does not report its groups and forwards, but has deleted nothing that they need. If the mirror may be
- * its only reader, it has deleted records that nobody else has read, so the mirror keeps all until it has a reader.
+ * An older source does not report its groups and forwards, but has deleted nothing that they need. It may also have
+ * deleted records that nobody has read, so the mirror keeps all records until it has a reader.
  */
 async function neededByOlderSource(
   copy: Copy,
   source: SourceLog,
-  own: string | null,
   listed: readonly Position[],
 ): Promise<number> {
   const { logStart } = await source.range();
   const { positions, modules } = copy.replica.state;
-  const localCount = positions.size - (positions.get(SOURCE_READERS) === undefined ? 0 : 1);
-  const hasReader = listed.length > 0 || localCount > 0 || modules.lowestOffset !== Infinity;
-  if (own === null || hasReader) return logStart;
+  // A copied position that the source no longer lists is about to be deleted.
+  const copied = copy.replica.modules.view(COPIED_POSITIONS).names;
+  const hasLocalPosition = positions.list().some(({ name }) => !copied.has(name));
+  if (listed.length > 0 || hasLocalPosition || modules.lowestOffset !== Infinity) return logStart;
   const { sourceBase, localBase } = copy.progress;
   return Math.max(0, sourceBase + copy.replica.overlay.logStart - localBase);
 }

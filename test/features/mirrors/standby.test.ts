@@ -1,4 +1,5 @@
 // What a second site keeps for a takeover, and what its commands tell the operator.
+import { setTimeout as sleep } from 'node:timers/promises';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { metric } from '../../kafka/support/server.ts';
@@ -11,6 +12,8 @@ const test = suite('features/mirrors/standby');
 test.after.each(endAll);
 
 const STANDBY = ['copyPositions=true', 'position=standby'];
+/** A mirror copies the positions every two seconds, and shows nothing if they are unchanged. */
+const POSITIONS_COPIED_MS = 5_000;
 
 function untilPositions(site: Site, expected: Record<string, number>): Promise<boolean> {
   return until(async () => {
@@ -27,6 +30,10 @@ function finish(site: Site, limit: number): Promise<void> {
     for (const { token } of await client.claim('events', 'ship', { limit }))
       await client.settle('events', 'ship', { token, action: 'done' });
   });
+}
+
+function positionOf(site: Site, name: string): Promise<number | null> {
+  return site.ask((client) => client.positions.get('events', name));
 }
 
 const notesOf = async (site: Site): Promise<string> => (await site.status()).notes.join('\n');
@@ -100,6 +107,49 @@ testEachRelease(
     assert.equal(await site.values('events'), ['a', 'b', 'c']);
     await site.user.lines('position put events till end');
     await until(async () => (await site.values('events')).length === 0, PATIENCE_MS);
+  },
+  ({ activeVersion }) => activeVersion === 8,
+);
+
+testEachRelease(
+  test,
+  'a mirror without any reader keeps the records that such a source trims',
+  async ({ program }) => {
+    const hub = await Site.start([], { program, ownProcess: true });
+    await hub.user.lines('log create events --drop-read');
+    await hub.append('events', 'a', 'b');
+    const site = await Site.start(mirrorFlags(hub.address, 'events', 'copyPositions=true'));
+    await site.untilState('events', 'following');
+    await until(async () => (await site.values('events')).length === 2, PATIENCE_MS);
+    await hub.user.run('log trim events 2');
+    assert.equal(await hub.values('events'), []);
+    await sleep(POSITIONS_COPIED_MS);
+    assert.is(await positionOf(site, 'source-readers'), 0);
+    assert.equal(await site.values('events'), ['a', 'b']);
+  },
+  ({ activeVersion }) => activeVersion === 8,
+);
+
+testEachRelease(
+  test,
+  'a mirror keeps the unread records after such a source has deleted its last other position',
+  async ({ program }) => {
+    const hub = await Site.start([], { program, ownProcess: true });
+    await hub.user.lines('log create events --drop-read');
+    await hub.append('events', 'read');
+    await hub.user.lines('position put events audit 1');
+    await hub.append('events', 'a', 'b');
+    const site = await Site.start(mirrorFlags(hub.address, 'events', ...STANDBY));
+    await site.untilState('events', 'following');
+    await until(async () => (await positionOf(site, 'audit')) !== null, PATIENCE_MS);
+    await until(async () => (await positionOf(hub, 'standby')) === 3, PATIENCE_MS);
+    await site.server.end();
+    await hub.user.lines('position put events audit none');
+    await until(async () => (await hub.values('events')).length === 0, PATIENCE_MS);
+    await site.restart();
+    await until(async () => (await positionOf(site, 'audit')) === null, PATIENCE_MS);
+    assert.ok((await positionOf(site, 'source-readers'))! <= 1, 'source-readers has passed unread records');
+    assert.equal((await site.values('events')).slice(-2), ['a', 'b']);
   },
   ({ activeVersion }) => activeVersion === 8,
 );
