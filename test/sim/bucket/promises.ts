@@ -107,7 +107,9 @@ export class StoreWatch {
       () => `the fence ${key} was deleted`,
     );
     if (bytes !== undefined && key.startsWith(PACKS)) {
-      if (bytes.length === FENCE_SIZE) this.#fences.add(key);
+      // A delayed request can put a fence into a number that a base has freed, where it fences nobody.
+      const isFreed = numberOf(key) <= numberOf(this.#base.key);
+      if (bytes.length === FENCE_SIZE && !isFreed) this.#fences.add(key);
       this.#lastPack = Math.max(this.#lastPack, numberOf(key));
     }
     if (bytes !== undefined && key.startsWith(BASES) && key > this.#base.key) {
