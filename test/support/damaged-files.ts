@@ -1,12 +1,12 @@
 // Damages the files of a stopped server, and reads the logs that a server has set aside.
-import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { existsSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import * as assert from 'uvu/assert';
 import type { Client } from '../../src/client/client.ts';
 import { MARK_POSITIONS, MARK_SLOT_SIZE, SEGMENT_HEAD_SIZE } from '../../src/segment/head.ts';
 import { BATCH_HEADER_SIZE } from '../../src/wire/limits.ts';
 import { withClient } from './clients.ts';
-import { run, serve, temporaryFolder } from './sidecar.ts';
+import { run, serve, temporaryFolder, until } from './sidecar.ts';
 
 export function folderOf(dataDir: string, log: string): string {
   const folders = readdirSync(join(dataDir, 'logs')).map((uid) => join(dataDir, 'logs', uid));
@@ -56,13 +56,21 @@ export async function valuesOf(client: Client, log: string, from = 0): Promise<s
   return values;
 }
 
-/** Restores a log from `set-aside/` as the manual describes, and returns its records. */
-export async function valuesSetAside(dataDir: string, log: string): Promise<string[]> {
-  const folders = readdirSync(join(dataDir, 'set-aside')).map((name) => join(dataDir, 'set-aside', name));
+/** The log's folder is moved there last. */
+function folderSetAside(dataDir: string, log: string): string | undefined {
+  const namesIn = (path: string): string[] => (existsSync(path) ? readdirSync(path) : []);
   const logIn = (folder: string): string =>
     JSON.parse(readFileSync(join(folder, 'set-aside.json'), 'utf8')).log;
+  return namesIn(join(dataDir, 'set-aside'))
+    .map((name) => join(dataDir, 'set-aside', name))
+    .find((folder) => namesIn(join(folder, 'logs')).length > 0 && logIn(folder) === log);
+}
+
+/** Restores a log from `set-aside/` as the manual describes, and returns its records. */
+export async function valuesSetAside(dataDir: string, log: string): Promise<string[]> {
+  // The new replica does not wait until the old one is moved.
+  const folder = await until(() => folderSetAside(dataDir, log));
   const rescued = join(temporaryFolder(), 'rescued');
-  const folder = folders.find((one) => logIn(one) === log)!;
   const { code, stderr } = await run(['restore', folder, '--data-dir', rescued, '--accept-loss']);
   assert.is(code, 0, stderr);
   const server = await serve({ dataDir: rescued });
