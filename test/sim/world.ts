@@ -4,6 +4,7 @@
 // and after a clean stop, and after a power cut that keeps nothing that was not synced.
 //
 // Invariant: nothing here, nor in anything it makes, reads a real clock, a real random source or a timer.
+import { UNREADABLE } from '../../src/segment/unreadable.ts';
 import { Durability } from '../../src/wire/ops.ts';
 import { Prng } from '../support/prng.ts';
 import type { DiskOperation } from '../support/sim-disk.ts';
@@ -227,6 +228,11 @@ export class World implements ClientWorld {
     return '';
   }
 
+  #noteUnreadableBlock(damage: string): void {
+    if (!damage.includes(UNREADABLE)) return;
+    for (const log of this.history.logs) if (damage.includes(log.uid)) log.hadUnreadableBlock = true;
+  }
+
   async #readAll(): Promise<void> {
     const whole = this.logs.filter((ref) => !ref.history.damaged);
     const readers = whole.map((ref) => new Fetcher(this, `last-reader-${ref.name}`, this.#prng.fork(), ref, 5000, true));
@@ -307,8 +313,9 @@ export class World implements ClientWorld {
       down: (gone) => this.#nemesis.wentDown(gone),
       crashed: (_node, error) => this.failed(error),
       // No disk is set back to a snapshot here, so a replica that differs from its leader is a false alarm.
-      logged: ({ name }, _level, event) => {
+      logged: ({ name, disk }, _level, event, { damage }) => {
         if (event === 'replica differs from the leader') this.failed(new Violation('I4', `${name}: ${event}`));
+        if (event === 'damage found' && disk.rates.read !== undefined) this.#noteUnreadableBlock(String(damage));
       },
       operation: (owner, operation) => this.#diskOperation(owner, operation),
     }, options.nodeCount === 1 ? null : this.#peers);

@@ -10,7 +10,7 @@ export class AckedPresent implements Checker {
     if (!linear) return;
     demand(committedEnd >= Math.min(floor, log.end), this.rule, () => `${log.name} ends at ${committedEnd}, and had ended at ${floor} before that was asked`);
     // A lone node that is stopped by damage knows of no trim from there on, and shows more records rather than fewer.
-    demand(log.damaged || logStart >= Math.min(startFloor, log.start), this.rule, () => `${log.name} starts at ${logStart}, and had started at ${startFloor} before that was asked`);
+    demand(log.damaged || log.hadUnreadableBlock || logStart >= Math.min(startFloor, log.start), this.rule, () => `${log.name} starts at ${logStart}, and had started at ${startFloor} before that was asked`);
   }
 
   record({ log, offset, fate, by }: RecordSeen): void {

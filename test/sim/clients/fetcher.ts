@@ -102,7 +102,7 @@ export class Fetcher extends SimClient {
     // A trim may overtake a read that has begun.
     const low = linear ? Math.min(startFloor, logStart) : 0;
     demand(startOffset >= low && startOffset <= committedEnd, 'reads', () => `${this.name} got start ${startOffset} outside of ${logStart} to ${committedEnd}`);
-    if (request.from === From.EARLIEST) demand((startOffset >= startFloor || !linear || log.damaged) && startOffset <= logStart, 'reads', () => `the earliest record of ${log.name} is ${logStart}, not ${startOffset}`);
+    if (request.from === From.EARLIEST) demand((startOffset >= startFloor || !linear || log.damaged || log.hadUnreadableBlock) && startOffset <= logStart, 'reads', () => `the earliest record of ${log.name} is ${logStart}, not ${startOffset}`);
     const next = history.batches(log, batches, startOffset, this.name);
     demand(next <= committedEnd, 'reads', () => `${this.name} got records up to ${next} of ${log.name}, which ends at ${committedEnd}`);
     counters.recordsRead += next - startOffset;

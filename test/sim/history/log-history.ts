@@ -37,6 +37,8 @@ export class LogHistory {
   mayBeGone = false;
   /** Bits of it were flipped on disk: parts may be refused as damaged. */
   damaged = false;
+  /** Random read errors hit one block so often that a node took it for a bad one. A restart ends that. */
+  hadUnreadableBlock = false;
   /** Raised by every power cut of a log that may lose its end. */
   era = 0;
 
