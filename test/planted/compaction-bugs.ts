@@ -11,6 +11,11 @@ export const compactionBugs: readonly Patch[] = [
     replace: "if (modules.has(COMPACTION) && !MUT('retention-trims-compacted-log')) return;",
   },
   {
+    file: 'src/replica/upkeep.ts',
+    find: 'if (descriptor.isCompacted === true) return;',
+    replace: "if (descriptor.isCompacted === true && !MUT('retention-trims-compacted-log')) return;",
+  },
+  {
     file: `${FOLDER}/key-table.ts`,
     find: 'const shift = 4 * entry + HEAD_SIZE - keyStart; for (let at = keyStart; at < keyEnd; at++) if',
     replace: `if (MUT('hash-supersedes-key')) return true;
