@@ -313,9 +313,9 @@ export class World implements ClientWorld {
       down: (gone) => this.#nemesis.wentDown(gone),
       crashed: (_node, error) => this.failed(error),
       // No disk is set back to a snapshot here, so a replica that differs from its leader is a false alarm.
-      logged: ({ name, disk }, _level, event, { damage }) => {
+      logged: ({ name }, _level, event, { damage }) => {
         if (event === 'replica differs from the leader') this.failed(new Violation('I4', `${name}: ${event}`));
-        if (event === 'damage found' && disk.rates.read !== undefined) this.#noteUnreadableBlock(String(damage));
+        if (event === 'damage found') this.#noteUnreadableBlock(String(damage));
       },
       operation: (owner, operation) => this.#diskOperation(owner, operation),
     }, options.nodeCount === 1 ? null : this.#peers);
