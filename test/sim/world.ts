@@ -310,7 +310,7 @@ export class World implements ClientWorld {
     };
     const node = new SimNode(name, this.scheduler, this.trace, this.#prng.fork(), nodeOptions, {
       up: (started) => this.#nodeUp(started),
-      down: (gone) => this.#nemesis.wentDown(gone),
+      down: (gone) => this.#nodeDown(gone),
       crashed: (_node, error) => this.failed(error),
       // No disk is set back to a snapshot here, so a replica that differs from its leader is a false alarm.
       logged: ({ name }, _level, event, { damage }) => {
@@ -351,6 +351,14 @@ export class World implements ClientWorld {
     } catch (error) {
       this.failed(error);
     }
+  }
+
+  #nodeDown(node: SimNode): void {
+    // A failed sync costs a log without fsync its unsynced end, as a power cut does.
+    for (const path of node.disk.pathsWithFailedPages()) {
+      for (const log of this.history.logs) if (path.includes(log.uid)) log.powerCut();
+    }
+    this.#nemesis.wentDown(node);
   }
 
   #nodeUp(node: SimNode): void {

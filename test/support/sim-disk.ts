@@ -140,6 +140,12 @@ export class SimDisk implements Disk {
     for (const [, file] of this.media.files()) file.evictForgotten();
   }
 
+  /** The files that `evictFailedPages` would change. */
+  pathsWithFailedPages(): string[] {
+    const failed = this.media.files().filter(([, file]) => [...file.dirty.values()].some(({ forgotten }) => forgotten));
+    return failed.map(([path]) => path);
+  }
+
   /** Bit rot: flips the bits of `mask` in one byte of a file. */
   corrupt(path: string, position: number, mask = 0xff): void {
     const node = this.find(path);
