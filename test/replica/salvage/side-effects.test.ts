@@ -100,6 +100,14 @@ test('a dead-letter log that has lost its binding announces who can read it', as
   assert.match(await acceptAll(world.disk), 'no longer needs the permission consume on jobs');
 });
 
+test('a loss that may hold the only state of a sender announces its duplicates', async () => {
+  const { world } = await withGroup({}, ['a']);
+  await lose(world, destroy, ({ control }) => control !== null);
+  const announced = await acceptAll(world.disk);
+  assert.match(announced, /^Kafka: .*may store a retried batch twice/m);
+  assert.match(announced, /^origin cursors: .*may be stored twice/m);
+});
+
 test('a dead letter of a job in a lost end is announced', async () => {
   const { world, worker } = await withGroup();
   const { lastIndex } = replicaOf(world).log;

@@ -12,11 +12,12 @@ export const KAFKA_PRODUCERS_RULE: SalvageRule = {
     finish(): void {
       const { state, ahead, isInDoubt } = context;
       if (ahead?.modules.has(GROWTH_LOCK)) state.modules.replace(GROWTH_LOCK, ahead.modules.of(GROWTH_LOCK));
-      const hasProducers = state.modules.has(KAFKA_PRODUCERS) || ahead?.modules.has(KAFKA_PRODUCERS);
-      if (!hasProducers || !isInDoubt) return;
+      // The lost entries may have been the only ones that show a producer.
+      if (!isInDoubt) return;
       context.announce(
         'Kafka',
-        'an idempotent producer may store a retried batch twice, or get OUT_OF_ORDER_SEQUENCE_NUMBER: restart it',
+        'if the log has an idempotent producer, it may store a retried batch twice, or get ' +
+          'OUT_OF_ORDER_SEQUENCE_NUMBER: restart it',
       );
     },
   }),

@@ -48,11 +48,12 @@ function salvageOrigins(context: SalvageContext): void {
     keepSources(origins, ahead.modules.of(ORIGINS));
     state.modules.replace(SENDERS, ahead.modules.of(SENDERS));
   }
-  const hasClients = state.modules.has(SENDERS) || origins.clients().next().done !== true;
-  if (hasClients && context.isInDoubt) {
+  // The lost entries may have been the only ones that show a sender.
+  if (context.isInDoubt) {
     context.announce(
       'origin cursors',
-      'each sender continues from its last intact cursor, so records that it sent after that may be stored twice',
+      'if a forward or another sender writes to this log, it continues from its last intact cursor, ' +
+        'so records that it sent after that may be stored twice',
     );
   }
   if (origins.sources.size > 0 && losses.some((loss) => loss.isEnd || loss.firstOffset < loss.endOffset)) {
