@@ -1,6 +1,6 @@
 // Applies each action to both the servers and the model, and compares what the servers report with the model.
 import { buildBatch } from '../../../src/wire/batch.ts';
-import { ErrorCode } from '../../../src/wire/errors.ts';
+import { ErrorCode, hasCode } from '../../../src/wire/errors.ts';
 import { type ClaimedRecord, contentOf, QUEUE_GROUP, Settle } from '../../../src/wire/groups/groups.ts';
 import { ANY_REQUEST } from '../../../src/wire/idempotency.ts';
 import { JobOutcome, ResultKind } from '../../../src/wire/groups/job-outcomes.ts';
@@ -12,7 +12,6 @@ import { COMPLETE, JOB_STATUS } from '../../../src/wire/operations/outcomes.ts';
 import { Op } from '../../../src/wire/ops.ts';
 import { demand } from '../core/failure.ts';
 import type { Stage } from '../delivery/stage.ts';
-import { ignore } from '../mix/mix.ts';
 import { type GroupModel, Job, type Settings } from './model.ts';
 import { LOG, type Servers } from './servers.ts';
 
@@ -120,9 +119,9 @@ export class Driver {
     this.#stage.say(`change ${job} with action ${action}`);
     const request = { ...this.names, offset: job.offset, letterOffset: NONE, action };
     // A repeated request finds the job changed. `checkCounts` detects a refusal of the first request.
-    await this.#servers.call((logs) =>
-      logs.invoke(ops.CHANGE_JOB, request).catch(ignore(ErrorCode.WRONG_STATE)),
-    );
+    const refusal = await this.#servers.call((logs) => refusalOf(logs.invoke(ops.CHANGE_JOB, request)));
+    // A by-key group can fill its waiting rows, and then leaves the job dead.
+    if (action === JobAction.RETRY && this.#model.byKey && refusal.includes('as many open records')) return;
     if (action === JobAction.RUN) job.state = 'waiting';
     else if (action === JobAction.CANCEL) job.cancel();
     else if (action === JobAction.RETRY) this.#model.retry(job);
@@ -204,5 +203,16 @@ export class Driver {
 
   #valueAt(offset: number): string {
     return `${offset} ${'.'.repeat((offset * 7919) % this.#paddingMax)}`;
+  }
+}
+
+/** Returns the message of a WRONG_STATE error, or '' on success. */
+async function refusalOf(response: Promise<unknown>): Promise<string> {
+  try {
+    await response;
+    return '';
+  } catch (error) {
+    if (!hasCode(error, ErrorCode.WRONG_STATE)) throw error;
+    return error.message;
   }
 }
