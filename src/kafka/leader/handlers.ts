@@ -122,7 +122,8 @@ async function commit(
   )
     throw new ProtocolError(ErrorCode.FENCED, { message: 'another member of the group reads this log' });
   // With a position beyond the end, later records would count as read, and drop-read would delete them.
-  if (replica.overlay.stream.rules.dropRead && fields.offset > replica.committedEnd) {
+  // A follower may have served records that this replica has not applied yet.
+  if (replica.overlay.stream.rules.dropRead && fields.offset > replica.overlay.nextOffset) {
     const message = `${replica.name} deletes the records that were read, so a commit must not be beyond its end`;
     throw new ProtocolError(ErrorCode.INVALID_ARGUMENT, { message });
   }
