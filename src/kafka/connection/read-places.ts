@@ -49,6 +49,11 @@ export class ReadPlaces {
     this.#begun.add(log);
   }
 
+  /** Keeps a long-lived connection from collecting the names of deleted logs. */
+  forgetDeleted(): void {
+    for (const log of this.#begun) if (!this.#directory.find(log)) this.#begun.delete(log);
+  }
+
   /** Called when the consumer asks where to start, or has been told that its offset is invalid. */
   forget(log: string): void {
     this.#byLog.delete(this.#keyOf(log));

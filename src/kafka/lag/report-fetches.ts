@@ -16,7 +16,9 @@ export function reportFirstFetches(caller: KafkaCaller, wanted: readonly Wanted[
     places.begin(log);
     return { ...partition, offset };
   });
-  if (partitions.length === 0 || !tracksFirstFetches(service)) return;
+  if (partitions.length === 0) return;
+  places.forgetDeleted();
+  if (!tracksFirstFetches(service)) return;
   const request = { clientId: caller.clientId, clientHost: caller.address, partitions };
   service
     .asServer((logs) => callOnce(logs, identity.name, 'fetched', request))
