@@ -1,5 +1,6 @@
 // The faults of an aging disk: how each is applied, whether it is still there, and how a temporary one ends.
 import { baseName, parentPath } from '../../../src/index/disk.ts';
+import { RECORD_SIZE } from '../../../src/segment/raft-state/journal-format.ts';
 import type { SimDisk } from '../../support/sim-disk.ts';
 import { BLOCK_SIZE, SECTOR_SIZE, type SimFolderNode, type SimNode } from '../../support/sim-media.ts';
 
@@ -53,8 +54,10 @@ export class Fault {
     if (kind === 'unreadable') return file.unreadable.has(start / BLOCK_SIZE);
     const bytes = disk.contents(path);
     if (kind === 'flip') return bytes[start] === (this.#original[start]! ^ this.#mask);
-    for (let at = start; at < end; at += SECTOR_SIZE) {
-      if (isZero(bytes, at) && !isZero(this.#original, at)) return true;
+    // A running node appends its next raft-state record to the zeroed sector.
+    const size = this.target === 'raft-state' ? RECORD_SIZE : SECTOR_SIZE;
+    for (let at = start; at < end; at += size) {
+      if (isZero(bytes, at, size) && !isZero(this.#original, at, size)) return true;
     }
     return false;
   }
@@ -79,8 +82,8 @@ export class Fault {
   }
 }
 
-function isZero(bytes: Buffer, at: number): boolean {
-  return bytes.subarray(at, at + SECTOR_SIZE).every((byte) => byte === 0);
+function isZero(bytes: Buffer, at: number, size: number): boolean {
+  return bytes.subarray(at, at + size).every((byte) => byte === 0);
 }
 
 function makeNamesDurable(node: SimNode): void {
