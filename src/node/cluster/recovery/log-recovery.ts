@@ -14,6 +14,7 @@ import { CallError } from '../../../peers/calls.ts';
 import { Topic } from '../../../peers/topics.ts';
 import { ErrorCode, ignoreError, ProtocolError } from '../../../wire/errors.ts';
 import { listOf, parseJson, record, text } from '../../../wire/json-shapes.ts';
+import { isScheduleLog, targetOf } from '../../../wire/schedules/schedule-log.ts';
 import type { ClusterParts } from '../own-catalog.ts';
 import { CHECKING, SourceChecks, type SourceReport } from './source-check.ts';
 import type { Survey } from '../survey.ts';
@@ -142,7 +143,10 @@ export class LogRecovery {
     const isIncomplete = remaining.some(({ isAlive, end, found }) => isAlive && (end ?? found) === undefined);
     const source = plan?.source ?? chooseSource(remaining);
     const finding = { log, plan, isIncomplete };
-    if (source === null) return { ...finding, report: { state: 'done', lines: [] } };
+    if (source === null) {
+      const lines = plan === null || plan.isDeleting ? [] : effectsOfDeletion(log.name);
+      return { ...finding, report: { state: 'done', lines } };
+    }
     if (answers.get(source.nodeId)?.checksSources !== true) {
       const line = `${source.node} runs an older release, so its replica was not checked or repaired`;
       return { ...finding, report: { state: 'done', lines: [line] } };
@@ -160,4 +164,9 @@ export class LogRecovery {
     const report = await response.then((bytes) => parseJson(bytes)).catch(ignoreError(CallError, null));
     return isSourceReport(report) ? (report as SourceReport) : CHECKING;
   }
+}
+
+/** The effects of a log's deletion on other logs. */
+function effectsOfDeletion(name: string): string[] {
+  return isScheduleLog(name) ? [`scheduled records: all pending records of ${targetOf(name)} are lost`] : [];
 }
