@@ -6,6 +6,7 @@ import { DeadlineQueue, NOT_QUEUED } from '../../src/serve/tasks.ts';
 import type { Waiting } from '../../src/serve/tasks.ts';
 import { alteredSettings, decodeDescriptor, encodeDescriptor, isFault, replicationOf, settingsFromWish } from '../../src/replica/settings.ts';
 import type { LogDescriptor, LogSettings } from '../../src/replica/settings.ts';
+import { DiskError } from '../../src/index/disk.ts';
 import { Space } from '../../src/node/disk/space.ts';
 import { RoomFor } from '../../src/replica/context.ts';
 import { Prng } from '../support/prng.ts';
@@ -230,6 +231,24 @@ space('a ballast that an earlier run left is given back by the next on a full di
   assert.is(next.freeBytes, MIB);
   await next.tendBallast();
   assert.is(next.freeBytes, 9 * MIB);
+});
+
+space('after a failed write, small state resumes when the reserve is free again', async () => {
+  const { disk, it } = await made(8 * MIB, 0, 8 * MIB);
+  const admitted = async () => {
+    await it.measure();
+    await it.tryAgain();
+    return [RoomFor.SMALL_STATE, RoomFor.RECORDS].map((purpose) => it.admits(purpose, 100));
+  };
+  it.exhausted(new DiskError('ENOSPC', 'write', 'log'));
+  disk.failNext('write', 'EDQUOT', /trial/);
+  assert.equal(await admitted(), [false, false]);
+  assert.equal(await admitted(), [true, false]);
+  it.exhausted(new DiskError('ENOSPC', 'write', 'log'));
+  disk.totalBytes = 4 * MIB;
+  assert.equal(await admitted(), [false, false]);
+  disk.totalBytes = 100 * MIB;
+  assert.equal(await admitted(), [true, true]);
 });
 
 space.run();

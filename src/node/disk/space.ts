@@ -64,6 +64,8 @@ export class Space implements Room {
   #shortage: DiskError | null = null;
   /** The last reading is older than the shortage. */
   #shortageIsNew = false;
+  /** A trial has succeeded since the shortage, on a disk that still has no room for records. */
+  #isReserveUsable = false;
   #measured = false;
   #measuring: Promise<void> | null = null;
   #ballastHeld = false;
@@ -156,7 +158,8 @@ export class Space implements Room {
   /** Whether `bytes` more may be taken for this purpose. Before the first reading all are. */
   admits(purpose: RoomFor, bytes: number): boolean {
     const left = this.#freeBytes - this.#acceptedBytes - bytes;
-    if (purpose !== RoomFor.MAINTENANCE && this.#shortage !== null) return false;
+    const isExempt = purpose === RoomFor.MAINTENANCE || (purpose === RoomFor.SMALL_STATE && this.#isReserveUsable);
+    if (!isExempt && this.#shortage !== null) return false;
     if (purpose === RoomFor.RECORDS) return left >= this.#keptBytes;
     if (purpose === RoomFor.SMALL_STATE) return left >= this.#reserveBytes / 2;
     return left >= 0;
@@ -196,20 +199,27 @@ export class Space implements Room {
   exhausted(shortage: DiskError): void {
     this.#shortage = shortage;
     this.#shortageIsNew = true;
+    this.#isReserveUsable = false;
   }
 
   /**
    * After a shortage: writes as many bytes as the largest batch has, and the ballast if it was removed. The shortage is
-   * over when both succeed. Called after `measure`. Rejects with DiskError.
+   * over when both succeed. On a disk without room for records, the first write alone readmits small state, which
+   * includes the copies that let compaction free space. Called after `measure`. Rejects with DiskError.
    */
   async tryAgain(): Promise<void> {
-    if (this.#shortage === null || this.#lacksBytes) return;
+    if (this.#shortage === null) return;
+    const isForRecords = !this.#lacksBytes;
+    const hasReserve = this.freeBytes >= this.#reserveBytes / 2 + this.#options.maxBatchBytes;
+    if (!isForRecords && (this.#isReserveUsable || !hasReserve)) return;
     try {
-      await this.#tryRoom();
-      this.#shortage = null;
+      await this.#tryRoom(isForRecords);
+      if (isForRecords) this.#shortage = null;
+      else this.#isReserveUsable = true;
     } catch (error) {
       if (!(error instanceof DiskError) || !isShortage(error)) throw error;
       this.#shortage = error;
+      this.#isReserveUsable = false;
       await this.releaseBallast();
     }
   }
@@ -224,11 +234,11 @@ export class Space implements Room {
     }
   }
 
-  async #tryRoom(): Promise<void> {
+  async #tryRoom(withBallast: boolean): Promise<void> {
     const { disk, maxBatchBytes, ballastBytes } = this.#options;
     try {
       await writeZeros(disk, TRIAL_PATH, maxBatchBytes);
-      if (this.#ballastLent) await this.#writeBallast(ballastBytes);
+      if (withBallast && this.#ballastLent) await this.#writeBallast(ballastBytes);
     } finally {
       await unlinkIfThere(disk, TRIAL_PATH);
     }

@@ -9,8 +9,9 @@ import { ErrorCode } from '../../../src/wire/errors.ts';
 import type { SimNode } from '../node/sim-node.ts';
 import { type Context, replicaOn } from './context.ts';
 
-/** The reserve takes 2.5 MB of it. */
 const SMALL_DISK_BYTES = 5_000_000;
+/** A node's reserve on such a disk, which includes the room for copies. */
+const RESERVE_BYTES = 2_500_000;
 /** Each lost trim extends the deadline of an erasure, so a run would not end without a limit. */
 const LOST_TRIMS_MAX = 30;
 const TORN_BLOCK_CHANCE = 0.1;
@@ -87,6 +88,16 @@ export class PassFaults {
   limitDisks(): void {
     for (const { disk } of this.#context.site.nodes) {
       disk.totalBytes = Math.min(disk.totalBytes, SMALL_DISK_BYTES);
+    }
+  }
+
+  /**
+   * Leaves the disks small or full, but gives them back their reserves. A follower whose reserve was taken cannot store
+   * the copies of a pass, and needs an operator before it can catch up.
+   */
+  restoreReserves(): void {
+    for (const { disk } of this.#context.site.nodes) {
+      disk.totalBytes = Math.max(SMALL_DISK_BYTES, disk.usedBytes + RESERVE_BYTES);
     }
   }
 

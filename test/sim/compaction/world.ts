@@ -77,7 +77,7 @@ export class CompactionWorld {
     context.isFaulty = false;
     this.#faults.lostTrimChance = 0;
     site.heal();
-    if (plan.bound === 'disk') this.#faults.limitDisks();
+    if (plan.bound === 'disk') this.#faults.restoreReserves();
     await stage.finish(Promise.all(context.loops), () => 'the clients did not finish');
     await new Aftermath(context, this.#operator, this.#faults).check();
     const { copyCount, logStart } = context.model;
