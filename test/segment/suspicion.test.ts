@@ -2,6 +2,7 @@
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { SEGMENT_HEAD_SIZE } from '../../src/segment/head.ts';
+import { buildAroundGaps } from '../../src/segment/index-build.ts';
 import { startCursor } from '../../src/segment/recovery/scrubber.ts';
 import { stampBatch } from '../../src/wire/batch.ts';
 import { SimDisk } from '../support/sim-disk.ts';
@@ -62,6 +63,24 @@ for (const [i, state] of ['sealed', 'active'].entries()) {
     assert.equal(log.damage, []);
   });
 }
+
+test('an index build does not touch the copy of a deleted segment', async () => {
+  for (let turns = 0; turns < 300; turns += 3) {
+    const { disk, log, model, scrub, paths } = await twoSegments();
+    const [segment] = log.parts.list.segments;
+    const { file, end: final } = segment;
+    segment.pin();
+    disk.vanish(paths[0]);
+    const scrubbing = scrub();
+    for (let turn = 0; turn < turns; turn++) await null;
+    const ports = { visit: null, header: null, lost: null, damaged() {}, async yieldTurn() {} };
+    await buildAroundGaps({ disk, segment, file, final, ...ports });
+    segment.unpin();
+    assert.equal((await scrubbing).found, []);
+    await log.close();
+    await expectHolds(await openLog(disk), model);
+  }
+});
 
 test('a trim or a truncation during a scrub is not damage, and is not undone', async () => {
   for (let delay = 0; delay < 150; delay += 3) {

@@ -26,7 +26,8 @@ export async function reattachFile(
   source: DiskFile,
 ): Promise<void> {
   assert(segment.pinned, 'a trim waits until the copy has its name');
-  const temporary = segment.path + TEMPORARY_SUFFIX;
+  // An index build may use `<segment>.tmp` at the same time. The next opening removes a file with either name.
+  const temporary = `${segment.path}.copy.seg${TEMPORARY_SUFFIX}`;
   try {
     await withOpen(recreateFile(disk, temporary), async (target) => {
       await copyBytes(source, target);
