@@ -81,6 +81,11 @@ test('each failing seed of a simulation has its own command', async () => {
   ]);
 });
 
+test('a seed that only misses a coverage mark is not a failure', async () => {
+  const output = 'seed 5000 FAILED: coverage: no frame\n  replay: first\n2 passed, 1 failed\n';
+  assert.equal(await failuresOf('rollouts', output), []);
+});
+
 test('another failure is repeated by the command of its trial', async () => {
   assert.equal(await failuresOf('pool', 'FAIL a record is missing\n0 passed, 1 failed\n'), [
     { message: 'FAIL a record is missing', repeat: 'SEED=5000 WORLDS=400 node test/run.mjs sim/pool/worlds' },

@@ -6,6 +6,8 @@ import type { Command, Mode } from './modes.ts';
 export const SEEDS_PER_TRIAL = 1_000;
 /** What a trial is assumed to take until it has ended. */
 const ESTIMATE_MS = 20_000;
+/** The fixed seeds must each reach the code that their mode tests. A fresh seed may miss it without any bug. */
+const MISSED_COVERAGE = /^seed \d+ FAILED: coverage: /;
 
 export interface Outcome {
   readonly hasPassed: boolean;
@@ -76,8 +78,10 @@ async function runTrial({ run, ended }: SearchOptions, mode: Mode, seed: number)
 /** The simulator names a replay for each failing seed. Every other failure is repeated by its whole trial. */
 function failuresOf({ args, env = {} }: Command, output: string): Failure[] {
   const replays = [...output.matchAll(/^(seed \d+ (?:FAILED|stands still).*)$[\s\S]*?^ {2}replay: (.*)$/gm)];
-  const failures = replays.map(([, message, repeat]) => ({ message: message!, repeat: repeat! }));
-  if (failures.length > 0 && /^\d+ passed, \d+ failed/m.test(output)) return failures;
+  const failures = replays
+    .map(([, message, repeat]) => ({ message: message!, repeat: repeat! }))
+    .filter(({ message }) => !MISSED_COVERAGE.test(message));
+  if (replays.length > 0 && /^\d+ passed, \d+ failed/m.test(output)) return failures;
   const variables = Object.entries(env).map(([name, value]) => `${name}=${value}`);
   const message = /^\s*FAIL\b.*$/m.exec(output)?.[0].trim() ?? 'the program has failed';
   return [...failures, { message, repeat: [...variables, 'node', ...args].join(' ') }];
