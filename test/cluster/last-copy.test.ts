@@ -1,9 +1,14 @@
 // A cluster keeps every record of which one replica has an intact copy, even if that replica cannot lead.
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
+import { buildBatch } from '../../src/wire/batch.ts';
+import { recoverLogRequest, recoveryPreviewResponse } from '../../src/wire/messages.ts';
+import { Op } from '../../src/wire/ops.ts';
+import { isScheduleLog } from '../../src/wire/schedules/schedule-log.ts';
+import { SCHEDULE_AFTER, scheduleRequest, scheduleResponse } from '../../src/wire/schedules/schedules.ts';
 import type { SimNode } from '../sim/node/sim-node.ts';
-import { kill, partOf, replicaOn, type Story } from '../sim/story.ts';
-import { LOG, poll } from './corruption.ts';
+import { kill, partOf, replicaOn, Story } from '../sim/story.ts';
+import { filesIn, LOG, poll } from './corruption.ts';
 import { assertHasAllBut, flip, recoverIfAdvised, start, stoppedCluster, VALUES } from './segments.ts';
 
 const test = suite('cluster/last-copy');
@@ -101,6 +106,37 @@ test('a log with a leader can be recovered if every replica has lost the same re
   await recoverIfAdvised(story);
   await poll(story, () => story.cluster.unfinished() === '');
   await assertHasAllBut(story, story.nodes, [4]);
+});
+
+test('the recovery of a schedule log without a readable replica announces its pending records', async () => {
+  const story = await new Story(3).start();
+  await story.create(story.nodes[0]!, LOG);
+  await story.pass(1);
+  const request = {
+    log: LOG,
+    flags: SCHEDULE_AFTER,
+    time: 3_600_000,
+    batch: buildBatch([{ value: 'later' }]),
+  };
+  await story.call(story.leaderOf(LOG)!, Op.SCHEDULE, scheduleRequest, request, scheduleResponse);
+  await story.pass(2);
+  const { logs } = await story.finish(partOf(story.nodes[0]!).status());
+  const { name } = logs.find((log) => isScheduleLog(log.name))!;
+  const uid = partOf(story.nodes[0]!).own.catalog.named(name)!.uid;
+  kill(...story.nodes);
+  for (const node of story.nodes) for (const path of filesIn(node, `logs/${uid}`)) node.disk.vanish(path);
+  await start(story);
+  await story.pass(20);
+  const preview = { log: name, preview: true };
+  const { effect, losses } = await story.call(
+    story.nodes[0]!,
+    Op.RECOVER_LOG,
+    recoverLogRequest,
+    preview,
+    recoveryPreviewResponse,
+  );
+  assert.match(effect, 'no replica is readable');
+  assert.equal(losses, [`scheduled records: all pending records of ${LOG} are lost`]);
 });
 
 async function withSharedDamage() {

@@ -19,6 +19,7 @@ const LABELS = [
   'keys',
   'key streams',
   'Kafka',
+  'Kafka order',
   'mirror',
 ] as const;
 
@@ -28,8 +29,14 @@ export type Label = (typeof LABELS)[number];
 /** A label is true if the destroyed bytes explain the observed value, and a line with that label would announce it. */
 export type Causes = Partial<Record<Label, boolean>>;
 
+/** Kafka has two effects under one heading, and the line for one must not count for the other. */
+const STARTS: Partial<Record<Label, string>> = {
+  Kafka: 'Kafka: if the log has an idempotent producer',
+  'Kafka order': 'Kafka: consumers',
+};
+
 export function labelsIn(lines: readonly string[]): Label[] {
-  return LABELS.filter((label) => lines.some((line) => line.startsWith(`${label}:`)));
+  return LABELS.filter((label) => lines.some((line) => line.startsWith(STARTS[label] ?? `${label}:`)));
 }
 
 export class Facts {

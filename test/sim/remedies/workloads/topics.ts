@@ -50,7 +50,7 @@ export class TopicWorkload extends TableWorkload {
       const keys = loss.revertsKey(key, value);
       const offset = value === null ? null : records.findLast((record) => String(record.key) === key)!.offset;
       facts.add(`Kafka's ${key} after ${moment}`, value, { keys });
-      facts.add(`Kafka's offset of ${key} after ${moment}`, offset, { keys, Kafka: lacksOrder });
+      facts.add(`Kafka's offset of ${key} after ${moment}`, offset, { keys, 'Kafka order': lacksOrder });
     }
   }
 
