@@ -4,6 +4,7 @@ import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { LogReader } from '../../../src/features/bucket/local/log-reader.ts';
 import { BUCKET_LIMITS } from '../../../src/features/bucket/ports.ts';
+import { DiskError } from '../../../src/index/disk.ts';
 import { DEFAULT_SETTINGS } from '../../../src/wire/session/logs.ts';
 import { append, roll, trim, valuesOf } from '../../sim/bucket/calls.ts';
 import type { Life } from '../../sim/bucket/host.ts';
@@ -86,6 +87,51 @@ test('a log is deleted while its entries are being read for a pack', async () =>
   assert.is(life.owner!.status.lastPack, lastPack + 2, 'one pack has the record, and one has the deletion');
   host.kill();
   assert.is((await story.start()).node.directory.find('busy'), null);
+});
+
+async function busyOwner() {
+  const story = new Story(SEED);
+  const host = story.newHost();
+  const life = await story.start(host, 'disk');
+  await story.finish(life.logs.create('busy', DEFAULT_SETTINGS));
+  const { uid } = await story.finish(append(life, 'busy', 'a'));
+  await story.stage.pass(3);
+  const errors: string[] = [];
+  host.onLogged = (level, event) => void (level === 'error' && errors.push(event));
+  const isUploadRead = (path: string, mode: string) => path.includes(uid) && mode === 'read';
+  return { story, host, life, errors, isUploadRead };
+}
+
+test('trims that overtake several uploads in a row are not reported as a disk error', async () => {
+  const { story, host, life, errors, isUploadRead } = await busyOwner();
+  // An upload holds no files while the bucket's requests fail.
+  life.node.context.offsite.neededFromIndex = () => Infinity;
+  const open = host.disk.open.bind(host.disk);
+  const stalled: (() => void)[] = [];
+  host.disk.open = async (path, mode) => {
+    if (isUploadRead(path, mode)) await new Promise<void>((resume) => stalled.push(resume));
+    return open(path, mode);
+  };
+  for (let round = 0; round < 10; round++) {
+    for (const value of ['b', 'c', 'd']) await replaceRecord(story, life, value);
+    for (const resume of stalled.splice(0)) resume();
+  }
+  host.disk.open = open;
+  for (const resume of stalled) resume();
+  await story.stage.pass(60);
+  assert.not.ok(errors.includes('logs cannot be shipped'));
+  host.kill();
+  assert.equal(await story.finish(valuesOf(await story.start(), 'busy')), ['d']);
+});
+
+test('a log that stays unreadable is reported', async () => {
+  const { story, host, life, errors, isUploadRead } = await busyOwner();
+  const open = host.disk.open.bind(host.disk);
+  host.disk.open = (path, mode) =>
+    isUploadRead(path, mode) ? Promise.reject(new DiskError('EIO', 'open', path)) : open(path, mode);
+  for (const value of ['b', 'c', 'd']) await replaceRecord(story, life, value);
+  await story.stage.pass(10);
+  assert.equal(errors, ['logs cannot be shipped']);
 });
 
 test('a reader continues after the segment that it has finished is trimmed', async () => {

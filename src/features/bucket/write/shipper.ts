@@ -23,8 +23,8 @@ import type { Hold, ConsistentCut, Tracker } from './tracker.ts';
 const PACKS_IN_A_ROW_MAX = 50;
 const GAP_MS_MAX = 2_000;
 /**
- * The number of consecutive read failures that indicates damage. A single failure is normal: a cut is also
- * abandoned when a log is trimmed or deleted during the upload.
+ * The number of read failures since the last upload that indicates damage. Those during which a log of the cut was
+ * trimmed do not count, because no file is held while the bucket's requests fail.
  */
 const READ_FAILURES_BEFORE_WARNING = 4;
 
@@ -55,6 +55,9 @@ export class Shipper {
   #pausedUntilMs = -Infinity;
   #packsInARow = 0;
   #readFailures = 0;
+  /** The read failures that no trim explains. */
+  #suspectFailures = 0;
+  #wasCutTrimmed = false;
   #isHurried = false;
   /** The next round must end with a pack above this number, even an empty one. */
   #forcedAfterPack = -1;
@@ -122,6 +125,7 @@ export class Shipper {
       if (hasWritten) this.#pace(startedMs);
       else if (cut.waiters !== null) await writer.probe();
     } catch (error) {
+      this.#wasCutTrimmed = cut.logs.some(({ log, firstIndex }) => log.firstIndex > firstIndex);
       base?.giveUp();
       tracker.giveBack(cut);
       throw error;
@@ -135,7 +139,7 @@ export class Shipper {
         'the bucket has every entry of a reported cut',
       );
     }
-    this.#readFailures = 0;
+    this.#readFailures = this.#suspectFailures = 0;
     this.readError = null;
     base?.write();
     tracker.shipped(cut);
@@ -205,7 +209,8 @@ export class Shipper {
 
   async #readFailed(error: unknown): Promise<void> {
     if (!(error instanceof LocalReadError)) throw error;
-    if (++this.#readFailures === READ_FAILURES_BEFORE_WARNING) {
+    this.#readFailures++;
+    if (!this.#wasCutTrimmed && ++this.#suspectFailures === READ_FAILURES_BEFORE_WARNING) {
       this.readError = error.message;
       this.#parts.ports.logEvent('error', 'logs cannot be shipped', {
         reason: error.message,
