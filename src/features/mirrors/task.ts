@@ -182,15 +182,15 @@ export class MirrorTask implements LeaderTask {
       maxWaitMs,
       prevTerm,
     });
-    const [{ batches, committedEnd }] = await Promise.all([fetching, copy.committed()]);
+    const received = fetching.then((page) => ({ ...page, receivedMs: clock.monotonicMs() }));
+    const [{ batches, committedEnd, receivedMs }] = await Promise.all([received, copy.committed()]);
     await copy.append(batches);
     const { next, loadEnd } = copy.progress;
     this.#prevTerm = termBeforeIn([batches], next) ?? prevTerm;
     if (next >= committedEnd && loadEnd === NONE) {
-      const nowMs = clock.monotonicMs();
-      this.#storeTimes(nowMs, SETTINGS_EVERY_MS);
+      this.#storeTimes(receivedMs, SETTINGS_EVERY_MS);
       await copy.committed();
-      this.#currentAtMs = nowMs;
+      this.#currentAtMs = receivedMs;
     }
     this.behind = Math.max(0, committedEnd - next);
     this.loop.succeeded();

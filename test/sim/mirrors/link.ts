@@ -13,6 +13,7 @@ export interface LinkWatcher {
   isCut(): boolean;
   /** The mirror allows the hub to delete the records before `offset`. */
   reported(log: string, offset: number): void;
+  responded?(): void;
 }
 
 const RAW = {
@@ -49,6 +50,7 @@ export class HubLink implements SessionUpstream {
       const outcome = await this.#app.call(op, RAW, payload.view(), RAW);
       await new Promise<void>((resolve) => this.#process.later(0, resolve));
       requireConnection();
+      this.#watcher.responded?.();
       if (outcome.ok) return [outcome.value];
       if (outcome.retriable) link.leave();
       throw outcome.error;

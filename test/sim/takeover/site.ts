@@ -37,6 +37,8 @@ export class Site {
   readonly #wanted: readonly Wanted[];
   readonly #hasForward: boolean;
   readonly #engines = new Map<SimNode, Engines>();
+  /** The monotonic times at which the mirrors got responses from their source. */
+  readonly #responseTimesMs: number[] = [];
 
   constructor(stage: Stage, name: string, nodeCount: number, wanted: readonly Wanted[], hasForward = false) {
     this.name = name;
@@ -94,7 +96,13 @@ export class Site {
       const term = `${machine!.process!.name} ${replica.group.term}`;
       const currentMs = replica.context.clock.monotonicMs() - row.staleMs;
       const gainMs = last?.term === term ? currentMs - last.currentMs : 0;
-      demand(gainMs < 2, 'staleness', () => `${this.name} became fresher by ${gainMs} ms without its source`);
+      // A response from before the cut counts only when a stalled disk has stored it.
+      const isExplained = gainMs < 2 || this.#responseTimesMs.some((ms) => Math.abs(ms - currentMs) < 2);
+      demand(
+        isExplained,
+        'staleness',
+        () => `${this.name} became fresher by ${gainMs} ms without its source`,
+      );
       last = { term, currentMs };
     }
   }
@@ -102,7 +110,8 @@ export class Site {
   #attach(node: SimNode): void {
     const [stage, { source }, process] = [this.#stage, this, node.process!];
     for (const link of this.#engines.get(node)?.links ?? []) link.close();
-    const watcher = { isCut: () => this.isCut, reported: () => {} };
+    const responded = (): void => void this.#responseTimesMs.push(node.clock.monotonicMs());
+    const watcher = { isCut: () => this.isCut, reported: () => {}, responded };
     const settings = this.#wanted.map((wanted) => ({
       ...wanted,
       sourceLog: wanted.log,
