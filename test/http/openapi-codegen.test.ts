@@ -54,4 +54,10 @@ test('an append takes an array, and has one response type for immediate and sche
   assert.equal(required, ['duplicate', 'logUid']);
 });
 
+test('a read keeps the order of its released parameters, which generated clients take by position', () => {
+  const released = ['from', 'limit', 'wait', 'key', 'keyBase64', 'last', 'logUid'];
+  const names = paths['/v1/logs/{log}/records'].get.parameters.map(({ name }) => name);
+  assert.equal(names.slice(0, released.length), released);
+});
+
 test.run();

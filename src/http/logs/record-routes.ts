@@ -50,10 +50,6 @@ export const READ_QUERY = {
     'an offset, earliest, table, next, time:2026-01-31T12:00:00Z or position:NAME',
     startOf,
   ),
-  prevTerm: whole(
-    'The lastTerm of the response whose nextOffset is `from`. The read gets 410 if a rollback has replaced that record.',
-    1,
-  ),
   limit: whole(
     `Records in the answer, ${LIMIT_DEFAULT} by default. It also ends after about 1 MiB of them.`,
     1,
@@ -66,6 +62,11 @@ export const READ_QUERY = {
   ...KEY_READ_QUERY,
   logUid: LOG_UID,
   ...KEY_MODE_QUERY,
+  // New parameters go last, because generated clients take them by position.
+  prevTerm: whole(
+    'The lastTerm of the response whose nextOffset is `from`. The read gets 410 if a rollback has replaced that record.',
+    1,
+  ),
 };
 
 export const APPEND_QUERY = {

@@ -28,7 +28,7 @@ public class RunJob {
     System.out.println("settled " + api.settleRecords(LOG, "workers", done, null).getOutcomes().get(0));
     var status = api.describeJob(LOG, "workers", job.getOffset(), null, null, null);
     System.out.println("job " + status.getOutcome() + " " + status.getResult());
-    var records = api.readRecords(LOG, null, null, null, null, null, null, null).getRecords();
+    var records = api.readRecords(LOG, null, null, null, null, null, null, null, null).getRecords();
     System.out.println("binary " + ((Map<?, ?>) records.get(1).getValue()).get("base64"));
 
     // This throws if the client rejects the fields that a later release adds.

@@ -45,7 +45,7 @@ async fn run(config: &Configuration) -> Outcome {
     println!("settled {}", text_of(settled.outcomes.unwrap()[0]));
     let status = api::describe_job(config, LOG, "workers", job.offset, None, None, None).await?;
     println!("job {} {}", text_of(status.outcome), text_of(status.result));
-    let page = api::read_records(config, LOG, None, None, None, None, None, None, None).await?;
+    let page = api::read_records(config, LOG, None, None, None, None, None, None, None, None).await?;
     println!("binary {}", text_of(&json!(page.records[1].value)["base64"]));
 
     if let Err(Error::ResponseError(response)) = api::describe_log(config, "missing", None).await {
