@@ -30,8 +30,10 @@ export const settingMutants = [
     {
       name: 'group-original-settings-forgotten',
       bug: 'the original settings of a changed group get GROUP_EXISTS',
-      at: '«existing.firstConfig»',
-      code: 'existing.config',
+      at:
+        '«isAskedFor(creation, original.config, original.resultsMs, original.fairness) || ' +
+        'isAskedFor(creation, existing.firstConfig, existing.firstResultsMs, existing.firstFairness)»',
+      code: 'false',
     },
     {
       name: 'group-current-settings-refused',
