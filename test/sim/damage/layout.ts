@@ -74,11 +74,16 @@ export function readableLayout(media: SimMedia, uid: string): Layout {
   });
 }
 
-/** The highest position that a slot of the segment's mark has, whether it is synced or not. */
-export function writtenMarkEnd(segment: SimFileNode): number {
+/** The valid slots of the segment's mark, whether they are synced or not. */
+export function writtenSlots(segment: SimFileNode): Slot[] {
   const head = Buffer.alloc(HEAD_SIZE);
   segment.read(head, 0, HEAD_SIZE, 0);
-  return Math.max(0, ...slotsOf(head).map(({ markedEnd }) => markedEnd));
+  return slotsOf(head);
+}
+
+/** The highest position that those slots have. */
+export function writtenMarkEnd(segment: SimFileNode): number {
+  return Math.max(0, ...writtenSlots(segment).map(({ markedEnd }) => markedEnd));
 }
 
 export function entriesOf({ segments }: Layout): Entry[] {

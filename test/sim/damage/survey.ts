@@ -13,6 +13,7 @@ import {
   type Segment,
   SLOT_SIZE,
   writtenMarkEnd,
+  writtenSlots,
 } from './layout.ts';
 
 export const RAFT_STATE_FILES = ['raft-state.a', 'raft-state.b'];
@@ -135,7 +136,9 @@ export class Survey {
   #journalShowsEnd(active: Segment, faults: readonly Fault[], holes: readonly DurableFrame[]): boolean {
     // A running node goes on writing frames, and any of its logs may join.
     if (this.isRunning) return !JOURNAL_FILES.some((path) => touched(faults, path));
-    if (!active.slots.some(({ isMember }) => isMember)) return true;
+    // After a kill, only the page cache may have the mark with which the log has joined.
+    const slots = [...active.slots, ...writtenSlots(this.media.file(active.path)!)];
+    if (!slots.some(({ isMember }) => isMember)) return true;
     for (const path of JOURNAL_FILES) {
       const hasHeader = [0, BLOCK_SIZE].some((at) => !touched(faults, path, at, at + BLOCK_SIZE));
       // A torn frame may lie there, so the block after the largest frame counts too.
