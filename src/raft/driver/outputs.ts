@@ -180,6 +180,8 @@ export class Sender {
     // These entries still wait for a truncation. The next heartbeat finds out that the follower lacks them.
     if (message.toIndex > this.#log.lastIndex) return;
     if (lane !== undefined) {
+      // The core retransmits, so it counts the waiting Appends as lost. Sending them too would only delay this one.
+      if (message.fromIndex <= (lane.at(-1)?.toIndex ?? 0)) lane.length = 0;
       lane.push(message);
       return;
     }
@@ -203,11 +205,12 @@ export class Sender {
     while (lane.length > 0) {
       const end = turn === null ? noTurn : await turn;
       if (end === null) break;
-      const bytes = await this.#loadAndSend(lane[0]!, generation);
+      const message = lane.shift()!;
+      const bytes = await this.#loadAndSend(message, generation);
       end();
       // After a gap the follower would reject the rest.
       if (bytes === 0) break;
-      const pause = this.#pause(lane.shift()!, bytes);
+      const pause = this.#pause(message, bytes);
       if (pause !== undefined) await pause;
       // A turn that was taken must be ended, so none is taken without a message to send.
       turn = lane.length === 0 ? null : (this.#transport.turn?.(node) ?? null);
