@@ -10,6 +10,7 @@ import { runAll } from './runner/pool.mjs';
 import { TestProcesses } from './runner/processes.mjs';
 import { endedChildrenMs, totalProcessorMs } from './runner/processor-time.mjs';
 import { buildIfChanged } from './runner/product.mjs';
+import { Report } from './runner/report.mjs';
 import { tierOf } from './runner/selection.mjs';
 import { withSourcePlaces } from './runner/source-places.mjs';
 import { temporaryFolderIn } from './support/launcher.mjs';
@@ -27,10 +28,9 @@ const LONG_TEST_TIMEOUT_MS = 1_200_000;
 const END_TIMEOUT_MS = 90_000;
 /** Begun first, so that none of them runs on alone at the end. */
 const FIRST = ['releases/', 'deploy/', 'conformance/', 'sim/', 'libraries/', 'cluster/', 'faults/', 'cli/'];
-const SLOWEST_SHOWN = 5;
 
 process.chdir(join(import.meta.dirname, '..'));
-const { flags, sources, notes, isSelection } = readArguments(process.argv.slice(2));
+const { flags, sources, notes, isSelection, isNamed } = readArguments(process.argv.slice(2));
 const started = Date.now();
 
 if (flags.includes('all')) {
@@ -63,21 +63,26 @@ const processes = new TestProcesses();
 process.on('exit', () => void processes.killAll());
 for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP']) process.on(signal, () => process.exit(130));
 
-const totals = { passed: 0, failed: product === 'all' ? 0 : 1, skipped: 0 };
-const times = [];
 const rankOf = (source) => (isShared(source) ? 2 : 0) + (FIRST.some((part) => source.includes(part)) ? 0 : 1);
 const queue = sources.filter((source) => existsSync(outputOf(source))).sort((a, b) => rankOf(a) - rankOf(b));
+const report = new Report({ fileCount: queue.length, isVerbose: flags.includes('verbose') || isNamed, print: console.log });
 endedChildrenMs(); // of the builds
 await runAll(queue, runAndCount);
 await processes.killAll();
 
-if (!isSelection) {
-  const slowest = times.sort((a, b) => b.ms - a.ms).slice(0, SLOWEST_SHOWN);
-  console.log(`\ncostliest: ${slowest.map(({ path, ms }) => `${path} ${Math.round(ms / 1000)} s`).join(', ')}`);
+const { totals } = report;
+const repeats = report.commandsOfFailures();
+if (product !== 'all') {
+  totals.failed++;
+  repeats.unshift('node build.mjs --all');
 }
-if (notes.length > 0) console.log(`\n${notes.join('\n')}`);
-if (product !== 'all') console.log('\nFAIL node build.mjs --all; its errors are at the top');
-console.log(`\n${costs().join(', ')}`);
+const sections = [
+  report.skips(),
+  notes,
+  [...(isSelection ? [] : [report.costliest()]), costs().join(', ')],
+  repeats.length === 0 ? [] : ['These commands repeat what failed:', ...repeats.map((command) => `  ${command}`)],
+];
+for (const lines of sections) if (lines.length > 0) console.log(`\n${lines.join('\n')}`);
 console.log(`${totals.passed} passed, ${totals.failed} failed, ${totals.skipped} skipped`);
 // An exit would cut off what a pipe has not taken yet.
 const hasRunNothing = sources.length > 0 && totals.passed + totals.skipped === 0;
@@ -94,23 +99,15 @@ async function runAndCount(source) {
   if (!isShared(source) && !usesCodeCache(source)) delete env.TEST_CODE_CACHE;
   const { code, output, hang, cpuMs } = await processes.run(path, { env, limits, isShared: isShared(source) });
   const ms = Date.now() - began;
-  times.push({ path, ms: cpuMs ?? ms });
   const time = cpuMs === null ? `${ms} ms` : `${ms} ms, processor ${cpuMs} ms`;
-  count(path, code, output, hang, isShared(source) ? `${time}, shared` : time);
-}
-
-function count(path, code, output, timedOut, time) {
-  const { passed, failed, skipped: skips, reasons } = countsOf(output, code === 0 && !timedOut);
-  totals.passed += passed;
-  totals.failed += failed;
-  totals.skipped += skips;
-  const verdict = failed > 0 ? 'FAIL' : 'ok';
-  console.log(`${verdict.padEnd(4)} ${path}  ${passed} passed, ${failed} failed${skips ? `, ${skips} skipped` : ''}  ${time}`);
-  for (const reason of reasons) console.log(`     # skipped: ${path.replace(/^build\/|\.test\.mjs$/g, '')}: ${reason}`);
-  if (failed > 0) {
-    if (timedOut) console.log(`     ${timedOut}`);
-    console.log(withSourcePlaces(output).replace(/^/gm, '     '));
-  }
+  const counts = countsOf(output, code === 0 && !hang);
+  report.add({
+    source,
+    counts,
+    output: counts.failed > 0 ? `${hang}\n${withSourcePlaces(output)}`.trim() : '',
+    time: isShared(source) ? `${time}, shared` : time,
+    costMs: cpuMs ?? ms,
+  });
 }
 
 function costs() {

@@ -13,9 +13,10 @@ const USAGE = `usage: node test/run.mjs [OPTION...] [WORD... | --changed [BASE] 
   --all                     type-check the sources first
   --built                   build nothing, and run what the last call built
   --build-only              build the product if its sources have changed, and run nothing
+  --verbose                 print a line for each file, with its time; words imply this
   --list                    print the selected files, and run nothing`;
 const TIERS = ['quick', 'slow', 'long'];
-const FLAGS = [...TIERS, 'changed', 'area', 'all', 'built', 'build-only', 'list'];
+const FLAGS = [...TIERS, 'changed', 'area', 'all', 'built', 'build-only', 'verbose', 'list'];
 
 function refuse(problem) {
   console.error(`${problem}\n${USAGE}`);
@@ -41,7 +42,13 @@ export function readArguments(args) {
     for (const note of chosen.notes) console.error(note);
     print(chosen.sources);
   }
-  return { ...chosen, flags, isSelection: words.length > 0 || flags.includes('changed') };
+  const isChanged = flags.includes('changed');
+  return {
+    ...chosen,
+    flags,
+    isSelection: words.length > 0 || isChanged,
+    isNamed: words.length > 0 && !isChanged,
+  };
 }
 
 function chooseByWords(all, words) {
