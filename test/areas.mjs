@@ -7,7 +7,8 @@
  * @property {string[]} [sources] A change there selects the area, as does a change to its tests. An entry without a
  *   final slash is a prefix of file names, and such a file also stays in the row of its folder.
  * @property {string[]} tests Folders and single files. `npm test` runs those that are not `slow` or `long`.
- * @property {string[]} [slow] Files that take more than about ten seconds. `.ci/run` adds them.
+ * @property {string[]} [slow] Files that take more than about ten seconds, or wait for a real timer of five.
+ *   `.ci/run` adds them.
  * @property {string[]} [long] Tests at scale, and those that need large programs. `.ci/long` runs them.
  * @property {string[]} [needs] What `.ci/long` fetches for the long tests, by its name in `.ci/fetch/`.
  * @property {string[]} [simulations] The simulator's modes, by the names of their steps in `.ci/long`.
@@ -82,6 +83,7 @@ export const AREAS = {
       'test/replica/clock-rule',
       'test/replica/logs',
       'test/replica/races',
+      'test/replica/salvage/interrupted',
       'test/replica/state/random',
       'test/replica/trash-room',
       'test/serve/no-copy',
@@ -99,7 +101,7 @@ export const AREAS = {
       'bench/support/kafka/',
     ],
     tests: ['test/kafka/', 'test/external/kafka/', 'test/sim/kafka/'],
-    slow: ['test/kafka/compaction/lag', 'test/kafka/server/brokers'],
+    slow: ['test/kafka/compaction/accepted-loss', 'test/kafka/compaction/lag', 'test/kafka/server/brokers'],
     long: [
       'test/external/kafka/differential/cluster',
       'test/external/kafka/differential/node',
@@ -131,7 +133,7 @@ export const AREAS = {
       'src/wire/partitions.ts',
     ],
     tests: ['test/serve/topics/', 'test/sim/topics/'],
-    slow: ['test/page/topics', 'test/serve/topics/restores'],
+    slow: ['test/page/topics', 'test/serve/topics/growth', 'test/serve/topics/restores'],
     long: [
       'test/serve/topics/kills',
       'test/serve/topics/recover',
@@ -201,6 +203,7 @@ export const AREAS = {
       'test/cluster/expiry',
       'test/cluster/founding',
       'test/cluster/full-node',
+      'test/cluster/last-copy',
       'test/cluster/leaders-killed',
       'test/cluster/many-leads',
       'test/cluster/names',
@@ -308,6 +311,7 @@ export const AREAS = {
       'test/cli/serve-check',
       'test/cli/server-log',
       'test/files/access',
+      'test/start/version-warnings',
       'test/files/produce',
       'test/light/changed-node',
       'test/light/launcher',
@@ -418,6 +422,7 @@ export const AREAS = {
     tests: ['test/features/forwards/', 'test/external/forwards/'],
     slow: [
       'test/features/forwards/compacted/processes',
+      'test/features/forwards/http/connections',
       'test/features/forwards/http/guides',
       'test/features/forwards/http/spool',
       'test/features/forwards/http/spool-settings',
@@ -665,6 +670,7 @@ export const AREAS = {
     sources: ['src/http/sqs/', 'src/wire/groups/move-tasks.ts'],
     tests: ['test/http/sqs/', 'test/external/sqs/'],
     slow: [
+      'test/http/sqs/dead-letters',
       'test/http/sqs/fair',
       'test/http/sqs/front',
       'test/http/sqs/move-tasks',
@@ -926,10 +932,11 @@ export const AREAS = {
       'test/README.md',
       'test/areas.mjs',
       'test/run.mjs',
+      'test/stranger/',
     ],
     tests: ['test/tidy/', 'test/runner/'],
     slow: ['test/runner/lint', 'test/runner/product', 'test/runner/scripts', 'test/runner/selection'],
-    steps: ['lint'],
+    steps: ['lint', 'stranger'],
   },
 };
 

@@ -4,6 +4,7 @@ import { join } from 'node:path';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { run, serve } from '../support/in-process.ts';
+import { shell } from '../support/shell.ts';
 import {
   BUILT,
   endAll,
@@ -74,7 +75,7 @@ test('fish completes the name of a log', async () => {
 });
 
 test('each shell completes where sidelog is an alias', async () => {
-  const alias = `alias sidelog="${process.execPath} ${BUILT}"`;
+  const alias = `alias sidelog="${shell`${process.execPath} ${BUILT}`}"`;
   const scripts = {
     bash: `shopt -s expand_aliases; ${alias}
       eval "$(sidelog completion bash)"; COMP_LINE='sidelog prod' COMP_POINT=12

@@ -7,13 +7,14 @@ import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { connect } from '../../src/client/client.ts';
 import { BUILT, endAll, exitOf, run, serve, skipUnless, spawnSidelog, temporaryFolder, until } from '../support/sidecar.ts';
+import { shell } from '../support/shell.ts';
 import { hasTerminal, onTerminal } from '../support/terminal.ts';
 
 const test = suite('cli/life');
 
 test.after(endAll);
 
-const SIDELOG = `${process.execPath} ${BUILT}`;
+const SIDELOG = shell`${process.execPath} ${BUILT}`;
 
 /** Arguments that run a shell script beside a sidecar. */
 const beside = (script: string, ...options: string[]): string[] => (

@@ -14,7 +14,8 @@ import { run } from '../support/in-process.ts';
 import { canBeNobody, NOBODY } from '../support/nobody.ts';
 import { BUILT, cleanEnvironment, endAll, exitOf, freePort, hasProgram, serve, skipUnless, spawnSidelog, temporaryFolder, until } from '../support/sidecar.ts';
 import { makeCertificate } from '../support/certificate.ts';
-import { hasTerminal } from '../support/terminal.ts';
+import { shell } from '../support/shell.ts';
+import { hasTerminal, spawnOnTerminal } from '../support/terminal.ts';
 import { ErrorCode } from '../../src/wire/errors.ts';
 import { Op } from '../../src/wire/ops.ts';
 import { frame, hello, PREFACE } from '../wire/session/support.ts';
@@ -230,11 +231,11 @@ test('a closed stdout or stderr is nothing to die of', async () => {
 });
 
 test('a terminal is told what to try next, and stdout stays one line', async () => {
-  if (!skipUnless(existsSync('/usr/bin/script'), 'there is no script(1)')) return;
+  if (!skipUnless(hasTerminal, 'there is no script(1)')) return;
   const dataDir = join(temporaryFolder(), 'data');
   const out = join(temporaryFolder(), 'stdout');
-  const command = `exec ${process.execPath} ${BUILT} serve --data-dir ${dataDir} --listen 127.0.0.1:0 > ${out}`;
-  const child = spawn('script', ['-qec', command, '/dev/null'], { env: cleanEnvironment(), stdio: ['pipe', 'pipe', 'pipe'] });
+  const command = shell`exec ${process.execPath} ${BUILT} serve --data-dir ${dataDir} --listen 127.0.0.1:0 > ${out}`;
+  const child = spawnOnTerminal(command);
   let terminal = '';
   child.stdout.on('data', (chunk: Buffer) => (terminal += chunk.toString()));
   await until(() => terminal.includes('Ctrl-C stops it'));
@@ -352,8 +353,8 @@ test('a disk that hangs does not keep it from ending, by one signal or two', asy
 test('Ctrl-C at npm start stops it in order, with no word of npm about it', async () => {
   if (!skipUnless(hasProgram('npm') && hasTerminal, 'Ctrl-C at npm start: there is no npm, or no script(1)')) return;
   // npm hands Ctrl-C on to a child that the terminal has told already.
-  const command = `exec npm start --ignore-scripts -- --data-dir ${join(temporaryFolder(), 'data')} --listen 127.0.0.1:0`;
-  const child = spawn('script', ['-qec', command, '/dev/null'], { env: cleanEnvironment(), stdio: ['pipe', 'pipe', 'pipe'] });
+  const command = shell`exec npm start --ignore-scripts -- --data-dir ${join(temporaryFolder(), 'data')} --listen 127.0.0.1:0`;
+  const child = spawnOnTerminal(command);
   let screen = '';
   child.stdout.on('data', (chunk: Buffer) => (screen += chunk.toString()));
   await until(() => screen.includes('Ctrl-C stops it'));
@@ -368,8 +369,8 @@ test('a closed terminal stops it in order', async () => {
   if (!skipUnless(hasTerminal, 'a closed terminal: there is no script(1)')) return;
   const folder = temporaryFolder();
   const dataDir = join(folder, 'data');
-  const command = `exec ${process.execPath} ${BUILT} serve --data-dir ${dataDir} --listen 127.0.0.1:0 > ${join(folder, 'ready')}`;
-  const child = spawn('script', ['-qec', command, '/dev/null'], { env: cleanEnvironment(), stdio: ['pipe', 'pipe', 'pipe'] });
+  const command = shell`exec ${process.execPath} ${BUILT} serve --data-dir ${dataDir} --listen 127.0.0.1:0 > ${join(folder, 'ready')}`;
+  const child = spawnOnTerminal(command);
   const address = await until(() => /--to (\S+)/.exec(String(child.stdout.read() ?? ''))?.[1]);
   child.kill('SIGKILL');
   await until(() => fetch(`http://${address}/livez`).then(() => false, () => true));
@@ -398,7 +399,7 @@ test('npm start ends its server with itself', async () => {
   assert.is((await fetch(`http://${address}/livez`)).status, 200);
   child.kill('SIGTERM');
   await exitOf(child);
-  await until(() => fetch(`http://${address}/livez`).then(() => false, () => true), 3000);
+  await until(() => fetch(`http://${address}/livez`).then(() => false, () => true));
 });
 
 test('the grace ends what a client does not take', async () => {

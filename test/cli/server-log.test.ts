@@ -7,8 +7,9 @@ import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { connect } from '../../src/client/client.ts';
 import { createLogger } from '../../src/text/logger.ts';
-import { BUILT, cleanEnvironment, endAll, exitOf, run, serve, skipUnless, temporaryFolder, until } from '../support/sidecar.ts';
-import { hasTerminal } from '../support/terminal.ts';
+import { BUILT, endAll, exitOf, run, serve, skipUnless, temporaryFolder, until } from '../support/sidecar.ts';
+import { shell } from '../support/shell.ts';
+import { hasTerminal, spawnOnTerminal } from '../support/terminal.ts';
 
 const test = suite('cli/server-log');
 
@@ -111,8 +112,8 @@ test('a terminal that is held (Ctrl-S) does not hold the server', async () => {
   if (!skipUnless(hasTerminal, 'a held terminal: there is no script(1)')) return;
   const folder = temporaryFolder();
   const [ready, pid] = [join(folder, 'ready'), join(folder, 'pid')];
-  const command = `echo $$ > ${pid}; exec ${process.execPath} ${BUILT} serve --data-dir ${folder}/data --listen 127.0.0.1:0 --log-level debug > ${ready}`;
-  const terminal = spawn('script', ['-qec', command, '/dev/null'], { env: cleanEnvironment(), stdio: ['pipe', 'pipe', 'ignore'] });
+  const command = shell`echo $$ > ${pid}; exec ${process.execPath} ${BUILT} serve --data-dir ${folder}/data --listen 127.0.0.1:0 --log-level debug > ${ready}`;
+  const terminal = spawnOnTerminal(command);
   readers.push(terminal);
   const line = await until(() => existsSync(ready) && (readFileSync(ready, 'utf8') || null));
   terminal.stdout.pause();

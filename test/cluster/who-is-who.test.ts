@@ -60,11 +60,11 @@ test('certificates say which node is there, change while it works, and end with 
 
   await certs('renew');
   await until(() => cluster.nodes.every(({ log }) => log.includes('certificate renewed')));
-  await until(async () => (await statesAt(cluster.nodes[0]!)).join() === 'n1 alive,n2 alive,n3 alive', 10_000);
+  await until(async () => (await statesAt(cluster.nodes[0]!)).join() === 'n1 alive,n2 alive,n3 alive');
 
   await certs('revoke', 'n3');
   const parted = /"no connection between nodes","peer":"n3"[^\n]*the certificate does not name/;
-  await until(() => cluster.nodes.slice(0, 2).every(({ log }) => parted.test(log)), 10_000);
+  await until(() => cluster.nodes.slice(0, 2).every(({ log }) => parted.test(log)));
   assert.match(cluster.nodes[0]!.log, '"event":"authorities or revocations changed"');
   await Promise.all(cluster.nodes.map((node) => node.end()));
 });
@@ -82,7 +82,7 @@ test('a node whose host was renamed goes on under its new name', async () => {
   const node = cluster.nodes[2]!;
   await node.end();
   await node.start(['--node-name', 'renamed']);
-  await until(async () => (await statesAt(cluster.nodes[0]!)).includes('renamed alive'), 10_000);
+  await until(async () => (await statesAt(cluster.nodes[0]!)).includes('renamed alive'));
   await Promise.all(cluster.nodes.map((each) => each.end()));
 });
 

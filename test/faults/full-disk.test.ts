@@ -106,7 +106,7 @@ test('a full disk refuses records, serves and trims, and takes records again onc
     await client.positions.put('t', 'reader', 3);
     const trimmed = await client.logs.trim('t', 50);
     assert.ok(trimmed > 0);
-    await until(() => offer(client, 't', end), 8000);
+    await until(() => offer(client, 't', end));
     await check(client, 't', trimmed, end + 1);
     assert.is(await server.end(), 0, server.output.stderr);
     assert.not.match(server.output.stderr, /crash|\n\s+at /);
@@ -134,7 +134,7 @@ test('a server that was killed on the full disk starts there, and deleting anoth
     assert.is(await offer(client, 't', end), false);
     await client.logs.delete('other');
     // The trash is emptied for want of room, long before it expires.
-    await until(() => offer(client, 't', end), 8000);
+    await until(() => offer(client, 't', end));
     await check(client, 't', 0, end + 1);
     assert.is((await client.logs.list({ trash: true })).length, 0);
     assert.is(await server.end(), 0, server.output.stderr);

@@ -138,7 +138,7 @@ test('what nobody wants back is removed when its time is over, and not before', 
   const [first] = await client.logs.list({ trash: true });
   await client.logs.restore('again', first!.logUid);
   assert.is(readdirSync(trash).length, 1, 'it is kept for a while');
-  await until(async () => (await client.logs.list({ trash: true })).length === 0, 5000);
+  await until(async () => (await client.logs.list({ trash: true })).length === 0);
   await until(() => readdirSync(trash).length === 0);
   assert.is(await codeOf(client.logs.restore('late', first!.logUid)), ErrorCode.LOG_NOT_FOUND);
   assert.is((await client.fetch('again')).records.length, 1);

@@ -96,7 +96,7 @@ test("a subscriber that does not read does not hold up its own connection's reco
   const { committedEnd } = await until(async () => {
     const result = await client.fetch('own');
     return result.committedEnd === 100 ? result : null;
-  }, 5000);
+  });
   assert.is(committedEnd, 100);
   await client.close();
   socket.destroy();

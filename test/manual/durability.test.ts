@@ -6,6 +6,7 @@ import { join } from 'node:path';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { blocksOf } from '../support/manual.ts';
+import { quoted, shell } from '../support/shell.ts';
 import {
   BUILT,
   cleanEnvironment,
@@ -31,10 +32,10 @@ test('real text comes back over TLS, plaintext, kill -9 and a restart, compared 
     Buffer.concat([Buffer.from(text), Buffer.from([0, 255, 13, 10, 10]), Buffer.from('end\n')]),
   );
   const script = blocksOf('docs/internals/testing.md', 'sh', 'Check durability yourself')[0]!
-    .replace('$PWD/dist/sidelog.cjs', BUILT)
-    .replace(/^find .*$/m, `cp ${join(folder, 'text')} input.txt`)
+    .replace('$PWD/dist/sidelog.cjs', quoted(BUILT))
+    .replace(/^find .*$/m, shell`cp ${join(folder, 'text')} input.txt`)
     .replaceAll('8499', String(port))
-    .replaceAll('node $SIDELOG', `${process.execPath} $SIDELOG`);
+    .replaceAll('node "$SIDELOG"', shell`${process.execPath} "$SIDELOG"`);
   assert.match(script, `127.0.0.1:${port}`);
   const { stdout, stderr, status } = spawnSync('bash', ['-e', '-c', `${script}\nwait $PID`], {
     encoding: 'utf8',

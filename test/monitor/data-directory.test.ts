@@ -8,6 +8,7 @@ import * as assert from 'uvu/assert';
 import { summaryRows } from '../../src/cli/status-reports.ts';
 import { connect } from '../../src/client/client.ts';
 import type { Status } from '../../src/monitor/status.ts';
+import { BALLAST_BYTES, BALLAST_PATH } from '../../src/node/disk/space.ts';
 import { serve } from '../support/in-process.ts';
 import { endAll, until } from '../support/sidecar.ts';
 
@@ -28,6 +29,8 @@ test('the size agrees with du, and names the parts that are not records', async 
   mkdirSync(join(dataDir, 'set-aside/one'), { recursive: true });
   writeFileSync(join(dataDir, 'set-aside/one/segment'), randomBytes(3 * MIB));
   writeFileSync(join(dataDir, 'write-journal.a'), randomBytes(4 * MIB));
+  // The server would write the ballast only after ten seconds.
+  writeFileSync(join(dataDir, BALLAST_PATH), randomBytes(BALLAST_BYTES));
   writeFileSync(join(dataDir, 'core'), randomBytes(MIB));
 
   const status = await until(async () => {

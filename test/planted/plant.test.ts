@@ -6,6 +6,7 @@ import { dirname, join } from 'node:path';
 import { build } from 'esbuild';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
+import { skipUnlessInstalled } from '../support/sidecar.ts';
 import { coincidences, undeclaredNames } from './audit.ts';
 import { located, type Patch, planting } from './plant.ts';
 
@@ -116,6 +117,7 @@ test('a name that is not in scope at the place of a patch is reported', async ()
 });
 
 test('a patch whose line was edited is reported if another source has always had the same text', () => {
+  if (!skipUnlessInstalled('git')) return;
   const edited = { 'src/a/late.ts': OTHER, 'src/b/copy.ts': CODE };
   commit({ 'src/a/late.ts': CODE, 'src/b/copy.ts': CODE });
   write(edited);
@@ -126,6 +128,7 @@ test('a patch whose line was edited is reported if another source has always had
 });
 
 test('a patch whose text has really moved is not reported', () => {
+  if (!skipUnlessInstalled('git')) return;
   const split = { 'src/a/late.ts': OTHER, 'src/b/copy.ts': CODE };
   commit({ 'src/a/late.ts': CODE, 'src/b/copy.ts': OTHER });
   write(split);

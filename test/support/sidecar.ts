@@ -2,16 +2,20 @@
 // with their input and output, and what /proc says of a process. Everything is ended and removed at the
 // end of the process, also when a test fails.
 import type { ChildProcess, SpawnOptions } from 'node:child_process';
+import { spawnSync } from 'node:child_process';
 import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import { createServer } from 'node:net';
 import { join } from 'node:path';
 import { BUILT, endAll, exitOf, launch, temporaryFolderIn, whenReady } from './launcher.mjs';
 import { afterPatience, patienceMs } from './patience.mjs';
+import { skipUnless } from './skip.ts';
 
-export { BUILT, endAll, exitOf };
+export { BUILT, endAll, exitOf, skipUnless };
 
 /** No command of the tests takes longer. */
 const RUN_TIMEOUT_MS = 30_000;
+/** Several times the server's slowest periodic timer, so that it only detects a hang, also on an idle machine. */
+const UNTIL_TIMEOUT_MS = 60_000;
 const POLL_MS_MIN = 10;
 const POLL_MS_MAX = 100;
 
@@ -158,8 +162,6 @@ export function residentBytes(pid: number): number | null {
   }
 }
 
-export { skipUnless } from './skip.ts';
-
 /** File descriptors that a process has open; null where there is no /proc. */
 export function openFiles(pid: number): number | null {
   try {
@@ -169,13 +171,19 @@ export function openFiles(pid: number): number | null {
   }
 }
 
-/** Whether a program is on the PATH. */
+/** Whether a program is on the PATH. Python must also run, and be as recent as our library requires. */
 export function hasProgram(name: string): boolean {
+  if (name === 'python3') return spawnSync(name, ['-c', 'import sys; assert sys.version_info >= (3, 8)']).status === 0;
   return (process.env['PATH'] ?? '').split(':').some((folder) => existsSync(join(folder, name)));
 }
 
+/** Returns whether all the programs are there. If they are not, the running test counts as skipped. */
+export function skipUnlessInstalled(...names: string[]): boolean {
+  return names.map((name) => skipUnless(hasProgram(name), `it needs ${name}`)).every(Boolean);
+}
+
 /** Waits until `holds` returns something; for what no event tells. The limit grows with the host's load. */
-export async function until<T>(holds: () => T | null | undefined | false | Promise<T | null | undefined | false>, timeoutMs = 10_000): Promise<T> {
+export async function until<T>(holds: () => T | null | undefined | false | Promise<T | null | undefined | false>, timeoutMs = UNTIL_TIMEOUT_MS): Promise<T> {
   const started = performance.now();
   for (;;) {
     const value = await holds();

@@ -7,7 +7,7 @@ import { type Client, connect } from '../../../src/client/client.ts';
 import { send } from '../../http/support.ts';
 import { blocksOf, readersFolder, runScript } from '../../support/manual.ts';
 import { run, serve } from '../../support/in-process.ts';
-import { endAll, type Server } from '../../support/sidecar.ts';
+import { endAll, type Server, skipUnlessInstalled } from '../../support/sidecar.ts';
 
 const test = suite('features/key-index/server');
 const GUIDE = 'docs/guides/keys.md';
@@ -28,6 +28,7 @@ const http = (path: string, method = 'GET', body?: unknown, headers = {}) =>
 const sidelog = (line: string) => run([...line.split(' '), '--to', server.address]);
 
 test('the commands and the program of the guide do what it says', async () => {
+  if (!skipUnlessInstalled('bash', 'curl')) return;
   const folder = readersFolder();
   writeFileSync(join(folder, 'app.mjs'), blocksOf(GUIDE, 'js')[0]!.replace('127.0.0.1:8400', server.address));
   const later = blocksOf(GUIDE, 'sh', 'Over HTTP and on the command line');

@@ -5,7 +5,7 @@ import { type Client, connect } from '../../../src/client/client.ts';
 import { type Headers, head, Raw, send } from '../../http/support.ts';
 import { blocksOf, readersFolder, runScript } from '../../support/manual.ts';
 import { serve } from '../../support/in-process.ts';
-import { endAll, type Server } from '../../support/sidecar.ts';
+import { endAll, type Server, skipUnlessInstalled } from '../../support/sidecar.ts';
 
 const test = suite('features/key-streams/http');
 const JSON_TYPE = { 'content-type': 'application/json' };
@@ -31,6 +31,7 @@ const statusOf = async (...request: Parameters<typeof http>) => (await http(...r
 const offsetOf = ({ headers }): string => headers.get('stream-next-offset');
 
 test('the commands of the reference print what it says', async () => {
+  if (!skipUnlessInstalled('bash', 'curl')) return;
   const script = blocksOf('docs/reference/streams.md', 'sh', 'Streams under a key')[0]!.replaceAll(
     'localhost:8400',
     server.address,

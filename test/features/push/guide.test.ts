@@ -5,7 +5,7 @@ import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { blocksOf, readersFolder, runScript } from '../../support/manual.ts';
 import { serve } from '../../support/in-process.ts';
-import { endAll, freePort } from '../../support/sidecar.ts';
+import { endAll, freePort, skipUnlessInstalled } from '../../support/sidecar.ts';
 
 const test = suite('push/guide');
 test.after(endAll);
@@ -13,6 +13,7 @@ test.after(endAll);
 const PAGE = 'docs/guides/push.md';
 
 test('its commands print what it says, and its settings file starts a server', async () => {
+  if (!skipUnlessInstalled('bash', 'curl')) return;
   const [serverPort, appPort] = [await freePort(), await freePort()];
   const here = (text: string): string =>
     text.replaceAll('8400', `${serverPort}`).replaceAll('3000', `${appPort}`);

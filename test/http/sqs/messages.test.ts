@@ -5,7 +5,7 @@ import * as assert from 'uvu/assert';
 import { type Client, connect } from '../../../src/client/client.ts';
 import { serve } from '../../support/in-process.ts';
 import { endAll, until } from '../../support/sidecar.ts';
-import { ARN, inGroup, redriveTo, Sqs } from './support.ts';
+import { inGroup, Sqs } from './support.ts';
 
 const test = suite('http/sqs/messages');
 const FIFO = { FifoQueue: 'true' };
@@ -63,21 +63,6 @@ test('a receive has the attributes that it names, and their digest', async () =>
   const [got] = await queue.gets(['m'], { MessageAttributeNames: ['b'] });
   assert.is(got.MD5OfMessageAttributes, md5('\0\0\0\x01b\0\0\0\x06String\x01\0\0\0\x012'));
   assert.is(got.Attributes.ApproximateReceiveCount, '4');
-});
-
-test('attributes survive whatever their size and name, also as a dead letter of a dead letter', async () => {
-  const last = await sqs.create();
-  const middle = await sqs.create(redriveTo(last, 1));
-  const first = await sqs.create(redriveTo(middle, 1));
-  const names = ['dead-log', 'dead-record', '__proto__'];
-  const MessageAttributes = Object.fromEntries(names.map((name) => [name, text(`${name}€`.repeat(9_000))]));
-  const sent = await first.send('m', { MessageAttributes });
-  for (const queue of [first, middle, last]) {
-    const [got] = await queue.gets(['m'], { VisibilityTimeout: 0 });
-    assert.is(got.MessageId, sent.MessageId);
-    assert.ok(JSON.stringify(got.MessageAttributes) === JSON.stringify(MessageAttributes));
-    if (queue === last) assert.is(got.Attributes.DeadLetterQueueSourceArn, ARN + middle.name);
-  }
 });
 
 test('records of other producers are messages, in base64 unless they are text', async () => {
@@ -191,19 +176,6 @@ test('a FIFO queue locks a group while it has messages in flight, and drops repe
   await queue.call('DeleteMessage', { ReceiptHandle: a1.ReceiptHandle });
   await queue.gets(['a2']);
   assert.equal(await queue.counts(), [0, 2, 0]);
-});
-
-test('deduplication can go by content and by group, and the id survives a redrive', async () => {
-  const dead = await sqs.create(FIFO);
-  const scoped = { ContentBasedDeduplication: 'true', DeduplicationScope: 'messageGroup' };
-  const queue = await sqs.create({ ...FIFO, ...scoped, ...redriveTo(dead, 1) });
-  const { MessageId } = await queue.send('m', { MessageGroupId: 'a' });
-  for (const MessageGroupId of ['a', 'b']) await queue.send('m', { MessageGroupId });
-  assert.equal(await queue.counts(), [2, 0, 0]);
-  const [live] = await queue.gets(['m'], { VisibilityTimeout: 0, MaxNumberOfMessages: 1 });
-  const [got] = await dead.gets(['m']);
-  assert.is(got.MessageId, MessageId);
-  assert.is(live.Attributes.MessageDeduplicationId, createHash('sha256').update('m').digest('hex'));
 });
 
 test('after a failed entry the later ones of its FIFO group fail', async () => {

@@ -1,6 +1,7 @@
 // Inputs and results pass between the TypeScript and Python libraries.
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
+import { skipUnlessInstalled } from '../../../support/sidecar.ts';
 import { drain, failureOf, stopAll } from '../queues.ts';
 import { startBoth, VALUES } from './both.ts';
 
@@ -8,6 +9,7 @@ const test = suite('client/tasks/languages/jobs');
 test.after.each(stopAll);
 
 test('each language runs the jobs of the other and reads its results', async () => {
+  if (!skipUnlessInstalled('python3')) return;
   const { queue, echo, python } = await startBoth();
   const ids = (await python('enqueue', 'echo', VALUES, {})).map(({ id }) => id);
   await drain(queue);

@@ -7,7 +7,7 @@ import { type Client, connect } from '../../../../src/client/client.ts';
 import { readAll, withClient } from '../../../support/clients.ts';
 import { TestCluster, transferLeader } from '../../../support/cluster.ts';
 import { run, serve } from '../../../support/in-process.ts';
-import { endAll, freeAddress, temporaryFolder, until } from '../../../support/sidecar.ts';
+import { endAll, freeAddress, skipUnless, temporaryFolder, until } from '../../../support/sidecar.ts';
 import { hasTerminal, onTerminal } from '../../../support/terminal.ts';
 
 const test = suite('a forward into a compacted log, on real servers');
@@ -102,7 +102,7 @@ test('compressed batches are unpacked, and the commands that can revive values s
     assert.equal(await contents(client, 'customers'), ['ada=aaaaaaaa', 'ada=null']);
     await until(async () => (await client.forwards.status('orders')).compactedTarget, TIMEOUT_MS);
   });
-  if (hasTerminal) {
+  if (skipUnless(hasTerminal, 'it needs script')) {
     const { screen } = await onTerminal(['forward', 'list', '--to', address]);
     assert.match(screen, 'the compacted log customers lacks records of orders (1 dead');
   }

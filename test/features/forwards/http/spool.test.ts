@@ -4,7 +4,7 @@ import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { connect } from '../../../../src/client/client.ts';
 import { run, serve } from '../../../support/in-process.ts';
-import { endAll, freePort, until } from '../../../support/sidecar.ts';
+import { endAll, freePort, skipUnless, until } from '../../../support/sidecar.ts';
 import { hasTerminal, onTerminal } from '../../../support/terminal.ts';
 import { ask, drained, fileWith, Receiver, recordsOf, statusOf } from './support.ts';
 
@@ -128,7 +128,7 @@ test('the list is a table at a terminal and JSON in a pipe, and no secret shows 
   assert.equal(Object.keys(pages[0].json.forwards[0]), Object.keys(rows[0]));
   const shown = [stdout, server.output.stderr, ...pages.map(({ text }) => text)];
   assert.not.match(shown.join(), SECRET);
-  if (!hasTerminal) return;
+  if (!skipUnless(hasTerminal, 'it needs script')) return;
   const { screen } = await onTerminal(['forward', 'list', '--to', server.address]);
   assert.match(screen, /^stuck +stuck +(retrying|sending) +0 +8 +\d+s +0 +0 +http:/m);
   assert.match(screen, /^stuck: .*401.*no such key: \[hidden\]/m);
