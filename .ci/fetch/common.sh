@@ -1,6 +1,7 @@
 # Fetches what the checks need. Programs that only judge the project go into a cache folder outside the tree (the
 # same as in cache.mjs). Each fetch_NAME does nothing if the thing is there, and fails if it is not there afterwards.
 cache=${SIDELOG_CI_CACHE:-${XDG_CACHE_HOME:-$HOME/.cache}/sidelog-ci}
+node20=$cache/node20/node_modules/node/bin/node
 node26=$cache/node_modules/node/bin/node
 schemathesis_version=4.32.5
 ruff_version=0.17.8
@@ -23,13 +24,14 @@ install_packages() {
 }
 
 # PROGRAM:PACKAGE. A browser for the dashboard, a FUSE file system for the lock, shells for their completions,
-# the compilers of the clients in other languages, a Kafka client, and the linter of shell scripts.
+# the compilers of the clients in other languages, a Kafka client, the linter of shell scripts, and Alpine's
+# commands.
 debian_programs=(chromium:chromium bindfs:bindfs zsh:zsh fish:fish curl:curl openssl:openssl ip:iproute2
   script:bsdutils python3:python3-venv cc:gcc go:golang-go javac:default-jdk-headless rustc:rustc mvn:maven
-  kcat:kcat shellcheck:shellcheck)
+  kcat:kcat shellcheck:shellcheck git:git busybox:busybox)
 
 # What most tests expect of a developer's machine.
-basics=(curl openssl ip script python3 cc)
+basics=(curl git openssl ip script python3 cc)
 
 # `fetch` runs these one at a time, because they use apt or others build on them. The rest run side by side.
 fetched_first=(postgresql promtool webservers codegen debezium recipes node26 containers guest runtimes)
@@ -113,6 +115,11 @@ fetch_emulators() {
   [[ -d $folder/node_modules/azurite ]] || npm_into "$folder" --ignore-scripts azurite@3.37.0 || return
   [[ -x $folder/bin/fake-gcs-server ]] ||
     GOBIN=$folder/bin timeout -k 10 1500 nice go install github.com/fsouza/fake-gcs-server@v1.56.1
+}
+
+# The oldest version that package.json allows.
+fetch_node20() {
+  [[ -x $node20 ]] || npm_into "$cache/node20" node@20.19.0
 }
 
 fetch_node26() {
