@@ -18,41 +18,24 @@ function withPorts(script, served, first) {
 
 test('its commands work in their order, and its last one stops what they have started', async () => {
   if (!skipUnless(hasProgram('curl'), 'it needs curl')) return;
-  const server = await serve({ args: ['--kafka'] });
+  const server = await serve();
   const folder = readersFolder();
   const [program] = blocksOf('README.md', 'js');
   writeFileSync(join(folder, 'app.mjs'), program);
-  const [first, edge, log, kafka, workers, ...rest] = blocksOf('README.md', 'sh');
-  const stop = rest.pop();
-  const hasKcat = skipUnless(hasProgram('kcat'), 'its Kafka example needs kcat');
-  const steps = [
-    first,
-    `{ ${edge} } > mirrored\n`,
-    log,
-    ...(hasKcat ? [kafka, 'sidelog consume orders --position billing\n'] : []),
-    'node app.mjs\n',
-    `{ ${workers} } > worked\n`,
-    'until grep -q rice worked; do kill -0 $!; sleep 0.1; done\n',
-    ...rest,
-    'sidelog consume default\n',
-    stop,
-  ];
+  const [, stop] = /To stop these examples, run `(.*)`/.exec(readFileSync('README.md', 'utf8'));
+  const steps = [...blocksOf('README.md', 'sh'), 'node app.mjs\n', stop];
   const script = withPorts(steps.join(''), server.address.split(':')[1], await freePort(11));
   const result = await runScript(script, folder, { SIDELOG_TO: server.address });
   assert.is(result.code, 0, result.stderr);
   assert.match(result.stdout, /"records":\[\{"offset":0,.*"value":"hello"/);
-  assert.match(readFileSync(join(folder, 'mirrored'), 'utf8'), /^hello\n/);
-  assert.match(result.stdout, promisedBy(program));
-  assert.match(result.stdout, /^Hi$/m);
-  assert.match(result.stdout, '\ntea\nrice\n');
-  assert.match(result.stdout, /^Porto$/m);
-  if (hasKcat) assert.match(result.stdout, '\nPorto\nsalt\n');
-  assert.match(result.stdout, '\nhello\n21.5\n');
+  assert.equal(result.stdout.match(/^(tea|rice|salt)$/gm), ['tea', 'rice', 'salt']);
+  for (const name of ['n1', 'n2', 'n3']) assert.match(result.stdout, `"node":"${name}"`);
+  assert.ok(result.stdout.endsWith(promisedBy(program)), result.stdout);
   assert.not(result.leftRunning);
 });
 
 test('CI runs the test command that it names', () => {
-  const [command] = /^npm test\b/m.exec(readFileSync('README.md', 'utf8'));
+  const [, command] = /^npm ci && (npm test)\b/m.exec(readFileSync('README.md', 'utf8'));
   assert.match(readFileSync('.ci/run', 'utf8'), new RegExp(`^step .* ${command}( \\|\\| finish)?$`, 'm'));
 });
 
