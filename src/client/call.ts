@@ -21,6 +21,8 @@ import type { ClientMachine } from './connection/machine.ts';
 import { parseUid, TIMER_MS_MAX } from './options.ts';
 import type { ReadStart } from './options.ts';
 import type { AnswerSink } from './connection/pending.ts';
+import { Ticket, type Transmitter } from './connection/send-lane.ts';
+import { sendOrderOf } from './connection/send-order.ts';
 import { Retry } from './retry.ts';
 import type { Receipt, ServerFeatures } from './types.ts';
 import { clearTimeout, performance, setTimeout } from './timers.ts';
@@ -238,6 +240,12 @@ const CANCEL_MS = 2_000;
 /** A shorter timeout says nothing about the node's health. */
 const STALL_MS_MIN = 1_000;
 /**
+ * A queued append fails early if its remaining time is less than this many transits of the link, but at most this share
+ * of its timeout. If it were sent, it would probably time out with an unknown outcome.
+ */
+const LATE_TRANSITS = 3;
+const LATE_SHARE_MAX = 1 / 8;
+/**
  * Writes that may be resent while the old node still has them. A late copy of another write could undo a newer one:
  * PUT_POSITION would move a position back, and INIT_PRODUCER would fence the producer.
  */
@@ -275,7 +283,7 @@ export function call<T>(link: Link, spec: CallSpec<T>): Promise<T> {
   return forCaller(new Promise<T>((resolve, reject) => new Call(link, spec, resolve, reject)), spec.log);
 }
 
-class Call<T> implements AnswerSink, Expiring, LinkListener {
+class Call<T> implements AnswerSink, Expiring, LinkListener, Transmitter {
   readonly #link: Link;
   readonly #spec: CallSpec<T>;
   readonly #resolve: (value: T) => void;
@@ -283,6 +291,8 @@ class Call<T> implements AnswerSink, Expiring, LinkListener {
   #deadline: Deadline;
   #deadlineSlot: number;
   readonly #entry: ListenerEntry<LinkListener>;
+  /** Null for a request that bypasses the send queue. */
+  readonly #ticket: Ticket | null = null;
   readonly #onAbort: (() => void) | null = null;
   #retry: Retry | null = null;
   #cancelTimer: NodeJS.Timeout | null = null;
@@ -291,7 +301,7 @@ class Call<T> implements AnswerSink, Expiring, LinkListener {
   /** Where the request is open, and under which id. */
   #machine: ClientMachine | null = null;
   #id = 0;
-  /** Between two attempts, until there is a connection. */
+  /** The next attempt waits for a connection, or in the send queue. */
   #isWaiting = false;
   #isDone = false;
   #onDone: ((error: ProtocolError | null) => void) | null = null;
@@ -311,6 +321,8 @@ class Call<T> implements AnswerSink, Expiring, LinkListener {
     this.#deadline = link.deadlines.after(Math.min(TIMER_MS_MAX, spec.timeoutMs));
     this.#deadlineSlot = this.#deadline.add(this);
     this.#entry = link.addRequest(this);
+    const order = sendOrderOf(spec.op);
+    if (order !== null && spec.log !== undefined) this.#ticket = new Ticket(this, order, spec.log, spec.tail?.length ?? 0);
     if (spec.signal != null) {
       this.#onAbort = () => this.#cancel();
       spec.signal.addEventListener('abort', this.#onAbort);
@@ -326,7 +338,12 @@ class Call<T> implements AnswerSink, Expiring, LinkListener {
   }
 
   linkReady(): void {
-    if (this.#isWaiting) this.#attempt();
+    if (this.#isWaiting && this.#ticket === null) this.#attempt();
+  }
+
+  linkLost(): void {
+    if (!this.#isWaiting || this.#spec.retry !== 'never') return;
+    this.#fail(new LocalError(LocalCode.CONNECTION_LOST, 'the connection ended before the request was sent', 'none'));
   }
 
   linkFailed(error: ProtocolError): void {
@@ -342,6 +359,7 @@ class Call<T> implements AnswerSink, Expiring, LinkListener {
   }
 
   answer(_tag: number, frame: FrameReader, more: boolean): void {
+    if (!more && this.#ticket !== null) this.#link.sendQueue.answered(this.#ticket);
     if (this.#isDone) return;
     if (!more) this.#machine = null;
     const r = new Reader(frame.buffer, frame.start, frame.end);
@@ -353,6 +371,7 @@ class Call<T> implements AnswerSink, Expiring, LinkListener {
   }
 
   lost(_tag: number, error: ProtocolError): void {
+    if (this.#ticket !== null) this.#link.sendQueue.answered(this.#ticket);
     if (this.#isDone) return;
     this.#machine = null;
     this.#wasLost = true;
@@ -368,12 +387,30 @@ class Call<T> implements AnswerSink, Expiring, LinkListener {
     if (this.#link.isClosed) return this.#fail(new LocalError(LocalCode.CLIENT_CLOSED, 'the client was closed', 'none'));
     if (this.#spec.signal?.aborted) return this.#fail(new ProtocolError(ErrorCode.CANCELED));
     const machine = this.#link.machine;
-    this.#isWaiting = machine === null;
+    this.#isWaiting = true;
     if (machine === null && this.#spec.retry === 'never') {
       const why = this.#link.whyDown();
       return this.#fail(new LocalError(LocalCode.CONNECT_FAILED, why.message, 'none', why));
     }
-    if (machine === null) return;
+    if (this.#ticket !== null) this.#link.sendQueue.submit(this.#ticket);
+    else if (machine !== null) this.transmit(machine);
+  }
+
+  transmit(machine: ClientMachine): boolean {
+    this.#isWaiting = false;
+    if (this.#isTooLateToSend()) this.#timeOut();
+    else this.#write(machine);
+    return !this.#isDone;
+  }
+
+  #isTooLateToSend(): boolean {
+    const ticket = this.#ticket;
+    if (ticket === null || !ticket.wasDelayed) return false;
+    const transitsMs = ticket.order === 'append' ? LATE_TRANSITS * this.#link.sendQueue.transitMs : 0;
+    return this.#deadline.remainingMs(performance.now()) <= Math.min(transitsMs, LATE_SHARE_MAX * this.#spec.timeoutMs);
+  }
+
+  #write(machine: ClientMachine): void {
     const { op, tail, feature } = this.#spec;
     const server = machine.server!;
     if (this.#isInDoubt && server.clusterId !== this.#clusterId && traitsOf(op).effect !== 'none') {
@@ -415,6 +452,11 @@ class Call<T> implements AnswerSink, Expiring, LinkListener {
     const goesToNewLog = this.#spec.followLog?.(error) === true && !this.#isInDoubt;
     const mayRetry = goesToNewLog || (error.retriable && (this.#spec.retry === 'always' || !error.outcomeUnknown));
     if (!mayRetry || this.#spec.retry === 'never') return this.#fail(error);
+    if (this.#ticket?.order === 'append') {
+      // A full log gets room through trims, positions and settlements, so these must not wait for its retries.
+      if (error.status === ErrorCode.STORAGE_FULL) this.#link.sendQueue.forfeitPlace(this.#ticket);
+      else this.#link.sendQueue.pause(this.#ticket);
+    }
     this.#retry ??= new Retry(this.#link.random);
     this.#retryTimer = setTimeout(() => this.#attempt(), this.#retry.nextMs(error, this.#link));
   }
@@ -427,7 +469,7 @@ class Call<T> implements AnswerSink, Expiring, LinkListener {
   }
 
   expire(): void {
-    const machine = this.#machine, lastError = this.#lastError, spec = this.#spec;
+    const machine = this.#machine, spec = this.#spec;
     // On a slow link, the response to a read is still arriving, or waits behind another one.
     const isRead = traitsOf(spec.op).effect === 'none' || spec.op === Op.CLAIM;
     if (isRead && this.#link.extendsReads && machine?.isReceivingSlowly(performance.now() - spec.timeoutMs)) {
@@ -436,17 +478,23 @@ class Call<T> implements AnswerSink, Expiring, LinkListener {
       this.#deadlineSlot = this.#deadline.add(this);
       return;
     }
+    this.#timeOut();
+  }
+
+  #timeOut(): void {
+    const machine = this.#machine, lastError = this.#lastError, spec = this.#spec;
     // It may still have no effect, so the server is asked to cancel it. The answer finds isDone set.
     if (machine !== null) machine.about(Op.CANCEL, this.#id, (w) => cancelRequest.write(w, {}));
     // Between two attempts the last refusal tells more than a time-out.
     if (machine === null && lastError !== null && lastError.status > 0 && !this.#wasLost) return this.#fail(lastError);
+    if (machine === null && lastError === null && this.#link.machine !== null) return this.#fail(notSent(spec));
     const why = lastError ?? (machine === null ? this.#link.whyDown() : undefined);
     const message = `${opName(spec.op)} was not done in ${spec.timeoutMs} ms${why === undefined ? '' : `: ${why.message}`}`;
     const mayHaveArrived = machine !== null || this.#isInDoubt;
     const isUnknown = mayHaveArrived && traitsOf(spec.op).effect !== 'none';
     this.#fail(new LocalError(LocalCode.TIMED_OUT, message, isUnknown ? 'unknown' : 'none', why));
-    // After an earlier failure, the last attempt may have had only a part of the time.
-    if (lastError === null && spec.timeoutMs >= STALL_MS_MIN) this.#reportStall(spec.timeoutMs);
+    // After an earlier failure or a wait in the queue, the last attempt may have had only a part of the time.
+    if (lastError === null && this.#ticket?.wasDelayed !== true && spec.timeoutMs >= STALL_MS_MIN) this.#reportStall(spec.timeoutMs);
   }
 
   #fail(last: ProtocolError): void {
@@ -467,5 +515,11 @@ class Call<T> implements AnswerSink, Expiring, LinkListener {
     if (this.#cancelTimer !== null) clearTimeout(this.#cancelTimer);
     if (this.#onAbort !== null) this.#spec.signal?.removeEventListener('abort', this.#onAbort);
     this.#link.removeRequest(this.#entry);
+    if (this.#ticket !== null) this.#link.sendQueue.withdraw(this.#ticket);
   }
+}
+
+function notSent({ op, timeoutMs }: CallSpec<unknown>): ProtocolError {
+  const message = `${opName(op)} waited behind earlier appends for too long to finish in ${timeoutMs} ms; it was not sent, and nothing was stored`;
+  return new LocalError(LocalCode.TIMED_OUT, message, 'none');
 }

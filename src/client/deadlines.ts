@@ -28,6 +28,11 @@ export class Deadline {
     return !this.#isOver && startMs === this.#startMs && timeoutMs === this.#timeoutMs;
   }
 
+  /** Returns 0 once the timer has fired, which can be slightly early. */
+  remainingMs(nowMs: number): number {
+    return this.#isOver ? 0 : this.#startMs + this.#timeoutMs - nowMs;
+  }
+
   /** Returns the slot to pass to `remove`. */
   add(request: Expiring): number {
     this.#openCount++;

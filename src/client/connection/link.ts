@@ -12,6 +12,7 @@ import { callBack, ErrorCode, LocalCode, LocalError } from '../errors.ts';
 import { Failover } from './failover.ts';
 import { type ListenerEntry, Listeners } from './listeners.ts';
 import type { ClientMachine, MachineConfig } from './machine.ts';
+import { SendQueue } from './send-queue.ts';
 import { Backoff } from '../retry.ts';
 import type { TlsSource } from './tls-files.ts';
 import type { ConnectionState, ServerInfo } from '../types.ts';
@@ -73,7 +74,7 @@ export interface LinkListener {
 }
 
 /** Where a producer or subscription sends: over the client's link, or by a route of its own (routes.ts). */
-export type Way = Readonly<Pick<Link, 'machine' | 'add' | 'remove' | 'leave'>>;
+export type Way = Readonly<Pick<Link, 'machine' | 'sendQueue' | 'add' | 'remove' | 'leave'>>;
 
 export class Link {
   /** The connection that takes requests, when there is one. */
@@ -82,6 +83,7 @@ export class Link {
   server: ServerInfo | null = null;
   readonly random: () => number;
   readonly deadlines = new Deadlines();
+  readonly sendQueue = new SendQueue();
   /** close() was called: nothing new may begin, what has begun goes on. */
   isClosing = false;
   isClosed = false;
@@ -111,6 +113,7 @@ export class Link {
   #acceptsNewCluster = false;
   #retryTimer: NodeJS.Timeout | null = null;
   #attemptTimer: NodeJS.Timeout | null = null;
+  #attemptStartMs = 0;
   #isUnref = false;
   readonly #ticker: NodeJS.Timeout;
 
@@ -204,6 +207,7 @@ export class Link {
     clearInterval(this.#ticker);
     if (this.#retryTimer !== null) clearTimeout(this.#retryTimer);
     this.machine = null;
+    this.sendQueue.disconnected();
     this.#tellFailed(why);
     await Promise.all([...this.#living].map((connection) => connection.leave()));
     this.#clearAttempt();
@@ -270,6 +274,7 @@ export class Link {
     const config = { ...machine, clusterId, silenceMs: hasOthers ? SILENCE_MS : Number.POSITIVE_INFINITY };
     const connection = new Connection(this.#target, tls?.(), config, this.#events);
     this.#current = connection;
+    this.#attemptStartMs = performance.now();
     this.#living.add(connection);
     const timeoutMs = hasOthers ? Math.min(connectTimeoutMs, ATTEMPT_MS * 2 ** Math.min(10, this.#backoff.attempt)) : connectTimeoutMs;
     this.#attemptTimer = setTimeout(() => {
@@ -292,6 +297,7 @@ export class Link {
       this.#clusterId = unpooled(Buffer.from(server.clusterId, 'hex'));
       if (this.isClosed) return;
       this.machine = connection.machine;
+      this.sendQueue.connected(connection.machine, performance.now() - this.#attemptStartMs);
       this.#tellState({ event: 'ready', address: addressOf(this.#target), server });
       for (const listener of [...this.#listeners]) {
         // A listener may have ended the connection.
@@ -323,6 +329,7 @@ export class Link {
     this.#current = null;
     if (this.machine === null) return;
     this.machine = null;
+    this.sendQueue.disconnected();
     for (const listener of [...this.#listeners]) listener.linkLost?.();
   }
 

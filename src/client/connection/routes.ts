@@ -7,6 +7,7 @@ import type { ProtocolError } from '../../wire/errors.ts';
 import type { Link, LinkListener, Way } from './link.ts';
 import type { LogAdmin } from '../logs.ts';
 import type { ClientMachine } from './machine.ts';
+import type { SendQueue } from './send-queue.ts';
 import type { ClusterDescription } from '../types.ts';
 import { performance, queueMicrotask, setTimeout } from '../timers.ts';
 
@@ -102,6 +103,10 @@ class Route implements Way {
     this.machine = home.machine;
     this.log = log;
     this.turn = turn;
+  }
+
+  get sendQueue(): SendQueue {
+    return this.#preferred?.machine === this.machine ? this.#preferred.sendQueue : this.#home.sendQueue;
   }
 
   /** To be called once, when the route is made. */

@@ -10,7 +10,7 @@ import { bytesOf, checkNumber, refused } from '../../wire/record.ts';
 import { uidFor } from '../call.ts';
 import type { ClientContext } from '../call.ts';
 import { invoke } from '../invoke.ts';
-import { checkBatch, checkName, checkOptions, LOG_UID, viewOf, whole, yesOrNo } from '../options.ts';
+import { checkBatch, checkName, checkOptions, LOG_UID, whole, yesOrNo } from '../options.ts';
 import type { Checks } from '../options.ts';
 import type { RecordInput } from '../types.ts';
 
@@ -117,7 +117,8 @@ export class Origins {
       origin: checkOrigin(origin),
       expected: expected === null ? NONE : checkNumber('expected', expected),
       next: checkNumber('next', next),
-      check: viewOf(bytesOf('check', check)),
+      // The request may wait in the send queue while the caller reuses its buffer.
+      check: Buffer.from(bytesOf('check', check)),
       fence,
     };
     const tail = batch === null ? undefined : checkBatch(batch);

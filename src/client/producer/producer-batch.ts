@@ -37,6 +37,8 @@ export class ProducerBatch {
   /** −1 until it is sealed. */
   seq = -1;
   isSealed = false;
+  /** In the state `sent`: the batch is still in the client's send queue. */
+  isQueued = false;
   /** How often it was sent. */
   sendings = 0;
   error: ProtocolError | null = null;
@@ -59,7 +61,7 @@ export class ProducerBatch {
 
   /** False only if it was never sent, or every sending was refused without effect. */
   get mayBeStored(): boolean {
-    return this.wasInDoubt || this.state === 'sent' || this.state === 'acked';
+    return this.wasInDoubt || (this.state === 'sent' && !this.isQueued) || this.state === 'acked';
   }
 
   /** Takes the compressed records if they are smaller; null = they could not be compressed. */

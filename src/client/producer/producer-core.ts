@@ -211,6 +211,17 @@ export class ProducerCore {
     if (this.mode === 'settling' && this.inFlight === 0) this.#settle(nowMs);
   }
 
+  /** Takes back a batch that has not left the send queue. It is sent again when the batches in flight are answered. */
+  recall(batch: ProducerBatch, nowMs: number): void {
+    if (batch.state !== 'sent') return;
+    batch.state = 'waiting';
+    batch.sendings -= 1;
+    this.inFlight -= 1;
+    this.#findNextToSend();
+    if (this.mode === 'open') this.mode = 'settling';
+    if (this.mode === 'settling' && this.inFlight === 0) this.#settle(nowMs);
+  }
+
   /** Gives up batches that were not delivered in time. */
   expire(nowMs: number): void {
     const at = this.expiresAtMs;

@@ -17,6 +17,8 @@ import { aboutLog, asRetriable, callBack, forCaller, LocalCode, LocalError, tooL
 import type { Link, LinkListener, Way } from '../connection/link.ts';
 import { parseUid, TIMER_MS_MAX } from '../options.ts';
 import type { AnswerSink } from '../connection/pending.ts';
+import type { ClientMachine } from '../connection/machine.ts';
+import { type BatchOwner, BatchRequest } from './batch-request.ts';
 import { receiptOf } from './producer-batch.ts';
 import type { ProducerBatch } from './producer-batch.ts';
 import { ProducerCore } from './producer-core.ts';
@@ -61,6 +63,9 @@ export class Producer {
   readonly #settings: ProducerSettings;
   readonly #core: ProducerCore;
   readonly #retry: Retry;
+  readonly #owner: BatchOwner;
+  /** The latest request of each batch that is not done. */
+  readonly #requests = new Map<ProducerBatch, BatchRequest>();
   /** It names only its log, so it continues in a new log of that name. */
   readonly #followsLog: boolean;
   #uid: Buffer | undefined;
@@ -82,7 +87,7 @@ export class Producer {
     this.#options = options;
     this.#losses = new Losses(log);
     this.#settings = settingsOf(options);
-    this.#sink.resends = this.#settings.isIdempotent;
+    this.#owner = { log, resends: this.#settings.isIdempotent, ...this.#requestEvents };
     this.#followsLog = !this.#settings.isIdempotent && !this.#settings.isInOrder && !options.fence && options.logUid === undefined;
     if (this.#followsLog) this.#uid = pins.forAppend(log);
     else this.#uid = options.logUid === undefined ? pins.get(log) : parseUid(options.logUid);
@@ -213,6 +218,7 @@ export class Producer {
     const { log } = this;
     const asked = call(this.#link, {
       op: Op.INIT_PRODUCER,
+      log,
       write: (w, grease) => initProducerRequest.write(w, { log, name, logUid: this.#uid }, grease),
       read: (r) => initProducerResponse.read(r),
       // Each INIT_PRODUCER gives a new epoch and only the last one is used, so a second request is harmless.
@@ -246,7 +252,15 @@ export class Producer {
       if (this.#pauseTimer === null) this.#core.resume();
       this.#pumpSoon();
     },
-    linkLost: () => this.#core.disconnected(),
+    linkLost: () => {
+      this.#core.disconnected();
+      // On the next connection, the queued batches would overtake those that must be sent again.
+      for (const [batch, request] of this.#requests) {
+        if (!batch.isQueued) continue;
+        request.withdraw();
+        this.#core.recall(batch, now());
+      }
+    },
     linkFailed: (error) => {
       // Other failures may pass before the delivery time is over, and the link keeps connecting.
       if (!this.#link.isClosed) return;
@@ -261,8 +275,8 @@ export class Producer {
     },
   };
 
-  readonly #sink: AnswerSink & { resends: boolean } = {
-    resends: false,
+  readonly #requestEvents: Pick<BatchOwner, 'write' | 'answer' | 'lost'> = {
+    write: (machine, batch, sink) => this.#write(machine, batch, sink),
     answer: (ordinal, frame) => this.#answered(ordinal, frame),
     lost: (ordinal, error) => {
       this.#core.refuse(ordinal, error, now());
@@ -288,7 +302,11 @@ export class Producer {
   }
 
   readonly #port: ProducerPort = {
-    transmit: (batch) => this.#transmit(batch),
+    transmit: (batch) => {
+      const request = new BatchRequest(this.#owner, batch, this.#way.sendQueue);
+      this.#requests.set(batch, request);
+      request.submit();
+    },
     pack: (batch) => {
       void compress(this.#settings.compression, batch.bytes.subarray(BATCH_HEADER_SIZE)).then(
         (packed) => this.#core.packed(batch, packed),
@@ -310,18 +328,22 @@ export class Producer {
     acked: (batch, receipt) => this.#acked(batch, receipt),
     failed: (batch, error) => {
       const { onError } = this.#options;
+      this.#requests.get(batch)?.withdraw();
+      this.#requests.delete(batch);
       batch.reject(error);
       if (!batch.isAwaited && onError !== undefined) callBack(() => onError(withoutStack(aboutLog(error, this.log))));
       this.#losses.add(error, batch.isAwaited || onError !== undefined);
     },
   };
 
-  #transmit(batch: ProducerBatch): void {
-    const machine = this.#way.machine!;
+  #write(machine: ClientMachine, batch: ProducerBatch, sink: AnswerSink): boolean {
     const { maxBatch } = machine.server!;
     // An earlier server accepted more. A frame too large for this one would end the connection.
-    if (batch.bytes.length > maxBatch) return this.#core.refuse(batch.ordinal, tooLarge(batch.bytes.length, maxBatch), now());
-    const at = machine.begin(Op.PRODUCE, this.#sink, batch.ordinal);
+    if (batch.bytes.length > maxBatch) {
+      sink.lost(batch.ordinal, tooLarge(batch.bytes.length, maxBatch));
+      return false;
+    }
+    const at = machine.begin(Op.PRODUCE, sink, batch.ordinal);
     produceRequest.write(
       machine.output.writer,
       {
@@ -336,9 +358,11 @@ export class Producer {
       machine.grease(),
     );
     machine.finish(at, batch.bytes);
+    return true;
   }
 
   #acked(batch: ProducerBatch, receipt: Receipt): void {
+    this.#requests.delete(batch);
     this.#pins.acked(this.log, this.#uid, receipt);
     this.ackedRecords += batch.count;
     this.ackedBatches += 1;
