@@ -199,6 +199,8 @@ export class Leases {
   readonly #requests: GroupRequests;
   readonly #events: LeaseEvents;
   readonly #held = new TransientSet<Lease>();
+  /** The leases of finished jobs whose settlements are unanswered. Their loss is not reported from here. */
+  readonly #settling = new TransientSet<Lease>();
   #ticker: NodeJS.Timeout | null = null;
   #tickMs = 0;
   #extension: Promise<void> | null = null;
@@ -236,8 +238,13 @@ export class Leases {
     return leases;
   }
 
-  remove(lease: Lease): void {
-    this.#held.delete(lease);
+  /** From now on, the lease is extended only while its settlement waits for queued appends. */
+  finish(lease: Lease): void {
+    if (this.#held.delete(lease)) this.#settling.add(lease);
+  }
+
+  settled(lease: Lease): void {
+    this.#settling.delete(lease);
   }
 
   /** Extends the lease if an extension is due. Resolves when the response arrives or the request fails. */
@@ -322,6 +329,7 @@ export class Leases {
   loseAll(why: string): void {
     for (const lease of this.#held) this.lose(lease, why);
     this.#held.clear();
+    this.#settling.clear();
   }
 
   lose(lease: Lease, why: string): void {
@@ -351,7 +359,7 @@ export class Leases {
   }
 
   #tick(): void {
-    if (this.#held.size === 0) this.#stopTicking();
+    if (this.#held.size === 0 && this.#settling.size === 0) this.#stopTicking();
     this.#check();
   }
 
@@ -362,6 +370,9 @@ export class Leases {
       // A lost lease is still extended. If that succeeds, a handler that ignores its signal keeps the record.
       this.#loseIfOver(lease, nowMs);
       if (nowMs >= lease.extendAtMs || this.#isUntied) due.push(lease);
+    }
+    if (this.#requests.delaysSettlements) {
+      for (const lease of this.#settling) if (nowMs >= lease.extendAtMs || this.#isUntied) due.push(lease);
     }
     if (due.length > 0) this.#extension ??= this.#extendOnSchedule(due, nowMs);
   }
@@ -395,7 +406,7 @@ export class Leases {
           lease.isCanceled ||= outcome === 'already-settled' && lease.loss === null;
           if (isLate) lease.timeOut();
           else this.lose(lease, WHY_LOST[outcome]);
-        }
+        } else this.#settling.delete(lease);
       }
     } catch (error) {
       this.#events.failed(error as ProtocolError);

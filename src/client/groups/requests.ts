@@ -1,6 +1,6 @@
-// Sends CLAIM, SETTLE and EXTEND for one group. Each request is written to the connection before its method
-// returns, so requests made in the same event loop turn are sent together. All three are retried after any
-// transient failure. If the response to a claim is lost, the claim ends when its lease expires.
+// Sends CLAIM, SETTLE and EXTEND for one group. Unless it must wait for queued appends, each request is written to
+// the connection before its method returns, so requests made in the same event loop turn are sent together. All three
+// are retried after any transient failure. If the response to a claim is lost, the claim ends when its lease expires.
 import { OUTCOME_NAMES } from '../../wire/groups/described-groups.ts';
 import { FieldError, nullIf } from '../../wire/errors.ts';
 import * as wire from '../../wire/groups/groups.ts';
@@ -53,6 +53,11 @@ export class GroupRequests {
     this.#workerName = workerName;
     this.log = checkName('log', log);
     this.group = checkName('group', group);
+  }
+
+  /** True while settlements may be waiting for the client's queued appends. */
+  get delaysSettlements(): boolean {
+    return this.#context.link.sendQueue.delaysProgress;
   }
 
   /** Resolves with null if `signal` has ended the wait. */

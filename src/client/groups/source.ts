@@ -60,12 +60,18 @@ export class Source {
 
   /** Queues a settlement for the next `sendSettlements`. */
   settle(lease: Lease, { action, delayMs, error, result }: Omit<Settlement, 'token'>): void {
-    this.leases.remove(lease);
+    this.leases.finish(lease);
     this.#owed.push({ token: lease.token, action, delayMs, error, result, lease });
   }
 
   async sendSettlements(): Promise<void> {
-    let settlements = this.#owed.splice(0);
+    const settlements = this.#owed.splice(0);
+    await this.#send(settlements);
+    for (const { lease } of settlements) this.leases.settled(lease);
+  }
+
+  async #send(owed: readonly OwedSettlement[]): Promise<void> {
+    let settlements = owed;
     for (;;) {
       try {
         const outcomes = await this.requests.settle(settlements);

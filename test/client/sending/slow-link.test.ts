@@ -7,7 +7,7 @@ import { APPEND_IF } from '../../../src/wire/operations/keys.ts';
 import { buildBatch } from '../../../src/wire/batch.ts';
 import { readValues, withClient } from '../../support/clients.ts';
 import { serve } from '../../support/in-process.ts';
-import { endAll } from '../../support/sidecar.ts';
+import { endAll, until } from '../../support/sidecar.ts';
 import { errorOf } from '../support.ts';
 import { type HeldLink, withHeldLink } from './held-link.ts';
 
@@ -115,6 +115,26 @@ test('a settlement does not wait for later appends', () =>
     link.release();
     await all;
     assert.is(ops.indexOf('SETTLE'), COUNT);
+  }));
+
+test('a worker extends the lease of a finished job while its settlement waits', () =>
+  withLogs(async (link, log, jobs) => {
+    const { client, ops } = link;
+    const stop = new AbortController();
+    const errors: unknown[] = [];
+    let appends: Promise<unknown> | undefined;
+    const handler = (): void => {
+      link.hold();
+      appends = burst(client, log);
+      stop.abort();
+    };
+    const onError = (error: unknown): void => void errors.push(error);
+    const worker = client.work(jobs, 'g', handler, { leaseMs: 900, signal: stop.signal, onError });
+    await until(() => ops.includes('EXTEND'));
+    assert.not(ops.includes('SETTLE'));
+    link.release();
+    await Promise.all([worker, appends]);
+    assert.equal(errors, []);
   }));
 
 test('a fence keeps its place between the appends of its log, and does not wait for another log', () =>
