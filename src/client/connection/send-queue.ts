@@ -5,13 +5,18 @@
 // have failed. A request that has nothing to wait for is written before `submit` returns.
 import { ping } from '../../wire/messages.ts';
 import { Op } from '../../wire/ops.ts';
-import { performance, queueMicrotask } from '../timers.ts';
+import { performance, queueMicrotask, setImmediate } from '../timers.ts';
 import type { ClientMachine } from './machine.ts';
 import type { AnswerSink } from './pending.ts';
 import { Lane, type Ticket, TicketList } from './send-lane.ts';
 import { SendWindow } from './send-window.ts';
 
 const NO_BYTES = Buffer.alloc(0);
+/**
+ * The end of a burst can fail all at once, because its deadline is near. Rejecting it in one turn of the event loop would
+ * delay the appends in transit beyond their own deadlines.
+ */
+const FAILURES_PER_TURN_MAX = 100;
 
 interface Outlet {
   readonly machine: ClientMachine;
@@ -30,6 +35,8 @@ export class SendQueue {
   readonly #progress = new TicketList();
   #lastOrdinal = 0;
   #isDrainScheduled = false;
+  /** How many queued requests have failed instead of being sent, in this turn of the event loop. */
+  #failures = 0;
 
   /** True while a settlement or a position waits for appends. */
   get delaysProgress(): boolean {
@@ -168,23 +175,34 @@ export class SendQueue {
 
   #drain(isDelayed: boolean): void {
     this.#sendProgress(isDelayed);
-    // The loop also visits a lane that `#update` has added again.
+    // The loop also visits a lane that is added again.
     for (const lane of this.#turns) {
+      if (!this.#takeTurn(lane, isDelayed)) return;
+      if (this.#turns.delete(lane)) this.#turns.add(lane);
+    }
+  }
+
+  /** Sends the lane's first request, and more if no other lane waits. Returns false if no lane can continue now. */
+  #takeTurn(lane: Lane, isDelayed: boolean): boolean {
+    do {
       const outlet = this.#outlet;
-      if (outlet === null) return;
+      if (outlet === null || this.#failures >= FAILURES_PER_TURN_MAX) return false;
       const ticket = lane.head!;
       const isAppend = ticket.order === 'append';
       if (isAppend && outlet.window.isFull) {
         this.#probe(outlet);
-        return;
+        return false;
       }
-      this.#turns.delete(lane);
-      // The response or the retry that the lane waits for gives it another turn.
-      if (lane.isHeld || ticket.isPaused || (isAppend && !outlet.window.admits(lane))) continue;
+      if (lane.isHeld || ticket.isPaused || (isAppend && !outlet.window.admits(lane))) {
+        // The response or the retry that the lane waits for gives it another turn.
+        this.#turns.delete(lane);
+        return true;
+      }
       this.#sendQueued(ticket, outlet, isDelayed);
-      this.#update(lane);
+      if (lane.head === null) this.#update(lane);
       this.#sendProgress(isDelayed);
-    }
+    } while (this.#turns.size === 1 && this.#turns.has(lane));
+    return true;
   }
 
   #sendProgress(isDelayed: boolean): void {
@@ -197,16 +215,22 @@ export class SendQueue {
   #sendQueued(ticket: Ticket, outlet: Outlet, isDelayed: boolean): void {
     ticket.list!.delete(ticket);
     ticket.wasDelayed = isDelayed;
-    this.#send(ticket, outlet);
+    if (this.#send(ticket, outlet) || ++this.#failures > 1) return;
+    setImmediate(() => {
+      this.#failures = 0;
+      this.#changed(null);
+    });
   }
 
-  #send(ticket: Ticket, { machine, window }: Outlet): void {
-    if (!ticket.transmitter.transmit(machine) || ticket.order !== 'append') return;
+  #send(ticket: Ticket, { machine, window }: Outlet): boolean {
+    if (!ticket.transmitter.transmit(machine)) return false;
+    if (ticket.order !== 'append') return true;
     const lane = ticket.lane!;
     ticket.window = window;
     ticket.position = window.sent(ticket.bytes, performance.now());
     lane.count += 1;
     lane.bytes += ticket.bytes;
+    return true;
   }
 
   #probe({ machine, window }: Outlet): void {

@@ -5,7 +5,7 @@ import type { Client, Receipt } from '../../../src/client/client.ts';
 import { ErrorCode } from '../../../src/wire/errors.ts';
 import { Op } from '../../../src/wire/ops.ts';
 import { FakeLog, type FakeServer } from '../fake-server.ts';
-import { errorOf, withClient } from '../support.ts';
+import { errorOf, turn, withClient } from '../support.ts';
 
 const test = suite('client/sending/slow-server');
 const MAX_INFLIGHT = 1024;
@@ -129,19 +129,25 @@ test("after a GOAWAY, a producer's queued batches follow its refused ones", () =
     assert.equal(offsets, [...sends.keys()]);
   }));
 
-test('a queued append is not sent if the link cannot carry it before its deadline', () =>
+test('queued appends that the link cannot carry in time fail unsent, over several event loop turns', () =>
   withClient(async (client, server) => {
     const resumes = [stall(server, Op.PING), stall(server, Op.PRODUCE)];
     const first = client.produce('t', { value: Buffer.alloc(500_000) });
-    const second = client.produce('t', { value: 'late' }).catch((error) => error);
+    let failedCount = 0;
+    const late = Array.from({ length: 2_000 }, () =>
+      errorOf(client.produce('t', { value: 'late' })).finally(() => failedCount++),
+    );
     await client.fetch('t');
     const now = performance.now.bind(performance);
     // The deadline is 40 s after the call.
     performance.now = () => now() + 36_000;
     try {
       for (const resume of resumes) resume();
-      await first;
-      const { code, outcomeUnknown } = await second;
+      await late[0];
+      await turn();
+      assert.ok(failedCount < late.length);
+      await Promise.all([first, ...late]);
+      const { code, outcomeUnknown } = await late[0]!;
       assert.equal([code, outcomeUnknown, server.produced.length], ['TIMED_OUT', false, 1]);
     } finally {
       Reflect.deleteProperty(performance, 'now');
