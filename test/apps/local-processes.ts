@@ -66,12 +66,24 @@ export function linkPackages(folder: string): void {
   }
 }
 
+function environmentOf(folder: string, variables: Record<string, string>) {
+  const PATH = `${join(folder, 'node_modules/.bin')}:${dirname(process.execPath)}:${process.env.PATH}`;
+  return cleanEnvironment({ ...variables, PATH, npm_config_update_notifier: 'false' });
+}
+
+/** Sends a signal to the one process of a group whose command line matches, and returns its ID. */
+function signalOne(group: number, pattern: RegExp, signal: string): number {
+  const found = processesOf(group).filter(({ command }) => pattern.test(command));
+  assert.is(found.length, 1, `${pattern} matches one of ${JSON.stringify(processesOf(group))}`);
+  process.kill(found[0].pid, signal);
+  return found[0].pid;
+}
+
 /** Runs a command of the app's README in a process group of its own. */
 export function start(folder: string, command: string, variables: Record<string, string>) {
   assert.ok(readFileSync(join(folder, 'README.md'), 'utf8').includes(command), `the README has ${command}`);
   const [program, ...args] = command.split(' ');
-  const PATH = `${join(folder, 'node_modules/.bin')}:${dirname(process.execPath)}:${process.env.PATH}`;
-  const env = cleanEnvironment({ ...variables, PATH, npm_config_update_notifier: 'false' });
+  const env = environmentOf(folder, variables);
   const child = spawn(program, args, { cwd: folder, env, detached: true });
   processGroups.add(child.pid!);
   let output = '';
@@ -92,13 +104,36 @@ export function start(folder: string, command: string, variables: Record<string,
     },
     /** Sends a signal to the one process of this command whose command line matches. */
     kill(pattern: RegExp, signal = 'SIGKILL'): void {
-      const found = processesOf(child.pid!).filter(({ command }) => pattern.test(command));
-      assert.is(found.length, 1, `${pattern} matches one of ${JSON.stringify(processesOf(child.pid!))}`);
-      process.kill(found[0].pid, signal);
+      signalOne(child.pid!, pattern, signal);
     },
     async stop(): Promise<void> {
       child.kill('SIGTERM');
       await ended();
     },
+  };
+}
+
+/** Starts one Bash for all commands of a guide, so that they share variables and background jobs. */
+export function openShell(folder: string, variables: Record<string, string>) {
+  const child = spawn('bash', [], { cwd: folder, env: environmentOf(folder, variables), detached: true });
+  processGroups.add(child.pid!);
+  let stdout = '';
+  let stderr = '';
+  child.stdout.on('data', (chunk) => (stdout += chunk));
+  child.stderr.on('data', (chunk) => (stderr += chunk));
+  child.stdin.write(`trap 'echo "<failed: $BASH_COMMAND>"' ERR\n`);
+  return {
+    /** Resolves with the output of the commands, and rejects if one of them has failed. */
+    async run(commands: string): Promise<string> {
+      stdout = stderr = '';
+      child.stdin.write(`{\n${commands}\n} < /dev/null; echo '<done>'\n`);
+      const report = () => `${commands}\n${stdout}\n${stderr}`;
+      await until(() => stdout.endsWith('<done>\n'), 3 * TIMEOUT_MS).catch(() =>
+        assert.unreachable(`these commands did not end:\n${report()}`),
+      );
+      assert.not.ok(stdout.includes('<failed: '), report());
+      return stdout.replace(/<done>\n$/, '');
+    },
+    signal: (pattern: RegExp, signal: string): number => signalOne(child.pid!, pattern, signal),
   };
 }
