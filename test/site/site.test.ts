@@ -185,6 +185,11 @@ siteTest("the first result for other systems' terms is the page that covers them
   assert.equal(missed, []);
 });
 
+siteTest('the first result for "spring boot" is its guide', async () => {
+  for (const query of ['spring boot', 'Spring Boot', 'springboot'])
+    assert.is((await search(query))[0], `${base}docs/guides/spring-boot.html`, query);
+});
+
 siteTest('markup in a query is shown as text', async () => {
   await search('<img src=x> (');
   assert.is(await inPage(() => document.querySelectorAll('#site-results img').length), 0);

@@ -13,6 +13,7 @@ const SPELLINGS = [
   [/\btimezone/gi, 'time zone'],
   [/\bfilesystem/gi, 'file system'],
   [/\bhealthcheck/gi, 'health check'],
+  [/\bspringboot\b/gi, 'spring boot'],
 ];
 
 /** @type {(query: string) => string} */
@@ -58,7 +59,7 @@ function closeness(entry, query, normalized) {
   // A heading of the manual that begins with the query precedes API names that only contain it.
   if (isManualHeading(entry) && `${entry.keys[0]} `.startsWith(`${normalized} `)) return 0.5;
   // Many tables have a row for a plain word, so elsewhere only an identifier counts.
-  if (!isGeneratedReference(entry)) return isExact && /[_.-]|.[A-Z]/.test(query) ? 1 : 0;
+  if (!isGeneratedReference(entry)) return isExact && /[_.-]|\S[A-Z]/.test(query) ? 1 : 0;
   // A row that defines only this name precedes a row that lists several.
   if (isExact) return entry.url.includes('#row-') ? 2000 - entry.names.length : 1000;
   const line = ` ${normalized} ${normalized.replace(/_(bucket|sum|count)\b/g, '')} `;
