@@ -218,6 +218,52 @@ siteTest('an API page shows the signature, comment and example of a call', async
   }
 });
 
+siteTest('no code block is clipped or scrolls sideways in a window of 1280 px', async () => {
+  const measureBlocks = () => {
+    const { right } = document.querySelector('main').getBoundingClientRect();
+    return [...document.querySelectorAll('pre')].map((block) => ({
+      start: block.textContent.slice(0, 40),
+      fits: block.scrollWidth <= block.clientWidth && block.getBoundingClientRect().right <= right,
+    }));
+  };
+  await browser.screen(1280, 800, 'light');
+  const clipped = [];
+  let count = 0;
+  for (const page of readdirSync(folder, { recursive: true }).filter((name) => name.endsWith('.html'))) {
+    await browser.open(base + page);
+    const blocks = await inPage(measureBlocks);
+    count += blocks.length;
+    clipped.push(...blocks.filter(({ fits }) => !fits).map(({ start }) => `${page}: ${start}`));
+  }
+  assert.ok(count > 500);
+  assert.equal(clipped, []);
+});
+
+siteTest('from 1280 px, 120 columns of code fit on one line, and both sidebars are usable', async () => {
+  const measureLine = (columns) => {
+    const main = document.querySelector('main');
+    main.insertAdjacentHTML('afterbegin', `<pre><code>${'x'.repeat(columns)}</code></pre>`);
+    const block = main.firstElementChild;
+    return { height: block.offsetHeight, overflow: block.scrollWidth - block.clientWidth };
+  };
+  const isFirstLinkUncovered = (id) => {
+    const link = document.querySelector(`#${id} a`);
+    const { x, y, width, height } = link.getBoundingClientRect();
+    return document.elementFromPoint(x + width / 2, y + height / 2) === link;
+  };
+  // This browser hides its scrollbar, so the first width leaves room for one.
+  for (const width of [1280 - 17, 1440, 1501, 1920]) {
+    await browser.screen(width, 800, 'light');
+    await browser.open(`${base}docs/guides/spring-boot.html`);
+    assert.equal(await inPage(measureLine, 120), await inPage(measureLine, 1), `${width} px`);
+    for (const top of [0, 100_000]) {
+      await inPage((top) => scrollTo(0, top), top);
+      for (const id of ['site-pages', 'site-contents'])
+        assert.ok(await inPage(isFirstLinkUncovered, id), `${id} at ${width} px`);
+    }
+  }
+});
+
 siteTest('pages fit on a phone, where a button opens the sidebar', async () => {
   await browser.screen(375, 700, 'dark');
   const generated = globSync('docs/reference/generated', '.md').map((path) => path.replace('.md', ''));
