@@ -75,9 +75,10 @@ function step(title: string, body: () => Promise<void>): void {
     const isFetched = existsSync(join(MAVEN_CACHE, 'fetched'));
     if (!skipUnless(isFetched, 'the jars of Spring Boot are missing; .ci/long fetches them')) return;
     assert.not.ok(hasStepFailed, 'an earlier step has failed');
-    hasStepFailed = true;
-    await body();
-    hasStepFailed = false;
+    await body().catch((error) => {
+      hasStepFailed = true;
+      throw error;
+    });
   });
 }
 
@@ -93,7 +94,8 @@ async function send(order: Order): Promise<number | null> {
 }
 
 /** Retries an order until it is acknowledged, as the guide requires of a caller. */
-const place = (order: Order) => until(async () => (await send(order)) === 202, 2 * TIMEOUT_MS);
+const place = (order: Order) =>
+  until(async () => hasStepFailed || (await send(order)) === 202, 2 * TIMEOUT_MS);
 
 const latestOrders = () => [...acknowledged.values()].slice(-CALLERS);
 /** Sends acknowledged orders again, like callers whose responses were lost. */
@@ -106,18 +108,13 @@ function newOrder(): Order {
   return { id: `test-${orderCount}`, product: `product-${orderCount % 50}`, quantity: orderCount };
 }
 
-/** Starts concurrent callers, and returns a function that stops them. */
-function startCallers(): () => Promise<unknown> {
+/** Runs `faults` while concurrent callers place orders, and then waits for their last acknowledgements. */
+async function underLoad(faults: () => Promise<void>): Promise<void> {
   let isStopped = false;
-  const callers = Promise.allSettled(
-    Array.from({ length: CALLERS }, async () => {
-      while (!isStopped) await Promise.all([place(newOrder()), sleep(100)]);
-    }),
-  );
-  return async () => {
-    isStopped = true;
-    for (const caller of await callers) if (caller.status === 'rejected') throw caller.reason;
+  const call = async () => {
+    while (!isStopped) await Promise.all([place(newOrder()), sleep(100)]);
   };
+  await Promise.all([faults().finally(() => (isStopped = true)), ...Array.from({ length: CALLERS }, call)]);
 }
 
 const describeHubLog = () => app.json(`sidelog log describe orders ${AT_HUB}`);
@@ -209,15 +206,14 @@ step('an order is counted after its transaction has failed more than ten times',
 });
 
 step('every acknowledged order is counted once after a kill of each process', async () => {
-  const stopCallers = startCallers();
-  try {
+  await underLoad(async () => {
     await awaitConsumer(50);
     // The service is killed while the sidecar is down, so it loses any order that it has confirmed too early.
     await crash(/data\/sidecar/);
     const unconfirmed = send(newOrder());
     await sleep(1000);
     await crash(/service\.jar/);
-    assert.is(await unconfirmed, null);
+    assert.is(await unconfirmed, null, 'the service must not respond while the sidecar is down');
     await restartSidecar();
     await restartJar('Append from the service');
     await repeat(latestOrders());
@@ -238,9 +234,7 @@ step('every acknowledged order is counted once after a kill of each process', as
     await restartJar('Build the read model');
     await repeat(counted);
     await awaitConsumer(50);
-  } finally {
-    await stopCallers();
-  }
+  });
   await awaitConsumer();
   await assertTotals();
   const { committedEnd } = await app.json('sidelog log describe orders');
