@@ -52,7 +52,7 @@ import weakref
 import zlib
 from bisect import bisect_right
 from collections import deque
-from concurrent.futures import Future, wait
+from concurrent.futures import Future
 from contextvars import ContextVar
 from dataclasses import dataclass, field, replace
 from datetime import datetime, timedelta, timezone
@@ -1166,6 +1166,16 @@ def _swap_state(new: _AsyncioState) -> _AsyncioState:
     return old
 
 
+@contextlib.contextmanager
+def hidden_event_loop() -> Iterator[None]:
+    """Lets a finalizer run an event loop in a thread whose own loop it has interrupted."""
+    hidden = _swap_state(_AsyncioState())
+    try:
+        yield
+    finally:
+        _swap_state(hidden)
+
+
 class _GreenletView:
     """Holds the state that is not in effect: the program's while the loop runs, and otherwise the loop's."""
 
@@ -1227,6 +1237,29 @@ class GreenLoop(asyncio.SelectorEventLoop):
 
 # ---- _io/threads.py
 
+IO_THREAD, _DIAL_THREAD = "sidelog-connection", "sidelog-dial"
+_threading: Any = threading  # only its private names show which threads are starting
+
+
+def _can_start_thread() -> bool:
+    """A new thread cannot run while the interpreter shuts down, or before it has taken this lock."""
+    holds_lock = getattr(getattr(_threading, "_active_limbo_lock", None), "_is_owned", bool)
+    return not (sys.is_finalizing() or holds_lock())
+
+
+def can_wait_for_threads() -> bool:
+    """Returns False if an I/O thread may be unable to run until the calling code has returned.
+
+    Only finalizers and signal handlers run in these places.
+    """
+    if not _can_start_thread():
+        return False
+    starting = getattr(_threading, "_limbo", None)  # an I/O thread may be waiting in `Thread.start`
+    if starting and any(each.ident == threading.get_ident() for each in starting.copy()):
+        return False
+    return threading.current_thread().name not in (IO_THREAD, _DIAL_THREAD)
+
+
 def call_on(loop: asyncio.AbstractEventLoop, callback: Callable[..., object], *arguments: object) -> None:
     """Schedules a callback from any thread. It does nothing if the loop is closed."""
     with contextlib.suppress(RuntimeError):
@@ -1241,13 +1274,6 @@ def call_from_loop(
         loop.call_soon(callback, *arguments)
     else:
         call_on(loop, callback, *arguments)
-
-
-def result_of(future: Future[T]) -> T:
-    """Waits in steps, because Ctrl-C cannot interrupt an unlimited wait on Windows."""
-    while not wait([future], 1).done:
-        pass
-    return future.result()
 
 
 class LoopThread:
@@ -1285,22 +1311,31 @@ class ThreadPool:
     """Starts a thread whenever none is idle, up to `size`."""
 
     def __init__(self, name: str, size: float = float("inf")):
-        self._name, self._size, self._count = name, size, 0
-        self._idle = threading.Semaphore(0)
+        self.threads: list[threading.Thread] = []
+        self._name, self._size = name, size
+        self._idle: list[None] = []  # an item per idle thread; a finalizer could interrupt a lock's holder
         self._calls: queue.SimpleQueue[tuple[Callable[[], Any], Future[Any]] | None] = new_thread_queue()
 
-    def submit(self, function: Callable[[], T]) -> Future[T]:
+    def submit(
+        self, function: Callable[[], T], on_done: Callable[[Future[T]], object] | None = None
+    ) -> Future[T]:
+        """Only one thread may call this method. `on_done` runs in the function's thread."""
         future: Future[T] = Future()
         future.set_running_or_notify_cancel()
-        if not self._idle.acquire(blocking=False) and self._count < self._size:
-            threading.Thread(target=self._run, name=self._name, daemon=True).start()
-            self._count += 1
+        if on_done is not None:
+            future.add_done_callback(on_done)
+        if self._idle:
+            self._idle.pop()
+        elif len(self.threads) < self._size:
+            thread = threading.Thread(target=self._run, name=self._name, daemon=True)
+            thread.start()
+            self.threads.append(thread)
         self._calls.put((function, future))
         return future
 
     def close(self) -> None:
         """Each thread ends after the calls that were already submitted."""
-        for _ in range(self._count):
+        for _ in self.threads:
             self._calls.put(None)
 
     def _run(self) -> None:
@@ -1308,15 +1343,17 @@ class ThreadPool:
             try:
                 result = function()
             except BaseException as error:
-                self._idle.release()
+                self._idle.append(None)
                 future.set_exception(error)
             else:
-                self._idle.release()
+                self._idle.append(None)
                 future.set_result(result)
 
 
 async def in_thread(function: Callable[[], T]) -> T:
-    pool = ThreadPool("sidelog-dial")
+    if not _can_start_thread():
+        return function()
+    pool = ThreadPool(_DIAL_THREAD)
     future = pool.submit(function)
     pool.close()
     return await asyncio.wrap_future(future)
@@ -1585,7 +1622,7 @@ REPLACEMENT_CODES = (Code.WRONG_CLUSTER, Code.LOG_CHANGED, Code.LOG_NOT_FOUND, C
 
 _RANGES_MAX = 1_000
 # All clients share this lock, because a client can be pickled. A forked child must not inherit it locked.
-_REPLACEMENTS_LOCK = threading.Lock()
+_REPLACEMENTS_LOCK = threading.RLock()
 if hasattr(os, "register_at_fork"):
     os.register_at_fork(
         before=_REPLACEMENTS_LOCK.acquire,
@@ -1605,11 +1642,25 @@ class _NumberSet:
 
     def __init__(self) -> None:
         self._bounds: list[int] = []  # the first number of each range, and the one after its last
+        self._pending: list[int] = []  # has several numbers if a signal handler has interrupted `add`
+        self._is_adding = False
 
     def __contains__(self, number: int) -> bool:
-        return bisect_right(self._bounds, number) % 2 == 1
+        return number in self._pending or bisect_right(self._bounds, number) % 2 == 1
 
     def add(self, number: int) -> None:
+        self._pending.append(number)
+        if self._is_adding:
+            return
+        try:
+            self._is_adding = True
+            while self._pending:
+                self._insert(self._pending[0])
+                del self._pending[0]
+        finally:
+            self._is_adding = False
+
+    def _insert(self, number: int) -> None:
         bounds = self._bounds
         at = bisect_right(bounds, number)
         if at % 2 == 1:
@@ -3231,8 +3282,10 @@ class Attempt:
         if inspect.iscoroutinefunction(handler):
             self._await(lambda: handler(lease.job))
         else:
-            called = threads.submit(lambda: self._call(handler, lease))
-            called.add_done_callback(lambda _: call_on(self._worker_loop, self._after_call, called))
+            threads.submit(
+                lambda: self._call(handler, lease),
+                lambda called: call_on(self._worker_loop, self._after_call, called),
+            )
 
     def cancel(self) -> None:
         """Cancels the handler's task, once. A thread cannot be canceled."""
@@ -3313,7 +3366,7 @@ class Engine:
             Source(session, group, options.handler, self._state, self._on_lost) for group in options.groups
         ]
         self._claimer = Claimer(self._sources, options, self._state, self._start)
-        self._threads = ThreadPool("sidelog-worker")
+        self.pool = ThreadPool("sidelog-worker")
         self._detector = BlockingDetector()
         self._attempts: dict[Lease, Attempt] = {}
         self._deadlines: list[asyncio.TimerHandle] = []
@@ -3336,7 +3389,7 @@ class Engine:
                 task.cancel()
             for deadline in self._deadlines:
                 deadline.cancel()
-            self._threads.close()
+            self.pool.close()
         if self._state.failure is not None:
             raise self._state.failure
 
@@ -3359,7 +3412,7 @@ class Engine:
             return
         on_end = functools.partial(self._finish, source, lease)
         self._attempts[lease] = Attempt(
-            source.handler_for(lease), lease, self._threads, self._handler_loop, on_end, self._detector
+            source.handler_for(lease), lease, self.pool, self._handler_loop, on_end, self._detector
         )
         source.held.add(lease)
 
@@ -4443,9 +4496,7 @@ class ProducerState:
             try:
                 yield from self._append_batch(batch)
             except Error as error:
-                if stored:
-                    error.stored, error.retriable = stored, False
-                    error.args = (f"{error}; the first {stored} of the records are stored",)
+                note_stored(error, stored)
                 raise
             stored += len(batch)
 
@@ -4501,6 +4552,13 @@ class ProducerPool:
             raise
         self._idle.append(producer)
         return offset, producer.same_log
+
+
+def note_stored(error: Error, stored: int) -> None:
+    """Adds to the error of a batch how many records of the same call were stored before it."""
+    if stored:
+        error.stored, error.retriable = stored, False
+        error.args = (f"{error}; the first {stored} of the records are stored",)
 
 
 def encoded_batches(records: Iterable[Record], max_batch: int) -> Iterator[list[bytes]]:
@@ -4599,17 +4657,17 @@ class _LogIdentity:
 
     def __init__(self) -> None:
         self.pin = NO_EXT
-        self._replaced: set[bytes] = set()  # a concurrent append may report one of these late
-        self._lock = threading.Lock()
+        # A concurrent append may report an old pin late. `setdefault` is atomic, and needs no lock that a
+        # signal handler could find taken.
+        self._seen: dict[bytes, object] = {NO_EXT: None}
 
     def update(self, pin: bytes) -> bool:
         """Returns True for the first append that reaches a replacement."""
-        with self._lock:
-            if pin == self.pin or pin in self._replaced:
-                return False
-            previous, self.pin = self.pin, pin
-            self._replaced.add(previous)
-            return previous != NO_EXT
+        if pin in self._seen or self._seen.setdefault(pin, caller := object()) is not caller:
+            return False
+        pins = list(self._seen)
+        self.pin = pins[-1]
+        return pin != pins[1]
 
 
 def _on_current_log(store: Callable[[bytes], Operation[T]], pin: bytes) -> Operation[T]:
@@ -5929,6 +5987,237 @@ class AsyncPosition(PositionState):
             await self.client._run_until(self._store(offset), deadline)
 
 
+# ---- _io/handoff.py
+
+class Handoff(Generic[T]):
+    """A value or an exception that one thread sets once, and for which any number of threads can wait."""
+
+    def __init__(self) -> None:
+        self.is_done = False
+        self._value: T | None = None
+        self._error: BaseException | None = None
+        self._gate = threading.Lock()
+        self._gate.acquire()
+
+    def finish(self, value: T | None = None, error: BaseException | None = None) -> None:
+        self._value, self._error, self.is_done = value, error, True
+        self._gate.release()
+
+    def wait(self, deadline: float = math.inf) -> bool:
+        """Returns False at the deadline. It waits in steps, because Ctrl-C cannot interrupt it on Windows."""
+        while not self.is_done and (left := deadline - time.monotonic()) > 0:
+            if self._gate.acquire(timeout=min(left, 1)):
+                self._gate.release()
+        return self.is_done
+
+    def result(self) -> T:
+        self.wait()
+        if self._error is not None:
+            raise self._error
+        return cast(T, self._value)
+
+
+class LoopCall(Handoff[T]):
+    """A coroutine that runs at most once, even if it is sent to several loops."""
+
+    def __init__(self, start: Callable[..., Coroutine[Any, Any, T]]):
+        super().__init__()
+        self._unclaimed = [start]  # `pop` is atomic
+        self._task: asyncio.Task[T] | None = None
+        self._is_canceled = False
+
+    @property
+    def has_begun(self) -> bool:
+        return not self._unclaimed
+
+    def begin(self, *arguments: object) -> None:
+        """Must be called on an event loop. It passes the arguments to `start`."""
+        try:
+            start = self._unclaimed.pop()
+        except IndexError:
+            return
+        self._task = asyncio.get_running_loop().create_task(start(*arguments))
+        self._task.add_done_callback(self._end)
+        if self._is_canceled:
+            self._task.cancel()
+
+    async def ended(self) -> None:
+        """Must be called on the loop that has begun the call."""
+        if self._task is not None:
+            await asyncio.wait([self._task])
+
+    def cancel(self) -> None:
+        self._is_canceled = True
+        if (task := self._task) is not None and not self.is_done:
+            call_on(task.get_loop(), task.cancel)
+
+    def _end(self, task: asyncio.Task[T]) -> None:
+        self._task = None
+        error = asyncio.CancelledError() if task.cancelled() else task.exception()
+        self.finish(task.result() if error is None else None, error)
+
+
+def run_on_loop(loop: asyncio.AbstractEventLoop, coroutine: Coroutine[Any, Any, T]) -> T:
+    """Blocks until the loop of another thread has run the coroutine."""
+    if not can_wait_for_threads():
+        coroutine.close()
+        raise RuntimeError("this call needs the worker's thread, which cannot run during this finalizer")
+    call: LoopCall[T] = LoopCall(lambda: coroutine)
+    loop.call_soon_threadsafe(call.begin)
+    return call.result()
+
+
+# ---- _io/background.py
+
+_CLOSE_WAIT = 5.0  # seconds; the I/O thread also closes its connection if nobody waits for that
+
+
+class _SessionThread:
+    def __init__(self, dialer: Dialer, owner: object):
+        self.is_stopped = False
+        self._pid, self._accepts_calls = os.getpid(), True
+        self._thread = LoopThread(IO_THREAD, asyncio.SelectorEventLoop)
+        self._session = Session(dialer)
+        self.stop = weakref.finalize(owner, self._stop)
+        self.stop.atexit = False
+
+    def send(self, call: LoopCall[Any]) -> None:
+        """The call is certain to begin only if `is_stopped` is still false afterwards."""
+        call_on(self._thread.loop, self._begin, call)
+
+    def _begin(self, call: LoopCall[Any]) -> None:
+        if self._accepts_calls:
+            call.begin(self._session)
+
+    def _stop(self) -> None:
+        self.is_stopped = True
+        if self._pid == os.getpid():
+            call_on(self._thread.loop, setattr, self, "_accepts_calls", False)
+            self._thread.stop(self._session.close)
+
+
+class Background:
+    """The I/O thread of a client in one process. The first call after `close` starts a new thread."""
+
+    def __init__(self, dialer: Dialer):
+        self._dialer = dialer
+        self._slot: dict[None, _SessionThread] = {}  # `setdefault` and `pop` are atomic
+        self._starting = threading.RLock()
+
+    def submit(self, call: LoopCall[Any]) -> None:
+        """Makes the I/O thread begin the call with its session. It is safe to submit a call again."""
+        while not call.has_begun:
+            thread = self._slot.get(None) or self._start()
+            thread.send(call)
+            if not thread.is_stopped:
+                return
+
+    def complete(self, call: LoopCall[Any], deadline: float = float("inf")) -> bool:
+        """Returns False if the call has not ended by the deadline, or cannot end while this thread waits."""
+        if can_wait_for_threads():
+            self.submit(call)
+            return call.wait(deadline)
+        if not call.has_begun:
+            self._run_here(call)
+        return call.is_done
+
+    def run(self, call: LoopCall[T]) -> T:
+        try:
+            self.complete(call)
+        finally:
+            call.cancel()  # stops the retries after a KeyboardInterrupt
+        return call.result()
+
+    def close(self) -> None:
+        thread = self._slot.pop(None, None)
+        if thread is None:
+            return
+        closed: LoopCall[None] = LoopCall(_close_session)
+        thread.send(closed)
+        thread.stop()
+        if can_wait_for_threads():
+            closed.wait(time.monotonic() + _CLOSE_WAIT)
+
+    def _start(self) -> _SessionThread:
+        # The lock only prevents redundant threads. Its holder may be waiting for this thread to start.
+        is_locked = self._starting.acquire(timeout=1)
+        try:
+            thread = self._slot.get(None)
+            if thread is None:
+                created = _SessionThread(self._dialer, self)
+                thread = self._slot.setdefault(None, created)
+                if thread is not created:
+                    created.stop()
+            return thread
+        finally:
+            if is_locked:
+                self._starting.release()
+
+    def _run_here(self, call: LoopCall[Any]) -> None:
+        """Uses an event loop and a connection that exist only for this call."""
+
+        async def run_and_close() -> None:
+            session = Session(self._dialer)
+            call.begin(session)
+            try:
+                await call.ended()
+            finally:
+                await _close_session(session)
+
+        with hidden_event_loop():
+            loop = asyncio.SelectorEventLoop()
+            try:
+                loop.run_until_complete(run_and_close())
+            finally:
+                loop.close()
+
+
+async def _close_session(session: Session) -> None:
+    session.close()
+    await asyncio.sleep(0)  # the transport closes its socket in the next iteration of the loop
+
+
+class CallSequence:
+    """Runs calls one at a time, in order.
+
+    A nested call cannot wait for the caller that it has interrupted, so it completes that caller's call.
+    """
+
+    def __init__(self) -> None:
+        self._calls: dict[LoopCall[Any], None] = {}  # an ordered set
+        self._lock = threading.RLock()
+
+    def __reduce__(self) -> tuple[Any, ...]:
+        return CallSequence, ()
+
+    def exclusively(self, action: Callable[[], T]) -> T:
+        """Keeps other threads out while `action` calls `run`."""
+        if can_wait_for_threads():
+            with self._lock:
+                return action()
+        if not self._lock.acquire(blocking=False):
+            raise queue_timeout()
+        try:
+            return action()
+        finally:
+            self._lock.release()
+
+    def run(self, background: Background, call: LoopCall[T], deadline: float) -> T:
+        self._calls[call] = None
+        try:
+            for earlier in self._calls.copy():
+                if earlier is call:
+                    break
+                if not background.complete(earlier, deadline):
+                    raise queue_timeout()
+                self._calls.pop(earlier, None)
+            return background.run(call)
+        finally:
+            call.cancel()
+            if call.is_done:  # otherwise the next call waits until the cancellation has taken effect
+                self._calls.pop(call, None)
+
+
 # ---- _io/raw.py
 
 _NEVER_IDLE = 0xFFFFFFFF
@@ -5990,18 +6279,19 @@ def read_exactly(sock: socket.socket, size: int) -> bytes:
 
 # ---- _streams.py
 
-class _Locked:
-    """Has a lock that pickling leaves out."""
+class _Sequenced:
+    """Has operations that change its state, and must therefore run one at a time."""
 
-    def __getstate__(self) -> dict[str, Any]:
-        return {name: value for name, value in vars(self).items() if name != "_lock"}
+    client: Client
+    _sequence: CallSequence
 
-    def __setstate__(self, state: dict[str, Any]) -> None:
-        vars(self).update(state)
-        self._lock = threading.RLock()
+    def _run_next(self, operation: Operation[T], deadline: float) -> T:
+        """The whole operation runs on the I/O thread, where no signal handler can interrupt it."""
+        call: LoopCall[T] = LoopCall(lambda session: session.run(operation, deadline))
+        return self._sequence.run(self.client._state.background, call, deadline)
 
 
-class Producer(ProducerState, _Locked):
+class Producer(ProducerState, _Sequenced):
     """Appends to a log in order, and fences any earlier producer with the same name.
 
     After an error with `outcome_unknown`, it accepts only the same batch until that batch is stored.
@@ -6009,7 +6299,7 @@ class Producer(ProducerState, _Locked):
 
     def __init__(self, client: Client, log: str, name: str = "", *, timeout: Duration | None = None):
         super().__init__(log, name)
-        self.client, self._lock = client, threading.RLock()
+        self.client, self._sequence = client, CallSequence()
         client._run(self._register(), timeout)
 
     def append(self, records: Iterable[Record], *, timeout: Duration | None = None) -> None:
@@ -6018,22 +6308,33 @@ class Producer(ProducerState, _Locked):
         After an Error, the first `error.stored` records are on disk. If any are, it is not `retriable`.
         """
         self._check_process()
-        with self._lock:
-            self.client._run(self._append_all(records, self.client.max_batch), timeout)
+        self._sequence.exclusively(lambda: self._append_in_batches(records, deadline_after(timeout)))
 
     def send(self, records: list[bytes], *, timeout: Duration | None = None) -> int:
         """Stores encoded records as one batch, and returns the offset of the first."""
         self._check_process()
-        with self._lock:
-            return self.client._run(self._append_batch(records), timeout)
+        return self._sequence.exclusively(
+            lambda: self._run_next(self._append_batch(records), deadline_after(timeout))
+        )
+
+    def _append_in_batches(self, records: Iterable[Record], deadline: float) -> None:
+        """The records are read in the caller's thread, because they may come from a generator."""
+        stored = 0
+        for batch in encoded_batches(records, self.client.max_batch):
+            try:
+                self._run_next(self._append_batch(batch), deadline)
+            except Error as error:
+                note_stored(error, stored)
+                raise
+            stored += len(batch)
 
 
-class Position(PositionState, _Locked):
+class Position(PositionState, _Sequenced):
     """A reader's next offset, which the server stores under a name. `offset` is None until one is stored."""
 
     def __init__(self, client: Client, log: str, name: str, *, timeout: Duration | None = None):
         super().__init__(log, name)
-        self.client, self._lock = client, threading.RLock()
+        self.client, self._sequence = client, CallSequence()
         client._run(self._open(client._known), timeout)
 
     def consume(
@@ -6049,8 +6350,7 @@ class Position(PositionState, _Locked):
         Raises POSITION_MISMATCH if another reader has moved it, and LOG_CHANGED if a rollback has removed the
         record that `consume` returned before that offset.
         """
-        with self._lock:
-            self.client._run(self._store(offset), timeout)
+        self._sequence.exclusively(lambda: self._run_next(self._store(offset), deadline_after(timeout)))
 
     def stored(self, *, timeout: Duration | None = None) -> int | None:
         """Returns the offset that the server has now."""
@@ -6122,15 +6422,19 @@ class Worker:
         self._running: tuple[asyncio.AbstractEventLoop, Engine] | None = None
         self._stops: list[float | None] = []
         self._is_started = self._is_joined = False
-        self._ended: Future[None] = Future()
+        self._ended: Handoff[None] = Handoff()
+        # A logging handler may block or use the client, so it must not run on the client's I/O thread.
+        self._reporter = ThreadPool("sidelog-logging", size=1)
         self._handlers: LoopThread | None = None
 
     def start(self) -> Worker:
         """Starts the worker in the background. Call `stop` and `join` before the program exits."""
         if self._is_started:
             raise RuntimeError("a worker can be started only once")
+        if sys.is_finalizing():
+            raise RuntimeError("a worker cannot start while the interpreter is shutting down")
         self._is_started = True
-        self._client._submit(self._work)
+        self._client._state.background.submit(LoopCall(self._work))
         return self
 
     def stop(self, timeout: Duration | None = None) -> None:
@@ -6141,9 +6445,14 @@ class Worker:
             call_on(loop, engine.stop, self._stops[-1])
 
     def join(self) -> None:
-        """Waits until the worker has stopped. Raises the error that stopped it, if any."""
-        self._is_joined = True
-        result_of(self._ended)
+        """Waits until the worker has stopped. Raises the error that stopped it, if any.
+
+        It returns at once where the worker cannot stop meanwhile: in one of the worker's own threads, and
+        while the interpreter shuts down.
+        """
+        if self._ended.is_done or (can_wait_for_threads() and not self._owns_current_thread()):
+            self._is_joined = True
+            self._ended.result()
 
     def run(self) -> None:
         """Works until `stop`, SIGTERM or Ctrl-C. Signals apply only in the main thread."""
@@ -6153,9 +6462,12 @@ class Worker:
         with stop_on_signal(self.stop):
             self.start().join()
 
+    def _owns_current_thread(self) -> bool:
+        threads = self._reporter.threads + (self._running[1].pool.threads if self._running else [])
+        return threading.current_thread() in threads + ([self._handlers.thread] if self._handlers else [])
+
     async def _work(self, session: Session) -> None:
-        # A logging handler may block or use the client, so it must not run on the client's I/O thread.
-        reporter = ThreadPool("sidelog-logging", size=1)
+        reporter = self._reporter
         engine = Engine(
             session,
             self._options,
@@ -6172,9 +6484,9 @@ class Worker:
             failure = error
             if not self._is_joined:  # otherwise a background worker would fail silently
                 reporter.submit(lambda: logger.error("the worker has stopped: %s", failure))
-            reporter.submit(lambda: self._ended.set_exception(failure))
+            reporter.submit(lambda: self._ended.finish(error=failure))
         else:
-            reporter.submit(lambda: self._ended.set_result(None))
+            reporter.submit(self._ended.finish)
         reporter.close()
         if self._handlers is not None:
             call_on(self._handlers.loop, _cancel_all_tasks)
@@ -6204,42 +6516,18 @@ class _ProcessState:
     def __init__(self, dialer: Dialer, known: KnownLogs, on_log_replaced: OnLogReplaced):
         self.pid = os.getpid()
         self.appender = Appender(dialer.router, known, notifier(on_log_replaced))
-        self.permits: dict[str, threading.Semaphore] = {}
+        self.background = Background(dialer)
         self.raw: socket.socket | None = None
-        self._dialer = dialer
-        self._lock = threading.RLock()
-        self._io: tuple[LoopThread, Session] | None = None
+        self._permits: dict[str, queue.SimpleQueue[None]] = {}
 
-    def submit(self, start: Callable[[Session], Coroutine[Any, Any, T]]) -> Future[T]:
-        with self._lock:
-            if self._io is None:
-                self._io = (
-                    LoopThread("sidelog-connection", asyncio.SelectorEventLoop),
-                    Session(self._dialer),
-                )
-                self._finalizer = weakref.finalize(self, _stop_io, self.pid, *self._io)
-                self._finalizer.atexit = False
-            thread, session = self._io
-            return asyncio.run_coroutine_threadsafe(start(session), thread.loop)
-
-    def close(self) -> None:
-        with self._lock:
-            if self._io is None:
-                return
-            closed = self.submit(_close_session)
-            self._io = None
-            self._finalizer()
-        result_of(closed)
-
-
-async def _close_session(session: Session) -> None:
-    session.close()
-    await asyncio.sleep(0)  # the transport closes its socket in the next iteration of the loop
-
-
-def _stop_io(pid: int, thread: LoopThread, session: Session) -> None:
-    if pid == os.getpid():
-        thread.stop(session.close)
+    def permits_for(self, log: str) -> queue.SimpleQueue[None]:
+        """A queue of permits replaces a semaphore, which a signal handler could find locked."""
+        if log not in self._permits:
+            permits = new_thread_queue()
+            for _ in range(CONCURRENT_APPENDS_MAX):
+                permits.put(None)
+            self._permits.setdefault(log, permits)
+        return self._permits[log]
 
 
 class _RouterAttribute(Generic[T]):
@@ -6258,8 +6546,9 @@ class _RouterAttribute(Generic[T]):
 class Client:
     """A connection to the first server that responds, with failover to the others.
 
-    A client is thread-safe, works after fork(), and can be pickled. It retries a request for `patience`
-    seconds, but fails at once if it has never reached a server. `timeout` limits one call with its retries.
+    A client is thread-safe, works after fork(), and can be pickled. Signal handlers and finalizers may use
+    it. It retries a request for `patience` seconds, but fails at once if it has never reached a server.
+    `timeout` limits one call with its retries.
     """
 
     addresses: _RouterAttribute[list[str]] = _RouterAttribute()
@@ -6312,7 +6601,7 @@ class Client:
     def close(self) -> None:
         """Closes the connection and fails the requests in flight. A later request opens a new connection."""
         state = self._state
-        state.close()
+        state.background.close()
         sock, state.raw = state.raw, None
         if sock is not None:
             sock.close()
@@ -6432,18 +6721,20 @@ class Client:
         compacted log.
         """
         state, deadline = self._state, deadline_after(timeout)
-        permits = state.permits.get(log)
-        if permits is None:
-            permits = state.permits.setdefault(log, threading.Semaphore(CONCURRENT_APPENDS_MAX))
-        if not permits.acquire(
-            timeout=min(self.patience, deadline - time.monotonic(), threading.TIMEOUT_MAX)
-        ):
-            raise queue_timeout()
+        operation = state.appender.append(log, value, key, headers, at, after, idempotency_key, replace)
+        if not can_wait_for_threads():  # the holders of the permits cannot continue either
+            return self._run_until(operation, deadline)
+        permits = state.permits_for(log)
         try:
-            operation = state.appender.append(log, value, key, headers, at, after, idempotency_key, replace)
+            permits.get(
+                timeout=max(0, min(self.patience, deadline - time.monotonic(), threading.TIMEOUT_MAX))
+            )
+        except queue.Empty:
+            raise queue_timeout() from None
+        try:
             return self._run_until(operation, deadline)
         finally:
-            permits.release()
+            permits.put(None)
 
     def cancel_scheduled(self, log: str, scheduled_id: int, *, timeout: Duration | None = None) -> bool:
         """Returns True if the record will never be appended, and False if it is no longer pending."""
@@ -6730,24 +7021,8 @@ class Client:
             self._own_state = _ProcessState(self._dialer, self._known, self._on_log_replaced)
         return self._own_state
 
-    def _submit(self, start: Callable[[Session], Coroutine[Any, Any, T]]) -> Future[T]:
-        return self._state.submit(start)
-
     def _wait(self, start: Callable[[Session], Coroutine[Any, Any, T]]) -> T:
-        async def outcome_of(session: Session) -> T | Error:
-            try:
-                return await start(session)
-            except Error as error:  # returned, because asyncio replaces timeouts that cross threads
-                return error
-
-        future = self._submit(outcome_of)
-        try:
-            outcome = result_of(future)
-        finally:
-            future.cancel()  # stops the retries after a KeyboardInterrupt
-        if isinstance(outcome, Error):
-            raise outcome
-        return outcome
+        return self._state.background.run(LoopCall(start))
 
     def _call(self, request: Request[T]) -> T:
         return self._wait(lambda session: session.call(request))
@@ -8428,7 +8703,7 @@ class TaskJob(BaseTaskJob):
         run_inline(self._use_journal(lambda journal: journal.flush()))
 
     async def _run_on(self, loop: asyncio.AbstractEventLoop, coroutine: Coroutine[Any, Any, T]) -> T:
-        return result_of(asyncio.run_coroutine_threadsafe(coroutine, loop))
+        return run_on_loop(loop, coroutine)
 
     async def _sleep(self, seconds: float) -> None:
         time.sleep(seconds)  # unlike a lock, this lets the greenlets of this thread run under gevent
@@ -9289,7 +9564,7 @@ class MemoryQueue:
         self.name, self.settings, self.log_uid = setup.name, setup.group_settings, uuid.uuid4().bytes
         self.jobs: list[_MemoryJob] = []
         self._by_key: dict[bytes, _MemoryJob] = {}
-        self._lock = threading.Lock()
+        self._lock = threading.RLock()
 
     def find(self, ref: JobRef) -> _MemoryJob:
         if ref.log_uid != self.log_uid or ref.number >= len(self.jobs):
@@ -9337,11 +9612,10 @@ class MemoryQueue:
             return Enqueued(earlier.recorded.id, duplicate=True)
         if earlier is not None and earlier.recorded.state == "scheduled":
             earlier.recorded.state = "canceled"
-        record = record._replace(offset=len(self.jobs))
         record.append_time = int(time.time() * 1000)
         headers = {name: value.decode(errors="replace") for name, value in record.headers}
         recorded = RecordedJob(
-            id=JobRef(self.log_uid, record.offset, due is not None).id,
+            id="",
             task=headers.pop("task"),
             input=decode_json(record.value),
             key=options.get("key"),
@@ -9350,9 +9624,13 @@ class MemoryQueue:
             at=options.get("at"),
             state="waiting" if due is None else "scheduled",
         )
-        self.jobs.append(_MemoryJob(record, recorded))
+        job, count = _MemoryJob(record, recorded), len(self.jobs)
+        self.jobs.append(job)
+        offset = self.jobs.index(job, count)  # a signal handler may have enqueued a job meanwhile
+        job.record = record._replace(offset=offset)
+        recorded.id = JobRef(self.log_uid, offset, due is not None).id
         if once is not None:
-            self._by_key[once] = self.jobs[-1]
+            self._by_key[once] = job
         return Enqueued(recorded.id)
 
 

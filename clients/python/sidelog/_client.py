@@ -2,14 +2,12 @@
 
 from __future__ import annotations
 
-import asyncio
 import os
+import queue
 import socket
 import ssl
 import threading
 import time
-import weakref
-from concurrent.futures import Future
 from datetime import datetime
 from typing import TYPE_CHECKING, Any, Callable, Coroutine, Generic, Iterable, Iterator, Sequence, cast
 
@@ -33,10 +31,13 @@ from ._core.scheduled import ScheduledRecord, ScheduledStatus
 from ._core.status import JobStatus
 from ._core.wire import Duration, Text
 from ._ignored import IgnoredArguments
+from ._io.background import Background
 from ._io.dialer import Dialer
+from ._io.green import new_thread_queue
+from ._io.handoff import LoopCall
 from ._io.raw import exchange, open_raw, read_exactly
 from ._io.session import Session, countdown, deadline_after, queue_timeout
-from ._io.threads import LoopThread, result_of
+from ._io.threads import can_wait_for_threads
 from ._io.tls import current_context
 from ._replacement import OnLogReplaced, notifier
 from ._streams import KeyFollower, Position, consume
@@ -53,42 +54,18 @@ class _ProcessState:
     def __init__(self, dialer: Dialer, known: KnownLogs, on_log_replaced: OnLogReplaced):
         self.pid = os.getpid()
         self.appender = Appender(dialer.router, known, notifier(on_log_replaced))
-        self.permits: dict[str, threading.Semaphore] = {}
+        self.background = Background(dialer)
         self.raw: socket.socket | None = None
-        self._dialer = dialer
-        self._lock = threading.RLock()
-        self._io: tuple[LoopThread, Session] | None = None
+        self._permits: dict[str, queue.SimpleQueue[None]] = {}
 
-    def submit(self, start: Callable[[Session], Coroutine[Any, Any, T]]) -> Future[T]:
-        with self._lock:
-            if self._io is None:
-                self._io = (
-                    LoopThread("sidelog-connection", asyncio.SelectorEventLoop),
-                    Session(self._dialer),
-                )
-                self._finalizer = weakref.finalize(self, _stop_io, self.pid, *self._io)
-                self._finalizer.atexit = False
-            thread, session = self._io
-            return asyncio.run_coroutine_threadsafe(start(session), thread.loop)
-
-    def close(self) -> None:
-        with self._lock:
-            if self._io is None:
-                return
-            closed = self.submit(_close_session)
-            self._io = None
-            self._finalizer()
-        result_of(closed)
-
-
-async def _close_session(session: Session) -> None:
-    session.close()
-    await asyncio.sleep(0)  # the transport closes its socket in the next iteration of the loop
-
-
-def _stop_io(pid: int, thread: LoopThread, session: Session) -> None:
-    if pid == os.getpid():
-        thread.stop(session.close)
+    def permits_for(self, log: str) -> queue.SimpleQueue[None]:
+        """A queue of permits replaces a semaphore, which a signal handler could find locked."""
+        if log not in self._permits:
+            permits = new_thread_queue()
+            for _ in range(CONCURRENT_APPENDS_MAX):
+                permits.put(None)
+            self._permits.setdefault(log, permits)
+        return self._permits[log]
 
 
 class _RouterAttribute(Generic[T]):
@@ -107,8 +84,9 @@ class _RouterAttribute(Generic[T]):
 class Client:
     """A connection to the first server that responds, with failover to the others.
 
-    A client is thread-safe, works after fork(), and can be pickled. It retries a request for `patience`
-    seconds, but fails at once if it has never reached a server. `timeout` limits one call with its retries.
+    A client is thread-safe, works after fork(), and can be pickled. Signal handlers and finalizers may use
+    it. It retries a request for `patience` seconds, but fails at once if it has never reached a server.
+    `timeout` limits one call with its retries.
     """
 
     addresses: _RouterAttribute[list[str]] = _RouterAttribute()
@@ -161,7 +139,7 @@ class Client:
     def close(self) -> None:
         """Closes the connection and fails the requests in flight. A later request opens a new connection."""
         state = self._state
-        state.close()
+        state.background.close()
         sock, state.raw = state.raw, None
         if sock is not None:
             sock.close()
@@ -281,18 +259,20 @@ class Client:
         compacted log.
         """
         state, deadline = self._state, deadline_after(timeout)
-        permits = state.permits.get(log)
-        if permits is None:
-            permits = state.permits.setdefault(log, threading.Semaphore(CONCURRENT_APPENDS_MAX))
-        if not permits.acquire(
-            timeout=min(self.patience, deadline - time.monotonic(), threading.TIMEOUT_MAX)
-        ):
-            raise queue_timeout()
+        operation = state.appender.append(log, value, key, headers, at, after, idempotency_key, replace)
+        if not can_wait_for_threads():  # the holders of the permits cannot continue either
+            return self._run_until(operation, deadline)
+        permits = state.permits_for(log)
         try:
-            operation = state.appender.append(log, value, key, headers, at, after, idempotency_key, replace)
+            permits.get(
+                timeout=max(0, min(self.patience, deadline - time.monotonic(), threading.TIMEOUT_MAX))
+            )
+        except queue.Empty:
+            raise queue_timeout() from None
+        try:
             return self._run_until(operation, deadline)
         finally:
-            permits.release()
+            permits.put(None)
 
     def cancel_scheduled(self, log: str, scheduled_id: int, *, timeout: Duration | None = None) -> bool:
         """Returns True if the record will never be appended, and False if it is no longer pending."""
@@ -579,24 +559,8 @@ class Client:
             self._own_state = _ProcessState(self._dialer, self._known, self._on_log_replaced)
         return self._own_state
 
-    def _submit(self, start: Callable[[Session], Coroutine[Any, Any, T]]) -> Future[T]:
-        return self._state.submit(start)
-
     def _wait(self, start: Callable[[Session], Coroutine[Any, Any, T]]) -> T:
-        async def outcome_of(session: Session) -> T | Error:
-            try:
-                return await start(session)
-            except Error as error:  # returned, because asyncio replaces timeouts that cross threads
-                return error
-
-        future = self._submit(outcome_of)
-        try:
-            outcome = result_of(future)
-        finally:
-            future.cancel()  # stops the retries after a KeyboardInterrupt
-        if isinstance(outcome, Error):
-            raise outcome
-        return outcome
+        return self._state.background.run(LoopCall(start))
 
     def _call(self, request: Request[T]) -> T:
         return self._wait(lambda session: session.call(request))

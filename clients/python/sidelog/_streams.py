@@ -2,31 +2,36 @@
 
 from __future__ import annotations
 
-import threading
-from typing import TYPE_CHECKING, Any, Iterable, Iterator
+from typing import TYPE_CHECKING, Iterable, Iterator
 
+from ._core.errors import Error
 from ._core.follow import FollowStart, KeyFollowerState
-from ._core.producer import ProducerState
+from ._core.producer import ProducerState, encoded_batches, note_stored
 from ._core.read import Cursor, OnDamage, PositionState
 from ._core.records import Record
+from ._core.request import Operation, T
 from ._core.wire import NO_EXT, Duration, Text
+from ._io.background import CallSequence
+from ._io.handoff import LoopCall
+from ._io.session import deadline_after
 
 if TYPE_CHECKING:
     from ._client import Client
 
 
-class _Locked:
-    """Has a lock that pickling leaves out."""
+class _Sequenced:
+    """Has operations that change its state, and must therefore run one at a time."""
 
-    def __getstate__(self) -> dict[str, Any]:
-        return {name: value for name, value in vars(self).items() if name != "_lock"}
+    client: Client
+    _sequence: CallSequence
 
-    def __setstate__(self, state: dict[str, Any]) -> None:
-        vars(self).update(state)
-        self._lock = threading.RLock()
+    def _run_next(self, operation: Operation[T], deadline: float) -> T:
+        """The whole operation runs on the I/O thread, where no signal handler can interrupt it."""
+        call: LoopCall[T] = LoopCall(lambda session: session.run(operation, deadline))
+        return self._sequence.run(self.client._state.background, call, deadline)
 
 
-class Producer(ProducerState, _Locked):
+class Producer(ProducerState, _Sequenced):
     """Appends to a log in order, and fences any earlier producer with the same name.
 
     After an error with `outcome_unknown`, it accepts only the same batch until that batch is stored.
@@ -34,7 +39,7 @@ class Producer(ProducerState, _Locked):
 
     def __init__(self, client: Client, log: str, name: str = "", *, timeout: Duration | None = None):
         super().__init__(log, name)
-        self.client, self._lock = client, threading.RLock()
+        self.client, self._sequence = client, CallSequence()
         client._run(self._register(), timeout)
 
     def append(self, records: Iterable[Record], *, timeout: Duration | None = None) -> None:
@@ -43,22 +48,33 @@ class Producer(ProducerState, _Locked):
         After an Error, the first `error.stored` records are on disk. If any are, it is not `retriable`.
         """
         self._check_process()
-        with self._lock:
-            self.client._run(self._append_all(records, self.client.max_batch), timeout)
+        self._sequence.exclusively(lambda: self._append_in_batches(records, deadline_after(timeout)))
 
     def send(self, records: list[bytes], *, timeout: Duration | None = None) -> int:
         """Stores encoded records as one batch, and returns the offset of the first."""
         self._check_process()
-        with self._lock:
-            return self.client._run(self._append_batch(records), timeout)
+        return self._sequence.exclusively(
+            lambda: self._run_next(self._append_batch(records), deadline_after(timeout))
+        )
+
+    def _append_in_batches(self, records: Iterable[Record], deadline: float) -> None:
+        """The records are read in the caller's thread, because they may come from a generator."""
+        stored = 0
+        for batch in encoded_batches(records, self.client.max_batch):
+            try:
+                self._run_next(self._append_batch(batch), deadline)
+            except Error as error:
+                note_stored(error, stored)
+                raise
+            stored += len(batch)
 
 
-class Position(PositionState, _Locked):
+class Position(PositionState, _Sequenced):
     """A reader's next offset, which the server stores under a name. `offset` is None until one is stored."""
 
     def __init__(self, client: Client, log: str, name: str, *, timeout: Duration | None = None):
         super().__init__(log, name)
-        self.client, self._lock = client, threading.RLock()
+        self.client, self._sequence = client, CallSequence()
         client._run(self._open(client._known), timeout)
 
     def consume(
@@ -74,8 +90,7 @@ class Position(PositionState, _Locked):
         Raises POSITION_MISMATCH if another reader has moved it, and LOG_CHANGED if a rollback has removed the
         record that `consume` returned before that offset.
         """
-        with self._lock:
-            self.client._run(self._store(offset), timeout)
+        self._sequence.exclusively(lambda: self._run_next(self._store(offset), deadline_after(timeout)))
 
     def stored(self, *, timeout: Duration | None = None) -> int | None:
         """Returns the offset that the server has now."""

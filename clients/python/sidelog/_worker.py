@@ -3,14 +3,16 @@
 from __future__ import annotations
 
 import asyncio
-from concurrent.futures import Future
+import sys
+import threading
 from typing import TYPE_CHECKING, Sequence
 
 from ._core.job import Handler
 from ._core.wire import Duration
+from ._io.handoff import Handoff, LoopCall
 from ._io.process import stop_on_signal
 from ._io.session import Session
-from ._io.threads import LoopThread, ThreadPool, call_on, result_of
+from ._io.threads import LoopThread, ThreadPool, call_on, can_wait_for_threads
 from ._replacement import logger
 from ._work.dispatcher import Dispatcher
 from ._work.engine import Engine
@@ -47,15 +49,19 @@ class Worker:
         self._running: tuple[asyncio.AbstractEventLoop, Engine] | None = None
         self._stops: list[float | None] = []
         self._is_started = self._is_joined = False
-        self._ended: Future[None] = Future()
+        self._ended: Handoff[None] = Handoff()
+        # A logging handler may block or use the client, so it must not run on the client's I/O thread.
+        self._reporter = ThreadPool("sidelog-logging", size=1)
         self._handlers: LoopThread | None = None
 
     def start(self) -> Worker:
         """Starts the worker in the background. Call `stop` and `join` before the program exits."""
         if self._is_started:
             raise RuntimeError("a worker can be started only once")
+        if sys.is_finalizing():
+            raise RuntimeError("a worker cannot start while the interpreter is shutting down")
         self._is_started = True
-        self._client._submit(self._work)
+        self._client._state.background.submit(LoopCall(self._work))
         return self
 
     def stop(self, timeout: Duration | None = None) -> None:
@@ -66,9 +72,14 @@ class Worker:
             call_on(loop, engine.stop, self._stops[-1])
 
     def join(self) -> None:
-        """Waits until the worker has stopped. Raises the error that stopped it, if any."""
-        self._is_joined = True
-        result_of(self._ended)
+        """Waits until the worker has stopped. Raises the error that stopped it, if any.
+
+        It returns at once where the worker cannot stop meanwhile: in one of the worker's own threads, and
+        while the interpreter shuts down.
+        """
+        if self._ended.is_done or (can_wait_for_threads() and not self._owns_current_thread()):
+            self._is_joined = True
+            self._ended.result()
 
     def run(self) -> None:
         """Works until `stop`, SIGTERM or Ctrl-C. Signals apply only in the main thread."""
@@ -78,9 +89,12 @@ class Worker:
         with stop_on_signal(self.stop):
             self.start().join()
 
+    def _owns_current_thread(self) -> bool:
+        threads = self._reporter.threads + (self._running[1].pool.threads if self._running else [])
+        return threading.current_thread() in threads + ([self._handlers.thread] if self._handlers else [])
+
     async def _work(self, session: Session) -> None:
-        # A logging handler may block or use the client, so it must not run on the client's I/O thread.
-        reporter = ThreadPool("sidelog-logging", size=1)
+        reporter = self._reporter
         engine = Engine(
             session,
             self._options,
@@ -97,9 +111,9 @@ class Worker:
             failure = error
             if not self._is_joined:  # otherwise a background worker would fail silently
                 reporter.submit(lambda: logger.error("the worker has stopped: %s", failure))
-            reporter.submit(lambda: self._ended.set_exception(failure))
+            reporter.submit(lambda: self._ended.finish(error=failure))
         else:
-            reporter.submit(lambda: self._ended.set_result(None))
+            reporter.submit(self._ended.finish)
         reporter.close()
         if self._handlers is not None:
             call_on(self._handlers.loop, _cancel_all_tasks)

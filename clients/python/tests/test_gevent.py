@@ -1,11 +1,7 @@
 """Programs that use gevent. Each runs in its own process, because patching cannot be undone."""
 
-import subprocess
-import sys
-import textwrap
-from pathlib import Path
-
 import pytest
+from programs import run_program
 
 PATCH = "from gevent import monkey; monkey.patch_all()"
 SETUP = """
@@ -21,8 +17,7 @@ client.ensure_group(log, "g", results=60, max_attempts=1)
 
 
 def output_of(program, log, patch=PATCH):
-    command = [sys.executable, "-B", "-c", patch + SETUP + textwrap.dedent(program), log]
-    done = subprocess.run(command, cwd=Path(__file__).parents[1], capture_output=True, text=True, timeout=60)
+    done = run_program(patch, SETUP, program, arguments=[log])
     assert done.returncode == 0, done.stderr
     return done.stdout.strip()
 

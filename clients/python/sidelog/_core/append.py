@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import json
-import threading
 import uuid
 from dataclasses import dataclass
 from datetime import datetime
@@ -102,17 +101,17 @@ class _LogIdentity:
 
     def __init__(self) -> None:
         self.pin = NO_EXT
-        self._replaced: set[bytes] = set()  # a concurrent append may report one of these late
-        self._lock = threading.Lock()
+        # A concurrent append may report an old pin late. `setdefault` is atomic, and needs no lock that a
+        # signal handler could find taken.
+        self._seen: dict[bytes, object] = {NO_EXT: None}
 
     def update(self, pin: bytes) -> bool:
         """Returns True for the first append that reaches a replacement."""
-        with self._lock:
-            if pin == self.pin or pin in self._replaced:
-                return False
-            previous, self.pin = self.pin, pin
-            self._replaced.add(previous)
-            return previous != NO_EXT
+        if pin in self._seen or self._seen.setdefault(pin, caller := object()) is not caller:
+            return False
+        pins = list(self._seen)
+        self.pin = pins[-1]
+        return pin != pins[1]
 
 
 def _on_current_log(store: Callable[[bytes], Operation[T]], pin: bytes) -> Operation[T]:

@@ -21,7 +21,7 @@ REPLACEMENT_CODES = (Code.WRONG_CLUSTER, Code.LOG_CHANGED, Code.LOG_NOT_FOUND, C
 
 _RANGES_MAX = 1_000
 # All clients share this lock, because a client can be pickled. A forked child must not inherit it locked.
-_REPLACEMENTS_LOCK = threading.Lock()
+_REPLACEMENTS_LOCK = threading.RLock()
 if hasattr(os, "register_at_fork"):
     os.register_at_fork(
         before=_REPLACEMENTS_LOCK.acquire,
@@ -41,11 +41,25 @@ class _NumberSet:
 
     def __init__(self) -> None:
         self._bounds: list[int] = []  # the first number of each range, and the one after its last
+        self._pending: list[int] = []  # has several numbers if a signal handler has interrupted `add`
+        self._is_adding = False
 
     def __contains__(self, number: int) -> bool:
-        return bisect_right(self._bounds, number) % 2 == 1
+        return number in self._pending or bisect_right(self._bounds, number) % 2 == 1
 
     def add(self, number: int) -> None:
+        self._pending.append(number)
+        if self._is_adding:
+            return
+        try:
+            self._is_adding = True
+            while self._pending:
+                self._insert(self._pending[0])
+                del self._pending[0]
+        finally:
+            self._is_adding = False
+
+    def _insert(self, number: int) -> None:
         bounds = self._bounds
         at = bisect_right(bounds, number)
         if at % 2 == 1:

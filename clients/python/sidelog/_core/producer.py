@@ -41,9 +41,7 @@ class ProducerState:
             try:
                 yield from self._append_batch(batch)
             except Error as error:
-                if stored:
-                    error.stored, error.retriable = stored, False
-                    error.args = (f"{error}; the first {stored} of the records are stored",)
+                note_stored(error, stored)
                 raise
             stored += len(batch)
 
@@ -99,6 +97,13 @@ class ProducerPool:
             raise
         self._idle.append(producer)
         return offset, producer.same_log
+
+
+def note_stored(error: Error, stored: int) -> None:
+    """Adds to the error of a batch how many records of the same call were stored before it."""
+    if stored:
+        error.stored, error.retriable = stored, False
+        error.args = (f"{error}; the first {stored} of the records are stored",)
 
 
 def encoded_batches(records: Iterable[Record], max_batch: int) -> Iterator[list[bytes]]:

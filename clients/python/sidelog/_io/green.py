@@ -8,13 +8,14 @@ from __future__ import annotations
 
 import _thread
 import asyncio
+import contextlib
 import inspect
 import os
 import queue
 import selectors
 import sys
 import threading
-from typing import Any, Callable, NamedTuple
+from typing import Any, Callable, Iterator, NamedTuple
 
 _views: dict[object, _GreenletView] = {}  # by the greenlet that runs the loop
 _traced_threads: set[int] = set()
@@ -58,6 +59,16 @@ def _swap_state(new: _AsyncioState) -> _AsyncioState:
         asyncio._enter_task(new.loop, new.task)
     sys.set_asyncgen_hooks(*new.generator_hooks)
     return old
+
+
+@contextlib.contextmanager
+def hidden_event_loop() -> Iterator[None]:
+    """Lets a finalizer run an event loop in a thread whose own loop it has interrupted."""
+    hidden = _swap_state(_AsyncioState())
+    try:
+        yield
+    finally:
+        _swap_state(hidden)
 
 
 class _GreenletView:

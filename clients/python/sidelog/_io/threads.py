@@ -5,12 +5,35 @@ from __future__ import annotations
 import asyncio
 import contextlib
 import queue
+import sys
 import threading
-from concurrent.futures import Future, wait
+from concurrent.futures import Future
 from typing import Any, Callable
 
 from .._core.request import T
 from .green import new_thread_loop, new_thread_queue
+
+IO_THREAD, _DIAL_THREAD = "sidelog-connection", "sidelog-dial"
+_threading: Any = threading  # only its private names show which threads are starting
+
+
+def _can_start_thread() -> bool:
+    """A new thread cannot run while the interpreter shuts down, or before it has taken this lock."""
+    holds_lock = getattr(getattr(_threading, "_active_limbo_lock", None), "_is_owned", bool)
+    return not (sys.is_finalizing() or holds_lock())
+
+
+def can_wait_for_threads() -> bool:
+    """Returns False if an I/O thread may be unable to run until the calling code has returned.
+
+    Only finalizers and signal handlers run in these places.
+    """
+    if not _can_start_thread():
+        return False
+    starting = getattr(_threading, "_limbo", None)  # an I/O thread may be waiting in `Thread.start`
+    if starting and any(each.ident == threading.get_ident() for each in starting.copy()):
+        return False
+    return threading.current_thread().name not in (IO_THREAD, _DIAL_THREAD)
 
 
 def call_on(loop: asyncio.AbstractEventLoop, callback: Callable[..., object], *arguments: object) -> None:
@@ -27,13 +50,6 @@ def call_from_loop(
         loop.call_soon(callback, *arguments)
     else:
         call_on(loop, callback, *arguments)
-
-
-def result_of(future: Future[T]) -> T:
-    """Waits in steps, because Ctrl-C cannot interrupt an unlimited wait on Windows."""
-    while not wait([future], 1).done:
-        pass
-    return future.result()
 
 
 class LoopThread:
@@ -71,22 +87,31 @@ class ThreadPool:
     """Starts a thread whenever none is idle, up to `size`."""
 
     def __init__(self, name: str, size: float = float("inf")):
-        self._name, self._size, self._count = name, size, 0
-        self._idle = threading.Semaphore(0)
+        self.threads: list[threading.Thread] = []
+        self._name, self._size = name, size
+        self._idle: list[None] = []  # an item per idle thread; a finalizer could interrupt a lock's holder
         self._calls: queue.SimpleQueue[tuple[Callable[[], Any], Future[Any]] | None] = new_thread_queue()
 
-    def submit(self, function: Callable[[], T]) -> Future[T]:
+    def submit(
+        self, function: Callable[[], T], on_done: Callable[[Future[T]], object] | None = None
+    ) -> Future[T]:
+        """Only one thread may call this method. `on_done` runs in the function's thread."""
         future: Future[T] = Future()
         future.set_running_or_notify_cancel()
-        if not self._idle.acquire(blocking=False) and self._count < self._size:
-            threading.Thread(target=self._run, name=self._name, daemon=True).start()
-            self._count += 1
+        if on_done is not None:
+            future.add_done_callback(on_done)
+        if self._idle:
+            self._idle.pop()
+        elif len(self.threads) < self._size:
+            thread = threading.Thread(target=self._run, name=self._name, daemon=True)
+            thread.start()
+            self.threads.append(thread)
         self._calls.put((function, future))
         return future
 
     def close(self) -> None:
         """Each thread ends after the calls that were already submitted."""
-        for _ in range(self._count):
+        for _ in self.threads:
             self._calls.put(None)
 
     def _run(self) -> None:
@@ -94,15 +119,17 @@ class ThreadPool:
             try:
                 result = function()
             except BaseException as error:
-                self._idle.release()
+                self._idle.append(None)
                 future.set_exception(error)
             else:
-                self._idle.release()
+                self._idle.append(None)
                 future.set_result(result)
 
 
 async def in_thread(function: Callable[[], T]) -> T:
-    pool = ThreadPool("sidelog-dial")
+    if not _can_start_thread():
+        return function()
+    pool = ThreadPool(_DIAL_THREAD)
     future = pool.submit(function)
     pool.close()
     return await asyncio.wrap_future(future)

@@ -13,7 +13,7 @@ from typing import TYPE_CHECKING, Any, Awaitable, Callable, Coroutine, NamedTupl
 from .._core.job import Dead, Job
 from .._core.records import encode_json
 from .._core.request import T
-from .._io.threads import result_of
+from .._io.handoff import run_on_loop
 from .cancellation import CancellationWatch
 from .format import NONCE_HEADER, decode_json
 from .ids import JobRef
@@ -263,7 +263,7 @@ class TaskJob(BaseTaskJob):
         run_inline(self._use_journal(lambda journal: journal.flush()))
 
     async def _run_on(self, loop: asyncio.AbstractEventLoop, coroutine: Coroutine[Any, Any, T]) -> T:
-        return result_of(asyncio.run_coroutine_threadsafe(coroutine, loop))
+        return run_on_loop(loop, coroutine)
 
     async def _sleep(self, seconds: float) -> None:
         time.sleep(seconds)  # unlike a lock, this lets the greenlets of this thread run under gevent

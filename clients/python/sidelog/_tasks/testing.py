@@ -68,7 +68,7 @@ class MemoryQueue:
         self.name, self.settings, self.log_uid = setup.name, setup.group_settings, uuid.uuid4().bytes
         self.jobs: list[_MemoryJob] = []
         self._by_key: dict[bytes, _MemoryJob] = {}
-        self._lock = threading.Lock()
+        self._lock = threading.RLock()
 
     def find(self, ref: JobRef) -> _MemoryJob:
         if ref.log_uid != self.log_uid or ref.number >= len(self.jobs):
@@ -116,11 +116,10 @@ class MemoryQueue:
             return Enqueued(earlier.recorded.id, duplicate=True)
         if earlier is not None and earlier.recorded.state == "scheduled":
             earlier.recorded.state = "canceled"
-        record = record._replace(offset=len(self.jobs))
         record.append_time = int(time.time() * 1000)
         headers = {name: value.decode(errors="replace") for name, value in record.headers}
         recorded = RecordedJob(
-            id=JobRef(self.log_uid, record.offset, due is not None).id,
+            id="",
             task=headers.pop("task"),
             input=decode_json(record.value),
             key=options.get("key"),
@@ -129,9 +128,13 @@ class MemoryQueue:
             at=options.get("at"),
             state="waiting" if due is None else "scheduled",
         )
-        self.jobs.append(_MemoryJob(record, recorded))
+        job, count = _MemoryJob(record, recorded), len(self.jobs)
+        self.jobs.append(job)
+        offset = self.jobs.index(job, count)  # a signal handler may have enqueued a job meanwhile
+        job.record = record._replace(offset=offset)
+        recorded.id = JobRef(self.log_uid, offset, due is not None).id
         if once is not None:
-            self._by_key[once] = self.jobs[-1]
+            self._by_key[once] = job
         return Enqueued(recorded.id)
 
 

@@ -39,7 +39,7 @@ class Engine:
             Source(session, group, options.handler, self._state, self._on_lost) for group in options.groups
         ]
         self._claimer = Claimer(self._sources, options, self._state, self._start)
-        self._threads = ThreadPool("sidelog-worker")
+        self.pool = ThreadPool("sidelog-worker")
         self._detector = BlockingDetector()
         self._attempts: dict[Lease, Attempt] = {}
         self._deadlines: list[asyncio.TimerHandle] = []
@@ -62,7 +62,7 @@ class Engine:
                 task.cancel()
             for deadline in self._deadlines:
                 deadline.cancel()
-            self._threads.close()
+            self.pool.close()
         if self._state.failure is not None:
             raise self._state.failure
 
@@ -85,7 +85,7 @@ class Engine:
             return
         on_end = functools.partial(self._finish, source, lease)
         self._attempts[lease] = Attempt(
-            source.handler_for(lease), lease, self._threads, self._handler_loop, on_end, self._detector
+            source.handler_for(lease), lease, self.pool, self._handler_loop, on_end, self._detector
         )
         source.held.add(lease)
 

@@ -34,8 +34,10 @@ class Attempt:
         if inspect.iscoroutinefunction(handler):
             self._await(lambda: handler(lease.job))
         else:
-            called = threads.submit(lambda: self._call(handler, lease))
-            called.add_done_callback(lambda _: call_on(self._worker_loop, self._after_call, called))
+            threads.submit(
+                lambda: self._call(handler, lease),
+                lambda called: call_on(self._worker_loop, self._after_call, called),
+            )
 
     def cancel(self) -> None:
         """Cancels the handler's task, once. A thread cannot be canceled."""
