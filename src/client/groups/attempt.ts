@@ -72,6 +72,16 @@ function resultOfFailure(thrown: unknown, { loss, interruption, hasThrownInTime 
   };
 }
 
+/**
+ * Returns the error to report for an attempt that has just ended. A handler that ignores its signal or blocks the
+ * event loop may return normally after its timeout, although the server has already failed the attempt.
+ */
+export function failureOf({ failure }: AttemptResult, lease: Lease): AttemptResult['failure'] {
+  if (failure !== undefined || lease.timeoutAtMs === null) return failure;
+  const loss = performance.now() >= lease.timeoutAtMs ? lease.timeOut() : lease.loss;
+  return loss?.code === LocalCode.TIMED_OUT ? { error: loss } : undefined;
+}
+
 /** A snooze is no failure, so its reason has no stack trace. */
 function reasonOf(action: JobError['action'], error: unknown): string {
   if (action === 'release') return '';

@@ -1,5 +1,5 @@
 // A worker's state for one log's group: its requests, its leases, and its unsent settlements.
-import { OUTCOME_SENTENCES } from '../../wire/groups/described-groups.ts';
+import { OUTCOME_SENTENCES, type TokenOutcome } from '../../wire/groups/described-groups.ts';
 import type { ProtocolError } from '../../wire/errors.ts';
 import { ErrorCode } from '../../wire/errors.ts';
 import { Settle } from '../../wire/groups/groups.ts';
@@ -7,13 +7,15 @@ import type { Settlement } from '../../wire/groups/groups.ts';
 import type { Lease } from './leases.ts';
 import { Leases } from './leases.ts';
 import type { GroupRequests } from './requests.ts';
-import { setTimeout } from '../timers.ts';
+import { performance, setTimeout } from '../timers.ts';
 
 /**
  * The delay before repeating a request that failed, or that a server answered without waiting because it is
  * shutting down.
  */
 const PAUSE_MS = 50;
+
+const ENDED_MEANWHILE = 'the lease expired, and the job had ended before the settlement arrived';
 
 const SNOOZE_AS_FAILURE = {
   action: Settle.AGAIN,
@@ -33,6 +35,8 @@ export interface SourceEvents {
 
 interface OwedSettlement extends Settlement {
   readonly lease: Lease;
+  /** True if the lease had expired when the handler ended. */
+  readonly isLate: boolean;
 }
 
 export class Source {
@@ -61,7 +65,8 @@ export class Source {
   /** Queues a settlement for the next `sendSettlements`. */
   settle(lease: Lease, { action, delayMs, error, result }: Omit<Settlement, 'token'>): void {
     this.leases.finish(lease);
-    this.#owed.push({ token: lease.token, action, delayMs, error, result, lease });
+    const isLate = performance.now() >= lease.endsAtMs;
+    this.#owed.push({ token: lease.token, action, delayMs, error, result, lease, isLate });
   }
 
   async sendSettlements(): Promise<void> {
@@ -75,8 +80,7 @@ export class Source {
     for (;;) {
       try {
         const outcomes = await this.requests.settle(settlements);
-        const takenOver = settlements.filter((_, i) => outcomes[i] === 'taken-over');
-        for (const { lease } of takenOver) this.leases.lose(lease, OUTCOME_SENTENCES['taken-over']);
+        for (const [i, settlement] of settlements.entries()) this.#noteOutcome(settlement, outcomes[i]!);
         return;
       } catch (thrown) {
         const error = thrown as ProtocolError;
@@ -87,6 +91,13 @@ export class Source {
         else return;
       }
     }
+  }
+
+  /** A settlement that was resent also gets `already-settled`, so that outcome alone does not show a loss. */
+  #noteOutcome({ lease, action, isLate }: OwedSettlement, outcome: TokenOutcome): void {
+    if (outcome === 'ok' || (action === Settle.RELEASE && outcome !== 'taken-over')) return;
+    if (outcome !== 'already-settled') this.leases.lose(lease, OUTCOME_SENTENCES[outcome]);
+    else if (isLate) this.leases.lose(lease, ENDED_MEANWHILE);
   }
 }
 

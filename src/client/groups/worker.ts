@@ -8,7 +8,7 @@ import { ErrorCode, ProtocolError } from '../../wire/errors.ts';
 import { callBack, LocalCode, LocalError } from '../errors.ts';
 import type { Link, LinkListener } from '../connection/link.ts';
 import type { AttemptResult } from './attempt.ts';
-import { attempt, NOT_BEGUN } from './attempt.ts';
+import { attempt, failureOf, NOT_BEGUN } from './attempt.ts';
 import type { Claimer, ClaimOrder, ClaimPorts } from './claimers.ts';
 import { claimerFor, PriorityClaimer } from './claimers.ts';
 import { errorText } from './error-text.ts';
@@ -284,7 +284,8 @@ export class Worker {
 
   #finish(lease: Lease, result: AttemptResult): void {
     this.#settle(lease, result);
-    if (result.failure !== undefined) this.#report(result.failure.error, lease);
+    const failure = failureOf(result, lease);
+    if (failure !== undefined) this.#report(failure.error, lease);
     this.#running -= 1;
     if (this.#sources.length > 1) this.#finished = new Set();
   }
