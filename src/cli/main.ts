@@ -1,5 +1,7 @@
 // The command line: finds the command, prints help, and turns every failure into one line on stderr and an
 // exit code. The commands are in the files beside this one.
+import { ArgumentError, ArgumentSizeError } from '../wire/record.ts';
+import { shortened } from '../wire/shortened.ts';
 import { CliError, commandHelp, Exit, parseCommand } from './command.ts';
 import type { Command, ExitCode } from './command.ts';
 import { allCommands, commandsOf, COMMON_COMMANDS, helpSections, intendedCommand, isNamed } from './commands.ts';
@@ -40,9 +42,10 @@ async function run(args: readonly string[]): Promise<ExitCode> {
 
 /** Prints to stderr why a command failed. */
 function report(error: unknown): ExitCode {
-  if (error instanceof CliError) {
-    writeStderr(`sidelog: ${withoutSecrets(error.message)}\n`);
-    return error.exitCode;
+  // The client library checks the limits of its arguments, so a command need not repeat them.
+  if (error instanceof CliError || error instanceof ArgumentError || error instanceof ArgumentSizeError) {
+    writeStderr(`sidelog: ${withoutLongWords(withoutSecrets(error.message))}\n`);
+    return error instanceof CliError ? error.exitCode : Exit.usage;
   }
   // Some commands work on an older Node.js, so its version is checked only after a failure.
   if (process.getBuiltinModule === undefined) {
@@ -57,6 +60,11 @@ function report(error: unknown): ExitCode {
 /** Errors repeat what was given, and that may be a key or token in the wrong place. A token keeps its id. */
 function withoutSecrets(message: string): string {
   return message.replace(/-----BEGIN [A-Z ]*PRIVATE KEY[^]*?(-----END [A-Z ]*-----\s*|$)/g, '[a key, not the name of its file]').replace(/(sl_[0-9a-f]{12}_)[\w-]+/g, '$1…');
+}
+
+/** An over-long argument that an error repeats would push the explanation off the screen. */
+function withoutLongWords(message: string): string {
+  return message.replace(/\S{1000,}/g, (word) => shortened(word, 120));
 }
 
 async function dispatch(args: readonly string[]): Promise<ExitCode> {

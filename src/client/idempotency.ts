@@ -5,7 +5,7 @@ import { ErrorCode } from '../wire/errors.ts';
 import { digestOf, IDEMPOTENCY_KEY_SIZE_MAX } from '../wire/idempotency.ts';
 import { evaluate } from '../wire/operation.ts';
 import { APPEND_ONCE, SET_KEY_WINDOW } from '../wire/operations/idempotency.ts';
-import { bytesOf } from '../wire/record.ts';
+import { ArgumentSizeError, bytesOf } from '../wire/record.ts';
 import { untracedRecords } from '../wire/trace-headers.ts';
 import type { CallSpec, ClientContext } from './call.ts';
 import { TIMEOUT_MS_DEFAULT } from '../wire/limits.ts';
@@ -23,7 +23,7 @@ export interface Append {
 export function checkIdempotencyKey(field: string, value: unknown): Buffer {
   const key = Buffer.from(bytesOf(field, value));
   if (key.length > 0 && key.length <= IDEMPOTENCY_KEY_SIZE_MAX) return key;
-  throw new RangeError(`${field} has ${key.length} bytes; expected 1 to ${IDEMPOTENCY_KEY_SIZE_MAX}`);
+  throw new ArgumentSizeError(`${field} has ${key.length} bytes; expected 1 to ${IDEMPOTENCY_KEY_SIZE_MAX}`);
 }
 
 /** Returns the parts of the call that differ from a PRODUCE. Both ops have the same response. */

@@ -4,7 +4,14 @@ import { ErrorCode, FieldError, hasCode, nullIf, ProtocolError } from '../wire/e
 import * as wire from '../wire/keys.ts';
 import { RECORD_KEY_SIZE_MAX, TIMEOUT_MS_DEFAULT, U16_MAX, U64_MAX } from '../wire/limits.ts';
 import { APPEND_IF, DESCRIBE_KEY_INDEX, FETCH_KEY, SET_KEY_INDEX } from '../wire/operations/keys.ts';
-import { type BytesInput, bytesOf, checkNumber, RecordReader, refused } from '../wire/record.ts';
+import {
+  ArgumentSizeError,
+  type BytesInput,
+  bytesOf,
+  checkNumber,
+  RecordReader,
+  refused,
+} from '../wire/record.ts';
 import { type ClientContext, uidFor } from './call.ts';
 import { invoke } from './invoke.ts';
 import { type Checks, checkBatch, checkName, checkOptions, LOG_UID, whole, yesOrNo } from './options.ts';
@@ -169,7 +176,9 @@ function conditionsOf(given: KeyConditions): wire.KeyCondition[] {
   }
   const pairs = Symbol.iterator in given ? Array.from(given) : Object.entries(given);
   if (pairs.length === 0 || pairs.length > wire.KEY_CONDITIONS_MAX) {
-    throw new RangeError(`unchangedSince has ${pairs.length} keys; expected 1 to ${wire.KEY_CONDITIONS_MAX}`);
+    throw new ArgumentSizeError(
+      `unchangedSince has ${pairs.length} keys; expected 1 to ${wire.KEY_CONDITIONS_MAX}`,
+    );
   }
   return pairs.map((pair) => {
     if (!Array.isArray(pair)) throw refused('an element of unchangedSince', pair, '[key, offset]');
@@ -181,7 +190,7 @@ function conditionsOf(given: KeyConditions): wire.KeyCondition[] {
 export function checkKey(field: string, given: unknown): Buffer {
   const key = Buffer.from(bytesOf(field, given));
   if (key.length <= RECORD_KEY_SIZE_MAX) return key;
-  throw new RangeError(`${field} has ${key.length} bytes; at most ${RECORD_KEY_SIZE_MAX}`);
+  throw new ArgumentSizeError(`${field} has ${key.length} bytes; at most ${RECORD_KEY_SIZE_MAX}`);
 }
 
 function randomAppendId(): number {

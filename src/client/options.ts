@@ -6,7 +6,7 @@ import { types } from 'node:util';
 import { isNameText } from '../wire/layout.ts';
 import { BATCH_HEADER_SIZE, FRAME_SIZE_BEFORE_READY_MAX, NAME_SIZE_MAX, TIMEOUT_MS_MAX, U16_MAX, U32_MAX } from '../wire/limits.ts';
 import { From } from '../wire/ops.ts';
-import { bytesOf, checkNumber, checkText, refused } from '../wire/record.ts';
+import { ArgumentSizeError, bytesOf, checkNumber, checkText, refused } from '../wire/record.ts';
 import { BUDGET_BYTES_MIN } from '../wire/streams/stream.ts';
 import { COMPRESSION_NAMES } from './batches.ts';
 import type { PositionOptions } from './logs.ts';
@@ -75,7 +75,7 @@ export const whole = (min = 0, max: number = Number.MAX_SAFE_INTEGER): Check => 
 /** A text of at most so many bytes. */
 export const text = (sizeMax: number): Check => (field, value) => {
   const size = Buffer.byteLength(checkText(field, value));
-  if (size > sizeMax) throw new RangeError(`${field} has ${size} bytes; at most ${sizeMax}`);
+  if (size > sizeMax) throw new ArgumentSizeError(`${field} has ${size} bytes; at most ${sizeMax}`);
 };
 
 export const name: Check = (field, value) => void checkName(field, value);

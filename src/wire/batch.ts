@@ -8,7 +8,7 @@ import { copyBytes, getU64, readU16, readU32, readU64, setU64, viewOf, Writer, w
 import { crc32 } from './checksum.ts';
 import { ErrorCode } from './errors.ts';
 import { BATCH_HEADER_SIZE, BATCH_RECORDS_MAX, RECORD_FIXED_SIZE, U16_MAX, U64_MAX } from './limits.ts';
-import { checkNumber, encodeRecord, recordBytes, recordSize, refused } from './record.ts';
+import { ArgumentSizeError, checkNumber, encodeRecord, recordBytes, recordSize, refused } from './record.ts';
 import type { RecordBytes, RecordInput } from './record.ts';
 
 /** "SLB1" as a u32. */
@@ -233,7 +233,7 @@ export class BatchBuilder {
 
   /** @throws TypeError, or RangeError for a record too long or too many; the builder then is as before. */
   add(record: RecordInput): void {
-    if (this.count >= BATCH_RECORDS_MAX) throw new RangeError(`a batch has at most ${BATCH_RECORDS_MAX} records`);
+    if (this.count >= BATCH_RECORDS_MAX) throw new ArgumentSizeError(`a batch has at most ${BATCH_RECORDS_MAX} records`);
     this.addBytes(recordBytes(record));
   }
 
@@ -300,7 +300,7 @@ export function fillHeader(batch: Buffer, attributes: number, count: number, opt
 /** One uncompressed batch of `records`, at least one. @throws TypeError, RangeError */
 export function buildBatch(records: readonly RecordInput[], options: BatchOptions = {}): Buffer {
   if (!Array.isArray(records) || records.length === 0) throw refused('records', records, 'a list of at least one record');
-  if (records.length > BATCH_RECORDS_MAX) throw new RangeError(`a batch has at most ${BATCH_RECORDS_MAX} records`);
+  if (records.length > BATCH_RECORDS_MAX) throw new ArgumentSizeError(`a batch has at most ${BATCH_RECORDS_MAX} records`);
   // The size is computed first, so that the batch needs one allocation and no copy.
   const checked = new Array<RecordBytes>(records.length);
   for (let i = 0; i < checked.length; i++) checked[i] = recordBytes(records[i]!);

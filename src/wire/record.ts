@@ -207,7 +207,7 @@ export function recordBytes(record: RecordInput): RecordBytes {
     throw refused('record', record, "an object such as { value: 'text' }");
   }
   for (const name in record) {
-    if (!FIELDS.has(name)) throw new TypeError(`a record has no "${name}"; expected value, key, headers and clientTime`);
+    if (!FIELDS.has(name)) throw new ArgumentError(`a record has no "${name}"; expected value, key, headers and clientTime`);
   }
   const { value, key, headers, clientTime } = record;
   return {
@@ -224,7 +224,7 @@ export function bytesOf(field: string, given: unknown, expected = 'a string or a
   // Not instanceof: an array of another realm (a vm, Jest) is a Uint8Array too.
   if (!types.isUint8Array(given)) throw refused(field, given, expected);
   if (given.length === 0 && isDetached(given)) {
-    throw new TypeError(`${field} is not accepted: its memory was transferred to another thread`);
+    throw new ArgumentError(`${field} is not accepted: its memory was transferred to another thread`);
   }
   return given;
 }
@@ -232,7 +232,7 @@ export function bytesOf(field: string, given: unknown, expected = 'a string or a
 /** A string that UTF-8 can hold. @throws TypeError naming `field` */
 export function checkText(field: string, given: unknown): string {
   if (typeof given !== 'string') throw refused(field, given, 'a string');
-  if (!given.isWellFormed()) throw new TypeError(`${field} is not accepted: it contains half of a surrogate pair, which is no character`);
+  if (!given.isWellFormed()) throw new ArgumentError(`${field} is not accepted: it contains half of a surrogate pair, which is no character`);
   return given;
 }
 
@@ -242,9 +242,15 @@ export function checkNumber(field: string, given: unknown, max: number = U64_MAX
   throw refused(field, given, `a whole number from ${min} to ${max}`);
 }
 
+/** An argument has the wrong form. Its own class tells this error of the caller from a bug in sidelog. */
+export class ArgumentError extends TypeError {}
+
+/** An argument exceeds a limit, which the message states. */
+export class ArgumentSizeError extends RangeError {}
+
 /** The TypeError for an argument of a wrong kind. */
 export function refused(field: string, given: unknown, expected: string): TypeError {
-  return new TypeError(`${field} is not accepted: expected ${expected}, got ${shown(given)}`);
+  return new ArgumentError(`${field} is not accepted: expected ${expected}, got ${shown(given)}`);
 }
 
 function keyBytes(key: unknown): Uint8Array {
@@ -255,7 +261,7 @@ function keyBytes(key: unknown): Uint8Array {
 
 function headerBytes(headers: unknown): [string, Uint8Array][] {
   if (!Array.isArray(headers)) throw refused('headers', headers, 'a list of [name, value]');
-  if (headers.length > U16_MAX) throw new RangeError(`headers: ${headers.length} are too many; at most 65,535`);
+  if (headers.length > U16_MAX) throw new ArgumentSizeError(`headers: ${headers.length} are too many; at most 65,535`);
   return Array.from(headers, (header: unknown, i) => {
     if (!Array.isArray(header) || header.length !== 2) throw refused(`headers[${i}]`, header, '[name, value]');
     const name = checkText(`headers[${i}][0]`, header[0]);
@@ -267,7 +273,7 @@ function headerBytes(headers: unknown): [string, Uint8Array][] {
 }
 
 function tooLong(field: string, size: number): RangeError {
-  return new RangeError(`${field} has ${size} bytes; at most 65,535`);
+  return new ArgumentSizeError(`${field} has ${size} bytes; at most 65,535`);
 }
 
 /** Detached memory looks like an empty array, and would be stored as one. */

@@ -126,6 +126,7 @@ export const SENTENCE_READERS: readonly { file: string; code?: string; why: stri
   { file: 'start/forwards/secret-files.ts', code: 'BEGIN CERTIFICATE', why: 'PEM' },
   { file: 'cli/certs/certs.ts', code: 'BEGIN CERTIFICATE', why: 'PEM' },
   { file: 'cli/main.ts', code: 'PRIVATE KEY', why: 'hides secrets in any message' },
+  { file: 'cli/main.ts', code: 'shortened(word', why: 'shortens an over-long word in any message' },
   { file: 'cli/page.ts', code: 'line.test', why: 'counts lines and characters' },
   { file: 'cli/connection.ts', code: '=== undefined || message.includes(', why: 'does not print a detail twice' },
   { file: 'cli/cluster/status.ts', code: "split('\\n', 1)", why: 'shows the first line' },

@@ -6,7 +6,7 @@ import { ErrorCode, nullIf } from '../../wire/errors.ts';
 import { contentOf } from '../../wire/groups/groups.ts';
 import { NAME_SIZE_MAX } from '../../wire/limits.ts';
 import * as ops from '../../wire/operations/cron.ts';
-import { encodeRecord, type RecordInput, recordBytes } from '../../wire/record.ts';
+import { ArgumentSizeError, encodeRecord, type RecordInput, recordBytes } from '../../wire/record.ts';
 import type { ClientContext } from '../call.ts';
 import { invoke } from '../invoke.ts';
 import { type Checks, checkName, checkOptions, name, text, whole, yesOrNo } from '../options.ts';
@@ -106,7 +106,9 @@ function encode(record: RecordInput): Buffer {
   const w = new Writer();
   encodeRecord(w, recordBytes(record));
   if (w.length <= wire.CRON_RECORD_SIZE_MAX) return w.view();
-  throw new RangeError(`the record has ${w.length} bytes; a cron's limit is ${wire.CRON_RECORD_SIZE_MAX}`);
+  throw new ArgumentSizeError(
+    `the record has ${w.length} bytes; a cron's limit is ${wire.CRON_RECORD_SIZE_MAX}`,
+  );
 }
 
 function cronOf(info: wire.CronInfo): Cron {

@@ -6,7 +6,7 @@ import { APPEND_ORIGIN } from '../../wire/operations/origins.ts';
 import { CHECK_SIZE_MAX } from '../../wire/forwards/origin.ts';
 import { isClientOrigin, ORIGIN_SIZE_MAX } from '../../wire/forwards/origin.ts';
 import type { AppendOriginRequest, AppendOriginResponse } from '../../wire/forwards/origin.ts';
-import { bytesOf, checkNumber, refused } from '../../wire/record.ts';
+import { ArgumentSizeError, bytesOf, checkNumber, refused } from '../../wire/record.ts';
 import { uidFor } from '../call.ts';
 import type { ClientContext } from '../call.ts';
 import { invoke } from '../invoke.ts';
@@ -66,7 +66,7 @@ const MOVE: Checks<OriginMove> = {
   check(field, value) {
     const { length } = bytesOf(field, value);
     if (length > CHECK_SIZE_MAX)
-      throw new RangeError(`${field} has ${length} bytes; at most ${CHECK_SIZE_MAX}`);
+      throw new ArgumentSizeError(`${field} has ${length} bytes; at most ${CHECK_SIZE_MAX}`);
   },
   fence: whole(),
   retry: yesOrNo,
@@ -98,7 +98,7 @@ export class Origins {
   async append(log: string, records: readonly RecordInput[], move: OriginMove): Promise<OriginReceipt> {
     if (!Array.isArray(records)) throw refused('records', records, 'a list');
     if (records.length > BATCH_RECORDS_MAX) {
-      throw new RangeError(
+      throw new ArgumentSizeError(
         `${records.length} records are not accepted; expected at most ${BATCH_RECORDS_MAX}`,
       );
     }

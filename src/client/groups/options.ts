@@ -8,7 +8,7 @@ import { STATE_WORDS } from '../../wire/groups/job-search/described.ts';
 import { JOBS_LISTED_MAX } from '../../wire/groups/jobs.ts';
 import { NONE, TIMEOUT_MS_MAX, U32_MAX } from '../../wire/limits.ts';
 import { From } from '../../wire/ops.ts';
-import { refused } from '../../wire/record.ts';
+import { ArgumentSizeError, refused } from '../../wire/record.ts';
 import {
   callback,
   checkOptions,
@@ -45,7 +45,7 @@ const labels: Check = (field, value) => {
   // Allow twice the limits, because one request may remove all labels and set as many new ones.
   const bytes = Buffer.byteLength(pairs.flat().join(''));
   if (pairs.length <= 2 * limits.LABELS_MAX && bytes <= 2 * limits.LABELS_SIZE_MAX) return;
-  throw new RangeError(
+  throw new ArgumentSizeError(
     `a group has at most ${limits.LABELS_MAX} labels, of ${limits.LABELS_SIZE_MAX} bytes together`,
   );
 };

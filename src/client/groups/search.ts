@@ -4,7 +4,7 @@ import { FILTER_TEXT_SIZE_MAX, type SearchRequest } from '../../wire/groups/job-
 import { JOBS_LISTED_MAX, type JobAction } from '../../wire/groups/jobs.ts';
 import { RECORD_KEY_SIZE_MAX } from '../../wire/limits.ts';
 import { CHANGE_JOBS, FIND_JOBS, SUMMARIZE_JOBS } from '../../wire/operations/job-search.ts';
-import { bytesOf, refused } from '../../wire/record.ts';
+import { ArgumentSizeError, bytesOf, refused } from '../../wire/record.ts';
 import type { ClientContext } from '../call.ts';
 import { invoke } from '../invoke.ts';
 import { type Checks, checkOptions, oneOf, text, whole } from '../options.ts';
@@ -25,7 +25,7 @@ const FILTER: Checks<types.JobFilter> = {
   key(field, value) {
     const { length } = bytesOf(field, value);
     if (length <= RECORD_KEY_SIZE_MAX) return;
-    throw new RangeError(`${field} must have at most ${RECORD_KEY_SIZE_MAX} bytes, not ${length}`);
+    throw new ArgumentSizeError(`${field} must have at most ${RECORD_KEY_SIZE_MAX} bytes, not ${length}`);
   },
   task: text(FILTER_TEXT_SIZE_MAX),
   error: text(FILTER_TEXT_SIZE_MAX),

@@ -4,7 +4,7 @@ import type { ScheduledStatus, ScheduleSummary } from '../../wire/schedules/desc
 import { receiptFlagsOf, statusOf, summaryOf } from '../../wire/schedules/described-schedules.ts';
 import { contentOf } from '../../wire/groups/groups.ts';
 import * as ops from '../../wire/operations/schedules.ts';
-import { checkNumber, refused } from '../../wire/record.ts';
+import { ArgumentSizeError, checkNumber, refused } from '../../wire/record.ts';
 import * as wire from '../../wire/schedules/schedules.ts';
 import { untracedRecords } from '../../wire/trace-headers.ts';
 import type { ClientContext } from '../call.ts';
@@ -192,7 +192,7 @@ async function outcomesOf(
     ? Array.from(given, (id, i) => checkNumber(`ids[${i}]`, id))
     : [checkNumber('id', given)];
   if (ids.length > wire.SCHEDULED_AT_ONCE_MAX) {
-    throw new RangeError(
+    throw new ArgumentSizeError(
       `${ids.length} ids are not accepted; expected at most ${wire.SCHEDULED_AT_ONCE_MAX}`,
     );
   }

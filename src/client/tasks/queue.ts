@@ -1,6 +1,7 @@
 // A queue of typed tasks (docs/reference/tasks.md). It checks the arguments, and passes each call to a server or
 // to the test mode.
 import { decodeJobId } from '../../wire/groups/job-id.ts';
+import { ArgumentSizeError } from '../../wire/record.ts';
 import { LocalCode, LocalError } from '../errors.ts';
 import { WAIT_FOR_JOB, WORK } from '../groups/options.ts';
 import { whenAborted } from '../groups/shared-signal.ts';
@@ -45,7 +46,7 @@ export abstract class BaseQueue {
   constructor(name: string, options: types.QueueOptions | undefined, connect: QueueDefinition['connect']) {
     this.name = checkName('name', name);
     if (name.length > QUEUE_NAME_LENGTH_MAX)
-      throw new RangeError(
+      throw new ArgumentSizeError(
         `a queue's name must have at most ${QUEUE_NAME_LENGTH_MAX} characters, not ${name.length}`,
       );
     const { connection, checkpointsMs, hooks, ...settings } = checkOptions('options', options, QUEUE);
