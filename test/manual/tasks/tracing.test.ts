@@ -21,7 +21,12 @@ const PAIRS = [
 ];
 const SUCCEEDED = { kind: 'CONSUMER', status: 'UNSET', events: [] };
 const FAILED = { kind: 'CONSUMER', status: 'ERROR', events: ['exception'] };
-const ATTEMPTS = { plain: [SUCCEEDED], delayed: [SUCCEEDED], retried: [FAILED, SUCCEEDED] };
+const ATTEMPTS = {
+  plain: [SUCCEEDED],
+  delayed: [SUCCEEDED],
+  retried: [FAILED, SUCCEEDED],
+  snoozed: [SUCCEEDED, SUCCEEDED],
+};
 
 function newProject() {
   const project = new Project();
@@ -42,7 +47,7 @@ async function collectSpans(app, worker) {
 }
 
 for (const [app, worker] of PAIRS) {
-  test(`plain, delayed and retried jobs continue a trace from ${app} in ${worker}`, async () => {
+  test(`plain, delayed, retried and snoozed jobs continue a trace from ${app} in ${worker}`, async () => {
     if (!hasTools()) return;
     const spans = await collectSpans(app, worker);
     const named = (name) => spans.find((span) => span.name === name);

@@ -1,6 +1,7 @@
 // An app or a worker on the queue of docs/guides/tasks.md. It prints each span as a line of JSON.
 import { SpanKind, SpanStatusCode, trace } from '@opentelemetry/api';
 import { NodeTracerProvider, SimpleSpanProcessor } from '@opentelemetry/sdk-trace-node';
+import { JobError } from 'sidelog';
 import { queue } from './tasks.ts';
 
 function printSpans([span], done) {
@@ -21,8 +22,12 @@ function printSpans([span], done) {
 new NodeTracerProvider({ spanProcessors: [new SimpleSpanProcessor({ export: printSpans })] }).register();
 const tracer = trace.getTracer('app');
 
+let snoozes = 0;
+
 const report = queue.task('report', async (scenario, job) => {
   if (scenario === 'retried' && job.attempt === 1) throw new Error('the database is down');
+  if (scenario === 'snoozed' && snoozes++ === 0)
+    throw new JobError('later', { action: 'snooze', delayMs: 1 });
   await job.step('query', () => tracer.startSpan(`query ${scenario}`).end());
 });
 
@@ -42,6 +47,7 @@ if (process.argv[2] === 'worker') {
   const jobs = await Promise.all([
     request('plain'),
     request('retried'),
+    request('snoozed'),
     request('delayed', { afterMs: 200 }),
   ]);
   jobs.push(await report.enqueue('untraced'));

@@ -1,6 +1,7 @@
 """The asyncio version of main.mjs."""
 
 import asyncio
+import itertools
 import sys
 
 import sidelog
@@ -8,6 +9,7 @@ from spans import tracer
 from tasks import around_enqueue, around_run
 
 queue = sidelog.AsyncQueue("shop", results=86400, around_enqueue=around_enqueue, around_run=around_run)
+snoozes = itertools.count()
 
 
 async def query(scenario):
@@ -18,6 +20,8 @@ async def query(scenario):
 async def report(scenario, job):
     if scenario == "retried" and job.attempt == 1:
         raise OSError("the database is down")
+    if scenario == "snoozed" and next(snoozes) == 0:
+        raise sidelog.Snooze(0.001)
     await job.step("query", query, scenario)
 
 
@@ -33,7 +37,9 @@ async def main():
         with tracer.start_as_current_span("startup"):
             await queue.work(parallel=2)
     else:
-        jobs = await asyncio.gather(request("plain"), request("retried"), request("delayed", after=0.2))
+        jobs = await asyncio.gather(
+            request("plain"), request("retried"), request("snoozed"), request("delayed", after=0.2)
+        )
         for job in [*jobs, await report.enqueue("untraced")]:
             await report.result(job.id)
     await queue.close()
