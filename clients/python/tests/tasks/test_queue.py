@@ -234,3 +234,16 @@ def test_a_snooze_sends_its_reason_within_the_size_limit(queue, monkeypatch):
     job_id = wait.enqueue().id
     queue.work(until_empty=True)
     assert (sent[0], queue.status(job_id).state) == ("é" * 512, "done")
+
+
+async def test_a_task_that_dies_while_it_blocks_the_loop_is_logged(queue, caplog):
+    blocked = sidelog.AsyncQueue(queue.name, max_attempts=1, job_timeout=0.3)
+
+    @blocked.task
+    async def block(_, job):
+        queue.wait(job.id)
+
+    await block.enqueue(None)
+    await blocked.work(until_empty=True)
+    await blocked.close()
+    assert "did not finish in the group's timeout" in caplog.text
