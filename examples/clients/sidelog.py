@@ -417,6 +417,9 @@ class Refused(Error):
         self.outcome_unknown = bool(self.kind & OUTCOME_UNKNOWN)
         self.retry_after = retry_after_ms / 1000
         details = fields.ext()
+        limit = Fields(details[6]).number("Q") if 6 in details else None
+        if limit is not None and str(limit) not in str(self):
+            self.args = (f"{self} (limit {limit})",)
         self.leader: str | None = None  # the address of a node that can serve the request
         if 1 in details:
             leader = Fields(details[1])
@@ -516,6 +519,10 @@ def _error_body(message: str, kind: int) -> bytes:
 
 def violation(what: object) -> Unavailable:
     return Unavailable(Code.PROTOCOL_VIOLATION, f"the server broke the protocol: {what}")
+
+
+def queue_timeout() -> TimedOut:
+    return TimedOut(Code.TIMED_OUT, "earlier calls are still waiting for the server", True)
 
 
 def client_closed() -> Unavailable:
@@ -958,7 +965,72 @@ def _is_transient(failure: Exception) -> bool:
     return not isinstance(failure, ssl.SSLCertVerificationError)
 
 
+# ---- _io/permits.py
+
+def _refuse(is_granted: asyncio.Future[bool]) -> None:
+    if not is_granted.done():
+        is_granted.set_result(False)
+
+
+class Permits:
+    """A semaphore that admits callers in order, and whose waits have a deadline.
+
+    `asyncio.wait_for` on an `asyncio.Semaphore` starts a task for each wait, and each release scans the
+    waiters. Together they cost half as much CPU time as the append that they admit.
+    """
+
+    def __init__(self, count: int):
+        self._free = count
+        self._queue: deque[tuple[asyncio.Future[bool], int]] = deque()
+        self._waiting = 0  # includes the callers that have been granted a permit, but have not resumed yet
+
+    async def acquire(self, deadline: float, count: int = 1) -> None:
+        """Raises TimedOut if the permits are not free by `deadline`, which is a value of `time.monotonic`."""
+        if self._free >= count and self._waiting == 0:
+            self._free -= count
+            return
+        loop = asyncio.get_running_loop()
+        is_granted: asyncio.Future[bool] = loop.create_future()
+        timer = loop.call_later(deadline - time.monotonic(), _refuse, is_granted)
+        self._queue.append((is_granted, count))
+        self._waiting += 1
+        try:
+            if not await is_granted:
+                raise queue_timeout()
+        except asyncio.CancelledError:
+            if is_granted.done() and not is_granted.cancelled() and is_granted.result():
+                self._free += count
+            raise
+        finally:
+            timer.cancel()
+            self._waiting -= 1
+            self._grant()
+
+    def release(self, count: int = 1) -> None:
+        self._free += count
+        self._grant()
+
+    def _grant(self) -> None:
+        while self._queue:
+            is_granted, count = self._queue[0]
+            if not is_granted.done():
+                if self._free < count:
+                    return
+                is_granted.set_result(True)
+                self._free -= count
+            self._queue.popleft()
+
+
 # ---- _io/connection.py
+
+_APPEND_OPS = frozenset((PRODUCE, APPEND_ONCE, APPEND_IF, SCHEDULE))
+# The bytes of appends that may await a response. A lease extension or a PING waits behind at most these.
+_APPEND_WINDOW = 2 << 20
+
+
+def _connection_ended() -> Unavailable:
+    return Unavailable(Code.CONNECTION_LOST, "the connection has ended", True)
+
 
 class Connection(asyncio.Protocol):
     def __init__(self) -> None:
@@ -971,6 +1043,8 @@ class Connection(asyncio.Protocol):
         self._transport: asyncio.Transport | None = None
         self._timer: asyncio.TimerHandle | None = None
         self._output: list[bytes] = []
+        self._window = Permits(_APPEND_WINDOW)
+        self._window_shares: dict[int, int] = {}  # by request id
 
     def connection_made(self, transport: asyncio.BaseTransport) -> None:
         self._transport = cast(asyncio.Transport, transport)
@@ -980,6 +1054,8 @@ class Connection(asyncio.Protocol):
         try:
             for request_id, outcome in self.protocol.receive(data, time.monotonic()):
                 response = self._responses.pop(request_id, None)
+                if request_id in self._window_shares:
+                    self._window.release(self._window_shares.pop(request_id))
                 if response is not None and not response.done():
                     response.set_result(outcome)
                 if isinstance(outcome, Refused):
@@ -1024,12 +1100,14 @@ class Connection(asyncio.Protocol):
         if self.ended_at is not None:
             return
         self.protocol.is_draining, self.ended_at = True, time.monotonic()
-        reason = reason or Unavailable(Code.CONNECTION_LOST, "the connection has ended", True)
+        reason = reason or _connection_ended()
         reason.outcome_unknown = True
         for response in self._responses.values():
             if not response.done():
                 response.set_result(clone(reason))
         self._responses.clear()
+        self._window.release(sum(self._window_shares.values()))
+        self._window_shares.clear()
         if self._timer is not None:
             self._timer.cancel()
         if self._transport is not None:
@@ -1037,12 +1115,24 @@ class Connection(asyncio.Protocol):
             self._transport.abort()
 
     async def exchange(
-        self, request: Request[T], limit: float, cancel: asyncio.Future[None] | None = None
+        self,
+        request: Request[T],
+        limit: float,
+        cancel: asyncio.Future[None] | None = None,
+        patience: float = 0,
     ) -> T:
-        """Sends a request once. The connection ends if no response is arriving after `limit` seconds."""
+        """Sends a request once. The connection ends if no response is arriving after `limit` seconds.
+
+        An append first waits for its turn, for the longer of `patience` and the request's own timeout.
+        """
         if self.ended_at is not None:
-            raise Unavailable(Code.CONNECTION_LOST, "the connection has ended", True)
-        request_id = self.protocol.send(request.op, self.protocol.terms.payload_of(request))
+            raise _connection_ended()
+        payload = self.protocol.terms.payload_of(request)
+        if request.op in _APPEND_OPS:
+            deadline = min(request.deadline, time.monotonic() + max(patience, request.timeout))
+            request_id = await self._send_append(request.op, payload, deadline)
+        else:
+            request_id = self.protocol.send(request.op, payload)
         response = self._responses[request_id] = self._loop.create_future()
         try:
             await self._wait(request_id, response, limit, request.deadline, cancel)
@@ -1058,6 +1148,16 @@ class Connection(asyncio.Protocol):
                 self.end(clone(error))
             raise error
         return self._parse(request, outcome)
+
+    async def _send_append(self, op: int, payload: bytes, deadline: float) -> int:
+        share = min(len(payload), _APPEND_WINDOW)
+        await self._window.acquire(deadline, share)
+        if self.protocol.is_draining:
+            self._window.release(share)
+            raise _connection_ended()
+        request_id = self.protocol.send(op, payload)
+        self._window_shares[request_id] = share
+        return request_id
 
     async def _wait(
         self,
@@ -2341,10 +2441,6 @@ def countdown(what: str, duration: Duration | None) -> Callable[[], float]:
     return lambda: end - time.monotonic()
 
 
-def queue_timeout() -> TimedOut:
-    return TimedOut(Code.TIMED_OUT, "earlier calls are still waiting for the server", True)
-
-
 @contextlib.asynccontextmanager
 async def holding(lock: asyncio.Lock, deadline: float) -> AsyncIterator[None]:
     limit = deadline - time.monotonic() if lock.locked() and deadline != math.inf else None
@@ -2413,7 +2509,7 @@ class Session:
                 cluster = connection.protocol.terms.cluster
                 request.server_features = connection.protocol.terms.features
                 limit = policy.response_timeout(time.monotonic())
-                return await connection.exchange(request, limit, cancel), connection
+                return await connection.exchange(request, limit, cancel, self.router.patience), connection
             except Error as error:
                 now = time.monotonic()
                 delay = policy.delay_after(error, now)
@@ -5163,59 +5259,6 @@ class IgnoredArguments:
         if message not in self._logged:
             self._logged.add(message)
             logger.warning(message)
-
-
-# ---- _io/permits.py
-
-def _refuse(is_granted: asyncio.Future[bool]) -> None:
-    if not is_granted.done():
-        is_granted.set_result(False)
-
-
-class Permits:
-    """A semaphore that admits callers in order, and whose waits have a deadline.
-
-    `asyncio.wait_for` on an `asyncio.Semaphore` starts a task for each wait, and each release scans the
-    waiters. Together they cost half as much CPU time as the append that they admit.
-    """
-
-    def __init__(self, count: int):
-        self._free = count
-        self._queue: deque[asyncio.Future[bool]] = deque()
-        self._waiting = 0  # includes the callers that have been granted a permit, but have not resumed yet
-
-    async def acquire(self, deadline: float) -> None:
-        """Raises TimedOut if no permit is free by `deadline`, which is a value of `time.monotonic`."""
-        if self._free > 0 and self._waiting == 0:
-            self._free -= 1
-            return
-        loop = asyncio.get_running_loop()
-        is_granted: asyncio.Future[bool] = loop.create_future()
-        timer = loop.call_later(deadline - time.monotonic(), _refuse, is_granted)
-        self._queue.append(is_granted)
-        self._waiting += 1
-        try:
-            if not await is_granted:
-                raise queue_timeout()
-        except asyncio.CancelledError:
-            if is_granted.done() and not is_granted.cancelled() and is_granted.result():
-                self._free += 1
-            raise
-        finally:
-            timer.cancel()
-            self._waiting -= 1
-            self._grant()
-
-    def release(self) -> None:
-        self._free += 1
-        self._grant()
-
-    def _grant(self) -> None:
-        while self._free > 0 and self._queue:
-            is_granted = self._queue.popleft()
-            if not is_granted.done():
-                is_granted.set_result(True)
-                self._free -= 1
 
 
 # ---- _core/table.py

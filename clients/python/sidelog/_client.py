@@ -16,7 +16,7 @@ from ._core.admin import GroupChanges, GroupSettings
 from ._core.append import CONCURRENT_APPENDS_MAX, Appender, Receipt, Value, encode_value
 from ._core.compaction import CompactionStatus
 from ._core.cron import Cron
-from ._core.errors import Error
+from ._core.errors import Error, queue_timeout
 from ._core.follow import FollowStart
 from ._core.group_info import GroupInfo
 from ._core.identity import KnownLogs
@@ -36,7 +36,7 @@ from ._io.dialer import Dialer
 from ._io.green import new_thread_queue
 from ._io.handoff import LoopCall
 from ._io.raw import exchange, open_raw, read_exactly
-from ._io.session import Session, countdown, deadline_after, queue_timeout
+from ._io.session import Session, countdown, deadline_after
 from ._io.threads import can_wait_for_threads
 from ._io.tls import current_context
 from ._replacement import OnLogReplaced, notifier

@@ -120,3 +120,8 @@ def test_the_shutdown_deadline_signals_the_handler_and_uses_no_attempt(client, l
     worker.join()
     assert stopped.is_set()
     assert [job.attempt for job in jobs_of(client, log)] == [1]
+
+
+def test_the_error_for_an_oversized_record_states_the_limit(client, log):
+    with pytest.raises(sidelog.Refused, match=f"BATCH_TOO_LARGE.*limit {client.max_batch}"):
+        client.append(log, bytes(client.max_batch))

@@ -32,6 +32,7 @@ type connection struct {
 	heard  atomic.Bool   // since the last look
 	wake   chan struct{} // there is output
 	ended  chan struct{}
+	window *appendWindow
 
 	frameEdges atomic.Uint64 // counts the starts and ends of frames, so it is odd while one is arriving
 
@@ -50,6 +51,7 @@ type connection struct {
 type slot struct {
 	op      uint8
 	id      uint32
+	share   int // of the append window
 	filled  chan struct{}
 	payload []byte
 	err     error
@@ -62,6 +64,7 @@ func newConnection(socket net.Conn, mayLeave func() bool) *connection {
 		socket:   socket,
 		wake:     make(chan struct{}, 1),
 		ended:    make(chan struct{}),
+		window:   newAppendWindow(),
 		slots:    map[uint32]*slot{},
 	}
 	c.idle.Store(int64(30 * time.Second))
@@ -71,14 +74,17 @@ func newConnection(socket net.Conn, mayLeave func() bool) *connection {
 	return c
 }
 
+// send queues a request. For an append, the caller must have acquired its share of the window.
 func (c *connection) send(op uint8, payload message) (*slot, error) {
+	share := windowShare(op, payload)
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if !c.endedAt.IsZero() {
+	if !c.endedAt.IsZero() || c.draining && share > 0 {
+		c.window.release(share)
 		return nil, temporary(ConnectionLost, "the connection has ended")
 	}
 	c.lastID = c.lastID%math.MaxUint32 + 1
-	s := &slot{op: op, id: c.lastID, filled: make(chan struct{})}
+	s := &slot{op: op, id: c.lastID, share: share, filled: make(chan struct{})}
 	c.slots[s.id] = s
 	c.queue(op, 0, s.id, payload)
 	return s, nil
@@ -136,6 +142,7 @@ func (c *connection) end(why error) {
 	c.draining, c.endedAt = true, time.Now()
 	for _, s := range c.slots {
 		s.err = inDoubt(why)
+		c.window.release(s.share)
 		close(s.filled)
 	}
 	c.slots, c.output = nil, nil
@@ -262,6 +269,7 @@ func (c *connection) takeAnswer(op, flags uint8, status uint16, id uint32, paylo
 		return nil // More frames of the list follow.
 	}
 	delete(c.slots, id)
+	c.window.release(s.share)
 	close(s.filled)
 	return nil
 }

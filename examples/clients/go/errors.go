@@ -3,6 +3,7 @@ package sidelog
 import (
 	"errors"
 	"fmt"
+	"strings"
 	"time"
 )
 
@@ -116,7 +117,7 @@ func (e *ServerError) Is(target error) bool {
 func (e *ServerError) retriable() bool { return e.Class&classRetriable != 0 && e.Unwrap() != SeqGap }
 
 func readError(code uint16, r *reader) *ServerError {
-	const tlvLeader, tlvRange, tlvConflict = 1, 4, 12
+	const tlvLeader, tlvRange, tlvLimit, tlvConflict = 1, 4, 6, 12
 	class, _, retryAfterMs, text, ext := r.u8(), r.u8(), r.u32(), r.sized(), r.ext()
 	e := &ServerError{Code: code, Class: class, RetryAfter: milliseconds(retryAfterMs), Message: string(text)}
 	leader, span := &reader{rest: ext[tlvLeader]}, &reader{rest: ext[tlvRange]}
@@ -124,6 +125,11 @@ func readError(code uint16, r *reader) *ServerError {
 	leader.u64()   // term
 	e.leader, e.RangeStart, e.RangeEnd = string(leader.sized()), span.u64(), span.u64()
 	e.conflict = string(ext[tlvConflict])
+	if field, ok := ext[tlvLimit]; ok {
+		if limit := fmt.Sprint((&reader{rest: field}).u64()); !strings.Contains(e.Message, limit) {
+			e.Message += " (limit " + limit + ")"
+		}
+	}
 	return e
 }
 

@@ -58,7 +58,7 @@ func (c *Client) greet(ctx context.Context, made *connection, expected clusterID
 		}
 		r.end()
 	}
-	if err := hello.sendOnce(ctx, made); err != nil {
+	if err := hello.sendOnce(ctx, made, 0); err != nil {
 		return err
 	}
 	if wantsToken {
@@ -76,5 +76,5 @@ func (c *Client) authenticate(ctx context.Context, made *connection, isPrivate b
 	}
 	auth := &request{op: opAuth, payload: message{}.text("token").bytes([]byte(c.Token)).sized(nil), timeout: silence}
 	auth.parse = func(r *reader) { _, _, _ = r.u8(), r.bytes(), r.end() }
-	return auth.sendOnce(ctx, made)
+	return auth.sendOnce(ctx, made, 0)
 }

@@ -51,7 +51,7 @@ func (c *Client) call(ctx context.Context, r *request) error {
 		if c.closings.Load() != closings {
 			err = errClosed
 		} else if r.connection, err = c.connection(ctx); err == nil {
-			err = r.sendOnce(ctx, r.connection)
+			err = r.sendOnce(ctx, r.connection, patience)
 		}
 		if err == nil {
 			return nil
@@ -113,7 +113,7 @@ func (c *Client) moveOnAfter(refusal *ServerError, used *connection, failingFor 
 	}
 }
 
-func (r *request) sendOnce(ctx context.Context, on *connection) error {
+func (r *request) sendOnce(ctx context.Context, on *connection, patience time.Duration) error {
 	payload := r.payload
 	if r.jobsPayload != nil && on.features&featureJobs != 0 {
 		payload = r.jobsPayload
@@ -127,6 +127,9 @@ func (r *request) sendOnce(ctx context.Context, on *connection) error {
 		return permanent(UnsupportedFeature, "the server is too old for this request: upgrade it")
 	case len(payload)+8 > on.maxFrame:
 		return permanent(BatchTooLarge, "the server takes at most %d bytes at once", on.maxBatch)
+	}
+	if err := on.window.acquire(ctx, windowShare(r.op, payload), max(patience, answerTimeout)); err != nil {
+		return err
 	}
 	r.cluster = on.cluster
 	s, err := on.send(r.op, payload)

@@ -113,6 +113,9 @@ class Refused(Error):
         self.outcome_unknown = bool(self.kind & OUTCOME_UNKNOWN)
         self.retry_after = retry_after_ms / 1000
         details = fields.ext()
+        limit = Fields(details[6]).number("Q") if 6 in details else None
+        if limit is not None and str(limit) not in str(self):
+            self.args = (f"{self} (limit {limit})",)
         self.leader: str | None = None  # the address of a node that can serve the request
         if 1 in details:
             leader = Fields(details[1])
@@ -212,6 +215,10 @@ def _error_body(message: str, kind: int) -> bytes:
 
 def violation(what: object) -> Unavailable:
     return Unavailable(Code.PROTOCOL_VIOLATION, f"the server broke the protocol: {what}")
+
+
+def queue_timeout() -> TimedOut:
+    return TimedOut(Code.TIMED_OUT, "earlier calls are still waiting for the server", True)
 
 
 def client_closed() -> Unavailable:

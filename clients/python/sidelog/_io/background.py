@@ -12,11 +12,12 @@ import time
 import weakref
 from typing import Any, Callable
 
+from .._core.errors import queue_timeout
 from .._core.request import T
 from .dialer import Dialer
 from .green import hidden_event_loop
 from .handoff import LoopCall
-from .session import Session, queue_timeout
+from .session import Session
 from .threads import IO_THREAD, LoopThread, call_on, can_wait_for_threads
 
 _CLOSE_WAIT = 5.0  # seconds; the I/O thread also closes its connection if nobody waits for that

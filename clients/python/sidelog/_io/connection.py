@@ -11,7 +11,16 @@ from .._core.errors import Code, Error, Refused, TimedOut, Unavailable, clone, v
 from .._core.failover import Failover
 from .._core.protocol import PREFACE, SILENCE, Protocol
 from .._core.request import Request, T
-from .._core.wire import Fields
+from .._core.wire import APPEND_IF, APPEND_ONCE, PRODUCE, SCHEDULE, Fields
+from .permits import Permits
+
+_APPEND_OPS = frozenset((PRODUCE, APPEND_ONCE, APPEND_IF, SCHEDULE))
+# The bytes of appends that may await a response. A lease extension or a PING waits behind at most these.
+_APPEND_WINDOW = 2 << 20
+
+
+def _connection_ended() -> Unavailable:
+    return Unavailable(Code.CONNECTION_LOST, "the connection has ended", True)
 
 
 class Connection(asyncio.Protocol):
@@ -25,6 +34,8 @@ class Connection(asyncio.Protocol):
         self._transport: asyncio.Transport | None = None
         self._timer: asyncio.TimerHandle | None = None
         self._output: list[bytes] = []
+        self._window = Permits(_APPEND_WINDOW)
+        self._window_shares: dict[int, int] = {}  # by request id
 
     def connection_made(self, transport: asyncio.BaseTransport) -> None:
         self._transport = cast(asyncio.Transport, transport)
@@ -34,6 +45,8 @@ class Connection(asyncio.Protocol):
         try:
             for request_id, outcome in self.protocol.receive(data, time.monotonic()):
                 response = self._responses.pop(request_id, None)
+                if request_id in self._window_shares:
+                    self._window.release(self._window_shares.pop(request_id))
                 if response is not None and not response.done():
                     response.set_result(outcome)
                 if isinstance(outcome, Refused):
@@ -78,12 +91,14 @@ class Connection(asyncio.Protocol):
         if self.ended_at is not None:
             return
         self.protocol.is_draining, self.ended_at = True, time.monotonic()
-        reason = reason or Unavailable(Code.CONNECTION_LOST, "the connection has ended", True)
+        reason = reason or _connection_ended()
         reason.outcome_unknown = True
         for response in self._responses.values():
             if not response.done():
                 response.set_result(clone(reason))
         self._responses.clear()
+        self._window.release(sum(self._window_shares.values()))
+        self._window_shares.clear()
         if self._timer is not None:
             self._timer.cancel()
         if self._transport is not None:
@@ -91,12 +106,24 @@ class Connection(asyncio.Protocol):
             self._transport.abort()
 
     async def exchange(
-        self, request: Request[T], limit: float, cancel: asyncio.Future[None] | None = None
+        self,
+        request: Request[T],
+        limit: float,
+        cancel: asyncio.Future[None] | None = None,
+        patience: float = 0,
     ) -> T:
-        """Sends a request once. The connection ends if no response is arriving after `limit` seconds."""
+        """Sends a request once. The connection ends if no response is arriving after `limit` seconds.
+
+        An append first waits for its turn, for the longer of `patience` and the request's own timeout.
+        """
         if self.ended_at is not None:
-            raise Unavailable(Code.CONNECTION_LOST, "the connection has ended", True)
-        request_id = self.protocol.send(request.op, self.protocol.terms.payload_of(request))
+            raise _connection_ended()
+        payload = self.protocol.terms.payload_of(request)
+        if request.op in _APPEND_OPS:
+            deadline = min(request.deadline, time.monotonic() + max(patience, request.timeout))
+            request_id = await self._send_append(request.op, payload, deadline)
+        else:
+            request_id = self.protocol.send(request.op, payload)
         response = self._responses[request_id] = self._loop.create_future()
         try:
             await self._wait(request_id, response, limit, request.deadline, cancel)
@@ -112,6 +139,16 @@ class Connection(asyncio.Protocol):
                 self.end(clone(error))
             raise error
         return self._parse(request, outcome)
+
+    async def _send_append(self, op: int, payload: bytes, deadline: float) -> int:
+        share = min(len(payload), _APPEND_WINDOW)
+        await self._window.acquire(deadline, share)
+        if self.protocol.is_draining:
+            self._window.release(share)
+            raise _connection_ended()
+        request_id = self.protocol.send(op, payload)
+        self._window_shares[request_id] = share
+        return request_id
 
     async def _wait(
         self,

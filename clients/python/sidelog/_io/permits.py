@@ -1,4 +1,4 @@
-"""Limits the number of concurrent calls on one event loop."""
+"""Limits the number or the size of concurrent calls on one event loop."""
 
 from __future__ import annotations
 
@@ -6,7 +6,7 @@ import asyncio
 import time
 from collections import deque
 
-from .session import queue_timeout
+from .._core.errors import queue_timeout
 
 
 def _refuse(is_granted: asyncio.Future[bool]) -> None:
@@ -23,38 +23,41 @@ class Permits:
 
     def __init__(self, count: int):
         self._free = count
-        self._queue: deque[asyncio.Future[bool]] = deque()
+        self._queue: deque[tuple[asyncio.Future[bool], int]] = deque()
         self._waiting = 0  # includes the callers that have been granted a permit, but have not resumed yet
 
-    async def acquire(self, deadline: float) -> None:
-        """Raises TimedOut if no permit is free by `deadline`, which is a value of `time.monotonic`."""
-        if self._free > 0 and self._waiting == 0:
-            self._free -= 1
+    async def acquire(self, deadline: float, count: int = 1) -> None:
+        """Raises TimedOut if the permits are not free by `deadline`, which is a value of `time.monotonic`."""
+        if self._free >= count and self._waiting == 0:
+            self._free -= count
             return
         loop = asyncio.get_running_loop()
         is_granted: asyncio.Future[bool] = loop.create_future()
         timer = loop.call_later(deadline - time.monotonic(), _refuse, is_granted)
-        self._queue.append(is_granted)
+        self._queue.append((is_granted, count))
         self._waiting += 1
         try:
             if not await is_granted:
                 raise queue_timeout()
         except asyncio.CancelledError:
             if is_granted.done() and not is_granted.cancelled() and is_granted.result():
-                self._free += 1
+                self._free += count
             raise
         finally:
             timer.cancel()
             self._waiting -= 1
             self._grant()
 
-    def release(self) -> None:
-        self._free += 1
+    def release(self, count: int = 1) -> None:
+        self._free += count
         self._grant()
 
     def _grant(self) -> None:
-        while self._free > 0 and self._queue:
-            is_granted = self._queue.popleft()
+        while self._queue:
+            is_granted, count = self._queue[0]
             if not is_granted.done():
+                if self._free < count:
+                    return
                 is_granted.set_result(True)
-                self._free -= 1
+                self._free -= count
+            self._queue.popleft()

@@ -8,7 +8,7 @@ import math
 import time
 from typing import Any, AsyncIterator, Callable, cast
 
-from .._core.errors import Code, Error, TimedOut, client_closed, clone, refusal
+from .._core.errors import Code, Error, TimedOut, client_closed, clone, queue_timeout, refusal
 from .._core.request import Operation, Request, T
 from .._core.routing import RetryPolicy
 from .._core.wire import Duration, milliseconds
@@ -25,10 +25,6 @@ def countdown(what: str, duration: Duration | None) -> Callable[[], float]:
     """Returns a function that reports how many seconds of `duration` are left. None means no limit."""
     end = math.inf if duration is None else time.monotonic() + milliseconds(what, duration, 365) / 1000
     return lambda: end - time.monotonic()
-
-
-def queue_timeout() -> TimedOut:
-    return TimedOut(Code.TIMED_OUT, "earlier calls are still waiting for the server", True)
 
 
 @contextlib.asynccontextmanager
@@ -99,7 +95,7 @@ class Session:
                 cluster = connection.protocol.terms.cluster
                 request.server_features = connection.protocol.terms.features
                 limit = policy.response_timeout(time.monotonic())
-                return await connection.exchange(request, limit, cancel), connection
+                return await connection.exchange(request, limit, cancel, self.router.patience), connection
             except Error as error:
                 now = time.monotonic()
                 delay = policy.delay_after(error, now)

@@ -1,0 +1,89 @@
+package sidelog
+
+import (
+	"context"
+	"sync"
+	"time"
+)
+
+// appendWindowSize is the bytes of appends that may await a response on one connection. A lease extension or a
+// PING waits behind at most these.
+const appendWindowSize = 2 << 20
+
+// An appendWindow admits appends in the order of their arrival, while their bytes fit.
+type appendWindow struct {
+	turn  chan struct{} // held by the first of the waiting appends
+	freed chan struct{} // wakes that append
+
+	mu            sync.Mutex
+	used, waiting int
+}
+
+func newAppendWindow() *appendWindow {
+	return &appendWindow{turn: make(chan struct{}, 1), freed: make(chan struct{}, 1)}
+}
+
+// windowShare returns the bytes of the window that a request uses. An oversized append uses the whole window.
+func windowShare(op uint8, payload message) int {
+	switch op {
+	case opProduce, opAppendOnce, opAppendIf, opSchedule:
+		return min(len(payload), appendWindowSize)
+	}
+	return 0
+}
+
+// take reserves size bytes if they fit. Only the first of the waiting appends may pass the others.
+func (w *appendWindow) take(size int, isFirst bool) bool {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	fits := w.used+size <= appendWindowSize && (isFirst || w.waiting == 0)
+	if fits {
+		w.used += size
+	}
+	return fits
+}
+
+func (w *appendWindow) countWaiting(change int) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.waiting += change
+}
+
+// acquire reserves size bytes. It starts a timer only if it has to wait.
+func (w *appendWindow) acquire(ctx context.Context, size int, patience time.Duration) error {
+	if size == 0 || w.take(size, false) {
+		return nil
+	}
+	w.countWaiting(1)
+	defer w.countWaiting(-1)
+	timer := time.NewTimer(patience)
+	defer timer.Stop()
+	// A nil channel disables its case.
+	turn, freed := w.turn, chan struct{}(nil)
+	for freed == nil || !w.take(size, true) {
+		select {
+		case turn <- struct{}{}:
+			defer func() { <-w.turn }()
+			turn, freed = nil, w.freed
+		case <-freed:
+		case <-timer.C:
+			return temporary(TimedOut, "earlier appends are still waiting for the server")
+		case <-ctx.Done():
+			return ctx.Err()
+		}
+	}
+	return nil
+}
+
+func (w *appendWindow) release(size int) {
+	if size == 0 {
+		return
+	}
+	w.mu.Lock()
+	w.used -= size
+	w.mu.Unlock()
+	select {
+	case w.freed <- struct{}{}:
+	default:
+	}
+}
