@@ -1342,9 +1342,17 @@ _threading: Any = threading  # only its private names show which threads are sta
 
 
 def _can_start_thread() -> bool:
-    """A new thread cannot run while the interpreter shuts down, or before it has taken this lock."""
-    holds_lock = getattr(getattr(_threading, "_active_limbo_lock", None), "_is_owned", bool)
-    return not (sys.is_finalizing() or holds_lock())
+    """A new thread cannot run at shutdown, or while interrupted code holds the lock of `threading`."""
+    if sys.is_finalizing():
+        return False
+    lock: Any = getattr(_threading, "_active_limbo_lock", None)
+    if hasattr(lock, "_is_owned"):
+        return not lock._is_owned()
+    if lock is not None and lock.locked():  # Python 3.8 records no owner, but another one releases it soon
+        if not lock.acquire(timeout=1):
+            return False
+        lock.release()
+    return True
 
 
 def can_wait_for_threads() -> bool:
