@@ -984,6 +984,10 @@ class Permits:
         self._queue: deque[tuple[asyncio.Future[bool], int]] = deque()
         self._waiting = 0  # includes the callers that have been granted a permit, but have not resumed yet
 
+    @property
+    def has_waiters(self) -> bool:
+        return self._waiting > 0
+
     async def acquire(self, deadline: float, count: int = 1) -> None:
         """Raises TimedOut if the permits are not free by `deadline`, which is a value of `time.monotonic`."""
         if self._free >= count and self._waiting == 0:
@@ -1021,12 +1025,52 @@ class Permits:
             self._queue.popleft()
 
 
+# ---- _io/window.py
+
+APPEND_OPS = frozenset((PRODUCE, APPEND_ONCE, APPEND_IF, SCHEDULE))
+_WINDOW_MIN, _WINDOW_MAX = 2 << 20, 64 << 20
+_FAST_RESPONSE = 0.5  # seconds
+
+
+class AppendWindow:
+    """It grows while appends are waiting and responses are fast, and shrinks when responses are slow."""
+
+    def __init__(self) -> None:
+        self._size = _WINDOW_MIN
+        self._permits = Permits(_WINDOW_MIN)
+        self._sent: dict[int, tuple[int, float]] = {}  # the share and the time of each request
+
+    async def acquire(self, size: int, deadline: float) -> int:
+        """Returns the append's share, which the caller must pass to `hold` or `release`."""
+        share = min(size, _WINDOW_MIN)
+        await self._permits.acquire(deadline, share)
+        return share
+
+    def hold(self, request_id: int, share: int) -> None:
+        self._sent[request_id] = share, time.monotonic()
+
+    def release(self, share: int) -> None:
+        self._permits.release(share)
+
+    def note_response(self, request_id: int, now: float) -> None:
+        if request_id not in self._sent:
+            return
+        share, sent_at = self._sent.pop(request_id)
+        previous = self._size
+        if now - sent_at > _FAST_RESPONSE:
+            self._size = max(previous - share, _WINDOW_MIN)
+        elif self._permits.has_waiters:
+            self._size = min(previous + share, _WINDOW_MAX)
+        if not self._sent and not self._permits.has_waiters:
+            self._size = _WINDOW_MIN  # the link may be slower by the next burst
+        self.release(share + self._size - previous)
+
+    def release_all(self) -> None:
+        self.release(sum(share for share, _ in self._sent.values()))
+        self._sent.clear()
+
+
 # ---- _io/connection.py
-
-_APPEND_OPS = frozenset((PRODUCE, APPEND_ONCE, APPEND_IF, SCHEDULE))
-# The bytes of appends that may await a response. A lease extension or a PING waits behind at most these.
-_APPEND_WINDOW = 2 << 20
-
 
 def _connection_ended() -> Unavailable:
     return Unavailable(Code.CONNECTION_LOST, "the connection has ended", True)
@@ -1043,19 +1087,18 @@ class Connection(asyncio.Protocol):
         self._transport: asyncio.Transport | None = None
         self._timer: asyncio.TimerHandle | None = None
         self._output: list[bytes] = []
-        self._window = Permits(_APPEND_WINDOW)
-        self._window_shares: dict[int, int] = {}  # by request id
+        self._window = AppendWindow()
 
     def connection_made(self, transport: asyncio.BaseTransport) -> None:
         self._transport = cast(asyncio.Transport, transport)
         self._write(PREFACE)
 
     def data_received(self, data: bytes) -> None:
+        now = time.monotonic()
         try:
-            for request_id, outcome in self.protocol.receive(data, time.monotonic()):
+            for request_id, outcome in self.protocol.receive(data, now):
                 response = self._responses.pop(request_id, None)
-                if request_id in self._window_shares:
-                    self._window.release(self._window_shares.pop(request_id))
+                self._window.note_response(request_id, now)
                 if response is not None and not response.done():
                     response.set_result(outcome)
                 if isinstance(outcome, Refused):
@@ -1106,8 +1149,7 @@ class Connection(asyncio.Protocol):
             if not response.done():
                 response.set_result(clone(reason))
         self._responses.clear()
-        self._window.release(sum(self._window_shares.values()))
-        self._window_shares.clear()
+        self._window.release_all()
         if self._timer is not None:
             self._timer.cancel()
         if self._transport is not None:
@@ -1128,7 +1170,7 @@ class Connection(asyncio.Protocol):
         if self.ended_at is not None:
             raise _connection_ended()
         payload = self.protocol.terms.payload_of(request)
-        if request.op in _APPEND_OPS:
+        if request.op in APPEND_OPS:
             deadline = min(request.deadline, time.monotonic() + max(patience, request.timeout))
             request_id = await self._send_append(request.op, payload, deadline)
         else:
@@ -1150,13 +1192,12 @@ class Connection(asyncio.Protocol):
         return self._parse(request, outcome)
 
     async def _send_append(self, op: int, payload: bytes, deadline: float) -> int:
-        share = min(len(payload), _APPEND_WINDOW)
-        await self._window.acquire(deadline, share)
+        share = await self._window.acquire(len(payload), deadline)
         if self.protocol.is_draining:
             self._window.release(share)
             raise _connection_ended()
         request_id = self.protocol.send(op, payload)
-        self._window_shares[request_id] = share
+        self._window.hold(request_id, share)
         return request_id
 
     async def _wait(

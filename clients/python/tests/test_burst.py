@@ -2,8 +2,13 @@
 
 import asyncio
 import contextlib
+import math
+import time
+
+import pytest
 
 import sidelog
+from sidelog._io.window import AppendWindow
 
 VALUE = bytes(500_000)
 
@@ -52,3 +57,14 @@ async def test_queued_appends_fail_with_a_known_outcome_when_the_client_closes(s
         errors = await burst
     assert {error.code for error in errors} == {sidelog.Code.CLIENT_CLOSED}
     assert [error.outcome_unknown for error in errors] == [True] * 4 + [False] * 16
+
+
+@pytest.mark.parametrize("response_time, admitted", [(-math.inf, 2), (math.inf, 1)], ids=["fast", "slow"])
+async def test_only_a_fast_response_makes_the_window_grow(response_time, admitted):
+    window, size = AppendWindow(), 2 << 20
+    window.hold(1, await window.acquire(size, math.inf))
+    waiting = [asyncio.ensure_future(window.acquire(size, math.inf)) for _ in range(3)]
+    await asyncio.sleep(0)
+    window.note_response(1, time.monotonic() + response_time)
+    await asyncio.sleep(0)
+    assert sum(task.done() for task in waiting) == admitted

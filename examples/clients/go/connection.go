@@ -52,6 +52,7 @@ type slot struct {
 	op      uint8
 	id      uint32
 	share   int // of the append window
+	sentAt  time.Time
 	filled  chan struct{}
 	payload []byte
 	err     error
@@ -80,11 +81,11 @@ func (c *connection) send(op uint8, payload message) (*slot, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if !c.endedAt.IsZero() || c.draining && share > 0 {
-		c.window.release(share)
+		c.window.release(share, 0)
 		return nil, temporary(ConnectionLost, "the connection has ended")
 	}
 	c.lastID = c.lastID%math.MaxUint32 + 1
-	s := &slot{op: op, id: c.lastID, share: share, filled: make(chan struct{})}
+	s := &slot{op: op, id: c.lastID, share: share, sentAt: time.Now(), filled: make(chan struct{})}
 	c.slots[s.id] = s
 	c.queue(op, 0, s.id, payload)
 	return s, nil
@@ -142,7 +143,7 @@ func (c *connection) end(why error) {
 	c.draining, c.endedAt = true, time.Now()
 	for _, s := range c.slots {
 		s.err = inDoubt(why)
-		c.window.release(s.share)
+		c.window.release(s.share, time.Since(s.sentAt))
 		close(s.filled)
 	}
 	c.slots, c.output = nil, nil
@@ -269,7 +270,7 @@ func (c *connection) takeAnswer(op, flags uint8, status uint16, id uint32, paylo
 		return nil // More frames of the list follow.
 	}
 	delete(c.slots, id)
-	c.window.release(s.share)
+	c.window.release(s.share, time.Since(s.sentAt))
 	close(s.filled)
 	return nil
 }

@@ -6,28 +6,30 @@ import (
 	"time"
 )
 
-// appendWindowSize is the bytes of appends that may await a response on one connection. A lease extension or a
-// PING waits behind at most these.
-const appendWindowSize = 2 << 20
+const (
+	windowMin, windowMax = 2 << 20, 64 << 20
+	fastResponse         = time.Second / 2
+)
 
-// An appendWindow admits appends in the order of their arrival, while their bytes fit.
+// An appendWindow limits the bytes of appends that await a response, because a lease extension or a PING waits
+// behind them. It grows while appends are waiting and responses are fast, and shrinks when responses are slow.
 type appendWindow struct {
 	turn  chan struct{} // held by the first of the waiting appends
 	freed chan struct{} // wakes that append
 
-	mu            sync.Mutex
-	used, waiting int
+	mu                  sync.Mutex
+	size, used, waiting int
 }
 
 func newAppendWindow() *appendWindow {
-	return &appendWindow{turn: make(chan struct{}, 1), freed: make(chan struct{}, 1)}
+	return &appendWindow{size: windowMin, turn: make(chan struct{}, 1), freed: make(chan struct{}, 1)}
 }
 
-// windowShare returns the bytes of the window that a request uses. An oversized append uses the whole window.
+// windowShare returns the bytes of the window that a request uses.
 func windowShare(op uint8, payload message) int {
 	switch op {
 	case opProduce, opAppendOnce, opAppendIf, opSchedule:
-		return min(len(payload), appendWindowSize)
+		return min(len(payload), windowMin)
 	}
 	return 0
 }
@@ -36,7 +38,7 @@ func windowShare(op uint8, payload message) int {
 func (w *appendWindow) take(size int, isFirst bool) bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	fits := w.used+size <= appendWindowSize && (isFirst || w.waiting == 0)
+	fits := w.used+size <= w.size && (isFirst || w.waiting == 0)
 	if fits {
 		w.used += size
 	}
@@ -75,12 +77,21 @@ func (w *appendWindow) acquire(ctx context.Context, size int, patience time.Dura
 	return nil
 }
 
-func (w *appendWindow) release(size int) {
+// release returns a share. elapsed is the time from the request to its response.
+func (w *appendWindow) release(size int, elapsed time.Duration) {
 	if size == 0 {
 		return
 	}
 	w.mu.Lock()
 	w.used -= size
+	switch {
+	case w.used == 0 && w.waiting == 0:
+		w.size = windowMin // The link may be slower by the next burst.
+	case elapsed > fastResponse:
+		w.size = max(w.size-size, windowMin)
+	case w.waiting > 0:
+		w.size = min(w.size+size, windowMax)
+	}
 	w.mu.Unlock()
 	select {
 	case w.freed <- struct{}{}:

@@ -11,12 +11,8 @@ from .._core.errors import Code, Error, Refused, TimedOut, Unavailable, clone, v
 from .._core.failover import Failover
 from .._core.protocol import PREFACE, SILENCE, Protocol
 from .._core.request import Request, T
-from .._core.wire import APPEND_IF, APPEND_ONCE, PRODUCE, SCHEDULE, Fields
-from .permits import Permits
-
-_APPEND_OPS = frozenset((PRODUCE, APPEND_ONCE, APPEND_IF, SCHEDULE))
-# The bytes of appends that may await a response. A lease extension or a PING waits behind at most these.
-_APPEND_WINDOW = 2 << 20
+from .._core.wire import Fields
+from .window import APPEND_OPS, AppendWindow
 
 
 def _connection_ended() -> Unavailable:
@@ -34,19 +30,18 @@ class Connection(asyncio.Protocol):
         self._transport: asyncio.Transport | None = None
         self._timer: asyncio.TimerHandle | None = None
         self._output: list[bytes] = []
-        self._window = Permits(_APPEND_WINDOW)
-        self._window_shares: dict[int, int] = {}  # by request id
+        self._window = AppendWindow()
 
     def connection_made(self, transport: asyncio.BaseTransport) -> None:
         self._transport = cast(asyncio.Transport, transport)
         self._write(PREFACE)
 
     def data_received(self, data: bytes) -> None:
+        now = time.monotonic()
         try:
-            for request_id, outcome in self.protocol.receive(data, time.monotonic()):
+            for request_id, outcome in self.protocol.receive(data, now):
                 response = self._responses.pop(request_id, None)
-                if request_id in self._window_shares:
-                    self._window.release(self._window_shares.pop(request_id))
+                self._window.note_response(request_id, now)
                 if response is not None and not response.done():
                     response.set_result(outcome)
                 if isinstance(outcome, Refused):
@@ -97,8 +92,7 @@ class Connection(asyncio.Protocol):
             if not response.done():
                 response.set_result(clone(reason))
         self._responses.clear()
-        self._window.release(sum(self._window_shares.values()))
-        self._window_shares.clear()
+        self._window.release_all()
         if self._timer is not None:
             self._timer.cancel()
         if self._transport is not None:
@@ -119,7 +113,7 @@ class Connection(asyncio.Protocol):
         if self.ended_at is not None:
             raise _connection_ended()
         payload = self.protocol.terms.payload_of(request)
-        if request.op in _APPEND_OPS:
+        if request.op in APPEND_OPS:
             deadline = min(request.deadline, time.monotonic() + max(patience, request.timeout))
             request_id = await self._send_append(request.op, payload, deadline)
         else:
@@ -141,13 +135,12 @@ class Connection(asyncio.Protocol):
         return self._parse(request, outcome)
 
     async def _send_append(self, op: int, payload: bytes, deadline: float) -> int:
-        share = min(len(payload), _APPEND_WINDOW)
-        await self._window.acquire(deadline, share)
+        share = await self._window.acquire(len(payload), deadline)
         if self.protocol.is_draining:
             self._window.release(share)
             raise _connection_ended()
         request_id = self.protocol.send(op, payload)
-        self._window_shares[request_id] = share
+        self._window.hold(request_id, share)
         return request_id
 
     async def _wait(

@@ -26,6 +26,10 @@ class Permits:
         self._queue: deque[tuple[asyncio.Future[bool], int]] = deque()
         self._waiting = 0  # includes the callers that have been granted a permit, but have not resumed yet
 
+    @property
+    def has_waiters(self) -> bool:
+        return self._waiting > 0
+
     async def acquire(self, deadline: float, count: int = 1) -> None:
         """Raises TimedOut if the permits are not free by `deadline`, which is a value of `time.monotonic`."""
         if self._free >= count and self._waiting == 0:
