@@ -2,7 +2,7 @@
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { run, serve } from '../support/in-process.ts';
-import { endAll } from '../support/sidecar.ts';
+import { endAll, temporaryFolder } from '../support/sidecar.ts';
 
 const test = suite('cli/long-arguments');
 test.before(async (context) => {
@@ -36,5 +36,12 @@ for (const [args, limit] of LIMITS) {
     assert.is(code, 2);
   });
 }
+
+test('run reports a program whose name is too long as one that it cannot run', async () => {
+  const args = ['run', '--data-dir', temporaryFolder(), '--listen', '127.0.0.1:0', '--', 'x'.repeat(5000)];
+  const { code, stderr } = await run(args);
+  assert.is(code, 127);
+  assert.match(stderr, /^sidelog: cannot run x.*ENAMETOOLONG\n$/m);
+});
 
 test.run();

@@ -69,8 +69,11 @@ test('close ends in time when the server is away, or does not answer, and says w
     const late = await errorOf(silent.close({ timeoutMs: 50 }));
     assert.match(late.message, /before everything was stored: the server did not answer in 50 ms/);
     assert.ok(late.outcomeUnknown);
-    const lonely = await connect({ address: server.address, connectTimeoutMs: 50, ...FAST });
+    let onState!: (state: { event: string }) => void;
+    const refused = new Promise<void>((resolve) => (onState = ({ event }) => void (event === 'failed' && resolve())));
+    const lonely = await connect({ address: server.address, connectTimeoutMs: 1000, ...FAST, onState });
     await server.close();
+    await refused;
     lonely.producer('t', { name: 'p' }).append(value('b'));
     const away = await errorOf(lonely.close());
     assert.match(away.message, /before everything was stored: .*ECONNREFUSED/);

@@ -53,9 +53,11 @@ async function run({ values, operands: [program, ...args] }: CommandInput): Prom
     clearTimeout(resumeTimer);
     resumeTimer = setTimeout(() => sidecar.pushes?.setPaused(false), PUSH_PAUSE_MS).unref();
   };
+  let app: ChildProcess;
   // First, because a signal may come as soon as the app runs.
   for (const signal of FORWARDED) {
     process.on(signal, () => {
+      if (app === undefined) return;
       isHurried ||= app.exitCode !== null || app.signalCode !== null;
       if (signal === 'SIGTERM' || signal === 'SIGINT') pausePushes();
       if (!isAtTerminal() || !(FROM_TERMINAL as readonly string[]).includes(signal)) app.kill(signal);
@@ -65,7 +67,13 @@ async function run({ values, operands: [program, ...args] }: CommandInput): Prom
   const withheld = variablesCostingIdentity(process.env, env, settings, args);
   if (withheld.length > 0) logger.log('warn', 'app has no identity', { withheld: withheld.join(', ') });
   const watchdog = new Watchdog(settings.shutdownGrace);
-  const app = watchdog.watch((variables) => spawn(program!, args, { stdio: 'inherit', env: { ...env, ...variables } }));
+  try {
+    app = watchdog.watch((variables) => spawn(program!, args, { stdio: 'inherit', env: { ...env, ...variables } }));
+  } catch (error) {
+    // `spawn` emits some errors, such as ENOENT, and throws others, such as ENAMETOOLONG.
+    await stopWell(sidecar, logger);
+    throw cannotRun(program!, error as Error);
+  }
   app.once('exit', () => watchdog.release(app));
   watchForEnd(sidecar, settings, () => {
     pausePushes();
@@ -80,8 +88,10 @@ async function run({ values, operands: [program, ...args] }: CommandInput): Prom
   await stopWell(sidecar, logger);
   if (ended === 0 && sidecar.bucket?.isComplete === false) return Exit.failed;
   if (typeof ended === 'number') return ended;
-  throw new CliError(`cannot run ${program}: ${ended.message}`, EXIT_NO_PROGRAM);
+  throw cannotRun(program!, ended);
 }
+
+const cannotRun = (program: string, error: Error): CliError => new CliError(`cannot run ${program}: ${error.message}`, EXIT_NO_PROGRAM);
 
 const isAtTerminal = (): boolean => [0, 1, 2].some((descriptor) => isatty(descriptor));
 

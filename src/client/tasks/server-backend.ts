@@ -44,7 +44,7 @@ export class ServerBackend implements Backend {
     await this.#use((session) => locate(session, id, 0, signal));
     const session = this.#acquire();
     try {
-      yield* followOutput(session, id, signal);
+      for await (const event of followOutput(session, id, signal)) yield* session.yieldSuspended(event);
     } finally {
       session.release();
     }

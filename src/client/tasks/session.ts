@@ -31,6 +31,8 @@ export class Session {
   /** The uid of the queue's log, or null until the session has seen the log. */
   logUid: string | null = null;
   #users = 0;
+  /** The users that wait for the application, and therefore do not keep the process alive. */
+  #suspendedUsers = 0;
   #isRetired = false;
   #isJournalForbidden = false;
   #producer: Producer | null = null;
@@ -74,13 +76,31 @@ export class Session {
   });
 
   acquire(): void {
-    if (this.#users++ === 0) this.#keepAlive.ref();
+    this.#users++;
+    this.#updateKeepAlive();
+  }
+
+  /** Yields a value on behalf of a user. An application that never asks for the next one can still exit. */
+  *yieldSuspended<Value>(value: Value): Generator<Value> {
+    this.#suspendedUsers++;
+    this.#updateKeepAlive();
+    try {
+      yield value;
+    } finally {
+      this.#suspendedUsers--;
+      this.#updateKeepAlive();
+    }
+  }
+
+  #updateKeepAlive(): void {
+    if (this.#users > this.#suspendedUsers) this.#keepAlive.ref();
+    else this.#keepAlive.unref();
   }
 
   release(): void {
-    if (--this.#users > 0) return;
-    this.#keepAlive.unref();
-    if (this.#isRetired) void this.close();
+    this.#users--;
+    this.#updateKeepAlive();
+    if (this.#users === 0 && this.#isRetired) void this.close();
   }
 
   /** Closes the session when its last user has released it. */

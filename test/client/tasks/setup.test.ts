@@ -110,4 +110,18 @@ test('a script exits without close, after its unawaited enqueue is stored or has
   assert.equal([code, stdout], [0, 'CONNECT_FAILED\n']);
 });
 
+test('a script exits although it has not finished reading an output', async () => {
+  const { server } = await start();
+  const script = `const { Queue } = require(${JSON.stringify(BUILT)});
+    const queue = new Queue('q');
+    const task = queue.task('t', async (_, job) => { await job.emit('first'); await job.emit('second'); });
+    task.enqueue().then(async ({ id }) => {
+      await queue.work({ untilEmpty: true });
+      console.log((await queue.output(id)[Symbol.asyncIterator]().next()).value.value);
+    });`;
+  const options = { program: [process.execPath], env: { SIDELOG_TO: server.address } };
+  const { code, stdout, stderr } = await run(['-e', script], options);
+  assert.equal([code, stdout], [0, 'first\n'], stderr);
+});
+
 test.run();
