@@ -92,7 +92,7 @@ export class GarbagePolicy {
     const runtime = this.#runtime;
     const oldBytes = this.#bufferBytesLow + runtime.oldHeapBytes();
     this.#liveBytes = Math.min(this.#liveBytes, oldBytes);
-    const growthMin = Math.max(FULL_GROWTH_BYTES_MIN, this.#liveBytes / 8);
+    const growthMin = Math.max(FULL_GROWTH_BYTES_MIN, this.#liveBytes / 12);
     if (oldBytes <= Math.max(this.#totalBytesMax, this.#liveBytes + growthMin)) return;
     runtime.collectAll();
     this.#bufferBytesLow = runtime.bufferBytes();

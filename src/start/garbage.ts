@@ -21,6 +21,11 @@ const YOUNG_SHARE = 1 / 6;
 /** Below this budget, the server gives up some throughput to save memory. */
 const SMALL_BUDGET_BYTES = 192 * 1024 * 1024;
 const SMALL_MMAP_THRESHOLD_BYTES = 128 * 1024;
+/**
+ * Of the three compilers, only the middle one remains enabled. The baseline compiler's code takes 3 MiB, and the pool
+ * would keep freed heap pages for 8 s.
+ */
+const SMALL_FLAGS_OF_NODE_26 = ['--no-turbofan', '--no-sparkplug', '--no-memory-pool'];
 
 type Collect = (options?: { type: 'minor' }) => void;
 
@@ -133,8 +138,7 @@ export function controlGarbage(plan: MemoryPlan): void {
     fixMmapThreshold(SMALL_MMAP_THRESHOLD_BYTES);
     // The optimizing compiler's memory grows with the size of what it inlines.
     trySetFlag('--max-inlined-bytecode-size-cumulative=400');
-    // Node.js 26 also has a lighter optimizing compiler, which remains enabled.
-    if (process.versions.node.startsWith('26.')) trySetFlag('--no-turbofan');
+    if (process.versions.node.startsWith('26.')) for (const flag of SMALL_FLAGS_OF_NODE_26) trySetFlag(flag);
   }
   control = new GarbageControl(plan);
 }
