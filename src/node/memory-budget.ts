@@ -22,6 +22,9 @@ const CONCURRENT_READS = { min: 2, max: 6 };
 /** One disk read takes up to 4 MiB before anything counts it, and leaves as much garbage. */
 const BUFFER_BYTES_PER_READ = 24 * MIB;
 
+/** A receiver reports its progress once per mebibyte, so a smaller window would stall. */
+const PEER_WINDOW_BYTES = { min: 2 * MIB, max: 16 * MIB };
+
 export interface MemoryPlan {
   /** The memory that the whole process may use, or null if there is no limit. */
   readonly processBytes: number | null;
@@ -43,6 +46,11 @@ export function planMemory(processBytes: number | null): MemoryPlan {
 export function concurrentReadsMax({ bufferBytes }: MemoryPlan): number {
   const affordable = Math.floor(bufferBytes / BUFFER_BYTES_PER_READ);
   return Math.max(CONCURRENT_READS.min, Math.min(CONCURRENT_READS.max, affordable));
+}
+
+/** How many bytes may be in transit to one other node. Both nodes may have to keep them in memory. */
+export function peerWindowBytes({ bufferBytes }: MemoryPlan): number {
+  return Math.max(PEER_WINDOW_BYTES.min, Math.min(PEER_WINDOW_BYTES.max, Math.floor(bufferBytes / 4)));
 }
 
 /** The uses of memory that status and metrics report. */

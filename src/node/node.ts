@@ -42,7 +42,7 @@ import { Expiry } from './logs/expiry.ts';
 import { LogLimitWarnings } from './logs/log-limit.ts';
 import { PeerInbox } from './inbox.ts';
 import { LeaderWork } from './leader-work.ts';
-import { concurrentReadsMax, planMemory } from './memory-budget.ts';
+import { concurrentReadsMax, peerWindowBytes, planMemory } from './memory-budget.ts';
 import type { MemoryPlan } from './memory-budget.ts';
 import { MeteredDisk } from './disk/metered-disk.ts';
 import { createNodeMemory } from './node-memory.ts';
@@ -372,6 +372,7 @@ export class Node {
     dueClock.observe();
     const nowMs = clock.monotonicMs();
     this.context.diskHealth.tick(nowMs);
+    this.context.memory.tick(this.context.diskHealth.nowMs);
     // Also while it stops: its last commits may need entries that wait for the pace.
     this.context.catchUpPace.tick(nowMs);
     if (this.#stopped) return this.#tickGroups(nowMs);
@@ -529,6 +530,7 @@ function memoryOf(ports: NodePorts, config: NodeConfig, counters: Counters): Nod
     plan: config.memoryPlan ?? planMemory(null),
     unwrittenBytesMax: config.memoryLimitBytes,
     batchBytesMax: config.maxBatchBytes,
+    hasPeers: ports.peers !== undefined,
     defer: ports.defer,
     onPause: (paused) => {
       if (paused) counters.memoryPauses++;
@@ -543,7 +545,7 @@ function spaceOf(disk: Disk, config: NodeConfig, { memory }: Pick<NodeMemory, 'm
     maxBatchBytes: config.maxBatchBytes,
     reserveBytes: config.reserveBytes,
     ballastBytes: config.ballastBytes ?? BALLAST_BYTES,
-    unwrittenBytes: () => memory.bytes,
+    unwrittenBytes: () => memory.localBytes,
   });
 }
 
@@ -552,7 +554,12 @@ function raftContext(ports: NodePorts, config: NodeConfig): NodeContext['raft'] 
   const nodeId = config.nodeId.toString('hex');
   // Without peers there are no heartbeats to save.
   const transport = ports.peers ?? ports.transport ?? NO_PEERS;
-  const settings = config.raft ?? { ...RAFT_DEFAULTS, sleepWhenIdle: transport !== NO_PEERS };
+  const windowBytes = peerWindowBytes(config.memoryPlan ?? planMemory(null));
+  const sizes = {
+    inflightSizeMax: Math.min(RAFT_DEFAULTS.inflightSizeMax, windowBytes >>> 1),
+    appendSizeMax: Math.min(RAFT_DEFAULTS.appendSizeMax, windowBytes >>> 3),
+  };
+  const settings = config.raft ?? { ...RAFT_DEFAULTS, ...sizes, sleepWhenIdle: transport !== NO_PEERS };
   const watch = new PeerWatch({ clusterId, nodeId, settings, transport });
   return { clusterId, nodeId, nextIncarnation: incarnations(config.incarnation ?? 1), settings, transport, watch };
 }

@@ -30,8 +30,8 @@ export function showProblems(snapshot: Snapshot): void {
   // The cluster's health report covers this node too, unless the node is shutting down or has lost its
   // directory.
   if (problems.size === 0) {
-    const { node, notReady, storageReason, diskProblem = '' } = status;
-    for (const what of [notReady, storageReason, diskProblem]) add(problems, node, what);
+    const { node, notReady, storageReason, diskProblem = '', pauseProblem = '' } = status;
+    for (const what of [notReady, storageReason, diskProblem, pauseProblem]) add(problems, node, what);
     for (const { log, reason } of status.stopped) add(problems, log, reason);
   }
   for (const note of status.notes ?? [])

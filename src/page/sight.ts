@@ -176,6 +176,7 @@ export interface Snapshot extends ReportRows {
     readonly notes?: readonly string[] | undefined;
     readonly storageReason: string;
     readonly diskProblem?: string | undefined;
+    readonly pauseProblem?: string | undefined;
     readonly bucket?: BucketStatus | null | undefined;
     readonly pushes: readonly PushStatus[];
     readonly mirrors: readonly MirrorStatus[];

@@ -3,8 +3,8 @@
 //
 // Invariant: every question ends once: with its answer, at its deadline, or with the connection.
 
-/** Unanswered questions of one connection. */
-export const CALLS_MAX = 1024;
+/** Unanswered questions of one connection. Reads that wait take up to one for each log of the other node, and 640 more. */
+export const CALLS_MAX = 2048;
 
 /** A question without an answer; `message` says why. */
 export class CallError extends Error {

@@ -3,7 +3,7 @@
 import type { EndTurn } from '../raft/driver/ports.ts';
 import type { PeerLink } from './link.ts';
 
-/** With this many bytes under way to one node, entries wait in their log. At twice as many all messages are dropped. */
+/** The default window. With this many bytes under way to one node, entries wait in their log. At twice as many all messages are dropped. */
 export const WINDOW_SIZE = 16 * 1024 * 1024;
 
 /** The connection by which this node sends to another one over one plane. */
@@ -21,6 +21,11 @@ export class Lane {
   readonly #turns: Array<(end: EndTurn | null) => void> = [];
   /** Whose turn it is. */
   #holder: EndTurn | null = null;
+  readonly #windowSize: number;
+
+  constructor(windowSize: number) {
+    this.#windowSize = windowSize;
+  }
 
   turn(): Promise<EndTurn | null> | null {
     if (this.link === null || (this.#holder === null && this.#turns.length === 0 && this.#hasRoom)) return null;
@@ -31,7 +36,7 @@ export class Lane {
   }
 
   get #hasRoom(): boolean {
-    return this.link !== null && this.link.pendingBytes < WINDOW_SIZE;
+    return this.link !== null && this.link.pendingBytes < this.#windowSize;
   }
 
   /** Gives the next turn. One at a time, so that few entries are read ahead of the connection. */

@@ -382,18 +382,29 @@ export class PeerLink {
     const bytes = frame.subarray(1);
     if (frame[0] === FrameType.MESSAGE && !this.isStranger) this.#events.message(this, bytes);
     else if (frame[0] === FrameType.BEAT && !this.isStranger) this.#events.beat(this, bytes);
-    else if (frame[0] === FrameType.QUESTION && bytes.length >= 8) void this.#answer(readU32(bytes, 0), readU32(bytes, 4), bytes.subarray(8));
+    else if (frame[0] === FrameType.QUESTION && bytes.length >= 8) this.#answer(readU32(bytes, 0), readU32(bytes, 4), bytes.subarray(8));
     // An empty beat is answered at once: a connection that is being replaced waits for that.
     const isAsked = frame[0] === FrameType.BEAT && bytes.length === 0;
     if ((isAsked || this.#takenBytes >= TAKEN_STEP) && !this.#held) this.#tellTaken();
     return true;
   };
 
-  async #answer(id: number, topic: number, question: Buffer): Promise<void> {
+  /** An async function would keep its parameters, and so the question's memory, until the answer. */
+  #answer(id: number, topic: number, question: Buffer): void {
+    let answering: Promise<Buffer>;
+    try {
+      answering = this.#events.answer(this, topic, question);
+    } catch (error) {
+      answering = Promise.reject(error);
+    }
+    void this.#reply(id, answering);
+  }
+
+  async #reply(id: number, answering: Promise<Buffer>): Promise<void> {
     let type: FrameType = FrameType.ANSWER;
     let bytes: Buffer;
     try {
-      bytes = await this.#events.answer(this, topic, question);
+      bytes = await answering;
     } catch (error) {
       type = FrameType.FAILURE;
       bytes = Buffer.from((error as Error).message);

@@ -107,6 +107,8 @@ export interface PeersOptions {
   /** A node is let in only with a certificate that names it. */
   readonly needsCertificate: boolean;
   readonly heartbeatMs: number;
+  /** Replaces WINDOW_SIZE. */
+  readonly windowSize?: number;
 }
 
 /** Who is well, as all nodes together know it: this one may have lost only its own way to another. */
@@ -144,7 +146,7 @@ export interface PeersPorts {
 
 class Peer {
   node: PeerNode;
-  readonly lanes: Readonly<Record<Plane, Lane>> = { [Plane.CONTROL]: new Lane(), [Plane.ENTRIES]: new Lane() };
+  readonly lanes: Readonly<Record<Plane, Lane>>;
   /** The connections by which it sends to this node. */
   readonly incoming = new Map<number, PeerLink>();
   /** Of the process that counts: the id of its start; '' = none was seen yet. */
@@ -164,7 +166,8 @@ class Peer {
   /** When connections stood both ways last, or it became known. */
   inTouchMs: number;
 
-  constructor(node: PeerNode, nowMs: number) {
+  constructor(node: PeerNode, nowMs: number, windowSize: number) {
+    this.lanes = { [Plane.CONTROL]: new Lane(windowSize), [Plane.ENTRIES]: new Lane(windowSize) };
     this.inTouchMs = nowMs;
     this.node = node;
     this.start = node.start ?? '';
@@ -216,7 +219,7 @@ export class Peers implements Transport {
     }
     for (const node of nodes) {
       const peer = this.#peers.get(node.nodeId);
-      if (peer === undefined) this.#peers.set(node.nodeId, new Peer(node, this.#nowMs));
+      if (peer === undefined) this.#peers.set(node.nodeId, new Peer(node, this.#nowMs, this.#options.windowSize ?? WINDOW_SIZE));
       else peer.node = node;
     }
     this.#ports.liveness?.expect(nodes);

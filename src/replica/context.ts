@@ -1,10 +1,10 @@
-// What a node gives to all of its logs: ports to the outside, and resources that are limited for the whole node. The
-// only behaviour here is that of the memory gate.
+// What a node gives to all of its logs: ports to the outside, and resources that are limited for the whole node.
 import type { Disk, DiskError } from '../index/disk.ts';
 import type { Transport } from '../raft/driver/ports.ts';
 import type { RaftSettings } from '../raft/settings.ts';
 import type { SyncGate } from '../segment/gates.ts';
 import type { HandleCache } from '../segment/handles.ts';
+import type { MemoryGate } from '../segment/memory-gate.ts';
 import type { RaftStateJournal } from '../segment/raft-state/journal.ts';
 import type { SlabPool } from '../segment/tail.ts';
 import type { WriteJournal } from '../segment/write-journal/journal.ts';
@@ -140,34 +140,4 @@ export interface ReplicaContext {
   onLeading?: (replica: LogReplica) => void;
   /** The notes that features add to this node's part of the cluster's status. */
   featureNotes?: () => readonly string[];
-}
-
-/**
- * Limits the bytes that are accepted and not yet written, over all logs. Above the limit the node stops reading from
- * clients until the bytes fall to half of it. Requests that were read are never refused for this reason.
- */
-export class MemoryGate {
-  bytes = 0;
-  paused = false;
-  readonly limitBytes: number;
-  readonly #onPause: (paused: boolean) => void;
-
-  constructor(limitBytes: number, onPause: (paused: boolean) => void) {
-    this.limitBytes = limitBytes;
-    this.#onPause = onPause;
-  }
-
-  add(bytes: number): void {
-    this.bytes += bytes;
-    if (this.paused || this.bytes <= this.limitBytes) return;
-    this.paused = true;
-    this.#onPause(true);
-  }
-
-  remove(bytes: number): void {
-    this.bytes -= bytes;
-    if (!this.paused || this.bytes > this.limitBytes / 2) return;
-    this.paused = false;
-    this.#onPause(false);
-  }
 }

@@ -89,8 +89,8 @@ interface ServiceParts {
 export class NodeService implements Service, LogService {
   readonly parts: ServiceParts;
   /** Requests for other nodes, and from them. */
-  readonly forwarder = new Forwarder(this);
-  readonly guests = new Guests(this);
+  readonly forwarder: Forwarder;
+  readonly guests: Guests;
   /** The ops of features that the typed service can execute without encoding them. */
   readonly directHandlers = new Map<Op, DirectHandler>();
   readonly #handlers = { ...HANDLERS };
@@ -108,12 +108,15 @@ export class NodeService implements Service, LogService {
       context, directory, opener, leaderWork, deadlines, judged, quotas, cluster, waitsMax,
       policy: withServer(policy, directory),
     };
+    this.forwarder = new Forwarder(this);
+    this.guests = new Guests(this);
     this.#standing = node.cluster?.standing ?? null;
     context.raft.watch.onPeerReset = (nodeId) => this.guests.peerReset(nodeId);
     node.leaderWork.add(keySweeper(this));
     node.onLed = this.forwarder.goOnLater;
     node.onTick = (nowMs) => {
       this.forwarder.tick(nowMs);
+      this.guests.queue.tick();
       deadlines.tick(nowMs);
     };
   }

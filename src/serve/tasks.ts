@@ -1,7 +1,7 @@
 // Requests that wait: for their log to be opened or for work on the catalog (`ServiceTask`, `ProduceTask`), and the
 // deadlines of everything that waits (`DeadlineQueue`).
 import type { LogTask } from '../node/logs/opener.ts';
-import type { MemoryGate } from '../replica/context.ts';
+import type { MemoryGate } from '../segment/memory-gate.ts';
 import type { LogReplica } from '../replica/replica.ts';
 import { ErrorCode, optionsOf } from '../wire/errors.ts';
 import type { ErrorOptions, ProtocolError } from '../wire/errors.ts';

@@ -18,6 +18,9 @@ import type { Turn } from './turn.ts';
 const PLAIN_WRITE_SIZE_MAX = 1024 * 1024;
 const TLS_WRITE_SIZE_MAX = 256 * 1024;
 
+/** After a pause of the node, a client is read up to this size, and then the others get a turn. */
+const RESUME_SHARE_SIZE = 256 * 1024;
+
 /** RFC 9266: what both ends of a TLS connection can derive, and nobody else. */
 const BINDING_LABEL = 'EXPORTER-Channel-Binding';
 const BINDING_SIZE = 32;
@@ -40,9 +43,25 @@ export function peerOf({ remoteAddress, remotePort }: Socket): string {
   return remoteAddress === undefined || remotePort === undefined ? '' : formatAddress({ host: remoteAddress, port: remotePort });
 }
 
+/**
+ * Stops or resumes reading from all clients. They resume in the order of the set, and the first few may fill the node's
+ * buffer again, so a pause puts those first that have been read least since the previous one.
+ */
+export function setAllPaused(connections: Set<Connection>, paused: boolean): void {
+  const ordered = [...connections];
+  if (paused) ordered.sort((a, b) => a.bytesSinceResume - b.bytesSinceResume);
+  for (const connection of ordered) {
+    if (paused && connections.delete(connection)) connections.add(connection);
+    if (!paused) connection.bytesSinceResume = 0;
+    connection.setNodePaused(paused);
+  }
+}
+
 export class Connection implements SessionHost {
   /** When the connection was established, in monotonic time. */
   readonly openedMs: number;
+  /** The bytes received since the node's last pause ended. The first value is beyond the share, because there was no pause. */
+  bytesSinceResume = RESUME_SHARE_SIZE;
   readonly #socket: Socket;
   readonly #ports: ConnectionPorts;
   readonly #writeSizeMax: number;
@@ -243,9 +262,20 @@ export class Connection implements SessionHost {
   readonly #onData = (chunk: Buffer): void => {
     this.#receivedBytes += chunk.length;
     this.#ports.turn.onInput();
+    const hadShare = this.bytesSinceResume < RESUME_SHARE_SIZE;
+    this.bytesSinceResume += chunk.length;
     this.#talker!.receive(chunk, this.#ports.monotonicMs());
     if (this.#nodePaused) this.setNodePaused(true);
+    else if (hadShare && this.bytesSinceResume >= RESUME_SHARE_SIZE && this.#session !== null) this.#yieldTurn();
   };
+
+  /** Node reads up to 2 MiB from one socket before it looks at the next. */
+  #yieldTurn(): void {
+    this.#socket.pause();
+    this.#ports.turn.defer(() => {
+      if (!this.#nodePaused && !this.#sessionPaused) this.#socket.resume();
+    });
+  }
 
   readonly #onClose = (): void => {
     this.#talker?.peerClosed();

@@ -13,7 +13,7 @@ import { isLoopback } from '../text/units.ts';
 import type { Address } from '../text/units.ts';
 import { ErrorCode } from '../wire/errors.ts';
 import type { ConnectedSession } from '../wire/session/ports.ts';
-import { Connection } from './connection.ts';
+import { Connection, setAllPaused } from './connection.ts';
 import type { ClientSession } from './connection.ts';
 import { nodeTls } from './node-tls.ts';
 import { MainPort } from './main-port.ts';
@@ -148,7 +148,7 @@ export class Listener {
   /** Stops or resumes reading from all clients, to bound the node's memory. HTTP is still answered. */
   setPaused(paused: boolean): void {
     this.#paused = paused;
-    for (const connection of this.#connections) connection.setNodePaused(paused);
+    setAllPaused(this.#connections, paused);
   }
 
   /** Later handshakes go by this; open connections are not affected. */

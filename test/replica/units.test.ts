@@ -1,7 +1,7 @@
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { CommittedBytes } from '../../src/replica/replica.ts';
-import { MemoryGate } from '../../src/replica/context.ts';
+import { MemoryGate } from '../../src/segment/memory-gate.ts';
 import { DeadlineQueue, NOT_QUEUED } from '../../src/serve/tasks.ts';
 import type { Waiting } from '../../src/serve/tasks.ts';
 import { alteredSettings, decodeDescriptor, encodeDescriptor, isFault, replicationOf, settingsFromWish } from '../../src/replica/settings.ts';
@@ -86,7 +86,7 @@ bytes('knows the data bytes up to any uncommitted entry, beyond its first size',
 
 bytes.run();
 
-const gate = suite('replica/memory-gate');
+const gate = suite('segment/memory-gate');
 
 gate('stops reading above the limit and lets it go on under half of it', () => {
   const told: boolean[] = [];

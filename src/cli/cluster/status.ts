@@ -89,11 +89,12 @@ async function fetchStatus(server: ServerOptions): Promise<Shown> {
     if (!hasStatus(error, 404)) throw error;
   }
   const status = await fetchPage<Status>(server, '/status', 'stopped');
-  const { node, notReady, storageReason, diskProblem, stopped, notes = [] } = status;
+  const { node, notReady, storageReason, diskProblem, pauseProblem, stopped, notes = [] } = status;
   const problems = [
     notReady,
     storageReason,
     diskProblem,
+    pauseProblem,
     ...stopped.map(({ log, reason }) => `${log}: ${reason}`),
   ];
   const problem = problems.filter(Boolean).join('; ');

@@ -22,6 +22,8 @@ interface MemoryStatus {
 export interface MemoryFields {
   /** Older releases do not report it. */
   readonly memory?: MemoryStatus;
+  /** Describes a pause of the clients that does not end, or is '' if there is none. */
+  readonly pauseProblem?: string;
 }
 
 function memoryStatus({ context: { memoryBudget, memory } }: Node): MemoryStatus {
@@ -57,13 +59,22 @@ const METRICS = metricsOf(({ node }: SidecarFacts) => ({ ...memoryStatus(node), 
 
 export const MEMORY_REPORT: Report<MemoryFields> = {
   metrics: METRICS,
-  fields: ({ node }) => ({ memory: memoryStatus(node) }),
-  summary({ memory }) {
+  fields: ({ node }) => ({ memory: memoryStatus(node), pauseProblem: node.context.memory.problem }),
+  summary({ memory, pauseProblem }) {
     if (memory === undefined) return [];
     const budget = memory.budgetBytes === null ? 'no limit' : `budget ${formatSize(memory.budgetBytes)}`;
     const uses = Object.entries({ heap: memory.heapBytes, ...memory.usedBytes })
       .filter(([, bytes]) => bytes > 0)
       .map(([use, bytes]) => `${use} ${formatSize(bytes)}`);
-    return [['memory', `${formatSize(memory.residentBytes)} resident, ${budget} (${uses.join(', ')})`]];
+    const row = ['memory', `${formatSize(memory.residentBytes)} resident, ${budget} (${uses.join(', ')})`];
+    return pauseProblem ? [row, ['problem', pauseProblem]] : [row];
   },
+  warnings: [
+    {
+      phrases: ['its clients have been paused for'],
+      explanation:
+        'The write buffer has been full for over 10 s, so the node reads no requests except those of HTTP. ' +
+        "Check the node's disk, or the leaders to which it passes appends and the network between them.",
+    },
+  ],
 };

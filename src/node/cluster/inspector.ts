@@ -51,6 +51,8 @@ export interface NodeReport {
   readonly disk?: FullDisk | null;
   /** Describes a stalled or failed disk, or is '' if the disk works. */
   readonly diskProblem?: string;
+  /** Describes a pause of its clients that does not end. */
+  readonly pauseProblem?: string;
   readonly notReady?: string | null;
   readonly notes?: readonly string[];
   readonly overdueErasures?: readonly OverdueErasure[];
@@ -148,6 +150,7 @@ export class Inspector {
       ends: replicas.slots().flatMap((slot) => endOf(slot) ?? []),
       disk: full ? { reason, isExhausted } : null,
       diskProblem: context.diskHealth.problem,
+      pauseProblem: context.memory.problem,
       notReady: notReady(),
       notes: [...notes(), ...(context.featureNotes?.() ?? [])],
       overdueErasures: this.#options.overdueErasures(),

@@ -50,6 +50,7 @@ const isReport = record({
   ends: optional(listOf(isEnd)),
   disk: optional(record({ reason: text })),
   diskProblem: optional(text),
+  pauseProblem: optional(text),
   notReady: optional(text),
   notes: optional(listOf(text)),
   overdueErasures: optional(listOf(record({ log: text, nodes: listOf(text) }))),

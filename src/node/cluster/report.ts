@@ -129,6 +129,7 @@ function findingOf(survey: Survey, { nodeId, name, standing }: CatalogNode, stat
   if (answer.diskProblem) return { problem: answer.diskProblem, remedy: `check or replace the disk of ${name}` };
   const disk = sight.fullDisks?.get(nodeId);
   if (disk !== undefined) return { problem: `it has no room for records: ${disk.reason}`, remedy: MAKE_ROOM };
+  if (answer.pauseProblem) return { problem: answer.pauseProblem, remedy: 'check the disks of the nodes, and the network between them' };
   if (answer.notReady) return { problem: `it is not ready: ${answer.notReady}`, remedy: readLog };
   // With an old catalog the node that answers would leave out new logs and nodes.
   const { report, replicas } = judgeLog(catalog, sight, catalog.own);

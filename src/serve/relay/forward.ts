@@ -17,6 +17,7 @@ import { TIMEOUT_MS_MAX } from '../../wire/limits.ts';
 import { fetchRequest, subscribeRequest } from '../../wire/messages.ts';
 import { needsLeader, Op, traitsOf } from '../../wire/ops.ts';
 import { ProduceView } from '../../wire/produce-view.ts';
+import { Exchange } from '../../wire/session/exchange.ts';
 import { Errand } from '../client.ts';
 import type { Client, LogUse } from '../client.ts';
 import { explainLimit, whyLeaderless } from './explain.ts';
@@ -110,11 +111,26 @@ export class Forwarder {
   #isHurried = false;
   /** Requests under way, other than PRODUCE. */
   #passing = 0;
+  /** The copies of requests that the memory gate does not count. */
+  readonly #ungated = { bytes: 0 };
   #lastChannel = 0;
   #isDeferred = false;
 
   constructor(service: NodeService) {
     this.#service = service;
+    service.parts.context.memoryBudget.addHolder('unwritten', this.#ungated);
+  }
+
+  /**
+   * Counts the bytes of a request that is passed on, or releases them if `size` is negative. The memory gate counts only
+   * what it can limit by pausing a connection. An exchange is either HTTP or Kafka, which have their own budgets, or a
+   * read that may wait for records. Both could otherwise keep the gate closed for everybody else.
+   */
+  count({ session }: Client, size: number): void {
+    const { memory } = this.#service.parts.context;
+    if (session instanceof Exchange) this.#ungated.bytes += size;
+    else if (size > 0) memory.addPassed(size);
+    else memory.removePassed(-size);
   }
 
   get #cluster(): Directory['cluster'] {
@@ -235,13 +251,12 @@ export class Forwarder {
 
   /** The payload is valid during the call. */
   produce(client: Client, use: LogUse, entry: Entry, timeoutMs: number, payload: Buffer): void {
-    const { context } = this.#service.parts;
     const nowMs = this.#service.clockMs;
     use.lane ??= new ProduceLane(this.#service, client, use);
     const { lane } = use;
     if (lane.isEmpty) use.lastDeadlineMs = 0;
     lane.add(entry, nowMs, use.deadline(nowMs, timeoutMs), payload);
-    if (entry.code === 0) context.memory.add(4 + payload.length);
+    if (entry.code === 0) this.count(client, 4 + payload.length);
     this.#lanes.add(lane);
     this.goOnLater();
   }
@@ -278,7 +293,6 @@ export class Forwarder {
 
   /** Lets another node answer. The payload is kept. */
   pass(client: Client, op: Op, id: number, place: Place, payload: Buffer): void {
-    const { memory } = this.#service.parts.context;
     if (op === Op.SUBSCRIBE) return new Relay(this.#service, client, id, subscribeRequest.read(new Reader(payload))).begin();
     let deadlineMs = this.#service.deadline();
     if (op === Op.FETCH || op === Op.FETCH_STREAM) {
@@ -292,11 +306,12 @@ export class Forwarder {
       payload = w.view();
       deadlineMs += Math.min(request.maxWaitMs, TIMEOUT_MS_MAX);
     }
-    memory.add(payload.length);
+    const size = payload.length;
+    this.count(client, size);
     this.#passing++;
     void this.#pass(client, op, id, place, payload, deadlineMs).finally(() => {
       this.#passing--;
-      memory.remove(payload.length);
+      this.count(client, -size);
     });
   }
 
@@ -325,6 +340,8 @@ export class Forwarder {
       }
       try {
         const question = encodeQuestion(0, op, JSON.stringify({ ...client.session.identity, log: name, term: leader?.term ?? 0, features } satisfies RequestHead), payload);
+        // The payload is kept for another attempt, so it shares the question's memory.
+        payload = question.subarray(question.length - payload.length);
         const askedMs = this.#service.clockMs;
         const asking = leader === null ? null : this.ask(uid, leader.nodeId, question, deadlineMs);
         // A read may wait long at a leader before that one is replaced.
@@ -400,6 +417,8 @@ class ProduceLane extends Lane {
     const { uid, name } = this.#use;
     const head: ChannelHead = { identity: this.#client.session.identity, log: name, uid, term };
     const question = encodeQuestion(channel, number, number === 0 ? JSON.stringify(head) : '', requests.view());
+    // The bundle is kept until its answer, so it shares the question's memory.
+    requests.buffer = question.subarray(question.length - requests.length);
     try {
       return (await this.#forwarder.ask(uid, nodeId, question, deadlineMs))?.rest() ?? null;
     } catch (error) {
@@ -427,7 +446,7 @@ class ProduceLane extends Lane {
   }
 
   #forget({ length }: Writer): void {
-    this.#service.parts.context.memory.remove(length);
+    this.#forwarder.count(this.#client, -length);
   }
 
   protected tell({ entries, requests }: Bundle, answers: Buffer, lost: ErrorCode): void {

@@ -19,12 +19,13 @@ import { readErrorBody, writeErrorBody } from '../../wire/error-body.ts';
 import { ErrorCode, optionsOf, ProtocolError } from '../../wire/errors.ts';
 import type { ErrorOptions } from '../../wire/errors.ts';
 import { FEATURES_FORWARDED } from '../../wire/features.ts';
-import { Op } from '../../wire/ops.ts';
+import { Op, traitsOf } from '../../wire/ops.ts';
 import { writeError, writeProduceAck } from '../../wire/session/answers.ts';
-import { Exchange } from '../../wire/session/exchange.ts';
+import { type Answer, Exchange } from '../../wire/session/exchange.ts';
 import { OutputQueue } from '../../wire/session/output.ts';
 import type { Identity, Session } from '../../wire/session/ports.ts';
 import type { NodeService } from '../service.ts';
+import { GuestQueue } from './guest-queue.ts';
 
 /** Channels that are remembered. The oldest goes first; its node opens another one when it needs it. */
 const CHANNELS_MAX = 4096;
@@ -82,6 +83,14 @@ export function readAnswer(answer: Buffer): Reader {
   const status = r.u16('status');
   if (status !== 0) throw readErrorBody(r, status);
   return r;
+}
+
+function encodeRefusal(error: unknown): Buffer {
+  if (!(error instanceof ProtocolError)) throw error;
+  const w = unstamped();
+  w.u16(error.status);
+  writeErrorBody(w, error.status, optionsOf(error));
+  return w.view();
 }
 
 /** PRODUCEs that came together, and their answers so far. */
@@ -148,6 +157,7 @@ class Guest extends Exchange {
 }
 
 export class Guests {
+  readonly queue: GuestQueue;
   readonly #service: NodeService;
   readonly #channels = new Map<string, Guest>();
   /** Open claims, and the node that each came from. */
@@ -159,6 +169,8 @@ export class Guests {
 
   constructor(service: NodeService) {
     this.#service = service;
+    this.queue = new GuestQueue(service.parts.context);
+    service.parts.context.memoryBudget.addHolder('unwritten', this.queue);
   }
 
   /** A connection to that node has ended. Its claims stop waiting, since their records might reach nobody. */
@@ -166,39 +178,53 @@ export class Guests {
     for (const [session, from] of this.#claims) if (from === nodeId) session.goAway();
   }
 
-  /** `from`: the node that asks. Rejects with ProtocolError for a question of another version. */
-  async answer(from: string, question: Buffer): Promise<Buffer> {
+  /**
+   * `from`: the node that asks. Rejects for a question of another version. No function below awaits a commit while it
+   * refers to the question, because no budget counts that memory.
+   */
+  answer(from: string, question: Buffer): Promise<Buffer> {
     this.#clockId ||= this.#service.parts.context.randomBytes(4).readUInt32BE() || 1;
-    const { clockId, ms } = stampOf(question);
-    const answer = await this.#answer(from, question, () => clockId !== this.#clockId || this.#service.clockMs >= ms);
-    return stamp(answer ?? Buffer.alloc(STAMP_SIZE), this.#clockId, this.#service.clockMs);
+    return this.#answer(from, question)
+      .catch(encodeRefusal)
+      .then((answer) => stamp(answer ?? Buffer.alloc(STAMP_SIZE), this.#clockId, this.#service.clockMs));
   }
 
   /** Null = it came too late. */
-  async #answer(from: string, question: Buffer, isLate: () => boolean): Promise<Buffer | null> {
+  async #answer(from: string, question: Buffer): Promise<Buffer | null> {
+    const { clockId, ms } = stampOf(question);
+    const isLate = (): boolean => clockId !== this.#clockId || this.#service.clockMs >= ms;
     const r = new Reader(question, STAMP_SIZE);
     const channel = r.u32('channel');
     const number = r.u32('number');
     const head = r.str('head');
-    try {
-      if (channel !== 0) return await this.#produce(`${from} ${channel}`, number, head, r, isLate);
-      return isLate() ? null : await this.#request(from, number as Op, JSON.parse(head) as RequestHead, r);
-    } catch (error) {
-      if (!(error instanceof ProtocolError)) throw error;
-      const w = unstamped();
-      w.u16(error.status);
-      writeErrorBody(w, error.status, optionsOf(error));
-      return w.view();
+    if (channel !== 0) return this.#produce(`${from} ${channel}`, number, head, r, isLate);
+    const request = JSON.parse(head) as RequestHead;
+    if (traitsOf(number)?.effect === 'append' && this.queue.mustWait) {
+      if (this.queue.isFull) throw new ProtocolError(ErrorCode.OVERLOADED);
+      await this.#waitForRoom(request.log, r, isLate);
     }
+    return isLate() ? null : this.#request(from, number as Op, request, r);
   }
 
-  async #request(from: string, op: Op, { log, term = 0, features = 0, ...identity }: RequestHead, payload: Reader): Promise<Buffer> {
+  /** The wait ends early for an append that the checks after it will refuse, so that its node can ask the next leader. */
+  #waitForRoom(log: string, payload: Reader, isLate: () => boolean): Promise<void> {
+    return this.queue.wait(payload.remaining, () => {
+      const replica = this.#service.parts.directory.find(log)?.here?.replica;
+      return isLate() || replica == null || isElsewhere(replica.condition.writes);
+    });
+  }
+
+  #request(from: string, op: Op, { log, term = 0, features = 0, ...identity }: RequestHead, payload: Reader): Promise<Buffer> {
     if (term !== 0 && term !== this.#service.parts.directory.find(log)?.here?.replica?.group.term) throw new ProtocolError(ErrorCode.NOT_LEADER);
     const lacking = FEATURES_FORWARDED.reduce((bits, bit) => bits | bit) & ~features;
     const session = new Exchange(this.#service, identity, true, lacking);
     if (op === Op.CLAIM) this.#claims.set(session, from);
+    return this.#encodeAnswer(session, session.ask(op, (w) => w.raw(payload.rest())));
+  }
+
+  async #encodeAnswer(session: Exchange, asking: Promise<Answer>): Promise<Buffer> {
     try {
-      const { payload: head, data } = await session.ask(op, (w) => w.raw(payload.rest()));
+      const { payload: head, data } = await asking;
       const w = unstamped(head.remaining);
       w.u16(0);
       w.bytes(head.rest());
@@ -217,7 +243,9 @@ export class Guests {
     const guest = this.#channels.get(key);
     if (guest === undefined) throw new ProtocolError(ErrorCode.NOT_LEADER);
     const { log, uid, term } = guest.head;
-    const { directory, context: { memory } } = this.#service.parts;
+    const { directory } = this.#service.parts;
+    const hasRoom = !this.queue.mustWait || !this.queue.isFull;
+    if (hasRoom && this.queue.mustWait) await this.#waitForRoom(log, requests, isLate);
     for (;;) {
       // Its number stays open, so no later one is taken.
       if (isLate()) return null;
@@ -228,7 +256,7 @@ export class Guests {
         await this.moved.wait();
         continue;
       }
-      if (group !== undefined && !isElsewhere(group.condition.writes) && (term === 0 || term === group.term) && guest.next === number && !memory.paused) break;
+      if (group !== undefined && !isElsewhere(group.condition.writes) && (term === 0 || term === group.term) && guest.next === number && hasRoom) break;
       this.#channels.delete(key);
       throw new ProtocolError(ErrorCode.NOT_LEADER, { leader: this.#service.forwarder.hintOf(place) });
     }

@@ -85,6 +85,8 @@ export abstract class Lane {
   #leader: Leader | null = null;
   #channel = 0;
   #number = 0;
+  /** So many may be under way. A refusal takes back all later ones too, so the number then starts at one and grows with each answer. */
+  #sentMax = Infinity;
   /** Those that have refused one are asked again after a tick, others at once. Without a connection a refusal takes no time. */
   readonly #refusers: Leader[] = [];
   /** When it was last seen that nobody has replaced it. */
@@ -134,7 +136,7 @@ export abstract class Lane {
       this.#channel = this.newChannel();
       this.#number = 0;
     }
-    while (this.#sent < this.#bundles.length) this.#send(this.#bundles[this.#sent++]!, leader);
+    while (this.#sent < Math.min(this.#bundles.length, this.#sentMax)) this.#send(this.#bundles[this.#sent++]!, leader);
   }
 
   #send(bundle: Bundle, leader: Leader): void {
@@ -145,6 +147,7 @@ export abstract class Lane {
       if (bundle.channel !== channel) return;
       if (answers === null) this.#takeBack(this.#bundles.indexOf(bundle));
       else bundle.answers = answers;
+      this.#sentMax = answers === null ? 1 : this.#sentMax + 1;
       this.#release();
     });
   }

@@ -17,7 +17,7 @@ import { findKeptLog, forgetEmptyDefault } from '../../../src/node/kept-logs.ts'
 import { Peers } from '../../../src/peers/peers.ts';
 import type { Load } from '../../../src/peers/peers.ts';
 import { Topic } from '../../../src/peers/topics.ts';
-import { type ClientSession, Connection } from '../../../src/tls/connection.ts';
+import { type ClientSession, Connection, setAllPaused } from '../../../src/tls/connection.ts';
 import { Turn } from '../../../src/tls/turn.ts';
 import { ErrorCode, ProtocolError } from '../../../src/wire/errors.ts';
 import { NodeService } from '../../../src/serve/service.ts';
@@ -546,7 +546,7 @@ export class SimNode {
 
   #pauseAll(paused: boolean): void {
     this.#memoryPaused = paused;
-    for (const connection of this.#connections) connection.setNodePaused(paused);
+    setAllPaused(this.#connections, paused);
   }
 
   // Disk
