@@ -88,8 +88,8 @@ export const AREAS = {
       'test/replica/trash-room',
       'test/serve/no-copy',
     ],
-    simulations: ['remedies', 'worlds', 'mix', 'planted-bugs'],
-    steps: ['conformance', 'crash'],
+    simulations: ['remedies', 'worlds', 'mix', 'saturation', 'planted-bugs'],
+    steps: ['conformance', 'crash', 'saturated-nodes'],
   }),
   kafka: {
     sources: [
@@ -195,7 +195,14 @@ export const AREAS = {
   },
   cluster: {
     sources: ['src/catalog/', 'src/node/cluster/', 'src/peers/', 'src/membership/'],
-    tests: ['test/cluster/', 'test/catalog/', 'test/peers/', 'test/membership/', 'test/chaos/'],
+    tests: [
+      'test/cluster/',
+      'test/catalog/',
+      'test/peers/',
+      'test/membership/',
+      'test/chaos/',
+      'test/saturation/',
+    ],
     slow: [
       'test/cluster/active-version',
       'test/cluster/calm',
@@ -239,8 +246,8 @@ export const AREAS = {
       'test/cluster/recover-replicas',
       'test/cluster/recover-source',
     ],
-    simulations: ['worlds', 'links-3', 'links-5', 'operator', 'partial', 'planted-bugs'],
-    steps: ['chaos', 'chaos-operator'],
+    simulations: ['worlds', 'links-3', 'links-5', 'operator', 'partial', 'saturation', 'planted-bugs'],
+    steps: ['chaos', 'chaos-operator', 'saturated-nodes'],
   },
   damage: {
     sources: ['src/segment/', 'src/replica/catch-up/', 'src/node/disk/scrub', 'src/node/write-journal/'],
@@ -275,7 +282,7 @@ export const AREAS = {
       'test/memory/responses',
     ],
     simulations: ['remedies', 'worlds', 'partial', 'planted-bugs'],
-    steps: ['crash', 'chaos', 'aging'],
+    steps: ['crash', 'chaos', 'aging', 'saturated-nodes'],
   },
   backup: {
     sources: ['src/node/backup/', 'src/cli/offline/'],
@@ -326,7 +333,8 @@ export const AREAS = {
     tests: ['test/tls/'],
     slow: ['test/tls/certs', 'test/tls/renewal'],
     long: ['test/tls/chains'],
-    steps: ['node-26'],
+    simulations: ['saturation', 'planted-bugs'],
+    steps: ['node-26', 'saturated-nodes'],
   },
   access: {
     sources: ['src/access/'],

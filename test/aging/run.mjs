@@ -1,7 +1,6 @@
 // Builds the aging check and runs it. The servers use the same Node.js as this script.
 import { resolve } from 'node:path';
-import { pathToFileURL } from 'node:url';
-import { build } from 'esbuild';
+import { importBundled } from '../support/bundled.mjs';
 import { BUILT } from '../support/launcher.mjs';
 import { readOptions } from '../support/run-options.mjs';
 
@@ -17,19 +16,6 @@ const { minutes, server } = readOptions({
   isValid: (values) => Number(values.minutes) >= 1,
 });
 
-const outfile = resolve('build/aging/main.mjs');
-await build({
-  entryPoints: ['test/aging/main.ts'],
-  outfile,
-  bundle: true,
-  platform: 'node',
-  format: 'esm',
-  packages: 'external',
-  sourcemap: 'linked',
-  define: { __SIDELOG_VERSION__: '"aging"' },
-  logLevel: 'warning',
-});
-process.setSourceMapsEnabled(true);
-const { checkAging } = await import(pathToFileURL(outfile));
+const { checkAging } = await importBundled('test/aging/main.ts');
 const hasPassed = await checkAging({ minutes: Number(minutes), server: resolve(server) });
 process.exit(hasPassed ? 0 : 1);

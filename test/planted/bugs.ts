@@ -20,6 +20,7 @@ import { outcomeBugs } from './outcome-bugs.ts';
 import type { Patch } from './plant.ts';
 import { queueBugs } from './queue-bugs.ts';
 import { cronBugs } from './cron-bugs.ts';
+import { saturationBugs } from './saturation-bugs.ts';
 import { scheduleBugs } from './schedule-bugs.ts';
 import { keyBugs } from './key-bugs.ts';
 import { keyIndexBugs } from './key-index-bugs.ts';
@@ -29,6 +30,7 @@ import { orderedBugs } from './ordered-bugs.ts';
 export const bugs: readonly Patch[] = [
   ...operatorBugs,
   ...partialBugs,
+  ...saturationBugs,
   ...corruptionBugs,
   ...journalBugs,
   ...damageBugs,

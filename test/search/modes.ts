@@ -7,7 +7,7 @@ import type { Prng } from '../support/prng.ts';
 const TRIAL_MINUTES = '0.3';
 
 /** These have their own model of the disk, or compare two runs, or promise deadlines that a stall would break. */
-const WITHOUT_STALLS: readonly WorldKind[] = ['journal', 'remedies', 'partial'];
+const WITHOUT_STALLS: readonly WorldKind[] = ['journal', 'remedies', 'partial', 'saturation'];
 
 export interface Command {
   /** The arguments of `node`. */

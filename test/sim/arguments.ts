@@ -22,6 +22,7 @@ which worlds
   --stalls           single disk operations take seconds; this combines with every kind of world below
   --operator         an operator grows, replaces, removes, restores and recovers nodes, instead of faults
   --partial          disks stall or fail, and paths between nodes break, for longer than a client waits
+  --saturation       every node has a tiny write buffer, and is written to at full speed
   --journal          busy logs share the write journal, under crashes, failed syncs and corruption
   --damage           files of all nodes get flipped bits, zeroed and unreadable blocks, or are absent for a while
   --remedies         an operator applies a remedy after damage, and every feature is compared with an undamaged twin

@@ -162,6 +162,8 @@ export const MUTANTS: readonly Mutant[] = [
   ...SINGLE_DAMAGE_MUTANTS.map(([name, what]) => ({ ...among('damage', name, what), nodes: 1 as const, seedStep: 2 })),
   ...CLUSTER_DAMAGE_MUTANTS.map(([name, what]) => among('damage', name, what)),
   ...PARTIAL_MUTANTS.map(([name, what]) => among('partial', name, what)),
+  among('saturation', 'peers-wait-for-passed-bytes', "the appends of other nodes wait for what a node has passed on itself"),
+  among('saturation', 'clients-resume-in-fixed-order', 'after each pause, the same clients are read first'),
   ...FAIR_MUTANTS.map(([name, what]) => among('fair', name, what)),
   ...KEY_STREAM_MUTANTS.map(([name, what]) => among('key-streams', name, what)),
   ...COMPACTION_MUTANTS.map(([name, what]) => among('compaction', name, what)),

@@ -22,6 +22,7 @@ import { drawOptions, type OptionWishes, type SimOptions } from './options.ts';
 import { PartialWorld } from './partial/world.ts';
 import { QueueWorld } from './queues/world.ts';
 import { RemedyWorld } from './remedies/world.ts';
+import { SaturationWorld } from './saturation/world.ts';
 import { ScheduleWorld } from './schedules/world.ts';
 import { TakeoverWorld } from './takeover/world.ts';
 import { World, type WorldResult } from './world.ts';
@@ -46,6 +47,7 @@ const KINDS = {
   rollouts: RolloutWorld,
   mix: MixWorld,
   partial: PartialWorld,
+  saturation: SaturationWorld,
   journal: JournalWorld,
   damage: DamageWorld,
   remedies: RemedyWorld,

@@ -36,7 +36,11 @@ export class Site {
   readonly #flags = new Map<SimNode, Flags>();
   readonly #hasGossip: boolean;
 
-  constructor(seed: number, lines: ((line: string) => void) | null, { hasGossip = false } = {}) {
+  constructor(
+    seed: number,
+    lines: ((line: string) => void) | null,
+    { hasGossip = false, memoryLimits = null } = {},
+  ) {
     this.#hasGossip = hasGossip;
     this.prng = new Prng(seed ^ 0x09e7a);
     this.trace = new Trace(() => this.scheduler.nowUs, lines);
@@ -52,7 +56,10 @@ export class Site {
     });
     // A slow copy gives a node that calls itself ready too early the time to do harm.
     const catchUpRate = this.prng.pick([32 * 1024, 128 * 1024, Infinity]);
-    for (let i = 1; i <= HOSTS; i++) this.nodes.push(this.#makeNode(`n${i}`, catchUpRate));
+    for (let i = 1; i <= HOSTS; i++) {
+      const memoryLimitBytes = memoryLimits === null ? 1 << 24 : this.prng.pick(memoryLimits);
+      this.nodes.push(this.#makeNode(`n${i}`, catchUpRate, memoryLimitBytes));
+    }
   }
 
   get members(): SimNode[] {
@@ -70,6 +77,18 @@ export class Site {
   failed(error: unknown): void {
     const text = error instanceof Error ? (error.stack ?? error.message) : String(error);
     this.violation ??= error instanceof Violation ? error : new Violation('crash', text, { cause: error });
+  }
+
+  /** Runs a world's work, and returns the part of its result that the site knows. Never rejects. */
+  async run(work: () => Promise<void>) {
+    const failed = (error: unknown) => this.failed(error);
+    process.on('unhandledRejection', failed);
+    await work().catch(failed);
+    process.off('unhandledRejection', failed);
+    const { violation, trace, scheduler } = this;
+    if (violation !== null) trace.say(TraceKind.CHECK, violation.message);
+    const simulatedSeconds = scheduler.nowUs / SECOND_US;
+    return { violation, hash: trace.hash, events: scheduler.executed, simulatedSeconds };
   }
 
   /** Lets time pass. Throws the first violation, which ends the operator's day. */
@@ -172,7 +191,7 @@ export class Site {
     return () => this.network.heal();
   }
 
-  #makeNode(name: string, catchUpRate: number): SimNode {
+  #makeNode(name: string, catchUpRate: number, memoryLimitBytes: number): SimNode {
     const options = {
       pace: { syncMinUs: 200, syncMaxUs: 2_000, syncRareChance: 0, syncRareUs: 0 },
       mapBackend: 'mirror',
@@ -183,7 +202,7 @@ export class Site {
         maxBatchBytes: 64 * 1024,
         segmentBytes: 1 << 20,
         logsMax: 20,
-        memoryLimitBytes: 1 << 24,
+        memoryLimitBytes,
         trashKeepMs: 5_000,
         reserveBytes: 400_000,
         syncsMax: 4,

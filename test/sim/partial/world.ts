@@ -2,7 +2,6 @@
 // break. The faults of ../world.ts last a few seconds and test safety. These runs test that service continues.
 import { Cluster } from '../cluster.ts';
 import { demand } from '../core/failure.ts';
-import { TraceKind } from '../core/trace.ts';
 import { Counters } from '../counters.ts';
 import { Apps } from '../operator/apps.ts';
 import { createLog } from '../operator/chores.ts';
@@ -40,22 +39,9 @@ export class PartialWorld {
 
   /** Never rejects. A failure is part of the result. */
   async run(): Promise<WorldResult> {
-    const site = this.#site;
-    const failed = (error: unknown) => site.failed(error);
-    process.on('unhandledRejection', failed);
-    await this.#work().catch(failed);
-    process.off('unhandledRejection', failed);
-    const { violation, trace, scheduler } = site;
-    if (violation !== null) trace.say(TraceKind.CHECK, violation.message);
+    const result = await this.#site.run(() => this.#work());
     this.#counters.recordsAcked = this.#apps.ackedCount;
-    return {
-      seed: this.#seed,
-      violation,
-      hash: trace.hash,
-      events: scheduler.executed,
-      simulatedSeconds: scheduler.nowUs / SECOND_US,
-      counters: this.#counters,
-    };
+    return { ...result, seed: this.#seed, counters: this.#counters };
   }
 
   async #work(): Promise<void> {
