@@ -36,6 +36,7 @@ import { LogFiles, LOGS, missingFolders, TRASH } from './logs/files.ts';
 import type { FoundLog } from './logs/files.ts';
 import { RestoreError } from './logs/restore.ts';
 import { isUnbegun } from './logs/unbegun.ts';
+import { LogListing } from './remedy/listing.ts';
 import { type CheckedLog, planSalvage, type SalvagePlan } from './remedy/plan.ts';
 import { putSnapshotsAside, readSnapshots, type StoredLog, storeSnapshot } from './remedy/snapshots.ts';
 
@@ -48,6 +49,8 @@ export interface OfflineOptions {
   readonly repairIndex: boolean;
   /** Called now and then with how many bytes of a log were read, of how many. */
   readonly progress: (log: string, doneBytes: number, totalBytes: number) => void;
+  /** A command that examines many logs shares one listing, because each damaged log needs the names of all others. */
+  readonly listing?: LogListing;
 }
 
 export interface LogCheck {
@@ -100,17 +103,18 @@ export async function checkLog(found: FoundLog, options: OfflineOptions): Promis
 
 /** Returns the lines that `acceptLossOf` would announce for a sole voter, and changes nothing. */
 export async function previewLossOf(
-  found: FoundLog, disk: Disk, yieldTurn: () => Promise<void>, activeVersion?: number,
+  found: FoundLog, disk: Disk, yieldTurn: () => Promise<void>, activeVersion?: number, listing = new LogListing(disk),
 ): Promise<string[]> {
-  return [...(await examineLog(found, quietOptions(disk, yieldTurn), activeVersion)).effects];
+  return [...(await examineLog(found, quietOptions(disk, yieldTurn, listing), activeVersion)).effects];
 }
 
-function quietOptions(disk: Disk, yieldTurn: () => Promise<void>): OfflineOptions {
-  return { disk, yieldTurn, repairIndex: false, progress: () => {} };
+function quietOptions(disk: Disk, yieldTurn: () => Promise<void>, listing: LogListing): OfflineOptions {
+  return { disk, yieldTurn, listing, repairIndex: false, progress: () => {} };
 }
 
 async function examineLog(
-  found: FoundLog, { disk, yieldTurn, repairIndex, progress }: OfflineOptions, activeVersion?: number,
+  found: FoundLog, { disk, yieldTurn, repairIndex, progress, listing = new LogListing(disk) }: OfflineOptions,
+  activeVersion?: number,
 ): Promise<ExaminedLog> {
   // `acceptLossOf` may have corrected the file since it was found.
   const current = found.isCorrupt === true ? await new LogFiles(disk).reread(found) : found;
@@ -145,7 +149,7 @@ async function examineLog(
     // Only the fault matters here, so term and time may be 0.
     rebuild.reach({ lastTerm: 0, lastAppendTime: 0, ...report });
     const isKnown = typeof descriptor !== 'string';
-    const checked = { ...stored, report, rebuild, snapshotIndex: appliedIndex, activeVersion };
+    const checked = { ...stored, report, rebuild, snapshotIndex: appliedIndex, activeVersion, listing };
     const plan = isKnown ? await planSalvage({ ...checked, descriptor }) : null;
     const isAhead = appliedIndex > report.lastIndex;
     // No replica repairs a log in the trash.
@@ -237,12 +241,14 @@ function missingSegments(directory: string, report: VerifyReport, { state }: Sta
  */
 export async function acceptLossOf(
   found: FoundLog, disk: Disk, yieldTurn: () => Promise<void>, becomesOnlyVoter = false, activeVersion?: number,
+  listing = new LogListing(disk),
 ): Promise<string[]> {
   const files = new LogFiles(disk);
   if (found.isCorrupt === true && (await files.correctDescriptor(found.folder))) {
     const corrected = `${found.folder}/log.json: one flipped bit was corrected; no record was lost`;
+    listing.forget();
     const reread = await files.reread(found);
-    return [corrected, ...(await acceptLossOf(reread, disk, yieldTurn, becomesOnlyVoter, activeVersion))];
+    return [corrected, ...(await acceptLossOf(reread, disk, yieldTurn, becomesOnlyVoter, activeVersion, listing))];
   }
   if (typeof found.descriptor === 'string') return [];
   const directory = await files.generationFolder(found.folder);
@@ -257,7 +263,7 @@ export async function acceptLossOf(
   if (await isUnbegun(disk, found)) return given;
   const stored = { disk, directory, logUid: uid, yieldTurn };
   await loadSnapshot(stored);
-  const examine = (): ReturnType<typeof examineLog> => examineLog(found, quietOptions(disk, yieldTurn), activeVersion);
+  const examine = (): ReturnType<typeof examineLog> => examineLog(found, quietOptions(disk, yieldTurn, listing), activeVersion);
   let check = await examine();
   if (check.hasPeers && !becomesOnlyVoter) return [...given, ...(await giveUpReplica(found, disk, check))];
   if (check.plan === null) return given;

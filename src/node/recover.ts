@@ -20,6 +20,7 @@ import type { FoundLog } from './logs/files.ts';
 import { IdentityError, keepIdentity, readIdentity, versionField, versionOf } from './identity.ts';
 import type { NodeIdentity } from './identity.ts';
 import { loadSnapshot, previewLossOf, stateAt, tryAcceptLossOf } from './offline.ts';
+import { LogListing } from './remedy/listing.ts';
 import { FIRST_REPLICA } from './logs/replicas.ts';
 import { RestoreError } from './logs/restore.ts';
 import { isUnbegun } from './logs/unbegun.ts';
@@ -119,8 +120,9 @@ async function previewLosses(
   activeVersion: number,
 ): Promise<string[]> {
   const lines: string[] = [];
+  const listing = new LogListing(disk);
   for (const log of logs) {
-    const effects = await previewLossOf(log, disk, yieldTurn, activeVersion);
+    const effects = await previewLossOf(log, disk, yieldTurn, activeVersion, listing);
     lines.push(...effects.map((effect) => `${nameOf(log)}: ${effect}`));
   }
   return lines;

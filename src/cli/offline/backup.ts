@@ -16,6 +16,7 @@ import { LogFiles, LOGS } from '../../node/logs/files.ts';
 import type { FoundLog } from '../../node/logs/files.ts';
 import { IdentityError, NewerDirectoryError, readIdentity, versionOf } from '../../node/identity.ts';
 import { previewLossOf, tryAcceptLossOf } from '../../node/offline.ts';
+import { LogListing } from '../../node/remedy/listing.ts';
 import { becomeRestored } from '../../node/recover.ts';
 import { messageOf } from '../../segment/damage.ts';
 import { NodeDisk } from '../../segment/disk/node-disk.ts';
@@ -134,10 +135,11 @@ async function restore({ values, operands: [folder] }: CommandInput): Promise<Ex
     }
     const version = activeVersion ?? (hasModules ? ACTIVE_VERSION_MAX : 1);
     const acceptsLoss = values['accept-loss'] === true;
-    for (const found of faults.length > 0 ? await new LogFiles(target).look() : []) {
+    const listing = new LogListing(target);
+    for (const found of faults.length > 0 ? await listing.logs() : []) {
       const lines = acceptsLoss
-        ? await tryAcceptLossOf(found, target, yieldTurn, true, version)
-        : await previewLossOf(found, target, yieldTurn, version);
+        ? await tryAcceptLossOf(found, target, yieldTurn, true, version, listing)
+        : await previewLossOf(found, target, yieldTurn, version, listing);
       effects.push(...lines.map((line) => `${nameOf(found)}: ${line}`));
     }
     if (faults.length > 0 && !acceptsLoss) {

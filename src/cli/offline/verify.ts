@@ -5,6 +5,7 @@ import { DiskError } from '../../index/disk.ts';
 import { IdentityError, readIdentity } from '../../node/identity.ts';
 import { checkLog, excuseUnbegun, findLogs, findMissing, giveUpMissing, tryAcceptLossOf } from '../../node/offline.ts';
 import type { LogCheck } from '../../node/offline.ts';
+import { LogListing } from '../../node/remedy/listing.ts';
 import { readJournal } from '../../node/logs/unbegun.ts';
 import { replayWriteJournal } from '../../node/write-journal/startup-replay.ts';
 import { describeDamage, messageOf } from '../../segment/damage.ts';
@@ -58,12 +59,13 @@ async function verify(disk: NodeDisk, values: OptionValues): Promise<ExitCode> {
   for (const finding of findings) await say(`DAMAGE ${finding.message}`);
   const progress = new Progress();
   const replayed = new JournalOverlay(disk);
+  const listing = new LogListing(disk);
   for (const found of await findLogs(disk)) {
     // Nobody reads the rest, and without it the result is unknown. Repairs are still done.
     if (isStdoutGone() && !mends) return Exit.failed;
-    const given = acceptsLoss ? await tryAcceptLossOf(found, disk, yieldTurn) : [];
+    const given = acceptsLoss ? await tryAcceptLossOf(found, disk, yieldTurn, false, undefined, listing) : [];
     const checked = await checkLog(found, {
-      disk: replayed, yieldTurn, repairIndex: values['repair-index'] === true,
+      disk: replayed, yieldTurn, listing, repairIndex: values['repair-index'] === true,
       progress: (log, done, total) => progress.update(`bytes of ${log} checked`, done, done, total === 0 ? 1 : done / total),
     });
     progress.end();

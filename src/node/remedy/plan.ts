@@ -29,12 +29,14 @@ import { BUCKET_NOTE } from '../bucket-note.ts';
 import { findIdentity, IdentityError, versionOf } from '../identity.ts';
 import { type FoundLog, LogFiles, TRASH } from '../logs/files.ts';
 import { RestoreError } from '../logs/restore.ts';
+import type { LogListing } from './listing.ts';
 import { effectsOfReplay } from './replay-effects.ts';
 import { readSnapshots, type StoredLog } from './snapshots.ts';
 
 export interface CheckedLog extends StoredLog {
   readonly descriptor: LogDescriptor;
   readonly report: VerifyReport;
+  readonly listing: LogListing;
   /** The result of an ordinary replay on the newest valid snapshot. */
   readonly rebuild: StateRebuild;
   /** The index of that snapshot. A running log may have stored a later one since `report`, which is ignored. */
@@ -129,10 +131,9 @@ async function hasLostEnd({ disk, directory, report }: CheckedLog): Promise<bool
 }
 
 /** A schedule log is deleted with its target, so the siblings of a deleted log include the trash. */
-async function siblingsOf({ disk, directory, descriptor }: CheckedLog): Promise<FoundLog[]> {
-  const files = new LogFiles(disk);
-  const deleted = directory.startsWith(`${TRASH}/`) ? await files.findTrash() : [];
-  return [...(await files.look()), ...deleted].filter(({ uid }) => uid !== descriptor.uid);
+async function siblingsOf({ listing, directory, descriptor }: CheckedLog): Promise<FoundLog[]> {
+  const deleted = directory.startsWith(`${TRASH}/`) ? await listing.trash() : [];
+  return [...(await listing.logs()), ...deleted].filter(({ uid }) => uid !== descriptor.uid);
 }
 
 function emptyAfter({ appliedIndex, nextOffset }: ReplicaState, directory: string): LogExtent {

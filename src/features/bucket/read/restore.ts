@@ -3,6 +3,7 @@
 import { ACTIVE_VERSION_MAX } from '../../../node/active-version.ts';
 import { LogFiles } from '../../../node/logs/files.ts';
 import { acceptLossOf } from '../../../node/offline.ts';
+import { LogListing } from '../../../node/remedy/listing.ts';
 import { becomeRestored } from '../../../node/recover.ts';
 import { BucketError, NoNodeError } from '../errors.ts';
 import type { Ledger } from '../ledger.ts';
@@ -61,9 +62,10 @@ export async function restoreBucket(
   await files.prepare();
   await moveIn(disk, ledger);
   const activeVersion = ledger.node?.activeVersion ?? ACTIVE_VERSION_MAX;
+  const listing = new LogListing(disk);
   if (faults.length > 0)
-    for (const found of await files.look())
-      faults.push(...(await acceptLossOf(found, disk, yieldTurn, false, activeVersion)));
+    for (const found of await listing.logs())
+      faults.push(...(await acceptLossOf(found, disk, yieldTurn, false, activeVersion, listing)));
   await becomeRestored(disk, false, () => newId(ports), activeVersion);
   return { ledger, logs: countRecords(ledger, fill!), faults };
 }
