@@ -153,7 +153,7 @@ const passMutants: readonly Fault[] = [
     {
       name: 'pass-drops-empty-values',
       bug: 'an empty value counts as a tombstone',
-      at: '«»if (isTombstone) tombstones++;',
+      at: '«»if (isTombstone && !isUnmapped) tombstones++;',
       code: 'if (record.valueStart === end) { start = end; continue; }',
     },
     {

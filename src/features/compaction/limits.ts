@@ -1,7 +1,7 @@
 // The sizes that shape compaction. They are not settings: only tests and the simulator use other values.
 
 export interface CompactionLimits {
-  /** The memory for the table of keys. A log whose keys need more is read several times. */
+  /** The memory for the table of keys. Keys that need more go through a temporary file. */
   readonly tableBytes: number;
   /** The most records that one pass covers. Each needs one bit of memory. */
   readonly passRecordsMax: number;

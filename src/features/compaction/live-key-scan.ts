@@ -1,5 +1,6 @@
 // Finds the latest record of each key by reading the committed log up to its end. If the keys do not fit into the
-// table, each round of reading covers one range of their hashes.
+// table, each round of reading covers one range of their hashes. If many rounds remain, the keys are first divided
+// into partitions on disk, so that a round reads only its partition.
 //
 // Invariant: a record is reported as live unless it has no key, is a tombstone, or is followed by a committed record
 // with the same key. In an ordered log, a key's latest tombstone is also live, and copies outside the map do not count.
@@ -8,9 +9,11 @@ import { recordEnd } from '../../replica/records/unpack.ts';
 import { assert } from '../../wire/assert.ts';
 import { appendTime, isCopy } from '../../wire/batch.ts';
 import { BATCH_RECORDS_MAX } from '../../wire/limits.ts';
+import { ignoreError } from '../../wire/errors.ts';
 import type { KeyHasher } from '../key-index/hash.ts';
 import { keyedRecordAt } from '../key-index/records.ts';
 import { missingRecords } from '../key-index/search.ts';
+import { type KeyEntry, KeySpill, PARTITIONS_MAX, SpillError } from './key-spill.ts';
 import { type KeyRange, KeyTable } from './key-table.ts';
 import type { Count } from './policy.ts';
 import type { ScannedBatch } from './scan.ts';
@@ -21,6 +24,14 @@ const HASH_END = 2 ** 32;
 const TABLE_BYTES_MIN = 256 * 1024;
 /** The size in the table of a key that so far has only a copy outside the map. No record is this small. */
 const UNMAPPED = 1;
+const NO_KEY: KeyRange = { buffer: Buffer.alloc(0), keyStart: 0, keyEnd: 0 };
+/** Up to this many further rounds cost no more than writing partitions and reading them back. */
+const REREADS_MAX = 2;
+/** A partition is planned to be this much of a range that has fitted, because partitions vary in size. */
+const PARTITION_FILL = 0.8;
+
+/** Visits the log's keys, or those of a partition, in the log's order. It awaits `pause` after each window. */
+type KeySource = (visit: (entry: KeyEntry) => void, pause: () => Promise<void>) => Promise<void>;
 
 export interface ScanRange {
   /** The start of a batch. No earlier record may be live. */
@@ -55,6 +66,10 @@ export class LiveKeyScan {
   #hashEnd = HASH_END;
   /** The end of the latest block that the current round has reached. */
   #blockEnd = 0;
+  readonly #entry: KeyEntry = { key: NO_KEY, hash: 0, bit: 0, size: 0, yields: false };
+  readonly #spills = new Set<KeySpill>();
+  /** After a failure of a temporary file, the scan continues without new ones. */
+  #maySpill = true;
 
   /** Every entry of the log must be committed up to its last trim. */
   constructor(
@@ -95,7 +110,9 @@ export class LiveKeyScan {
   }
 
   get memoryBytes(): number {
-    return this.table.memoryBytes + this.#live.length;
+    let bytes = this.table.memoryBytes + this.#live.length;
+    for (const spill of this.#spills) bytes += spill.memoryBytes;
+    return bytes;
   }
 
   hashOf({ buffer, keyStart, keyEnd }: KeyRange): number {
@@ -110,36 +127,80 @@ export class LiveKeyScan {
     return (this.#live[bit >>> 3]! & (1 << (bit & 7))) !== 0;
   }
 
-  async run(): Promise<void> {
-    const { table, count } = this;
-    while (!this.isComplete) {
-      this.#blockEnd = 0;
-      const scan = this.#run.scanFrom(this.start);
-      while (scan.offset < count.end) await this.#run.step(scan, count.end, (batch) => this.#add(batch));
-      table.visitAll((offset, size) => this.#countLatest(offset, size));
-      const width = (this.#hashEnd - this.#hashStart) * (table.isHalfEmpty ? 2 : 1);
+  run(): Promise<void> {
+    return this.#cover(this.#readLog, HASH_END);
+  }
+
+  /** Counts the keys with hashes from `#hashStart` up to `end`. Only a complete round advances `#hashStart`. */
+  async #cover(source: KeySource, end: number): Promise<void> {
+    const { table } = this;
+    for (let width = end - this.#hashStart; this.#hashStart < end; ) {
+      this.#hashEnd = Math.min(end, this.#hashStart + width);
+      await source(this.#setLatest, () => this.#run.pause());
+      table.visitAll((bit, size) => this.#countLatest(bit, size));
+      width = (this.#hashEnd - this.#hashStart) * (table.isHalfEmpty ? 2 : 1);
       this.#hashStart = this.#hashEnd;
-      this.#hashEnd = Math.min(HASH_END, this.#hashEnd + width);
+      table.clear();
+      if (!this.#maySpill || end - this.#hashStart <= REREADS_MAX * width) continue;
+      await this.#coverInPartitions(source, end, width).catch(ignoreError(SpillError));
+      this.#maySpill &&= this.#hashStart === end;
       table.clear();
     }
   }
 
-  #add({ bytes, at, records, baseOffset }: ScannedBatch): void {
+  /** `fittingWidth` is the size of a range of hashes whose keys have fitted into the table. */
+  async #coverInPartitions(source: KeySource, end: number, fittingWidth: number): Promise<void> {
+    const start = this.#hashStart;
+    const width = Math.ceil(Math.max(fittingWidth * PARTITION_FILL, (end - start) / PARTITIONS_MAX));
+    const count = Math.ceil((end - start) / width);
+    const spill = new KeySpill(this.#run, count);
+    const add = (entry: KeyEntry): void => {
+      if (entry.hash >= start) spill.add(Math.floor((entry.hash - start) / width), entry);
+    };
+    this.#spills.add(spill);
+    try {
+      await spill.open();
+      await source(add, () => spill.flush().then(() => this.#run.pause()));
+      await spill.finish();
+      for (let index = 0; index < count; index++) {
+        const partition: KeySource = (visit, pause) => spill.read(index, visit, pause);
+        await this.#cover(partition, Math.min(end, start + (index + 1) * width));
+      }
+    } finally {
+      this.#spills.delete(spill);
+      await spill.close();
+    }
+  }
+
+  readonly #readLog: KeySource = async (visit, pause) => {
+    const { end } = this.count;
+    this.#blockEnd = 0;
+    for (const scan = this.#run.scanFrom(this.start); scan.offset < end; ) {
+      this.#run.requireLeading();
+      await scan.step(end, (batch) => this.#add(batch, visit));
+      await pause();
+    }
+  };
+
+  #add({ bytes, at, records, baseOffset }: ScannedBatch, visit: (entry: KeyEntry) => void): void {
     const block = this.order?.byStart.get(baseOffset);
     if (block !== undefined) this.#blockEnd = block.start + block.count;
     const isUnmapped =
       baseOffset >= this.#blockEnd && isCopy(bytes, at) && this.order?.isOrderedCopy(baseOffset);
-    const yields = this.#prefersOriginals && isCopy(bytes, at);
+    const entry = this.#entry;
+    entry.yields = isUnmapped || (this.#prefersOriginals && isCopy(bytes, at));
     let tombstones = 0;
     for (let start = 0, offset = baseOffset; start < records.length; offset++) {
       const end = recordEnd(records, start);
       const record = keyedRecordAt(records, start);
-      if (record !== null && isUnmapped) {
-        if (!this.table.has(this.hashOf(record), record)) this.#setLatest(record, offset, UNMAPPED);
-      } else if (record !== null && !(yields && this.table.has(this.hashOf(record), record))) {
+      if (record !== null) {
         const isTombstone = record.valueStart < 0;
-        if (isTombstone) tombstones++;
-        this.#setLatest(record, offset, isTombstone ? 0 : end - start);
+        if (isTombstone && !isUnmapped) tombstones++;
+        entry.key = record;
+        entry.hash = this.hashOf(record);
+        entry.bit = offset - this.start;
+        entry.size = isUnmapped ? UNMAPPED : isTombstone ? 0 : end - start;
+        visit(entry);
       }
       start = end;
     }
@@ -154,15 +215,14 @@ export class LiveKeyScan {
   }
 
   /** When the table is full, the round leaves the last quarter of its hashes to later rounds. */
-  #setLatest(key: KeyRange, offset: number, size: number): void {
-    const hash = this.hashOf(key);
-    if (hash < this.#hashStart) return;
-    while (hash < this.#hashEnd && !this.table.set(hash, key, offset - this.start, size)) {
+  readonly #setLatest = ({ key, hash, bit, size, yields }: KeyEntry): void => {
+    if (hash < this.#hashStart || (yields && this.table.has(hash, key))) return;
+    while (hash < this.#hashEnd && !this.table.set(hash, key, bit, size)) {
       this.#hashEnd -= Math.ceil((this.#hashEnd - this.#hashStart) / 4);
       assert(this.#hashEnd > this.#hashStart, 'the keys of one hash fit into the table');
       this.table.keepBelow(this.#hashEnd);
     }
-  }
+  };
 
   /** `bit` is the record's distance from `start`. A tombstone has the size 0. */
   #countLatest(bit: number, size: number): void {

@@ -86,7 +86,7 @@ export class CompactionRun {
   async step(scan: LogScan, end: number, visit: (batch: ScannedBatch) => void): Promise<void> {
     this.requireLeading();
     await scan.step(end, visit);
-    await this.#pause();
+    await this.pause();
   }
 
   /** Waits until everything in the log is committed. */
@@ -105,7 +105,8 @@ export class CompactionRun {
     this.requireLeading();
   }
 
-  async #pause(): Promise<void> {
+  /** Lets other work run. */
+  async pause(): Promise<void> {
     const { context, appendedBytes } = this.replica;
     await context.yieldTurn();
     this.requireLeading();

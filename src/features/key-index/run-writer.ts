@@ -200,7 +200,10 @@ async function writeRun(context: IndexContext, plan: RunPlan): Promise<Run> {
   return run;
 }
 
-async function createFile({ node: { disk }, folder }: IndexContext, path: string): Promise<DiskFile> {
+export async function createFile(
+  { node: { disk }, folder }: Pick<IndexContext, 'node' | 'folder'>,
+  path: string,
+): Promise<DiskFile> {
   await disk.makeDirectory(folder).catch((error: unknown) => {
     if (!(error instanceof DiskError) || error.code !== 'EEXIST') throw error;
   });
