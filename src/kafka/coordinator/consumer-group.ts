@@ -41,6 +41,8 @@ const HEARTBEAT_MS = 2_000;
 const WAITING_HEARTBEAT_MS = 200;
 /** Kafka's default, for a member that has yet to confirm a change of its partitions. It confirms without waiting. */
 const CHANGING_HEARTBEAT_MS = 5_000;
+/** A larger group gets new targets only in a tick, because computing them for each join would take quadratic time. */
+export const PROMPT_MEMBERS_MAX = 32;
 
 type Heartbeat = CallRequest<'reconcileWithAssignor'>;
 type AssignorChoice = Pick<Heartbeat, 'assignor' | 'defaultAssignor'>;
@@ -60,6 +62,8 @@ interface ConsumerMember extends Member, AssignorChoice {
 
 export class ConsumerGroup extends Group<ConsumerMember> {
   #targets = new Map<string, TopicPartition[]>();
+  /** Whether members have changed since the targets were computed. */
+  #areTargetsStale = false;
 
   static restore(record: ConsumerRecord, nowMs: number): ConsumerGroup {
     const group = new ConsumerGroup();
@@ -85,6 +89,11 @@ export class ConsumerGroup extends Group<ConsumerMember> {
     return 2 * votes.filter((vote) => vote === 'uniform').length > votes.length ? 'uniform' : 'range';
   }
 
+  override tick(context: GroupContext): void {
+    this.advance(context);
+    if (this.#areTargetsStale) this.#setTargets(this.#computeTargets(context));
+  }
+
   heartbeat(identity: string, request: Heartbeat, context: GroupContext): CallResponse<'reconcile'> {
     const { generation: epoch, owned } = request;
     if (epoch < 0) {
@@ -100,14 +109,14 @@ export class ConsumerGroup extends Group<ConsumerMember> {
     const isFull = request.topics !== null && owned !== null;
     return {
       generation: member.epoch,
-      heartbeatMs: heartbeatMsOf(member, assigned.length, isComplete),
+      heartbeatMs: heartbeatMsOf(member, assigned.length, isComplete && !this.#areTargetsStale),
       assigned: member.hasAcknowledged && !isFull ? null : assigned,
     };
   }
 
   describe(): DescribedGroup {
     const members = [...this.members.values()].map((member) => {
-      const [assigned, target] = [assignedOf(member), this.#targets.get(member.memberId) ?? []];
+      const [assigned, target] = [assignedOf(member), this.#targetOf(member)];
       return {
         ...member,
         generation: member.epoch,
@@ -120,7 +129,7 @@ export class ConsumerGroup extends Group<ConsumerMember> {
     const isStable = members.every(
       ({ epoch, assigned, target }) => epoch === this.generation && assigned.length === target.length,
     );
-    const state = isStable ? 'Stable' : 'Reconciling';
+    const state = isStable && !this.#areTargetsStale ? 'Stable' : 'Reconciling';
     const { generation } = this;
     return {
       type: 'consumer',
@@ -157,14 +166,14 @@ export class ConsumerGroup extends Group<ConsumerMember> {
   }
 
   protected membersChanged(context: GroupContext): void {
-    this.#targets = this.#computeTargets(context);
-    this.generation++;
-    this.revision++;
+    this.#areTargetsStale = true;
+    if (this.members.size <= PROMPT_MEMBERS_MAX) this.#setTargets(this.#computeTargets(context));
+    else this.#beginGeneration();
   }
 
   protected topicsChanged(context: GroupContext): void {
     const targets = this.#computeTargets(context);
-    if (JSON.stringify([...targets]) !== JSON.stringify([...this.#targets])) this.membersChanged(context);
+    if (JSON.stringify([...targets]) !== JSON.stringify([...this.#targets])) this.#setTargets(targets);
   }
 
   protected override grant(
@@ -178,12 +187,31 @@ export class ConsumerGroup extends Group<ConsumerMember> {
     super.grant(member, partition, epoch, context);
   }
 
+  #setTargets(targets: Map<string, TopicPartition[]>): void {
+    this.#targets = targets;
+    this.#areTargetsStale = false;
+    this.#beginGeneration();
+  }
+
+  #beginGeneration(): void {
+    this.generation++;
+    this.revision++;
+  }
+
+  /**
+   * A member that has no target keeps what it is assigned. That is so after a change of the coordinator, and when it
+   * has joined or has replaced a static member. A stale target may include topics that the member has left.
+   */
+  #targetOf(member: Member): TopicPartition[] {
+    const target = this.#targets.get(member.memberId) ?? assignedOf(member);
+    if (!this.#areTargetsStale) return target;
+    const topics = new Set(member.topics);
+    return target.filter(({ topic }) => topics.has(topic));
+  }
+
   #computeTargets({ partitionCountOf }: GroupContext): Map<string, TopicPartition[]> {
     if (this.#assignor === 'range') return assignRanges(this.members.values(), partitionCountOf);
-    // A member has no target after a change of the coordinator, or when it replaces a static member.
-    const previousOf = (member: Member): TopicPartition[] =>
-      this.#targets.get(member.memberId) ?? assignedOf(member);
-    return assignUniformly(this.members.values(), partitionCountOf, previousOf);
+    return assignUniformly(this.members.values(), partitionCountOf, (member) => this.#targetOf(member));
   }
 
   /** A static member that restarts keeps its partitions until its session ends. */
@@ -251,7 +279,7 @@ export class ConsumerGroup extends Group<ConsumerMember> {
     const isReading = owned?.length !== 0 || member.epoch > 0;
     const isReadable = (partition: TopicPartition): boolean =>
       (isReading && stateOf(partition) === HoldingState.ASSIGNED) || !context.isOffline(partition);
-    const target = this.#targets.get(member.memberId)!.filter(isReadable);
+    const target = this.#targetOf(member).filter(isReadable);
     const wanted = new Set(target.map(keyOf));
     const unwanted = assignedOf(member).filter((partition) => !wanted.has(keyOf(partition)));
     for (const partition of unwanted)

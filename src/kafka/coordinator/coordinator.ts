@@ -94,7 +94,7 @@ export class Coordinator {
     for (const [key, untilMs] of this.#issued) if (context.nowMs >= untilMs) this.#issued.delete(key);
     for (const [name, { group }] of this.#groups)
       this.#change(name, group, context, () =>
-        group.advance(this.#groupContextOf({ group: name, identity: '' }, context)),
+        group.tick(this.#groupContextOf({ group: name, identity: '' }, context)),
       );
   }
 

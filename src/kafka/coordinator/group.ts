@@ -99,6 +99,11 @@ export abstract class Group<M extends Member = Member> {
     if (isChanged) this.topicsChanged(context);
   }
 
+  /** Runs once per tick of the coordinator, whereas `advance` also precedes each call. */
+  tick(context: GroupContext): void {
+    this.advance(context);
+  }
+
   /** Another identity may remove a member if it may consume all of the member's topics, as Kafka's tools do. */
   leave(identity: string, { memberId, instanceId }: Omit<Sender, 'generation'>, context: GroupContext): void {
     const member = instanceId === null ? this.members.get(memberId) : this.findInstance(instanceId);

@@ -1,7 +1,11 @@
 // Groups under the protocol of KIP-848, on the pure coordinator.
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
-import { CONSUMER_SESSION_MS, Epoch } from '../../../src/kafka/coordinator/consumer-group.ts';
+import {
+  CONSUMER_SESSION_MS,
+  Epoch,
+  PROMPT_MEMBERS_MAX,
+} from '../../../src/kafka/coordinator/consumer-group.ts';
 import type { CallRequest } from '../../../src/kafka/coordinator/messages.ts';
 import { KafkaCode } from '../../../src/kafka/protocol/errors.ts';
 import { ClassicClient, codeOf, Harness, parse, REBALANCE_MS, show } from './support.ts';
@@ -206,6 +210,58 @@ test('an offline partition stays with its reader, and gets no new one until it i
   assert.is(restarted.beat(), 'orders:1');
   h.offline = [];
   assert.equal([restarted.beat(), b.beat()], [LOW, 'orders:3 orders:2']);
+});
+
+/** Each member reads one partition, and the group is too large to get new targets at once. */
+function large(): [Harness, Client[]] {
+  const h = new Harness();
+  h.membersMax = 1_000;
+  h.setTopic('orders', PROMPT_MEMBERS_MAX + 2);
+  const clients = Array.from({ length: PROMPT_MEMBERS_MAX + 2 }, (_, i) => new Client(h, `m${i}`, `i${i}`));
+  const owned = clients.map(() => '');
+  for (let round = 0; round < 5; round++) {
+    for (const [i, client] of clients.entries()) owned[i] = client.beat(owned[i]) ?? owned[i]!;
+    h.pass(250);
+  }
+  assert.equal(
+    owned,
+    Array.from(clients.keys(), (i) => `orders:${i}`),
+  );
+  assert.is(h.call('describe', {})!.state, 'Stable');
+  return [h, clients];
+}
+
+test('the joins of a large group share one computation of the targets, in the next tick', () => {
+  const [h] = large();
+  h.setTopic('audit', 100);
+  h.pass(250);
+  const joiners = Array.from({ length: 100 }, (_, i) => new Client(h, `new${i}`));
+  for (const client of joiners)
+    assert.equal([client.beat(null, { topics: ['audit'] }), client.heartbeatMs], ['', 200]);
+  const targetCount = (): number =>
+    h.call('describe', {})!.members.flatMap(({ target }) => target.filter(({ topic }) => topic === 'audit'))
+      .length;
+  assert.equal([targetCount(), h.call('describe', {})!.state], [0, 'Reconciling']);
+  h.pass(250);
+  assert.equal(
+    joiners.map((client) => client.beat()),
+    Array.from(joiners.keys(), (i) => `audit:${i}`),
+  );
+});
+
+test('until that tick, a static successor keeps its partitions, and a member loses a topic that it has left', () => {
+  const [h, [first, second]] = large();
+  first!.beat(null, { generation: Epoch.RESTART });
+  assert.is(new Client(h, 'successor', 'i0').beat(), 'orders:0');
+  assert.is(second!.beat('orders:1', { topics: ['audit'] }), '');
+});
+
+test('a new coordinator computes the targets that were pending', () => {
+  const [h] = large();
+  const client = new Client(h, 'new');
+  assert.is(client.beat(null, { topics: ['audit'] }), '');
+  h.failOver();
+  assert.is(client.beat(), 'audit:0');
 });
 
 test.run();

@@ -29,6 +29,7 @@ export function codeOf(work: () => unknown): number {
 export class Harness {
   coordinator = new Coordinator();
   nowMs = 0;
+  membersMax = MEMBERS_MAX;
   limits = { groupSizeMax: 1 << 20, totalSizeMax: 1 << 24 };
   /** The partitions that are offline, as `show` writes them. */
   offline: string[] = [];
@@ -45,7 +46,7 @@ export class Harness {
       version: this.#version,
       stamp: 0,
       term: 1,
-      membersPerGroupMax: MEMBERS_MAX,
+      membersPerGroupMax: this.membersMax,
       partitionCountOf: (topic) => this.#counts[topic] ?? 0,
       logUidOf: ({ topic }) => (topic in this.#counts ? (this.#uids[topic] ?? 'first') : ''),
       isOffline: (partition) => this.offline.includes(show([partition])),
