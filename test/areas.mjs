@@ -463,6 +463,7 @@ export const AREAS = {
       'test/features/mirrors/clusters',
       'test/features/mirrors/histories',
       'test/features/mirrors/kills',
+      'test/features/mirrors/many',
       'test/features/mirrors/operating',
       'test/releases/mirrors',
       'test/features/mirrors/resources',

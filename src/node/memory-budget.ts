@@ -66,6 +66,7 @@ const MEMORY_USES = [
   'lanes',
   'kafka',
   'journal',
+  'mirrors',
 ] as const;
 export type MemoryUse = (typeof MEMORY_USES)[number];
 

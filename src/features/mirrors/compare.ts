@@ -51,7 +51,7 @@ export async function isLatestOfKey(
 
 async function sourceRecord(source: SourceLog, offset: number): Promise<Buffer | null> {
   if (offset < (await source.range()).logStart) return null;
-  const page = await source.fetch({ value: offset }).catch((error: unknown) => {
+  const page = await source.fetchBatch(offset).catch((error: unknown) => {
     // The record is damaged.
     if (error instanceof ForwardError && error.kind === 'held') return null;
     throw error;

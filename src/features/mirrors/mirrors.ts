@@ -12,6 +12,7 @@ import type { NodeService } from '../../serve/service.ts';
 import { MirrorRole, NEEDS_MIRRORS } from '../../wire/operations/mirrors.ts';
 import type { CompactionService } from '../compaction/service.ts';
 import { storedAges } from './ages.ts';
+import { PageMemory } from './page-memory.ts';
 import { RetryLoop } from './retry-loop.ts';
 import { createLog } from './setup.ts';
 import { SourceLog } from './source.ts';
@@ -20,6 +21,8 @@ import { type Mirror, type MirrorSettings, MirrorTask } from './task.ts';
 
 const CHECK_EVERY_MS = 1_000;
 const TURNS_MAX = 4;
+/** The buffers of one mirror's connection. They make caches smaller, but leave half of the memory to other work. */
+const CONNECTION_BYTES = 64 * 1024;
 
 export class Mirrors implements LeaderService {
   /** The loops that create missing logs, by name. */
@@ -32,6 +35,12 @@ export class Mirrors implements LeaderService {
   /** Must be called before the node accepts clients. */
   constructor(service: NodeService, compaction: CompactionService, configured: readonly MirrorSettings[]) {
     const logs = service.open(SERVER_IDENTITY);
+    const { deadlines, context } = service.parts;
+    const pages = new PageMemory({ budget: context.memoryBudget, deadlines, nowMs: () => service.clockMs });
+    context.memoryBudget.addHolder('mirrors', pages);
+    context.memoryBudget.addHolder('mirrors', {
+      bytes: Math.min(configured.length * CONNECTION_BYTES, context.memoryBudget.plan.bufferBytes / 2),
+    });
     this.#service = service;
     for (const settings of configured)
       this.#mirrors.set(settings.log, {
@@ -39,6 +48,8 @@ export class Mirrors implements LeaderService {
         service,
         logs,
         compaction,
+        pages,
+        server: settings.url.slice(0, settings.url.lastIndexOf('/')),
         turns: new SyncGate(TURNS_MAX),
       });
     service.parts.context.isNamedByMirror = (log) => this.mirrorOf(log) !== undefined;
@@ -96,7 +107,9 @@ export class Mirrors implements LeaderService {
     if (directory.find(mirror.log) === null) await directory.refresh();
     if (directory.find(mirror.log) === null) {
       await directory.activeVersion.require(NEEDS_MIRRORS);
-      await mirror.upstream.session((send) => createLog(mirror, new SourceLog(send, mirror.sourceLog)));
+      await mirror.upstream.session((send) =>
+        createLog(mirror, new SourceLog(send, mirror.sourceLog, mirror)),
+      );
       leaderWork.sweepSoon();
     }
     loop.succeeded();

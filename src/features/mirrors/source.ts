@@ -12,8 +12,12 @@ import { FETCH_LINEARIZABLE, From, Op } from '../../wire/ops.ts';
 import { partitionName } from '../../wire/partitions.ts';
 import { ForwardError } from '../forwards/retries.ts';
 import type { SendRequest } from '../forwards/upstream.ts';
+import type { Mirror } from './task.ts';
 
 export type SourceSettings = Values<typeof messages.describeLogResponse> & ResponseOf<typeof DESCRIBE_BUDGET>;
+
+/** The size that a mirror expects of a batch until it has seen one. */
+export const UNKNOWN_BATCH_SIZE = 1024 * 1024;
 
 const DAMAGED = 'the source is damaged: restore it, or trim past the damage';
 const OLD_TOPIC = 'the source is a topic on release 0.8: upgrade its server, or mirror each partition';
@@ -38,18 +42,20 @@ const READ = {
 /** One log on one connection. The first `describe` pins its uid. Every method rejects with ForwardError. */
 export class SourceLog {
   readonly #send: SendRequest;
+  readonly #mirror: Pick<Mirror, 'pages' | 'server'>;
   readonly #ref: { readonly log: string; logUid?: Buffer };
   /** Release 0.8 describes a topic like a plain log, and only the first read shows the difference. */
   #isUnverified = false;
   #hasRole = true;
 
-  constructor(send: SendRequest, log: string) {
+  constructor(send: SendRequest, log: string, mirror: Pick<Mirror, 'pages' | 'server'>) {
     this.#send = send;
+    this.#mirror = mirror;
     this.#ref = { log };
   }
 
   partition(index: number): SourceLog {
-    return new SourceLog(this.#send, partitionName(this.#ref.log, index));
+    return new SourceLog(this.#send, partitionName(this.#ref.log, index), this.#mirror);
   }
 
   async describe(): Promise<SourceSettings> {
@@ -73,6 +79,13 @@ export class SourceLog {
   fetch(fields: Partial<messages.FetchRequest>): Promise<messages.FetchResponse> {
     if (fields.from !== From.NEXT) this.#isUnverified = false;
     return this.#ask(Op.FETCH, messages.fetchRequest, { ...READ, ...fields }, messages.fetchResponse);
+  }
+
+  /** Fetches the batch that contains `offset`, once the node has memory for it. The caller must not keep it. */
+  async fetchBatch(offset: number): Promise<messages.FetchResponse> {
+    const { pages, server: source } = this.#mirror;
+    const reservation = await pages.reserve({ source, wantedBytes: 1, batchBytes: UNKNOWN_BATCH_SIZE });
+    return this.fetch({ value: offset }).finally(reservation.release);
   }
 
   find(time: number): Promise<Values<typeof messages.findOffsetResponse>> {

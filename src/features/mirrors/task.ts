@@ -8,7 +8,7 @@ import { currentOf } from '../../replica/modules/whole-state.ts';
 import type { LogReplica } from '../../replica/replica.ts';
 import type { SyncGate } from '../../segment/gates.ts';
 import type { NodeService } from '../../serve/service.ts';
-import { termBeforeIn } from '../../wire/batch.ts';
+import { batchSize, termBeforeIn } from '../../wire/batch.ts';
 import { NONE } from '../../wire/limits.ts';
 import { MirrorRole } from '../../wire/operations/mirrors.ts';
 import type { Logs } from '../../wire/session/logs.ts';
@@ -17,18 +17,20 @@ import type { CompactionService } from '../compaction/service.ts';
 import type { SessionUpstream } from '../forwards/upstream.ts';
 import { agesOf } from './ages.ts';
 import { Copy } from './copy.ts';
+import { PAGE_SIZE_MIN, type PageMemory, type Reservation } from './page-memory.ts';
 import { copyPositions } from './positions.ts';
 import { OPEN_LOAD, resume, startLoad } from './resume.ts';
 import { RetryLoop } from './retry-loop.ts';
 import { adopt, alignSettings, alignTopic } from './setup.ts';
-import { SourceLog } from './source.ts';
+import { SourceLog, UNKNOWN_BATCH_SIZE } from './source.ts';
 import { sweep } from './sweep.ts';
 
-const PAGE_SIZE_MIN = 16 * 1024;
 const PAGE_SIZE_MAX = 1024 * 1024;
 /** A page doubles while it arrives within this time, so that a cut wastes little of a slow link. */
 const PAGE_MS = 2_000;
 const WAIT_MS = 60_000;
+/** How often a mirror asks for new records while the node has no memory for its long poll. */
+const POLL_EVERY_MS = 200;
 const POSITIONS_EVERY_MS = 2_000;
 /** How often a head reads its source's settings. A standby, which polls for positions anyway, does the same. */
 const PARTITIONS_EVERY_MS = 10_000;
@@ -52,7 +54,10 @@ export interface Mirror extends MirrorSettings {
   readonly service: NodeService;
   readonly logs: Logs;
   readonly compaction: CompactionService;
-  /** The partitions that are behind take turns, which bounds the memory of their pages. */
+  /** The node's memory for pages, and the source's addresses, by which that memory is divided. */
+  readonly pages: PageMemory;
+  readonly server: string;
+  /** The partitions that are behind take turns, because they share a connection. */
   readonly turns: SyncGate;
 }
 
@@ -68,6 +73,8 @@ export class MirrorTask implements LeaderTask {
   #stored: { readonly atMs: number | null; readonly shiftMs: number };
   #sweep: CompactionRun | null = null;
   #pageSize = PAGE_SIZE_MIN;
+  /** The size of the first batch of the latest page, and when it arrived. */
+  #lastBatch: { readonly bytes: number; readonly atMs: number } | null = null;
   /** The source's term of the last record. Another node can roll back a log while the connection lasts. */
   #prevTerm: number | undefined;
 
@@ -115,7 +122,7 @@ export class MirrorTask implements LeaderTask {
       if (roleOf(state.modules) === MirrorRole.NONE) await adopt(mirror, copy);
       this.#storeTimes(this.#currentAtMs, 1);
       await mirror.upstream.session((send) => {
-        const source = new SourceLog(send, mirror.sourceLog + name.slice(mirror.log.length));
+        const source = new SourceLog(send, mirror.sourceLog + name.slice(mirror.log.length), mirror);
         return descriptor.settings.partitionCount === undefined
           ? this.#follow(source)
           : this.#followTopic(source);
@@ -138,7 +145,7 @@ export class MirrorTask implements LeaderTask {
 
   async #follow(source: SourceLog): Promise<void> {
     const [mirror, copy] = [this.#mirror, this.copy];
-    const { service, position, copiesPositions, turns } = mirror;
+    const { service, position, copiesPositions } = mirror;
     await resume(mirror, copy, source);
     const settingsEveryMs = copiesPositions ? PARTITIONS_EVERY_MS : SETTINGS_EVERY_MS;
     let [positionsAtMs, settingsAtMs, reported] = [0, service.clockMs + settingsEveryMs, NONE];
@@ -165,26 +172,50 @@ export class MirrorTask implements LeaderTask {
       const owesPositions = copiesPositions || (position !== null && reported !== next);
       if (loadEnd !== NONE && next >= loadEnd) await this.#finishLoad(source);
       else if (loadEnd === OPEN_LOAD && this.behind === 0) await this.#awaitLoadOfSource(source);
-      else if (this.behind === 0) await this.#readPage(source, owesPositions ? POSITIONS_EVERY_MS : WAIT_MS);
-      else await turns.run(() => this.#readPage(source, 0));
+      else if (this.behind === 0) await this.#awaitPage(source, owesPositions ? POSITIONS_EVERY_MS : WAIT_MS);
+      else await this.#catchUp(source);
     }
   }
 
+  #catchUp(source: SourceLog): Promise<void> {
+    const { pages, server, turns } = this.#mirror;
+    return turns.run(async () => {
+      const batchBytes = this.#lastBatch?.bytes ?? UNKNOWN_BATCH_SIZE;
+      const reservation = await pages.reserve({ source: server, wantedBytes: this.#pageSize, batchBytes });
+      await this.#readPage(source, reservation, 0).finally(reservation.release);
+    });
+  }
+
+  async #awaitPage(source: SourceLog, maxWaitMs: number): Promise<void> {
+    const { pages, server, service } = this.#mirror;
+    const last = this.#lastBatch;
+    const batchBytes = last !== null && service.clockMs - last.atMs < WAIT_MS ? last.bytes : 0;
+    const reservation = pages.reserveLongPoll({ source: server, wantedBytes: this.#pageSize, batchBytes });
+    if (reservation !== null)
+      return this.#readPage(source, reservation, maxWaitMs).finally(reservation.release);
+    await this.loop.sleep(POLL_EVERY_MS);
+    await this.#catchUp(source);
+  }
+
   /** While the mirror is behind, it fetches a page during the commit of the previous one. */
-  async #readPage(source: SourceLog, maxWaitMs: number): Promise<void> {
+  async #readPage(source: SourceLog, reservation: Reservation, maxWaitMs: number): Promise<void> {
     const copy = this.copy;
-    const { clock } = copy.replica.context;
+    const { clock, memory } = copy.replica.context;
     const startedMs = clock.monotonicMs();
     const prevTerm = copy.progress.isTable ? undefined : this.#prevTerm;
-    const fetching = source.fetch({
-      value: copy.progress.next,
-      maxBytes: this.#pageSize,
-      maxWaitMs,
-      prevTerm,
+    const { maxBytes } = reservation;
+    const fetching = source.fetch({ value: copy.progress.next, maxBytes, maxWaitMs, prevTerm });
+    const received = fetching.then((page) => {
+      reservation.received(page.batches.length);
+      return { ...page, receivedMs: clock.monotonicMs() };
     });
-    const received = fetching.then((page) => ({ ...page, receivedMs: clock.monotonicMs() }));
     const [{ batches, committedEnd, receivedMs }] = await Promise.all([received, copy.committed()]);
     await copy.append(batches);
+    // Otherwise the next mirror would add its page to the unwritten records.
+    if (memory.paused) await copy.committed();
+    reservation.release();
+    if (batches.length > 0)
+      this.#lastBatch = { bytes: batchSize(batches, 0), atMs: this.#mirror.service.clockMs };
     const { next, loadEnd } = copy.progress;
     this.#prevTerm = termBeforeIn([batches], next) ?? prevTerm;
     if (next >= committedEnd && loadEnd === NONE) {
@@ -212,7 +243,7 @@ export class MirrorTask implements LeaderTask {
 
   async #awaitLoadOfSource(source: SourceLog): Promise<void> {
     const { sourceUid, sourceBase } = this.copy.progress;
-    if ((await source.describe()).mirrorLoading) await this.#readPage(source, POSITIONS_EVERY_MS);
+    if ((await source.describe()).mirrorLoading) await this.#awaitPage(source, POSITIONS_EVERY_MS);
     else await startLoad(this.copy, source, sourceUid, sourceBase);
   }
 
