@@ -73,6 +73,8 @@ export class Connection implements SessionHost {
   /** The session wants no input, or the node wants none from any client. */
   #sessionPaused = false;
   #nodePaused = false;
+  /** Whether the listener is accepting waiting connections first (accept-pace.ts). */
+  #isSuspended = false;
   #finishing = false;
   #finSent = false;
   #writingBytes = 0;
@@ -141,6 +143,7 @@ export class Connection implements SessionHost {
     this.#session = null;
     this.#talker = talker;
     this.#nodePaused = false;
+    this.#isSuspended = false;
     this.#ports.closed(this);
     this.resumeReading();
     if (rest.length > 0) talker.receive(rest, this.#ports.monotonicMs());
@@ -185,7 +188,18 @@ export class Connection implements SessionHost {
 
   resumeReading(): void {
     this.#sessionPaused = false;
-    if (!this.#nodePaused) this.#socket.resume();
+    this.#resumeIfAllowed();
+  }
+
+  setSuspended(isSuspended: boolean): void {
+    this.#isSuspended = isSuspended;
+    if (isSuspended) this.#socket.pause();
+    else this.#resumeIfAllowed();
+  }
+
+  #resumeIfAllowed(): void {
+    const waitsForNode = this.#nodePaused && this.#receivedBytes >= PREFACE_SIZE;
+    if (!waitsForNode && !this.#sessionPaused && !this.#isSuspended) this.#socket.resume();
   }
 
   /** Stops reading while too many bytes of all connections wait for the disk. */
@@ -194,7 +208,7 @@ export class Connection implements SessionHost {
     if (this.#session === null) return;
     // Who is there must be known before: other nodes are always heard.
     if (paused && this.#receivedBytes >= PREFACE_SIZE) this.#socket.pause();
-    else if (!paused && !this.#sessionPaused) this.#socket.resume();
+    else if (!paused) this.#resumeIfAllowed();
   }
 
   /** Who is there; null for another node. */

@@ -13,6 +13,7 @@ import { isLoopback } from '../text/units.ts';
 import type { Address } from '../text/units.ts';
 import { ErrorCode } from '../wire/errors.ts';
 import type { ConnectedSession } from '../wire/session/ports.ts';
+import { AcceptPace } from './accept-pace.ts';
 import { Connection, setAllPaused } from './connection.ts';
 import type { ClientSession } from './connection.ts';
 import { nodeTls } from './node-tls.ts';
@@ -97,6 +98,12 @@ export class Listener {
   /** TLS handshakes that have not begun, and the host of the last one that has. */
   readonly #greeted: { readonly socket: Socket; readonly tls: TlsServer }[] = [];
   #lastHost: string | undefined;
+  readonly #pace = new AcceptPace({
+    monotonicMs: () => this.#ports.monotonicMs(),
+    afterInput: (task) => void setImmediate(task),
+    socketCount: () => this.#openCount,
+    suspendClients: () => this.#suspendClients(),
+  });
   readonly #port: MainPort;
   readonly #tcpTls: TlsServer | null;
   readonly #unixTls: TlsServer | null;
@@ -199,6 +206,7 @@ export class Listener {
 
   #accept(socket: Socket, local: boolean, tls: TlsServer | null): void {
     socket.on('error', () => socket.destroy());
+    this.#pace.noteAccepted();
     const { connectionsMax, spareSocketsMax = SPARE_SOCKETS } = this.#options;
     const socketsMax = connectionsMax + Math.min(SPARE_SOCKETS, spareSocketsMax);
     if (this.#openCount >= socketsMax && !this.#undecided.evictOldest()) {
@@ -213,6 +221,19 @@ export class Listener {
       if (byte === BYTE_TLS && tls !== null) this.#handToTls(socket, tls);
       else this.#dispatch(socket, socket, byte, { encrypted: false, local });
     });
+  }
+
+  /** Stops reading from the established clients until the returned function is called. Other nodes are still read. */
+  #suspendClients(): () => void {
+    const connections = [...this.#connections];
+    // node:http resumes the sockets that it has paused itself.
+    const streams = [...this.#httpStreams].filter((stream) => !stream.isPaused());
+    for (const connection of connections) connection.setSuspended(true);
+    for (const stream of streams) stream.pause();
+    return () => {
+      for (const connection of connections) connection.setSuspended(false);
+      for (const stream of streams) stream.resume();
+    };
   }
 
   /** `stream` has the plaintext of `socket`: its decrypted stream, or the socket itself. */
