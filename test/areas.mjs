@@ -278,6 +278,7 @@ export const AREAS = {
       'test/faults/hung-disk',
       'test/faults/many-logs',
       'test/hostile/small-heap',
+      'test/memory/connections',
       'test/memory/pinned-buffers',
       'test/memory/responses',
     ],

@@ -1,5 +1,5 @@
 // What all Kafka connections of a node share: limits, memory, group members, statistics and the server's log.
-import { Budget } from '../memory-gate/budget.ts';
+import { Budget, gateSizeMin, requestBytesMax } from '../memory-gate/budget.ts';
 import { MemoryGate } from '../memory-gate/gate.ts';
 import type { NodeService } from '../serve/service.ts';
 import type { WaitingReads } from '../wire/session/open-requests.ts';
@@ -26,8 +26,6 @@ const RAW_BATCH_SIZE_MAX = 8 * MIB;
 const REQUEST_BYTES_MAX = 64 * MIB;
 const APPEND_BYTES_MAX = 64 * MIB;
 const RESPONSE_BYTES_MAX = 128 * MIB;
-/** Each budget always has room for this many of the largest batches. */
-const BATCHES_MIN = 2;
 
 export interface KafkaOptions {
   readonly service: NodeService;
@@ -61,6 +59,8 @@ export class KafkaFront {
    * A connection may hold memory of one kind while it waits for a later kind, but never for an earlier one.
    */
   readonly gates: Readonly<Record<'requests' | 'appends' | 'responses', MemoryGate>>;
+  /** Counts the bytes that connections have received beyond their started requests. */
+  readonly unread: Budget;
   readonly pace: WorkPace;
   readonly pageCache: PageCache;
   /** The members that use leases, as all do below active version 7. */
@@ -87,17 +87,19 @@ export class KafkaFront {
   constructor(options: KafkaOptions) {
     const { service, maxBatch, maxFrame, waitingReads, subscriptionsPerClientMax } = options;
     const { context } = service.parts;
+    const sizeMin = gateSizeMin(maxBatch, context.memoryBudget);
     const gate = (bytesMax: number): MemoryGate =>
-      new MemoryGate(new Budget(BATCHES_MIN * maxBatch, bytesMax, context.memoryBudget, 'kafka'));
+      new MemoryGate(new Budget(sizeMin, bytesMax, context.memoryBudget, 'kafka'));
     this.options = options;
     this.service = service;
     this.requestSizeMax = Math.max(REQUEST_SIZE_MAX, maxFrame);
     this.batchLimits = { partSizeMax: maxBatch, rawSizeMax: Math.max(RAW_BATCH_SIZE_MAX, maxBatch) };
     this.gates = {
-      requests: gate(REQUEST_BYTES_MAX),
+      requests: gate(Math.min(REQUEST_BYTES_MAX, requestBytesMax(context.memoryBudget))),
       appends: gate(APPEND_BYTES_MAX),
       responses: gate(RESPONSE_BYTES_MAX),
     };
+    this.unread = new Budget(0, 0, context.memoryBudget, 'kafka');
     this.pace = new WorkPace(() => context.yieldTurn());
     this.pageCache = new PageCache(context.memoryBudget);
     this.members = new Members(service, { total: waitingReads.max, perClient: subscriptionsPerClientMax });

@@ -18,6 +18,19 @@ export function oldSpaceSize(): number {
   return mebibytes > 0 ? mebibytes * 1024 * 1024 : getHeapStatistics().heap_size_limit / 2;
 }
 
+/**
+ * The bytes that the budget of a connections' gate always has: two of the largest batches, or less on a small node,
+ * where these minimums together would exceed its buffers. An empty gate admits one holder of any size.
+ */
+export function gateSizeMin(maxBatch: number, node: MemoryBudget): number {
+  return Math.min(2 * maxBatch, node.plan.bufferBytes / 8);
+}
+
+/** The limit for the half-received requests of one protocol. Slow senders must leave room for the node's other work. */
+export function requestBytesMax(node: MemoryBudget): number {
+  return node.plan.bufferBytes / 4;
+}
+
 export class Budget {
   readonly #sizeMax: number;
   readonly #sizeMin: number;

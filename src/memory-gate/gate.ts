@@ -1,6 +1,6 @@
-// Divides a budget among the readers of one HTTP port, or among Kafka's connections. Each uses it through a Ticket.
+// Divides a budget among the readers of one HTTP port, or among connections. Each uses it through a Ticket.
 //
-// Readers are grouped by their source, which is a link, a log and key on the main port, or a Kafka connection.
+// Readers are grouped by their source, which is a link, a log and key on the main port, or a connection.
 // Waiting sources are served in turn, and the readers of one source in the order of their arrival.
 //
 // Invariants: a source is admitted only up to a quarter of the budget, but always for one page. A reader that
@@ -11,6 +11,8 @@ import type { Budget } from './budget.ts';
 const SOURCE_SHARE = 0.25;
 /** While other readers wait, a holder is evicted after this long without progress. */
 export const STALL_MS = 10_000;
+/** A request that is being received has made progress each time that this many more bytes have arrived. */
+export const PROGRESS_SIZE = 64 * 1024;
 const TICK_MS = 250;
 
 export interface Waiter {
@@ -46,6 +48,10 @@ export class MemoryGate {
 
   constructor(budget: Budget) {
     this.budget = budget;
+  }
+
+  get hasWaiters(): boolean {
+    return this.#queue.size > 0;
   }
 
   /** Whether a reader of this source may take `size` bytes without overtaking a waiter. */

@@ -67,6 +67,7 @@ const MEMORY_USES = [
   'kafka',
   'journal',
   'mirrors',
+  'connections',
 ] as const;
 export type MemoryUse = (typeof MEMORY_USES)[number];
 

@@ -133,6 +133,16 @@ export class Client {
     return this.session.wantsData && this.#storedReads < STORED_READS_MAX;
   }
 
+  /** Lowers the size of a read to what the node's memory allows now. */
+  readSize(bytesMax: number): number {
+    return Math.min(bytesMax, this.session.memory?.readSizeMax() ?? bytesMax);
+  }
+
+  /** Whether the result of a read fits the node's memory. Otherwise the read must be repeated after `resume`. */
+  admitData(bytes: number): boolean {
+    return this.session.memory?.admitData(bytes) ?? true;
+  }
+
   /** Postpones a request until the connection takes output. With `isBegun` it goes on before all others. */
   postpone(request: Postponed, isBegun = false): void {
     if (isBegun) this.#postponed.unshift(request);
@@ -240,6 +250,11 @@ export class Client {
       this.#countPostponed();
       next.advance();
     }
+    this.#pumpLagging();
+    if (this.#storedReads === 0) this.session.memory?.releaseUnused();
+  }
+
+  #pumpLagging(): void {
     if (this.#lagging.size === 0 || !this.mayRead) return;
     const lagging = this.#lagging;
     this.#lagging = new Set();

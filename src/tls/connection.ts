@@ -11,7 +11,7 @@ import type { ConnectedSession, Identity, SessionHost } from '../wire/session/po
 import { isTls } from './node-tls.ts';
 import { shownBy } from './shown.ts';
 import type { Shown } from './shown.ts';
-import { SHUTDOWN_STALL_MS, SocketOutput, StallTimer } from './stall-timer.ts';
+import { type SendingSocket, SHUTDOWN_STALL_MS, SocketOutput, StallTimer } from './stall-timer.ts';
 import type { Turn } from './turn.ts';
 
 /** Bytes per write to the socket. TLS encrypts on the main thread, so it writes less per turn. */
@@ -21,6 +21,12 @@ const TLS_WRITE_SIZE_MAX = 256 * 1024;
 /** After a pause of the node, a client is read up to this size, and then the others get a turn. */
 const RESUME_SHARE_SIZE = 256 * 1024;
 
+/** After a chunk of this size, more input is probably waiting in the kernel. */
+const LARGE_CHUNK_SIZE = 16 * 1024;
+
+/** A paused socket continues to read until its own buffer is full. Only the private handle stops at once, as in node:http. */
+type ReadingSocket = Socket & SendingSocket & { readonly _handle?: { readonly reading?: boolean; readStart(): void; readStop(): void } | null };
+
 /** RFC 9266: what both ends of a TLS connection can derive, and nobody else. */
 const BINDING_LABEL = 'EXPORTER-Channel-Binding';
 const BINDING_SIZE = 32;
@@ -28,6 +34,8 @@ const BINDING_SIZE = 32;
 export interface ConnectionPorts {
   readonly turn: Turn;
   monotonicMs(): number;
+  /** Whether a paused connection leaves further input in the kernel, to save memory. */
+  readonly savesMemory?: boolean | undefined;
   /** The socket is gone, or the connection was handed over. */
   closed(connection: Connection): void;
 }
@@ -62,7 +70,7 @@ export class Connection implements SessionHost {
   readonly openedMs: number;
   /** The bytes received since the node's last pause ended. The first value is beyond the share, because there was no pause. */
   bytesSinceResume = RESUME_SHARE_SIZE;
-  readonly #socket: Socket;
+  readonly #socket: ReadingSocket;
   readonly #ports: ConnectionPorts;
   readonly #writeSizeMax: number;
   #talker: Talker | null = null;
@@ -75,6 +83,8 @@ export class Connection implements SessionHost {
   #nodePaused = false;
   /** Whether the listener is accepting waiting connections first (accept-pace.ts). */
   #isSuspended = false;
+  #isHandleStopped = false;
+  #lastChunkSize = 0;
   #finishing = false;
   #finSent = false;
   #writingBytes = 0;
@@ -183,7 +193,20 @@ export class Connection implements SessionHost {
 
   pauseReading(): void {
     this.#sessionPaused = true;
+    this.#pause();
+  }
+
+  #pause(): void {
     this.#socket.pause();
+    // A stopped handle does not notice that its client has closed, so it is stopped only where that saves much.
+    if (!this.#ports.savesMemory || this.#session === null || this.#lastChunkSize < LARGE_CHUNK_SIZE) return;
+    this.#isHandleStopped = true;
+    this.#socket._handle?.readStop();
+  }
+
+  /** Whether the node has stopped reading from all clients. */
+  get isNodePaused(): boolean {
+    return this.#nodePaused;
   }
 
   resumeReading(): void {
@@ -199,7 +222,12 @@ export class Connection implements SessionHost {
 
   #resumeIfAllowed(): void {
     const waitsForNode = this.#nodePaused && this.#receivedBytes >= PREFACE_SIZE;
-    if (!waitsForNode && !this.#sessionPaused && !this.#isSuspended) this.#socket.resume();
+    if (waitsForNode || this.#sessionPaused || this.#isSuspended) return;
+    const socket = this.#socket;
+    // If the socket has stopped the handle too, it restarts the handle itself.
+    if (this.#isHandleStopped && socket._handle?.reading) socket._handle.readStart();
+    this.#isHandleStopped = false;
+    socket.resume();
   }
 
   /** Stops reading while too many bytes of all connections wait for the disk. */
@@ -207,7 +235,7 @@ export class Connection implements SessionHost {
     this.#nodePaused = paused;
     if (this.#session === null) return;
     // Who is there must be known before: other nodes are always heard.
-    if (paused && this.#receivedBytes >= PREFACE_SIZE) this.#socket.pause();
+    if (paused && this.#receivedBytes >= PREFACE_SIZE) this.#pause();
     else if (!paused) this.#resumeIfAllowed();
   }
 
@@ -275,6 +303,7 @@ export class Connection implements SessionHost {
 
   readonly #onData = (chunk: Buffer): void => {
     this.#receivedBytes += chunk.length;
+    this.#lastChunkSize = chunk.length;
     this.#ports.turn.onInput();
     const hadShare = this.bytesSinceResume < RESUME_SHARE_SIZE;
     this.bytesSinceResume += chunk.length;
@@ -286,9 +315,7 @@ export class Connection implements SessionHost {
   /** Node reads up to 2 MiB from one socket before it looks at the next. */
   #yieldTurn(): void {
     this.#socket.pause();
-    this.#ports.turn.defer(() => {
-      if (!this.#nodePaused && !this.#sessionPaused) this.#socket.resume();
-    });
+    this.#ports.turn.defer(() => this.#resumeIfAllowed());
   }
 
   readonly #onClose = (): void => {

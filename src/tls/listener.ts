@@ -82,6 +82,8 @@ export interface ListenerOptions {
   readonly connectionsMax: number;
   /** Fewer spare sockets than usual, where file descriptors are scarce. */
   readonly spareSocketsMax?: number;
+  /** See ConnectionPorts. */
+  readonly savesMemory?: boolean;
   /** A port that earlier and later listeners use too. By default the listener has its own. */
   readonly mainPort?: MainPort | undefined;
 }
@@ -256,6 +258,7 @@ export class Listener {
     const connection = new Connection(stream, transport.encrypted, {
       turn: this.#ports.turn,
       monotonicMs: () => this.#ports.monotonicMs(),
+      savesMemory: this.#options.savesMemory,
       closed: (ended) => this.#forget(ended),
     });
     connection.setNodePaused(this.#paused);

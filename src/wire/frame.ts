@@ -49,6 +49,11 @@ export class FrameReader {
     this.maxFrame = maxFrame;
   }
 
+  /** The size of the frame that is being collected from several chunks, or 0. */
+  get carriedSize(): number {
+    return this.#carryFrameSize;
+  }
+
   /** Adds received bytes. The chunk is kept, not copied, until its frames were read. */
   push(chunk: Buffer): void {
     if (this.failure !== null || chunk.length === 0) return;

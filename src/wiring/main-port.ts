@@ -11,11 +11,14 @@ import { createHttpHandler, type HttpPorts } from '../http/handler.ts';
 import type { Live } from '../http/live.ts';
 import { createHttpServer } from '../http/server.ts';
 import { isSqsRequest } from '../http/sqs/port.ts';
+import { type ChargedConnection, SessionGates } from '../memory-gate/session-memory.ts';
 import type { SidecarFacts, Status } from '../monitor/status.ts';
 import type { Channel } from '../peers/link.ts';
 import { RequestLog } from '../serve/request-log.ts';
+import { noteActivity } from '../start/garbage.ts';
 import type { Connection } from '../tls/connection.ts';
 import { Listener } from '../tls/listener.ts';
+import { SocketOutput } from '../tls/stall-timer.ts';
 import type { ErrorCode } from '../wire/errors.ts';
 import type { SessionConfig } from '../wire/session/ports.ts';
 import { listUnreadRecords } from '../kafka/service.ts';
@@ -47,6 +50,8 @@ export class MainPort {
   readonly api: Api;
   readonly apiPorts: ApiPorts;
   readonly httpDeadlines: HttpDeadlines;
+  /** Null without a memory budget. */
+  readonly sessionGates: SessionGates | null;
   readonly #parts: Parts;
   readonly #sidecar: SidecarState;
   readonly #http: HttpServer;
@@ -106,9 +111,13 @@ export class MainPort {
     parts.turn.onInput = () => {
       clock.invalidate();
       dueClock.invalidate();
+      // One turn can read mebibytes from each socket, so garbage must also be limited within it.
+      if (this.sessionGates !== null) noteActivity();
     };
     this.#http.prependListener('request', parts.turn.onInput);
     this.httpDeadlines = new HttpDeadlines(this.#http, monotonicMs);
+    this.sessionGates = sessionGatesOf(parts);
+    if (this.sessionGates !== null) this.#http.prependListener('request', limitGarbageOfBody);
     this.listener = this.#createListener();
     access.countRefusal = (code) => parts.node.counters.error(code);
     access.endSessions = (reasonFor) => this.listener.endSessions(reasonFor);
@@ -145,6 +154,7 @@ export class MainPort {
   #createListener(): Listener {
     const parts = this.#parts;
     const { settings, logger, access, turn, config } = parts;
+    const gates = this.sessionGates;
     const requestLog = new RequestLog(logger);
     const waitingReads = { count: 0, max: settings.maxWaitingReads };
     const interfaces = { http: this.#http, isClientRequest, service: parts.service, waitingReads };
@@ -159,6 +169,7 @@ export class MainPort {
         tls: parts.trust.tls?.value ?? null,
         connectionsMax: parts.room.connections,
         spareSocketsMax: parts.room.spareSockets,
+        savesMemory: gates !== null,
         mainPort: parts.bucket?.standbyState?.mainPort,
       },
       {
@@ -172,6 +183,7 @@ export class MainPort {
             ...rules,
             waitingReads,
           };
+          if (gates !== null) limits.openMemory = (onRoom) => gates.open(this.#charged(host), onRoom);
           const { peers } = parts;
           if (peers !== null)
             limits.takePeer = (plane, rest) =>
@@ -184,6 +196,19 @@ export class MainPort {
         acceptFailed: (error) => logger.log('warn', 'connection not accepted', { reason: error.message }),
       },
     );
+  }
+
+  #charged(host: Connection): ChargedConnection {
+    return {
+      output: new SocketOutput(host),
+      get isReadable(): boolean {
+        return !host.isNodePaused;
+      },
+      evict: (): void => {
+        this.#parts.logger.log('warn', 'stalled connection closed', { peer: host.peer });
+        host.destroy();
+      },
+    };
   }
 
   #refuseKafka({ peer }: Connection): null {
@@ -216,6 +241,17 @@ export class MainPort {
     if (identity === null) return status;
     return { ...status, pushes: pushes.withFullErrors(status.pushes, identity, service) };
   }
+}
+
+/** Each chunk of a body is a new buffer, also if the request was refused and its body is discarded. */
+function limitGarbageOfBody(request: IncomingMessage): void {
+  // An earlier listener would start the flow before the request's handler is ready.
+  if (request.method !== 'GET') request.once('resume', () => request.on('data', noteActivity));
+}
+
+function sessionGatesOf({ node, settings }: Parts): SessionGates | null {
+  const { memoryBudget } = node.context;
+  return memoryBudget.plan.processBytes === null ? null : new SessionGates(memoryBudget, settings.maxBatch);
 }
 
 /** Whether an app has sent the request, and not a health check, a scrape or `sidelog status`. */

@@ -4,6 +4,7 @@
 // Invariants: consecutive Produce requests overlap, and every other request runs alone. The connection is not read
 // while its next request cannot start, except up to a limit during an OffsetCommit.
 import { SMALL_SIZE } from '../../memory-gate/budget.ts';
+import { PROGRESS_SIZE } from '../../memory-gate/gate.ts';
 import { ErrorCode } from '../../wire/errors.ts';
 import { FRAME_SIZE_BEFORE_READY_MAX } from '../../wire/limits.ts';
 import { AUTH_DEADLINE_MS } from '../../wire/session/life.ts';
@@ -30,8 +31,6 @@ const UNSENT_SIZE_MAX = 64 * 1024;
 /** Estimates for one array element of a request: its size as sent, and the size of the objects that serve it. */
 const ELEMENT_SIZE = 8;
 const DECODED_ELEMENT_SIZE = 256;
-/** While others wait for memory, a request has stalled unless this many bytes arrive every ten seconds. */
-const PROGRESS_SIZE = 64 * 1024;
 /** A commit must know whether the client has closed the connection, and the FIN may be behind further requests. */
 const READ_DURING_COMMIT_SIZE_MAX = 64 * 1024;
 /** Kafka's default for `connections.max.idle.ms`. Clients close their idle connections earlier. */
@@ -74,6 +73,8 @@ export class KafkaSession implements MemoryUser {
   /** The charges of the request that is being received, and of the responses that are not written yet. */
   #frameBytes = 0;
   #responseBytes = 0;
+  /** The charge of the received bytes whose request has not started. */
+  #unreadBytes = 0;
   /** Whether the latest request lets no other one start yet. */
   #isBusy = false;
   #latestApiKey = -1;
@@ -160,6 +161,7 @@ export class KafkaSession implements MemoryUser {
     if (this.isClosed) return;
     this.#front.connectionCount--;
     this.#throttle.cancel();
+    this.#chargeUnread(0);
     this.#caller.close();
     this.#requestMemory.close();
     this.#requestMemory.release(this.#frameBytes);
@@ -213,12 +215,18 @@ export class KafkaSession implements MemoryUser {
     let state: 'started' | 'needs-input' | 'blocked' = 'started';
     while (state === 'started' && !this.#caller.isEnding) state = this.#startNext();
     this.#isAdvancing = false;
+    if (!this.isClosed) this.#chargeUnread(this.#frames.unreadSize);
     if (state === 'needs-input' && this.#caller.hasPeerEnded) this.#caller.end();
     this.#setPaused(state === 'blocked' && !this.#caller.isEnding && !this.#readsDuringCommit);
     if (!this.#caller.isEnding || this.#responses.openCount > 0) return;
     this.#isFinished = true;
     this.#activeMs = this.#front.nowMs;
     this.#host.finish();
+  }
+
+  #chargeUnread(size: number): void {
+    if (size !== this.#unreadBytes) this.#front.unread.add(size - this.#unreadBytes);
+    this.#unreadBytes = size;
   }
 
   #startNext(): 'started' | 'needs-input' | 'blocked' {

@@ -60,11 +60,12 @@ export class Fetch extends StartingRead {
     if (offset === replica.committedEnd) return this.#serveEnd();
     if (!client.mayRead) return this.postpone();
     const index = indexToServe(replica, offset);
-    const run = readCachedData(replica.log, index, this.#bytesMax, replica.commitIndex);
+    const bytesMax = Math.max(client.readSize(this.#bytesMax), Math.min(this.#bytesMin, this.#bytesMax));
+    const run = readCachedData(replica.log, index, bytesMax, replica.commitIndex);
     if (run !== null) return this.#take(run);
     client.readStored(
       this,
-      () => readStoredData(replica.log, index, this.#bytesMax, replica.commitIndex),
+      () => readStoredData(replica.log, index, bytesMax, replica.commitIndex),
       (stored) => this.#take(stored),
     );
   }
@@ -97,6 +98,7 @@ export class Fetch extends StartingRead {
     if (atEnd && run.bytes < this.#bytesMin && !this.final && mayGrow) {
       return this.wait(this.#bytesMin - run.bytes);
     }
+    if (!this.client.admitData(run.bytes)) return this.postpone(true);
     this.#answer(run);
   }
 

@@ -85,7 +85,7 @@ export class Subscription extends StartingRead {
       if (!client.mayRead) return client.lag(this);
       this.#passDeleted();
       assert(this.#nextIndex <= replica.commitIndex, 'a record below the end lies in an entry that is committed');
-      const bytesMax = Math.min(this.#balance, DELIVER_BYTES_MAX, client.session.peerMaxFrame - READ_OVERHEAD_SIZE);
+      const bytesMax = Math.min(this.#balance, client.readSize(DELIVER_BYTES_MAX), client.session.peerMaxFrame - READ_OVERHEAD_SIZE);
       const run = readCachedData(replica.log, this.#nextIndex, bytesMax, replica.commitIndex);
       if (run !== null) {
         this.#deliver(run);
@@ -118,6 +118,7 @@ export class Subscription extends StartingRead {
   #deliver(run: DataRun): void {
     const { client, replica } = this;
     run.checkStart(this.offset);
+    if (!client.admitData(run.bytes)) return;
     this.#nextIndex = run.nextIndex;
     if (run.bytes === 0 || !this.checkSources()) return;
     this.offset = run.nextOffset;

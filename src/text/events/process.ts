@@ -60,6 +60,12 @@ export const PROCESS_EVENTS: EventTable = {
     message: 'The link port is refusing connections.',
     remedy: 'raise --max-link-connections',
   },
+  'stalled connection closed': {
+    message:
+      'A client made no progress in a large request or response for 10 s while others needed its memory.',
+    effect: 'the client must connect again',
+    remedy: 'check the client and its network, or raise --memory-budget',
+  },
   'connection not accepted': {
     message: 'Accepting a socket failed.',
     effect: 'open connections continue',

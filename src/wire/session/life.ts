@@ -78,6 +78,7 @@ export abstract class SessionLife extends SessionOutput {
     this.state = State.CLOSED;
     this.inputOver = true;
     this.out.discard();
+    this.memory?.close();
     this.#notifyClosed();
   }
 
@@ -121,6 +122,7 @@ export abstract class SessionLife extends SessionOutput {
   written(bytes: number): void {
     if (this.state === State.CLOSED) return;
     this.out.written(bytes);
+    this.memory?.setOutput(this.out.size);
     const mayFeed = this.hungry && this.out.size <= DATA_LOW_SIZE;
     if (mayFeed || this.mayGoOn) this.signal();
     // The drain after the FIN begins when the last byte has left.
@@ -133,7 +135,7 @@ export abstract class SessionLife extends SessionOutput {
   }
 
   #tickIdle(hostReads: boolean): void {
-    const isReading = hostReads && !this.blocked && !this.isOverfull();
+    const isReading = hostReads && !this.blocked && !this.isOverfull() && this.memory?.mayReceive !== false;
     const verdict = this.idle.tick(this.nowMs, isReading);
     if (verdict === IdleVerdict.OVER) return this.fail(ErrorCode.IDLE_TIMEOUT);
     if (verdict !== IdleVerdict.PING) return;

@@ -11,7 +11,7 @@ import { FRAME_SIZE_BEFORE_READY_MAX } from '../limits.ts';
 import { Op } from '../ops.ts';
 import { writeError, writeOk, writeProduceAck } from './answers.ts';
 import { KEY_WAITS_MAX, OpenRequests } from './open-requests.ts';
-import type { ConnectedSession, Identity, SessionConfig, SessionHost } from './ports.ts';
+import type { ConnectedSession, Identity, SessionConfig, SessionHost, SessionMemory } from './ports.ts';
 
 /** With more bytes of unsent output than this, nothing more is read. */
 export const OUTPUT_HIGH_SIZE = 1024 * 1024;
@@ -44,6 +44,7 @@ export abstract class SessionOutput implements ConnectedSession {
   identity: Identity;
   readonly isForwarded = false;
   peerMaxFrame = FRAME_SIZE_BEFORE_READY_MAX;
+  readonly memory: SessionMemory | undefined;
 
   protected readonly config: SessionConfig;
   protected readonly host: SessionHost;
@@ -65,6 +66,10 @@ export abstract class SessionOutput implements ConnectedSession {
     this.requests = new OpenRequests(config.waitingReads);
     this.host = host;
     this.identity = identity;
+    this.memory = config.openMemory?.(() => {
+      this.hungry = true;
+      this.signal();
+    });
   }
 
   abstract goAway(code: ErrorCode, message: string): void;
@@ -92,7 +97,7 @@ export abstract class SessionOutput implements ConnectedSession {
   }
 
   get wantsData(): boolean {
-    return this.out.size < DATA_HIGH_SIZE && this.state < State.CLOSING;
+    return this.out.size < DATA_HIGH_SIZE && this.state < State.CLOSING && this.memory?.wantsData !== false;
   }
 
   postponed(requests: number): void {
@@ -180,6 +185,7 @@ export abstract class SessionOutput implements ConnectedSession {
   }
 
   protected queued(): void {
+    this.memory?.setOutput(this.out.size);
     if (this.out.size >= DATA_HIGH_SIZE) this.hungry = true;
     if (!this.signalled) this.signal();
   }

@@ -84,6 +84,31 @@ export interface SessionHost {
   destroy(): void;
 }
 
+/** The part of a connection's memory that a read must consult. */
+export interface ReadMemory {
+  /** How many bytes of batches the next read should ask for. */
+  readSizeMax(): number;
+  /**
+   * Whether `size` bytes of batches may be queued now. Otherwise the read must drop them. `wantsData` is then false
+   * until `Service.drained` is called.
+   */
+  admitData(size: number): boolean;
+  /** Releases memory that was granted after a wait. Call it when no read is in progress. */
+  releaseUnused(): void;
+}
+
+/** Charges one connection's buffers to the node's memory budget. */
+export interface SessionMemory extends ReadMemory {
+  /** False while the request that is being received waits for memory. */
+  readonly mayReceive: boolean;
+  readonly wantsData: boolean;
+  /** Reports the received bytes that are not handled yet, and the size of the frame that they begin, or 0. */
+  setInput(bytes: number, frameSize: number): void;
+  /** Reports the unsent bytes. */
+  setOutput(bytes: number): void;
+  close(): void;
+}
+
 export interface SessionConfig {
   nodeName: string;
   /** 16 bytes. */
@@ -98,6 +123,8 @@ export interface SessionConfig {
   maxSubscriptions: number;
   /** Shared by all sessions of a node, which count in it. Missing: no limit over all connections. */
   waitingReads?: WaitingReads;
+  /** Missing on a node without a memory budget. `onRoom` is called when `mayReceive` or `wantsData` may have become true. */
+  openMemory?(onRoom: () => void): SessionMemory;
   /** Used when the client wishes 0. */
   idleMs: number;
   authRequired: boolean;
@@ -142,6 +169,8 @@ export interface Session {
   readonly outputBytes: number;
   /** outputBytes is below the high-water mark of data (448 KiB): data ops may produce more. */
   readonly wantsData: boolean;
+  /** Only a connection of the binary protocol has it, and only on a node with a memory budget. */
+  readonly memory?: ReadMemory | undefined;
   /**
    * So many requests wait until the client takes what is queued now, or for slow work. They count as output
    * already, so that reading stops before there are many of them.

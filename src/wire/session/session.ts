@@ -64,10 +64,19 @@ export class Session extends SessionLife implements ConnectedSession {
     }
     this.reader.push(frames);
     this.#parse();
-    if (this.blocked && !this.#paused) {
-      this.#paused = true;
-      this.host.pauseReading();
-    }
+    this.#pauseIfNeeded();
+  }
+
+  /** Charges the received bytes, and stops or resumes reading. */
+  #pauseIfNeeded(): void {
+    const { memory, reader } = this;
+    if (this.inputOver) memory?.setInput(0, 0);
+    else memory?.setInput(reader.buffered, reader.carriedSize);
+    const isPaused = this.blocked || memory?.mayReceive === false;
+    if (isPaused === this.#paused) return;
+    this.#paused = isPaused;
+    if (isPaused) this.host.pauseReading();
+    else this.host.resumeReading();
   }
 
   peerEnded(nowMs: number): void {
@@ -83,10 +92,7 @@ export class Session extends SessionLife implements ConnectedSession {
     if (this.blocked) this.#parse();
     if (this.endedMs !== NOT_ENDED && !this.inputOver && !this.blocked) this.endInput();
     this.settle();
-    if (this.#paused && !this.blocked) {
-      this.#paused = false;
-      this.host.resumeReading();
-    }
+    if (this.#paused || this.memory !== undefined) this.#pauseIfNeeded();
     this.signalled = false;
     // If nothing was queued, no `written` would call for the next turn.
     if (this.mayGoOn) this.signal();
