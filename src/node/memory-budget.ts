@@ -25,6 +25,10 @@ const BUFFER_BYTES_PER_READ = 24 * MIB;
 /** A receiver reports its progress once per mebibyte, so a smaller window would stall. */
 const PEER_WINDOW_BYTES = { min: 2 * MIB, max: 16 * MIB };
 
+/** The resident memory of an idle connection: 8 KiB for Kafka, 12 KiB for the binary protocol and 18 KiB for HTTP. */
+const IDLE_CONNECTION_BYTES = 12 * 1024;
+const CONNECTIONS_DEFAULT = 10_000;
+
 export interface MemoryPlan {
   /** The memory that the whole process may use, or null if there is no limit. */
   readonly processBytes: number | null;
@@ -46,6 +50,11 @@ export function planMemory(processBytes: number | null): MemoryPlan {
 export function concurrentReadsMax({ bufferBytes }: MemoryPlan): number {
   const affordable = Math.floor(bufferBytes / BUFFER_BYTES_PER_READ);
   return Math.max(CONCURRENT_READS.min, Math.min(CONCURRENT_READS.max, affordable));
+}
+
+/** The default of `--max-connections`. Idle connections may take as much of the headroom as the buffers get. */
+export function defaultConnectionsMax({ bufferBytes, admissionBytes = bufferBytes }: MemoryPlan): number {
+  return Math.min(CONNECTIONS_DEFAULT, Math.floor(admissionBytes / IDLE_CONNECTION_BYTES));
 }
 
 /** How many bytes may be in transit to one other node. Both nodes may have to keep them in memory. */

@@ -5,6 +5,7 @@
 import { HANDLES_CROWDED } from '../segment/handles.ts';
 import type { Logger } from '../text/logger.ts';
 import type { Settings } from './config.ts';
+import { connectionsMaxOf } from './memory-limit.ts';
 import { descriptorLimit, openDescriptors } from './start-checks.ts';
 
 export interface DescriptorShares {
@@ -57,7 +58,8 @@ const FEW_CONNECTIONS_SHARE = 0.75;
 
 /** Computes the shares for this process. Logs a warning if they are too small for the settings. */
 export function shareDescriptors(settings: Settings, logger: Logger): DescriptorShares {
-  const { maxConnections, maxLogs } = settings;
+  const { maxLogs } = settings;
+  const maxConnections = connectionsMaxOf(settings);
   const linksMax = settings.linkListen === null ? 0 : settings.maxLinkConnections;
   const openFilesLimit = descriptorLimit();
   const open = openDescriptors();

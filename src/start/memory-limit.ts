@@ -1,7 +1,7 @@
 // Finds the memory that the process may use.
 import { readFileSync } from 'node:fs';
 import { totalmem } from 'node:os';
-import { type MemoryPlan, planMemory } from '../node/memory-budget.ts';
+import { defaultConnectionsMax, type MemoryPlan, planMemory } from '../node/memory-budget.ts';
 import type { Settings } from './config.ts';
 
 const MIB = 1024 * 1024;
@@ -36,6 +36,11 @@ export function memoryPlanOf(
   if (limit === (settings.memoryBudget ?? ownBytes)) return plan;
   const admissionBytes = planMemory(ownBytes > 0 && ownBytes < totalmem() ? ownBytes : null).bufferBytes;
   return { ...plan, admissionBytes, cacheBytes: Math.min(plan.cacheBytes, planMemory(null).cacheBytes) };
+}
+
+/** Returns `--max-connections`, or else the number that fits the memory budget. */
+export function connectionsMaxOf(settings: Pick<Settings, 'maxConnections' | 'memoryBudget'>): number {
+  return settings.maxConnections ?? defaultConnectionsMax(memoryPlanOf(settings));
 }
 
 /** Returns `--memory-budget`, or else the cgroup's limit, or else a share of a small device, or else null. */

@@ -5,6 +5,7 @@ import { randomBytes } from 'node:crypto';
 import type { Server as HttpServer } from 'node:http';
 import type { NodeFacts } from '../catalog/types.ts';
 import { SettingError } from '../start/config.ts';
+import { connectionsMaxOf } from '../start/memory-limit.ts';
 import type { Settings } from '../start/config.ts';
 import type { LogFields, Logger, LogLevel } from '../text/logger.ts';
 import { Joining } from '../node/cluster/joining.ts';
@@ -107,7 +108,7 @@ class WaitingRoom {
 
   #createListener(): Listener {
     const { settings, trust, turn, http, session, monotonicMs, logger } = this.#options;
-    const options = { address: settings.listen, unixSocket: null, tls: trust.tls?.value ?? null, connectionsMax: settings.maxConnections };
+    const options = { address: settings.listen, unixSocket: null, tls: trust.tls?.value ?? null, connectionsMax: connectionsMaxOf(settings) };
     return new Listener(options, {
       turn, monotonicMs, http,
       createSession: (host, _transport, _refuse, sinceMs) => {

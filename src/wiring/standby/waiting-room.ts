@@ -1,5 +1,6 @@
 // Serves the node's port while it does not own its bucket: during the download, and as a standby. Health checks and
 // metrics are answered, and clients are rejected at once, so that they can try another instance.
+import { connectionsMaxOf } from '../../start/memory-limit.ts';
 import type { Server as HttpServer } from 'node:http';
 import type { BucketStatus } from '../../features/bucket/status.ts';
 import { READY_METRIC } from '../../monitor/metrics/node.ts';
@@ -54,7 +55,8 @@ export class WaitingRoom {
     const { settings, logger, trust, state, onClient } = parts;
     const http = this.#createHttp();
     this.#deadlines = new HttpDeadlines(http, monotonicMs);
-    const { listen: address, unixSocket, maxConnections: connectionsMax, nodeName } = settings;
+    const { listen: address, unixSocket, nodeName } = settings;
+    const connectionsMax = connectionsMaxOf(settings);
     this.#listener = new Listener(
       { address, unixSocket, tls: trust.tls?.value ?? null, connectionsMax, mainPort: state?.mainPort },
       {
