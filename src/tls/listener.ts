@@ -4,7 +4,7 @@
 // other hosts (docs/protocol.md, SL-PRE and SL-TLS).
 //
 // Invariant: every open socket is counted, and is either undecided (with a deadline), node:http's, or in
-// `connections`.
+// `connections`. A reserved socket also keeps a deadline, unless another node is there.
 import { constants } from 'node:crypto';
 import type { Server as HttpServer } from 'node:http';
 import type { Socket } from 'node:net';
@@ -34,6 +34,8 @@ const ALPN_HTTP = 'http/1.1';
 const TLS_VERSION_MIN = 'TLSv1.2';
 /** Sockets beyond the limit of connections, for probes, scrapes and refusals. */
 const SPARE_SOCKETS = 256;
+/** The share of the spare sockets that clients can never keep, so that probes and other nodes always get one. */
+const RESERVED_SHARE = 1 / 8;
 /** When every connection has sent everything, peers get so long to close before the process ends. */
 const LAST_WORDS_MS = 200;
 /**
@@ -60,6 +62,8 @@ export interface ListenerPorts {
   /** Like `createSession`, for a connection that began like Kafka's protocol. Without a session it is closed. */
   createKafkaSession?(host: Connection, transport: Transport, refuse: ErrorCode | 0): ClientSession | null;
   readonly http: HttpServer;
+  /** Serves HTTP on the reserved sockets. The default is `http`. */
+  readonly reservedHttp?: HttpServer;
   /** A connection could not be accepted, for example without file descriptors. The port still listens. */
   acceptFailed(error: Error): void;
 }
@@ -206,11 +210,26 @@ export class Listener {
     this.#tickDraining(nowMs);
   }
 
+  get #spareSockets(): number {
+    return Math.min(SPARE_SOCKETS, this.#options.spareSocketsMax ?? SPARE_SOCKETS);
+  }
+
+  /**
+   * Call it when `socket` has been decided. If only reserved sockets are left, it gives the socket a new deadline, and
+   * lets a later connection take its place.
+   */
+  #useReserve(socket: Socket): boolean {
+    const spare = this.#spareSockets;
+    const keptMax = this.#options.connectionsMax + spare - Math.ceil(RESERVED_SHARE * spare);
+    if (this.#openCount - this.#undecided.size <= keptMax) return false;
+    this.#undecided.add(socket, this.#ports.monotonicMs());
+    return true;
+  }
+
   #accept(socket: Socket, local: boolean, tls: TlsServer | null): void {
     socket.on('error', () => socket.destroy());
     this.#pace.noteAccepted();
-    const { connectionsMax, spareSocketsMax = SPARE_SOCKETS } = this.#options;
-    const socketsMax = connectionsMax + Math.min(SPARE_SOCKETS, spareSocketsMax);
+    const socketsMax = this.#options.connectionsMax + this.#spareSockets;
     if (this.#openCount >= socketsMax && !this.#undecided.evictOldest()) {
       this.refusedCount++;
       socket.destroy();
@@ -249,7 +268,8 @@ export class Listener {
     this.#undecided.decide(socket, 0);
     this.#httpStreams.add(stream);
     stream.once('close', () => this.#httpStreams.delete(stream));
-    this.#ports.http.emit('connection', stream);
+    const { http, reservedHttp = http } = this.#ports;
+    (this.#useReserve(socket) ? reservedHttp : http).emit('connection', stream);
   }
 
   #startSession(socket: Socket, stream: Socket, transport: Transport, byte: number): void {
@@ -259,10 +279,14 @@ export class Listener {
       turn: this.#ports.turn,
       monotonicMs: () => this.#ports.monotonicMs(),
       savesMemory: this.#options.savesMemory,
-      closed: (ended) => this.#forget(ended),
+      closed: (ended) => {
+        // Another node keeps its reserved socket.
+        this.#undecided.decide(socket, 0);
+        this.#forget(ended);
+      },
     });
     connection.setNodePaused(this.#paused);
-    const refuse = this.#refusal();
+    const refuse = this.#refusal(this.#useReserve(socket));
     const session = byte === BYTE_KAFKA
       ? this.#ports.createKafkaSession?.(connection, transport, refuse)
       : this.#ports.createSession(connection, transport, refuse, sinceMs);
@@ -272,9 +296,9 @@ export class Listener {
   }
 
   /** Why a new session is refused; 0 = it is not. */
-  #refusal(): ErrorCode | 0 {
+  #refusal(isReserved: boolean): ErrorCode | 0 {
     if (this.#draining !== null) return ErrorCode.SHUTTING_DOWN;
-    if (this.#connections.size < this.#options.connectionsMax) return 0;
+    if (!isReserved && this.#connections.size < this.#options.connectionsMax) return 0;
     this.refusedCount++;
     return ErrorCode.OVERLOADED;
   }

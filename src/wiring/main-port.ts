@@ -2,12 +2,13 @@
 // Kafka and other nodes. running.ts opens, ticks and drains these parts.
 import type { Server as HttpServer, IncomingMessage } from 'node:http';
 import type { TlsFiles } from '../access/certificate.ts';
-import { API_PATH } from '../http/answer.ts';
+import { API_PATH, refuse as refuseRequest } from '../http/answer.ts';
 import { Api } from '../http/api.ts';
 import type { ApiPorts } from '../http/call.ts';
 import type { NodeConnections } from '../http/connections/list.ts';
 import { HttpDeadlines } from '../http/deadlines.ts';
 import { createHttpHandler, type HttpPorts } from '../http/handler.ts';
+import { notNow } from '../http/http-error.ts';
 import type { Live } from '../http/live.ts';
 import { createHttpServer } from '../http/server.ts';
 import { isSqsRequest } from '../http/sqs/port.ts';
@@ -176,6 +177,7 @@ export class MainPort {
         turn,
         monotonicMs,
         http: this.#http,
+        reservedHttp: this.#createReservedHttp(),
         createSession: (host, transport, refuse, sinceMs) => {
           const { identity, ...rules } = access.enter(host, transport);
           const limits: SessionConfig = {
@@ -196,6 +198,19 @@ export class MainPort {
         acceptFailed: (error) => logger.log('warn', 'connection not accepted', { reason: error.message }),
       },
     );
+  }
+
+  /** Serves one probe or scrape on each reserved socket, and refuses the requests of clients. */
+  #createReservedHttp(): HttpServer {
+    return createHttpServer((request, response) => {
+      response.setHeader('Connection', 'close');
+      if (isClientRequest(request)) {
+        this.listener.refusedCount++;
+        refuseRequest(request, response, notNow('the server has too many connections: try again'));
+      } else {
+        this.#http.emit('request', request, response);
+      }
+    });
   }
 
   #charged(host: Connection): ChargedConnection {

@@ -1,4 +1,4 @@
-// More connections than there may be: a session is refused with a word, a socket without one; probes still find room.
+// More connections than there may be: a session is refused with an error code, and probes still find room.
 import type { Socket } from 'node:net';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
@@ -85,18 +85,19 @@ test('where no socket has room left, the oldest that has said nothing makes way'
   for (const socket of [last, ...silent]) socket.destroy();
 });
 
-test('where all have said what they are, a socket that comes then is closed without a byte', async () => {
-  const before = await refusedCount();
+test('when unfinished requests hold every socket, a probe replaces one on a reserved socket', async () => {
   await untilEmpty();
   const talking = await openMany(SESSIONS_MAX + SPARE);
   // The beginning of an HTTP request: it may take its time.
   for (const socket of talking) socket.write('GET /livez HTTP/1.1\r\n');
   await new Promise((done) => setTimeout(done, 300));
-  const refused = await open(server);
-  assert.is((await untilClosed(refused)).length, 0);
-  assert.is(talking.filter((socket) => socket.destroyed).length, 0);
+  const probe = await open(server);
+  const response = untilClosed(probe);
+  probe.write('GET /livez HTTP/1.1\r\nHost: localhost\r\n\r\n');
+  assert.match(String(await response), 'HTTP/1.1 200');
+  await until(() => talking.some((socket) => socket.destroyed));
+  assert.is(talking.filter((socket) => socket.destroyed).length, 1);
   for (const socket of talking) socket.destroy();
-  await until(async () => (await refusedCount().catch(() => 0)) > before);
 });
 
 test.run();
