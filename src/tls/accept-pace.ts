@@ -2,13 +2,16 @@
 // connections would therefore wait for 200 long turns. While connections wait to be accepted, the established clients
 // are suspended, so that the turns are short.
 //
-// Invariant: a suspension ends with the first turn that accepts nothing, or once it has lasted as long as the turn
-// before it. The established clients then get a complete turn, so a flood of connections cannot starve them.
+// Invariant: a suspension ends with the first turn that accepts nothing, or once it has lasted three times as long as
+// the turn before it. The established clients then get a complete turn, so a flood of connections cannot starve them.
 
 /** Connections are accepted fast enough while turns are shorter than this. */
 const LONG_TURN_MS = 1;
 /** An upper estimate of the time to suspend and resume one socket. A turn that is shorter than that is not long. */
 const SOCKET_COST_MS = 0.01;
+const SUSPENSION_TURNS_MAX = 3;
+/** Turns are measured until this many have accepted nothing, because a burst of connections can have gaps. */
+const WATCHED_TURNS = 4;
 /** A turn can also be long because the process was paused. */
 const SUSPENSION_MS_MAX = 250;
 
@@ -24,8 +27,8 @@ export interface AcceptPacePorts {
 export class AcceptPace {
   readonly #ports: AcceptPacePorts;
   #hasAccepted = false;
-  #isWatching = false;
-  /** When the previous turn ended, or null if it accepted nothing. */
+  #turnsToWatch = 0;
+  /** When the previous turn ended, or null if it was not watched. */
   #previousEndMs: number | null = null;
   #suspension: { readonly untilMs: number; resume(): void } | null = null;
 
@@ -35,9 +38,8 @@ export class AcceptPace {
 
   noteAccepted(): void {
     this.#hasAccepted = true;
-    if (this.#isWatching) return;
-    this.#isWatching = true;
-    this.#ports.afterInput(this.#endTurn);
+    if (this.#turnsToWatch === 0) this.#ports.afterInput(this.#endTurn);
+    this.#turnsToWatch = 1 + WATCHED_TURNS;
   }
 
   readonly #endTurn = (): void => {
@@ -46,15 +48,15 @@ export class AcceptPace {
     const hasAccepted = this.#hasAccepted;
     const turnMs = nowMs - (this.#previousEndMs ?? nowMs);
     this.#hasAccepted = false;
-    this.#isWatching = hasAccepted;
-    this.#previousEndMs = hasAccepted ? nowMs : null;
-    if (hasAccepted) ports.afterInput(this.#endTurn);
+    const isWatching = --this.#turnsToWatch > 0;
+    this.#previousEndMs = isWatching ? nowMs : null;
+    if (isWatching) ports.afterInput(this.#endTurn);
     if (this.#suspension !== null) {
       if (hasAccepted && nowMs < this.#suspension.untilMs) return;
       this.#suspension.resume();
       this.#suspension = null;
     } else if (hasAccepted && turnMs >= LONG_TURN_MS + SOCKET_COST_MS * ports.socketCount()) {
-      const untilMs = nowMs + Math.min(turnMs, SUSPENSION_MS_MAX);
+      const untilMs = nowMs + Math.min(SUSPENSION_TURNS_MAX * turnMs, SUSPENSION_MS_MAX);
       this.#suspension = { untilMs, resume: ports.suspendClients() };
     }
   };

@@ -108,17 +108,9 @@ export class MainPort {
         tls,
       ),
     );
-    const { clock, dueClock } = parts.node.context;
-    parts.turn.onInput = () => {
-      clock.invalidate();
-      dueClock.invalidate();
-      // One turn can read mebibytes from each socket, so garbage must also be limited within it.
-      if (this.sessionGates !== null) noteActivity();
-    };
-    this.#http.prependListener('request', parts.turn.onInput);
-    this.httpDeadlines = new HttpDeadlines(this.#http, monotonicMs);
     this.sessionGates = sessionGatesOf(parts);
-    if (this.sessionGates !== null) this.#http.prependListener('request', limitGarbageOfBody);
+    this.#watchInput();
+    this.httpDeadlines = new HttpDeadlines(this.#http, monotonicMs);
     this.listener = this.#createListener();
     access.countRefusal = (code) => parts.node.counters.error(code);
     access.endSessions = (reasonFor) => this.listener.endSessions(reasonFor);
@@ -128,6 +120,19 @@ export class MainPort {
   /** Null without `--kafka`. */
   get kafka(): KafkaPort | null {
     return this.#kafka;
+  }
+
+  #watchInput(): void {
+    const parts = this.#parts;
+    const { clock, dueClock } = parts.node.context;
+    parts.turn.onInput = () => {
+      clock.invalidate();
+      dueClock.invalidate();
+      // One turn can read mebibytes from each socket, so garbage must also be limited within it.
+      if (this.sessionGates !== null) noteActivity();
+    };
+    this.#http.prependListener('request', parts.turn.onInput);
+    if (this.sessionGates !== null) this.#http.prependListener('request', limitGarbageOfBody);
   }
 
   async #loadLive(ports: ApiPorts): Promise<Live> {

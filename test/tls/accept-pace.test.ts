@@ -97,8 +97,8 @@ function servedTurns(turns: number, servingMs: number, socketCount: number): num
   return served;
 }
 
-test('established clients keep half of the time during a flood of connections', () => {
-  assert.is(servedTurns(1 + 11 * 20, 10, 10), 1 + 20);
+test('established clients keep a quarter of the time during a flood of connections', () => {
+  assert.is(servedTurns(1 + 31 * 20, 10, 10), 1 + 20);
 });
 
 test('clients are not suspended if that would cost more than their turn', () => {
