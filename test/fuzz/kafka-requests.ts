@@ -34,6 +34,8 @@ const POLICY = ['produce', 'consume', 'admin']
 const INPUTS_MAX = 200;
 const REQUESTS_MAX = 8;
 const WAIT_MS_MAX = 30_000;
+/** A join can wait until the longest session of a silent member has ended. */
+const JOIN_WAITS_MAX = 1_800_000 / WAIT_MS_MAX;
 
 const NUMBERS = [
   0,
@@ -254,7 +256,7 @@ class Subject {
     connection.client.socket.end();
     await node.settle();
     // The server sees the FIN only after the requests before it, and each of those may wait for records.
-    for (let i = 0; i < REQUESTS_MAX && !connection.isFinished; i++)
+    for (let i = 0; i < REQUESTS_MAX + JOIN_WAITS_MAX && !connection.isFinished; i++)
       await node.advance(WAIT_MS_MAX, WAIT_MS_MAX);
     if (!connection.isFinished) throw new Error('the connection does not end');
     connection.destroy();
