@@ -261,6 +261,7 @@ test('whenever connections stall or close, the others are served and all memory 
   assert.equal([node.chargedBytes, node.waitingReads.count, node.front.connectionCount], [0, 0, 0]);
   for (const gate of Object.values(node.front.gates))
     assert.equal([gate.budget.bytes, gate.watched.size], [0, 0]);
+  assert.is(node.front.unread.bytes, 0);
 });
 
 test("a client that waits for its quota does not delay another client's large batch", async () => {
@@ -271,6 +272,7 @@ test("a client that waits for its quota does not delay another client's large ba
   );
   await node.settle();
   assert.is(node.chargedBytes, 0);
+  assert.ok(node.front.unread.bytes > 0, 'the budget counts what the waiting connections have received');
   assert.is((await node.run(node.connect('quiet').client.produce('default', batches[0]!))).error, 0);
   await node.advance(10_000);
   assert.is(flood.filter(({ value }) => value !== undefined).length, 6);

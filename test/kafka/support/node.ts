@@ -151,9 +151,9 @@ export class SimulatedNode {
     world.clients.push({ endTurn } as TestClient);
   }
 
-  /** The memory that is charged to Kafka's connections. */
+  /** The memory that is charged to Kafka's connections, without the received bytes whose request has not started. */
   get chargedBytes(): number {
-    return this.world.node.context.memoryBudget.usage().kafka;
+    return this.world.node.context.memoryBudget.usage().kafka - this.front.unread.bytes;
   }
 
   /** The reasons that the server has logged for refusals. */
