@@ -28,6 +28,8 @@ test('the lock file and the chart have it', () => {
 
 test('the changelog has it first, and then each earlier release under its version, date and commit', () => {
   const headings = [...read('CHANGELOG.md').matchAll(/^## ([^:\n]*)/gm)].map(([, heading]) => heading);
+  // Changes collect under this heading until the next version is started.
+  if (headings[0] === 'Unreleased') headings.shift();
   const [first, ...rest] = headings.map((heading) => heading.replace(/\d{4}-\d\d-\d\d/, 'DATE'));
   assert.is(first.replace('unreleased', 'DATE'), `${version} (DATE)`);
   assert.equal(rest, RELEASES.map((release) => `${release.version} (DATE, ${release.commit})`).reverse());
