@@ -166,8 +166,8 @@ export const pythonFaults: readonly ClientFault[] = [
   handlers(
     'handler-not-awaited',
     'work/done work/stop',
-    'threads.submit(lambda: self._call(handler, lease))',
-    '(threads.submit(lambda: threads.submit(lambda: self._call(handler, lease)) and None) if BUG else $&)',
+    'lambda: self._call(handler, lease),',
+    '(lambda: threads.submit(lambda: self._call(handler, lease)) and None) if BUG else $&',
   ),
   leases(
     'long-lease-believed',
