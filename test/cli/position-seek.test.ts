@@ -1,4 +1,5 @@
 // `sidelog position seek`, and the warnings of `position put`.
+import { setTimeout as sleep } from 'node:timers/promises';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { POSITIONS_MAX } from '../../src/wire/limits.ts';
@@ -145,11 +146,14 @@ test('after a failure in one partition, the output says what has moved and how t
 
 test("in a compacted topic, a Kafka group gets Kafka's offsets, and another reader the log's", async () => {
   const kafka = await connectTo(server);
-  assert.is((await createTopic(kafka, { name: TOPIC, configs: compactedFor(1_000) })).error, 0);
+  assert.is((await createTopic(kafka, { name: TOPIC, configs: compactedFor(3_600_000) })).error, 0);
   await kafka.produce(TOPIC, recordsOf([...Array(8).fill('a=1'), 'b=1']));
   const timeMs = await nextTime();
   await kafka.produce(TOPIC, recordsOf(['a=2', 'c=1']));
   assert.is(await commit(kafka, nonMember('app'), TOPIC, 11), 0);
+  // Both batches must expire together. After a pass over the first alone, no garbage would be left for a second pass.
+  await sleep(1_200);
+  await user.lines(`log alter ${TOPIC} --retain-time 1s --yes`);
   await until(async () => ((await user.http('GET', `logs/${TOPIC}`))['logStart'] as number) >= 11);
 
   assert.equal((await seek(`${TOPIC} app ${timeMs}`)).rows, ['11>9 moved']);
