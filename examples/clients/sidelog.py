@@ -6383,6 +6383,12 @@ class _Sequenced:
         return self._sequence.run(self.client._state.background, call, deadline)
 
 
+@dataclass
+class _BatchAttempt:
+    batch: list[bytes]
+    next_seq: int | None = None  # the producer's sequence number once the batch is stored
+
+
 class Producer(ProducerState, _Sequenced):
     """Appends to a log in order, and fences any earlier producer with the same name.
 
@@ -6392,6 +6398,7 @@ class Producer(ProducerState, _Sequenced):
     def __init__(self, client: Client, log: str, name: str = "", *, timeout: Duration | None = None):
         super().__init__(log, name)
         self.client, self._sequence = client, CallSequence()
+        self._interrupted: _BatchAttempt | None = None
         client._run(self._register(), timeout)
 
     def append(self, records: Iterable[Record], *, timeout: Duration | None = None) -> None:
@@ -6405,16 +6412,35 @@ class Producer(ProducerState, _Sequenced):
     def send(self, records: list[bytes], *, timeout: Duration | None = None) -> int:
         """Stores encoded records as one batch, and returns the offset of the first."""
         self._check_process()
-        return self._sequence.exclusively(
-            lambda: self._run_next(self._append_batch(records), deadline_after(timeout))
-        )
+        return self._sequence.exclusively(lambda: self._send(records, deadline_after(timeout)))
+
+    def _send(self, batch: list[bytes], deadline: float) -> int:
+        attempt = _BatchAttempt(list(batch))
+        try:
+            return self._run_next(self._run_attempt(attempt), deadline)
+        except Error:
+            raise
+        except BaseException:  # such as KeyboardInterrupt
+            self._interrupted = attempt
+            raise
+
+    def _run_attempt(self, attempt: _BatchAttempt) -> Operation[int]:
+        """A batch whose caller was interrupted is in doubt, even if the I/O thread has seen it stored."""
+        interrupted, self._interrupted = self._interrupted, None
+        if interrupted is attempt:
+            self._interrupted = attempt
+        elif interrupted is not None and interrupted.next_seq == self.seq:
+            self.seq, self._in_doubt = self.seq - 1, interrupted.batch
+        offset = yield from self._append_batch(attempt.batch)
+        attempt.next_seq = self.seq
+        return offset
 
     def _append_in_batches(self, records: Iterable[Record], deadline: float) -> None:
         """The records are read in the caller's thread, because they may come from a generator."""
         stored = 0
         for batch in encoded_batches(records, self.client.max_batch):
             try:
-                self._run_next(self._append_batch(batch), deadline)
+                self._send(batch, deadline)
             except Error as error:
                 note_stored(error, stored)
                 raise

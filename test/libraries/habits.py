@@ -59,13 +59,14 @@ class Habits(unittest.TestCase):
         self.assertIsInstance(pickle.loads(pickle.dumps(caught.exception)), sidelog.Unavailable)
 
     def test_after_an_unknown_outcome_a_producer_takes_that_batch_again_and_no_other(self):
-        producer, call = sidelog.Producer(self.client, self.log), self.client._call
+        producer = sidelog.Producer(self.client, self.log)
+        run = producer._run_next
 
-        def lose_answer(request):
-            call(request)
+        def lose_answer(operation, deadline):
+            run(operation, deadline)
             raise KeyboardInterrupt
 
-        with unittest.mock.patch.object(self.client, "_call", lose_answer), self.assertRaises(
+        with unittest.mock.patch.object(producer, "_run_next", lose_answer), self.assertRaises(
             KeyboardInterrupt
         ):
             producer.append([sidelog.Record(b"a")])
