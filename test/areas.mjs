@@ -903,7 +903,7 @@ export const AREAS = {
     needs: ['go', 'gocache', 'releases', 'pythontools', 'javac', 'mvn', 'kcat', 'kafka_long'],
   },
   deploy: {
-    sources: ['deploy/', 'test/platforms/'],
+    sources: ['deploy/', 'test/platforms/', 'test/stranger/', 'test/run.mjs'],
     tests: ['test/deploy/'],
     slow: [
       'test/deploy/as-written',
@@ -915,7 +915,7 @@ export const AREAS = {
     ],
     long: ['test/deploy/containers', 'test/deploy/helm', 'test/deploy/install'],
     needs: ['helm', 'containers'],
-    steps: ['release', 'platforms'],
+    steps: ['release', 'platforms', 'stranger'],
   },
   docs: {
     sources: ['docs/', 'tools/site/', 'README.md'],
@@ -945,11 +945,10 @@ export const AREAS = {
       'test/README.md',
       'test/areas.mjs',
       'test/run.mjs',
-      'test/stranger/',
     ],
     tests: ['test/tidy/', 'test/runner/'],
     slow: ['test/runner/lint', 'test/runner/product', 'test/runner/scripts', 'test/runner/selection'],
-    steps: ['lint', 'stranger'],
+    steps: ['lint'],
   },
 };
 
