@@ -5,15 +5,11 @@
 import type { ReplicaContext } from '../../replica/context.ts';
 import { Latch } from '../../segment/gates.ts';
 
-/**
- * The queue may hold this multiple of the gate's limit. Each sender's own gate bounds what it sends, so only a sender
- * with a larger budget, or many senders, reach this.
- */
-const LIMITS_QUEUED = 2;
-
 export class GuestQueue {
   bytes = 0;
   readonly #context: Pick<ReplicaContext, 'memory' | 'yieldTurn'>;
+  /** The part of `bytes` from each node. */
+  readonly #bytesFrom = new Map<string, number>();
   readonly #changed = new Latch();
   /** The number of times that all waiting appends were admitted. */
   #round = 0;
@@ -28,15 +24,24 @@ export class GuestQueue {
     return this.#changed.isAwaited || this.#context.memory.holdsPeers;
   }
 
-  get isFull(): boolean {
-    return this.bytes >= LIMITS_QUEUED * this.#context.memory.limitBytes;
+  /**
+   * Each node has its own room, or a busy one could cause every append of another to be refused. A sender's own gate
+   * bounds what it sends, so mainly one with a larger budget fills its room.
+   */
+  isFullFor(nodeId: string): boolean {
+    return this.mustWait && (this.#bytesFrom.get(nodeId) ?? 0) >= this.#context.memory.limitBytes;
   }
 
   /** Resolves when the append is admitted, or at the first tick at which it `isRefused` anyway. */
-  async wait(size: number, isRefused: () => boolean): Promise<void> {
-    this.bytes += size;
+  async wait(nodeId: string, size: number, isRefused: () => boolean): Promise<void> {
+    this.#count(nodeId, size);
     for (const round = this.#round; round === this.#round && !isRefused(); ) await this.#changed.wait();
-    this.bytes -= size;
+    this.#count(nodeId, -size);
+  }
+
+  #count(nodeId: string, size: number): void {
+    this.bytes += size;
+    this.#bytesFrom.set(nodeId, (this.#bytesFrom.get(nodeId) ?? 0) + size);
   }
 
   tick(): void {

@@ -197,18 +197,18 @@ export class Guests {
     const channel = r.u32('channel');
     const number = r.u32('number');
     const head = r.str('head');
-    if (channel !== 0) return this.#produce(`${from} ${channel}`, number, head, r, isLate);
+    if (channel !== 0) return this.#produce(from, channel, number, head, r, isLate);
     const request = JSON.parse(head) as RequestHead;
     if (traitsOf(number)?.effect === 'append' && this.queue.mustWait) {
-      if (this.queue.isFull) throw new ProtocolError(ErrorCode.OVERLOADED);
-      await this.#waitForRoom(request.log, r, isLate);
+      if (this.queue.isFullFor(from)) throw new ProtocolError(ErrorCode.OVERLOADED);
+      await this.#waitForRoom(from, request.log, r, isLate);
     }
     return isLate() ? null : this.#request(from, number as Op, request, r);
   }
 
   /** The wait ends early for an append that the checks after it will refuse, so that its node can ask the next leader. */
-  #waitForRoom(log: string, payload: Reader, isLate: () => boolean): Promise<void> {
-    return this.queue.wait(payload.remaining, () => {
+  #waitForRoom(from: string, log: string, payload: Reader, isLate: () => boolean): Promise<void> {
+    return this.queue.wait(from, payload.remaining, () => {
       const replica = this.#service.parts.directory.find(log)?.here?.replica;
       return isLate() || replica == null || isElsewhere(replica.condition.writes);
     });
@@ -235,7 +235,8 @@ export class Guests {
     }
   }
 
-  async #produce(key: string, number: number, head: string, requests: Reader, isLate: () => boolean): Promise<Buffer | null> {
+  async #produce(from: string, channel: number, number: number, head: string, requests: Reader, isLate: () => boolean): Promise<Buffer | null> {
+    const key = `${from} ${channel}`;
     if (number === 0) {
       if (this.#channels.size >= CHANNELS_MAX) this.#channels.delete(this.#channels.keys().next().value!);
       this.#channels.set(key, new Guest(this.#service, JSON.parse(head) as ChannelHead));
@@ -244,8 +245,8 @@ export class Guests {
     if (guest === undefined) throw new ProtocolError(ErrorCode.NOT_LEADER);
     const { log, uid, term } = guest.head;
     const { directory } = this.#service.parts;
-    const hasRoom = !this.queue.mustWait || !this.queue.isFull;
-    if (hasRoom && this.queue.mustWait) await this.#waitForRoom(log, requests, isLate);
+    const hasRoom = !this.queue.isFullFor(from);
+    if (hasRoom && this.queue.mustWait) await this.#waitForRoom(from, log, requests, isLate);
     for (;;) {
       // Its number stays open, so no later one is taken.
       if (isLate()) return null;
