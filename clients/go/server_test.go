@@ -3,6 +3,7 @@ package sidelog_test
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 	"io"
 	"log/slog"
@@ -64,19 +65,17 @@ func command(t *testing.T, dir string, args ...string) *exec.Cmd {
 // serve starts a server with an empty data directory. An empty address selects a free port.
 func serve(t *testing.T, address string, args ...string) (_ string, stop func()) {
 	if address == "" {
-		listener := listen(t)
-		address = listener.Addr().String()
-		listener.Close()
+		address = "127.0.0.1:0"
 	}
 	cmd := command(t, t.TempDir(), append([]string{"serve", "--listen", address}, args...)...)
+	stdout, err := cmd.StdoutPipe()
+	must(t, err)
 	must(t, cmd.Start())
 	stop = func() { cmd.Process.Kill(); cmd.Wait() }
 	t.Cleanup(stop)
-	eventually(t, func() bool {
-		socket, err := net.Dial("tcp", address)
-		return err == nil && socket.Close() == nil
-	})
-	return address, stop
+	var ready struct{ Address string }
+	must(t, json.NewDecoder(stdout).Decode(&ready))
+	return ready.Address, stop
 }
 
 // connect waits until the server accepts requests from the client.
