@@ -33,6 +33,17 @@ const PARTITION_FILL = 0.8;
 /** Visits the log's keys, or those of a partition, in the log's order. It awaits `pause` after each window. */
 type KeySource = (visit: (entry: KeyEntry) => void, pause: () => Promise<void>) => Promise<void>;
 
+/** Ends the first read of a log whose keys have filled the table so early that further rounds would cost too much. */
+class EarlyOverflow extends Error {
+  /** The part of the log that has been read. */
+  readonly share: number;
+
+  constructor(share: number) {
+    super('the keys do not fit into the table');
+    this.share = share;
+  }
+}
+
 export interface ScanRange {
   /** The start of a batch. No earlier record may be live. */
   readonly start: number;
@@ -70,6 +81,8 @@ export class LiveKeyScan {
   readonly #spills = new Set<KeySpill>();
   /** After a failure of a temporary file, the scan continues without new ones. */
   #maySpill = true;
+  #hasOverflowed = false;
+  readonly #emptyCount: Count;
 
   /** Every entry of the log must be committed up to its last trim. */
   constructor(
@@ -102,6 +115,7 @@ export class LiveKeyScan {
       firstTombstoneMs: 0,
       hasExpiredOriginals: false,
     };
+    this.#emptyCount = { ...this.count };
   }
 
   /** Whether `run` has covered every hash. Until then, a live record may look like garbage. */
@@ -127,8 +141,14 @@ export class LiveKeyScan {
     return (this.#live[bit >>> 3]! & (1 << (bit & 7))) !== 0;
   }
 
-  run(): Promise<void> {
-    return this.#cover(this.#readLog, HASH_END);
+  async run(): Promise<void> {
+    try {
+      await this.#cover(this.#readLog, HASH_END);
+    } catch (error) {
+      if (!(error instanceof EarlyOverflow)) throw error;
+      await this.#tryPartitions(this.#readLog, HASH_END, error.share * HASH_END);
+      await this.#cover(this.#readLog, HASH_END);
+    }
   }
 
   /** Counts the keys with hashes from `#hashStart` up to `end`. Only a complete round advances `#hashStart`. */
@@ -141,11 +161,17 @@ export class LiveKeyScan {
       width = (this.#hashEnd - this.#hashStart) * (table.isHalfEmpty ? 2 : 1);
       this.#hashStart = this.#hashEnd;
       table.clear();
-      if (!this.#maySpill || end - this.#hashStart <= REREADS_MAX * width) continue;
-      await this.#coverInPartitions(source, end, width).catch(ignoreError(SpillError));
-      this.#maySpill &&= this.#hashStart === end;
-      table.clear();
+      if (this.#maySpill && end - this.#hashStart > REREADS_MAX * width)
+        await this.#tryPartitions(source, end, width);
     }
+  }
+
+  /** After a failure of the temporary file, the remaining hashes are left to the caller. */
+  async #tryPartitions(source: KeySource, end: number, fittingWidth: number): Promise<void> {
+    this.table.clear();
+    await this.#coverInPartitions(source, end, fittingWidth).catch(ignoreError(SpillError));
+    this.#maySpill &&= this.#hashStart === end;
+    this.table.clear();
   }
 
   /** `fittingWidth` is the size of a range of hashes whose keys have fitted into the table. */
@@ -175,10 +201,16 @@ export class LiveKeyScan {
   readonly #readLog: KeySource = async (visit, pause) => {
     const { end } = this.count;
     this.#blockEnd = 0;
+    // Each read counts the whole log's sizes until a round is complete.
+    if (this.#hashStart === 0) Object.assign(this.count, this.#emptyCount);
     for (const scan = this.#run.scanFrom(this.start); scan.offset < end; ) {
       this.#run.requireLeading();
       await scan.step(end, (batch) => this.#add(batch, visit));
       await pause();
+      if (this.#hasOverflowed || this.#hashEnd === HASH_END) continue;
+      this.#hasOverflowed = true;
+      const share = (scan.offset - this.start) / (end - this.start);
+      if (share * (REREADS_MAX + 2) < 1) throw new EarlyOverflow(share);
     }
   };
 
