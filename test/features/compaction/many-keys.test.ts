@@ -56,6 +56,24 @@ test('ten times the keys cost less than twenty times the reads', async () => {
   assert.ok(many < 20 * few, `${few} and ${many} bytes`);
 });
 
+test('the count is the same whether or not the keys fit', async () => {
+  const countWith = async (tableBytes: number): Promise<number[]> => {
+    // The batches and the reads are small, so the small table fills early in the first read.
+    const node = await CompactedNode.start({ tableBytes, windowBytes: 4_096 });
+    for (let batch = 0; batch < 40; batch++)
+      await node.write(...Array.from({ length: 250 }, (_, i) => `${keyOf((batch * 250 + i) % 7_000)}=value`));
+    await node.pass(15_000);
+    const { liveKeys, liveBytes, garbageBytes } = await node.describe();
+    return [liveKeys, liveBytes, garbageBytes];
+  };
+  const fitting = await countWith(1 << 22);
+  assert.ok(
+    fitting.every((figure) => figure > 0),
+    String(fitting),
+  );
+  assert.equal(await countWith(1 << 14), fitting);
+});
+
 test('a partition that is too large is divided again', async () => {
   const node = await filled(4_000, 1_024);
   let depth = 0;
