@@ -74,7 +74,8 @@ function serverSettings(): Pick<Settings, 'dataDir' | 'listen'> {
   // Load only these variables, because the others may be valid only together with the server's flags.
   const { SIDELOG_CONFIG, SIDELOG_DATA_DIR, SIDELOG_LISTEN } = process.env;
   try {
-    return loadSettings({}, { SIDELOG_CONFIG, SIDELOG_DATA_DIR, SIDELOG_LISTEN });
+    const variables = Object.entries({ SIDELOG_CONFIG, SIDELOG_DATA_DIR, SIDELOG_LISTEN });
+    return loadSettings({}, Object.fromEntries(variables.filter(([, value]) => value)));
   } catch (error) {
     if (!(error instanceof SettingError)) throw error;
     throw new CliError(`${error.message}; or name the server with --to`);

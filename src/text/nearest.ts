@@ -30,7 +30,7 @@ function plain(word: string): string {
 }
 
 /** Characters that are missing, too many, wrong, or swapped with their neighbour (Damerau, Levenshtein). */
-function slipsBetween(a: string, b: string): number {
+export function slipsBetween(a: string, b: string): number {
   let [before, last]: [number[], number[]] = [[], Array.from({ length: b.length + 1 }, (_, j) => j)];
   for (let i = 1; i <= a.length; i++) {
     const row = [i];

@@ -94,7 +94,7 @@ export function parseDurationOrMs(text: string, warn: Warn): number {
 }
 
 /** True for a number without a unit. 0 is excluded, because it means the same in every unit. */
-function isPlainNumber(text: string): boolean {
+export function isPlainNumber(text: string): boolean {
   return /^\d+(\.\d+)?$/.test(text.trim()) && Number(text) !== 0;
 }
 

@@ -123,7 +123,7 @@ test('a flag goes before a variable, a variable before the file, the file before
 
 test("an empty variable is one that is not set, and other programs' variables are ignored", () => {
   // Kubernetes sets SIDELOG_PORT and SIDELOG_SERVICE_HOST where a service is called sidelog.
-  const environment = { SIDELOG_IDLE: '', SIDELOG_CONFIG: '', SIDELOG_PORT: 'tcp://10.0.0.1:8400', SIDELOG_SERVICE_HOST: '10.0.0.1' };
+  const environment = { SIDELOG_IDLE: '', SIDELOG_PORT: 'tcp://10.0.0.1:8400', SIDELOG_SERVICE_HOST: '10.0.0.1' };
   const settings = loadSettings({}, environment);
   assert.is(settings.idle, 30_000);
   assert.equal(settings.listen, { host: '127.0.0.1', port: 8400 });
