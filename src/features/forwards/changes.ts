@@ -20,6 +20,8 @@ export class PositionChange {
   readonly #request: ChangeRequest;
   readonly #position: ForwardPosition;
   readonly #runner: Runner | undefined;
+  /** The runners of the log's configured forwards. */
+  readonly #siblings: () => (Runner | undefined)[];
   readonly #isConfigured: boolean;
 
   constructor(leaderService: ForwardService, replica: LogReplica, request: ChangeRequest) {
@@ -28,6 +30,10 @@ export class PositionChange {
     this.#request = request;
     this.#position = leaderService.positionOf(replica, forward);
     this.#runner = leaderService.runnerOf(replica, forward);
+    this.#siblings = () =>
+      leaderService
+        .forwardsOf(replica.name)
+        .map(({ settings }) => leaderService.runnerOf(replica, settings.name));
     this.#isConfigured = leaderService
       .forwardsOf(replica.name)
       .some(({ settings }) => settings.name === forward);
@@ -70,6 +76,8 @@ export class PositionChange {
         return row.position;
       case Change.FORGET:
         await this.#forget();
+        // A new forward may be held because of that position.
+        for (const runner of this.#siblings()) runner?.changed();
         return row.position;
       default:
         unreachable(change);

@@ -9,7 +9,7 @@ import type { LogReplica } from '../../replica/replica.ts';
 import { ignoreError, ProtocolError } from '../../wire/errors.ts';
 import { BacklogAges } from './status/ages.ts';
 import type { Engine } from './engine.ts';
-import { OrphanWarnings, warnOfRename } from './status/orphans.ts';
+import { OrphanWarnings } from './status/orphans.ts';
 import { ForwardPosition } from './position.ts';
 import type { Runner, RunnerPorts } from './runner.ts';
 import { leaderStatus, type QuotingStatus } from './status/status.ts';
@@ -73,10 +73,6 @@ export class ForwardService implements LeaderService<LogTask> {
     const forwards = this.#byLog.get(replica.name);
     if (forwards === undefined || this.#isFinishing) return null;
     if (this.#node.directory.activeVersion.current < FORWARDS.activeVersion) return null;
-    for (const { settings } of forwards) {
-      const isNew = !rowsOf(replica).some(({ name }) => name === settings.name);
-      if (isNew) warnOfRename(replica, settings.name, this.#orphansIn(replica));
-    }
     replica.pin();
     const { Runner } = this.#engine!;
     const runners = forwards.map((forward) => new Runner(forward, replica, this.#ports));

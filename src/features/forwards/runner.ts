@@ -32,6 +32,7 @@ import type { Idle, Sender, SenderParts } from './sender.ts';
 import type { ForwardSettings } from './settings.ts';
 import { SidelogSender } from './sidelog-target/sidelog-sender.ts';
 import { TargetWatch } from './sidelog-target/target-watch.ts';
+import { holdForRename } from './status/orphans.ts';
 import type { Forward } from './upstream.ts';
 import { UpstreamCheck } from './sidelog-target/upstream-check.ts';
 
@@ -213,6 +214,13 @@ export class Runner {
     this.#redriver?.wake();
   }
 
+  /** The positions in this log whose forwards this node's settings lack. */
+  get #orphans(): ForwardRow[] {
+    const configured = this.#ports.configured.filter(({ log }) => log === this.#replica.name);
+    const rows = this.#replica.state.modules.of(FORWARDS).list();
+    return rows.filter((row) => !configured.some(({ name }) => name === row.name));
+  }
+
   get #isCurrent(): boolean {
     return !this.#isStopped && this.#position.isLeading;
   }
@@ -270,6 +278,8 @@ export class Runner {
     } catch (error) {
       throw error instanceof ProtocolError ? new ForwardError('held', error.message) : error;
     }
+    const renameHold = holdForRename(row, this.#orphans, this.#replica.logStart);
+    if (renameHold !== null) throw new ForwardError('held', renameHold);
     if (this.#check === null) warnOfPossibleDoubles(this.#parts, row);
     this.#hasBegun = true;
     this.#wake();

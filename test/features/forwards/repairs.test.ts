@@ -70,15 +70,32 @@ test('records that went to another target are not said to have been unsent', asy
   assert.equal(await hub.values(), ['r0', 'r3']);
 });
 
-test('a renamed forward warns that it starts over, and the old position is named', async () => {
+async function renamed() {
   const { edge, hub } = await delivered(2);
+  const status = () => edge.status('new');
   await edge.crash([forwardTo(hub, { name: 'new' })]);
-  const [{ fields }] = warnings(edge, /starts over/);
-  assert.equal([fields.forward, fields.leftOver, fields.records], ['new', 'out', 2]);
+  await edge.produce(['r2']);
   await edge.advance(5000);
-  assert.is(warnings(edge, /not in the settings/).length, 1);
   await edge.crash();
-  assert.equal(warnings(edge, /starts over/), []);
+  await edge.advance(60_000);
+  assert.equal(await hub.values(), ['r0', 'r1']);
+  assert.is((await status()).state, 'held');
+  assert.match((await status()).lastError, /forward move new 2.*forward forget out/);
+  return { edge, hub };
+}
+
+test('a renamed forward is held until it is moved, and then repeats nothing', async () => {
+  const { edge, hub } = await renamed();
+  await edge.run(edge.forwards.move(ADMIN, 'new', 2));
+  await edge.advance(100);
+  assert.equal(await hub.values(), ['r0', 'r1', 'r2']);
+});
+
+test('a forward that replaces another sends the whole log once the other is forgotten', async () => {
+  const { edge, hub } = await renamed();
+  await edge.run(edge.forwards.forget(ADMIN, 'out'));
+  await edge.advance(100);
+  assert.equal(await hub.values(), ['r0', 'r1', 'r0', 'r1', 'r2']);
 });
 
 test('in a cluster, a leader that lacks the forward advises a transfer before forget', () => {

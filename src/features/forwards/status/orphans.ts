@@ -1,5 +1,4 @@
-// Logs warnings on a log's leader about orphaned positions, which are positions whose forward is not in the
-// leader's settings.
+// Handles orphaned positions on a log's leader, which are positions whose forward is not in the leader's settings.
 import type { ForwardRow } from '../../../replica/modules/forwards/forwards.ts';
 import type { LogReplica } from '../../../replica/replica.ts';
 import { remedyForOrphan } from './status.ts';
@@ -29,17 +28,22 @@ export class OrphanWarnings {
   }
 }
 
-/** A new forward on a log with an orphaned position is usually the old forward, renamed. */
-export function warnOfRename(replica: LogReplica, forward: string, orphans: readonly ForwardRow[]): void {
-  const { name: log, logStart, context } = replica;
-  for (const { name, position } of orphans) {
-    context.logEvent('warn', 'new forward starts over, beside the position of a former one', {
-      forward,
-      log,
-      leftOver: name,
-      records: Math.max(0, position - logStart),
-      effect: `if it is ${name} under a new name, the records that ${name} has sent arrive twice`,
-      remedy: `go back to the old name, or pass them with "sidelog forward move ${forward} ${position}"`,
-    });
-  }
+/**
+ * Returns why a new forward must wait, or null. A new forward beside an orphaned position is usually the old forward
+ * under a new name, and its target could not recognize the records that it already has.
+ */
+export function holdForRename(
+  row: ForwardRow,
+  orphans: readonly ForwardRow[],
+  logStart: number,
+): string | null {
+  const former = orphans.find(
+    ({ sent, position }) => sent > 0 && position > Math.max(row.position, logStart),
+  );
+  if (row.revision > 0 || former === undefined) return null;
+  const { name, position } = former;
+  return (
+    `the former forward ${name} has sent the records before offset ${position}. If ${row.name} is its new name, run ` +
+    `"sidelog forward move ${row.name} ${position}"; to send them again, run "sidelog forward forget ${name}"`
+  );
 }
