@@ -80,12 +80,13 @@ test('produce writes tombstones, and consume tells them from empty values', asyn
   assert.match(await refusal('produce table value --key a --tombstone'), /cannot be combined with VALUE/);
 });
 
-test('log alter warns about positions, and does not offer changes that the server refuses', async () => {
+test('log alter asks before positions receive copies, and does not offer changes that the server refuses', async () => {
   await client.logs.create('altered', { compressions: ['none'] });
   await write(client, 'altered', 'a=1');
   await client.positions.put('altered', 'reader', 1);
   assert.match(await refusal('log alter altered --compact --retain-time 1ms'), /latest value is kept.*--yes/);
-  const { code, stderr } = await sidelog('log alter altered --compact --retain-time 1h');
+  assert.match(await refusal('log alter altered --compact --retain-time 1h'), /"reader".*copies.*--yes/);
+  const { code, stderr } = await sidelog('log alter altered --compact --retain-time 1h --yes');
   assert.is(code, 0);
   assert.match(stderr, /^sidelog: warning: altered is now compacted: .*named position.*copies\n$/);
   for (const command of ['alter altered --drop-read', 'alter altered --retain-bytes 1B', 'trim altered 1']) {

@@ -4,7 +4,9 @@ import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
+import { refuseDropRead } from '../../src/cli/consume/pipe.ts';
 import { type Client, connect } from '../../src/client/client.ts';
+import { ErrorCode, ProtocolError } from '../../src/wire/errors.ts';
 import { run, serve } from '../support/in-process.ts';
 import { BUILT, endAll, freePort, type Server, temporaryFolder, until } from '../support/sidecar.ts';
 
@@ -93,11 +95,23 @@ test('--exec keeps the portions that succeeded, and repeats the one that failed'
   assert.is(readFileSync(file, 'utf8'), 'a\nb\nc\n');
 });
 
-test('a position into a pipe warns where read records are deleted', async () => {
+test('a position into a pipe is refused where read records are deleted', async () => {
   await logWith('buffer', ['a']);
-  assert.is((await sidelog(['consume', 'buffer', '--position', 'p'])).stderr, '');
+  const consume = (...more) => sidelog(['consume', 'buffer', '--position', 'p', ...more]);
+  assert.equal([(await consume()).stdout, (await consume()).stderr], ['a\n', '']);
   await sidelog(['log', 'buffer', 'buffer', '--drop-read', '--yes']);
-  assert.match((await sidelog(['consume', 'buffer', '--position', 'p'])).stderr, 'deletes what was read');
+  await sidelog(['produce', 'buffer', 'b']);
+  const { code, stdout, stderr } = await consume();
+  assert.equal([code, stdout], [1, '']);
+  assert.match(stderr, /deletes the records that were read.*--exec.*--accept-loss/);
+  assert.is((await consume('--accept-loss')).stdout, 'b\n');
+});
+
+test('a position into a pipe is refused if the check fails', async () => {
+  const settings = () =>
+    Promise.reject(new ProtocolError(ErrorCode.NO_LEADER, { message: 'the log has no leader' }));
+  const error = await refuseDropRead({ logs: { settings } }, 'buffer').catch((thrown) => thrown);
+  assert.match(error?.message ?? '', /^cannot check whether log "buffer".*no leader.*--accept-loss$/);
 });
 
 test.run();

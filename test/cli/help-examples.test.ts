@@ -149,13 +149,16 @@ test('every command of the manual that saves or passes on records uses JSON', ()
   for (const line of saving) assert.match(line, '--json');
 });
 
-test('--exec warns once if the default format splits a record or hides a tombstone', async () => {
-  const consume = async (options: string): Promise<string> =>
-    (await shell(`sidelog consume readings ${options} --exec 'cat > /dev/null'`)).stderr;
-  assert.match(await consume('--position a'), /^sidelog: warning: record 1 contains a newline.*--json.*\n$/);
+test('--exec stops before a record that the default format would split or hide', async () => {
+  const consume = (options: string) =>
+    shell(`sidelog consume readings ${options} --exec 'wc -l' && echo "exit 0" || echo "exit $?"`);
+  const split = await consume('--position a');
+  assert.match(split.stderr, /^sidelog: record 1 of log "readings" contains a newline.*--json.*\n$/);
+  assert.equal([split.stdout.trim(), await client.positions.get('readings', 'a')], ['1\nexit 1', 1]);
   await client.positions.put('readings', 'b', 3);
-  assert.match(await consume('--position b'), /^sidelog: warning: record 3 is a tombstone.*\n$/);
-  assert.is(await consume('--position c --format value'), '');
+  assert.match((await consume('--position b')).stderr, /^sidelog: record 3 .* is a tombstone.*\n$/);
+  assert.is(await client.positions.get('readings', 'b'), 3);
+  assert.match((await consume('--position c --format value')).stdout, 'exit 0');
 });
 
 test.run();

@@ -183,7 +183,12 @@ test('a tombstone without a key causes a warning on a compacted log', async () =
   );
   assert.is(code, 0);
   assert.match(stderr, /warning: line 2 has a null value and no key, so it deletes nothing/);
-  assert.match((await sidelog('produce strict --tombstone --key=')).stderr, /warning: --key is empty/);
+});
+
+test('a tombstone with an empty --key is refused', async () => {
+  const { code, stderr } = await sidelog('produce strict --tombstone --key=');
+  assert.is(code, 2);
+  assert.match(stderr, /needs a --key that is not empty/);
 });
 
 test('if the settings are refused, only a tombstone without a key causes a warning', async () => {

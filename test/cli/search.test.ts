@@ -62,11 +62,11 @@ test('13 digits are an offset in a log that has such offsets', () => {
   assert.is(meansUnixMs(1_800_000_000_000, 1_700_000_000_000), false);
 });
 
-test('--until reads Unix seconds as an offset, and warns', async () => {
+test('--until refuses Unix seconds, which it would read as an offset', async () => {
   const advice = 'if you meant Unix seconds, use --until 2023-11-14T22:13:20.000Z';
   const { code, stdout, stderr } = await consume('default --until 1700000000');
-  assert.equal([code, stdout], [0, 'old\nother\nnew\n']);
-  assert.match(stderr, `is read as an offset, which is beyond the end of log "default"; ${advice}`);
+  assert.equal([code, stdout], [2, '']);
+  assert.match(stderr, `would be an offset far beyond the end of log "default"; ${advice}`);
   assert.match((await consume('orders --until 1700000000')).stderr, advice);
 });
 

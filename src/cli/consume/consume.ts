@@ -1,9 +1,7 @@
 // `sidelog consume`: each value and a newline, byte for byte, or a JSON object per record. It stops at the
 // end that the log had at the start, unless it follows. --position continues where the last reader ended.
-import { fstatSync } from 'node:fs';
 import type { Client, LogRecord, ReadFrom, Subscription } from '../../client/client.ts';
 import { partitionsOf, watchPartitions } from '../../client/partitions.ts';
-import type { BufferPage } from '../../http/streams/stream-buffer.ts';
 import { describeHead } from '../../wire/partitions.ts';
 import { CliError, Exit } from '../command.ts';
 import type { Command, CommandInput, ExitCode, OptionValues } from '../command.ts';
@@ -12,13 +10,13 @@ import { findTableStart } from '../compaction/table-start.ts';
 import {
   choiceOption, CONNECTION_OPTIONS, connectOptions, numberOption, parsedOption, withClient,
 } from '../connection.ts';
-import { consumeInto, warningOfAmbiguousLines } from './exec.ts';
+import { consumeInto } from './exec.ts';
 import { checkKeyOptions, consumeKey, scanTopic } from './key.ts';
 import type { Interrupt } from '../interrupt.ts';
 import { jsonLine } from './large-json.ts';
 import { A_MOMENT, type Moment, parseMoment, resolveMoments } from './moment.ts';
 import { checkName, parseWhere } from '../operands.ts';
-import { fetchPage } from '../page.ts';
+import { refuseLossyPipe } from './pipe.ts';
 import { ReaderPosition } from './reader-position.ts';
 import { Readers } from './readers.ts';
 import { isReversed, Shortfall } from './shortfall.ts';
@@ -35,6 +33,7 @@ const CREDIT_SIZE = 4 * 1024 * 1024;
 const NEWLINE = Buffer.from('\n');
 const NO_VALUE = Buffer.alloc(0);
 const FORMATS = ['value', 'json'] as const;
+const FORMAT_OPTIONS = ['format', 'template', 'json'];
 
 export const consumeCommand: Command = {
   name: 'consume',
@@ -53,6 +52,7 @@ export const consumeCommand: Command = {
       type: 'string', hint: 'COMMAND',
       help: 'with --position: pipe the records to this shell command, and advance only if it exits with 0',
     },
+    'accept-loss': { type: 'boolean', help: 'with --position: print a drop-read log into a pipe, whose reader may lose records' },
     until: {
       type: 'string', hint: 'WHERE',
       help: 'stop before this offset or time (ISO, Unix milliseconds, or how long ago), or at the present end: end or now',
@@ -84,12 +84,14 @@ A new --position starts at the earliest record. It is stored every second and at
 crash may repeat a second of records. If two consumers use one name, one of them exits.
 
 To export or copy records, use --json. The default format omits keys and headers, prints a
-tombstone as an empty line, and prints a value that contains newlines as several lines.
+tombstone as an empty line, and prints a value that contains newlines as several lines. --exec
+stops at such a record, unless you name a format.
   sidelog consume readings --json > readings.ndjson
   sidelog produce restored --input json < readings.ndjson
 
-Whatever a pipe accepts counts as read, so records are lost if its reader fails. --exec skips
-none: it runs COMMAND once per chunk of about 1 MiB, and repeats a failed chunk next time, so
+Whatever a pipe accepts counts as read, even if its reader fails. --position therefore refuses a
+pipe if the log deletes what was read (drop-read), unless you give --accept-loss. --exec skips no
+record: it runs COMMAND once per chunk of about 1 MiB, and repeats a failed chunk next time, so
 COMMAND may get a record twice. A forward (sidelog serve --forward) copies without duplicates.
   sidelog consume readings --position shipper --json \\
     --exec 'sidelog produce readings --input json --to central:8400'`,
@@ -111,6 +113,8 @@ export interface ConsumePlan {
   readonly last: number | undefined;
   readonly position: string | undefined;
   readonly exec: string | undefined;
+  /** No format was given, so --exec stops at a record that is not exactly one line. */
+  readonly needsPlainLines: boolean;
   /** The read ends before this offset, and before the first record of this time (Unix ms). */
   readonly untilOffset: number;
   readonly untilMs: number;
@@ -135,6 +139,7 @@ function planOf({ values, operands }: CommandInput): AskedPlan {
   if (exec !== undefined && (position === undefined || exec.trim() === '')) {
     throw new CliError('--exec needs a command and --position NAME, which keeps how far it got', Exit.usage);
   }
+  if (values['accept-loss'] === true && position === undefined) throw new CliError('--accept-loss needs --position', Exit.usage);
   const from = parsedOption(values, 'from', parseFrom) ?? parsedOption(values, 'offset', parseFrom);
   return {
     log: operands[0]!,
@@ -142,6 +147,7 @@ function planOf({ values, operands }: CommandInput): AskedPlan {
     last: numberOption(values, 'last'),
     position,
     exec,
+    needsPlainLines: FORMAT_OPTIONS.every((name) => values[name] === undefined),
     since: parsedOption(values, 'since', parseMoment),
     until: parsedOption(values, 'until', parseUntil) ?? {},
     count: numberOption(values, 'count') ?? Number.POSITIVE_INFINITY,
@@ -151,7 +157,7 @@ function planOf({ values, operands }: CommandInput): AskedPlan {
 }
 
 function formatOf(values: OptionValues, isForPerson: boolean): ConsumePlan['format'] {
-  const given = ['format', 'template', 'json'].filter((name) => values[name] !== undefined);
+  const given = FORMAT_OPTIONS.filter((name) => values[name] !== undefined);
   if (given.length > 1) {
     const flags = given.map((name) => `--${name}`).join(' and ');
     throw new CliError(`${flags} do not go together: each says how records are printed`, Exit.usage);
@@ -173,7 +179,7 @@ function formatOf(values: OptionValues, isForPerson: boolean): ConsumePlan['form
   }
   if (isForPerson) return unmarked((record) => forTerminal(record.value ?? ''));
   const bare: ConsumePlan['format'] = (record) => record.value ?? NO_VALUE;
-  return unmarked(values['exec'] !== undefined && given.length === 0 ? warningOfAmbiguousLines(bare) : bare);
+  return unmarked(bare);
 }
 
 /** `withTableStart` resolves `table` once there is a connection. */
@@ -215,19 +221,6 @@ async function withBounds(client: Client, asked: AskedPlan, times: (number | und
   return bounded;
 }
 
-/** Where read records are deleted, what the reader of a pipe drops cannot be read again. */
-async function warnOfPipe(values: OptionValues, log: string): Promise<void> {
-  const stdout = fstatSync(1);
-  if (!stdout.isFIFO() && !stdout.isSocket()) return;
-  const path = `/v1/stream/${encodeURIComponent(log)}?buffer`;
-  const isBuffer = (page: BufferPage): boolean => page.dropRead !== undefined;
-  // A server that cannot tell is no reason not to read.
-  const page = await fetchPage(connectOptions(values), path, isBuffer).catch(() => null);
-  if (page?.dropRead !== true) return;
-  const risk = `log "${log}" deletes what was read, even if the reader of this pipe fails`;
-  process.stderr.write(`sidelog: warning: ${risk}; --exec COMMAND loses nothing\n`);
-}
-
 /** Throws CliError (usage) if `offset` is a number. */
 function refuseOffsetInTopic(option: 'from' | 'until', offset: unknown, topic: string, partitions: number): void {
   if (typeof offset !== 'number') return;
@@ -266,7 +259,8 @@ async function consumeAll(client: Client, given: AskedPlan, values: OptionValues
     refuseOffsetInTopic('until', until.offset, asked.log, logs.length);
   }
   const times = await resolveMoments(connectOptions(values), [asked.since, until.time]);
-  if (asked.position !== undefined && asked.exec === undefined) await warnOfPipe(values, logs[0]!);
+  const storesUnchecked = asked.position !== undefined && asked.exec === undefined;
+  if (storesUnchecked && values['accept-loss'] !== true) await refuseLossyPipe(client, logs);
   const readers = new Readers(asked.count, logs.length);
   const shortfall = new Shortfall(isTopic ? asked.log : null);
   const readLog = async (log: string, partition: number): Promise<void> => {

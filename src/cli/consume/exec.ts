@@ -39,7 +39,12 @@ export async function consumeInto(
       stopAt = records.findIndex(
         ({ offset, appendTime }, i) => i >= readers.left || offset >= end || appendTime >= plan.untilMs,
       );
-      const portion = stopAt < 0 ? records : records.slice(0, stopAt);
+      const wanted = stopAt < 0 ? records : records.slice(0, stopAt);
+      const ambiguousAt = plan.needsPlainLines ? wanted.findIndex(isAmbiguous) : -1;
+      if (ambiguousAt === 0) throw ambiguityError(wanted[0]!, plan.log);
+      // The records before an ambiguous one are delivered, and the next fetch begins with it.
+      if (ambiguousAt > 0) stopAt = -1;
+      const portion = ambiguousAt < 0 ? wanted : wanted.slice(0, ambiguousAt);
       if (portion.length === 0) return;
       next = portion.at(-1)!.offset + 1;
       prevTerm = portion.at(-1)!.term;
@@ -97,22 +102,18 @@ async function deliver(
   return true;
 }
 
-/** For the default format. The returned format warns at the first record that a reader of lines would misread. */
-export function warningOfAmbiguousLines(format: ConsumePlan['format']): ConsumePlan['format'] {
-  let hasWarned = false;
-  return (record) => {
-    const { offset, value } = record;
-    if (!hasWarned && (value === null || value.includes(NEWLINE))) {
-      hasWarned = true;
-      const problem =
-        value === null
-          ? 'is a tombstone, which the command of --exec gets as an empty line'
-          : 'contains a newline, so the command of --exec gets it as several lines';
-      const advice = '--json passes records unchanged, and --format value turns this warning off';
-      process.stderr.write(`sidelog: warning: record ${offset} ${problem}; ${advice}\n`);
-    }
-    return format(record);
-  };
+/** Whether a reader of the default format, which has one value per line, would misread the record. */
+function isAmbiguous({ value }: LogRecord): boolean {
+  return value === null || value.includes(NEWLINE);
+}
+
+function ambiguityError({ offset, value }: LogRecord, log: string): CliError {
+  const problem =
+    value === null
+      ? 'is a tombstone, which the command of --exec would get as an empty line'
+      : 'contains a newline, so the command of --exec would get it as several lines';
+  const advice = 'add --json to pass records unchanged, or --format value to pass such lines';
+  return new CliError(`record ${offset} of log "${log}" ${problem}; ${advice}`);
 }
 
 function inputOf(records: readonly LogRecord[], format: ConsumePlan['format']): Buffer {

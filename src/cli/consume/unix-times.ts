@@ -1,9 +1,12 @@
 // Tells Unix times from offsets in --from and --until, which accept both.
 import { type Client, ErrorCode, SidelogError } from '../../client/client.ts';
 import { meansUnixMs, unixTimeUnit } from '../../text/units.ts';
-import { CliError } from '../command.ts';
+import { CliError, Exit } from '../command.ts';
 import { explain } from '../connection.ts';
 import type { Moment } from './moment.ts';
+
+/** How far beyond the log's end an offset may be if it could also be a Unix time. */
+const OFFSETS_AHEAD_MAX = 100_000_000;
 
 export interface Until {
   readonly offset?: number | 'end';
@@ -11,17 +14,18 @@ export interface Until {
 }
 
 /**
- * Turns Unix milliseconds into a time, unless the log has offsets of that length. Unix seconds remain an offset, with
- * a warning, because many logs reach ten digits. `log` is null for a topic, which has no offsets of its own.
+ * Turns Unix milliseconds into a time, unless the log has offsets of that length. Throws CliError (usage) for Unix
+ * seconds, unless the log's end is near, because many logs reach ten digits. `log` is null for a topic, which has no
+ * offsets of its own.
  */
 export async function resolveUntil(client: Client, log: string | null, until: Until): Promise<Until> {
   const { offset } = until;
   if (typeof offset !== 'number' || unixTimeUnit(offset) === null) return until;
   const end = log === null ? 0 : (await client.fetch(log, { from: 'next', linearizable: true })).committedEnd;
   if (meansUnixMs(offset, end)) return { time: { atMs: offset } };
-  if (log !== null && offset > end) {
-    const problem = `--until ${offset} is read as an offset, which is beyond the end of log "${log}"`;
-    process.stderr.write(`sidelog: warning: ${problem}${timeAdvice('until', offset)}\n`);
+  if (log !== null && offset > end + OFFSETS_AHEAD_MAX) {
+    const problem = `--until ${offset} would be an offset far beyond the end of log "${log}"`;
+    throw new CliError(problem + timeAdvice('until', offset), Exit.usage);
   }
   return until;
 }

@@ -249,6 +249,17 @@ async function confirmAlteration(
   if (replication !== null) await confirm(values, replication);
   const dropped = await effectOnRecords(logs, (one) => effectOfDropRead(client, one, changes));
   if (dropped !== null && !(await client.logs.settings(log)).dropRead) await confirm(values, dropped);
+  const compacted = changes.compact === true ? await recordLogsOf(client, values, log) : [];
+  const copies = await effectOnRecords(compacted, (one) => effectOnReaders(client, one));
+  if (copies !== null) await confirm(values, copies);
+}
+
+/** Compaction appends old records again, so a reader that does not expect it processes them twice. */
+async function effectOnReaders(client: Client, log: string): Promise<string | null> {
+  const [first, ...others] = await client.positions.list(log);
+  if (first === undefined || (await isCompacted(client, log))) return null;
+  const readers = `position "${first.name}"${others.length === 0 ? '' : ` and ${counted(others.length, 'other')}`}`;
+  return `--compact is permanent, and ${readers} of log "${log}" will then receive copies of old records`;
 }
 
 /** For a partitioned topic, returns the effect on the first partition that has one, and counts the others. */

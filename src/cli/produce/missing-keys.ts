@@ -31,9 +31,6 @@ export class MissingKeys {
       else this.#hasKeylessValue = true;
       this.#lookup ??= this.#lookUp();
       this.#report();
-    } else if (value === null && key === '') {
-      // An unset shell variable is the usual cause.
-      this.#warn('--key is empty, so the tombstone deletes only the empty key');
     }
   }
 

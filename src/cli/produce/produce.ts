@@ -179,6 +179,10 @@ async function checkingKeys(
 function tombstoneOption(values: OptionValues, value: string | undefined): boolean {
   if (values['tombstone'] !== true) return false;
   if (values['key'] === undefined) throw new CliError('--tombstone needs the key to delete: add --key KEY', Exit.usage);
+  // An unset shell variable is the usual cause, and the key that was meant would keep its value.
+  if (values['key'] === '') {
+    throw new CliError('--tombstone needs a --key that is not empty; --input json can delete the empty key', Exit.usage);
+  }
   const other = value === undefined ? ['--input', '--resume'].find((flag) => values[flag.slice(2)] !== undefined) : 'VALUE';
   if (other === undefined) return true;
   const advice = 'for several keys, use --input json with lines such as {"key":"a","value":null}';
