@@ -100,6 +100,14 @@ class PooledSidecar implements Sidecar {
     return this.#current!.clientCount;
   }
 
+  get isConnected(): boolean {
+    return this.#current!.isConnected;
+  }
+
+  announceShutdown(): void {
+    this.#current!.announceShutdown();
+  }
+
   reload(): Promise<void> {
     return this.#current!.reload();
   }

@@ -315,6 +315,7 @@ export const AREAS = {
     ],
     tests: ['test/start/', 'test/files/', 'test/light/'],
     slow: [
+      'test/cli/linger',
       'test/cli/serve',
       'test/cli/serve-check',
       'test/cli/server-log',

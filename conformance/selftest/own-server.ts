@@ -94,7 +94,8 @@ export class OwnServer implements Hooks {
   async run(name: HookName, vars: HookVars): Promise<Record<string, unknown>> {
     switch (name) {
       case 'start': return this.start();
-      case 'stop': return this.end('SIGTERM');
+      // After SIGTERM, a server on loopback would first wait for the suite's connections.
+      case 'stop': return this.end('SIGINT');
       // The test build keeps what was not synced in its memory, so that there a kill is a loss of power.
       case 'kill': return this.end('SIGKILL');
       case 'powerloss': return this.end('SIGKILL');
@@ -199,7 +200,7 @@ export class OwnServer implements Hooks {
     throw new HarnessError(`the server did not become ready: ${readFileSync(this.path('err.log'), 'utf8').slice(-500)}`);
   }
 
-  private async end(signal: 'SIGTERM' | 'SIGKILL'): Promise<Record<string, unknown>> {
+  private async end(signal: 'SIGINT' | 'SIGKILL'): Promise<Record<string, unknown>> {
     const pid = this.pid ?? this.state().pid;
     if (isAlive(pid)) process.kill(pid, signal);
     const deadline = Date.now() + STOP_LIMIT_MS;

@@ -125,7 +125,7 @@ export async function serve(options: ServeOptions & Placement = {}): Promise<Ser
   const ready = JSON.parse(await started.waitFor(readyLine(started), 'become ready'));
   saveCacheAtExit();
   const { address } = ready;
-  const end = async (signal: NodeJS.Signals = 'SIGTERM'): Promise<number | null> =>
+  const end = async (signal: NodeJS.Signals = 'SIGINT'): Promise<number | null> =>
     signal === 'SIGTERM' || signal === 'SIGINT' ? started.stop(signal) : refuse(signal);
   const server = {
     ready,
@@ -156,4 +156,4 @@ function refuse(what: string): never {
   throw new Error(`${what} needs a real process: start this server with the option ownProcess`);
 }
 
-beforeEndAll(() => Promise.all([...running].map((started) => started.stop('SIGTERM'))));
+beforeEndAll(() => Promise.all([...running].map((started) => started.stop('SIGINT'))));

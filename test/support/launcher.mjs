@@ -76,7 +76,8 @@ export async function whenReady(child, timeoutMs = READY_TIMEOUT_MS) {
   }).finally(() => cancelTimeout());
   const ready = JSON.parse(line);
   const { address } = ready;
-  const end = (signal = 'SIGTERM') => {
+  // After SIGTERM, a server on loopback would wait for the test's own connections.
+  const end = (signal = 'SIGINT') => {
     child.kill(signal);
     return exitOf(child);
   };

@@ -132,7 +132,7 @@ export interface Server {
   readonly ready: Record<string, unknown>;
   /** All of stdout and stderr so far. */
   readonly output: { stdout: string; stderr: string };
-  /** Sends a signal and resolves with the exit code (null: ended by the signal). */
+  /** Sends a signal, by default SIGINT, which does not wait for connected clients. Resolves with the exit code (null: ended by the signal). */
   end(signal?: NodeJS.Signals): Promise<number | null>;
 }
 

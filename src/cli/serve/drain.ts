@@ -3,6 +3,8 @@ import { setTimeout as delay } from 'node:timers/promises';
 import type { Sidecar } from '../../sidecar.ts';
 
 const LOOK_MS = 50;
+/** The time that forwards get for the last records of the local clients, if those arrive near or after the deadline. */
+const LAST_DRAIN_MS = 500;
 
 /**
  * True if any forward has unsent records. This includes a forward that cannot be set up, which has no
@@ -23,10 +25,21 @@ export async function drain(sidecar: Sidecar, timeMs: number, isLeft = hasUnsent
   while (!sidecar.isStandby && isLeft(sidecar) && performance.now() < untilMs) await delay(LOOK_MS);
 }
 
-/** Kafka's consumers are paused only after the forwards have caught up, which can take much longer than a commit. */
-export async function drainServer(sidecar: Sidecar, timeMs: number): Promise<void> {
+/** Drains for up to `timeMs`. If the server lingers for its local clients, their last records are drained afterwards. */
+export async function drainServer(
+  sidecar: Sidecar,
+  timeMs: number,
+  lingering: Promise<void> | null,
+): Promise<void> {
   const untilMs = performance.now() + timeMs;
-  await drain(sidecar, timeMs);
+  await Promise.all([drainUntil(sidecar, untilMs), lingering]);
+  if (lingering === null) return;
+  await drainUntil(sidecar, Math.max(untilMs, performance.now() + Math.min(timeMs, LAST_DRAIN_MS)));
+}
+
+/** Kafka's consumers are paused only after the forwards have caught up, which can take much longer than a commit. */
+async function drainUntil(sidecar: Sidecar, untilMs: number): Promise<void> {
+  await drain(sidecar, untilMs - performance.now());
   const deliveries = sidecar.kafkaDeliveries;
   if (!deliveries) return;
   deliveries.isPaused = true;

@@ -26,7 +26,7 @@ import type { Command, CommandInput, ExitCode, OptionSpec, OptionSpecs, OptionVa
 import { drainServer } from './drain.ts';
 import { endAtOnce, leaveSignals } from '../interrupt.ts';
 import { stopWell, watchForEnd } from './life.ts';
-import { didYouMean } from '../../text/nearest.ts';
+import { linger, shouldLinger } from './linger.ts';
 import { debugToggle, type EarlyExit, superviseStartup } from './startup.ts';
 import { printJson, waitForReadersAtMost } from '../output/stdout.ts';
 
@@ -67,7 +67,8 @@ export const serveCommand: Command = {
     ...SERVER_OPTIONS,
   },
   details: `Precedence: flags, then SIDELOG_* (--data-dir is ${environmentName('dataDir')}), then --config, then defaults.
-SIGTERM finishes open requests and exits 0; a second one exits at once.
+SIGTERM finishes open requests and exits 0; a second one exits at once. A server that listens only on
+loopback first serves its connected clients for up to 5 s more. SIGINT skips that wait.
 SIGHUP reloads certificates, tokens and policy.
 SIGUSR2 turns log level debug on, and off again.
 --check writes nothing and opens no socket, so it cannot detect a port in use or a rejected credential.`,
@@ -112,8 +113,7 @@ function configure(values: OptionValues): Omit<Begun, 'sidecar'> {
   const logger = createLogger(logOutput(), format, settings.logLevel);
   for (const reason of doubts) logger.log('warn', 'check this setting', { reason });
   for (const variable of unknownVariables(process.env)) {
-    const advice = didYouMean(variable, SETTINGS.map(({ key }) => environmentName(key))) || '; see sidelog serve --help';
-    logger.log('warn', 'unknown environment variable', { variable, effect: `none${advice}` });
+    logger.log('warn', 'unknown environment variable', { variable, effect: 'none; see sidelog serve --help' });
   }
   return { settings, logger };
 }
@@ -168,7 +168,8 @@ function run(sidecar: Sidecar, settings: Settings, logger: Logger): Promise<Exit
       stoppingSinceMs = performance.now();
       logger.log('info', 'stopping', why);
       const drainMs = settings.drain ?? (sidecar.isPooled ? settings.shutdownGrace : null);
-      const drained = drainMs === null ? Promise.resolve() : drainServer(sidecar, drainMs);
+      const lingering = why['signal'] === 'SIGTERM' && shouldLinger(sidecar, settings) ? linger(sidecar, logger) : null;
+      const drained = Promise.resolve(drainMs === null ? lingering : drainServer(sidecar, drainMs, lingering));
       drained.then(() => stopWell(sidecar, logger)).then(() => resolve(sidecar.bucket?.isComplete === false ? Exit.failed : Exit.ok), reject);
     };
     const onSignal = (signal: 'SIGHUP' | 'SIGINT' | 'SIGTERM'): void => {

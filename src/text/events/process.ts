@@ -6,6 +6,9 @@ const MORE_FILES = 'raise the open-file limit (ulimit -n, LimitNOFILE)';
 export const PROCESS_EVENTS: EventTable = {
   started: { message: 'The server has started.' },
   stopping: { message: 'The server is shutting down.' },
+  'waiting for local clients': {
+    message: 'After SIGTERM, a server on loopback serves its connected clients for up to five more seconds.',
+  },
   stopped: { message: 'The server has shut down.' },
   'process stood still': { message: 'The event loop was blocked.' },
   'log level changed': { message: "The server's log level changed." },
@@ -35,7 +38,7 @@ export const PROCESS_EVENTS: EventTable = {
     remedy: 'correct it before the next startup',
   },
   'unknown environment variable': {
-    message: 'A SIDELOG_ variable matches no setting.',
+    message: 'A SIDELOG_ variable resembles no setting.',
     remedy: 'correct or unset it',
   },
   'small thread pool': {

@@ -83,6 +83,10 @@ class StandbySidecar implements Sidecar {
     return this.isStandby ? 0 : this.#current!.clientCount;
   }
 
+  get isConnected(): boolean {
+    return !this.isStandby && this.#current!.isConnected;
+  }
+
   get hasLinkReaders(): boolean {
     return this.#state.links?.hasReaders === true;
   }
@@ -127,6 +131,10 @@ class StandbySidecar implements Sidecar {
     void this.#bucket!.lost.then(() => {
       if (!this.#state.isStopping) this.#starting = this.#restart();
     });
+  }
+
+  announceShutdown(): void {
+    this.#current!.announceShutdown();
   }
 
   async stop(): Promise<boolean> {
