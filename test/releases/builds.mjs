@@ -19,6 +19,7 @@ export const RELEASES = [
   { version: '0.7.0', commit: '42bd4e4f', isSingleNode: false, activeVersion: 6 },
   { version: '0.8.0', commit: 'fc78a6b6', isSingleNode: false, activeVersion: 7 },
   { version: '0.9.0', commit: '01b3d0e1', isSingleNode: false, activeVersion: 8 },
+  { version: '0.10.0', commit: '80e7994d', isSingleNode: false, activeVersion: 9 },
 ];
 
 export const NO_HISTORY = 'the releases are built from the git history, which this checkout lacks';
