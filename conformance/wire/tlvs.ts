@@ -10,6 +10,7 @@ export const PARTITIONS = 3;
 export const IN_REQUESTS: readonly AddedTlv[] = [
   ['FETCH_KEY', 3, 'max_wait_ms', 'follow-key'],
   ['PUT_POSITION', 3, 'prev_term', 'prev-term'],
+  ['DESCRIBE_BUDGET', 3, 'with_replication', null],
   ['CREATE_GROUP', 16, 'backlog', 'jobs'],
   ['CLAIM', 16, 'worker_name', 'jobs'],
   ['EXTEND', 16, 'worker_name', 'jobs'],
@@ -38,6 +39,7 @@ export const IN_RESPONSES: readonly AddedTlv[] = [
   ['JOB_STATUS', 17, 'snooze_reason', 'attempts'],
   ['DESCRIBE_BUDGET', 1, 'compacted', 'compaction'],
   ['DESCRIBE_BUDGET', 2, 'mirror_loading', null],
+  ['DESCRIBE_BUDGET', 3, 'requested_replication', null],
   ['FETCH_KEY', 3, 'first_is_copy', 'compaction'],
   ['DESCRIBE_COMPACTION', 1, 'table_start', 'table-start'],
   ['DESCRIBE_COMPACTION', 2, 'keyless_retained', 'table-start'],

@@ -1,5 +1,5 @@
 // A log's budget and drop-read setting (docs/protocol/budget.md).
-import { type BudgetDescription, DropRead } from '../wire/budget.ts';
+import { type BudgetDescription, type DescribeBudgetRequest, DropRead } from '../wire/budget.ts';
 import { ErrorCode, nullIf } from '../wire/errors.ts';
 import { NONE } from '../wire/limits.ts';
 import { DESCRIBE_BUDGET, SET_BUDGET } from '../wire/operations/budget.ts';
@@ -21,9 +21,9 @@ export async function setBudget(context: ClientContext, log: string, settings: L
 export function describeBudget(
   context: ClientContext,
   log: string,
-  logUid?: Buffer,
+  options: Omit<DescribeBudgetRequest, 'log'> = {},
 ): Promise<BudgetDescription> {
-  return invoke(context, DESCRIBE_BUDGET, { log, logUid });
+  return invoke(context, DESCRIBE_BUDGET, { log, ...options });
 }
 
 /** Rejects with UNSUPPORTED_FEATURE if the server lacks the budget ops. The log need not exist. */

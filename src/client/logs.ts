@@ -91,14 +91,18 @@ export class LogAdmin {
     }
   }
 
-  /** Returns every setting, including those that `describe` lacks. The log must have a leader. */
+  /**
+   * Returns every setting, including those that `describe` lacks. The log must have a leader. `replication` is 0 if the
+   * log has the default, so passing the result to `ensure` changes nothing. `describe` has the number in force.
+   */
   async settings(log: string): Promise<CurrentLogSettings> {
     const { logUid, durability, intervalMs, replication, retainBytes, retainMs, segmentBytes, compressions } = await this.describe(log);
-    const { budgetBytes, dropRead, keyIndex, compact, idempotencyWindowMs } = await describeBudget(this.#context, log, parseUid(logUid));
+    const { budgetBytes, dropRead, keyIndex, compact, idempotencyWindowMs, requestedReplication } =
+      await describeBudget(this.#context, log, { logUid: parseUid(logUid), withReplication: true });
     return {
       durability,
       intervalMs,
-      replication: replication as CurrentLogSettings['replication'],
+      replication: (requestedReplication ?? replication) as CurrentLogSettings['replication'],
       retainBytes,
       retainMs,
       segmentBytes,

@@ -1,6 +1,11 @@
 // SET_BUDGET and DESCRIBE_BUDGET. The receiving node translates them into the private ops of the HTTP API,
 // so they also work when the log's leader runs a release that lacks the public ops.
-import { type BudgetDescription, DropRead, type SetBudgetRequest } from '../wire/budget.ts';
+import {
+  type BudgetDescription,
+  type DescribeBudgetRequest,
+  DropRead,
+  type SetBudgetRequest,
+} from '../wire/budget.ts';
 import { ErrorCode, ProtocolError } from '../wire/errors.ts';
 import { FEATURE } from '../wire/features.ts';
 import { KEY_WINDOW_MS_DEFAULT } from '../wire/idempotency.ts';
@@ -11,7 +16,7 @@ import { Op } from '../wire/ops.ts';
 import { alterBufferRequest, describeStreamRequest, describeStreamResponse } from '../wire/streams/stream.ts';
 import { type Client, Errand } from './client.ts';
 import { LogRequest } from './request.ts';
-import type { Handlers } from './service.ts';
+import type { Handlers, NodeService } from './service.ts';
 
 export const BUDGET_HANDLERS: Handlers = {
   ...translated(SET_BUDGET, setBudget),
@@ -20,7 +25,7 @@ export const BUDGET_HANDLERS: Handlers = {
 
 function translated<Fields extends LogFields, Response>(
   operation: LogOperation<Fields, Response>,
-  work: (errand: Errand, fields: Fields, client: Client) => Promise<Response>,
+  work: (errand: Errand, fields: Fields, client: Client, service: NodeService) => Promise<Response>,
 ): Handlers {
   const handle: Handlers[Op] = (service, client, id, payload) => {
     const request = new LogRequest({ service, client, id, payload }, operation);
@@ -29,7 +34,7 @@ function translated<Fields extends LogFields, Response>(
       operation.op === Op.SET_BUDGET ? request.findLog() !== null : request.allow(request.fields.log);
     if (!mayRun) return;
     const errand = new Errand(service, client.session.identity);
-    request.respond(work(errand, request.fields, client).finally(() => errand.end()));
+    request.respond(work(errand, request.fields, client, service).finally(() => errand.end()));
   };
   return { [operation.op]: handle };
 }
@@ -44,11 +49,18 @@ async function setBudget(errand: Errand, fields: SetBudgetRequest): Promise<obje
 
 async function describeForClient(
   errand: Errand,
-  fields: LogFields,
+  fields: DescribeBudgetRequest,
   { session }: Client,
+  { parts: { directory } }: NodeService,
 ): Promise<BudgetDescription> {
   const description = await describeBudget(errand, fields);
-  return session.lacksFeature?.(FEATURE.compaction) ? { ...description, compact: undefined } : description;
+  const compact = session.lacksFeature?.(FEATURE.compaction) ? undefined : description.compact;
+  if (fields.withReplication !== true) return { ...description, compact };
+  return {
+    ...description,
+    compact,
+    requestedReplication: directory.find(fields.log)?.log.settings.replication,
+  };
 }
 
 async function describeBudget(errand: Errand, { log, logUid }: LogFields): Promise<BudgetDescription> {

@@ -34,7 +34,11 @@ export const setBudgetRequest = layout(
 );
 export type SetBudgetRequest = Values<typeof setBudgetRequest>;
 
-export const describeBudgetRequest = layout({ log: name }, { logUid: logUidTlv });
+export const describeBudgetRequest = layout(
+  { log: name },
+  { logUid: logUidTlv, withReplication: marker(3, false) },
+);
+export type DescribeBudgetRequest = Values<typeof describeBudgetRequest>;
 
 /** The response also has the other settings that DESCRIBE_LOG lacks. */
 export const describeBudgetResponse = answer(
@@ -50,6 +54,8 @@ export const describeBudgetResponse = answer(
     compact: marker(1, false),
     /** Only a mirror has it. It is true before the mirror's first contact, and while it loads a table. */
     mirrorLoading: tlv(2, false, bool),
+    /** With `withReplication`: the replication that was asked for, or 0 if the log has the default. */
+    requestedReplication: tlv(3, false, u8),
   },
 );
 export type BudgetDescription = Values<typeof describeBudgetResponse>;

@@ -28,6 +28,8 @@ const ADDED_TYPES: Readonly<Record<string, Pick<JsonField, 'type' | 'of'>>> = {
   kafka_groups: { type: 'KafkaGroups' },
   compacted: { type: 'empty' },
   mirror_loading: { type: 'u8' },
+  with_replication: { type: 'empty' },
+  requested_replication: { type: 'u8' },
   first_is_copy: { type: 'empty' },
   table_start: { type: 'u64' },
   keyless_retained: { type: 'u64' },

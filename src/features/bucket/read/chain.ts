@@ -293,7 +293,7 @@ function recoveredDescriptor(uid: string, createdMs: number): LogDescriptor {
     name: recoveredName(uid),
     createdMs,
     replicaId: FIRST_REPLICA,
-    settings: { ...DEFAULT_SETTINGS, replication: 1, segmentBytes: RECOVERED_SEGMENT_BYTES },
+    settings: { ...DEFAULT_SETTINGS, segmentBytes: RECOVERED_SEGMENT_BYTES },
   };
 }
 
