@@ -207,6 +207,7 @@ export const AREAS = {
       'test/cluster/active-version',
       'test/cluster/calm',
       'test/cluster/corrupt-metadata',
+      'test/cluster/default-replication',
       'test/cluster/expiry',
       'test/cluster/founding',
       'test/cluster/full-node',
@@ -870,6 +871,7 @@ export const AREAS = {
     slow: [
       'test/releases/connections',
       'test/releases/data',
+      'test/releases/five-replicas',
       'test/releases/jobs',
       'test/releases/surface',
       'test/releases/time-file',

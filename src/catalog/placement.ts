@@ -4,7 +4,7 @@ import type { LogSettings } from '../replica/settings.ts';
 import { Durability } from '../wire/ops.ts';
 import type { Catalog } from './catalog.ts';
 import type { Command, MemberWish } from './commands.ts';
-import { takesReplicas } from './types.ts';
+import { FIVE_REPLICAS_VERSION, takesReplicas } from './types.ts';
 import type { CatalogNode, Id, NodeFacts } from './types.ts';
 
 /** What the catalog's leader knows of a node now. */
@@ -23,12 +23,20 @@ export type Health = ReadonlyMap<Id, NodeHealth>;
 const FREE_BYTES_MIN = 1024 * 1024 * 1024;
 
 const COPIES_DEFAULT = 3;
+/** From this many servers on, the default is this many replicas, so that a log survives the loss of any two. */
+const COPIES_DEFAULT_MANY = 5;
 
-/** How many replicas were asked for, however many servers there are. */
-export function copiesAsked({ durability, replication }: LogSettings): number {
+/** The default number of replicas at an active version. It can exceed the number of servers. */
+export function copiesByDefault(activeVersion: number, servers: number): number {
+  const hasMany = activeVersion >= FIVE_REPLICAS_VERSION && servers >= COPIES_DEFAULT_MANY;
+  return hasMany ? COPIES_DEFAULT_MANY : COPIES_DEFAULT;
+}
+
+/** How many replicas were asked for. It can exceed the number of servers. */
+export function copiesAsked(catalog: Catalog, { durability, replication }: LogSettings): number {
   // Without fsync a power cut may take acked entries from a voter, so such a log has one copy by choice.
   if (durability !== Durability.FSYNC) return 1;
-  return replication === 0 ? COPIES_DEFAULT : replication;
+  return replication === 0 ? copiesByDefault(catalog.activeVersion, serversOf(catalog).length) : replication;
 }
 
 /** The largest odd number up to `copies`: with an even number of voters, one more could fail and no more be missed. */
@@ -39,7 +47,7 @@ export function votersOfCopies(copies: number): number {
 /** The number that LOG shows as `replication`: of a log with the default the one that holds now. */
 export function replicationShown(catalog: Catalog, settings: LogSettings): number {
   if (settings.replication !== 0) return settings.replication;
-  return votersOfCopies(Math.min(copiesAsked(settings), serversOf(catalog).length));
+  return votersOfCopies(Math.min(copiesAsked(catalog, settings), serversOf(catalog).length));
 }
 
 export function serversOf(catalog: Catalog): CatalogNode[] {
@@ -121,11 +129,14 @@ function turnsOf(catalog: Catalog, health: Health, { series, partition }: LogSet
 
 /** The members of a new log; empty when no server is alive. Voters found it together, a learner is caught up afterwards. */
 export function placeLog(catalog: Catalog, health: Health, settings: LogSettings): MemberWish[] {
-  const copies = copiesAsked(settings);
+  const copies = copiesAsked(catalog, settings);
   // With a full server the log is refused. Without it, it would have fewer copies than its maker expects.
   const picked = bestServers(catalog, health, countReplicas(catalog), copies, [], turnsOf(catalog, health, settings));
-  // Two living voters and a dead one keep each record twice. With the living alone, one would vote.
-  if (picked.length === 2 && copies > 2) picked.push(...serversOf(catalog).map(({ nodeId }) => nodeId).filter((id) => !picked.includes(id)).slice(0, 1));
+  // Dead servers vote too, as long as the living ones are a majority. Two living voters and a dead one keep each record
+  // twice, and four and a dead one keep it three times. With the living alone, there would be one copy fewer.
+  const dead = serversOf(catalog).map(({ nodeId }) => nodeId).filter((id) => !picked.includes(id));
+  const votersMax = votersOfCopies(Math.min(copies, picked.length + dead.length, 2 * picked.length - 1));
+  if (picked.length > 0) picked.push(...dead.slice(0, Math.max(0, votersMax - picked.length)));
   const voters = votersOfCopies(picked.length);
   return picked.map((nodeId, i) => ({ nodeId, votes: i < voters, replicaId: 0 }));
 }

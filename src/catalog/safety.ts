@@ -35,7 +35,7 @@ export function shortfalls(
     if (log.phase !== 'live') return [];
     const judged = judgeLog(catalog, sight, log);
     const hosts = servers.filter((node) => memberOn(log, node.nodeId) !== null || !isFull(node, loads));
-    const wanted = log === catalog.own ? ownVotersWished(hosts.length) : copiesAsked(log.settings);
+    const wanted = log === catalog.own ? ownVotersWished(hosts.length) : copiesAsked(catalog, log.settings);
     // A replica is never moved off a full disk, so it is not waited for. The caller's own replica is waited
     // for even then, because the caller is meant to replace another node.
     const stuck = judged.replicas.filter(({ nodeId, disk, isCurrent }) => {

@@ -87,6 +87,8 @@ export interface LogStatus {
   /** Whole replicas: they vote, are current and have no fault. */
   readonly copies: number;
   readonly copiesWished: number;
+  /** Its number of replicas follows the cluster's size. */
+  readonly hasDefaultReplication?: true;
   /** Would its leader take a record now? A used-up budget or a closed stream does not count. */
   readonly isServed: boolean;
   /** It is listed only because its end is uncertain. */
@@ -143,6 +145,7 @@ function logStatus(catalog: Catalog, sight: StatusSight, log: CatalogLog): LogSt
     replicas: replicas.map(({ nodeId: _nodeId, found: _found, disk: _disk, end: _end, ...shown }) => shown),
     copies,
     copiesWished,
+    ...(log.settings.replication === 0 && log !== catalog.own && { hasDefaultReplication: true }),
     isServed: log.phase === 'live' && !stopsWrites,
     isDeleted: log.phase === 'deleted',
     problem,

@@ -118,7 +118,9 @@ export interface CatalogLog {
 }
 
 /** What this build understands at most, and what a new cluster begins with. */
-export const ACTIVE_VERSION_MAX = 9;
+export const ACTIVE_VERSION_MAX = 10;
+/** From this version on, a log has five replicas by default if there are five servers. Release 0.10 would delete two. */
+export const FIVE_REPLICAS_VERSION = 10;
 
 /** The name of the catalog's own log. No client can use it, because names that begin with `$` are the server's. */
 export const CLUSTER_LOG = '$cluster';

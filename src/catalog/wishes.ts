@@ -67,10 +67,10 @@ function restAtOne({ members, configured }: CatalogLog): MemberWish[] | null {
 
 /** More copies, where fewer are there than were asked for; and more votes, as soon as there are copies for them. */
 function grow({ catalog, health, loads }: Sight, log: CatalogLog): readonly MemberWish[] | null {
-  const missing = copiesAsked(log.settings) - log.members.length;
+  const missing = copiesAsked(catalog, log.settings) - log.members.length;
   const picked = missing <= 0 ? [] : pickServers(catalog, health, loads, missing, log.members.map(({ nodeId }) => nodeId));
   const members: MemberWish[] = [...log.members, ...picked.map((nodeId) => ({ nodeId, votes: false, replicaId: 0 }))];
-  const votersMax = votersOfCopies(Math.min(members.length, copiesAsked(log.settings)));
+  const votersMax = votersOfCopies(Math.min(members.length, copiesAsked(catalog, log.settings)));
   const voting = withVotes(members, votersMax, ({ nodeId }) => isAlive(health, nodeId) && takesReplicas(catalog.nodes.get(nodeId)));
   return picked.length > 0 || voting !== members ? voting : null;
 }
@@ -83,13 +83,14 @@ function withVotes(members: readonly MemberWish[], count: number, mayVote: (memb
   return members.map((member) => (chosen.includes(member) ? { ...member, votes: true } : member));
 }
 
-/** Fewer copies, only because that was asked for. */
-function shrink({ health, loads }: Sight, log: CatalogLog): readonly MemberWish[] | null {
-  const copies = copiesAsked(log.settings);
+/** Fewer copies, because that was asked for, or because too few servers remain for a default of five. */
+function shrink({ catalog, health, loads }: Sight, log: CatalogLog): readonly MemberWish[] | null {
+  const copies = copiesAsked(catalog, log.settings);
   if (log.members.length <= copies) return null;
-  // The lowest stay: the living, then those with room, then voters, then those on the emptiest servers.
+  // The lowest stay: the living, then those that are not leaving, then those with room, then voters, then those on the emptiest servers.
   const rank = ({ nodeId, votes }: Member): number => {
-    const state = !isAlive(health, nodeId) ? 4e9 : health.get(nodeId)?.freeBytes === 0 ? 2e9 : 0;
+    const isLeaving = !takesReplicas(catalog.nodes.get(nodeId));
+    const state = !isAlive(health, nodeId) ? 6e9 : isLeaving ? 4e9 : health.get(nodeId)?.freeBytes === 0 ? 2e9 : 0;
     return state + (votes ? 0 : 1e9) + (loads.get(nodeId) ?? 0);
   };
   const kept = [...log.members].sort((a, b) => rank(a) - rank(b)).slice(0, copies);

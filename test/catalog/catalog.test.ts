@@ -6,7 +6,7 @@ import { Catalog } from '../../src/catalog/catalog.ts';
 import { ACTIVE_VERSION_MAX } from '../../src/catalog/types.ts';
 import { encodeCommand } from '../../src/catalog/commands.ts';
 import type { Command, Outcome } from '../../src/catalog/commands.ts';
-import { joinCommand, replicationShown } from '../../src/catalog/placement.ts';
+import { joinCommand, placeLog, replicationShown } from '../../src/catalog/placement.ts';
 import type { CatalogLog, NodeFacts } from '../../src/catalog/types.ts';
 import { ControlType, StateError } from '../../src/replica/control.ts';
 import { MODULES } from '../../src/replica/modules/states.ts';
@@ -187,6 +187,25 @@ test('the default means three copies as soon as there are three servers', () => 
   assert.is(replicationShown(new Some(3).catalog, settings({ durability: 3 })), 1);
 });
 
+test('from active version 10, the default means five copies as soon as there are five servers', () => {
+  const shown = (activeVersion: number) => [4, 5, 6].map((nodes) => {
+    const { catalog } = new Some(nodes);
+    catalog.activeVersion = activeVersion;
+    return replicationShown(catalog, settings());
+  });
+  assert.equal([shown(9), shown(10)], [[3, 3, 3], [3, 5, 5]]);
+});
+
+test('a log that is created while servers are down has five voters, if three of them live', () => {
+  const { catalog } = new Some(5);
+  catalog.activeVersion = 10;
+  const votersWith = (living: number): number => {
+    const health = new Map([1, 2, 3, 4, 5].map((n) => [id(n), { isAlive: n <= living, freeBytes: 1 }]));
+    return placeLog(catalog, health, settings()).filter(({ votes }) => votes).length;
+  };
+  assert.equal([0, 1, 2, 3, 4, 5].map(votersWith), [0, 1, 3, 5, 5, 5]);
+});
+
 test('the logs that a node had before are entered once, in parts', () => {
   const some = new Some(0);
   some.catalog = new Catalog();
@@ -259,6 +278,7 @@ test('a new type of control entry needs a new active version: an older follower 
     7: [0, 1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 32],
     8: [0, 1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 32],
     9: [0, 1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 32],
+    10: [0, 1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 32],
   };
   assert.equal(Object.values(ControlType), typesOfVersion[ACTIVE_VERSION_MAX]);
   const modules = MODULES.map(({ id, activeVersion }) => `${id} from version ${activeVersion}`);

@@ -8,6 +8,7 @@ import * as assert from 'uvu/assert';
 import { canRestore } from '../../src/catalog/log-rules.ts';
 import { holdersOf, isChanging } from '../../src/catalog/members.ts';
 import { copiesAsked, serversOf } from '../../src/catalog/placement.ts';
+import { ACTIVE_VERSION_MAX } from '../../src/catalog/types.ts';
 import { Prng } from '../support/prng.ts';
 import { statusNow } from './support/script.ts';
 import type { SomeNode } from './support/node.ts';
@@ -28,6 +29,8 @@ class RandomWorld {
     this.prng = new Prng(seed);
     this.luck = { chance: this.prng.pick([1, 0.9, 0.5]) };
     this.world = new World({ happens: () => this.luck.chance === 1 || this.prng.chance(this.luck.chance), restarts: () => this.prng.chance(0.01) });
+    // Half of the worlds give a log five replicas once there are five servers.
+    this.world.activeVersionMax = seed % 2 === 0 ? ACTIVE_VERSION_MAX : 1;
     this.world.start('n1');
   }
 
@@ -131,7 +134,7 @@ class RandomWorld {
       if (log.phase === 'deleted' || log.phase === 'gone') continue;
       assert.is(log.phase, 'live', `${log.name} ended as ${log.phase}`);
       assert.not.ok(isChanging(log), `${log.name} never got the voters that are wished`);
-      if (log.uid !== catalog.logUid) assert.is(log.members.length, Math.min(copiesAsked(log.settings), serversOf(catalog).length), `copies of ${log.name}`);
+      if (log.uid !== catalog.logUid) assert.is(log.members.length, Math.min(copiesAsked(catalog, log.settings), serversOf(catalog).length), `copies of ${log.name}`);
     }
     for (const { name, problem } of statusNow(this.world)) assert.ok(problem === '' || !problem.includes('majority'), `${name}: ${problem}`);
     for (const { name, nodeId, standing } of catalog.nodes.values()) {

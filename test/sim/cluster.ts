@@ -102,7 +102,7 @@ export class Cluster {
     const { core } = leader.replica.group;
     if (!core.configCommitted) return 'its configuration is not committed';
     const servers = serversOf(catalog).length;
-    const copies = log.name === CLUSTER_LOG ? servers : Math.min(copiesAsked(log.settings), servers);
+    const copies = log.name === CLUSTER_LOG ? servers : Math.min(copiesAsked(catalog, log.settings), servers);
     if (log.members.length !== copies) return `${log.members.length} copies are wished, not ${copies}`;
     const votes = log.members.filter(({ votes }) => votes).length;
     const votesDue = log.name === CLUSTER_LOG ? Math.min(5, votersOfCopies(servers)) : votersOfCopies(copies);

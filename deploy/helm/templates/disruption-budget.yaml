@@ -2,7 +2,7 @@ apiVersion: policy/v1
 kind: PodDisruptionBudget
 {{ include "sidelog.metadata" (list . "") }}
 spec:
-  # Also of five nodes: a log has three copies by default, and needs two.
+  # Also of five nodes: a log may have been given three replicas, and then needs two.
   maxUnavailable: 1
   selector:
     matchLabels:

@@ -19,7 +19,7 @@ type LogSettings struct {
 	KeyIndex          bool          // enables FetchKey and AppendIf; an existing log also needs Uncompressed
 	Uncompressed      bool          // the log refuses compressed batches
 	IdempotencyWindow time.Duration // how long the log remembers an IdempotencyKey; the default is ten minutes
-	Replication       uint8         // 1, 3 or 5 replicas; the default is the number of nodes, up to 3
+	Replication       uint8         // 1, 3 or 5 replicas; the default follows the number of servers
 }
 
 // LogChanges has the fields of LogSettings. A nil field is unchanged, and a pointer to zero removes a limit.

@@ -1,6 +1,8 @@
 // `sidelog upgrade finalize`: raises the active version of a cluster or of a single node.
+import type { ClusterStatus } from '../../node/cluster/report.ts';
 import type { Versions } from '../version-notice.ts';
 import { fetchCluster } from './page.ts';
+import { describeGrowth } from './replica-growth.ts';
 import { Exit } from '../command.ts';
 import type { Command } from '../command.ts';
 import { CONNECTION_OPTIONS, connectOptions, withClient } from '../connection.ts';
@@ -19,14 +21,20 @@ export const finalizeUpgradeCommand: Command = {
     ...CONNECTION_OPTIONS,
   },
   details: `Until you run this, nodes write only formats that the previous release can read, and features that need
-newer formats are refused. The command fails while any node, even a dead one, runs an older release.`,
+newer formats are refused. The command fails while any node, even a dead one, runs an older release.
+
+With five or more servers, active version 10 gives each log five replicas, unless it has its own
+--replication. The command first prints how much disk space that needs.`,
   async run({ values }) {
-    const { activeVersion, newestVersion } = await fetchVersions(connectOptions(values));
+    const versions = await fetchVersions(connectOptions(values));
+    const { activeVersion, newestVersion } = versions;
     if (newestVersion <= activeVersion) {
       const sentence = `The active version is ${activeVersion}, and no node runs a build with a newer one.`;
       printResult(values, { activeVersion, upgraded: false }, sentence);
       return Exit.ok;
     }
+    const growth = 'logs' in versions ? describeGrowth(versions) : null;
+    if (growth !== null) process.stderr.write(`sidelog: ${growth}\n`);
     await confirm(
       values,
       `this cannot be undone: from active version ${newestVersion} on, older builds are refused`,
@@ -42,7 +50,7 @@ newer formats are refused. The command fails while any node, even a dead one, ru
  * Tries /status first and falls back to /cluster. A single node has no /cluster, and older builds report no
  * versions in /status.
  */
-async function fetchVersions(server: ServerOptions): Promise<Versions> {
+async function fetchVersions(server: ServerOptions): Promise<Versions | ClusterStatus> {
   const status = await fetchPage<Partial<Versions> & { peers: unknown[] }>(server, '/status', 'peers');
   const { activeVersion, newestVersion, peers } = status;
   if (peers.length > 0 || activeVersion === undefined || newestVersion === undefined)

@@ -40,7 +40,11 @@ const ALTERABLE_OPTIONS: OptionSpecs = {
     hint: 'LIST',
     help: 'compressions producers may use, for example none,gzip',
   },
-  replication: { type: 'string', hint: '1|3|5', help: 'number of replicas (default: one per node, up to 3)' },
+  replication: {
+    type: 'string',
+    hint: '1|3|5',
+    help: 'number of replicas (default: 3 from three servers on, 5 from five)',
+  },
   'idempotency-window': {
     type: 'string',
     hint: 'TIME',

@@ -85,7 +85,7 @@ export const CREATE_FIELDS = {
   ),
   durability: oneOf('When an append is acknowledged.', ['fsync', 'interval', 'memory']),
   intervalMs: whole('Time between syncs, with durability interval.', 1, 60_000),
-  replication: oneOf('Replicas; by default one on each node, up to 3.', [1, 3, 5]),
+  replication: oneOf('Replicas; by default 3 from three servers on, and 5 from five.', [1, 3, 5]),
   segmentBytes: whole('Size of a segment file.', MIB, 1024 * MIB),
   ...SETTING_FIELDS,
   contentType: text('Makes the log a stream of this type.', TYPE, 'a type like application/json', String),

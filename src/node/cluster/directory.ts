@@ -103,7 +103,7 @@ export class ClusterDirectory implements Directory, ReplicaOwner {
 
   /** Ends `isGrowing`, and resolves, when no log has one voter that could have more. */
   async grown(): Promise<void> {
-    const isAlone = (log: CatalogLog): boolean => log.phase === 'live' && log.configured.voters.length === 1 && copiesAsked(log.settings) > 1;
+    const isAlone = (log: CatalogLog): boolean => log.phase === 'live' && log.configured.voters.length === 1 && copiesAsked(this.#own.catalog, log.settings) > 1;
     await this.#own.until((catalog) => catalog.nodes.size >= 3 && (serversOf(catalog).length < 3 || ![...catalog.logs.values()].some(isAlone)), Infinity);
     this.isGrowing = false;
   }

@@ -1,9 +1,10 @@
 // How a node leaves its cluster for good (`--leave-on-term`): it says so in the catalog, and goes on working until its replicas
 // and votes are elsewhere. The catalog's leader removes it once it has stopped (catalog/plan.ts).
 //
-// Invariant: no log has fewer copies because of it. Where that cannot be, the node stays a member, as after any other stop.
+// Invariant: no log has fewer copies because of it than its setting, or the default of the smaller cluster. Where
+// that cannot be, the node stays a member, as after any other stop.
 import { isNeededBy, memberOn, otherLeaver } from '../../catalog/members.ts';
-import { countReplicas, isFull, serversOf } from '../../catalog/placement.ts';
+import { copiesByDefault, countReplicas, isFull, serversOf } from '../../catalog/placement.ts';
 import type { CatalogLog, NodeFacts } from '../../catalog/types.ts';
 import { OWN_VOTERS } from '../../catalog/wishes.ts';
 import { ProtocolError } from '../../wire/errors.ts';
@@ -43,8 +44,11 @@ function hindranceOf({ own: { catalog }, context: { raft: { nodeId } } }: Cluste
   if (stopped !== undefined) return `${stopped.name} has no majority`;
   const loads = countReplicas(catalog);
   const others = serversOf(catalog).filter((other) => other.nodeId !== nodeId && readiness.isThere(other.nodeId));
+  const copiesAfter = copiesByDefault(catalog.activeVersion, serversOf(catalog).filter((other) => other.nodeId !== nodeId).length);
   const stuck = held.find((log) => {
     if (log === catalog.own) return others.length < Math.min(OWN_VOTERS, log.members.filter(({ votes }) => votes).length);
+    const remaining = others.filter((other) => memberOn(log, other.nodeId) !== null).length;
+    if (log.settings.replication === 0 && remaining >= copiesAfter) return false;
     return memberOn(log, nodeId) !== null && others.every((other) => memberOn(log, other.nodeId) !== null || isFull(other, loads));
   });
   return stuck === undefined ? '' : `no other server can take its place in ${stuck.name}`;

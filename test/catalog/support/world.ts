@@ -33,6 +33,8 @@ export interface Luck {
 }
 
 export class World {
+  /** The highest active version of the nodes that start from now on. */
+  activeVersionMax = 1;
   #ids = 0;
   nowMs = 1_000_000;
   readonly nodes = new Map<Id, SomeNode>();
@@ -65,7 +67,7 @@ export class World {
 
   /** Starts a node with an empty disk. The first one founds the cluster, the others join as soon as it answers. */
   start(name: string, more: Partial<NodeFacts> = {}): SomeNode {
-    const facts: NodeFacts = { nodeId: this.newId(), name, address: `${name}:8400`, zone: '', version: '1.0.0', activeVersionMax: 1, role: 'server', ...more };
+    const facts: NodeFacts = { nodeId: this.newId(), name, address: `${name}:8400`, zone: '', version: '1.0.0', activeVersionMax: this.activeVersionMax, role: 'server', ...more };
     const node = new SomeNode(facts);
     this.nodes.set(facts.nodeId, node);
     if (this.catalog.clusterId === '') {
