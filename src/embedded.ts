@@ -1,4 +1,5 @@
 // A sidecar inside an app's process. What a process of its own would need (signals, a ready line) stays with the app.
+import { issueAppToken } from './access/app-token.ts';
 import type { EmbeddedSidecar, ServeOptions } from './client/serve.ts';
 import { settingsOf } from './start/config.ts';
 import { createLogger } from './text/logger.ts';
@@ -19,6 +20,7 @@ export async function serve(options: ServeOptions = {}): Promise<EmbeddedSidecar
   const sidecar = await start(settings, logger);
   return {
     address: sidecar.ready.address,
+    token: issueAppToken(settings) ?? undefined,
     linkAddress: sidecar.ready.linkAddress,
     async stop() {
       if (!(await sidecar.stop())) throw new Error('the disk did not answer in time: what was acked is safe, and the directory stays locked until this process ends');

@@ -345,6 +345,7 @@ export const AREAS = {
     slow: [
       'test/access/audit-fields',
       'test/access/jobs-permission',
+      'test/access/local-identity',
       'test/access/permission-first',
       'test/access/policy',
       'test/access/slips',

@@ -2,7 +2,10 @@
 // change at any time, and a change also applies to open connections. Invariant: a client with an invalid
 // certificate or token is refused. It never falls back to another identity, not even the local user.
 import type { IncomingMessage, ServerResponse } from 'node:http';
+import { proxyHeaderOf } from '../http/access.ts';
 import type { PageRefusal } from '../http/handler.ts';
+import { isAppToken } from './app-token.ts';
+import { hasLocalIdentity, LOCAL_NAME, missingCredentialMessage } from './local-identity.ts';
 import type { Audit } from './audit.ts';
 import { readSettingFile } from './setting-file.ts';
 import type { TlsFiles } from './certificate.ts';
@@ -19,7 +22,7 @@ import { parseRules } from '../serve/permissions/rules.ts';
 import type { Rules } from '../serve/permissions/rules.ts';
 import { peerOf } from '../tls/connection.ts';
 import type { Connection } from '../tls/connection.ts';
-import type { Transport } from '../tls/listener.ts';
+import type { Transport } from '../tls/transport.ts';
 import { shownBy } from '../tls/shown.ts';
 import type { Shown } from '../tls/shown.ts';
 import { parseTokens, Tokens } from './tokens.ts';
@@ -116,7 +119,7 @@ export class Access {
     // The identity `local` is an administrator only if no other host can reach the port. A private network
     // without authentication is the exception, because nobody else could administer such a server.
     const isOpenNetwork = settings.privateNetwork.length > 0 && settings.allowAnonymous && files.tokens === null;
-    this.#local = { name: 'local', mechanism: 'local', admin: isLoopback(settings.listen.host) || isOpenNetwork };
+    this.#local = { name: LOCAL_NAME, mechanism: 'local', admin: isLoopback(settings.listen.host) || isOpenNetwork };
     const { rules, tokens } = files;
     if (tokens !== null) tokens.onChange = () => this.endWithdrawn();
     if (rules === null) {
@@ -136,10 +139,10 @@ export class Access {
 
   /** Identifies the client of a new connection, and decides whether it must authenticate with a token. */
   enter({ shown, peer }: Connection, transport: Transport): Entry {
-    const admission = this.#admit(shown, transport, () => peer);
+    const admission = this.#admit(shown, transport, () => peer, null);
     const authenticate = (mech: string, data: Buffer): Identity | null => {
       if (mech !== TOKEN || this.#files.tokens === null) return null;
-      const identity = this.#byToken(data.toString('latin1'), peer);
+      const identity = this.#byToken(data.toString('latin1'), transport, peer);
       if (identity === null) this.audit.unknown(peer, UNKNOWN_TOKEN);
       return identity;
     };
@@ -166,8 +169,8 @@ export class Access {
   #admitRequest({ socket, headers }: Credentials, transport: Transport): Admission {
     const takesTokens = this.#files.tokens !== null;
     const bearer = takesTokens ? /^Bearer +(\S+)$/i.exec(headers.authorization ?? '')?.[1] : undefined;
-    if (bearer === undefined) return this.#admit(shownBy(socket), transport, () => peerOf(socket));
-    const identity = this.#byToken(bearer, peerOf(socket));
+    if (bearer === undefined) return this.#admit(shownBy(socket), transport, () => peerOf(socket), proxyHeaderOf(headers));
+    const identity = this.#byToken(bearer, transport, peerOf(socket));
     if (identity !== null) return { identity };
     return { identity: ANONYMOUS, refusal: { code: ErrorCode.AUTH_FAILED, message: UNKNOWN_TOKEN } };
   }
@@ -255,7 +258,7 @@ export class Access {
     this.endWithdrawn();
   }
 
-  #admit(shown: Shown | null, transport: Transport, peer: () => string): Admission {
+  #admit(shown: Shown | null, transport: Transport, peer: () => string, proxyHeader: string | null): Admission {
     const trust = this.#tls?.value.trust;
     if (shown !== null && trust !== undefined && trust.clients.length > 0) {
       const verdict = trust.judgeClient(shown);
@@ -263,15 +266,25 @@ export class Access {
       if ('name' in verdict) return { identity: { name: verdict.name, mechanism: 'certificate', admin: true, from } };
       return withoutCertificate(ErrorCode.AUTH_FAILED, verdict.fault);
     }
-    if (transport.local && !this.#settings.noLocalIdentity) return { identity: this.#local };
+    const { tokens, rules } = this.#files;
+    const localRules = {
+      isDisabled: this.#settings.noLocalIdentity,
+      hasTokens: tokens !== null,
+      hasClientCa: trust !== undefined && trust.clients.length > 0,
+      isInPolicy: rules !== null && rules.value.of(LOCAL_NAME).length > 0,
+    };
+    if (hasLocalIdentity(localRules, transport, proxyHeader !== null)) return { identity: this.#local };
     if (this.#settings.allowAnonymous) return { identity: { ...ANONYMOUS, from: peer() } };
-    const wanted = this.#files.tokens === null ? 'a certificate of its authority' : 'a token, or a certificate of its authority';
-    return withoutCertificate(ErrorCode.AUTH_REQUIRED, `this server takes only clients with ${wanted}`);
+    const message = missingCredentialMessage(tokens !== null, transport.local ? proxyHeader : null);
+    return withoutCertificate(ErrorCode.AUTH_REQUIRED, message);
   }
 
-  #byToken(secret: string, from: string): Identity | null {
+  #byToken(secret: string, transport: Transport, from: string): Identity | null {
     const token = this.#files.tokens!.value.find(secret, Date.now());
-    if (token === null) return null;
+    if (token === null) {
+      const isApp = transport.local && !this.#settings.noLocalIdentity && isAppToken(secret);
+      return isApp ? { ...this.#local, mechanism: 'token' } : null;
+    }
     const identity: Identity = { name: token.name, mechanism: 'token', admin: true, from };
     this.#tokens.set(identity, token);
     return identity;

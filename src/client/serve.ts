@@ -16,6 +16,8 @@ export interface ServeOptions {
 export interface EmbeddedSidecar {
   /** For `connect`. */
   readonly address: string;
+  /** For `connect`: the token of the identity `local`. Present only with `tokens`, and without `noLocalIdentity`. */
+  readonly token?: string | undefined;
   /** The address that serves signed links. Present only with the setting `linkListen`. */
   readonly linkAddress?: string;
   /** Finishes what was begun, and closes the logs. Rejects if the disk does not answer in time. */

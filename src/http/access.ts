@@ -1,6 +1,6 @@
 // Who may ask for more than the probes. Browsers can reach a developer's loopback, so Host is checked against DNS
 // rebinding and Origin against requests of other sites; what comes from afar must be encrypted.
-import type { IncomingMessage, ServerResponse } from 'node:http';
+import type { IncomingHttpHeaders, IncomingMessage, ServerResponse } from 'node:http';
 import { isIP } from 'node:net';
 
 export interface AccessRules {
@@ -45,6 +45,14 @@ function isSameOrigin(origin: string, host: string | undefined): boolean {
 
 function isListed(origin: string, origins: ReadonlySet<string>): boolean {
   return origins.has('*') || origins.has(origin.toLowerCase());
+}
+
+const PROXY_HEADERS = ['forwarded', 'x-forwarded-for', 'x-forwarded-host', 'x-forwarded-proto', 'x-real-ip', 'via'];
+
+/** Returns the name of a header that shows that a proxy has passed the request on, or null. */
+export function proxyHeaderOf(headers: IncomingHttpHeaders): string | null {
+  for (const name of PROXY_HEADERS) if (headers[name] !== undefined) return name;
+  return null;
 }
 
 const REQUEST_HEADERS =

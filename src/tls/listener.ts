@@ -18,6 +18,7 @@ import { Connection, setAllPaused } from './connection.ts';
 import type { ClientSession } from './connection.ts';
 import { nodeTls } from './node-tls.ts';
 import { MainPort } from './main-port.ts';
+import { recordTransport, type Transport } from './transport.ts';
 import type { Trust } from './trust.ts';
 import type { Turn } from './turn.ts';
 
@@ -43,13 +44,6 @@ const LAST_WORDS_MS = 200;
  * use up the deadlines of the others.
  */
 const HANDSHAKE_PAUSE_MS_MAX = 250;
-
-/** How a client is connected, which decides about its identity. */
-export interface Transport {
-  readonly encrypted: boolean;
-  /** Loopback address or Unix socket. */
-  readonly local: boolean;
-}
 
 export interface ListenerPorts {
   readonly turn: Turn;
@@ -124,8 +118,8 @@ export class Listener {
     this.#ports = ports;
     this.#port = options.mainPort ?? new MainPort();
     const { tls, unixSocket } = options;
-    this.#tcpTls = tls === null ? null : this.#createTls(tls, (socket) => isLoopback(socket.remoteAddress ?? ''));
-    this.#unixTls = tls === null || unixSocket === null ? null : this.#createTls(tls, () => true);
+    this.#tcpTls = tls === null ? null : this.#createTls(tls, false);
+    this.#unixTls = tls === null || unixSocket === null ? null : this.#createTls(tls, true);
   }
 
   get usedShare(): number {
@@ -153,7 +147,7 @@ export class Listener {
     const acceptFailed = (error: Error): void => this.#ports.acceptFailed(error);
     const accept = (socket: Socket, isUnix: boolean): void => {
       if (isUnix) this.#accept(socket, true, this.#unixTls);
-      else this.#accept(socket, isLoopback(socket.remoteAddress ?? ''), this.#tcpTls);
+      else this.#accept(socket, false, this.#tcpTls);
     };
     return this.#port.attach(address, unixSocket, { accept, acceptFailed });
   }
@@ -226,7 +220,8 @@ export class Listener {
     return true;
   }
 
-  #accept(socket: Socket, local: boolean, tls: TlsServer | null): void {
+  #accept(socket: Socket, unix: boolean, tls: TlsServer | null): void {
+    const local = unix || isLoopback(socket.remoteAddress ?? '');
     socket.on('error', () => socket.destroy());
     this.#pace.noteAccepted();
     const socketsMax = this.#options.connectionsMax + this.#spareSockets;
@@ -240,7 +235,7 @@ export class Listener {
     this.#undecided.add(socket, this.#ports.monotonicMs());
     sniff(socket, (byte) => {
       if (byte === BYTE_TLS && tls !== null) this.#handToTls(socket, tls);
-      else this.#dispatch(socket, socket, byte, { encrypted: false, local });
+      else this.#dispatch(socket, socket, byte, { encrypted: false, local, unix });
     });
   }
 
@@ -260,11 +255,12 @@ export class Listener {
   /** `stream` has the plaintext of `socket`: its decrypted stream, or the socket itself. */
   #dispatch(socket: Socket, stream: Socket, byte: number, transport: Transport): void {
     if (byte === BYTE_PREFACE || byte === BYTE_KAFKA) this.#startSession(socket, stream, transport, byte);
-    else if (HTTP_LETTERS.has(byte)) this.#startHttp(socket, stream);
+    else if (HTTP_LETTERS.has(byte)) this.#startHttp(socket, stream, transport);
     else stream.destroy();
   }
 
-  #startHttp(socket: Socket, stream: Socket): void {
+  #startHttp(socket: Socket, stream: Socket, transport: Transport): void {
+    recordTransport(stream, transport);
     this.#undecided.decide(socket, 0);
     this.#httpStreams.add(stream);
     stream.once('close', () => this.#httpStreams.delete(stream));
@@ -332,7 +328,7 @@ export class Listener {
     });
   };
 
-  #createTls(tls: ServerTls, isLocal: (socket: TLSSocket) => boolean): TlsServer {
+  #createTls(tls: ServerTls, unix: boolean): TlsServer {
     // Who shows a wrong certificate, or none, is told so by the session, in words.
     const asks = { requestCert: tls.trust.authorities !== undefined, rejectUnauthorized: false };
     const server = nodeTls().createServer({
@@ -342,7 +338,7 @@ export class Listener {
       const peer = peerOf(stream);
       const socket = this.#handshakes.get(peer) ?? stream;
       this.#handshakes.delete(peer);
-      const transport = { encrypted: true, local: isLocal(stream) };
+      const transport = { encrypted: true, local: unix || isLoopback(stream.remoteAddress ?? ''), unix };
       const { alpnProtocol } = stream;
       stream.on('error', () => stream.destroy());
       sniff(stream, (byte) => {

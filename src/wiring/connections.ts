@@ -3,7 +3,7 @@ import type { Access } from '../access/access.ts';
 import type { OpenConnection } from '../http/connections/list.ts';
 import type { HttpConnection, HttpDeadlines } from '../http/deadlines.ts';
 import type { Connection } from '../tls/connection.ts';
-import { transportOf } from './from-settings.ts';
+import { transportOf } from '../tls/transport.ts';
 import { monotonicMs } from './monotonic.ts';
 
 interface Sources {
@@ -31,7 +31,8 @@ function ofSession({ socket, openedMs, summary }: Connection): OpenConnection[] 
 function ofHttp({ socket, ageMs, request }: HttpConnection, access: Access): OpenConnection {
   const client: OpenConnection['client'] = () => {
     if (request === null) return { identity: null, name: '' };
-    const headers = { authorization: request.authorization };
+    const { authorization, proxyHeader } = request;
+    const headers = { authorization, ...(proxyHeader === null ? {} : { [proxyHeader]: '' }) };
     const identity = access.identityIfKnown({ socket, headers }, transportOf(socket));
     return { identity: identity?.name ?? null, name: request.userAgent };
   };

@@ -1,5 +1,4 @@
 // What the settings mean for the parts of a sidecar: the node, a session of the protocol, and requests over HTTP.
-import type { Socket } from 'node:net';
 import { HostNames } from '../access/host-names.ts';
 import type { OwnCertificate } from '../access/host-names.ts';
 import type { Settings } from '../start/config.ts';
@@ -7,9 +6,8 @@ import type { HttpPorts } from '../http/handler.ts';
 import type { NodeIdentity } from '../node/identity.ts';
 import { memoryPlanOf } from '../start/memory-limit.ts';
 import { Quotas } from '../serve/quotas.ts';
-import type { Transport } from '../tls/listener.ts';
-import { isTls } from '../tls/node-tls.ts';
-import { formatAddress, isLoopback } from '../text/units.ts';
+import { type Transport, transportOf } from '../tls/transport.ts';
+import { formatAddress } from '../text/units.ts';
 import { ErrorCode } from '../wire/errors.ts';
 import { SUBSCRIPTIONS_DEFAULT, WAITS_DEFAULT } from '../wire/limits.ts';
 import type { SessionConfig } from '../wire/session/ports.ts';
@@ -102,19 +100,4 @@ const isTrusted = ({ encrypted, local }: Transport): boolean => encrypted || loc
 /** Whether a client must be refused because it sends plaintext from another host. */
 export function needsTls({ allowPlaintext }: Settings, transport: Transport): boolean {
   return !isTrusted(transport) && !allowPlaintext;
-}
-
-/** Each request over HTTP asks several times. */
-const transports = new WeakMap<Socket, Transport>();
-
-/** How a socket that was accepted is reached. */
-export function transportOf(socket: Socket): Transport {
-  let transport = transports.get(socket);
-  if (transport === undefined) {
-    // A Unix socket has no remote address.
-    const local = socket.remoteAddress === undefined || isLoopback(socket.remoteAddress);
-    transport = { encrypted: isTls(socket), local };
-    transports.set(socket, transport);
-  }
-  return transport;
 }

@@ -7,7 +7,7 @@ import { KERNEL_MEMORY } from '../kafka/records/kernels/kernel.ts';
 import type { NodeService } from '../serve/service.ts';
 import type { Settings } from '../start/config.ts';
 import type { Connection } from '../tls/connection.ts';
-import type { Transport } from '../tls/listener.ts';
+import type { Transport } from '../tls/transport.ts';
 import { ErrorCode } from '../wire/errors.ts';
 import type { WaitingReads } from '../wire/session/open-requests.ts';
 import { needsTls } from './from-settings.ts';

@@ -1,6 +1,7 @@
 // Builds the environment of the application of `sidelog run`. The server and the clients read the same TLS
 // variables, so an application that inherited the server's would authenticate as the server or as `root`.
 import { resolve } from 'node:path';
+import { type AppTokenSettings, issueAppToken } from '../../access/app-token.ts';
 import { findTlsFiles } from '../../tls/folder.ts';
 import type { Settings } from '../../start/config.ts';
 import { isLoopback, parseAddress } from '../../text/units.ts';
@@ -28,6 +29,20 @@ export function appEnvironment(
   return env;
 }
 
+/** Returns `env` with a token for the identity `local`, if the server requires one and the application has none. */
+export function withAppToken(
+  env: NodeJS.ProcessEnv,
+  settings: AppTokenSettings,
+  command: readonly string[],
+): NodeJS.ProcessEnv {
+  // Over HTTP, a token would take precedence over the application's own certificate.
+  const token =
+    hasCredential(env, command) || !isLoopback(parseAddress(env.SIDELOG_TO!).host)
+      ? null
+      : issueAppToken(settings);
+  return token === null ? env : { ...env, SIDELOG_TOKEN: token };
+}
+
 /**
  * Returns the server's variables that `env` omits, if the application therefore has no identity. `command` may give
  * it one, as in `env SIDELOG_TOKEN=… ./app`.
@@ -39,10 +54,12 @@ export function variablesCostingIdentity(
   command: readonly string[],
 ): string[] {
   const isLocal = !noLocalIdentity && isLoopback(parseAddress(env.SIDELOG_TO!).host);
-  const isGiven = (name: string): boolean =>
-    Boolean(env[name]) || command.some((word) => word.includes(`${name}=`));
-  if (isLocal || IDENTITY_VARIABLES.some(isGiven)) return [];
+  if (isLocal || hasCredential(env, command)) return [];
   return Object.keys(inherited).filter((name) => !(name in env));
+}
+
+function hasCredential(env: NodeJS.ProcessEnv, command: readonly string[]): boolean {
+  return IDENTITY_VARIABLES.some((name) => env[name] || command.some((word) => word.includes(`${name}=`)));
 }
 
 function usesTls(env: NodeJS.ProcessEnv, address: string): boolean {

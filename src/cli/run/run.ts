@@ -9,7 +9,7 @@ import type { Command, CommandInput, ExitCode } from '../command.ts';
 import { drain } from '../serve/drain.ts';
 import { stopWell, watchForEnd } from '../serve/life.ts';
 import { BacklogWatch } from './backlog.ts';
-import { appEnvironment, variablesCostingIdentity } from './environment.ts';
+import { appEnvironment, variablesCostingIdentity, withAppToken } from './environment.ts';
 import { Watchdog } from './watchdog.ts';
 import { addressFromHere, begin, SERVER_OPTIONS } from '../serve/serve.ts';
 
@@ -63,7 +63,8 @@ async function run({ values, operands: [program, ...args] }: CommandInput): Prom
       if (!isAtTerminal() || !(FROM_TERMINAL as readonly string[]).includes(signal)) app.kill(signal);
     });
   }
-  const env = appEnvironment(process.env, settings, addressFromHere(sidecar.ready.address));
+  const address = addressFromHere(sidecar.ready.address);
+  const env = withAppToken(appEnvironment(process.env, settings, address), settings, args);
   const withheld = variablesCostingIdentity(process.env, env, settings, args);
   if (withheld.length > 0) logger.log('warn', 'app has no identity', { withheld: withheld.join(', ') });
   const watchdog = new Watchdog(settings.shutdownGrace);

@@ -3,6 +3,7 @@
 // Invariant: a summary has a bounded size and no part of the URL, which may be a signed link.
 import type { IncomingMessage } from 'node:http';
 import { CLIENT_NAME_LENGTH_MAX, truncatedCopy } from '../../wire/session/client-summary.ts';
+import { proxyHeaderOf } from '../access.ts';
 import { API_PATH, STREAM_PATH } from '../answer.ts';
 import { isSqsRequest } from '../sqs/port.ts';
 
@@ -14,6 +15,7 @@ export interface RequestSummary {
   readonly userAgent: string;
   /** The list authenticates the client again, so that requests need not record their identity. */
   readonly authorization: string;
+  readonly proxyHeader: string | null;
 }
 
 export function summarizeRequest(request: IncomingMessage): RequestSummary {
@@ -22,6 +24,7 @@ export function summarizeRequest(request: IncomingMessage): RequestSummary {
     protocol: protocolOf(request),
     userAgent: truncatedCopy(userAgent, CLIENT_NAME_LENGTH_MAX),
     authorization: truncatedCopy(authorization, AUTHORIZATION_LENGTH_MAX),
+    proxyHeader: proxyHeaderOf(request.headers),
   };
 }
 
