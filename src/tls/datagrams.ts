@@ -32,9 +32,12 @@ export class Datagrams {
 
   /**
    * `receive` gets each packet, which may be kept, and where it came from. Rejects with the errno error when the port is
-   * taken or not allowed.
+   * taken or not allowed. A packet is dropped if `acceptsSource` returns false for its IP address.
    */
-  static async open({ host, port }: Address, monotonicMs: () => number, receive: (packet: Buffer, address: string) => void): Promise<Datagrams> {
+  static async open(
+    { host, port }: Address, monotonicMs: () => number, receive: (packet: Buffer, address: string) => void,
+    acceptsSource: (address: string) => boolean = () => true,
+  ): Promise<Datagrams> {
     const [address = host] = await resolveHost(host);
     // Only addresses are given to it: without this it would ask the thread pool about each of them.
     const lookup = (name: string, _options: unknown, callback: (error: null, address: string) => void): void => callback(null, name);
@@ -45,7 +48,9 @@ export class Datagrams {
     });
     // Of a packet that could not be sent: it counts as lost.
     socket.on('error', () => {});
-    socket.on('message', (packet, from) => receive(packet, formatAddress({ host: from.address, port: from.port })));
+    socket.on('message', (packet, from) => {
+      if (acceptsSource(from.address)) receive(packet, formatAddress({ host: from.address, port: from.port }));
+    });
     return new Datagrams(socket, isIPv6(address), monotonicMs);
   }
 

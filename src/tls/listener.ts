@@ -58,6 +58,8 @@ export interface ListenerPorts {
   readonly http: HttpServer;
   /** Serves HTTP on the reserved sockets. The default is `http`. */
   readonly reservedHttp?: HttpServer;
+  /** Whether a TCP connection from this IP address is served. By default, all are. */
+  acceptsSource?(address: string): boolean;
   /** A connection could not be accepted, for example without file descriptors. The port still listens. */
   acceptFailed(error: Error): void;
 }
@@ -147,6 +149,7 @@ export class Listener {
     const acceptFailed = (error: Error): void => this.#ports.acceptFailed(error);
     const accept = (socket: Socket, isUnix: boolean): void => {
       if (isUnix) this.#accept(socket, true, this.#unixTls);
+      else if (this.#ports.acceptsSource?.(socket.remoteAddress ?? '') === false) socket.destroy();
       else this.#accept(socket, false, this.#tcpTls);
     };
     return this.#port.attach(address, unixSocket, { accept, acceptFailed });

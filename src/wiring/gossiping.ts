@@ -17,6 +17,7 @@ import type { NodeStatus } from '../node/cluster/report.ts';
 import type { NodeIdentity } from '../node/identity.ts';
 import type { PeerNode, Peers } from '../peers/peers.ts';
 import { Topic } from '../peers/topics.ts';
+import { sourceFilter } from '../start/private-network.ts';
 import { Datagrams } from '../tls/datagrams.ts';
 import { resolveAddress } from '../tls/dial.ts';
 import { formatAddress } from '../text/units.ts';
@@ -93,8 +94,10 @@ export class Gossiping {
   /** `bound` is where the sidecar listens, `address` where others reach it. */
   async listen(bound: Address, address: string): Promise<void> {
     this.gossip.move(address);
+    const acceptsSource = sourceFilter(this.#options.settings, this.#options.logger);
+    const receive = (packet: Buffer, from: string): void => this.gossip.receive(packet, from);
     try {
-      this.#datagrams = await Datagrams.open(bound, () => performance.now(), (packet, from) => this.gossip.receive(packet, from));
+      this.#datagrams = await Datagrams.open(bound, () => performance.now(), receive, acceptsSource);
     } catch (error) {
       this.#options.logger.log('warn', 'no datagrams between nodes', { reason: (error as Error).message, effect: 'TCP is used, which finds failures later' });
     }

@@ -16,6 +16,7 @@ import { Peers } from '../peers/peers.ts';
 import { channelOf, dialer, needsCertificate } from './peering.ts';
 import type { PeerTrust } from './peering.ts';
 import type { OwnedDisk } from '../segment/lock/ownership.ts';
+import { sourceFilter } from '../start/private-network.ts';
 import { listenError } from '../start/start-checks.ts';
 import { resolveAddress } from '../tls/dial.ts';
 import { Listener } from '../tls/listener.ts';
@@ -116,6 +117,7 @@ class WaitingRoom {
         config.takePeer = (plane, rest) => host.handOver(this.#peers.accept(plane, host, channelOf(trust, host)), rest);
         return new Session(config, NO_SERVICE, host, { name: '', mechanism: 'anonymous', admin: false }, sinceMs);
       },
+      acceptsSource: sourceFilter(settings, logger),
       acceptFailed: (error) => logger.log('warn', 'connection not accepted', { reason: error.message }),
     });
   }

@@ -17,6 +17,7 @@ import type { SidecarFacts, Status } from '../monitor/status.ts';
 import type { Channel } from '../peers/link.ts';
 import { RequestLog } from '../serve/request-log.ts';
 import { noteActivity } from '../start/garbage.ts';
+import { sourceFilter } from '../start/private-network.ts';
 import type { Connection } from '../tls/connection.ts';
 import { Listener } from '../tls/listener.ts';
 import { SocketOutput } from '../tls/stall-timer.ts';
@@ -201,6 +202,7 @@ export class MainPort {
         createKafkaSession: (host, transport, refuse) =>
           this.#kafka?.createSession(host, transport, refuse || this.#sidecar.refusal()) ??
           this.#refuseKafka(host),
+        acceptsSource: sourceFilter(settings, logger),
         acceptFailed: (error) => logger.log('warn', 'connection not accepted', { reason: error.message }),
       },
     );

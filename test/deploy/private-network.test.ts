@@ -1,11 +1,23 @@
 // `--private-network`: the defaults that it changes, the protections that it keeps, and the message of a
 // server that listens on loopback in a container.
+import { execFileSync } from 'node:child_process';
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { loadSettings } from '../../src/start/config.ts';
-import { endAll, freeAddress, run, serve, skipUnless, temporaryFolder } from '../support/sidecar.ts';
+import { isPrivateAddress, sourceFilter } from '../../src/start/private-network.ts';
+import { createLogger } from '../../src/text/logger.ts';
+import {
+  endAll,
+  freeAddress,
+  run,
+  serve,
+  skipUnless,
+  spawnSidelog,
+  temporaryFolder,
+  until,
+} from '../support/sidecar.ts';
 import { canIsolate, Network } from '../support/network.ts';
 
 const test = suite('--private-network');
@@ -88,6 +100,105 @@ test('tokens and a policy still apply to another host', async () => {
   assert.is(await status('http://sidelog:8400/metrics'), '403');
   assert.is(await status('-d', 'x', ...bearer, STREAM), '204');
   assert.is(await status(...bearer, STREAM), '403');
+});
+
+test('only addresses that the internet does not route are private', () => {
+  const inside = [
+    '127.0.0.1',
+    '10.255.255.255',
+    '172.16.0.0',
+    '172.31.255.255',
+    '192.168.0.1',
+    '169.254.1.1',
+  ];
+  const forPods = ['100.64.0.0', '100.127.255.255', '198.19.0.1', '240.0.0.1'];
+  const outside = [
+    '9.255.255.255',
+    '172.15.255.255',
+    '172.32.0.0',
+    '100.63.255.255',
+    '100.128.0.0',
+    '203.0.113.5',
+  ];
+  const andMapped = (addresses: string[]) => addresses.flatMap((address) => [address, `::ffff:${address}`]);
+  for (const address of [...andMapped([...inside, ...forPods]), '::1', 'fc00::1', 'fdaa::3', 'fe80::1%eth0'])
+    assert.ok(isPrivateAddress(address), address);
+  for (const address of [
+    ...andMapped(outside),
+    '2001:db8::1',
+    '64:ff9b::10.0.0.1',
+    'fe00::1',
+    '::',
+    '',
+    'localhost',
+  ])
+    assert.not.ok(isPrivateAddress(address), address);
+});
+
+test('a flood of public addresses writes few lines, each with the remedy', () => {
+  const lines: string[] = [];
+  const logger = createLogger((line) => lines.push(line) > 0, 'json', 'info');
+  const accepts = sourceFilter(settingsWith({}), logger);
+  for (let i = 0; i < 10_000; i++) assert.not.ok(accepts(`2001:db8::${i}`));
+  assert.is(lines.length, 10);
+  assert.match(lines[0], /"from":"2001:db8::0".*replace --private-network/);
+  assert.ok(sourceFilter(loadSettings({}, {}), logger)('2001:db8::1'));
+});
+
+/** Sends a byte over TCP, and a datagram, to the server's port from the two source addresses in the arguments. */
+const SEND = `const [, tcp, udp] = process.argv;
+require('node:net').connect({ host: '127.0.0.1', port: 8400, localAddress: tcp }).on('error', () => {}).end('G');
+const socket = require('node:dgram').createSocket('udp4');
+socket.bind(0, udp, () => socket.send('x', 8400, '127.0.0.1', () => socket.close()));`;
+
+/** A host in a namespace of its own, which also has addresses of the ranges for documentation. */
+function hostWithPublicAddresses() {
+  const { runOptions } = new Network().addHost(['sidelog']);
+  for (const address of ['198.51.100.7', '198.51.100.8'])
+    execFileSync('ip', ['-n', runOptions.netns, 'address', 'add', address, 'dev', 'lo']);
+  const secret = join(temporaryFolder(), 'secret');
+  writeFileSync(secret, '5e'.repeat(32), { mode: 0o600 });
+  return { runOptions, args: ['--private-network', 'sidelog', '--cluster-secret-file', secret] };
+}
+
+test('connections and datagrams from a public address are refused, except on the port for probes', async () => {
+  if (!skipUnless(canIsolate(), 'network namespaces need root')) return;
+  const { runOptions, args } = hostWithPublicAddresses();
+  const server = await serve({
+    listen: null,
+    args: [...args, '--metrics-listen', '0.0.0.0:9400'],
+    ...runOptions,
+  });
+  const program = [
+    'curl',
+    '--silent',
+    '--noproxy',
+    '*',
+    '-o',
+    '/dev/null',
+    '-w',
+    '%{http_code}',
+    '--interface',
+  ];
+  const status = async (from: string, url: string) =>
+    (await run([from, url], { program, ...runOptions })).stdout;
+  assert.is(await status('10.0.0.1', STREAM), '200');
+  assert.is(await status('198.51.100.7', STREAM), '000');
+  assert.is(await status('198.51.100.7', 'http://sidelog:9400/readyz'), '200');
+  await run(['10.0.0.1', '198.51.100.8'], { program: [process.execPath, '--eval', SEND], ...runOptions });
+  await until(() => /public address refused.*198\.51\.100\.8/.test(server.output.stderr));
+  assert.match(server.output.stderr, /public address refused.*198\.51\.100\.7/);
+});
+
+test('a node that waits for its cluster also refuses a public address', async () => {
+  if (!skipUnless(canIsolate(), 'network namespaces need root')) return;
+  const { runOptions, args } = hostWithPublicAddresses();
+  const flags = [...args, '--join', 'sidelog:8401', '--data-dir', temporaryFolder()];
+  let log = '';
+  spawnSidelog(['serve', ...flags], runOptions).stderr!.on('data', (text) => (log += text));
+  await until(() => log.includes('waiting for a cluster'));
+  await run(['198.51.100.7', '10.0.0.1'], { program: [process.execPath, '--eval', SEND], ...runOptions });
+  await until(() => /public address refused.*198\.51\.100\.7/.test(log));
 });
 
 test('a server on loopback in a container says who can reach it', async () => {

@@ -44,6 +44,15 @@ export const SECURITY_EVENTS: EventTable = {
     effect: 'the request was not carried out',
     remedy: 'if this client should be allowed, check its credentials and the policy',
   },
+  'public address refused': {
+    message:
+      'A connection or datagram came from a public address, and --private-network accepts only private ones.',
+    effect: 'the server closed the connection, or dropped the datagram',
+    remedy:
+      'connect to the private address of this host, and send probes from other ranges to --metrics-listen; to serve ' +
+      'public addresses, replace --private-network with --listen and --tls-dir, or behind a firewall with ' +
+      '--listen, --allow-plaintext and --allow-anonymous',
+  },
   'policy has a doubtful line': {
     message: 'A policy line may not match its intended clients.',
     remedy: 'check that line',

@@ -8,6 +8,7 @@ import { BUCKET_METRICS } from '../../monitor/reports/bucket.ts';
 import { HttpDeadlines } from '../../http/deadlines.ts';
 import { MetricsText } from '../../monitor/metrics/text.ts';
 import type { Status } from '../../monitor/status.ts';
+import { sourceFilter } from '../../start/private-network.ts';
 import { listenError } from '../../start/start-checks.ts';
 import { formatAddress } from '../../text/units.ts';
 import { Listener } from '../../tls/listener.ts';
@@ -70,6 +71,7 @@ export class WaitingRoom {
           const config = sessionConfig(settings, node, transport, ErrorCode.OVERLOADED);
           return new Session(config, NO_SERVICE, host, ANONYMOUS, sinceMs);
         },
+        acceptsSource: sourceFilter(settings, logger),
         acceptFailed: (error) => logger.log('warn', 'connection not accepted', { reason: error.message }),
       },
     );
