@@ -348,6 +348,7 @@ export const AREAS = {
       'test/access/local-identity',
       'test/access/permission-first',
       'test/access/policy',
+      'test/access/read-permission',
       'test/access/slips',
       'test/access/undelete',
       'test/access/withdrawn',

@@ -2153,7 +2153,7 @@ _OUTCOMES = {0: None, 1: "done", 2: "dead", 3: "canceled", 4: "discarded", 5: "l
 _RESULT_STATES = {0: None, 1: "empty", 2: "present", 3: "present", 5: "forbidden"}
 _NO_RESULT_REASONS = {
     None: "its group keeps no results; pass results= to ensure_group or to the queue",
-    "forbidden": "reading results needs the permission consume",
+    "forbidden": "reading results needs the permission read or consume",
 }
 
 
@@ -2252,7 +2252,7 @@ def list_jobs(
     try:
         return (yield from _find_jobs(text(log) + text(group) + pack(">B", states) + only.encode(), limit))
     except Refused as error:
-        # LIST_JOBS lacks keys and tasks, but works with an older server and without the permission consume.
+        # LIST_JOBS lacks keys and tasks, but works with an older server and without the permission read.
         if has_filter or error.retriable:
             raise
     jobs: list[JobStatus] = []

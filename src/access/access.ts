@@ -189,7 +189,7 @@ export class Access {
     if (!isAllowed || request.method === 'POST') this.audit.note(identity, op, '', isAllowed);
     if (isAllowed) return null;
     this.countRefusal(ErrorCode.FORBIDDEN);
-    const needed = action === 'admin' ? 'admin on *' : 'produce, consume or admin on *';
+    const needed = action === 'admin' ? 'admin on *' : 'read, produce, consume or admin on *';
     return { status: 403, message: `"${identity.name}" has no permission for ${op}: it needs ${needed}` };
   }
 

@@ -9,7 +9,7 @@ import type { Command, CommandInput, ExitCode } from './command.ts';
 import { setting } from './connection.ts';
 import { printJson, writeStdout } from './output/stdout.ts';
 
-const ACTIONS = ['produce', 'consume', 'jobs', 'admin'] as const;
+const ACTIONS = ['read', 'produce', 'consume', 'jobs', 'admin'] as const;
 const USUAL = 'policy.csv';
 
 export const policyCommand: Command = {
@@ -20,10 +20,10 @@ export const policyCommand: Command = {
 
 A file has lines such as:
   p, orders-api, orders*, produce     the client orders-api may produce to every log whose name begins with orders
-  p, staff, *, consume
+  p, staff, *, read
   g, on-call, staff                   on-call is a member of staff
-produce appends records. consume reads them and stores positions. jobs cancels, retries and runs jobs.
-admin creates, changes, trims and deletes logs. It includes jobs, but neither produce nor consume.`,
+read reads records, and stores nothing. consume also stores positions and processes jobs. produce appends records.
+jobs cancels, retries and runs jobs. admin creates, changes, trims and deletes logs, and includes only jobs.`,
 };
 
 async function check({ values, operands }: CommandInput): Promise<ExitCode> {

@@ -71,7 +71,7 @@ export class RecordWindow {
     const end = Math.min(committedEnd, wanted ?? committedEnd);
     const start = Math.max(logStart, end - PAGE_LENGTH);
     this.#keep(logUid, start, end);
-    // Read even when nothing is new, because the read is what checks the consume permission.
+    // Read even when nothing is new, because the read is what checks the permission.
     if (this.#next >= end) await logs.read(state, { from: From.NEXT }, NO_RECORDS).catch(ignoreRetriable);
     while (this.#next < end && (await this.#readMore(logs, state, end)));
     const fault = this.#fault.end > start ? this.#fault.message : '';

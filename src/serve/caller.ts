@@ -336,8 +336,8 @@ export class Caller extends Exchange implements Logs {
     };
     const { payload, data: batches } = await this.#read(Op.FETCH_STREAM, messages.fetchRequest, request);
     // The policy may have changed during the wait.
-    if (!this.#service.parts.policy.allows(this.identity, 'consume', log)) {
-      const message = `"${this.identity.name}" has lost its permission to consume ${log}`;
+    if (!this.#service.parts.policy.allows(this.identity, 'read', log)) {
+      const message = `"${this.identity.name}" has lost its permission to read ${log}`;
       throw new ProtocolError(ErrorCode.FORBIDDEN, { message });
     }
     const { startOffset, logStart, committedEnd, closed, unconfirmed, kafkaRange, prevTerm } =

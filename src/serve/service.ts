@@ -46,7 +46,9 @@ import { meansFirstPartition, refusalOfHead } from './topics/refusals.ts';
 import { WRITES } from './writes.ts';
 
 /** What a policy must grant for an action, where that differs from the action's name. */
-const GRANTS_NEEDED: Partial<Record<Action, string>> = { describe: 'produce, consume or admin', jobs: 'admin or jobs', manage: 'admin' };
+const GRANTS_NEEDED: Partial<Record<Action, string>> = {
+  describe: 'read, produce, consume or admin', read: 'read or consume', jobs: 'admin or jobs', manage: 'admin',
+};
 
 /** The function for each op. It throws ProtocolError for a wrong payload. */
 export type Handlers = Partial<Record<Op, (service: NodeService, client: Client, id: number, payload: Reader) => void>>;
@@ -334,16 +336,17 @@ export class NodeService implements Service, LogService {
     const slot = this.findHere(client, op, id, name, uid, action, audited);
     if (slot === null) return;
     const goOn: WithLog = (replica, request) => {
-      if (action !== 'consume' || this.#mayConsumeSource(client, op, id, replica)) then(replica, request);
+      const showsRecords = action === 'read' || action === 'consume';
+      if (!showsRecords || this.#mayReadSources(client, op, id, replica)) then(replica, request);
     };
     const deadlineMs = this.deadline();
     if (slot.replica !== null) return goOn(slot.replica, { deadlineMs, extraCredit: 0 });
     this.parts.opener.whenOpen(slot, new ServiceTask(client, op, id, deadlineMs, goOn));
   }
 
-  /** Dead letters are records of their source, so reading them takes the right to consume both logs. */
-  #mayConsumeSource(client: Client, op: Op, id: number, replica: LogReplica): boolean {
-    return sourcesOf(replica).every((source) => this.allow(client, op, id, source, 'consume'));
+  /** Dead letters are records of their source, so reading them takes the permission to read both logs. */
+  #mayReadSources(client: Client, op: Op, id: number, replica: LogReplica): boolean {
+    return sourcesOf(replica).every((source) => this.allow(client, op, id, source, 'read'));
   }
 
   /** This node's replica of the log that a request names; null when the request was refused, or another node answers it. */

@@ -97,7 +97,7 @@ function answerDescribe(client: Client, id: number, log: LogReplica): void {
 function fetch(service: NodeService, client: Client, id: number, payload: Reader): void {
   const request = fetchRequest.read(payload);
   const nowMs = service.clockMs;
-  service.withLog(client, Op.FETCH_STREAM, id, request.log, request.logUid, 'consume', (log) => {
+  service.withLog(client, Op.FETCH_STREAM, id, request.log, request.logUid, 'read', (log) => {
     const read = new StreamFetch(client, log, id, request, nowMs);
     client.fetches.set(id, read);
     read.advance();

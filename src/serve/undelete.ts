@@ -29,9 +29,10 @@ export async function allowUndelete(
   if (directory.listDeleted(SCHEDULE_LOG_PREFIX).some((log) => log.uid === uid)) {
     throw new ProtocolError(ErrorCode.LOG_NOT_FOUND);
   }
-  // Without the `consume` check, an administrator could read a log that it may only manage by restoring it
+  // Without these checks, an administrator could read a log that it may only manage by restoring it
   // under another name.
-  const needed: Action[] = policy.allows(identity, 'consume', name) ? ['manage', 'consume'] : ['manage'];
+  const reading = (['consume', 'read'] as const).filter((action) => policy.allows(identity, action, name));
+  const needed: Action[] = ['manage', ...reading];
   const lacking = (log: string) => needed.find((action) => !policy.allows(identity, action, log));
   if (lacking(EVERY_LOG) !== undefined) {
     const formerName = await nameOf(directory, uid, name);

@@ -25,8 +25,11 @@ export interface Operation<Fields, Response> {
   readonly feature?: (fields: NoInfer<Fields>) => number;
 }
 
-/** `describe` is granted by any permission on the log. `manage` is called `admin` in a policy file, and includes `jobs`. */
-export type Permission = 'describe' | 'produce' | 'consume' | 'jobs' | 'manage';
+/**
+ * `describe` is granted by any permission on the log. `consume` includes `read`, which must not store anything.
+ * `manage` is called `admin` in a policy file, and includes `jobs`.
+ */
+export type Permission = 'describe' | 'read' | 'produce' | 'consume' | 'jobs' | 'manage';
 
 export interface Requester {
   /** True if the server itself sent the request. */

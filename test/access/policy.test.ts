@@ -30,11 +30,13 @@ g, staff, owners
 p, root, *, produce
 p, root, *, consume
 p, root, *, admin
+p, analyst, orders*, read
 `;
 
 /** What each may do with the log `orders`; nobody but root may do anything with `other`. */
 const CLIENTS: Readonly<Record<string, readonly Right[]>> = {
-  'orders-api': ['produce', 'any'], billing: ['consume', 'any'], anna: ['admin', 'any'], root: [...ALL, 'any', 'cluster'], nobody: [], local: [], 'orders-api2': [],
+  'orders-api': ['produce', 'any'], billing: ['read', 'consume', 'any'], analyst: ['read', 'any'],
+  anna: ['admin', 'any'], root: [...ALL, 'any', 'cluster'], nobody: [], local: [], 'orders-api2': [],
 };
 
 test('every op for every client: what no line allows is refused, and the refusal names the field, whether the log exists or not', async () => {
@@ -80,7 +82,7 @@ test('a list shows what one has a right to, and no more', async () => {
 
 test('a wrong line is named, with what is accepted; groups may be in each other', () => {
   const wrong: [string, RegExp][] = [
-    ['p, a, x, write', /^line 1: "p, a, x, write": "write" is no action; there are produce, consume, jobs, admin$/],
+    ['p, a, x, write', /^line 1: "p, a, x, write": "write" is no action; there are read, produce, consume, jobs, admin$/],
     ['\n\nq, a', /^line 3: .*neither p nor g/],
     ['p, a, x', /expected p, SUBJECT, LOG, ACTION/],
     ['p, a, x, produce, allow', /expected p, SUBJECT, LOG, ACTION/],
@@ -106,7 +108,7 @@ test('`policy check` says which line decides', async () => {
   assert.equal(await check('orders-api', 'consume', 'orders-eu'), { code: 1, said: { allowed: false, file: 'policy.csv', line: null, rule: null } });
   assert.is((await check('anna', 'admin', 'orders*')).code, 0);
   assert.is((await check('anna', 'admin', '*')).code, 1);
-  assert.match((await check('anna', 'write', 'orders')).said as string, '"write" is no action; expected produce, consume, jobs or admin');
+  assert.match((await check('anna', 'write', 'orders')).said as string, '"write" is no action; expected read, produce, consume, jobs or admin');
   assert.match((await check('anna', 'admin', 'x', '--policy', 'nowhere')).said as string, 'there is no nowhere');
 });
 

@@ -247,7 +247,7 @@ inBrowser('hostile, binary and very long fields stay text, can be filtered by, a
   assert.is(await browser.evaluate('document.documentElement.scrollWidth'), 360);
 });
 
-inBrowser('a filter needs the consume permission, and a bulk action needs admin', async () => {
+inBrowser('a filter needs the read permission, and a bulk action needs admin', async () => {
   const cwd = temporaryFolder();
   const tokens = {};
   for (const name of ['guest', 'reader', 'boss'])
@@ -266,7 +266,7 @@ inBrowser('a filter needs the consume permission, and a bulk action needs admin'
   await browser.open(`${url}&state=dead`);
   await browser.sees('#state', /only clients with a token/);
   await browser.enter('token', tokens.guest);
-  await browser.sees('main', /^(?!.*(acme|invoice|timeout)).* hidden .* requires the consume permission/);
+  await browser.sees('main', /^(?!.*(acme|invoice|timeout)).* hidden .* requires the read permission/);
   await browser.enter('filter-key', 'acme');
   await browser.sees('#jobs', /^(?!.*Discard).*"guest" has no permission/);
   for (const [name, outcome, left] of [

@@ -48,7 +48,7 @@ export const keyStreamBugs: readonly Patch[] = [
   },
   {
     file: `${FOLDER}/read.ts`,
-    find: 'renews && isRenewalDue',
-    replace: "(renews || MUT('link-renews-stream')) && isRenewalDue",
+    find: 'this.#renews && isRenewalDue',
+    replace: "(this.#renews || MUT('link-renews-stream')) && isRenewalDue",
   },
 ];

@@ -25,7 +25,7 @@ import { SenderAction, sendersRequest } from '../../src/wire/forwards/senders.ts
 import { encode, records } from '../replica/support.ts';
 import { MIRROR_ROLE } from '../../src/wire/operations/mirrors.ts';
 
-export const ALL = ['produce', 'consume', 'admin'] as const;
+export const ALL = ['read', 'produce', 'consume', 'admin'] as const;
 export type Right = (typeof ALL)[number] | 'any' | 'cluster';
 
 export interface Case {
@@ -65,12 +65,12 @@ export const REQUESTS: Readonly<Partial<Record<keyof typeof Op, Case>>> = {
   PRODUCE: ask('produce', produceRequest, { flags: 0, timeoutMs: 0, expectedOffset: NONE, fence: 0, batch: records('a') }),
   INIT_PRODUCER: ask('produce', initProducerRequest, { name: 'p' }),
   FENCE: ask('produce', fenceRequest, { token: 0 }),
-  FETCH: ask('consume', fetchRequest, { ...read, minBytes: 0, maxBytes: 1024, maxWaitMs: 0 }),
-  SUBSCRIBE: ask('consume', subscribeRequest, { ...read, creditBytes: 1024 }),
-  FIND_OFFSET: ask('consume', findOffsetRequest, { time: 0 }),
+  FETCH: ask('read', fetchRequest, { ...read, minBytes: 0, maxBytes: 1024, maxWaitMs: 0 }),
+  SUBSCRIBE: ask('read', subscribeRequest, { ...read, creditBytes: 1024 }),
+  FIND_OFFSET: ask('read', findOffsetRequest, { time: 0 }),
   PUT_POSITION: ask('consume', putPositionRequest, { name: 'r', offset: 0, expected: NONE }),
-  GET_POSITION: ask('consume', getPositionRequest, { name: 'r' }),
-  LIST_POSITIONS: ask('consume', listPositionsRequest, {}),
+  GET_POSITION: ask('read', getPositionRequest, { name: 'r' }),
+  LIST_POSITIONS: ask('read', listPositionsRequest, {}),
   APPEND_ORIGIN: ask('produce', appendOriginRequest, { ...move, batch: records('a') }),
   APPEND_ONCE: ask('produce', appendOnceRequest, { ...once, batch: records('a') }),
   SET_KEY_WINDOW: ask('admin', setKeyWindowRequest, { windowMs: 60_000 }),
@@ -80,10 +80,10 @@ export const REQUESTS: Readonly<Partial<Record<keyof typeof Op, Case>>> = {
   DESCRIBE_COMPACTION: ask('any', DESCRIBE_COMPACTION.request, {}),
   SET_KEY_INDEX: ask('admin', keys.setKeyIndexRequest, { enabled: 0 }),
   DESCRIBE_KEY_INDEX: ask('any', keys.describeKeyIndexRequest, {}),
-  FETCH_KEY: ask('consume', keys.fetchKeyRequest, { key, flags: 0, from: NONE, maxRecords: 0, maxBytes: 0 }),
+  FETCH_KEY: ask('read', keys.fetchKeyRequest, { key, flags: 0, from: NONE, maxRecords: 0, maxBytes: 0 }),
   APPEND_IF: {
     ...ask('produce', keys.appendIfRequest, { appendId: 0, fence: 0, conditions: [{ key, since: 0 }], batch: records('a') }),
-    and: 'consume',
+    and: 'read',
   },
   CREATE_GROUP: ask('admin', groups.createGroupRequest, { group, ...groupDefaults, from: 1, value: 0 }),
   DESCRIBE_GROUPS: ask('any', groups.describeGroupsRequest, { group }),
@@ -99,21 +99,21 @@ export const REQUESTS: Readonly<Partial<Record<keyof typeof Op, Case>>> = {
   PURGE_GROUP: ask('admin', jobs.purgeGroupRequest, { group }),
   INSPECT_GROUPS: ask('any', groups.describeGroupsRequest, { group }),
   LIST_JOBS: ask('any', jobs.listJobsRequest, { group, state: jobs.JobState.WAITING, from: 0, limit: 0 }),
-  FIND_JOBS: ask('consume', search.findJobsRequest, { ...filter, order: 0, limit: 0 }),
-  SUMMARIZE_JOBS: ask('consume', search.summarizeJobsRequest, filter),
+  FIND_JOBS: ask('read', search.findJobsRequest, { ...filter, order: 0, limit: 0 }),
+  SUMMARIZE_JOBS: ask('read', search.summarizeJobsRequest, filter),
   CHANGE_JOBS: ask('admin', search.changeJobsRequest, { group, action: 3, selection: token }),
   DESCRIBE_JOB: ask('any', jobs.describeJobRequest, job),
   JOB_STATUS: ask('any', jobStatusRequest, { ...job, waitMs: 0 }),
   COMPLETE: ask('consume', completeRequest, { group, completions: [{ token, ...EMPTY_RESULT }] }),
   CHANGE_JOB: ask('admin', jobs.changeJobRequest, { ...job, action: jobs.JobAction.RUN }),
   DISCARD_DEAD: ask('admin', groups.retryDeadRequest, { group, maxRecords: 0 }),
-  SENDERS: ask('consume', sendersRequest, { action: SenderAction.LIST, origin: '' }),
+  SENDERS: ask('read', sendersRequest, { action: SenderAction.LIST, origin: '' }),
   SCHEDULE: ask('produce', schedules.scheduleRequest, {
     flags: schedules.SCHEDULE_AFTER,
     time: 60_000,
     batch: records('a'),
   }),
-  LIST_SCHEDULED: ask('consume', schedules.listScheduledRequest, { afterDue: 0, afterId: 0, maxRecords: 1 }),
+  LIST_SCHEDULED: ask('read', schedules.listScheduledRequest, { afterDue: 0, afterId: 0, maxRecords: 1 }),
   CANCEL_SCHEDULED: ask('admin', schedules.cancelScheduledRequest, { flags: schedules.CANCEL_ALL, ids: [] }),
   RUN_SCHEDULED: { ...ask('produce', schedules.runScheduledRequest, { ids: [1] }), or: 'admin' },
   CANCEL_SCHEDULED_KEY: { ...ask('produce', schedules.cancelScheduledKeyRequest, { idempotencyKey: once.idempotencyKey }), or: 'admin' },

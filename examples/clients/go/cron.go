@@ -31,7 +31,7 @@ type Cron struct {
 
 // ListCronsOptions may be left at its zero value.
 type ListCronsOptions struct {
-	Records bool // include each cron's record, which needs the permission consume
+	Records bool // include each cron's record, which needs the permission read
 }
 
 // SetCron creates or replaces a cron. If the schedule is unchanged, so is the next run, so every process can

@@ -19,7 +19,7 @@ type GroupStatus struct {
 
 	// These fields are set if the group is fair, ordered by key or limited per key.
 	LaneCount       int    // keys with unfinished jobs
-	Lanes           []Lane // the ten largest; only from DescribeGroup, and only with the permission consume
+	Lanes           []Lane // the ten largest; only from DescribeGroup, and only with the permission read
 	ReadAheadPaused string // "lanes", "jobs" or "memory" while that limit keeps later jobs in log order
 
 	// These totals count from the creation of the group.

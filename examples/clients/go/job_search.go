@@ -11,7 +11,7 @@ type JobFilter struct {
 }
 
 // FindJobs calls each for the dead and then the unfinished jobs that match a filter, up to the first error. It
-// needs the permission consume, but no key index. It never lists a job that was appended after its first response.
+// needs the permission read, but no key index. It never lists a job that was appended after its first response.
 func (c *Client) FindJobs(
 	ctx context.Context, log, group string, filter JobFilter, each func(offset uint64, status JobStatus) error,
 ) error {

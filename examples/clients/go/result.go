@@ -101,7 +101,7 @@ const (
 	ResultPresent   ResultState = "present"
 	ResultEmpty     ResultState = "empty"     // the handler returned no value
 	ResultMissing   ResultState = "missing"   // it was not stored, or has expired
-	ResultForbidden ResultState = "forbidden" // reading results needs the permission consume
+	ResultForbidden ResultState = "forbidden" // reading results needs the permission read
 )
 
 // DecodeResult stores the job's result in the value that into points to. A *[]byte receives the raw result, and
@@ -120,7 +120,7 @@ func (s JobStatus) DecodeResult(into any) error {
 	case s.ResultState == "":
 		return permanent(NoResult, "the job's group keeps no results: set GroupSettings.Results")
 	case s.ResultState == ResultForbidden:
-		return permanent(NoResult, "reading results needs the permission consume")
+		return permanent(NoResult, "reading results needs the permission read or consume")
 	case s.ResultState == ResultMissing:
 		return permanent(NoResult, "the job's result is missing: %s", s.ResultError)
 	case s.ResultState == ResultEmpty:

@@ -14,7 +14,7 @@ import { CRON_COLUMNS, describeBlocked, formatSchedule, RECORD_COLUMNS } from '.
 const OF_ONE_CRON = { operands: 'LOG NAME', arity: [2, 2], options: COMMON_OPTIONS } as const;
 
 const LIST_OPTIONS: Command['options'] = {
-  records: { type: 'boolean', help: "also show each cron's record; needs consume" },
+  records: { type: 'boolean', help: "also show each cron's record; needs read" },
   ...COMMON_OPTIONS,
 };
 

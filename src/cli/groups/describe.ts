@@ -189,7 +189,7 @@ const OUTCOME_SENTENCES: Readonly<Record<NonNullable<JobDescription['outcome']>,
 
 function resultText({ resultState, resultError, result, resultJson }: JobStatus): string {
   if (resultState === 'missing') return `missing: ${inOneLine(resultError!)}`;
-  if (resultState === 'forbidden') return 'hidden: reading it needs the permission consume';
+  if (resultState === 'forbidden') return 'hidden: reading it needs the permission read or consume';
   if (resultState === 'empty') return 'none';
   return Buffer.isBuffer(result)
     ? `${counted(result.length, 'byte')}; see --json`

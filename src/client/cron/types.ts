@@ -23,7 +23,7 @@ export interface CronReceipt extends CronStatus {
 
 /** The options of `cron.get` and `cron.list`. */
 export interface CronQuery {
-  /** Include each cron's record, which needs the permission `consume`. The default is false. */
+  /** Include each cron's record, which needs the permission `read`. The default is false. */
   records?: boolean | undefined;
 }
 

@@ -84,7 +84,7 @@ export async function statusOf(
 }
 
 function resultErrorOf({ resultState, resultError }: JobStatus): string | null {
-  if (resultState === 'forbidden') return 'reading results needs the permission consume';
+  if (resultState === 'forbidden') return 'reading results needs the permission read or consume';
   return resultState === null ? NO_RESULTS : resultError;
 }
 

@@ -36,7 +36,7 @@ export const LIST_FORWARD_LETTERS = logOperation({
   op: Op.LIST_FORWARD_LETTERS,
   request: messages.listLettersRequest,
   response: messages.reportResponse,
-  permission: 'consume',
+  permission: 'read',
   version: null,
   retry: 'always',
   audit: ({ forward }) => ({ forward }),

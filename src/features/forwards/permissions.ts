@@ -1,5 +1,5 @@
 // Decides what an identity may see of a forward and do to it. Any permission on the log reveals the forward,
-// `consume` also reveals text that may quote a record, and `admin` allows changes.
+// `read` also reveals text that may quote a record, and `admin` allows changes.
 //
 // Invariant: an identity with no permission on the log cannot distinguish the forward from one that does not
 // exist.
@@ -35,8 +35,8 @@ export class ForwardPermissions {
    * log.
    */
   checkRead(identity: Identity, op: Op, log: string): void {
-    if (this.#allows(identity, op, 'consume', log)) return;
-    const message = `"${identity.name}" has no permission to read these dead letters: it needs consume on ${log}`;
+    if (this.#allows(identity, op, 'read', log)) return;
+    const message = `"${identity.name}" has no permission to read these dead letters: it needs read or consume on ${log}`;
     throw new ProtocolError(ErrorCode.FORBIDDEN, { field: 'log', message });
   }
 
@@ -46,12 +46,12 @@ export class ForwardPermissions {
   }
 
   /**
-   * Includes the upstream's response text only if the identity may consume the log and its sources. The
+   * Includes the upstream's response text only if the identity may read the log and its sources. The
    * server's own identity never gets it, because it fetches statuses for pages that many users share.
    */
   shown(identity: Identity, { fullError, sources = [], ...status }: QuotingStatus): ForwardStatus {
-    const mayConsume = (log: string): boolean => this.#parts.policy.allows(identity, 'consume', log);
-    const mayRead = identity.isServer !== true && [status.log, ...sources].every(mayConsume);
+    const mayReadLog = (log: string): boolean => this.#parts.policy.allows(identity, 'read', log);
+    const mayRead = identity.isServer !== true && [status.log, ...sources].every(mayReadLog);
     return mayRead && fullError !== '' ? { ...status, lastError: fullError } : status;
   }
 

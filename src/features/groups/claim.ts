@@ -179,7 +179,8 @@ export class LocalClaim extends Claim implements Claimant {
   }
 
   protected override get mayRead(): boolean {
-    return mayReadRecords(this.service.parts.policy, this.client.session.identity, this.#replica);
+    const { policy } = this.service.parts;
+    return super.mayRead && mayReadRecords(policy, this.client.session.identity, this.#replica);
   }
 
   get mayTake(): boolean {

@@ -78,10 +78,10 @@ export class KeyIndexService implements LeaderService {
   #appendIf(incoming: Incoming): void {
     const request = new LogRequest(incoming, ops.APPEND_IF);
     const { service, client, id, op, fields } = request;
-    const mayConsume = (log: string): boolean => service.allow(client, op, id, log, 'consume');
-    if (!request.allow(fields.log) || !mayConsume(fields.log) || !request.checkVersion()) return;
+    const mayReadLog = (log: string): boolean => service.allow(client, op, id, log, 'read');
+    if (!request.allow(fields.log) || !mayReadLog(fields.log) || !request.checkVersion()) return;
     request.atReplica((replica, deadlineMs) => {
-      if (!sourcesOf(replica).every(mayConsume)) return undefined;
+      if (!sourcesOf(replica).every(mayReadLog)) return undefined;
       const append = { ...fields, checksAppendId: !client.session.lacksFeature?.(FEATURE.appendIdCheck) };
       return this.#withIndexes(replica, (indexes) => indexes.append(replica, append, deadlineMs));
     });

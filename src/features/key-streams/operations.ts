@@ -155,7 +155,7 @@ export const READ_KEY_STREAM = logOperation({
   op: Op.READ_KEY_STREAM,
   request: readRequest,
   response: readResponse,
-  permission: 'consume',
+  permission: 'read',
   version: NEEDS_VERSION,
   retry: 'always',
   audit: null,

@@ -114,7 +114,7 @@ export class StreamRead extends StartingRead implements Fetching {
 
   async #findHead(): Promise<Head> {
     const log = this.#log;
-    const { key, renews } = this.#request;
+    const { key } = this.#request;
     const { clock } = this.replica.context;
     let found = log.cached(this.#name);
     while (!log.isCurrent(key, found, this.#logEnd)) {
@@ -130,7 +130,7 @@ export class StreamRead extends StartingRead implements Fetching {
     if (stream.formerExpiry !== undefined && (await this.#hadExpired(stream.id, stream.formerExpiry)))
       return null;
     if (isExpired(stream, clock) && (await this.#ports.expire(log, key, stream.id))) return null;
-    if (renews && isRenewalDue(stream, clock)) this.#ports.renew(log, key, stream.id);
+    if (this.#renews && isRenewalDue(stream, clock)) this.#ports.renew(log, key, stream.id);
     return stream;
   }
 
@@ -182,7 +182,7 @@ export class StreamRead extends StartingRead implements Fetching {
       logUid: replica.uid,
       logEnd: this.#logEnd,
       isConfirmed: this.ticket === 0 ? !replica.isUnconfirmed : replica.group.isInTouch,
-      recheckMs: stream === null ? NONE : recheckMs(stream, replica.context.clock, this.#request.renews),
+      recheckMs: stream === null ? NONE : recheckMs(stream, replica.context.clock, this.#renews),
       isForwarded: session.isForwarded,
     };
     session.replyWithData(
@@ -194,12 +194,20 @@ export class StreamRead extends StartingRead implements Fetching {
     );
   }
 
+  /** A renewal appends a record, which the permission `read` does not allow. */
+  get #renews(): boolean {
+    const { policy, session } = this.client;
+    const { log, renews } = this.#request;
+    const allows = (action: 'consume' | 'produce'): boolean => policy.allows(session.identity, action, log);
+    return renews && (allows('consume') || allows('produce'));
+  }
+
   /** Fails the read and returns false if the client has lost its permission during a wait. */
   #checkPermission(): boolean {
     const { policy, session } = this.client;
     const { log } = this.#request;
-    if (policy.allows(session.identity, 'consume', log)) return true;
-    const message = `"${session.identity.name}" has lost its permission to consume ${log}`;
+    if (policy.allows(session.identity, 'read', log)) return true;
+    const message = `"${session.identity.name}" has lost its permission to read ${log}`;
     this.fail(ErrorCode.FORBIDDEN, { field: 'log', message });
     return false;
   }

@@ -26,8 +26,7 @@ export class KeyStreamService {
     service.addHandlers({
       ...handler(CHANGE_KEY_STREAM, async ({ client, op, id, fields }, replica, deadlineMs) => {
         // A response reveals whether a key exists, and the keys of dead letters belong to their sources.
-        if (!sourcesOf(replica).every((log) => service.allow(client, op, id, log, 'consume')))
-          return undefined;
+        if (!sourcesOf(replica).every((log) => service.allow(client, op, id, log, 'read'))) return undefined;
         return await (this.streams ?? (await this.#load(replica))).change(replica, fields, deadlineMs);
       }),
       ...handler(READ_KEY_STREAM, async ({ client, id, fields }, replica) => {

@@ -49,7 +49,7 @@ export const SCHEDULE_FIELDS = {
 };
 
 export const READ_QUERY = {
-  records: oneOf("Include each cron's record, which needs the permission consume.", ['true', 'false']),
+  records: oneOf("Include each cron's record, which needs the permission read.", ['true', 'false']),
   logUid: LOG_UID,
 };
 

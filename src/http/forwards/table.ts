@@ -46,7 +46,7 @@ const STATUS = {
   // `behind` and `oldestAgeMs` are null while the forward's state is `unknown`.
   behind: orNull(STATISTICS.behind),
   oldestAgeMs: orNull(STATISTICS.oldestAgeMs),
-  lastError: described('Why it retries or holds, or else a warning. Seeing the response needs consume.'),
+  lastError: described('Why it retries or holds, or else a warning. Seeing the response needs read.'),
   lastErrorAt: count('Unix milliseconds; 0 = never.'),
 };
 
@@ -170,7 +170,7 @@ export const FORWARD_ROUTES: RouteTable = {
     '/v1/forwards/{forward}/dead-letters': forwardRoute(control.DEAD_LETTERS, {
       get: {
         operationId: 'listForwardDeadLetters',
-        summary: 'List the pending dead letters, oldest first. Needs consume on both logs',
+        summary: 'List the pending dead letters, oldest first. Needs read on both logs',
         parameters: inQuery(control.DEAD_LETTER_QUERY),
         responses: responses({ 200: ok('A page of them.', 'ForwardDeadLetters') }, [...OF_READS, 409, 504]),
       },

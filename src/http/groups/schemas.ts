@@ -120,7 +120,7 @@ const JOB_STATUS = answerOf(
       enum: [...new Set(Object.values(RESULT_STATE_NAMES))],
       description:
         'null unless the job is done and its group keeps results. empty: the worker gave none. missing: it was ' +
-        'not stored or has expired. forbidden: reading it needs the permission consume.',
+        'not stored or has expired. forbidden: reading it needs the permission read.',
     },
     resultError: orNull(words('Why the result is missing.')),
     attempts: count(
@@ -158,7 +158,7 @@ export const SCHEMAS = {
     ...SUMMARY,
     lanes: {
       ...listOf(LANE),
-      description: `The ${LANES_SHOWN_MAX} keys with the most jobs. Empty without the permission consume.`,
+      description: `The ${LANES_SHOWN_MAX} keys with the most jobs. Empty without the permission read.`,
     },
     open: { ...listOf(answerOf(OPEN_RECORD)), description: 'Its lowest open records.' },
     workers: { ...listOf(WORKER), description: 'Those that hold the most come first.' },

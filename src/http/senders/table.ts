@@ -38,7 +38,7 @@ const DOCUMENT = {
   parameters: [LOG_NAME],
   get: {
     operationId: 'listSenders',
-    summary: 'List who moved each origin cursor last, and when. Needs the permission to consume',
+    summary: 'List who moved each origin cursor last, and when. Needs the permission to read',
     parameters: inQuery(LIST_QUERY),
     responses: responses({ 200: ok('A page, by origin.', 'Senders') }, OF_READS),
   },

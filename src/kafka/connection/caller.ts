@@ -106,7 +106,7 @@ export class KafkaCaller {
     return this.#logs;
   }
 
-  may(action: 'describe' | 'consume' | 'manage', log: string): boolean {
+  may(action: 'describe' | 'read' | 'consume' | 'manage', log: string): boolean {
     return this.front.service.parts.policy.allows(this.identity, action, log);
   }
 

@@ -149,7 +149,11 @@ async function sendCall(
       });
     const logs = service.open(SERVER_IDENTITY);
     try {
-      if (service.find(KAFKA_GROUPS_LOG, null) === null) await createGroupsLog(service);
+      if (service.find(KAFKA_GROUPS_LOG, null) === null) {
+        // A client that can be in no group must not cause the creation of a log.
+        await requireConsume(caller, []);
+        await createGroupsLog(service);
+      }
       return await within(caller, front.nowMs + ATTEMPT_MS, logs.invoke(KAFKA_COORDINATE, fields));
     } catch (error) {
       if (!(error instanceof ProtocolError)) throw error;

@@ -162,7 +162,7 @@ function findLog(caller: KafkaCaller, topic: string | null, index: number): Pick
   try {
     const log = logOfPartition(caller, topic, index);
     // The read would wait for a leader, and delay the records of the other partitions.
-    if (isUnreadable(caller.front.service.parts.directory, log) && caller.may('consume', log))
+    if (isUnreadable(caller.front.service.parts.directory, log) && caller.may('read', log))
       throw new KafkaError(KafkaCode.NOT_LEADER_OR_FOLLOWER);
     return { log, refusal: null };
   } catch (refusal) {

@@ -34,7 +34,7 @@ export function resultOf(job: JobStatus): Element[] {
     case 'empty':
       return [title, small('The handler returned nothing.')];
     case 'forbidden':
-      return [title, small('Viewing the result requires the consume permission.')];
+      return [title, small('Viewing the result requires the read permission.')];
     case 'missing':
       return [title, small(`The result is missing: ${visible(job.resultError ?? '')}`)];
     case 'present':

@@ -10,7 +10,7 @@ import type { Content, RecordList } from './responses.ts';
 const TEXT_LENGTH_MAX = 200;
 const BINARY_SIZE_MAX = 48;
 
-export const NO_PERMISSION = 'Viewing keys, tasks and payloads requires the consume permission.';
+export const NO_PERMISSION = 'Viewing keys, tasks and payloads requires the read permission.';
 
 export function shortText(text: string): string {
   return visible(text.slice(0, TEXT_LENGTH_MAX)) + (text.length > TEXT_LENGTH_MAX ? '…' : '');

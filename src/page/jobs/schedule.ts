@@ -99,9 +99,7 @@ function scheduledList(log: string, { records, cursor, blocked }: ScheduledPage,
     columns: SCHEDULED_COLUMNS,
     items,
     next: cursor === null || isDenied ? null : { cursor },
-    whenEmpty: isDenied
-      ? 'Listing scheduled jobs requires the consume permission.'
-      : 'No jobs are scheduled.',
+    whenEmpty: isDenied ? 'Listing scheduled jobs requires the read permission.' : 'No jobs are scheduled.',
     footnote: blocked === null ? [] : [badge('bad', visible(blocked))],
   };
 }

@@ -60,7 +60,7 @@ export function stepsOf({ log }: Group, list: JobSteps): Element[] {
   if (list === null) return [];
   const title = element('h3', {}, 'Steps');
   if (list instanceof Failure) {
-    const denial = `Viewing the steps requires the consume permission on ${journalLogOf(log)}.`;
+    const denial = `Viewing the steps requires the read permission on ${journalLogOf(log)}.`;
     return [title, small(visible(list.needsToken ? denial : list.message))];
   }
   const note = list.stepsTruncated ? [small('Further steps are not shown.')] : [];

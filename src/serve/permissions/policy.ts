@@ -5,8 +5,11 @@ import { isHiddenLog } from '../../wire/hidden-logs.ts';
 import type { Identity } from '../../wire/session/ports.ts';
 import type { Rule, Rules } from './rules.ts';
 
-/** `jobs`: cancel, retry and run jobs. `manage`: create, alter, delete, trim. `admin`: what concerns nodes. */
-export type Action = 'describe' | 'produce' | 'consume' | 'jobs' | 'manage' | 'admin';
+/**
+ * `read`: see records, and store nothing. `consume`: also store positions and process jobs. `jobs`: cancel, retry and
+ * run jobs. `manage`: create, alter, delete, trim. `admin`: what concerns nodes.
+ */
+export type Action = 'describe' | 'read' | 'produce' | 'consume' | 'jobs' | 'manage' | 'admin';
 
 export interface Policy {
   /** Changes whenever an answer may change, because connections remember answers for a version. */
@@ -80,7 +83,8 @@ function coversAll(rules: readonly Rule[], former: readonly Rule[]): boolean {
   const byObject = new Map<string, number>();
   const prefixSizes = new Set<number>();
   for (const { object, isPrefix, grant } of rules) {
-    byObject.set(object, (byObject.get(object) ?? 0) | bitOf(grant, isPrefix));
+    const included = grant === 'consume' ? bitOf('read', isPrefix) : 0;
+    byObject.set(object, (byObject.get(object) ?? 0) | bitOf(grant, isPrefix) | included);
     if (isPrefix) prefixSizes.add(object.length);
   }
   const has = (object: string, bit: number): boolean => ((byObject.get(object) ?? 0) & bit) !== 0;
@@ -91,8 +95,8 @@ function coversAll(rules: readonly Rule[], former: readonly Rule[]): boolean {
   });
 }
 
-const GRANT_BITS = { produce: 1, consume: 2, admin: 4, jobs: 8 } as const;
+const GRANT_BITS = { produce: 1, consume: 2, admin: 4, jobs: 8, read: 16 } as const;
 
 function bitOf(grant: Rule['grant'], isPrefix: boolean): number {
-  return isPrefix ? GRANT_BITS[grant] << 4 : GRANT_BITS[grant];
+  return isPrefix ? GRANT_BITS[grant] << 5 : GRANT_BITS[grant];
 }

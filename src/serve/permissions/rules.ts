@@ -9,7 +9,7 @@ import type { Action } from './policy.ts';
 import { StringTable } from './string-table.ts';
 
 /** What a line can allow. */
-const GRANTS = ['produce', 'consume', 'jobs', 'admin'] as const;
+const GRANTS = ['read', 'produce', 'consume', 'jobs', 'admin'] as const;
 export type Grant = (typeof GRANTS)[number];
 
 export interface Rule {
@@ -86,8 +86,9 @@ function unpackRule(subject: string, packed: string): Rule {
   return { line: Number(line), subject, object: object!, isPrefix: isPrefix === '1', grant };
 }
 
-/** Any right to a log shows it; `admin` also creates, alters, trims and deletes it, and includes `jobs`. */
+/** Any right to a log shows it; `admin` also creates, alters, trims and deletes it, and includes `jobs`. `consume` includes `read`. */
 function grants({ grant }: Rule, action: Action): boolean {
+  if (action === 'read' && grant === 'consume') return true;
   if (action === 'jobs' && grant === 'admin') return true;
   return action === 'describe' || grant === (action === 'manage' ? 'admin' : action);
 }

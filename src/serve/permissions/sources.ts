@@ -1,4 +1,4 @@
-// Dead letters are records of the logs that they come from, so reading them takes `consume` on those too.
+// Dead letters are records of the logs that they come from, so reading them takes `read` on those too.
 // An SQS dead-letter queue requires that only while it may still hold messages of a source. For this, it stores
 // the offset at which the messages of each source end (`untilOrigin`), including the sources of its sources.
 // Results have no such offsets, so their source always counts, whatever groups the results log has.
@@ -63,19 +63,18 @@ export function inheritedSources(replica: LogReplica): string[] {
  */
 export function mayReadRecords(policy: Policy, identity: Identity, replica: LogReplica): boolean {
   return (
-    policy.allows(identity, 'consume', replica.name) &&
-    forbiddenSource(policy, identity, replica) === undefined
+    policy.allows(identity, 'read', replica.name) && forbiddenSource(policy, identity, replica) === undefined
   );
 }
 
-/** Returns a source that the identity may not consume. A read that has waited must ask again before it responds. */
+/** Returns a source that the identity may not read. A read that has waited must ask again before it responds. */
 export function forbiddenSource(
   policy: Policy,
   identity: Identity,
   replica: LogReplica,
   from?: number,
 ): string | undefined {
-  return sourcesOf(replica, from).find((log) => !policy.allows(identity, 'consume', log));
+  return sourcesOf(replica, from).find((log) => !policy.allows(identity, 'read', log));
 }
 
 /**

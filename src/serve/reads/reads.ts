@@ -33,7 +33,7 @@ export const READS: Handlers = {
 function fetch(service: NodeService, client: Client, id: number, payload: Reader): void {
   const request = fetchRequest.read(payload);
   const nowMs = service.clockMs;
-  service.withLog(client, Op.FETCH, id, request.log, request.logUid, 'consume', (log) => {
+  service.withLog(client, Op.FETCH, id, request.log, request.logUid, 'read', (log) => {
     const read = new Fetch(client, log, id, request, nowMs);
     client.fetches.set(id, read);
     read.advance();
@@ -46,7 +46,7 @@ function subscribe(service: NodeService, client: Client, id: number, payload: Re
     return client.fail(id, Op.SUBSCRIBE, ErrorCode.TOO_MANY_INFLIGHT, { limit: SUBSCRIPTIONS_DEFAULT, message: 'too many subscriptions' });
   }
   const deadlineMs = service.clockMs + SUBSCRIBE_AFTER_MS;
-  service.withLog(client, Op.SUBSCRIBE, id, request.log, request.logUid, 'consume', (log, { extraCredit }) => {
+  service.withLog(client, Op.SUBSCRIBE, id, request.log, request.logUid, 'read', (log, { extraCredit }) => {
     if (client.gone) return;
     if (client.session.draining) return client.fail(id, Op.SUBSCRIBE, ErrorCode.SHUTTING_DOWN);
     const credited = { ...request, creditBytes: request.creditBytes + extraCredit };
@@ -58,7 +58,7 @@ function subscribe(service: NodeService, client: Client, id: number, payload: Re
 
 function find(service: NodeService, client: Client, id: number, payload: Reader): void {
   const { log: name, time, logUid } = findOffsetRequest.read(payload);
-  service.withLog(client, Op.FIND_OFFSET, id, name, logUid, 'consume', (replica) => {
+  service.withLog(client, Op.FIND_OFFSET, id, name, logUid, 'read', (replica) => {
     client.ask(replica, Op.FIND_OFFSET, id, () => replica.log.ask(() => offsetOfTime(replica, time)), (offset) => {
       const { logStart, committedEnd } = replica;
       client.session.reply(id, Op.FIND_OFFSET, (w) => findOffsetResponse.write(w, { offset, logStart, committedEnd }));
@@ -69,7 +69,7 @@ function find(service: NodeService, client: Client, id: number, payload: Reader)
 function getPosition(service: NodeService, client: Client, id: number, payload: Reader): void {
   const { log: name, name: position, logUid } = getPositionRequest.read(payload);
   const known = logUid !== undefined;
-  service.withLog(client, Op.GET_POSITION, id, name, logUid, 'consume', (log, { deadlineMs }) => {
+  service.withLog(client, Op.GET_POSITION, id, name, logUid, 'read', (log, { deadlineMs }) => {
     new LinearizableRead(client, log, Op.GET_POSITION, id, deadlineMs, () => {
       const offset = log.state.positions.get(position)?.offset;
       if (offset === undefined) return client.fail(id, Op.GET_POSITION, ErrorCode.POSITION_NOT_FOUND);
@@ -81,7 +81,7 @@ function getPosition(service: NodeService, client: Client, id: number, payload: 
 
 function listPositions(service: NodeService, client: Client, id: number, payload: Reader): void {
   const { log: name, logUid } = listPositionsRequest.read(payload);
-  service.withLog(client, Op.LIST_POSITIONS, id, name, logUid, 'consume', (log, { deadlineMs }) => {
+  service.withLog(client, Op.LIST_POSITIONS, id, name, logUid, 'read', (log, { deadlineMs }) => {
     new LinearizableRead(client, log, Op.LIST_POSITIONS, id, deadlineMs, () => {
       new Listing(client, Op.LIST_POSITIONS, id, deadlineMs, positionsOf(log)).advance();
     }).advance();

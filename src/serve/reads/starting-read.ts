@@ -223,7 +223,7 @@ export abstract class StartingRead implements LogWait, StoredReader, Waiting {
     const { identity } = this.client.session;
     const source = forbiddenSource(this.client.policy, identity, this.replica, this.offset);
     if (source === undefined) return true;
-    const message = `${this.replica.name} holds dead letters of ${source}, which "${identity.name}" has no permission to consume`;
+    const message = `${this.replica.name} holds dead letters of ${source}, which "${identity.name}" has no permission to read`;
     this.fail(ErrorCode.FORBIDDEN, { field: 'log', message });
     return false;
   }

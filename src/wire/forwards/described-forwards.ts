@@ -35,7 +35,7 @@ export interface ForwardStatus extends ForwardStatistics {
   readonly dead: number;
   /**
    * Why the forward is retrying or held, or else a warning. Empty if there is no problem. The upstream's
-   * response text is included only for clients with the `consume` permission.
+   * response text is included only for clients with the `read` permission.
    */
   readonly lastError: string;
   /** The time of the last error in Unix ms, or 0 if there has been none. */

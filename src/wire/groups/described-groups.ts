@@ -110,7 +110,7 @@ export interface GroupDescription extends GroupSummary {
   readonly workers: readonly WorkerDescription[];
   /** The application's own metadata about the group. */
   readonly labels: Labels;
-  /** The ten keys with the most jobs, largest first. Empty without the permission `consume`. */
+  /** The ten keys with the most jobs, largest first. Empty without the permission `read`. */
   readonly lanes: readonly LaneDescription[];
 }
 

@@ -20,7 +20,7 @@ export interface StatusFacts extends JobDescription {
    * - `present`: the handler returned a value.
    * - `empty`: the handler returned nothing.
    * - `missing`: the result was not stored or has expired. `resultError` has the reason.
-   * - `forbidden`: reading results needs the permission `consume`.
+   * - `forbidden`: reading results needs the permission `read`.
    */
   readonly resultState: (typeof RESULT_STATE_NAMES)[ResultKind];
   /** Why the result is missing, or null. */
@@ -32,7 +32,7 @@ export interface StatusFacts extends JobDescription {
   readonly claimedAt: number | null;
   /** When the worker settled the job, in Unix milliseconds. Null unless the job is done and its result is stored. */
   readonly settledAt: number | null;
-  /** Why the worker snoozed the job. Absent once the job runs again, and without the permission `consume`. */
+  /** Why the worker snoozed the job. Absent once the job runs again, and without the permission `read`. */
   readonly snoozeReason?: string;
 }
 

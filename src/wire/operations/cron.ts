@@ -47,7 +47,7 @@ export const LIST_CRONS = logOperation({
   op: Op.LIST_CRONS,
   request: wire.listCronsRequest,
   response: wire.listCronsResponse,
-  permission: ({ flags }) => (flags === wire.WITH_RECORDS ? 'consume' : 'describe'),
+  permission: ({ flags }) => (flags === wire.WITH_RECORDS ? 'read' : 'describe'),
   version: NEEDS_CRON,
   retry: 'always',
   audit: null,

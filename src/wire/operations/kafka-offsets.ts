@@ -120,7 +120,7 @@ export const KAFKA_READ = logOperation({
     /** Batches in Kafka's format. */
     records: bytes,
   }),
-  permission: 'consume',
+  permission: 'read',
   version: null,
   retry: 'always',
   audit: null,

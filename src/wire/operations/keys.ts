@@ -21,7 +21,7 @@ export const FETCH_KEY = logOperation({
   op: Op.FETCH_KEY,
   request: wire.fetchKeyRequest,
   response: wire.fetchKeyResponse,
-  permission: 'consume',
+  permission: 'read',
   version: NEEDS_KEY_INDEX,
   retry: 'always',
   audit: null,

@@ -16,12 +16,12 @@ export const APPEND_ORIGIN = logOperation({
   audit: null,
 });
 
-/** Listing needs `consume`, so that a sender, which has only `produce`, cannot see the other senders. */
+/** Listing needs `read`, so that a sender, which has only `produce`, cannot see the other senders. */
 export const SENDERS = logOperation({
   op: Op.SENDERS,
   request: sendersRequest,
   response: sendersResponse,
-  permission: ({ action }) => (action === SenderAction.LIST ? 'consume' : 'manage'),
+  permission: ({ action }) => (action === SenderAction.LIST ? 'read' : 'manage'),
   version: needs(3, 'the list of senders'),
   retry: ({ action }) => (action === SenderAction.LIST ? 'always' : 'certain'),
   audit: ({ action, origin }) =>

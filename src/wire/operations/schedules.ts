@@ -79,7 +79,7 @@ export const LIST_SCHEDULED = logOperation({
   op: Op.LIST_SCHEDULED,
   request: wire.listScheduledRequest,
   response: wire.listScheduledResponse,
-  permission: ({ maxRecords }) => (maxRecords === 0 ? 'describe' : 'consume'),
+  permission: ({ maxRecords }) => (maxRecords === 0 ? 'describe' : 'read'),
   version: NEEDS_SCHEDULES,
   retry: 'always',
   audit: null,

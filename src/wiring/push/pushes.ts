@@ -74,7 +74,7 @@ export class Pushes {
       // Without a replica, this node cannot tell whether the log holds dead letters of other logs.
       const mayRead = replica
         ? mayReadRecords(parts.policy, identity, replica)
-        : parts.policy.allows(identity, 'consume', EVERY_LOG);
+        : parts.policy.allows(identity, 'read', EVERY_LOG);
       return mayRead ? { ...status, lastError: this.#pushes[i]!.fullError } : status;
     });
   }

@@ -210,7 +210,10 @@ test('a done job reports its attempts and times, also to a client without consum
 
 test('a client that loses consume while the result is being read does not get it', async () => {
   let mayConsume = true;
-  const policy = { version: 0, allows: (_identity, action) => action !== 'consume' || mayConsume };
+  const policy = {
+    version: 0,
+    allows: (_identity, action) => !['read', 'consume'].includes(action) || mayConsume,
+  };
   const { world, worker } = await start(['a'], {}, { policy });
   await complete(worker, (await worker.claim())[0], 'secret');
   const { open } = world.service;

@@ -52,8 +52,21 @@ test('a wall clock that jumps a year ahead expires nothing', async () => {
   }
 });
 
+test('a reader with only the permission read does not renew the TTL', async () => {
+  const policy = { version: 0, allows: ({ name }, action: string) => name === 'app' || action === 'read' };
+  const streams = await StreamNode.start(TTL, { policy });
+  const reader = streams.reader(streams.open('reader'), true);
+  await streams.world.advance(6_000);
+  await streams.node.use(() => reader.open(STREAM_START));
+  await streams.world.advance(6_000);
+  assert.is(await streams.read(), 'NOT_FOUND');
+});
+
 test('a waiting reader without produce renews the TTL, and a link sees the expiry', async () => {
-  const policy = { version: 0, allows: ({ name }, action: string) => name === 'app' || action === 'consume' };
+  const policy = {
+    version: 0,
+    allows: ({ name }, action: string) => name === 'app' || ['read', 'consume'].includes(action),
+  };
   for (const renews of [true, false]) {
     const streams = await StreamNode.start(TTL, { policy });
     const reader = streams.reader(streams.open('reader'), renews);

@@ -178,7 +178,7 @@ test('a Fetch of blocks respects its limit, except for one large value or tombst
 test('a consumer that loses its permission gets no more blocks', async () => {
   let mayConsume = true;
   const table = await Table.start({
-    policy: { ...OPEN_POLICY, allows: (_, action) => mayConsume || action !== 'consume' },
+    policy: { ...OPEN_POLICY, allows: (_, action) => mayConsume || !['read', 'consume'].includes(action) },
   });
   await table.write('a=1', 'b');
   await table.compact();

@@ -284,7 +284,7 @@ test('a page is not served after the permission to consume is revoked', async ()
     get version() {
       return Number(mayConsume);
     },
-    allows: (_identity, action) => mayConsume || action !== 'consume',
+    allows: (_identity, action) => mayConsume || !['read', 'consume'].includes(action),
   };
   const backlog = await Backlog.withPage({ policy });
   mayConsume = false;

@@ -11,7 +11,10 @@ const test = suite('kafka/requests/limits');
 
 test('a Fetch at a negative offset reports a missing permission or log first, and logs no offset', async () => {
   const node = await SimulatedNode.start({
-    policy: { version: 0, allows: ({ name }, action) => name !== 'writer' || action !== 'consume' },
+    policy: {
+      version: 0,
+      allows: ({ name }, action) => name !== 'writer' || !['read', 'consume'].includes(action),
+    },
   });
   const [writer, reader] = [node.connect('writer').client, node.connect('reader').client];
   const reportCount = (): number =>

@@ -40,7 +40,7 @@ import { connectTo, createTopic, jsonLines, serveKafka, untilLogged } from '../s
 const test = suite('kafka/server/access');
 const { TOPIC_AUTHORIZATION_FAILED: FORBIDDEN, GROUP_AUTHORIZATION_FAILED } = KafkaCode;
 
-const NAMES = ['root', 'writer', 'reader', 'outsider', 'revoked', 'demoted'] as const;
+const NAMES = ['root', 'writer', 'reader', 'viewer', 'outsider', 'revoked', 'demoted'] as const;
 type Name = (typeof NAMES)[number];
 const TOKENS = new Map(NAMES.map((name) => [name, makeToken(name, Infinity, randomBytes)]));
 const RULES = [
@@ -49,6 +49,7 @@ const RULES = [
     `p, outsider, own*, ${grant}`,
   ]),
   'p, writer, orders*, produce',
+  'p, viewer, orders*, read',
   ...['reader', 'revoked', 'demoted'].map((name) => `p, ${name}, orders*, consume`),
 ];
 
@@ -189,6 +190,7 @@ test('each request needs its permission', async () => {
     await allowedFor('reader'),
     'metadata fetch latest byTime configs commit committed join:79 validate:36 create:36',
   );
+  assert.is(await allowedFor('viewer'), 'metadata fetch latest byTime configs validate:36 create:36');
   assert.is(await allowedFor('outsider'), '');
   const writer = await connectAs('writer');
   assert.is(

@@ -97,7 +97,7 @@ test('a dead-letter log that has lost its binding announces who can read it', as
   const { world, worker } = await withGroup({}, ['a']);
   await worker.settle(await worker.claim(), DEAD);
   await lose(world, destroy, ({ control }) => control !== null, 'jobs.mail.dead');
-  assert.match(await acceptAll(world.disk), 'no longer needs the permission consume on jobs');
+  assert.match(await acceptAll(world.disk), 'no longer needs the permission read on jobs');
 });
 
 test('a loss that may hold the only state of a sender announces its duplicates', async () => {

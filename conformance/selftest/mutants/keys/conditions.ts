@@ -5,8 +5,8 @@ export const conditionMutants: readonly Fault[] = [
   {
     faults: { 'append-if-without-consume': 'APPEND_IF requires only the produce permission' },
     file: 'src/features/key-index/service.ts',
-    find: '!mayConsume(fields.log)',
-    replace: "!(MUT('append-if-without-consume') || mayConsume(fields.log))",
+    find: '!mayReadLog(fields.log)',
+    replace: "!(MUT('append-if-without-consume') || mayReadLog(fields.log))",
   },
   {
     faults: { 'since-exclusive': 'a record at since violates no condition' },

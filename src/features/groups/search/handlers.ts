@@ -84,7 +84,7 @@ async function search(
 /** The group's own log may hold the dead letters of other logs. */
 function checkMayRead(request: Search, { replica }: Leader): void {
   if (request.mayRead(replica)) return;
-  const message = `a job search needs the permission consume on ${request.fields.log} and on its source logs`;
+  const message = `a job search needs the permission read or consume on ${request.fields.log} and on its source logs`;
   throw new ProtocolError(ErrorCode.FORBIDDEN, { field: 'log', message });
 }
 

@@ -79,7 +79,7 @@ export class JobListing {
       if (found.isComplete) return { jobs, next: next === null ? null : { cursor: next } };
       return { jobs, next: null, progress: `Searching… ${counted(scanned, 'job')} checked` };
     }
-    // The plain list needs no `consume` permission, and older leaders serve it too.
+    // The plain list needs no `read` permission, and older leaders serve it too.
     const cannotSearch = found.needsToken || ['UNKNOWN_OP', 'UNSUPPORTED_FEATURE'].includes(found.code);
     if (!cannotSearch || state === 'all' || isFiltered(route)) return found;
     const page = await loadJobs(group, state, route.from);

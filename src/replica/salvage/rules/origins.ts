@@ -36,7 +36,7 @@ function announceUnbound(context: SalvageContext, letterSources: ReadonlySet<str
   if (unbound.length === 0) return;
   context.announce(
     'definitions',
-    `a reader of these dead letters no longer needs the permission consume on ${describeList(unbound)}; ` +
+    `a reader of these dead letters no longer needs the permission read on ${describeList(unbound)}; ` +
       'check who may read this log',
   );
 }
