@@ -169,7 +169,9 @@ export class Access {
   #admitRequest({ socket, headers }: Credentials, transport: Transport): Admission {
     const takesTokens = this.#files.tokens !== null;
     const bearer = takesTokens ? /^Bearer +(\S+)$/i.exec(headers.authorization ?? '')?.[1] : undefined;
-    if (bearer === undefined) return this.#admit(shownBy(socket), transport, () => peerOf(socket), proxyHeaderOf(headers));
+    if (bearer === undefined) {
+      return this.#admit(shownBy(socket), transport, () => peerOf(socket), proxyHeaderOf(headers));
+    }
     const identity = this.#byToken(bearer, transport, peerOf(socket));
     if (identity !== null) return { identity };
     return { identity: ANONYMOUS, refusal: { code: ErrorCode.AUTH_FAILED, message: UNKNOWN_TOKEN } };

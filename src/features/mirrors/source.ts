@@ -1,4 +1,5 @@
-// The requests that a mirror sends to its source. They need only the permission `read`, and a source may run release 0.8.
+// The requests that a mirror sends to its source. They need only the permission `read`, and a source may run
+// release 0.8.
 import { Reader, type Writer } from '../../wire/bytes.ts';
 import { ErrorCode, ProtocolError } from '../../wire/errors.ts';
 import type { Layout, Values } from '../../wire/layout.ts';

@@ -86,7 +86,10 @@ function unpackRule(subject: string, packed: string): Rule {
   return { line: Number(line), subject, object: object!, isPrefix: isPrefix === '1', grant };
 }
 
-/** Any right to a log shows it; `admin` also creates, alters, trims and deletes it, and includes `jobs`. `consume` includes `read`. */
+/**
+ * Any right to a log shows it; `admin` also creates, alters, trims and deletes it, and includes `jobs`. `consume`
+ * includes `read`.
+ */
 function grants({ grant }: Rule, action: Action): boolean {
   if (action === 'read' && grant === 'consume') return true;
   if (action === 'jobs' && grant === 'admin') return true;

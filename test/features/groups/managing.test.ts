@@ -115,7 +115,7 @@ test('a waiting claim hears that its group or its log was deleted', async () => 
 test('working takes the permission consume, and managing takes admin', async () => {
   const grants = {
     tester: [''],
-    reader: ['consume jobs', 'describe jobs'],
+    reader: ['read jobs', 'consume jobs', 'describe jobs'],
     writer: ['describe jobs'],
     owner: ['manage jobs'],
   };
