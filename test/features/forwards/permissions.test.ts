@@ -18,7 +18,7 @@ const [reader, producer, manager, stranger] = ['reader', 'producer', 'manager', 
 
 /** A forward that is stuck at a record which its endpoint quotes. */
 async function start() {
-  const grants = { reader: 'consume', producer: 'produce', manager: 'manage' };
+  const grants = { reader: 'read', producer: 'produce', manager: 'manage' };
   const allows = ({ name }, action) => name in grants && [grants[name], 'describe'].includes(action);
   const endpoint = new Endpoint();
   endpoint.answer = ([value]) => ({ status: 500, text: `cannot handle ${value}` });
@@ -39,7 +39,7 @@ const changes = (forwards, who, name) => [
   forwards.forget(who, name),
 ];
 
-test("the upstream's words are shown only to who may consume the log", async () => {
+test("the upstream's words are shown only to who may read the log", async () => {
   const { edge, forwards } = await start();
   const looks = (who) => [
     forwards.list(who),
@@ -56,7 +56,7 @@ test("the upstream's words are shown only to who may consume the log", async () 
   }
 });
 
-test("the upstream's words about a dead letter are shown only to who may also consume its source", async () => {
+test("the upstream's words about a dead letter are shown only to who may also read its source", async () => {
   const allows = ({ name }, _action, log) => name === 'reader' || log !== 'orders';
   const endpoints = [new Endpoint(), new Endpoint()];
   endpoints[0].answer = () => 422;

@@ -258,8 +258,8 @@ test('a sidelog gets a letter exactly once, also when its answer is lost in a cr
   assert.equal([`${key}`, `${headers}`], ['k', 'h,v']);
 });
 
-test('listing takes consume on both logs, and changing takes admin', async () => {
-  const grants = { half: 'consume orders', reader: `consume orders consume ${DEAD}`, admin: 'manage orders' };
+test('listing takes read on both logs, and changing takes admin', async () => {
+  const grants = { half: 'read orders', reader: `read orders read ${DEAD}`, admin: 'manage orders' };
   const allows = ({ name }, action, log) =>
     action === 'describe' || `${grants[name]} `.includes(`${action} ${log} `);
   const { edge } = await withLetters(['a'], {}, { policy: { version: 0, allows } });

@@ -52,8 +52,8 @@ test('neither letters that are left behind nor requests that come at once get it
 test('changes take admin, and errors are shown only to who may read the records', async () => {
   const grants = {
     writer: ['describe jobs'],
-    reader: ['describe jobs', 'consume jobs'],
-    'dead-reader': ['describe jobs.mail.dead', 'consume jobs.mail.dead'],
+    reader: ['describe jobs', 'read jobs'],
+    'dead-reader': ['describe jobs.mail.dead', 'read jobs.mail.dead'],
   };
   const { world, worker } = await withGroup({}, ['a', 'b'], { policy: policyOf(grants) });
   const [a, b] = await worker.claim(2);

@@ -35,8 +35,8 @@ function call({ client }: Worker, { op, request, response }, fields: object) {
   return client.call(op, request, { ...NAMES, ...fields }, response);
 }
 
-test('a result needs consume on its source, is copied after it, and survives a restart', async () => {
-  const policy = policyOf({ writer: ['describe jobs'], reader: ['consume jobs.mail.results'] });
+test('a result needs read on its source, is copied after it, and survives a restart', async () => {
+  const policy = policyOf({ writer: ['describe jobs'], reader: ['read jobs.mail.results'] });
   const { world, worker } = await withGroup({}, ['a'], { policy });
   await new Operator(world).do('alter', KEEPS);
   const before = linksOf('jobs', replicaOf(world).state);
