@@ -177,7 +177,12 @@ test('an idle HTTP connection keeps a bounded summary of its latest request', as
   nowMs += 500;
   deadlines.tick(nowMs);
   assert.is(deadlines.isBusy, false);
-  const summary = { protocol: 'streams', userAgent: 'u'.repeat(200), authorization: 'a'.repeat(512), proxyHeader: null };
+  const summary = {
+    protocol: 'streams',
+    userAgent: 'u'.repeat(200),
+    authorization: 'a'.repeat(512),
+    proxyHeader: null,
+  };
   assert.equal(
     deadlines.connections().map(({ ageMs, request }) => ({ ageMs, request })),
     [{ ageMs: 500, request: summary }],
