@@ -213,6 +213,7 @@ export const AREAS = {
       'test/cluster/full-node',
       'test/cluster/last-copy',
       'test/cluster/leaders-killed',
+      'test/cluster/lone-member',
       'test/cluster/many-leads',
       'test/cluster/names',
       'test/cluster/old-catalogs',

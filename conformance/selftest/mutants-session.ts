@@ -78,5 +78,5 @@ export const sessionMutants: readonly Fault[] = [
     find: 'protected endInput(): void {\n    if (this.state < State.READY) return this.close();',
     replace: "protected endInput(): void {\n    if (MUT('half-close-drops')) return this.destroy();\n    if (MUT('half-close-keeps-subscriptions') && this.requests.size > 0) { this.inputOver = true; return; }\n    if (this.state < State.READY) return this.close();" },
   { faults: { 'ready-while-stopping': '/readyz says ready while the server stops' }, file: 'src/wiring/running.ts',
-    find: "if (this.#stopping) return 'shutting down';", replace: "if (this.#stopping && !MUT('ready-while-stopping')) return 'shutting down';" },
+    find: "this.#isShutdownAnnounced) return 'shutting down';", replace: "this.#isShutdownAnnounced) return MUT('ready-while-stopping') ? null : 'shutting down';" },
 ];

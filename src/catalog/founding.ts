@@ -43,8 +43,8 @@ export type FoundingQuestion =
   | { readonly kind: 'promise'; readonly proposal: Proposal };
 
 export type FoundingAnswer =
-  /** It belongs to a cluster, which can be joined there. */
-  | { readonly kind: 'member'; readonly clusterId: Id; readonly hasLeader?: boolean }
+  /** It belongs to a cluster, which can be joined there. For `mayYield`, see other-cluster.ts. */
+  | { readonly kind: 'member'; readonly clusterId: Id; readonly hasLeader?: boolean; readonly mayYield?: boolean }
   /** It is in no cluster either. `expect` 0 = it never founds one. */
   | { readonly kind: 'waiting'; readonly nodeId: Id; readonly expect: number; readonly own: FoundingRecord['own']; readonly hasLogs?: boolean }
   | { readonly kind: 'promised'; readonly nodeId: Id; readonly clusterId: Id };

@@ -65,6 +65,10 @@ export interface NodeIdentity {
   readonly recoveredAfterStart?: number;
   /** The ids that this directory had before each `sidelog recover`. */
   readonly formerNodeIds?: readonly string[];
+  /** The ids of the clusters that it belonged to before each `sidelog recover`. Release 0.10 did not record them. */
+  readonly formerClusterIds?: readonly string[];
+  /** The node was discarding its unused cluster, in order to join another. */
+  readonly isDiscarding?: boolean;
   /** What the cluster that it joined has told it: its replica of the catalog, and where the other nodes were. */
   readonly joined?: { readonly replicaId: number; readonly nodes: readonly PeerNode[] };
   /** The index of a catalog entry that lists it, as the cluster told when it joined. */

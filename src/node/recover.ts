@@ -108,7 +108,8 @@ export async function planRecovery({ disk, newId, nowMs, yieldTurn }: RecoverOpt
       await keepStanding(disk, null);
       const { isRecovering: _over, joined: _joined, joinedIndex: _index, ...kept } = identity;
       const formerNodeIds = [...(identity.formerNodeIds ?? []), identity.nodeId].slice(-FORMER_IDS_MAX);
-      const recovered = { ...kept, ...version, ...foundedAlone(newId), formerNodeIds };
+      const formerClusterIds = [...(identity.formerClusterIds ?? []), identity.clusterId].slice(-FORMER_IDS_MAX);
+      const recovered = { ...kept, ...version, ...foundedAlone(newId), formerNodeIds, formerClusterIds };
       await keepIdentity(disk, { ...recovered, recoveredAfterStart: identity.startCount });
       return given;
     },

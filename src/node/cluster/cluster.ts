@@ -81,6 +81,9 @@ export class Cluster {
   readonly evacuation: Evacuation;
   /** Compaction sets this, for the node's report. */
   overdueErasures: () => readonly OverdueErasure[] = () => [];
+  /** This node is alone and empty, and has `--join`. With `isYielding`, it is about to join another cluster. */
+  mayYield = false;
+  isYielding = false;
   readonly #options: ClusterOptions;
   readonly #leader: CatalogLeader;
   readonly #facts: ClusterFacts;
@@ -398,10 +401,10 @@ export class Cluster {
   async #admit({ nodeId, name }: Pick<PeerNode, 'nodeId' | 'name'>, asked: JoinQuestion): Promise<Buffer> {
     const { context, self } = this.#options;
     const { clusterId } = context.raft;
-    if (this.standing.isRetired) return asJson({ kind: 'waiting', nodeId: context.raft.nodeId, expect: 0, own: null });
+    if (this.standing.isRetired || this.isYielding) return asJson({ kind: 'waiting', nodeId: context.raft.nodeId, expect: 0, own: null });
     if (asked.kind === 'call') return asJson(this.standing.answer({ nodeId, name }, asked));
     if (!this.isReady) throw new Error('this node does not know its cluster yet');
-    if (asked.kind !== 'join') return asJson({ kind: 'member', clusterId, hasLeader: this.own.leaderNode !== '' });
+    if (asked.kind !== 'join') return asJson({ kind: 'member', clusterId, hasLeader: this.own.leaderNode !== '', mayYield: this.mayYield });
     // With a second voter it could not give way any more.
     if (this.standing.isListening) throw new Error(this.standing.refusal);
     // It is in no cluster, so its version may be any: what nobody here can read would stop the catalog on every node.

@@ -51,6 +51,8 @@ export class Standing {
   #listensUntilMs: number | null = null;
   /** Set while a former member without a leader calls this node. It is never stored. */
   #suspension: { readonly reason: string; readonly untilMs: number } | null = null;
+  /** Set while `--join` may lead to another cluster. It is never stored. */
+  #joinRefusal = '';
   #reportAtMs = -Infinity;
   /** When to call each unreachable member next. The value is Infinity while a call is in progress. */
   #callAtMs = new Map<Id, number>();
@@ -77,7 +79,9 @@ export class Standing {
 
   /** A human-readable reason why writes are refused, or '' if they are accepted. */
   get writeRefusal(): string {
-    return this.#note === null ? (this.#suspension?.reason ?? '') : explainStanding(this.#note);
+    return this.#note === null
+      ? (this.#suspension?.reason ?? this.#joinRefusal)
+      : explainStanding(this.#note);
   }
 
   /**
@@ -88,6 +92,14 @@ export class Standing {
     const note = this.#note;
     if (note === null) return '';
     return 'address' in note && note.address !== this.#self().address ? '' : this.writeRefusal;
+  }
+
+  /** Refuses writes because of `--join`, or accepts them again if `reason` is ''. Returns whether the reason is new. */
+  refuseWrites(reason: string): boolean {
+    if (reason === this.#joinRefusal) return false;
+    this.#joinRefusal = reason;
+    this.onChange();
+    return true;
   }
 
   tick(nowMs: number): void {

@@ -23,6 +23,14 @@ export const CLUSTER_EVENTS: EventTable = {
     effect: 'this node serves no clients yet',
     remedy: 'start the missing nodes, or check --join and the firewall',
   },
+  'joining another cluster': {
+    message: 'This node was alone and empty, and --join leads to another cluster.',
+  },
+  'join leads to another cluster': {
+    message: 'This node is alone and has data, and --join leads to another cluster.',
+    effect: 'this node accepts no writes, and still serves reads',
+    remedy: 'start it with an empty --data-dir, or without those addresses',
+  },
   'default log not created yet': {
     message: 'Creating the first log of a new cluster is slow.',
     effect: 'this node is not ready yet, and keeps trying',
