@@ -54,6 +54,8 @@ export interface RaftOptions {
   readonly serving: Serving;
   /** Grows with each start of this node (node.json), so that a reply to an earlier process is recognized. */
   readonly incarnation: number;
+  /** Whether its first election as the sole voter skips a random number of terms (term-jump.ts). */
+  readonly jumpsTerm?: boolean;
 }
 
 export class RaftState {
@@ -66,6 +68,8 @@ export class RaftState {
 
   term: Term;
   vote: ReplicaId;
+  /** See `RaftOptions`; false after that election. */
+  jumpsTerm: boolean;
   /** Counts changes of (term, vote); the driver names it when one is on disk. */
   hardSequence = 0;
   hardDurableSequence = 0;
@@ -158,6 +162,7 @@ export class RaftState {
     this.log = new RaftLog(log, options.view);
     this.term = hardState.term;
     this.vote = hardState.vote;
+    this.jumpsTerm = options.jumpsTerm === true;
     this.commitIndex = log.commitIndex;
     this.reportedIndex = this.appliedIndex = log.appliedIndex;
     this.verifiedIndex = this.commitIndex;

@@ -14,6 +14,7 @@ import { longestVoter, markIdle, rebuildPeers, stir, wakeUp } from './liveness.t
 import { failReads } from './reads.ts';
 import { envelope, send } from './send.ts';
 import type { RaftState } from './state.ts';
+import { jumpedTerm } from './term-jump.ts';
 import { MessageKind, NOBODY } from './types.ts';
 import type { Index, NodeId, ReplicaId, Term } from './types.ts';
 
@@ -85,7 +86,9 @@ export function becomeCandidate(s: RaftState, isTransfer: boolean): void {
   assert(s.role !== 'leader', 'a leader does not campaign');
   assert(s.mayBeNeeded, 'only voters campaign');
   leaveForCampaign(s);
-  raiseTerm(s, s.term + 1);
+  const jumps = s.jumpsTerm && s.isSoleVoter;
+  if (jumps) s.jumpsTerm = false;
+  raiseTerm(s, jumps ? jumpedTerm(s.term, s.random) : s.term + 1);
   castVote(s, s.identity.replicaId);
   s.role = 'candidate';
   s.campaignIsTransfer = isTransfer;

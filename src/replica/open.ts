@@ -42,12 +42,12 @@ const TICK_MS = 50;
 const NO_SNAPSHOT: LoadedSnapshot = { state: null, damaged: [], unreadable: null, fault: '' };
 
 /**
- * `isEmpty`: `directory` was made a moment ago, so there is nothing to look for. Rejects with DiskError, DamageError
- * or Error when the log cannot even be read.
+ * `isEmpty`: `directory` was made a moment ago, so there is nothing to look for. `jumpsTerm`: see `RaftOptions`.
+ * Rejects with DiskError, DamageError or Error when the log cannot even be read.
  */
 export async function openLog(
   context: ReplicaContext, descriptor: LogDescriptor, directory: string, reinstall: (replica: LogReplica, replacement: Replacement) => Promise<void>,
-  isEmpty = false, mayRewriteHeads = true,
+  isEmpty = false, jumpsTerm = false, mayRewriteHeads = true,
 ): Promise<OpenLog> {
   const folder = parentPath(directory);
   if (!isEmpty) await removeOtherGenerations(context.disk, folder, baseName(directory));
@@ -74,7 +74,7 @@ export async function openLog(
   if (mayRewriteHeads && log.damage.some(isHeadDamage)) {
     await log.close();
     await rewriteHeads(context, descriptor, directory);
-    return openLog(context, descriptor, directory, reinstall, false, false);
+    return openLog(context, descriptor, directory, reinstall, false, jumpsTerm, false);
   }
   let upkeep: LogUpkeep | null = null;
   try {
@@ -92,7 +92,7 @@ export async function openLog(
     }, () => {
       upkeep?.replica.readers.ledAnew();
       context.ledAnew();
-    });
+    }, jumpsTerm);
   } catch (error) {
     // The next attempt opens the files again, so these must not stay open.
     await log.close().catch(() => {});
@@ -128,7 +128,7 @@ function stagingOptions(context: ReplicaContext, descriptor: LogDescriptor, dire
 
 async function openGroup(
   context: ReplicaContext, descriptor: LogDescriptor, log: SegmentedLog, scan: RaftScan, stopped: string, catchUp: CatchUpOptions,
-  ledAnew: () => void,
+  ledAnew: () => void, jumpsTerm: boolean,
 ): Promise<RaftGroup> {
   const { journal, randomBytes, clock, defer, raft } = context;
   const { clusterId, nodeId, settings, transport, watch } = raft;
@@ -136,7 +136,7 @@ async function openGroup(
   const logUid = unpooled(Buffer.from(uid, 'hex'));
   const identity = { clusterId, logUid: uid, nodeId, replicaId };
   const votersInDoubt = lags(log, scan) && transport !== NO_PEERS;
-  const start = { identity, incarnation: raft.nextIncarnation(), settings, randomBytes, journal, logUid, log, scan, stopped, votersInDoubt };
+  const start = { identity, incarnation: raft.nextIncarnation(), settings, randomBytes, journal, logUid, log, scan, stopped, votersInDoubt, jumpsTerm };
   return RaftGroup.open({
     log,
     journal,

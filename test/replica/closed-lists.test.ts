@@ -51,8 +51,9 @@ for (const [ending, restart] of Object.entries(ENDINGS)) {
     );
     for (const slot of replicas.slots()) void replicas.opener.open(slot);
     await world.settle();
-    const termsOf = (logs: typeof expected) => logs.map(({ term }) => term);
-    assert.equal(termsOf(await list(world)), termsOf(expected));
+    const opened = await list(world);
+    assert.is(opened.length, expected.length);
+    for (const [i, { term }] of opened.entries()) assert.ok(term >= expected[i].term, 'no term decreases');
   });
 }
 

@@ -66,6 +66,8 @@ export class LogSlot {
   failure = '';
   /** Its folder was just made, and no opening has put anything into it. */
   isEmpty = false;
+  /** The stored term when this process first opened the log. While it is unchanged, the term has yet to jump. */
+  inheritedTerm: number | null = null;
   /** It cannot be opened because files are corrupt or missing, so only a new replica can take its place. */
   isCorrupt = false;
   /** Repairs in a row whose writes have failed. */
@@ -339,7 +341,11 @@ export class LogOpener {
     slot.isEmpty = false;
     const folder = isEmpty ? `${directory}/${FIRST_GENERATION}` : await this.#files.generationFolder(directory);
     const reinstall = (replica: LogReplica, files: Replacement): Promise<void> => this.reinstall(slot, replica, files);
-    return openLog(this.#context, slot.descriptor, folder, reinstall, isEmpty);
+    const term = this.#context.journal.get(Buffer.from(slot.uid, 'hex'), slot.descriptor.replicaId)?.term ?? 0;
+    slot.inheritedTerm ??= term;
+    // A log that this process has created is in no earlier disk snapshot.
+    const jumpsTerm = !isEmpty && term === slot.inheritedTerm;
+    return openLog(this.#context, slot.descriptor, folder, reinstall, isEmpty, jumpsTerm);
   }
 
   /**

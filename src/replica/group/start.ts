@@ -129,6 +129,8 @@ export interface RaftStart {
   readonly stopped: string;
   /** It seems to be the only voter, but damaged entries may name others. */
   readonly votersInDoubt: boolean;
+  /** See `RaftOptions`. */
+  readonly jumpsTerm: boolean;
 }
 
 /** What the core is told at its start. Rejects with DiskError or DamageError. */
@@ -143,6 +145,7 @@ export async function describeStart(start: RaftStart): Promise<LoopOptions> {
     log: await describeLog(log, scan, stopped),
     serving: servingOf(start, isLost(journal, logUid, identity.replicaId)),
     incarnation,
+    jumpsTerm: start.jumpsTerm,
   };
 }
 
