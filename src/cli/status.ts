@@ -76,7 +76,7 @@ function describe(status: Status): string {
 
 function describeClock({ timeMs }: Status): string {
   const stamp = timeMs === undefined ? '' : `, records get the time ${new Date(timeMs).toISOString()}`;
-  const rule = "check the host's clock; after a jump or over 4 days of downtime, it is trusted in 10 minutes";
+  const rule = "check the host's clock; after a jump or over a year of downtime, it is trusted in 10 minutes";
   return `not trusted yet${stamp}, retention by age waits; ${rule}`;
 }
 

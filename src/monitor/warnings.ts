@@ -9,7 +9,7 @@ import type { SidecarFacts } from './status.ts';
 
 const CLUSTER_NOTES_MAX = 10;
 const CLOCK_NOTE =
-  "the clock jumped or differs from the other nodes' clocks, or the node was down for over 4 days, so " +
+  "the clock jumped or differs from the other nodes' clocks, or the node was down for over a year, so " +
   "record times may be inaccurate and retention by age may be delayed → check the host's clock";
 
 export const WARNINGS: readonly Warning[] = [

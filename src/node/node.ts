@@ -216,6 +216,10 @@ export class Node {
     if (this.cluster !== null) this.leaderWork.add(new AgeHandover(context, this.directory.activeVersion));
     const { clock, ages, disk, logEvent } = context;
     this.#timeFile = new TimeFile(disk, () => ({ clock: clock.store(), ages: ages.store(), scrub: this.scrub.store() }), logEvent);
+    clock.onSuspect = (movedMs) => {
+      this.#timeFile.hurry();
+      sayClock(context, movedMs, false);
+    };
     this.#inbox = new PeerInbox(this.replicas, context.raft.watch, () => clock.monotonicMs());
   }
 
@@ -276,7 +280,6 @@ export class Node {
     clock.onLateStep = (sinceMs, stepMs) => context.ages.shift(sinceMs, stepMs);
     clock.onSuspect = (movedMs) => sayClock(context, movedMs, true);
     clock.observe();
-    clock.onSuspect = (movedMs) => sayClock(context, movedMs, false);
     const node: Node = new Node(context, config, clustering, kept?.scrub);
     await node.#begin(config);
     watchClocks(node);
@@ -591,6 +594,8 @@ function sayClock(context: NodeContext, movedMs: number, starting: boolean): voi
   // After a pause of the machine every start begins like this, so it is no warning.
   context.logEvent(starting ? 'info' : 'warn', starting ? 'wall clock not believed yet' : 'wall clock jumped', {
     movedMs,
-    effect: 'append times and the age of records go on from before until it has stayed for 10 minutes',
+    effect: starting
+      ? 'the age of records continues from the last shutdown until this date has lasted for 10 minutes'
+      : 'no record ages by a jump; append times follow it after 10 minutes',
   });
 }

@@ -56,7 +56,7 @@ export interface Room {
 /** Time (node/time/clock.ts). Milliseconds; `passed…` since the data directory was made. */
 export interface ReplicaClock {
   nowMs(): number;
-  /** Ahead of `nowMs` for ten minutes after a short downtime. */
+  /** Ahead of `nowMs` for ten minutes after a downtime or a sleep. */
   appendTimeMs(): number;
   /** Like `nowMs`, but includes a forward jump that is not confirmed yet. */
   latestMs(): number;
@@ -70,6 +70,8 @@ export interface ReplicaClock {
   stampMs(): number;
   /** The time that has certainly passed since `stampMs` returned this stamp. */
   ageMs(stampMs: number): number;
+  /** How far `nowMs` has stepped ahead since this stamp without time passing. */
+  steppedSinceMs(stampMs: number): number;
 }
 
 /** How old the records of each log are (node/time/ages.ts). Times are `passedMs`. */

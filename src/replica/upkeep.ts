@@ -171,7 +171,7 @@ export class LogUpkeep {
     // Damage may have destroyed the module's state.
     if (descriptor.isCompacted === true) return;
     // Dead letters that are being retried must stay.
-    const offset = modules.has(ORIGINS) ? Math.min(wanted, modules.of(ORIGINS).heldFrom(this.#context.clock.nowMs())) : wanted;
+    const offset = modules.has(ORIGINS) ? Math.min(wanted, modules.of(ORIGINS).heldFrom(this.#context.clock)) : wanted;
     if (offset <= logStart || offset > committedEnd) return;
     this.#retainedTo = offset;
     this.#trimCause = cause;

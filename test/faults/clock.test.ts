@@ -100,7 +100,7 @@ test('a start with a clock that is ahead trims and stamps nothing wrongly; one a
   await end(ahead);
 
   const month = await withClock(30 * DAY_MS, dataDir);
-  assert.ok(Math.abs(await put(month)) < NEAR_MS);
+  assert.ok(Math.abs((await put(month)) - 30 * DAY_MS) < NEAR_MS, 'append times follow a gap of a month');
   assert.is((await month.client.logs.describe('week')).logStart, 0);
   // Minutes pass in a second; then requests may run into their deadlines.
   await month.jump(30 * DAY_MS, 200);

@@ -3,6 +3,8 @@ import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { CLOCK_SUSPECT_MS, TrustedClock } from '../../src/node/time/clock.ts';
 import type { StoredTime } from '../../src/node/time/clock.ts';
+import { OriginTable } from '../../src/replica/modules/forwards/origins.ts';
+import { HOLD_MS, HOLD_ORIGIN_SUFFIX } from '../../src/wire/forwards/origin.ts';
 import { Prng } from '../support/prng.ts';
 
 const test = suite('replica/clock-rule');
@@ -18,6 +20,7 @@ class Machine {
   trueMs = START_MS;
   wrongMs = 0;
   monotonic = 1000;
+  sleptMs = 0;
   clock: TrustedClock;
   readonly said: number[] = [];
   readonly notes: { readonly atMs: number; passed: number }[] = [];
@@ -29,7 +32,7 @@ class Machine {
   }
 
   #boot(stored: StoredTime | null): TrustedClock {
-    const clock = new TrustedClock({ wallMs: () => this.trueMs + this.wrongMs, monotonicMs: () => this.monotonic }, (task) => void this.#tasks.push(task), stored);
+    const clock = new TrustedClock({ wallMs: () => this.trueMs + this.wrongMs, monotonicMs: () => this.monotonic, bootMs: () => this.monotonic + this.sleptMs }, (task) => void this.#tasks.push(task), stored);
     clock.onSuspect = (aheadMs) => void this.said.push(aheadMs);
     clock.onLateStep = (sinceMs, stepMs) => {
       for (const note of this.notes) if (note.passed >= sinceMs) note.passed += stepMs;
@@ -67,6 +70,7 @@ class Machine {
 
   sleep(ms: number): void {
     this.trueMs += ms;
+    this.sleptMs += ms;
     this.look();
   }
 
@@ -89,7 +93,7 @@ class Machine {
 
 const near = (value: number, expected: number, ms = 20_000): void => assert.ok(Math.abs(value - expected) <= ms, `${value} is not near ${expected}`);
 
-test('downtime of up to four days needs no warning, but any other difference does', () => {
+test('downtime of up to about a year needs no warning, but any other difference does', () => {
   const machine = new Machine();
   for (const downMs of [2 * MINUTE, 3 * DAY, HOUR, HOUR]) {
     machine.restart(downMs);
@@ -103,14 +107,14 @@ test('downtime of up to four days needs no warning, but any other difference doe
     machine.look();
     assert.is(machine.clock.needsWarning, wrongMs !== 0);
   }
-  for (const wrongMs of [-HOUR, 365 * DAY, -START_MS]) {
+  for (const wrongMs of [-HOUR, 500 * DAY, -START_MS]) {
     const restarted = new Machine();
     restarted.restart(wrongMs);
     assert.ok(restarted.clock.needsWarning);
   }
 });
 
-test('small steps are followed at once, a jump counts after ten minutes', () => {
+test('small steps are followed at once, a jump after ten minutes, and neither is time that passed', () => {
   const machine = new Machine();
   machine.wrongMs = 31_000;
   machine.run(1000);
@@ -123,8 +127,80 @@ test('small steps are followed at once, a jump counts after ten minutes', () => 
   machine.run(30_000);
   assert.not.ok(machine.clock.suspect);
   near(machine.errorMs, DAY + 31_000, 0);
-  near(machine.passed, DAY + CLOCK_SUSPECT_MS, 60_000);
+  near(machine.passed, CLOCK_SUSPECT_MS + 21_000, 0);
   assert.equal(machine.said, [DAY, 0]);
+});
+
+test('append times follow the clock over years of short runs, after a sleep, and after a startup with a wrong date', () => {
+  const machine = new Machine();
+  for (const downMs of [DAY, 14 * DAY, 366 * DAY, 366 * DAY, 366 * DAY]) {
+    machine.restart(downMs);
+    assert.is(machine.clock.appendTimeMs(), machine.trueMs);
+    machine.run(5000);
+  }
+  for (const wrongMs of [3650 * DAY, -START_MS]) {
+    machine.wrongMs = wrongMs;
+    machine.restart(0);
+    assert.ok(machine.clock.appendTimeMs() <= machine.trueMs);
+    machine.wrongMs = 0;
+    machine.restart(DAY);
+    assert.is(machine.clock.appendTimeMs(), machine.trueMs);
+  }
+  machine.sleep(DAY);
+  assert.is(machine.clock.appendTimeMs(), machine.trueMs);
+  assert.ok(machine.passed < MINUTE, 'deletion still waits');
+});
+
+test('a stamp ages by real time only, however many steps follow it', () => {
+  const machine = new Machine();
+  const stamp = machine.clock.stampMs();
+  machine.run(HOUR);
+  for (let i = 0; i < 100; i++) {
+    machine.wrongMs += i % 2 === 0 ? 30 * DAY : 50_000;
+    machine.run(20 * MINUTE);
+    machine.restart(0);
+  }
+  near(machine.clock.ageMs(stamp), machine.trueMs - START_MS, MINUTE);
+});
+
+test('a stamp keeps its age through a jump and its correction', () => {
+  for (const wrongMs of [30 * DAY, -30 * DAY]) {
+    const machine = new Machine();
+    machine.run(40 * DAY, MINUTE);
+    const stamp = machine.clock.stampMs() - 35 * DAY;
+    for (machine.wrongMs of [wrongMs, 0]) machine.run(HOUR);
+    near(machine.clock.ageMs(stamp), 35 * DAY + 2 * HOUR);
+  }
+});
+
+test('a stamp is not old when a clock that was put back reaches its former time again', () => {
+  const machine = new Machine();
+  machine.wrongMs = -3 * HOUR;
+  machine.run(3 * HOUR);
+  assert.is(machine.clock.ageMs(machine.clock.stampMs()), 0);
+});
+
+test('a stamp does not age by a second downtime that came before it', () => {
+  const machine = new Machine();
+  machine.restart(DAY);
+  machine.run(5 * MINUTE);
+  machine.restart(30 * DAY);
+  const stamp = machine.clock.stampMs();
+  machine.run(HOUR);
+  near(machine.clock.ageMs(stamp), HOUR, CLOCK_SUSPECT_MS + MINUTE);
+});
+
+test('a hold on dead letters outlasts a jump, and ends after its real time', () => {
+  const machine = new Machine();
+  const origins = new OriginTable();
+  const check = Buffer.from(String(machine.clock.nowMs() + HOLD_MS));
+  origins.apply({ origin: `$jobs${HOLD_ORIGIN_SUFFIX}`, next: 5, check });
+  machine.wrongMs = 30 * DAY;
+  machine.run(HOUR);
+  assert.is(origins.heldFrom(machine.clock), 5);
+  machine.sleep(HOLD_MS);
+  machine.run(HOUR);
+  assert.is(origins.heldFrom(machine.clock), Infinity);
 });
 
 test('a clock that is ahead again and again, but never for ten minutes, moves nothing', () => {
@@ -304,7 +380,8 @@ test('nothing is ever taken for older than it is, whatever sleeps, restarts and 
     machine.run(HOUR);
     assert.is(machine.errorMs, 0, `SEED=${seed}`);
     const passed = machine.trueMs - START_MS;
-    assert.ok(machine.passed > passed * 0.9 - HOUR, `SEED=${seed}: ${machine.passed} of ${passed} ms were seen to pass`);
+    // A downtime that overlaps a wrong clock cannot be measured, and does not count.
+    assert.ok(machine.passed > passed * 0.6 - HOUR, `SEED=${seed}: ${machine.passed} of ${passed} ms were seen to pass`);
   }
 });
 

@@ -47,17 +47,37 @@ test('a wall clock 30 days ahead trims nothing that is not old, and says so', as
   assert.ok(world.events.some(({ event }) => event === 'wall clock jumped'));
 });
 
-test('a clock that stays ahead is believed after ten minutes, and then all that is old goes at once', async () => {
+test('a sleep counts after ten minutes, and then all that is old goes at once', async () => {
   const { world, client } = await ready();
   await filled(world, client);
   // A jump soon after the start may be that of a clock which began where it had stopped.
   await world.advance(CLOCK_SUSPECT_MS);
-  await world.advance(5000, 30 * DAY_MS);
+  world.clock.sleep(30 * DAY_MS);
   await world.advance(CLOCK_SUSPECT_MS - 60_000);
   assert.is(await logStart(client), 0);
   await client.produce('week', records('young'));
   await world.advance(90_000);
   assert.is(await logStart(client), 6, 'but not what was written meanwhile');
+});
+
+test('a clock that stays ahead deletes no record and no deleted log, even after a restart or a crash', async () => {
+  const endings = [(world: World) => world.restart(), (world: World) => world.crash({ mode: 'process', keep: 'all' })];
+  for (const beforeRestartMs of [2000, 2 * CLOCK_SUSPECT_MS]) {
+    for (const restart of endings) {
+      const first = await ready({ trashKeepMs: DAY_MS });
+      await filled(first.world, first.client);
+      await first.client.deleteLog('default');
+      await first.world.advance(2 * CLOCK_SUSPECT_MS);
+      await first.world.advance(beforeRestartMs, beforeRestartMs + 30 * DAY_MS);
+      const world = await restart(first.world);
+      await world.advance(2 * CLOCK_SUSPECT_MS);
+      const client = await world.connect();
+      assert.equal([await logStart(client), world.node.replicas.trash.size], [0, 1]);
+      world.clock.sleep(8 * DAY_MS);
+      await world.advance(2 * CLOCK_SUSPECT_MS);
+      assert.equal([await logStart(client), world.node.replicas.trash.size], [6, 0], 'real time still counts');
+    }
+  }
 });
 
 test('a wall clock in 2099 for a second is stamped on no record and trims nothing', async () => {
@@ -114,14 +134,15 @@ async function restarted(world: World, movedMs: number, running = true): Promise
   return { world: next, client: await next.connect() };
 }
 
-test('a start with any wrong clock trims nothing and spoils no stamp', async () => {
+test('a start with any wrong clock trims nothing, and one that is years off or behind spoils no stamp', async () => {
   let { world, client } = await ready();
   await filled(world, client);
-  for (const wrongMs of [40 * DAY_MS, 3650 * DAY_MS, -2 * DAY_MS, -world.clock.wall]) {
+  for (const wrongMs of [3650 * DAY_MS, -2 * DAY_MS, -world.clock.wall, 40 * DAY_MS]) {
     const right = world.clock.wall;
     ({ world, client } = await restarted(world, wrongMs));
     const { appendTime } = (await client.produce('week', records('x'))).value;
-    assert.ok(Math.abs(appendTime - right) < 60_000, `${wrongMs} ms: stamped ${appendTime - right} ms off`);
+    const followedMs = wrongMs === 40 * DAY_MS ? wrongMs : 0;
+    assert.ok(Math.abs(appendTime - right - followedMs) < 60_000, `${wrongMs} ms: stamped ${appendTime - right} ms off`);
     await world.advance(120_000);
     assert.is(await logStart(client), 0);
     ({ world, client } = await restarted(world, -wrongMs));
@@ -139,7 +160,6 @@ test('after a pause of 20 days what is old goes ten minutes after the start, and
   assert.is(await logStart(client), 0);
   await world.advance(60_000);
   assert.is(await logStart(client), 6);
-  // Its stamp is 20 days too early, for good.
   ({ world, client } = await restarted(world, 5000));
   await world.advance(CLOCK_SUSPECT_MS + 60_000);
   assert.is(await logStart(client), 6);
@@ -175,7 +195,7 @@ test('a machine without a battery, which starts with the date of its last stop, 
     world.clock.wall += 20 * DAY_MS - wrongMs;
     await world.advance(CLOCK_SUSPECT_MS + 60_000);
     assert.ok((await logStart(client)) <= 6, 'the young one stays');
-    world.clock.wall += 8 * DAY_MS;
+    world.clock.sleep(8 * DAY_MS);
     await world.advance(CLOCK_SUSPECT_MS + 60_000);
     assert.is(await logStart(client), 7);
   }
@@ -190,7 +210,7 @@ test('with a damaged time file ages count from the start that found it', async (
   assert.ok(world.events.some(({ event }) => event === 'time file damaged'));
   await world.advance(CLOCK_SUSPECT_MS + 60_000);
   assert.is(await logStart(client), 0);
-  world.clock.wall += 8 * DAY_MS;
+  world.clock.sleep(8 * DAY_MS);
   await world.advance(CLOCK_SUSPECT_MS + 60_000);
   assert.is(await logStart(client), 6);
 });

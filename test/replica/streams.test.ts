@@ -130,4 +130,18 @@ test('an append above the limit of the leader is refused with that limit', async
   assert.equal([code, detail.limit], ['BATCH_TOO_LARGE', 65_536]);
 });
 
+test('a clock that jumps ahead expires no log before its time has really passed', async () => {
+  const hourMs = 3_600_000;
+  let world = await World.start();
+  await put(world, 'ttl', { 'stream-ttl': String(3 * 3600) });
+  await put(world, 'date', { 'stream-expires-at': new Date(world.clock.wall + 3 * hourMs).toISOString() });
+  const exist = () => ['ttl', 'date'].map((name) => world.node.directory.find(name) !== null);
+  await world.advance(hourMs, 720 * hourMs);
+  world = await world.restart();
+  await world.advance(hourMs);
+  assert.equal(exist(), [true, true]);
+  await world.advance(2 * hourMs);
+  assert.equal(exist(), [false, false]);
+});
+
 test.run();

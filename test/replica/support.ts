@@ -46,6 +46,15 @@ export class TestClock {
   monotonicMs(): number {
     return this.monotonic;
   }
+  #sleptMs = 0;
+  bootMs(): number {
+    return this.monotonic + this.#sleptMs;
+  }
+  /** The machine sleeps, which the wall clock and the boot clock count. */
+  sleep(ms: number): void {
+    this.wall += ms;
+    this.#sleptMs += ms;
+  }
 }
 
 export interface WorldOptions extends Partial<NodeConfig> {

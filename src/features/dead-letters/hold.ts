@@ -8,11 +8,10 @@
 import type { DeadLetterSource } from '../../wire/dead-letter.ts';
 import { ErrorCode, hasCode, ProtocolError } from '../../wire/errors.ts';
 import { NONE } from '../../wire/limits.ts';
-import { HOLD_ORIGIN_SUFFIX, SERVER_ORIGIN_PREFIX } from '../../wire/forwards/origin.ts';
+import { HOLD_MS, HOLD_ORIGIN_SUFFIX, SERVER_ORIGIN_PREFIX } from '../../wire/forwards/origin.ts';
 import type { Logs } from '../../wire/session/logs.ts';
 
 const HOUR_MS = 3_600_000;
-const HOLD_MS = 7 * 24 * HOUR_MS;
 const RENEW_MS = HOUR_MS;
 const RETRY_MS = 2_000;
 const NO_BYTES = Buffer.alloc(0);

@@ -16,6 +16,7 @@ export type Expiry = Pick<StreamProperties, 'ttlSeconds' | 'expiresAtMs'>;
 interface ExpiryClock {
   nowMs(): number;
   ageMs(stampMs: number): number;
+  steppedSinceMs(stampMs: number): number;
 }
 
 export function isExpired(stream: StreamState, clock: ExpiryClock): boolean {
@@ -40,7 +41,7 @@ export function expiryTimeMs({ ttlSeconds, expiresAtMs }: Expiry, usedAtMs: numb
 
 function remainingMs(stream: StreamState, clock: ExpiryClock): number {
   const { ttlSeconds, expiresAtMs } = stream.properties;
-  if (expiresAtMs !== NONE) return expiresAtMs - clock.nowMs();
+  if (expiresAtMs !== NONE) return expiresAtMs + clock.steppedSinceMs(stream.usedAtMs) - clock.nowMs();
   if (ttlSeconds === NONE) return Infinity;
   return ttlSeconds * 1000 + renewalIntervalMs(stream) - clock.ageMs(stream.usedAtMs);
 }

@@ -17,7 +17,7 @@ export interface FormerExpiry {
 export interface StreamState extends StreamDescription {
   /** The last Stream-Seq, or ''. */
   readonly streamSeq: string;
-  /** The leader's time of the last write or renewal. It is stored only for a stream with a TTL. */
+  /** The leader's time of the last write or renewal, or of the creation if the stream expires at a fixed date. */
   readonly usedAtMs: number;
   /** Least recently used first. */
   readonly producers: readonly StreamProducer[];
@@ -108,7 +108,7 @@ export function applyNote(
     closed: old.closed || note.closes,
     properties: old.properties,
     streamSeq: note.streamSeq || old.streamSeq,
-    usedAtMs: stampMs,
+    usedAtMs: old.properties.expiresAtMs !== NONE && old.usedAtMs > 0 ? old.usedAtMs : stampMs,
     producers: displaced === null ? producers : producers.slice(1),
     hasDisplaced: old.hasDisplaced || displaced !== null,
   };

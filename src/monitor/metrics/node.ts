@@ -108,7 +108,7 @@ const RESOURCES = metricsOf(({ node }: SidecarFacts) => node.context)
   )
   .gauge(
     'sidelog_clock_suspect',
-    '1 while the wall clock is not trusted, after a jump or over four days of downtime.',
+    '1 while the wall clock is not trusted, after a jump or over a year of downtime.',
     ({ clock }) => clock.needsWarning,
   )
   .histogram(

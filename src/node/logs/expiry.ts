@@ -50,20 +50,21 @@ export class Expiry implements LeaderService {
     // A staged group counts too, because the node may stop before the next sweep.
     const { modules } = replica.condition.writes === 0 ? replica.overlay : replica.state;
     ages.noteExpiry(slot.uid, modules.has(GROUPS) || modules.has(SENDERS) ? null : properties);
-    if (replica.condition.writes === 0 && this.#isOver(slot.uid, properties, isAlone ? 0 : HEARSAY_MS)) void this.#end(slot);
+    if (replica.condition.writes === 0 && this.#isOver(slot, properties, isAlone ? 0 : HEARSAY_MS)) void this.#end(slot);
   }
 
   /** A closed log is opened when it seems to have expired, or if `Ages` does not have its rule. */
-  needsOpen({ uid, figures, properties }: LogSlot): boolean {
+  needsOpen(slot: LogSlot): boolean {
+    const { uid, figures, properties } = slot;
     const { ages } = this.#context;
     if (figures === null && ages.mayHaveWork(uid)) return true;
     const rule = figures === null ? ages.expiryOf(uid) : properties;
-    return rule !== null && this.#isOver(uid, rule);
+    return rule !== null && this.#isOver(slot, rule);
   }
 
-  #isOver(uid: string, { ttlSeconds, expiresAtMs }: ExpiryRule, graceMs = 0): boolean {
+  #isOver({ uid, descriptor }: LogSlot, { ttlSeconds, expiresAtMs }: ExpiryRule, graceMs = 0): boolean {
     const { ages, clock } = this.#context;
-    if (expiresAtMs !== NONE) return clock.nowMs() >= expiresAtMs;
+    if (expiresAtMs !== NONE) return clock.nowMs() - clock.steppedSinceMs(descriptor.createdMs) >= expiresAtMs;
     const usedMs = ages.usedAt(uid);
     return ttlSeconds !== NONE && usedMs !== undefined && clock.passedMs() - usedMs >= ttlSeconds * 1000 + graceMs;
   }

@@ -259,6 +259,11 @@ export class TimeFile {
     });
   }
 
+  /** Makes the next tick store, because a crash before that would turn a clock step into downtime. */
+  hurry(): void {
+    this.#atMs = -Infinity;
+  }
+
   /** Stores the last state. Never rejects. */
   async close(): Promise<void> {
     await this.#storing;

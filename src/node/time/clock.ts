@@ -7,11 +7,15 @@
 // the monotonic clock. It may be right then, as after a sleep or a night without power, or wrong. So both times go on
 // from before, and a difference counts once the wall clock has shown it for ten minutes (`ClockDoubt`).
 //
+// Only downtime, and a sleep that the boot clock confirms, add to passedMs(). A step while the node runs changes the
+// date and ages nothing (steps.ts).
+//
 // Among several servers the wall clock is the one that most of them agree on (`agreedAheadMs`), and none of its steps is
 // time that passed: what one leader trims is gone on all replicas.
 //
-// Invariant: passedMs() is never more than what truly passed, unless a clock was wrong for longer than that. This file
-// starts no timer; it reads the clocks that it is given.
+// Invariant: passedMs() is never more than what truly passed, unless the wall clock was ahead at a startup and for ten
+// minutes after it. This file starts no timer; it reads the clocks that it is given.
+import { type DateStep, DateSteps, PendingSteps } from './steps.ts';
 
 /** Where time comes from: the real clocks in the composition root, virtual ones in tests. */
 export interface Clock {
@@ -19,6 +23,8 @@ export interface Clock {
   wallMs(): number;
   /** Milliseconds from any start, never goes back. May stand still while the machine sleeps. */
   monotonicMs(): number;
+  /** Like `monotonicMs`, but includes sleep. Without it, a sleep looks like a step of the wall clock. */
+  bootMs?(): number;
 }
 
 /** Steps of the wall clock up to this are followed at once, because time servers make them. */
@@ -30,7 +36,10 @@ export const CLOCK_SET_MS = Date.UTC(2025, 0, 1);
 /** How long a clock must show a difference before it counts. */
 export const CLOCK_SUSPECT_MS = 600_000;
 
-/** At startup, append times follow a forward gap of up to this length immediately. It covers a long weekend. */
+/** After a startup or a sleep, append times follow a gap of up to this length immediately. It covers a yearly job. */
+const FOLLOWED_GAP_MS_MAX = 400 * 24 * 3_600_000;
+
+/** A cluster's stamps treat a gap of up to this length at startup as ordinary downtime. It covers a long weekend. */
 const STARTUP_GAP_MS_MAX = 4 * 24 * 3_600_000;
 
 /** Stamps from older steps than these count as too old, by the length of their step. */
@@ -68,6 +77,11 @@ export interface StoredTime {
   readonly idleMs?: number | undefined;
   readonly hiddenStepBack?: HiddenStepBack | undefined;
   readonly earlierLateStamps?: readonly LateStamps[] | undefined;
+  /** How far append times were ahead of `nowMs`. Release 0.10 ignores this field and the next two. */
+  readonly followedGapMs?: number | undefined;
+  /** See `PendingSteps`. */
+  readonly pendingStepsMs?: number | undefined;
+  readonly dateSteps?: readonly DateStep[] | undefined;
 }
 
 /**
@@ -104,6 +118,8 @@ export class TrustedClock {
   readonly #defer: (task: () => void) => void;
   readonly #endTurn: () => void;
   readonly #doubt: ClockDoubt;
+  readonly #pendingSteps: PendingSteps;
+  readonly #dateSteps: DateSteps;
   /** The last reading of both clocks. */
   #wallMs: number;
   #monotonicMs: number;
@@ -115,7 +131,7 @@ export class TrustedClock {
   #putBackMs = 0;
   /** How far the wall clock is ahead of `#nowMs`; 0 while it is believed. */
   #aheadMs = 0;
-  /** The part of the gap at startup that `appendTimeMs` includes and `#nowMs` does not include yet. */
+  /** The part of a downtime or a sleep that `appendTimeMs` includes and `#nowMs` does not include yet. */
   #startupGapMs = 0;
   /** A long gap at startup that most servers agreed on, and the `passedMs` until which `ageMs` excludes it. */
   #agreedGap: { readonly lengthMs: number; readonly untilMs: number } | null = null;
@@ -149,10 +165,14 @@ export class TrustedClock {
     this.#nowMs = firstMs ?? this.#wallMs;
     this.#source = stored === null && firstMs === undefined ? 'guess' : 'kept';
     this.#doubt = new ClockDoubt(stored?.doubt ?? []);
+    this.#pendingSteps = new PendingSteps(clock, stored?.pendingStepsMs ?? 0);
+    this.#dateSteps = new DateSteps(stored?.dateSteps ?? []);
     if (stored !== null) {
       this.#nowMs = stored.nowMs;
       const gapMs = this.#wallMs - stored.nowMs;
-      if (gapMs <= STARTUP_GAP_MS_MAX) this.#startupGapMs = gapMs;
+      // Short runs never advance `nowMs`, so the limit applies to the gap since the last append time.
+      const { followedGapMs = 0 } = stored;
+      this.#startupGapMs = gapMs > 0 && gapMs - followedGapMs <= FOLLOWED_GAP_MS_MAX ? gapMs : followedGapMs;
       // Later than all times that the last process noted.
       this.#passedMs = stored.passedMs + 1;
       this.#putBackMs = stored.putBackMs;
@@ -186,8 +206,9 @@ export class TrustedClock {
   }
 
   /**
-   * The append time of a new record. Unlike `nowMs`, which also decides what expires, it trusts a short downtime
-   * immediately. A longer gap waits, because append times never fall, so a wrong one would persist for that long.
+   * The append time of a new record. Unlike `nowMs`, which also decides what expires, it trusts a downtime or a
+   * sleep immediately. A gap of years waits, because append times never fall, so a wrong one would persist for
+   * that long.
    */
   appendTimeMs(): number {
     return this.nowMs() + Math.max(0, Math.floor(Math.min(this.#startupGapMs, this.#aheadMs)));
@@ -257,13 +278,20 @@ export class TrustedClock {
   /** The latest `passedMs` at which a record with this append time was written, if the clock was right then. */
   passedAt(appendTimeMs: number): number {
     if (this.#agreedAheadMs === null) return this.passedMs();
+    let atMs = this.passedMsMax() - Math.max(0, this.nowMs() - appendTimeMs - this.steppedSinceMs(appendTimeMs));
+    // After a step back, the same times occur again, so the later reading counts.
     const { fromMs, toMs, passedMs } = this.#lateStamps;
-    if (appendTimeMs >= fromMs && appendTimeMs <= toMs) return passedMs;
-    let atMs = this.passedMsMax() - Math.max(0, this.nowMs() - appendTimeMs);
+    if (appendTimeMs >= fromMs && appendTimeMs <= toMs) atMs = Math.max(atMs, passedMs);
     for (const earlier of this.#earlierLateStamps) {
       if (appendTimeMs >= earlier.fromMs && appendTimeMs <= earlier.toMs) atMs = Math.max(atMs, earlier.passedMs);
     }
     return atMs;
+  }
+
+  /** How far `nowMs` has stepped ahead since this stamp without time passing. */
+  steppedSinceMs(stampMs: number): number {
+    if (!this.#fresh) this.#read();
+    return this.#dateSteps.sinceMs(stampMs);
   }
 
   /** The time that has certainly passed since `stampMs` returned this stamp, on this node or another. */
@@ -287,6 +315,9 @@ export class TrustedClock {
       silentLeftMs: Math.ceil(this.#silentLeftMs),
       hiddenStepBack: this.#hiddenStepBack,
       earlierLateStamps: this.#earlierLateStamps,
+      followedGapMs: Math.max(0, Math.floor(this.#startupGapMs)),
+      pendingStepsMs: Math.ceil(this.#pendingSteps.lengthMs),
+      dateSteps: this.#dateSteps.store(),
     };
   }
 
@@ -363,6 +394,7 @@ export class TrustedClock {
     if (this.#source === 'kept' && -lengthMs > CLOCK_JUMP_MS && -lengthMs <= STARTUP_GAP_MS_MAX) {
       this.#agreedStepBack = { lengthMs: -lengthMs, untilMs: this.#passedMs + CLOCK_SUSPECT_MS };
     }
+    if (lengthMs < 0) this.#dateSteps.add(agreedMs, lengthMs);
     this.#nowMs = agreedMs;
     this.#source = 'agreed';
   }
@@ -372,6 +404,10 @@ export class TrustedClock {
     if (this.#nowMs < CLOCK_SET_MS) this.#nowMs = wall;
     const aheadMs = wall - this.#nowMs;
     const isSet = wall >= CLOCK_SET_MS;
+    if (isSet && this.#servers === null) {
+      const sleptMs = this.#pendingSteps.see(aheadMs);
+      if (sleptMs <= FOLLOWED_GAP_MS_MAX) this.#startupGapMs += sleptMs;
+    }
     if (Math.abs(aheadMs) <= CLOCK_JUMP_MS) {
       const passedMs = this.#passedMs;
       this.#move(aheadMs);
@@ -385,10 +421,12 @@ export class TrustedClock {
       const toMs = this.#nowMs;
       this.#move(stepMs);
       if (this.#lateStamps.toMs >= 0) this.#earlierLateStamps = [this.#lateStamps, ...this.#earlierLateStamps].slice(0, EARLIER_LATE_STAMPS_MAX);
-      this.#lateStamps = { fromMs: Math.floor(toMs - 2 * CLOCK_SUSPECT_MS), toMs: Math.ceil(toMs), passedMs: Math.ceil(this.#passedMs) };
       this.#doubt.moved(stepMs);
       this.#aheadMs -= stepMs;
-      this.#startupGapMs -= Math.max(0, stepMs);
+      // The stamps may also have been made after a later downtime, which is still in doubt.
+      const passedMs = Math.ceil(this.#passedMs + this.#passingMs(Math.max(0, this.#aheadMs)));
+      this.#lateStamps = { fromMs: Math.floor(toMs - 2 * CLOCK_SUSPECT_MS), toMs: Math.ceil(toMs), passedMs };
+      this.#startupGapMs = Math.max(0, this.#startupGapMs - Math.max(0, stepMs));
     }
     if (Math.abs(wall - this.#nowMs) <= CLOCK_JUMP_MS) this.#believe();
     else if (!this.#suspect) {
@@ -405,6 +443,10 @@ export class TrustedClock {
     this.#doubt.clear();
     if (!this.#suspect) return;
     this.#suspect = false;
+    // A downtime that was in doubt may have been a wrong date.
+    const settled = (stamps: LateStamps): LateStamps => ({ ...stamps, passedMs: Math.min(stamps.passedMs, Math.ceil(this.#passedMs)) });
+    this.#lateStamps = settled(this.#lateStamps);
+    this.#earlierLateStamps = this.#earlierLateStamps.map(settled);
     this.onSuspect?.(0);
   }
 
@@ -413,6 +455,8 @@ export class TrustedClock {
     this.#nowMs += stepMs;
     const passingMs = this.#passingMs(stepMs);
     this.#passedMs += passingMs;
+    this.#pendingSteps.moved(stepMs);
+    this.#dateSteps.add(this.#nowMs, stepMs - passingMs);
     if (passingMs < stepMs || stepMs < 0) this.#putBackMs = Math.max(0, this.#putBackMs - stepMs);
     if (passingMs > 0 && this.#hiddenStepBack !== undefined) this.#undoHiddenStepBack(this.#hiddenStepBack, passingMs);
   }
@@ -423,11 +467,12 @@ export class TrustedClock {
   }
 
   /**
-   * How much time has passed by a step of the wall clock: none when the clock was put back, and none when that is
-   * undone. A step far smaller than that undoes nothing: the machine slept.
+   * How much time has passed by a move of the wall clock: none by a step while the node ran, none when the clock was
+   * put back, and none when that is undone. A move far smaller than that undoes nothing: the machine slept.
    */
-  #passingMs(stepMs: number): number {
+  #passingMs(movedMs: number): number {
     if (this.#servers !== null) return 0;
+    const stepMs = movedMs - this.#pendingSteps.lengthMs;
     if (stepMs > CLOCK_JUMP_MS && stepMs * 2 < this.#putBackMs) return stepMs;
     return Math.max(0, stepMs - this.#putBackMs);
   }

@@ -39,7 +39,7 @@ export class IdleStores {
 
 /** Leaves out the scrubber's progress, which always changes. After a crash, the scrubber only repeats some reads. */
 function contentOf({ ages, clock }: TimeKept): string {
-  return JSON.stringify([ages, clock.doubt, clock.lateStamps, clock.vagueSinceMs]);
+  return JSON.stringify([ages, clock.doubt, clock.lateStamps, clock.vagueSinceMs, clock.dateSteps]);
 }
 
 /** `silentLeftMs` may count down, because an outdated, higher value only delays retention. */

@@ -23,6 +23,20 @@ test('reads renew a TTL at most eight times per TTL, and the stream outlives the
   assert.is(await streams.read(), 'NOT_FOUND');
 });
 
+test('a clock that jumps ahead expires no stream, even if the stream is written afterwards', async () => {
+  const hourMs = 3_600_000;
+  for (const expiry of [{ ttlSeconds: 3 * 3600 }, { expiresAtMs: WALL_START_MS + 3 * hourMs }]) {
+    const streams = await StreamNode.start(expiry);
+    await streams.world.advance(hourMs, 720 * hourMs);
+    assert.is(await streams.append('a'), 'OK');
+    await streams.restart();
+    await streams.world.advance(hourMs);
+    assert.is(await streams.append('b'), 'OK');
+    await streams.world.advance(4 * hourMs);
+    assert.is(await streams.read(), 'NOT_FOUND');
+  }
+});
+
 test('a reported expiry survives a power cut and a clock that is set back', async () => {
   const streams = await StreamNode.start({ expiresAtMs: WALL_START_MS + 10_000 });
   await streams.world.advance(11_000);

@@ -83,7 +83,7 @@ async function lagAfter(shop, downtimeMs) {
   return shop.nowMs - (await shop.records('jobs')).at(-1).appendTime;
 }
 
-test('append times follow a downtime of up to four days at once, and retention still waits', async () => {
+test('append times follow a downtime at once, and retention still waits', async () => {
   const shop = await Shop.start({}, { retainMs: DAY });
   await shop.produceBatch(batchOf('Friday'), 'jobs');
   await shop.advance(30 * MINUTE, MINUTE);
@@ -100,16 +100,16 @@ test('append times follow a downtime of up to four days at once, and retention s
   assert.ok(Math.abs(shop.nowMs - records[1].appendTime) < MINUTE);
 });
 
-test('a larger gap is not trusted for append times, even if it grows over two startups', async () => {
+test('the gap for append times is measured from the last startup', async () => {
   const shop = await Shop.start();
   await shop.produceBatch(batchOf('old'), 'jobs');
-  await lagAfter(shop, 3 * DAY);
-  assert.ok((await lagAfter(shop, 3 * DAY)) > 3 * DAY - MINUTE);
+  await lagAfter(shop, 300 * DAY);
+  assert.ok(Math.abs(await lagAfter(shop, 300 * DAY)) < MINUTE);
 });
 
-test('the longest gap that is trusted for append times is four days', async () => {
-  assert.ok((await lagAfter(await Shop.start(), 4 * DAY - HOUR)) < MINUTE);
-  assert.ok((await lagAfter(await Shop.start(), 4 * DAY + HOUR)) > 4 * DAY);
+test('the longest gap that is trusted for append times is 400 days', async () => {
+  assert.ok((await lagAfter(await Shop.start(), 400 * DAY - HOUR)) < MINUTE);
+  assert.ok((await lagAfter(await Shop.start(), 400 * DAY + HOUR)) > 400 * DAY);
 });
 
 test('append times do not follow a jump that comes after a trusted gap', async () => {

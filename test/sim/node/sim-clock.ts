@@ -17,6 +17,7 @@ export class SimClock implements Clock {
   /** Monotonic microseconds at `#sinceUs`. */
   #monotonicUs = 0;
   #frozenAtUs = 0;
+  #sleptMs = 0;
   #wallUs = WALL_START_MS * 1000;
   /** How far a node that believes steps of at most CLOCK_JUMP_MS is ahead of true time, and since when. */
   readonly #beliefs: { readonly atUs: number; readonly aheadMs: number }[] = [{ atUs: 0, aheadMs: 0 }];
@@ -31,6 +32,15 @@ export class SimClock implements Clock {
 
   monotonicMs(): number {
     return (this.#monotonicUs + this.#elapsedUs()) / 1000;
+  }
+
+  bootMs(): number {
+    return this.monotonicMs() + this.#sleptMs;
+  }
+
+  /** Makes the boot clock count this much of a freeze, as it does when a machine sleeps. */
+  addSleep(ms: number): void {
+    this.#sleptMs += ms;
   }
 
   set driftPpm(ppm: number) {

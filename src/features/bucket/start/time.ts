@@ -2,6 +2,7 @@
 // which is longer than many containers run. The store's clock is used to confirm the wall clock instead.
 import { Ages, readTime, TimeFile, type TimeKept } from '../../../node/time/ages.ts';
 import { CLOCK_SET_MS, CLOCKS_AGREE_MS } from '../../../node/time/clock.ts';
+import { DateSteps } from '../../../node/time/steps.ts';
 import type { Ledger } from '../ledger.ts';
 import type { BucketPorts } from '../ports.ts';
 
@@ -24,10 +25,15 @@ export async function settleTime(ports: BucketPorts, ofBase: TimeKept | null, le
 
 function afterDowntime({ clock, ages: stored }: TimeKept, downMs: number): TimeKept {
   const ages = new Ages(stored);
+  // A step of the wall clock while the node ran is not downtime.
+  const steppedMs = Math.min(downMs, clock.pendingStepsMs ?? 0);
+  const steps = new DateSteps(clock.dateSteps ?? []);
+  steps.add(clock.nowMs + downMs, steppedMs);
   // A clock that was behind has not counted an earlier downtime, so `downMs` includes time before its marks.
-  if (clock.silentLeftMs > 0) ages.shift(clock.vagueSinceMs, downMs);
-  const moved = { nowMs: clock.nowMs + downMs, passedMs: clock.passedMs + downMs };
-  return { clock: { ...clock, ...moved, doubt: [], silentLeftMs: 0, idleMs: undefined }, ages: ages.store() };
+  if (clock.silentLeftMs > 0) ages.shift(clock.vagueSinceMs, downMs - steppedMs);
+  const moved = { nowMs: clock.nowMs + downMs, passedMs: clock.passedMs + downMs - steppedMs };
+  const settled = { doubt: [], silentLeftMs: 0, idleMs: undefined, followedGapMs: 0, pendingStepsMs: 0 };
+  return { clock: { ...clock, ...moved, ...settled, dateSteps: steps.store() }, ages: ages.store() };
 }
 
 function underPresentUids({ clock, ages }: TimeKept, ledger: Ledger): TimeKept {

@@ -5,6 +5,7 @@
 // The section is `u32 n` and the rows: the server's own, then those of clients, least recently moved first.
 import type { Reader, Writer } from '../../../wire/bytes.ts';
 import {
+  HOLD_MS,
   HOLD_ORIGIN_SUFFIX,
   isServerOrigin,
   ORIGINS_MAX,
@@ -55,11 +56,12 @@ export class OriginTable implements ModuleState<CursorMove> {
   }
 
   /** Returns the lowest offset that a dead-letter retry protects from deletion, or Infinity. */
-  heldFrom(nowMs: number): number {
+  heldFrom(clock: { nowMs(): number; steppedSinceMs(stampMs: number): number }): number {
     let lowest = Infinity;
     for (const { origin, next, check } of this.#own.values()) {
-      if (origin.endsWith(HOLD_ORIGIN_SUFFIX) && Number(check.toString()) > nowMs)
-        lowest = Math.min(lowest, next);
+      if (!origin.endsWith(HOLD_ORIGIN_SUFFIX) || check.length === 0) continue;
+      const untilMs = Number(check.toString());
+      if (untilMs + clock.steppedSinceMs(untilMs - HOLD_MS) > clock.nowMs()) lowest = Math.min(lowest, next);
     }
     return lowest;
   }
