@@ -74,7 +74,16 @@ export class ClockWorld {
 
   async #disturb(): Promise<void> {
     const prng = this.#prng;
-    const kind = prng.pick(['step', 'step', 'correct', 'sleep', 'pause', 'restart', 'restart', 'crash'] as const);
+    const kind = prng.pick([
+      'step',
+      'step',
+      'correct',
+      'sleep',
+      'pause',
+      'restart',
+      'restart',
+      'crash',
+    ] as const);
     const ms = prng.pick([40_000, 3 * HOUR_MS, DAY_MS, 4 * DAY_MS, 6 * DAY_MS, 30 * DAY_MS]);
     this.#events.push(`${kind} ${ms} ms`);
     switch (kind) {
@@ -142,7 +151,13 @@ export class ClockWorld {
   async #appendOnce(key: string): Promise<number> {
     const batch = buildBatch([{ value: key }]);
     const request = { log: 'keys', idempotencyKey: Buffer.from(key), expectedOffset: NONE, fence: 0, batch };
-    const receipt = await this.#story.call(this.#node, Op.APPEND_ONCE, appendOnceRequest, request, produceResponse);
+    const receipt = await this.#story.call(
+      this.#node,
+      Op.APPEND_ONCE,
+      appendOnceRequest,
+      request,
+      produceResponse,
+    );
     return receipt.baseOffset;
   }
 
@@ -162,7 +177,10 @@ export class ClockWorld {
       const ageMs = Math.round(this.#trueMs - sample.bornMs);
       if (ageMs >= KEEP_MS - SLACK_MS) continue;
       const left = await this.#partsLeftOf(sample);
-      this.#demand(left.length === 3, `at the age of ${ageMs} ms, ${sample.name} has only [${left.join(', ')}]`);
+      this.#demand(
+        left.length === 3,
+        `at the age of ${ageMs} ms, ${sample.name} has only [${left.join(', ')}]`,
+      );
     }
   }
 
