@@ -862,7 +862,7 @@ export const AREAS = {
   },
   simulator: {
     tests: ['test/sim/', 'test/planted/', 'test/search/'],
-    slow: ['test/sim/clocks/clocks', 'test/sim/outage'],
+    slow: ['test/sim/clocks', 'test/sim/outage'],
     long: ['test/sim/sim'],
     simulations: ['same-traces'],
     steps: ['extension-mutants', 'conformance-mutants'],

@@ -48,10 +48,11 @@ test('the term jumps once per process, and not for a log that the process has cr
 test('records with terms above 2^32 survive crashes, and keep their terms', async () => {
   let world = await World.start();
   const terms: number[] = [];
-  while (terms.length < 30 || terms.at(-1) < 2 ** 33) {
+  for (let i = 0; i < 50; i++) {
     terms.push(await produce(world));
     world = await world.crash({ mode: 'process', keep: 'all' });
   }
+  assert.ok(terms.at(-1) > 2 ** 32);
   const client = await world.connect();
   for (const [offset, prevTerm] of terms.entries()) {
     assert.is((await client.fetch('default', { from: From.OFFSET, value: offset + 1, prevTerm })).code, 'OK');

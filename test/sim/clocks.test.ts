@@ -1,6 +1,6 @@
 import { suite } from 'uvu';
-import { testSeed } from '../../support/prng.ts';
-import { ClockWorld } from './world.ts';
+import { testSeed } from '../support/prng.ts';
+import { ClockWorld } from './clocks/world.ts';
 
 const test = suite('sim/clocks');
 const RUN_COUNT = Number(process.env['RUNS'] ?? 4);
