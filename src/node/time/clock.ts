@@ -77,11 +77,13 @@ export interface StoredTime {
   readonly idleMs?: number | undefined;
   readonly hiddenStepBack?: HiddenStepBack | undefined;
   readonly earlierLateStamps?: readonly LateStamps[] | undefined;
-  /** How far append times were ahead of `nowMs`. Release 0.10 ignores this field and the next two. */
+  /** How far append times were ahead of `nowMs`. Release 0.10 ignores this field and the next three. */
   readonly followedGapMs?: number | undefined;
   /** See `PendingSteps`. */
   readonly pendingStepsMs?: number | undefined;
   readonly dateSteps?: readonly DateStep[] | undefined;
+  /** See `TrustedClock.#agreedGap`. */
+  readonly agreedGap?: { readonly lengthMs: number; readonly untilMs: number } | undefined;
 }
 
 /**
@@ -181,6 +183,7 @@ export class TrustedClock {
       this.#vagueSinceMs = stored.silentLeftMs > 0 ? stored.vagueSinceMs : this.#passedMs;
       this.#earlierLateStamps = stored.earlierLateStamps ?? [];
       this.#hiddenStepBack = stored.hiddenStepBack;
+      this.#agreedGap = stored.agreedGap ?? null;
       if (stored.idleMs !== undefined) this.#allowForIdleTime(stored.idleMs, gapMs);
       this.#vagueLeftMs = Math.max(this.#vagueLeftMs, this.#silentLeftMs);
     }
@@ -318,6 +321,7 @@ export class TrustedClock {
       followedGapMs: Math.max(0, Math.floor(this.#startupGapMs)),
       pendingStepsMs: Math.ceil(this.#pendingSteps.lengthMs),
       dateSteps: this.#dateSteps.store(),
+      agreedGap: this.#agreedGap ?? undefined,
     };
   }
 

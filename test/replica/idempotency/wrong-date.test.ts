@@ -50,6 +50,12 @@ test('a key expires only after the new date has lasted ten minutes', async () =>
   assert.is(await append(story), 1);
 });
 
+test('a key survives a second startup within those ten minutes', async () => {
+  const story = await appendAndRestartInFuture();
+  await restartWithClocksMoved(story, 0);
+  assert.is(await append(story), 0);
+});
+
 test('a key survives if the date is corrected within ten minutes', async () => {
   const story = await appendAndRestartInFuture();
   await story.pass(60);
