@@ -116,17 +116,20 @@ test('it works beside a running server, and compares the settings with its data'
 });
 
 test('warnings do not fail the check', async () => {
-  const { code, stderr } = await sidelog(temporaryFolder(), 'serve --check --audit-log missing/audit');
+  const { code, stderr } = await sidelog(temporaryFolder(), 'serve --check --http-origin localhost:3000');
   assert.is(code, 0);
-  assert.match(stderr, '--audit-log missing/audit cannot be written');
+  assert.match(stderr, 'matches no browser');
 });
 
-test('a startup warns of an unwritable audit log, and of origins that no browser sends', async () => {
+test('an audit log that cannot be written fails the check and the startup', async () => {
+  await assertBothFail(temporaryFolder(), '--audit-log missing/audit', 'missing/audit cannot be written');
+});
+
+test('a startup warns of origins that no browser sends', async () => {
   const invalid = ['localhost:3000', 'https://app.example/', 'https://*.example', 'https://app.example:443'];
   const valid = ['*', 'null', 'http://localhost:3000', 'HTTPS://App.example', 'capacitor://localhost'];
   const origins = [...invalid, ...valid].map((origin) => `--http-origin ${origin}`).join(' ');
-  const { stderr } = await sidelog(temporaryFolder(), `run --audit-log missing/audit ${origins} -- true`);
-  assert.match(stderr, '--audit-log missing/audit cannot be written');
+  const { stderr } = await sidelog(temporaryFolder(), `run ${origins} -- true`);
   assert.equal(stderr.match(/(?<=--http-origin )\S+(?= matches no)/g), invalid);
 });
 

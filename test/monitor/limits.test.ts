@@ -1,4 +1,5 @@
 // The warnings about limits that fill slowly, and about lost audit lines.
+import { mkdirSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
@@ -102,7 +103,10 @@ test('near --max-logs, the status names exactly the empty dead-letter logs that 
 });
 
 test('lost audit lines show in the status and in a metric', async () => {
-  const server = await serve({ args: ['--audit-log', join(temporaryFolder(), 'missing', 'audit')] });
+  const folder = join(temporaryFolder(), 'missing');
+  mkdirSync(folder);
+  const server = await serve({ args: ['--audit-log', join(folder, 'audit')] });
+  rmSync(folder, { recursive: true });
   assert.is(await notesOf(server), '');
   await withClient({ address: server.address }, ({ logs }) => times(2, (n) => logs.create(`log-${n}`)));
   await until(async () => (await metric(server, 'sidelog_audit_lost_lines_total')) === 2);
