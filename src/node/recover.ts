@@ -9,7 +9,7 @@ import { NO_RECORD } from '../catalog/founding.ts';
 import { KEEP_MS_UNKNOWN } from '../catalog/log-rules.ts';
 import { ACTIVE_VERSION_MAX, CLUSTER_LOG } from '../catalog/types.ts';
 import { type Disk, DiskError } from '../index/disk.ts';
-import type { LogDescriptor } from '../replica/settings.ts';
+import { type LogDescriptor, successorOf } from '../replica/settings.ts';
 import { DamageError, messageOf } from '../segment/damage.ts';
 import { JournalOverlay } from '../segment/write-journal/overlay.ts';
 import { ignoreError } from '../wire/errors.ts';
@@ -20,6 +20,7 @@ import type { FoundLog } from './logs/files.ts';
 import { IdentityError, keepIdentity, readIdentity, versionField, versionOf } from './identity.ts';
 import type { NodeIdentity } from './identity.ts';
 import { loadSnapshot, previewLossOf, stateAt, tryAcceptLossOf } from './offline.ts';
+import { raiseFences } from './remedy/fences.ts';
 import { LogListing } from './remedy/listing.ts';
 import { FIRST_REPLICA } from './logs/replicas.ts';
 import { RestoreError } from './logs/restore.ts';
@@ -97,6 +98,8 @@ export async function planRecovery({ disk, newId, nowMs, yieldTurn }: RecoverOpt
           given.push(...effects.map((effect) => `${descriptor.name}: ${effect}`));
           const fault = await whyStopped({ uid, folder, descriptor }, disk, yieldTurn);
           if (fault !== '') stopped.push(`${descriptor.name}: ${fault}`);
+          // After a crash, the descriptor may already have the new log_uid. The fences were raised before that.
+          if (descriptor.uid === uid) await raiseFences({ uid, folder, descriptor }, { disk, yieldTurn, nowMs, activeVersion });
           // The catalog has a growth before the replica, and the new partitions may already have records.
           const { settings } = catalog.logs.get(uid) ?? descriptor;
           const current = lacksGrowth(descriptor.settings, settings) ? { ...descriptor, settings } : descriptor;
@@ -135,10 +138,14 @@ export async function becomeRestored(
   ofCluster: boolean,
   newId: () => string,
   activeVersion = ACTIVE_VERSION_MAX,
+  nowMs = 0,
 ): Promise<void> {
   const files = new LogFiles(disk);
-  for (const { uid, descriptor } of await files.look()) {
-    if (typeof descriptor !== 'string') await takeOver(files, uid, descriptor, newId);
+  for (const found of await files.look()) {
+    const { uid, descriptor } = found;
+    if (typeof descriptor === 'string') continue;
+    await raiseFences(found, { disk, yieldTurn: async () => {}, nowMs, activeVersion });
+    await takeOver(files, uid, descriptor, newId);
   }
   if (ofCluster) await keepStanding(disk, { state: 'restored' });
   // Last, because no server starts without it.
@@ -157,7 +164,7 @@ export function acceptLoss(found: FoundLog, disk: Disk, yieldTurn: () => Promise
 
 /** Makes the folder of `uid` the only replica of a log with a new log_uid; the next start finishes that. Rejects with DiskError. */
 function takeOver(files: LogFiles, uid: string, descriptor: LogDescriptor, newId: () => string): Promise<void> {
-  return files.beginTakeOver(uid, descriptor.uid !== uid ? descriptor : { ...descriptor, uid: newId(), formerUid: uid, replicaId: FIRST_REPLICA, voters: undefined });
+  return files.beginTakeOver(uid, descriptor.uid !== uid ? descriptor : { ...successorOf(descriptor, newId()), replicaId: FIRST_REPLICA, voters: undefined });
 }
 
 /** A new node that has founded a new cluster by itself. */

@@ -69,6 +69,8 @@ export interface LogDescriptor {
   readonly formerUid?: string | undefined;
   /** The log_uid that its last undelete gave it. A recovery or a backup's restore gives it another one. */
   readonly undeletedAs?: string | undefined;
+  /** Set with `formerUid` by a restore, a recovery or a takeover, unless an earlier undelete has removed the expiry. */
+  readonly keepsExpiry?: true | undefined;
   /** Set before the log's first cron is stored, so that the node opens the log at startup. Never cleared. */
   readonly hasCrons?: true | undefined;
   /** Set within a second after this replica has seen that the log is compacted. Never cleared. */
@@ -77,6 +79,21 @@ export interface LogDescriptor {
   readonly feedsCompacted?: true | undefined;
   /** A recovery continues the log from this replica, so the trash must keep it even if its room is needed. */
   readonly isRecoverySource?: true | undefined;
+}
+
+/** Whether the log's expiry as a stream still applies. Up to release 0.10, every new log_uid removed it. */
+export function keepsExpiry(descriptor: LogDescriptor): boolean {
+  return descriptor.formerUid === undefined || descriptor.keepsExpiry === true;
+}
+
+/** Whether the log's current log_uid comes from an undelete. A cluster's recovery also passes through the trash. */
+export function isUndelete(descriptor: LogDescriptor): boolean {
+  return descriptor.undeletedAs === descriptor.uid && !keepsExpiry(descriptor);
+}
+
+/** Returns the descriptor of a log that continues under a new log_uid without having been deleted. */
+export function successorOf(descriptor: LogDescriptor, uid: string): LogDescriptor {
+  return { ...descriptor, uid, formerUid: descriptor.uid, ...(keepsExpiry(descriptor) && { keepsExpiry: true }) };
 }
 
 /** What is wrong with settings that were asked for: the field's name in the protocol, and its limit if it has one. */
@@ -250,7 +267,8 @@ function descriptorOf(value: unknown): LogDescriptor | string {
   const compacted = json['isCompacted'] === true ? ({ isCompacted: true } as const) : {};
   const feeds = json['feedsCompacted'] === true ? ({ feedsCompacted: true } as const) : {};
   const source = json['isRecoverySource'] === true ? ({ isRecoverySource: true } as const) : {};
-  const marks = { ...crons, ...compacted, ...feeds, ...source };
+  const expiry = json['keepsExpiry'] === true ? ({ keepsExpiry: true } as const) : {};
+  const marks = { ...expiry, ...crons, ...compacted, ...feeds, ...source };
   return { uid, name, createdMs, replicaId, ...founders, settings: { ...checked, ...topic }, ...history, ...marks };
 }
 

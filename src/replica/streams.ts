@@ -4,6 +4,7 @@
 //
 // A full table forgets the producer that was used least recently. Invariant: applying a note gives the same state on
 // every replica, whatever a leader judged before.
+import { keepsExpiry } from './settings.ts';
 import { assert } from '../wire/assert.ts';
 import type { Reader, Writer } from '../wire/bytes.ts';
 import { NONE } from '../wire/limits.ts';
@@ -156,7 +157,7 @@ export class StreamTail implements StreamView {
  */
 export function propertiesOf({ state, descriptor }: Pick<LogReplica, 'state' | 'descriptor'>): StreamProperties | null {
   const { properties } = state.stream;
-  if (properties === null || descriptor.formerUid === undefined) return properties;
+  if (properties === null || keepsExpiry(descriptor)) return properties;
   return { ...properties, ttlSeconds: NONE, expiresAtMs: NONE };
 }
 

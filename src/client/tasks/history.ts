@@ -38,7 +38,7 @@ export interface JournalStore {
 export interface JournalJob {
   readonly queue: string;
   readonly task: string;
-  /** The uid of the queue's log. Fences are comparable only under one uid, because a restore lowers them. */
+  /** The uid of the queue's log. Fences are comparable only under one uid, because a restore can lower them. */
   readonly logUid: string;
   readonly offset: number;
   readonly appendTime: number;

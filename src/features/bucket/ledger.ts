@@ -3,6 +3,7 @@
 //
 // Invariant: `logs` and `node` reflect the last complete cut, while `number` and `writer` are those of the
 // last pack.
+import { successorOf } from '../../replica/settings.ts';
 import type { LogDescriptor } from '../../replica/settings.ts';
 import { BadObjectError } from './errors.ts';
 import {
@@ -90,7 +91,7 @@ export class Ledger {
     for (const { from, to } of changes.renamed) {
       const log = this.logs.get(from);
       if (log === undefined) continue;
-      const descriptor = { ...log.descriptor, uid: to, formerUid: from };
+      const descriptor = successorOf(log.descriptor, to);
       this.logs.delete(from);
       this.logs.set(to, { descriptor, end: log.end, formerUids: [...log.formerUids, from] });
     }

@@ -1,16 +1,16 @@
 // Decides whether a stream had expired before its log got a new log_uid from a restore, an undelete or a takeover.
-// Such a stream stays absent. Every other stream loses its expiry, because the log may have been restored to
-// recover it.
+// Such a stream stays absent. Every other stream keeps its expiry, except after an undelete, because the log may
+// have been undeleted to recover that stream.
 //
 // Invariant: the result depends only on the log's entries, so it is the same on every replica and at any later time.
 import { ControlType } from '../../replica/control.ts';
 import type { ModuleStates } from '../../replica/modules/states.ts';
-import { STREAM_CUTOFFS, tagOf } from '../../replica/modules/stream-cutoffs.ts';
+import { KEEPS_EXPIRY, STREAM_CUTOFFS, tagOf } from '../../replica/modules/stream-cutoffs.ts';
 import type { LogReplica } from '../../replica/replica.ts';
 import { appendTime, batchCount } from '../../wire/batch.ts';
 import { BATCH_HEADER_SIZE } from '../../wire/limits.ts';
 import { searchFailure } from '../key-index/errors.ts';
-import type { FormerExpiry } from './state.ts';
+import type { FormerExpiry, StreamState } from './state.ts';
 
 export class Cutoffs {
   readonly #replica: LogReplica;
@@ -38,9 +38,24 @@ export class Cutoffs {
     if (cutoff === undefined) return false;
     if (cutoff === null) return null;
     // Append times never decrease, so they stay in the future after a wrong date has been corrected.
-    if (atMs > cutoff.timeMs) return false;
+    if (atMs > cutoff.timeMs % KEEPS_EXPIRY) return false;
     const lastAppendTime = this.#lastAppendTimes.get(logTag);
     return lastAppendTime === undefined ? null : atMs <= lastAppendTime;
+  }
+
+  /**
+   * Returns the stream with the expiry that it had under a former log_uid, unless an undelete has removed that. A TTL
+   * counts from the cutoff, because the lost entries may have renewed it. Call this after `hadExpired`.
+   */
+  withKeptExpiry(stream: StreamState, modules: ModuleStates): StreamState {
+    if (stream.formerExpiry === undefined) return stream;
+    const { logTag, ttlSeconds, expiresAtMs } = stream.formerExpiry;
+    const rows = [...modules.of(STREAM_CUTOFFS).rows];
+    const first = rows.findIndex(([tag]) => tag === logTag);
+    const times = first < 0 ? [] : rows.slice(first).flatMap(([, cutoff]) => cutoff?.timeMs ?? []);
+    if (times.length === 0 || times.some((timeMs) => timeMs < KEEPS_EXPIRY)) return stream;
+    const properties = { ...stream.properties, ttlSeconds, expiresAtMs };
+    return { ...stream, properties, usedAtMs: times.at(-1)! - KEEPS_EXPIRY };
   }
 
   /** Reads the last append time under the expiry's log_uid. Rejects with ProtocolError. */

@@ -168,7 +168,8 @@ function readExpiry(r: Reader): StoredExpiry {
 /** A cutoff is an append time, and clocks may disagree, so the TTL counts from the latest time that the write had. */
 function asFormer(stored: StoredExpiry, batch: Buffer): FormerExpiry {
   const usedAtMs = Math.max(stored.usedAtMs + stored.jumpMs, batches.appendTime(batch, 0));
-  return { logTag: stored.logTag, atMs: expiryTimeMs(stored, usedAtMs) };
+  const { logTag, ttlSeconds, expiresAtMs } = stored;
+  return { logTag, atMs: expiryTimeMs(stored, usedAtMs), ttlSeconds, expiresAtMs };
 }
 
 /** Decodes the batch that holds the newest record of a stream's key. */

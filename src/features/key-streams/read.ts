@@ -125,10 +125,11 @@ export class StreamRead extends StartingRead implements Fetching {
       // A trim may have removed all records below the previous end, although the stream has newer ones.
       this.#logEnd = this.replica.committedEnd;
     }
-    const stream = streamOf(found.value);
-    if (stream === null) return found.value;
-    if (stream.formerExpiry !== undefined && (await this.#hadExpired(stream.id, stream.formerExpiry)))
+    const stored = streamOf(found.value);
+    if (stored === null) return found.value;
+    if (stored.formerExpiry !== undefined && (await this.#hadExpired(stored.id, stored.formerExpiry)))
       return null;
+    const stream = log.cutoffs.withKeptExpiry(stored, this.replica.state.modules);
     if (isExpired(stream, clock) && (await this.#ports.expire(log, key, stream.id))) return null;
     if (this.#renews && isRenewalDue(stream, clock)) this.#ports.renew(log, key, stream.id);
     return stream;

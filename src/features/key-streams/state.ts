@@ -12,6 +12,8 @@ const PRODUCERS_IN_STATE = 4;
 export interface FormerExpiry {
   readonly logTag: number;
   readonly atMs: number;
+  readonly ttlSeconds: number;
+  readonly expiresAtMs: number;
 }
 
 export interface StreamState extends StreamDescription {
@@ -23,7 +25,7 @@ export interface StreamState extends StreamDescription {
   readonly producers: readonly StreamProducer[];
   /** True once a producer has been moved out of `producers`. */
   readonly hasDisplaced: boolean;
-  /** The next write removes it. */
+  /** The next write removes it, or stores it as the stream's own expiry. */
   readonly formerExpiry?: FormerExpiry;
 }
 

@@ -68,16 +68,17 @@ export class StreamWrite {
     if (!this.#log.isCurrent(key, this.#head, replica.overlay.nextOffset)) return null;
     // Readers will see the stream as absent once a pending trim commits, so a write must not continue it.
     const head = this.#head.offset < replica.overlay.logStart ? null : this.#head.value;
-    const stream = streamOf(head);
-    if (stream !== null && isExpired(stream, replica.context.clock)) return this.#expire();
+    let stream = streamOf(head);
     if (stream?.formerExpiry !== undefined) {
       const hadExpired = this.#log.cutoffs.hadExpired(stream.formerExpiry, replica.overlay.modules);
       if (hadExpired === null) return null;
       if (hadExpired) return this.#execute(null, null);
+      stream = this.#log.cutoffs.withKeptExpiry(stream, replica.overlay.modules);
     }
+    if (stream !== null && isExpired(stream, replica.context.clock)) return this.#expire();
     const last =
       stream === null || note.producer === null ? null : this.#producerAtHand(stream, note.producer.id);
-    return last === undefined ? null : this.#execute(head, last);
+    return last === undefined ? null : this.#execute(stream ?? head, last);
   }
 
   /** Reads what `tryExecute` was missing. Rejects with ProtocolError. */

@@ -273,8 +273,10 @@ export class Keeper {
   #restore(log: CatalogLog, replicaId: number): Promise<LogSlot> {
     const { replicas, own } = this.#options;
     const { uid } = log.source!;
-    const acceptsLoss = own.catalog.logs.get(uid)?.deletion?.isRecovered;
-    return replicas.restore(uid, descriptorOf(log, replicaId, undefined), acceptsLoss);
+    const deletion = own.catalog.logs.get(uid)?.deletion;
+    // Without a seal, the log has ended without its majority, so this replica may lack its last claims.
+    const recovery = deletion?.sealedBy.length === 0 ? { activeVersion: own.catalog.activeVersion } : null;
+    return replicas.restore(uid, descriptorOf(log, replicaId, undefined), deletion?.isRecovered, recovery);
   }
 
   /** Ends this node's replica of a recovered log, and keeps its files. */

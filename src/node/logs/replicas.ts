@@ -13,6 +13,7 @@ import { LogFiles, LOGS, missingFolders, TRASH } from './files.ts';
 import type { FoundLog } from './files.ts';
 import { LogOpener, LogSlot } from './opener.ts';
 import type { Ending } from './opener.ts';
+import { keepsExpiry } from '../../replica/settings.ts';
 import { checkRelabel, relabel, RestoreError } from './restore.ts';
 import { endReplica, endReplicas, takeBack, Trash } from './trash.ts';
 
@@ -57,6 +58,10 @@ export interface ReplicasOptions {
   readonly openLogsLimit: number;
   readonly unusedMs?: number | undefined;
   readonly trashKeepMs: number;
+}
+
+interface Recovery {
+  readonly activeVersion: number;
 }
 
 export class Replicas {
@@ -346,8 +351,9 @@ export class Replicas {
    * many the deleted log had. A restore that failed before goes on with the log_uid of that attempt, because some files
    * may name it already. Rejects with DiskError, or with ProtocolError: LOG_NOT_FOUND, LOG_STOPPED, INTERNAL (then
    * nothing was changed). With `acceptsLoss`, damaged files are restored too, and the log ends after their last valid entry.
+   * `recovery` is given if the files may lack acknowledged entries.
    */
-  restore(trashUid: string, wish: LogDescriptor, acceptsLoss = false): Promise<LogSlot> {
+  restore(trashUid: string, wish: LogDescriptor, acceptsLoss = false, recovery: Recovery | null = null): Promise<LogSlot> {
     return this.#add(trashUid, wish.name, async () => {
       await this.trash.finishBurying(trashUid);
       const buried = this.trash.take(trashUid);
@@ -356,7 +362,9 @@ export class Replicas {
       try {
         const again = becomes !== null;
         if (!again) await (acceptsLoss ? this.#acceptLoss(buried.descriptor) : this.#checkTrash(trashUid));
+        if (!again && recovery !== null) await this.#raiseFences(buried.descriptor, recovery);
         becomes = { ...(becomes ?? { ...wish, formerUid: trashUid, undeletedAs: wish.uid }), name: wish.name };
+        if (recovery !== null && keepsExpiry(buried.descriptor)) becomes = { ...becomes, keepsExpiry: true };
         if (buried.descriptor.hasCrons) becomes = { ...becomes, hasCrons: true };
         if (buried.descriptor.isCompacted) becomes = { ...becomes, isCompacted: true };
         if (buried.descriptor.feedsCompacted) becomes = { ...becomes, feedsCompacted: true };
@@ -375,6 +383,13 @@ export class Replicas {
     const { acceptLossOf } = await import('../offline.ts');
     const losses = await acceptLossOf({ folder: `${TRASH}/${uid}`, uid, descriptor }, disk, yieldTurn, true);
     for (const damage of losses) logEvent('error', 'damage found', { log: name, damage });
+  }
+
+  async #raiseFences(descriptor: LogDescriptor, { activeVersion }: Recovery): Promise<void> {
+    const { uid } = descriptor;
+    const { disk, yieldTurn, clock } = this.#context;
+    const { raiseFences } = await import('../remedy/fences.ts');
+    await raiseFences({ folder: `${TRASH}/${uid}`, uid, descriptor }, { disk, yieldTurn, nowMs: clock.latestMs(), activeVersion });
   }
 
   /** Checks that the files can be relabeled, before anything is changed. */

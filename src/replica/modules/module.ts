@@ -44,6 +44,8 @@ interface LogAtElection {
   readonly lastIndex: number;
   /** The leader's wall clock, including a forward jump that is not confirmed yet. */
   readonly wallMs: number;
+  /** Whether this replica's log_uid comes from an undelete. */
+  readonly isUndeleted: boolean;
 }
 
 export type AnyModule = StateModule<ModuleState<unknown>, unknown>;

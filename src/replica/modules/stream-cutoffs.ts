@@ -14,10 +14,13 @@ import type { ModuleState, StateModule } from './module.ts';
 const cutoffCodec = struct({
   lastIndex: u64,
   nextOffset: u64,
-  /** That leader's wall clock, in Unix milliseconds. */
+  /** That leader's wall clock, in Unix milliseconds, plus KEEPS_EXPIRY unless the log was undeleted. */
   timeMs: u64,
 });
 export type Cutoff = Readonly<Values<typeof cutoffCodec>>;
+
+/** Release 0.10 reads this flag as a clock that was far ahead, and then relies on the log's append times alone. */
+export const KEEPS_EXPIRY = 2 ** 52;
 
 /** Returns the 48 bits that identify a log_uid in the state of a stream. */
 export function tagOf(logUid: Buffer): number {
@@ -75,8 +78,9 @@ export const STREAM_CUTOFFS: StateModule<CutoffTable, UidRow> = {
   activeVersion: 6,
   codec: rowCodec,
   create: (): CutoffTable => new CutoffTable(),
-  onLead({ openTag }, { logUid, lastIndex, nextOffset, wallMs }): UidRow | null {
+  onLead({ openTag }, { logUid, lastIndex, nextOffset, wallMs, isUndeleted }): UidRow | null {
     if (openTag === null || openTag === tagOf(logUid)) return null;
-    return { logTag: openTag, cutoff: { lastIndex, nextOffset, timeMs: wallMs } };
+    const timeMs = isUndeleted ? wallMs : wallMs + KEEPS_EXPIRY;
+    return { logTag: openTag, cutoff: { lastIndex, nextOffset, timeMs } };
   },
 };

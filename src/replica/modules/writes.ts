@@ -3,6 +3,7 @@
 //
 // Invariant: staged changes get their entry before any other entry is appended, so the view is always the
 // state that the log will have. They are dropped only together with the view, when leadership ends.
+import { isUndelete } from '../settings.ts';
 import { assert } from '../../wire/assert.ts';
 import { buildControlBatch, linkedCopy } from '../../wire/batch.ts';
 import { Writer } from '../../wire/bytes.ts';
@@ -128,10 +129,11 @@ export class ModuleWrites implements PendingVisitor<Waiter> {
   leading(): void {
     const { overlay, context, uid: logUid } = this.#replica;
     const { nextOffset, lastIndex } = overlay;
+    const isUndeleted = isUndelete(this.#replica.descriptor);
     context.onLeading?.(this.#replica);
     for (const module of MODULES) {
       if (module.onLead === undefined || !overlay.modules.has(module)) continue;
-      const log = { logUid, nextOffset, lastIndex, wallMs: context.clock.latestMs() };
+      const log = { logUid, nextOffset, lastIndex, wallMs: context.clock.latestMs(), isUndeleted };
       const change = module.onLead(this.view(module), log);
       if (change !== null) this.#stage(module, change);
     }

@@ -38,7 +38,7 @@ async function sidelog(...args: string[]): Promise<string> {
   return stdout.trim();
 }
 
-test('a restore keeps the data and the producers, and invalidates the offsets and the expiry', async () => {
+test('a restore keeps the data, the producers and the expiry, and invalidates the offsets', async () => {
   const server = await serveChat();
   const by = (id: string) => ({ 'Producer-Id': id, 'Producer-Epoch': '0', 'Producer-Seq': '0' });
   await http(server, 'PUT', '', { 'Stream-TTL': '3600' });
@@ -49,11 +49,12 @@ test('a restore keeps the data and the producers, and invalidates the offsets an
   await sidelog('restore', backup, '--data-dir', dataDir);
 
   const restored = await serve({ dataDir });
-  assert.is((await http(restored, 'HEAD')).headers.get('stream-ttl'), null);
+  assert.is((await http(restored, 'HEAD')).headers.get('stream-ttl'), '3600');
   assert.is((await http(restored, 'POST', 'a', by('a'))).status, 204);
   await http(restored, 'POST', 'g');
   assert.is((await http(restored, 'GET', undefined, {}, `?offset=${offset}`)).status, 410);
   assert.is((await http(restored, 'GET')).text, 'abcdefg');
+  assert.is((await http(restored, 'HEAD')).headers.get('stream-ttl'), '3600');
 });
 
 test('writing needs only produce, reading needs only consume, and a revoked reader gets no more data', async () => {

@@ -66,6 +66,6 @@ export async function restoreBucket(
   if (faults.length > 0)
     for (const found of await listing.logs())
       faults.push(...(await acceptLossOf(found, disk, yieldTurn, false, activeVersion, listing)));
-  await becomeRestored(disk, false, () => newId(ports), activeVersion);
+  await becomeRestored(disk, false, () => newId(ports), activeVersion, ports.clock.wallMs());
   return { ledger, logs: countRecords(ledger, fill!), faults };
 }
