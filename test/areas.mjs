@@ -292,6 +292,7 @@ export const AREAS = {
     tests: ['test/node/backup/', 'test/cli/verify-new-replica'],
     slow: ['test/cli/backup', 'test/node/backup/redrive'],
     long: [
+      'test/cli/backup-combined',
       'test/cli/backup-without-catalog',
       'test/cli/verify',
       'test/node/backup/cluster',

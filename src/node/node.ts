@@ -513,7 +513,7 @@ export class Node {
     if (this.#reading !== null) await this.#reading;
     await Promise.all([this.scrub.close(), this.replicas.stop(snapshotsUntilMs)]);
     await this.context.writeJournal.close();
-    await this.#timeFile.close();
+    await Promise.all([this.#timeFile.close(), this.cluster?.syncWatch.stop()]);
     await this.context.journal.close();
   }
 }

@@ -4,6 +4,12 @@ import type { Patch } from './plant.ts';
 export const mixBugs: readonly Patch[] = [
   {
     file: 'src/node/backup/copy-logs.ts',
+    find: 'if (!this.#extensions.hasBegun(stage)) continue;',
+    replace: `if (!this.#extensions.hasBegun(stage) || MUT('backup-ignores-redrives')) continue;
+      if (MUT('backup-not-extended')) continue;`,
+  },
+  {
+    file: 'src/node/backup/copy-logs.ts',
     find: 'order.hasHandedOff(found);',
     replace: "order.hasHandedOff(found) && !MUT('backup-ignores-redrives');",
   },

@@ -152,6 +152,7 @@ export const MUTANTS: readonly Mutant[] = [
   among('forwards', 'partly-accepted-sent-again', 'retry-dead sends partly accepted letters that were not named'),
   among('forwards', 'wait-ignores-letters', 'a wait ends while dead letters are still queued'),
   among('mix', 'backup-ignores-redrives', 'a backup misses the messages that a redrive moves meanwhile'),
+  among('mix', 'backup-not-extended', "a backup has an application's position without its output"),
   { ...among('mix', 'backup-ignores-lag', "a cluster's backup accepts a target that lags behind its source"), seedStep: OPENING_EVERY },
   { ...among('mix', 'backup-waits-for-former-target', "a cluster's backup fails because a target was deleted or restored"), seedStep: CLUSTER_EVERY },
   { ...among('mix', 'move-handoff-not-recorded', "a redrive does not record its destination's end for backups"), seedStep: OPENING_EVERY },

@@ -30,13 +30,13 @@ export interface CopyOutcomes {
 
 export interface CatalogCopy {
   readonly catalog: Catalog;
-  readonly facts: CopyFacts;
+  readonly facts: Pick<CopyFacts, 'lastIndex' | 'configuredNodeId'>;
 }
 
 export class Copies {
   readonly all: readonly CopyFacts[];
   readonly catalog: Catalog;
-  readonly catalogCopy: CopyFacts;
+  readonly catalogCopy: CatalogCopy['facts'];
   readonly #outcomes: CopyOutcomes;
   readonly #nodeId: string | null;
   readonly #byUid: Map<string, CopyFacts>;

@@ -9,6 +9,7 @@ import { ORIGINS, type OriginTable } from '../../replica/modules/forwards/origin
 import { SCHEDULE } from '../../replica/modules/schedules/schedule.ts';
 import type { LogDescriptor } from '../../replica/settings.ts';
 import type { ReplicaState } from '../../replica/state.ts';
+import { hasProgress } from './progress.ts';
 
 export interface GroupFacts {
   readonly name: string;
@@ -37,6 +38,8 @@ export interface CopyFacts {
   readonly lastIndex: number;
   readonly lastTerm: number;
   readonly lastTimeMs: number;
+  /** The entry as of which the copy has the progress of its consumers, or null if the log has no consumers. */
+  readonly progress: { readonly index: number; readonly timeMs: number } | null;
   /**
    * The node that this replica belongs to according to the copy's last configuration. Null if that configuration
    * lacks the replica, and undefined for a log's first and only replica.
@@ -63,6 +66,9 @@ export function factsOf(descriptor: LogDescriptor, state: ReplicaState): CopyFac
     lastIndex: state.appliedIndex,
     lastTerm: state.appliedTerm,
     lastTimeMs: state.appliedTime,
+    progress: hasProgress(descriptor.name, state)
+      ? { index: state.appliedIndex, timeMs: state.appliedTime }
+      : null,
     configuredNodeId: configuredNodeId(descriptor, state),
     handoffs: modules.of(HANDOFFS).list(),
     origins,

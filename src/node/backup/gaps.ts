@@ -41,7 +41,7 @@ function missingLog(copies: Copies, uid: string): Gap[] {
  * A new replica is filled from the start of its log. Until it has the entry that added it, it may lack records of
  * any age, including those from before a restore, which no handoff describes.
  */
-function isFilled(copies: Copies, { configuredNodeId }: CopyFacts): boolean {
+function isFilled(copies: Copies, { configuredNodeId }: Pick<CopyFacts, 'configuredNodeId'>): boolean {
   return configuredNodeId === undefined || (configuredNodeId !== null && copies.isThisNode(configuredNodeId));
 }
 

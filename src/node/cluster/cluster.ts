@@ -17,6 +17,7 @@ import type { PeerNode } from '../../peers/peers.ts';
 import type { CommandMachine } from '../../replica/commands.ts';
 import type { LogDescriptor } from '../../replica/settings.ts';
 import { ErrorCode, ignoreError, ProtocolError } from '../../wire/errors.ts';
+import { SyncWatch } from '../backup/sync-watch.ts';
 import type { ServerClocks } from '../time/clock.ts';
 import { IdentityError } from '../identity.ts';
 import { logLimitNote } from '../logs/log-limit.ts';
@@ -77,6 +78,7 @@ export class Cluster {
   readonly directory: ClusterDirectory;
   readonly leads: Leads;
   readonly standing: Standing;
+  readonly syncWatch: SyncWatch;
   readonly paths: Paths;
   readonly evacuation: Evacuation;
   /** Compaction sets this, for the node's report. */
@@ -145,6 +147,7 @@ export class Cluster {
     this.#readiness = new Readiness(parts, this.#filling);
     this.#settingsWatch = new SettingsWatch(parts, settings);
     this.#majorityWatch = new MajorityWatch(parts);
+    this.syncWatch = new SyncWatch(parts, options.past.starts.at(-1) ?? '');
     this.#renewal = new Renewal({ context, replicas, own: this.own, keeper: this.#keeper, uid: ownUid(context.raft.clusterId) });
     this.own.onChange = () => {
       this.#leader.hurry();
@@ -171,6 +174,7 @@ export class Cluster {
     const founding = { ...descriptor, replicaId: FIRST_REPLICA };
     const joining = { ...descriptor, replicaId: joined?.replicaId ?? FIRST_REPLICA, voters: [] };
     await this.standing.begin();
+    await this.syncWatch.begin();
     this.#kept = await readNodes(context, joined?.nodes.filter(({ nodeId }) => nodeId !== context.raft.nodeId) ?? []);
     const { journal } = context;
     const isFirst = this.#kept === null && (joined === null || !journal.mayMissReplicas) && journal.list().every(({ logUid }) => logUid.toString('hex') !== uid);
@@ -304,6 +308,7 @@ export class Cluster {
     this.#readiness.tick(nowMs);
     this.#settingsWatch.tick(nowMs);
     this.#majorityWatch.tick(nowMs);
+    this.syncWatch.tick(nowMs);
     if (this.isReady && !this.#leaves) this.#selfEntry.tick();
     if (this.isReady) this.#brokerEntry.tick(nowMs);
     if (this.#kept?.nodes.some(({ nodeId, start }) => start !== this.#options.peers.startOf(nodeId)) === true) this.#keep(this.#kept.index, this.#kept.nodes);

@@ -4,6 +4,7 @@ import { CLUSTER_LOG } from '../../../src/catalog/types.ts';
 import { ENGINE } from '../../../src/features/forwards/engine.ts';
 import { Forwards } from '../../../src/features/forwards/forwards.ts';
 import { type Backup, backUp } from '../../../src/node/backup/back-up.ts';
+import { NO_SYNC_NOTE } from '../../../src/node/backup/sync-check.ts';
 import { LOGS } from '../../../src/node/logs/files.ts';
 import { becomeRestored } from '../../../src/node/recover.ts';
 import { HANDOFFS } from '../../../src/replica/modules/handoffs.ts';
@@ -23,6 +24,7 @@ import type { SimNode } from '../../sim/node/sim-node.ts';
 import { kill, replicaOn, Story } from '../../sim/story.ts';
 import { Prng } from '../../support/prng.ts';
 import { SimDisk } from '../../support/sim-disk.ts';
+import { hideSyncNote } from '../../support/without-sync-note.ts';
 
 /** Each scenario rejects with a failed assertion if the backup is wrong. */
 export const SCENARIOS = new Map<string, () => Promise<void>>();
@@ -34,15 +36,23 @@ function scenario(title: string, run: () => Promise<void>): void {
 /** Longer than one backup waits, and shorter than two. */
 export const LONG_LAG_MS = 50_000;
 
-/** Three nodes. `n1` is backed up, and requests go to `n2`. */
+/** A cluster. `n1` is backed up, and requests go to `n2`. */
 export class Site {
-  readonly story = new Story(3);
-  readonly n1 = this.story.nodes[0]!;
-  readonly n2 = this.story.nodes[1]!;
+  readonly story: Story;
+  readonly n1: SimNode;
+  readonly n2: SimNode;
+  /** Without the server's note, only the checks of handoffs can notice a lag. */
+  hasSyncNote = false;
   readonly #prng = new Prng(1);
 
-  static async start(activeVersion: number): Promise<Site> {
-    const site = new Site();
+  constructor(nodeCount: number) {
+    this.story = new Story(nodeCount);
+    this.n1 = this.story.nodes[0]!;
+    this.n2 = this.story.nodes[1]!;
+  }
+
+  static async start(activeVersion: number, nodeCount = 3): Promise<Site> {
+    const site = new Site(nodeCount);
     const empty = new SimDisk();
     await empty.makeDirectory(LOGS);
     await site.restore(empty, activeVersion);
@@ -108,13 +118,15 @@ export class Site {
     const { scheduler } = this.story;
     const [source, disk] = [new SimDisk(), new SimDisk()];
     source.media = node.disk.media;
+    if (!this.hasSyncNote) hideSyncNote(source);
     await disk.makeDirectory(LOGS);
     const sleep = (ms: number) => new Promise<void>((resolve) => scheduler.after(ms * 1000, resolve));
     const beganUs = scheduler.nowUs;
     const monotonicMs = () => scheduler.nowUs / 1000;
     const ports = { source, target: disk, sleep, yieldTurn: () => sleep(0), monotonicMs };
     const backup = await this.story.finish(backUp(ports));
-    return { ...backup, disk, seconds: (scheduler.nowUs - beganUs) / 1e6 };
+    const warnings = backup.warnings.filter((line) => this.hasSyncNote || line !== NO_SYNC_NOTE);
+    return { ...backup, warnings, disk, seconds: (scheduler.nowUs - beganUs) / 1e6 };
   }
 
   /** Expects a fault while `log` lags, and then a backup that waits until it has `nextOffset` records. */

@@ -1,8 +1,10 @@
 // A single node or a cluster on local disks, which is also backed up under load and then restored.
 import { backUp } from '../../../src/node/backup/back-up.ts';
+import { NO_SYNC_NOTE } from '../../../src/node/backup/sync-check.ts';
 import { LOGS } from '../../../src/node/logs/files.ts';
 import { becomeRestored } from '../../../src/node/recover.ts';
 import { SimDisk } from '../../support/sim-disk.ts';
+import { hideSyncNote } from '../../support/without-sync-note.ts';
 import { demand } from '../core/failure.ts';
 import { Installation } from '../delivery/stage.ts';
 import type { SimNode } from '../node/sim-node.ts';
@@ -75,7 +77,8 @@ export class DiskDeployment implements Deployment {
     this.#isBackingUp = false;
     if (backup === null) return;
     // Only a cluster's backup may be incomplete, because a replica can lag for longer than the backup waits.
-    if (this.#isCluster && backup.faults.length > 0) return mix.note('incomplete backup', backup.faults[0]);
+    const [problem] = [...backup.faults, ...backup.warnings];
+    if (this.#isCluster && problem !== undefined) return mix.note('incomplete backup', problem);
     await this.#restore(node, backup, keptBeforeMs);
   }
 
@@ -83,7 +86,8 @@ export class DiskDeployment implements Deployment {
     await handoff.prepare();
     const keptBeforeMs = this.#mix.nowMs;
     const node = await lagBehindHandoff(this.#mix, this.#site, handoff);
-    const backup = await this.#backUp(node);
+    // The server's note would make the backup wait even without the checks of handoffs.
+    const backup = await this.#backUp(node, false);
     demand(backup !== null, 'backup', () => `${node.name} restarted before the faults began`);
     await this.#restore(node, backup, keptBeforeMs);
   }
@@ -127,20 +131,23 @@ export class DiskDeployment implements Deployment {
   }
 
   /** Resolves with null if the node restarted meanwhile, since a power cut would also end the backup. */
-  async #backUp(node: SimNode): Promise<Backup | null> {
+  async #backUp(node: SimNode, hasSyncNote = true): Promise<Backup | null> {
     const { prng, stage } = this.#mix;
     const { process } = node;
     const latencyUs = prng.pick(this.#isCluster ? [1_000, 5_000, 20_000] : [20_000, 100_000, 200_000]);
     const source = new SimDisk({ schedule: (end) => stage.scheduler.after(prng.next(latencyUs), end) });
     source.media = node.disk.media;
+    if (!hasSyncNote) hideSyncNote(source);
     const target = new SimDisk();
     await target.makeDirectory(LOGS);
     const sleep = (ms: number) => stage.sleep(ms);
     const ports = { source, target, yieldTurn: () => sleep(0), sleep, monotonicMs: () => stage.nowMs };
-    const { faults, warnings, ofCluster } = await backUp(ports);
+    const { faults, warnings, staleness, ofCluster } = await backUp(ports);
+    if (staleness !== '') faults.push(staleness);
     // A node that was wiped and has not joined again has an empty directory.
     if (ofCluster !== this.#isCluster) return null;
-    return process?.alive === true ? { disk: target, faults, warnings } : null;
+    const unexpected = warnings.filter((line) => hasSyncNote || line !== NO_SYNC_NOTE);
+    return process?.alive === true ? { disk: target, faults, warnings: unexpected } : null;
   }
 }
 

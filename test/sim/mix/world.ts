@@ -12,6 +12,7 @@ import { Forwarding } from './features/forwards.ts';
 import { IdempotentAppends } from './features/idempotency.ts';
 import { KafkaClients } from './features/kafka.ts';
 import { KeyIndex } from './features/key-index.ts';
+import { Pipeline } from './features/pipeline.ts';
 import { Pushes } from './features/pushes.ts';
 import { Queues } from './features/queues.ts';
 import { Schedules } from './features/schedules.ts';
@@ -26,7 +27,7 @@ type FeatureClass = new (mix: Mix, log: JobLog) => Feature;
 const PRODUCERS: FeatureClass[] = [Crons, Schedules, IdempotentAppends, KeyIndex];
 const CONSUMERS: FeatureClass[] = [Queues, Workers, Pushes, Forwarding];
 /** The features that do not use the job log. */
-const OTHERS: FeatureClass[] = [Compaction];
+const OTHERS: FeatureClass[] = [Compaction, Pipeline];
 
 /** Consecutive seeds take turns, so that a short batch covers every deployment. */
 const DEPLOYMENTS: ((mix: Mix) => Deployment)[] = [

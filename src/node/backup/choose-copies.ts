@@ -1,0 +1,112 @@
+// Chooses the copies from which `restore` combines the backups of several nodes of one cluster. Pure.
+//
+// A log gets the records of its newest copy, and the newest progress that is known to be older than the chosen end of
+// every other log. A backup is a *witness* for that if it has the other log, and if it either has the same or later
+// progress itself, or began after that progress was copied.
+import type { CopiedLog } from './copy-logs.ts';
+import { isJournalLog } from './progress.ts';
+
+/** The largest assumed difference between the clocks of two hosts. */
+export const CLOCK_SKEW_MS = 10_000;
+
+export interface NodeBackup {
+  readonly logs: readonly CopiedLog[];
+  /** The uids of the logs whose copies are damaged. */
+  readonly damagedUids: readonly string[];
+  /** Whether its own progress is older than its own records. */
+  readonly isOrdered: boolean;
+  readonly isStale: boolean;
+  readonly beganMs: number;
+  readonly endedMs: number;
+}
+
+export interface Candidate<Backup> {
+  readonly backup: Backup;
+  readonly copy: CopiedLog;
+}
+
+export interface Choice<Backup> {
+  readonly records: Candidate<Backup>;
+  readonly progress: Candidate<Backup>;
+  /** False if the progress may be later than the end of another log. */
+  readonly isOrdered: boolean;
+}
+
+/** Omits the logs of which no backup has a copy. */
+export function chooseCopies<Backup extends NodeBackup>(
+  backups: readonly Backup[],
+  uids: ReadonlySet<string>,
+): Choice<Backup>[] {
+  const logs = candidatesOf(backups, uids);
+  const isJournal = ([newest]: Candidate<Backup>[]): boolean => isJournalLog(newest!.copy.log);
+  const others = logs.filter((log) => !isJournal(log));
+  const holders = others.map((log) => holdersUpTo(log, log[0]!));
+  const required = distinct(backups, holders);
+  // The records of a journal log are its progress, so both come from one copy.
+  const journals = logs.filter(isJournal).map((log) => {
+    const choice = choose(backups, log, required);
+    holders.push(holdersUpTo(log, choice.progress));
+    return { ...choice, records: choice.progress };
+  });
+  const withJournals = distinct(backups, holders);
+  return [...journals, ...others.map((log) => choose(backups, log, withJournals))];
+}
+
+/** Returns the copies of each log, newest first. A damaged copy counts only if the log has no other. */
+function candidatesOf<Backup extends NodeBackup>(
+  backups: readonly Backup[],
+  uids: ReadonlySet<string>,
+): Candidate<Backup>[][] {
+  const byUid = new Map<string, Candidate<Backup>[]>();
+  for (const backup of backups) {
+    for (const copy of backup.logs.filter(({ logUid }) => uids.has(logUid))) {
+      byUid.set(copy.logUid, [...(byUid.get(copy.logUid) ?? []), { backup, copy }]);
+    }
+  }
+  return [...byUid].map(([uid, all]) => {
+    const intact = all.filter(({ backup }) => !backup.damagedUids.includes(uid));
+    return (intact.length > 0 ? intact : all).sort((a, b) => compareEnds(b.copy, a.copy));
+  });
+}
+
+/** As in an election, the term counts first, because a deposed leader may have a longer, uncommitted tail. */
+function compareEnds(a: CopiedLog, b: CopiedLog): number {
+  return (a.lastTerm ?? 0) - (b.lastTerm ?? 0) || a.lastIndex - b.lastIndex;
+}
+
+/** Returns the backups whose copy of a log has no record that `chosen` lacks. */
+function holdersUpTo<Backup>(log: readonly Candidate<Backup>[], chosen: Candidate<Backup>): Backup[] {
+  return log.filter(({ copy }) => compareEnds(copy, chosen.copy) <= 0).map(({ backup }) => backup);
+}
+
+/** Many logs share the same holders, which keeps the choice linear in the number of logs. */
+function distinct<Backup>(backups: readonly Backup[], sets: readonly Backup[][]): Backup[][] {
+  const keyOf = (set: Backup[]): string => backups.map((backup) => Number(set.includes(backup))).join('');
+  return [...new Map(sets.map((set) => [keyOf(set), set])).values()];
+}
+
+/** Each set of `required` has the holders of some log, and must contain a witness. */
+function choose<Backup extends NodeBackup>(
+  backups: readonly Backup[],
+  log: readonly Candidate<Backup>[],
+  required: readonly Backup[][],
+): Choice<Backup> {
+  const indexOf = ({ copy }: Candidate<Backup>): number => copy.progressIndex ?? 0;
+  const isOrdered = (candidate: Candidate<Backup>): boolean => {
+    const witnesses = backups.filter((backup) => {
+      const hasProgress = log.some(
+        (other) => other.backup === backup && indexOf(other) >= indexOf(candidate),
+      );
+      const isLater = !backup.isStale && backup.beganMs >= candidate.backup.endedMs + CLOCK_SKEW_MS;
+      return (backup.isOrdered && hasProgress) || isLater;
+    });
+    return (
+      indexOf(candidate) === 0 || required.every((set) => set.some((backup) => witnesses.includes(backup)))
+    );
+  };
+  const records = log[0]!;
+  // A copy from before the log's first consumer would silently lose its groups.
+  const usable = log.filter((candidate) => indexOf(candidate) > 0 || indexOf(records) === 0);
+  const progress = usable.sort((a, b) => indexOf(b) - indexOf(a)).find(isOrdered);
+  return { records, progress: progress ?? records, isOrdered: progress !== undefined };
+}
