@@ -98,8 +98,7 @@ export async function planRecovery({ disk, newId, nowMs, yieldTurn }: RecoverOpt
           given.push(...effects.map((effect) => `${descriptor.name}: ${effect}`));
           const fault = await whyStopped({ uid, folder, descriptor }, disk, yieldTurn);
           if (fault !== '') stopped.push(`${descriptor.name}: ${fault}`);
-          // After a crash, the descriptor may already have the new log_uid. The fences were raised before that.
-          if (descriptor.uid === uid) await raiseFences({ uid, folder, descriptor }, { disk, yieldTurn, nowMs, activeVersion });
+          await raiseFences({ uid, folder, descriptor }, { disk, yieldTurn, nowMs, activeVersion });
           // The catalog has a growth before the replica, and the new partitions may already have records.
           const { settings } = catalog.logs.get(uid) ?? descriptor;
           const current = lacksGrowth(descriptor.settings, settings) ? { ...descriptor, settings } : descriptor;

@@ -30,6 +30,16 @@ test('closed followers stay closed, count as copies, and know the leader', async
   assert.equal(sight(), before);
 });
 
+test('a closed follower stays closed while the other follower is down', async () => {
+  const { story, leader, follower } = await asleep();
+  kill(story.nodes.find((node) => node !== leader && node !== follower)!);
+  await story.pass(10);
+  const { counters } = follower.node!;
+  const before = counters.logsOpened;
+  await story.pass(30);
+  assert.is(counters.logsOpened, before);
+});
+
 for (const through of ['leader', 'follower'] as const) {
   test(`a write through the ${through} waits for no heartbeat and no election`, async () => {
     const { story, ...nodes } = await asleep();
@@ -48,9 +58,12 @@ test('a read at a closed follower has every record', async () => {
 for (const fate of ['killed', 'cut off'] as const) {
   test(`closed followers elect one of them when the leader is ${fate}`, async () => {
     const { story, leader, follower } = await asleep();
+    const { term } = replicaOn(leader, 'default')!.group;
     if (fate === 'killed') kill(leader);
     else story.cutOff(leader);
-    await story.until(() => (story.leaderOf('default') ?? leader) !== leader, fate === 'killed' ? 0.5 : 2);
+    await story.until(() => (replicaOn(follower, 'default')?.group.term ?? 0) > term, fate === 'killed' ? 0.5 : 2);
+    // A split vote costs another election timeout.
+    await story.until(() => (story.leaderOf('default') ?? leader) !== leader, 5);
     await story.produce(follower, 'default', 'b');
     assert.equal(await story.read(follower, 'default'), ['0:a', '1:b']);
   });

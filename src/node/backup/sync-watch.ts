@@ -95,7 +95,7 @@ export class SyncWatch {
     const open = slots.flatMap(({ replica }) => replica ?? []);
     const endOf = ({ descriptor, log }: LogReplica) => ({ uid: descriptor.uid, index: log.lastIndex });
     const progress = JSON.stringify(open.filter(({ name, state }) => hasProgress(name, state)).map(endOf));
-    const isAsleep = open.every(({ group: { core } }) => core.asleep || core.isSoleVoter);
+    const isAsleep = open.every((replica) => replica.group.core.asleep || leadsIdleMajority(replica));
     const isIdle = isAsleep && !own.isLost && progress === this.#progress && nowMs < this.#refreshAtMs;
     if (isIdle) return null;
     const result = { checkedMs: Math.floor(context.clock.latestMs()), ends: open.map(endOf) };
@@ -142,7 +142,7 @@ export class SyncWatch {
     if (sleep !== null) return this.#hasResponded(check, sleep.leaderNode, nowMs);
     if (replica === null) return slot.changing === null && slot.failure === '';
     const { group } = replica;
-    if (group.core.asleep && group.office === 'leading') return true;
+    if (leadsIdleMajority(replica)) return true;
     if (group.core.asleep && group.core.leaderNode !== '')
       return this.#hasResponded(check, group.core.leaderNode, nowMs);
     let read = check.pending.get(slot);
@@ -182,6 +182,13 @@ export class SyncWatch {
         this.#storing = null;
       });
   }
+}
+
+/** Such a leader stays awake while a follower is down, and a read would wake the other followers. */
+function leadsIdleMajority({ group }: LogReplica): boolean {
+  if (group.office !== 'leading') return false;
+  const { peers, config } = group.core;
+  return 2 * (1 + peers.filter(({ voter, idle }) => voter && idle).length) > config.config.voters.length;
 }
 
 /** Repeats a read that has not been confirmed. The confirmation of a later ticket includes the first one. */
