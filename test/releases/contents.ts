@@ -139,9 +139,7 @@ export async function checkContents(address, written, { isRestored = false } = {
   if (written.streams === undefined) return;
   await current.command(['produce', 'shipped', '--resume', 'file', '--to', address], { input: 'a\nb\nc\n' });
   assert.is(await current.command(['consume', 'shipped', '--to', address]), 'a\nb\nc\n');
-  // A restored stream does not expire.
-  const streams = written.streams.map((one) => (isRestored ? { ...one, ttl: null } : one));
-  await checkStreams(address, streams);
+  await checkStreams(address, written.streams);
   if (written.version3 !== null) await checkVersion3Contents(address, written.version3, { isRestored });
 }
 
