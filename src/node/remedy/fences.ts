@@ -21,6 +21,8 @@ const LOST_CLAIMS = 2 ** 32;
 const CLAIMS_PER_MS = 1_024;
 /** A clock beyond the year 2109 is wrong, and must not use up the range of fences. */
 const BY_TIME_MAX = 2 ** 52;
+/** About 18 hours. By then the clock has overtaken the counter, even after several restores in a row. */
+const BY_AGE_MAX = 2 ** 36;
 
 export interface FencePorts {
   readonly disk: Disk;
@@ -29,8 +31,13 @@ export interface FencePorts {
   readonly activeVersion: number;
 }
 
-export function raisedClaim(lastClaim: number, nowMs: number): number {
-  const raised = Math.max(lastClaim + LOST_CLAIMS, Math.min(Math.floor(nowMs) * CLAIMS_PER_MS, BY_TIME_MAX));
+/** `ageMs` is the age of the copy's last entry. It separates two restores of a counter that is ahead of the clock. */
+export function raisedClaim(lastClaim: number, nowMs: number, ageMs = 0): number {
+  const byAge = Math.min(Math.max(0, Math.floor(ageMs)) * CLAIMS_PER_MS, BY_AGE_MAX);
+  const raised = Math.max(
+    lastClaim + LOST_CLAIMS + byAge,
+    Math.min(Math.floor(nowMs) * CLAIMS_PER_MS, BY_TIME_MAX),
+  );
   assert(raised < 2 ** 53, 'a fence is exact in a double');
   return raised;
 }
@@ -55,7 +62,7 @@ export async function raiseFences(
   const { state, directory } = log;
   if (!state.modules.has(GROUPS)) return;
   const table = state.modules.of(GROUPS);
-  table.lastClaim = raisedClaim(table.lastClaim, nowMs);
+  table.lastClaim = raisedClaim(table.lastClaim, nowMs, nowMs - state.appliedTime);
   state.modules
     .of(ACCEPTED_LOSS)
     .apply({ index: state.appliedIndex, ranges: [...acceptedRangesOf(state.modules)] });

@@ -87,6 +87,9 @@ for (const [name, remedy] of Object.entries(REMEDIES)) {
 
 test('a later restore of the same backup has higher fences, and a wrong clock leaves them exact', () => {
   assert.is(raisedClaim(10, NOW_MS + 1) - raisedClaim(10, NOW_MS), 1_024);
+  // This backup was taken directly after another restore.
+  const restored = raisedClaim(10, NOW_MS);
+  assert.is(raisedClaim(restored, NOW_MS + 2, 2) - raisedClaim(restored, NOW_MS + 1, 1), 1_024);
   assert.is(raisedClaim(10, 0), 10 + 2 ** 32);
   assert.ok(Number.isSafeInteger(raisedClaim(10, Date.UTC(9999, 0)) + 2 ** 40));
 });
