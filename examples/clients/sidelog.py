@@ -81,6 +81,7 @@ RETRIABLE, OUTCOME_UNKNOWN, FATAL, REDIRECT = 1, 2, 4, 8  # bits of an error's c
 RESPONSE, MORE = 1, 2  # the flags of a frame
 LINEARIZABLE = 1  # the response includes everything that was acknowledged before the request
 NONE, NO_EXT = 2**64 - 1, b"\0\0"
+CURRENT = b"\0\4\0\4\0\0"  # an ext block with the empty TLV 4: the leader must confirm the response
 U64_MAX = 2**53 - 1  # the protocol's limit for every u64 except NONE
 TIMEOUT_MS = 5000
 MAX_FRAME = 64 << 20
@@ -4339,7 +4340,7 @@ def _require_plain_log(log: str) -> Operation[None]:
 
 
 def describe_log(known: KnownLogs, log: str) -> Operation[LogInfo]:
-    info = yield from send(Request(DESCRIBE_LOG, text(log) + NO_EXT, _parse_log))
+    info = yield from send(Request(DESCRIBE_LOG, text(log) + CURRENT, _parse_log))
     pin = pin_of_uid(bytes.fromhex(info.uid))
     known.note(log, pin)
     request = Request(DESCRIBE_BUDGET, text(log) + pin, numbers("Q?QQ?16s"), Feature.BUDGET)

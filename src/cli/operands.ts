@@ -54,10 +54,10 @@ export function placeOperand(text: string): Place {
  * `isCurrent` is false when that cannot be known, for example without the right to consume.
  */
 export async function describeNow(client: Client, log: string): Promise<LogDescription & { isCurrent: boolean }> {
-  const known = await client.logs.describe(log);
+  const known = await client.logs.describe(log, { linearizable: false });
   if (known.leader === client.server?.node) return { ...known, isCurrent: true };
   const end = await client.fetch(log, { from: 'next', linearizable: true }).then(({ committedEnd }) => committedEnd, () => Infinity);
-  const now = await client.logs.describe(log);
+  const now = await client.logs.describe(log, { linearizable: false });
   return { ...now, isCurrent: now.committedEnd >= end };
 }
 
@@ -73,7 +73,7 @@ export async function offsetWithin(client: Client, log: string, place: Place): P
 
 /** The head of a partitioned topic looks empty, but refuses a read with a message that names the partitions. */
 async function refuseIfTopic(client: Client, log: string): Promise<void> {
-  await client.fetch(log, { from: 'next' }).catch((error: unknown) => {
+  await client.fetch(log, { from: 'next', linearizable: false }).catch((error: unknown) => {
     if (hasCode(error, ErrorCode.INVALID_ARGUMENT) && error.detail.reason === 'partitioned') throw error;
   });
 }

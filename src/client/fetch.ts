@@ -7,7 +7,7 @@ import { walkBatches } from './batches.ts';
 import type { BatchSpan } from './batches.ts';
 import { exchange, uidFor } from './call.ts';
 import type { ClientContext } from './call.ts';
-import { checkName, checkOptions, FETCH, readStart } from './options.ts';
+import { checkName, checkOptions, FETCH, readStart, wantsCurrent } from './options.ts';
 import type { FetchOptions, FetchResult, LogRecord } from './types.ts';
 
 const MAX_BYTES_DEFAULT = 1024 * 1024;
@@ -44,6 +44,7 @@ export async function fetchRecords(context: ClientContext, log: string, given: F
     after: options.after ?? ownEnd,
     logUid: uid,
     prevTerm,
+    current: maxWaitMs === 0 ? wantsCurrent(options) : undefined,
   }).catch((error: ProtocolError) => {
     // What was acked is gone, by an operator's hand. This is told once.
     if (error.status === ErrorCode.BEHIND) context.pins.forgetEnd(log);

@@ -14,7 +14,7 @@ import {
 } from '../wire/record.ts';
 import { type ClientContext, uidFor } from './call.ts';
 import { invoke } from './invoke.ts';
-import { type Checks, checkBatch, checkName, checkOptions, LOG_UID, whole, yesOrNo } from './options.ts';
+import { type Checks, checkBatch, checkName, checkOptions, LOG_UID, wantsCurrent, whole, yesOrNo } from './options.ts';
 import { receiptOf } from './producer/producer-batch.ts';
 import type { AppendOptions, LogRecord, Receipt } from './types.ts';
 
@@ -32,7 +32,10 @@ export interface FetchKeyOptions {
   last?: boolean | undefined;
   /** Return one page of at most this many records. By default all pages are read. */
   maxRecords?: number | undefined;
-  /** Include every record that was acknowledged before the call, to any client. */
+  /**
+   * By default, a read that reaches the end of the log includes every record that was acknowledged before the call.
+   * `false` accepts stale data. `true` also confirms full pages, and that a single node still owns its bucket.
+   */
   linearizable?: boolean | undefined;
   /** The uid (hex) of the log. The default is the log that this client first saw under the name. */
   logUid?: string | undefined;
@@ -96,6 +99,7 @@ export async function fetchKey(
     maxBytes: 0,
     after: pins.endOf(log, logUid),
     logUid,
+    current: wantsCurrent(options),
   };
   const records: LogRecord[] = [];
   const fallBack = ({ status, detail }: ProtocolError): boolean => {

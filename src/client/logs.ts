@@ -23,7 +23,7 @@ import { setKeyWindow } from './idempotency.ts';
 import { invoke } from './invoke.ts';
 import { describeKeyIndex, type KeyIndexStatus, requireKeyIndexes, setKeyIndex } from './keys.ts';
 import { logDescriptionOf } from './log-description.ts';
-import { checkName, checkOptions, LIST_LOGS, LOG_ALTERATION, LOG_SETTINGS, LOG_UID, parseUid, POSITION, text } from './options.ts';
+import { checkName, checkOptions, CONSISTENCY, LIST_LOGS, LOG_ALTERATION, LOG_SETTINGS, LOG_UID, parseUid, POSITION, text, wantsCurrent } from './options.ts';
 import { durabilityCode } from './producer/producer-batch.ts';
 import type { CurrentLogSettings, LogAlteration, LogDescription, LogSettings, PositionEntry } from './types.ts';
 
@@ -162,13 +162,17 @@ export class LogAdmin {
     return frames.flat();
   }
 
-  #describe(log: string): Promise<LogDescription> {
+  #describe(log: string, current?: true): Promise<LogDescription> {
     const how = { op: Op.DESCRIBE_LOG, request: describeLogRequest, answer: DESCRIBED, retry: 'always' as const };
-    return exchange(this.#context, how, { log: checkName('log', log) });
+    return exchange(this.#context, how, { log: checkName('log', log), current });
   }
 
-  async describe(log: string): Promise<LogDescription> {
-    const description = await this.#describe(log);
+  /**
+   * Returns the log's offsets, settings and replicas, including every change that was acknowledged before the call.
+   * With `linearizable: false`, the description may be stale, and the call needs no leader.
+   */
+  async describe(log: string, options?: { linearizable?: boolean | undefined }): Promise<LogDescription> {
+    const description = await this.#describe(log, wantsCurrent(checkOptions('options', options, CONSISTENCY)));
     this.#context.pins.learn(log, Buffer.from(description.logUid, 'hex'));
     return description;
   }
@@ -255,7 +259,7 @@ export class LogAdmin {
     checkNumber('offset', offset);
     // A server takes any offset beyond the end for all records; here it is a slip, such as a time in the place of an offset.
     const known = await this.describe(log);
-    // A follower's description may lag. The read fails without the permission to consume.
+    // The description from a follower of release 0.10 or earlier may lag. The read fails without the permission to consume.
     const readEnd = () => fetchRecords(this.#context, log, { from: 'next', linearizable: true }).catch(() => known);
     const { committedEnd } = offset > known.committedEnd ? await readEnd() : known;
     if (offset > committedEnd) {

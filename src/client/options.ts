@@ -239,6 +239,13 @@ export const LOG_SETTINGS: Checks<LogSettings> = {
 const { retainBytes, retainMs, replication, compressions, keyIndex, compact, idempotencyWindowMs, budgetBytes, dropRead } = LOG_SETTINGS;
 export const LOG_ALTERATION = { retainBytes, retainMs, replication, compressions, keyIndex, compact, idempotencyWindowMs, budgetBytes, dropRead };
 
+export const CONSISTENCY: Checks<{ linearizable?: boolean | undefined }> = { linearizable: yesOrNo };
+
+/** The value of the TLV `current`, which a request has unless the caller accepts stale data. */
+export function wantsCurrent({ linearizable }: { linearizable?: boolean | undefined }): true | undefined {
+  return linearizable === false ? undefined : true;
+}
+
 export const LIST_LOGS: Checks<{ prefix?: string | undefined; trash?: boolean | undefined }> = { prefix: text(NAME_SIZE_MAX), trash: yesOrNo };
 
 export const POSITION: Checks<PositionOptions> = { expected: whole(), prevTerm: whole(), ...LOG_UID };

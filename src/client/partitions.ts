@@ -7,7 +7,7 @@ const POLL_MS = 2_000;
 
 /** Returns the partitions of a topic, or else the log itself. */
 export async function partitionsOf(admin: LogAdmin, log: string): Promise<string[]> {
-  const { partitions } = await admin.describe(log);
+  const { partitions } = await admin.describe(log, { linearizable: false });
   return partitions ? partitionNames(log, partitions) : [log];
 }
 

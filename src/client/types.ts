@@ -239,7 +239,11 @@ export interface FetchOptions extends ReadOptions {
   maxBytes?: number | undefined;
   /** How long to wait for minBytes. Default 0; at most 600,000. */
   maxWaitMs?: number | undefined;
-  /** Answer from a state that holds everything acked before the call. */
+  /**
+   * By default, a fetch that does not wait and reaches the end of the log includes every record that was acknowledged
+   * before the call. `false` accepts stale data, and needs no leader. `true` confirms every fetch, and also that a
+   * single node still owns its bucket.
+   */
   linearizable?: boolean | undefined;
 }
 

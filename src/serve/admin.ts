@@ -3,6 +3,7 @@
 import { DiskError, isShortage } from '../index/disk.ts';
 import { DAMAGE_VERSION } from '../node/active-version.ts';
 import type { DeletedLog, LogFacts, Place } from '../node/directory.ts';
+import type { LogSlot } from '../node/logs/opener.ts';
 import type { NodeConfig } from '../node/node.ts';
 import { grownHeadOf } from '../node/topics.ts';
 import { RoomFor } from '../replica/context.ts';
@@ -25,6 +26,7 @@ import { partitionName } from '../wire/partitions.ts';
 import { describeStreamRequest, describeStreamResponse } from '../wire/streams/stream.ts';
 import { Errand } from './client.ts';
 import type { Client } from './client.ts';
+import { confirmDescription, type DescribeRequest } from './reads/current-description.ts';
 import { whyUndeletable } from './relay/explain.ts';
 import { Listing, NO_GREASE } from './listing.ts';
 import type { Handlers, NodeService } from './service.ts';
@@ -163,9 +165,16 @@ async function deletePlainLog({ parts: { directory } }: NodeService, place: Plac
 
 function describeLog(service: NodeService, client: Client, id: number, payload: Reader): void {
   const request = describeLogRequest.read(payload);
-  const known = request.logUid !== undefined;
   const here = service.findHere(client, Op.DESCRIBE_LOG, id, request.log, request.logUid, 'describe');
   if (here === null) return;
+  const answer = (): void => answerDescribe(service, client, id, request, here);
+  if (request.current === true && service.parts.directory.cluster !== null) {
+    confirmDescription({ service, client, id, request, here }, answer);
+  } else answer();
+}
+
+function answerDescribe(service: NodeService, client: Client, id: number, request: DescribeRequest, here: LogSlot): void {
+  const known = request.logUid !== undefined;
   work(service, client, Op.DESCRIBE_LOG, id, async () => {
     await service.parts.opener.makeKnown([here]);
     if (here.ended !== null) throw new ProtocolError(here.ended.code);

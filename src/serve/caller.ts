@@ -315,7 +315,7 @@ export class Caller extends Exchange implements Logs {
   async read(
     { log, logUid }: LogRef,
     start: ReadStart,
-    { maxBytes, waitMs }: ReadLimits,
+    { maxBytes, waitMs, current }: ReadLimits,
   ): Promise<ReadResult> {
     const { from, value = 0, positionName = '' } = start;
     // Without a linearizable read, a follower could return records as new that were acknowledged elsewhere
@@ -333,6 +333,7 @@ export class Caller extends Exchange implements Logs {
       minBytes: 1,
       maxBytes,
       maxWaitMs: waitMs,
+      current,
     };
     const { payload, data: batches } = await this.#read(Op.FETCH_STREAM, messages.fetchRequest, request);
     // The policy may have changed during the wait.

@@ -21,7 +21,7 @@ import {
   u64OrNone,
 } from './layout.ts';
 import { NONE, RECORD_KEY_SIZE_MAX } from './limits.ts';
-import { logUidAnswerTlv, logUidTlv } from './messages.ts';
+import { currentTlv, logUidAnswerTlv, logUidTlv } from './messages.ts';
 import { Compression } from './ops.ts';
 
 /** The active version that a key index needs. */
@@ -80,6 +80,7 @@ export const fetchKeyRequest = layout(
     logUid: logUidTlv,
     /** How long to wait if the key has no record at or after `from`. It needs FEATURE.followKey. */
     maxWaitMs: tlv(3, false, u32),
+    current: currentTlv,
   },
 );
 export type FetchKeyRequest = Values<typeof fetchKeyRequest>;

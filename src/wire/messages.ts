@@ -140,7 +140,10 @@ export const emptyResponse = answer({});
 
 export const deleteLogRequest = layout({ log: name }, { logUid: logUidTlv });
 
-export const describeLogRequest = layout({ log: name }, { logUid: logUidTlv });
+/** Asks for a response that reports the log's end only after the leader has confirmed it (docs/protocol.md §13.4). */
+export const currentTlv = marker(4, false);
+
+export const describeLogRequest = layout({ log: name }, { logUid: logUidTlv, current: currentTlv });
 /** LOG and ext; TLV 2 is under `uid`, since LOG itself has a `logUid`. Only a topic's head has `partitions`. */
 export const describeLogResponse = answer(logFields, { uid: logUidAnswerTlv, partitions: tlv(3, false, u16) });
 
@@ -276,7 +279,7 @@ export const fetchRequest = layout(
     maxBytes: u32,
     maxWaitMs: u32,
   },
-  readTlvs,
+  { ...readTlvs, current: currentTlv },
 );
 
 export type FetchResponse = Values<typeof fetchResponse>;
@@ -300,7 +303,7 @@ export const subscribeResponse = answer(
 export const creditRequest = layout({ addBytes: u32 });
 export const deliver = answerWithTail({ committedEnd: u64 }, {}, 'batches');
 
-export const findOffsetRequest = layout({ log: name, time: u64 }, { logUid: logUidTlv });
+export const findOffsetRequest = layout({ log: name, time: u64 }, { logUid: logUidTlv, current: currentTlv });
 /** `offset` is committed_end when there is no such record. */
 export const findOffsetResponse = answer({ offset: u64, logStart: u64, committedEnd: u64 });
 

@@ -11,7 +11,7 @@ await client.logs.ensure('accounts', { keyIndex: true });
 /** Returns why the command is rejected, or null once its event is stored. */
 async function execute(account: string, command: Transaction): Promise<string | null> {
   for (;;) {
-    const { records, nextOffset } = await client.fetchKey('accounts', account, { linearizable: true });
+    const { records, nextOffset } = await client.fetchKey('accounts', account);
     const events: Transaction[] = records.map(({ value }) => JSON.parse(String(value)));
     const earlier = events.find(({ id }) => id === command.id);
     if (earlier) return earlier.amount === command.amount ? null : 'the id is already used';

@@ -20,10 +20,13 @@ type LogStatus struct {
 	IsPartial bool
 }
 
-// DescribeLog returns the offsets, size and settings of a log.
+// DescribeLog returns the offsets, size and settings of a log, including every change that was acknowledged before
+// the call.
 func (c *Client) DescribeLog(ctx context.Context, log string) (status LogStatus, err error) {
 	var pin message
-	r := &request{op: opDescribeLog, payload: message{}.text(log).sized(nil), acceptsNewCluster: true}
+	const tlvCurrent = 4 // the leader must confirm the description
+	current := message{}.u16(tlvCurrent).sized(nil)
+	r := &request{op: opDescribeLog, payload: message{}.text(log).sized(current), acceptsNewCluster: true}
 	r.parse = func(answer *reader) {
 		status, pin = readLog(answer)
 		answer.end()

@@ -82,7 +82,7 @@ const COMMANDS: readonly LogCommand[] = [
     summary: 'show a log and its settings',
     options: {},
     prepare: ({ values, operands }) => async (client) => {
-      const described = await withStreamFacts(values, await client.logs.describe(operands[0]!));
+      const described = await withStreamFacts(values, await client.logs.describe(operands[0]!, { linearizable: false }));
       const own = await withIndexProgress(client, described);
       const { partitionLogs, ...description } = await withPartitions(client, own);
       const hasStatus = 'compact' in description && description.compact === true && partitionLogs === undefined;
@@ -121,7 +121,7 @@ const COMMANDS: readonly LogCommand[] = [
       const [log] = operands as [string];
       // A list is answered also when no node of the log is left.
       const listed = (await client.logs.list({ prefix: log })).find((one) => one.log === log);
-      const { logUid } = listed ?? (await client.logs.describe(log));
+      const { logUid } = listed ?? (await client.logs.describe(log, { linearizable: false }));
       const backlog = await backlogOf(values, await recordLogsOf(client, values, log));
       const isAtTerminal = process.stdin.isTTY && process.stdout.isTTY && process.stderr.isTTY;
       if (backlog !== '' && isAtTerminal) await confirm(values, `log "${log}" still has ${backlog}`);
@@ -223,7 +223,7 @@ function prepareAlter({ values, operands }: CommandInput): (client: Client) => P
     if (recreatePartition !== undefined) await changeTopic(values, log, 'PATCH', { recreatePartition });
     if (Object.values(changes).some((change) => change !== undefined)) await client.logs.alter(log, changes);
     if (partitions !== undefined) await growTopic(values, log, partitions);
-    const now = await client.logs.describe(log);
+    const now = await client.logs.describe(log, { linearizable: false });
     const settings = changed.map(([name, value]) => `  ${LABELS[name] ?? name}: ${shown(name, value)}`);
     printResult(values, now, `Changed log "${log}":`, ...settings);
     await tellMissingNodes(client, log, changes);
@@ -232,7 +232,7 @@ function prepareAlter({ values, operands }: CommandInput): (client: Client) => P
 
 async function confirmGrowth(client: Client, values: OptionValues, log: string): Promise<void> {
   // This reports a missing log before the question.
-  await client.logs.describe(log);
+  await client.logs.describe(log, { linearizable: false });
   if ((await findTopicLogs(values, log)).has(log)) return;
   const effect = `all clients except Kafka's must then name a partition, and the records so far are in "${log}.p0"`;
   await confirm(values, `--partitions permanently makes log "${log}" a partitioned topic: ${effect}`);
@@ -284,7 +284,7 @@ function prepareBuffer({ values, operands }: CommandInput): (client: Client) => 
     const mustAsk = values['yes'] !== true && dropRead === true;
     const effect = mustAsk ? await effectOnRecords(await recordLogsOf(client, values, log), effectOf) : null;
     // A missing log is reported with its error code, which the HTTP request below would omit.
-    await client.logs.describe(log);
+    await client.logs.describe(log, { linearizable: false });
     const now = await ask('buffer', 'GET');
     if (effect !== null && !now.dropRead) await confirm(values, effect);
     const buffer = change.size === 0 ? now : await ask(change, 'PATCH');
@@ -334,7 +334,7 @@ async function effectOfRetention(client: Client, log: string, { retainMs, retain
   const now = await describeNow(client, log);
   if (!now.isCurrent) return `this node cannot say how many records of log "${log}" that deletes, permanently`;
   const total = now.committedEnd - now.logStart;
-  const byAge = isShorter(retainMs, now.retainMs) ? (await client.findOffset(log, Math.max(0, Date.now() - retainMs))).offset - now.logStart : 0;
+  const byAge = isShorter(retainMs, now.retainMs) ? (await client.findOffset(log, Math.max(0, Date.now() - retainMs), { linearizable: false })).offset - now.logStart : 0;
   const bySize = isShorter(retainBytes, now.retainBytes) ? Math.ceil(total * Math.max(0, 1 - retainBytes / now.bytes)) : 0;
   const gone = Math.min(total, Math.max(byAge, bySize));
   if (gone <= 0) return null;
@@ -350,7 +350,7 @@ async function effectOfRetention(client: Client, log: string, { retainMs, retain
 /** Says how many copies would go; null when none. */
 async function effectOfReplication(client: Client, log: string, { replication }: LogAlteration): Promise<string | null> {
   if (!replication) return null;
-  const now = await client.logs.describe(log);
+  const now = await client.logs.describe(log, { linearizable: false });
   // A wish may not have come true, and a log that moves has a replica more.
   const copies = Math.min(now.replication, now.replicas.length);
   if (copies <= replication) return null;

@@ -58,7 +58,7 @@ export class Routes {
     const { nodes } = await this.#describeCluster();
     const alive = new Map(nodes.filter(({ state }) => state === 'alive').map(({ node, address }) => [node, address]));
     await Promise.allSettled([...new Set([...this.#inUse].map(({ log }) => log))].map(async (log) => {
-      const { leader, replicas } = await this.#logs.describe(log);
+      const { leader, replicas } = await this.#logs.describe(log, { linearizable: false });
       // A learner may be far behind.
       const followers = replicas.filter(({ node, role }) => role === 'voter' && node !== leader && alive.has(node));
       for (const route of this.#inUse) {

@@ -105,14 +105,14 @@ export class KeyRead extends StartingRead implements Fetching {
     // Confirm with the leader first if this replica may be stale: it may not know yet that the index was
     // enabled, or may lack many records because it has lost contact with the leader.
     const isDoubtful = !isEnabled || !replica.group.isInTouch;
+    // A read of the last record always reaches the end, so a search before the confirmation would be wasted.
+    const mustConfirm = this.mustConfirmEnd && isLast(this.#request);
     if (this.#end < this.offset || this.#mayMissCopy) {
       this.#end = replica.committedEnd;
       this.#startAtEnd = replica.logStart;
     }
-    if (isDoubtful && this.ticket === 0 && replica.condition.stateReads === 0) {
-      this.#deadlineMs = replica.context.clock.monotonicMs() + CONFIRM_MS;
-      this.#end = NONE;
-      this.askLeader();
+    if (mustConfirm || (isDoubtful && this.ticket === 0 && replica.condition.stateReads === 0)) {
+      this.#confirmEnd();
     } else if (!isEnabled) {
       this.#refuse(noKeyIndex(replica));
     } else if (this.#end > replica.log.nextOffset) {
@@ -121,6 +121,12 @@ export class KeyRead extends StartingRead implements Fetching {
     } else {
       this.#searchWhenReady(this.indexOf());
     }
+  }
+
+  #confirmEnd(): void {
+    this.#deadlineMs = this.replica.context.clock.monotonicMs() + CONFIRM_MS;
+    this.#end = NONE;
+    this.askLeader();
   }
 
   #searchWhenReady(index: KeyIndex | null): void {
@@ -198,6 +204,10 @@ export class KeyRead extends StartingRead implements Fetching {
 
   /** Receives the result of a search. */
   protected finish(page: Page, _index: KeyIndex): void {
+    if (this.mustConfirmEnd && page.nextOffset >= this.#end) {
+      this.#confirmEnd();
+      return;
+    }
     // The key may have had records in the trimmed part of the log. A compacted log would have a copy of the last one.
     const isUnknown =
       page.records.length === 0 &&
@@ -263,7 +273,7 @@ function meansEarliest(
  * fails as out of range if the log was trimmed. With NEXT, StartingRead starts at the `offset` that the read has set.
  */
 function asFetch(request: FetchKeyRequest): FetchRequest {
-  const { log, logUid, after } = request;
+  const { log, logUid, after, current } = request;
   const from = request.from === NONE && isLast(request) ? From.EARLIEST : From.NEXT;
   return {
     log,
@@ -276,5 +286,6 @@ function asFetch(request: FetchKeyRequest): FetchRequest {
     minBytes: 0,
     maxBytes: 0,
     maxWaitMs: 0,
+    current: request.maxWaitMs ? undefined : current,
   };
 }

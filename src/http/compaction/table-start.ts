@@ -6,6 +6,7 @@ import { DESCRIBE_COMPACTION } from '../../wire/operations/compaction.ts';
 import { From } from '../../wire/ops.ts';
 import type { LogState, Logs, ReadLimits, ReadResult, ReadStart } from '../../wire/session/logs.ts';
 import { HttpError } from '../http-error.ts';
+import { readCurrent } from '../readers/current-read.ts';
 
 /**
  * Callers recognize this start by its identity. A read by key treats it as `earliest`, because a read from any other
@@ -35,7 +36,7 @@ export function readFrom(
   start: ReadStart,
   limits: ReadLimits,
 ): Promise<ReadResult> {
-  return start === TABLE_START ? readTable(logs, state, limits) : logs.read(state, start, limits);
+  return start === TABLE_START ? readTable(logs, state, limits) : readCurrent(logs, state, start, limits);
 }
 
 async function readTable(logs: Logs, { log, logUid }: LogState, limits: ReadLimits): Promise<ReadResult> {

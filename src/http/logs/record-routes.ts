@@ -136,7 +136,7 @@ async function read(call: Call): Promise<void> {
     jsonEncoder(state.logUid, limit),
   );
   const { nextOffset, lastTerm, logStart, committedEnd, closed } = chunk;
-  const upToDate = chunk.upToDate && (await endsAt(call, state, nextOffset));
+  const upToDate = chunk.upToDate && (waitMs === 0 || (await endsAt(call, state, nextOffset)));
   const range = { nextOffset, lastTerm, logStart, committedEnd };
   const end = { ...range, upToDate, closed, logUid: formatUid(state.logUid) };
   const rest = Buffer.from(`],${JSON.stringify(end).slice(1)}\n`);
@@ -158,7 +158,7 @@ function jsonEncoder(logUid: Buffer, countMax: number): Encoder {
 
 /**
  * Asks the leader whether the log ends at `offset`. A follower learns of a commit shortly after another node
- * has acknowledged it.
+ * has acknowledged it. A read that does not wait has already asked.
  */
 async function endsAt({ logs }: Call, ref: LogRef, offset: number): Promise<boolean> {
   const state = await logs.confirmedState(ref).catch(ignoreError(ProtocolError, null));

@@ -6,6 +6,7 @@ import type { Call } from '../call.ts';
 import { CHUNK_SIZE } from '../chunk.ts';
 import { notReadableAsStream } from '../compaction/streams.ts';
 import { HttpError } from '../http-error.ts';
+import { readCurrent } from '../readers/current-read.ts';
 import { parseOffset, prevTermOf, type StreamInfo } from './stream-offset.ts';
 
 /** The `offset` of a request; '-1' is the beginning. */
@@ -69,7 +70,7 @@ async function findStart({ logs, log }: Call, wanted: string): Promise<{ state: 
 
 /** At the end it waits up to `waitMs` for a record. */
 function readStream({ logs }: Call, state: LogState, start: ReadStart, limits: ReadLimits): Promise<ReadResult> {
-  return logs.read(state, start, limits).then(
+  return readCurrent(logs, state, start, limits).then(
     // The log forgets a term after a trim, but an empty read must return the offset that it was given.
     (read) => (read.prevTerm === 0 && start.prevTerm !== undefined ? { ...read, prevTerm: start.prevTerm } : read),
     (error: unknown) => {

@@ -27,6 +27,12 @@ export const CONFIRM_MS = 3_000;
 /** Frame header and head fields of an answer that carries data, with room to spare. */
 export const READ_OVERHEAD_SIZE = 128;
 
+/** A read from `next` keeps the first start that it finds, so it cannot leave the confirmation until it is served. */
+function mustConfirmStart({ flags, from, current, maxWaitMs }: FetchRequest, { group }: LogReplica): boolean {
+  if ((flags & FETCH_LINEARIZABLE) !== 0) return true;
+  return current === true && maxWaitMs === 0 && from === From.NEXT && !group.core.isSoleVoter;
+}
+
 export class Fetch extends StartingRead {
   protected readonly op: Op = Op.FETCH;
   readonly #deadlineMs: number;
@@ -38,7 +44,7 @@ export class Fetch extends StartingRead {
 
   /** `nowMs`: monotonic, when it came. */
   constructor(client: Client, replica: LogReplica, id: number, request: FetchRequest, nowMs: number) {
-    super(client, replica, id, request, (request.flags & FETCH_LINEARIZABLE) !== 0);
+    super(client, replica, id, request, mustConfirmStart(request, replica));
     this.#request = request;
     this.#deadlineMs = nowMs + Math.min(request.maxWaitMs, TIMEOUT_MS_MAX);
     this.#confirmByMs = Math.max(this.#deadlineMs, nowMs + CONFIRM_MS);
@@ -70,7 +76,13 @@ export class Fetch extends StartingRead {
     );
   }
 
+  #confirmEnd(): void {
+    this.#confirmByMs = this.replica.context.clock.monotonicMs() + CONFIRM_MS;
+    this.askLeader();
+  }
+
   #serveEnd(): void {
+    if (this.mustConfirmEnd && !this.isOver) return this.#confirmEnd();
     if (this.isOver || this.client.session.draining) return this.#answer(null);
     if (!this.final) return this.wait(this.#bytesMin);
     if (this.replica.group.isInTouch) return this.#answer(null);
@@ -94,6 +106,7 @@ export class Fetch extends StartingRead {
   #take(run: DataRun): void {
     run.checkStart(this.offset);
     const atEnd = run.bytes === 0 || run.nextOffset >= this.replica.committedEnd;
+    if (atEnd && this.mustConfirmEnd && !this.isOver) return this.#confirmEnd();
     const mayGrow = !this.isOver && !this.client.session.draining && !this.replica.group.isCutOff;
     if (atEnd && run.bytes < this.#bytesMin && !this.final && mayGrow) {
       return this.wait(this.#bytesMin - run.bytes);
@@ -108,6 +121,8 @@ export class Fetch extends StartingRead {
       this.final = true;
       return this.advance();
     }
+    // A read that does not wait for records stays in flight, so the limit on waiting FETCHes cannot refuse it.
+    if (this.#request.current === true && this.#request.maxWaitMs === 0) return super.wait(bytes);
     if (!this.#waitCounted && !session.toWaiting(this.id, 'fetch')) {
       return this.fail(ErrorCode.TOO_MANY_INFLIGHT, { limit: waitsMax });
     }

@@ -17,7 +17,7 @@ import {
   type ListedPosition, listedPositionSize, readPositionList, writePositionList,
 } from '../../wire/operations/position-list.ts';
 import type { Client } from '../client.ts';
-import { Fetch } from './fetch.ts';
+import { CONFIRM_MS, Fetch } from './fetch.ts';
 import { Listing, NO_GREASE } from '../listing.ts';
 import type { ListSource } from '../listing.ts';
 import type { Handlers, NodeService } from '../service.ts';
@@ -57,12 +57,20 @@ function subscribe(service: NodeService, client: Client, id: number, payload: Re
 }
 
 function find(service: NodeService, client: Client, id: number, payload: Reader): void {
-  const { log: name, time, logUid } = findOffsetRequest.read(payload);
+  const { log: name, time, logUid, current } = findOffsetRequest.read(payload);
   service.withLog(client, Op.FIND_OFFSET, id, name, logUid, 'read', (replica) => {
-    client.ask(replica, Op.FIND_OFFSET, id, () => replica.log.ask(() => offsetOfTime(replica, time)), (offset) => {
-      const { logStart, committedEnd } = replica;
-      client.session.reply(id, Op.FIND_OFFSET, (w) => findOffsetResponse.write(w, { offset, logStart, committedEnd }));
-    });
+    const search = (mustConfirmEnd: boolean): void => {
+      const knownEnd = replica.committedEnd;
+      client.ask(replica, Op.FIND_OFFSET, id, () => replica.log.ask(() => offsetOfTime(replica, time)), (offset) => {
+        const { logStart, committedEnd } = replica;
+        if (mustConfirmEnd && offset >= knownEnd) {
+          const deadlineMs = service.clockMs + CONFIRM_MS;
+          return new LinearizableRead(client, replica, Op.FIND_OFFSET, id, deadlineMs, () => search(false)).advance();
+        }
+        client.session.reply(id, Op.FIND_OFFSET, (w) => findOffsetResponse.write(w, { offset, logStart, committedEnd }));
+      });
+    };
+    search(current === true && !replica.group.core.isSoleVoter);
   });
 }
 

@@ -41,6 +41,7 @@ export abstract class StartingRead implements LogWait, StoredReader, Waiting {
   /** It is answered with what there is, because its wait is over or the connection is ending. */
   protected final = false;
   readonly #spec: ReadSpec;
+  readonly #wantsCurrent: boolean;
   /** The log's first index when its start was last looked for. */
   #firstIndex = 0;
   /** It asks for a confirmation only because its start seems to lie after the end (I13). */
@@ -61,6 +62,7 @@ export abstract class StartingRead implements LogWait, StoredReader, Waiting {
     this.uid = request.logUid === undefined ? replica.uid : null;
     this.#spec = specOf(request);
     const lacksAcked = replica.seen.end > replica.committedEnd;
+    this.#wantsCurrent = 'current' in request && request.current === true && request.maxWaitMs === 0;
     const mustAsk = isLinearizable || request.from === From.POSITION || client.session.isForwarded || lacksAcked;
     this.#isCautious = !mustAsk && replica.needsConfirmation;
     this.ticket = mustAsk || this.#isCautious ? NONE : 0;
@@ -120,6 +122,11 @@ export abstract class StartingRead implements LogWait, StoredReader, Waiting {
     this.#isCautious = false;
     this.ticket = NONE;
     this.advance();
+  }
+
+  /** True if the leader must confirm this replica's state before a response may say where the log ends. */
+  protected get mustConfirmEnd(): boolean {
+    return this.#wantsCurrent && this.ticket === 0 && !this.replica.group.core.isSoleVoter;
   }
 
   #start(): void {

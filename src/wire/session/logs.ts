@@ -119,6 +119,8 @@ export interface ReadLimits {
   readonly maxBytes: number;
   /** How long to wait at the end of the log for a record. */
   readonly waitMs: number;
+  /** If the read does not wait and reaches the end of a replicated log, the leader must confirm that end. */
+  readonly current?: true | undefined;
 }
 
 export interface ReadResult {

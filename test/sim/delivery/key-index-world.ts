@@ -136,14 +136,17 @@ export class KeyIndexWorld {
     const [isLast, isLinearizable] = [prng.chance(0.5), prng.chance(0.3)];
     const flags = (isLast ? FETCH_KEY_LAST : 0) | (isLinearizable ? FETCH_KEY_LINEARIZABLE : 0);
     const limits = { maxRecords: prng.pick([0, 0, 0, 3]), maxBytes: 0 };
-    const request = { log: history.log, key: Buffer.from(key), flags, from, ...limits };
-    const endMin = isLinearizable ? history.ackedEnd : 0;
+    // Most other reads are the libraries' default, and the rest accept stale data.
+    const current = !isLinearizable && history.reads.length % 3 !== 0 ? (true as const) : undefined;
+    const request = { log: history.log, key: Buffer.from(key), flags, from, current, ...limits };
+    const { ackedEnd } = history;
     const outcome = await app.insist(Op.FETCH_KEY, FETCH_KEY.request, request, FETCH_KEY.response, [
       OFFSET_OUT_OF_RANGE,
     ]);
     if (!outcome.ok) return this.#read(app, history, key, outcome.error.detail.range!.logStart);
     const { records, nextOffset, committedEnd } = outcome.value;
     const found = records.map(describeRecord);
+    const endMin = isLinearizable || (current && nextOffset === committedEnd) ? ackedEnd : 0;
     history.reads.push({ key, from: Math.max(0, from), isLast, found, nextOffset, committedEnd, endMin });
     return nextOffset;
   }

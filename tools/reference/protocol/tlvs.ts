@@ -29,6 +29,7 @@ const ADDED_TYPES: Readonly<Record<string, Pick<JsonField, 'type' | 'of'>>> = {
   compacted: { type: 'empty' },
   mirror_loading: { type: 'u8' },
   with_replication: { type: 'empty' },
+  current: { type: 'empty' },
   requested_replication: { type: 'u8' },
   first_is_copy: { type: 'empty' },
   table_start: { type: 'u64' },
@@ -40,6 +41,7 @@ const SPECIFIED_NAMES: Readonly<Record<string, string>> = { interrupted: 'failed
 /** Clients send these without the critical bit, so that a server may ignore them. */
 const NOT_CRITICAL = [
   'after',
+  'current',
   'prev_term',
   'accepts_canceled',
   'max_wait_ms',

@@ -158,7 +158,7 @@ def _require_plain_log(log: str) -> Operation[None]:
 
 
 def describe_log(known: KnownLogs, log: str) -> Operation[LogInfo]:
-    info = yield from send(Request(wire.DESCRIBE_LOG, text(log) + NO_EXT, _parse_log))
+    info = yield from send(Request(wire.DESCRIBE_LOG, text(log) + wire.CURRENT, _parse_log))
     pin = pin_of_uid(bytes.fromhex(info.uid))
     known.note(log, pin)
     request = Request(wire.DESCRIBE_BUDGET, text(log) + pin, numbers("Q?QQ?16s"), Feature.BUDGET)

@@ -29,6 +29,7 @@ RETRIABLE, OUTCOME_UNKNOWN, FATAL, REDIRECT = 1, 2, 4, 8  # bits of an error's c
 RESPONSE, MORE = 1, 2  # the flags of a frame
 LINEARIZABLE = 1  # the response includes everything that was acknowledged before the request
 NONE, NO_EXT = 2**64 - 1, b"\0\0"
+CURRENT = b"\0\4\0\4\0\0"  # an ext block with the empty TLV 4: the leader must confirm the response
 U64_MAX = 2**53 - 1  # the protocol's limit for every u64 except NONE
 TIMEOUT_MS = 5000
 MAX_FRAME = 64 << 20
