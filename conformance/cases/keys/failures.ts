@@ -4,6 +4,7 @@ import type { Context } from '../../engine/context.ts';
 import type { Client } from '../../net/client.ts';
 import { demandError } from '../../net/client.ts';
 import { buildBatch, encodeRecord } from '../../wire/batch.ts';
+import { tlv } from '../../wire/codec.ts';
 import { RETRIABLE } from '../../wire/errors.ts';
 import { READ_FLAGS } from '../../wire/names.ts';
 import { expectDuplicate, expectStored } from '../appends/checks.ts';
@@ -25,6 +26,7 @@ import {
 
 const define = area('keys', 'keys');
 const OP = 'APPEND_IF';
+const CURRENT = 4;
 const LINEARIZABLE = { flags: READ_FLAGS.linearizable };
 
 const killed = define(
@@ -192,4 +194,29 @@ const partition = clusterCase(
   },
 );
 
-export const failureCases = [killed, damaged, failover, partition];
+const current = clusterCase(
+  'current-reads',
+  'With the TLV current, a follower reports the record that the leader has just acknowledged.',
+  'CLUS-38',
+  { needs: ['feature:keys'], kills: ['answer:DESCRIBE_LOG.committed_end'] },
+  async (t, nodes) => {
+    const { log, leader, followers } = await replicatedLog(t, nodes);
+    const writer = await featured(t, { endpoint: leader });
+    const [reader] = followers as [Client];
+    const ext = [tlv(CURRENT, Buffer.alloc(0))];
+    const reads = {
+      FETCH: () => reader.ok('FETCH', { log, max_bytes: 1 << 20, ext }),
+      FETCH_KEY: () => reader.ok('FETCH_KEY', byKey(log, 'a', { ext })),
+      FIND_OFFSET: () => reader.ok('FIND_OFFSET', { log, time: 2n ** 52n, ext }),
+      DESCRIBE_LOG: () => reader.ok('DESCRIBE_LOG', { log, ext }),
+    };
+    for (const [op, read] of Object.entries(reads)) {
+      for (let round = 0; round < 5; round++) {
+        const ack = await writer.ok('PRODUCE', put(log, keyedBatch('a')));
+        t.equal((await read()).committed_end, ack.next_offset, `the committed_end of ${op}`);
+      }
+    }
+  },
+);
+
+export const failureCases = [killed, damaged, failover, partition, current];
