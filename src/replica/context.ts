@@ -128,6 +128,8 @@ export interface ReplicaContext {
   readonly machineOf: (descriptor: LogDescriptor) => CommandMachine | null;
   /** Called when a log has another leader, or this node takes writes for it. */
   readonly ledAnew: () => void;
+  /** Asks the leader of a follower's log to append a no-op. The service sets it. */
+  requestNoop?: (log: string, logUid: Buffer) => void;
   /** Where all logs are copied to, on a node that has a bucket. */
   readonly offsite?: Offsite | undefined;
   /** Whether a reader of this log is known to come, and has no position yet. Drop-read waits for it. */

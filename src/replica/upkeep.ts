@@ -4,7 +4,7 @@
 // Invariant: entries are deleted only below the older of two synced snapshots, so one damaged file never costs the
 // producers, the positions or the fence. A trim that needs them makes both: the second is of a later entry, a NOOP if
 // no other comes. The newest snapshot also contains the trim. Otherwise a replica that starts with it would take
-// trimmed records for lost ones.
+// trimmed records for lost ones. A follower cannot append that NOOP, so it asks the leader for one.
 import { DiskError, isShortage } from '../index/disk.ts';
 import { messageOf } from '../segment/damage.ts';
 import { SEGMENT_HEAD_SIZE } from '../segment/head.ts';
@@ -20,7 +20,7 @@ import { COMPACTED_SEGMENT_BYTES_MAX, COMPACTION, compactionOf } from './modules
 import { ORIGINS } from './modules/forwards/origins.ts';
 import { orderOf } from './modules/kafka/record-order.ts';
 import type { LogReplica } from './replica.ts';
-import { isSegmentBreak } from './segment-break.ts';
+import { isSegmentBreak, isTrimToEnd } from './segment-break.ts';
 import { SNAPSHOTS_KEPT } from './snapshot-store.ts';
 import type { SnapshotStore } from './snapshot-store.ts';
 
@@ -33,6 +33,10 @@ const NEWEST_BYTES_MIN = 256 * 1024;
 const NEWEST_SHARE = 8;
 /** Any other log also gives it up regardless of its size, to erase the records, but at most this often. */
 const ERASE_EVERY_MS = 10_000;
+
+/** A follower waits this long for an entry before it asks for one. The wait doubles while none arrives. */
+const NOOP_WAIT_MS_MIN = 1_000;
+const NOOP_WAIT_MS_MAX = 600_000;
 
 /** How often retention looks at a log. */
 const RETENTION_EVERY_MS = 5_000;
@@ -56,6 +60,8 @@ export class LogUpkeep {
   #bytesSeen = -1;
   /** The earliest monotonic time at which a small segment of a busy log may be given up. */
   #eraseAtMs = 0;
+  /** A follower's wait for the entry after `index`. */
+  #noopWait = { index: -1, sinceMs: 0, durationMs: 0 };
   #closing = false;
   /** What the server's log last said of the budget. */
   #saidAtBudget = false;
@@ -77,6 +83,7 @@ export class LogUpkeep {
       this.#completeNewest(false);
       this.#start();
     };
+    replica.log.breakSegmentsAt((source, at) => isTrimToEnd(source, at) && this.#mayBreakBeforeTrim());
     this.#fitSegments();
     if (isScheduleLog(replica.name)) replica.log.breakSegmentsAt(isSegmentBreak);
     context.ages.cut(replica.descriptor.uid, replica.log.nextOffset);
@@ -103,8 +110,43 @@ export class LogUpkeep {
     const isQuiet = replica.appendedBytes === this.#bytesSeen;
     this.#bytesSeen = replica.appendedBytes;
     // The next entry begins the new segment, and no other may come.
-    if (this.#completeNewest(isQuiet) && replica.condition.writes === 0) replica.propose({ type: ControlType.NOOP });
+    if (this.#completeNewest(isQuiet)) this.#needEntry();
     this.#start();
+  }
+
+  /**
+   * A follower usually learns that a trim is committed only with the next entry, which would then share a segment with
+   * the trimmed records. It therefore starts the new segment when it receives the trim.
+   */
+  #mayBreakBeforeTrim(): boolean {
+    const nowMs = this.#context.clock.monotonicMs();
+    if (this.replica.state.stream.rules.dropRead || nowMs < this.#eraseAtMs) return false;
+    this.#eraseAtMs = nowMs + ERASE_EVERY_MS;
+    return true;
+  }
+
+  #needEntry(): void {
+    if (this.replica.condition.writes === 0) this.replica.propose({ type: ControlType.NOOP });
+    else this.#requestNoop();
+  }
+
+  /**
+   * The leader appends only the entries that its own files need. A follower that applied several of them at once, or
+   * was down, needs more. It asks only while it stores trimmed records, so the requests end.
+   */
+  #requestNoop(): void {
+    const { condition, log, logStart, name, state, uid } = this.replica;
+    if (condition.writes !== ErrorCode.NOT_LEADER || log.firstOffset >= logStart) return;
+    // A compaction pass appends the entries that its followers need.
+    if (state.modules.has(COMPACTION)) return;
+    const nowMs = this.#context.clock.monotonicMs();
+    const { index, sinceMs, durationMs } = this.#noopWait;
+    if (index !== log.lastIndex) {
+      this.#noopWait = { index: log.lastIndex, sinceMs: nowMs, durationMs: NOOP_WAIT_MS_MIN };
+    } else if (nowMs - sinceMs >= durationMs) {
+      this.#noopWait = { index, sinceMs: nowMs, durationMs: Math.min(2 * durationMs, NOOP_WAIT_MS_MAX) };
+      this.#context.requestNoop?.(name, uid);
+    }
   }
 
   /**
@@ -294,9 +336,9 @@ export class LogUpkeep {
 
   /** Proposes an entry, so that there is a second index to make a snapshot of. The tick after its commit goes on. */
   #proposeNoop(): void {
-    const { condition, overlay } = this.replica;
-    if (condition.writes !== 0 || overlay.lastIndex > this.snapshots.newestIndex) return;
-    this.replica.propose({ type: ControlType.NOOP });
+    const { condition, log, overlay } = this.replica;
+    const lastIndex = condition.writes === 0 ? overlay.lastIndex : log.lastIndex;
+    if (lastIndex <= this.snapshots.newestIndex) this.#needEntry();
   }
 
   /** Writes a snapshot of the applied state, after syncing the entries that it covers. Rejects with DiskError. */

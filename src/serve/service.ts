@@ -31,6 +31,7 @@ import { Guests } from './relay/guests.ts';
 import { KEY_HANDLERS, keySweeper } from './idempotency.ts';
 import { optionsOfRefusal } from './relay/lane.ts';
 import type { Entry } from './relay/lane.ts';
+import { requestNoop } from './noop.ts';
 import { ORIGIN_HANDLERS } from './origins.ts';
 import { OPEN_POLICY, SERVER_IDENTITY, withServer } from './permissions/policy.ts';
 import type { Action, Policy } from './permissions/policy.ts';
@@ -114,6 +115,7 @@ export class NodeService implements Service, LogService {
     this.guests = new Guests(this);
     this.#standing = node.cluster?.standing ?? null;
     context.raft.watch.onPeerReset = (nodeId) => this.guests.peerReset(nodeId);
+    context.requestNoop = (log, logUid) => requestNoop(this, log, logUid);
     node.leaderWork.add(keySweeper(this));
     node.onLed = this.forwarder.goOnLater;
     node.onTick = (nowMs) => {
