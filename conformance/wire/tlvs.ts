@@ -11,7 +11,9 @@ export const IN_REQUESTS: readonly AddedTlv[] = [
   ['FETCH_KEY', 3, 'max_wait_ms', 'follow-key'],
   ['PUT_POSITION', 3, 'prev_term', 'prev-term'],
   ['DESCRIBE_BUDGET', 3, 'with_replication', null],
-  ...(['FETCH', 'FETCH_KEY', 'FIND_OFFSET', 'DESCRIBE_LOG'] as const).map((op): AddedTlv => [op, 4, 'current', null]),
+  ...(['FETCH', 'FETCH_KEY', 'FIND_OFFSET', 'DESCRIBE_LOG'] as const).map(
+    (op): AddedTlv => [op, 4, 'current', null],
+  ),
   ['CREATE_GROUP', 16, 'backlog', 'jobs'],
   ['CLAIM', 16, 'worker_name', 'jobs'],
   ['EXTEND', 16, 'worker_name', 'jobs'],

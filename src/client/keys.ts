@@ -14,7 +14,16 @@ import {
 } from '../wire/record.ts';
 import { type ClientContext, uidFor } from './call.ts';
 import { invoke } from './invoke.ts';
-import { type Checks, checkBatch, checkName, checkOptions, LOG_UID, wantsCurrent, whole, yesOrNo } from './options.ts';
+import {
+  type Checks,
+  checkBatch,
+  checkName,
+  checkOptions,
+  LOG_UID,
+  wantsCurrent,
+  whole,
+  yesOrNo,
+} from './options.ts';
 import { receiptOf } from './producer/producer-batch.ts';
 import type { AppendOptions, LogRecord, Receipt } from './types.ts';
 

@@ -24,6 +24,7 @@ export function isSegmentBreak(source: Buffer, at: number): boolean {
 export function isTrimToEnd(source: Buffer, at: number): boolean {
   if (batchSize(source, at) !== BATCH.length || !isControl(source, at)) return false;
   const typeEnd = BATCH.length - OFFSET_SIZE;
-  if (BATCH.compare(source, at + BATCH_HEADER_SIZE, at + typeEnd, BATCH_HEADER_SIZE, typeEnd) !== 0) return false;
+  if (BATCH.compare(source, at + BATCH_HEADER_SIZE, at + typeEnd, BATCH_HEADER_SIZE, typeEnd) !== 0)
+    return false;
   return readU64(source, at + typeEnd) === baseOffset(source, at);
 }

@@ -42,7 +42,13 @@ function fetch(
 
 function describe(story: Story, node: SimNode, current: true | undefined): Promise<messages.LogInfo> {
   const request = { log: LOG, current };
-  return story.call(node, Op.DESCRIBE_LOG, messages.describeLogRequest, request, messages.describeLogResponse);
+  return story.call(
+    node,
+    Op.DESCRIBE_LOG,
+    messages.describeLogRequest,
+    request,
+    messages.describeLogResponse,
+  );
 }
 
 async function findEnd(story: Story, node: SimNode): Promise<number> {
@@ -79,7 +85,9 @@ for (const [name, readEnd] of Object.entries(READS)) {
 
 test('a description has the settings that another node has acknowledged', async () => {
   const { story, leader } = await withTwoRecords();
-  const catalogLeader = story.nodes.find((node) => node.node!.directory.cluster!.describe().catalogLeader === node.name)!;
+  const catalogLeader = story.nodes.find(
+    (node) => node.node!.directory.cluster!.describe().catalogLeader === node.name,
+  )!;
   const other = story.nodes.find((node) => node !== catalogLeader && node !== leader)!;
   await story.transfer(LOG, other);
   story.network.clog(catalogLeader.name, other.name, 200_000);

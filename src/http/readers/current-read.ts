@@ -17,7 +17,8 @@ export async function readCurrent(
     return await logs.read(ref, start, { ...limits, current: true });
   } catch (error) {
     const lacksLeader = hasCode(error, ErrorCode.NO_LEADER) || hasCode(error, ErrorCode.BEHIND);
-    if (!lacksLeader || limits.waitMs > 0 || start.from === From.NEXT || start.from === From.POSITION) throw error;
+    if (!lacksLeader || limits.waitMs > 0 || start.from === From.NEXT || start.from === From.POSITION)
+      throw error;
     const local = await logs.read(ref, start, limits);
     if (local.batches.length === 0) throw error;
     return { ...local, isConfirmed: false };

@@ -38,7 +38,8 @@ export class JobById {
     const log = given.log ?? (await client.logs.list()).findLast((one) => one.logUid === logUid)?.log;
     if (log === undefined) throw foreignJobId(id, null);
     // After `describe`, the client sends the log's uid with each request.
-    if ((await client.logs.describe(log, { linearizable: false })).logUid !== logUid) throw foreignJobId(id, log);
+    if ((await client.logs.describe(log, { linearizable: false })).logUid !== logUid)
+      throw foreignJobId(id, log);
     const group = given.group ?? groupOfJobIds(await client.groups.list(log));
     if (group !== null) return new JobById(client, id, log, group);
     throw new CliError(
