@@ -8,6 +8,9 @@ import { withClient } from './clients.ts';
 import { exitOf, freeAddress, freePort, serve, spawnSidelog, temporaryFolder, until } from './sidecar.ts';
 import type { RunOptions, Server } from './sidecar.ts';
 
+/** The helpers watch clusters that may have no leader. */
+const MAY_BE_STALE = { linearizable: false };
+
 export interface ClusterOptions {
   /** Nodes that found the cluster: 1, 3 or 5. Default: all. */
   readonly expect?: number;
@@ -118,7 +121,7 @@ export class TestCluster {
   /** The node that leads a log, as the nodes say. */
   leaderOf(log: string, among: readonly ClusterNode[] = this.running): Promise<ClusterNode> {
     return until(async () => {
-      const descriptions = await Promise.all(among.map((node) => node.ask((client) => client.logs.describe(log)).catch(() => null)));
+      const descriptions = await Promise.all(among.map((node) => node.ask((client) => client.logs.describe(log, MAY_BE_STALE)).catch(() => null)));
       return among.find(({ name }) => descriptions.some((one) => one?.leader === name));
     }, 20_000);
   }
@@ -127,7 +130,7 @@ export class TestCluster {
   async voters(log: string, count: number): Promise<void> {
     await until(async () => {
       const [node] = this.running;
-      const { replicas } = await node!.ask((client) => client.logs.describe(log));
+      const { replicas } = await node!.ask((client) => client.logs.describe(log, MAY_BE_STALE));
       return replicas.filter(({ role }) => role === 'voter').length === count;
     }, 30_000);
   }
