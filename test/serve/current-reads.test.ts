@@ -83,16 +83,19 @@ for (const [name, readEnd] of Object.entries(READS)) {
   });
 }
 
-test('a description has the settings that another node has acknowledged', async () => {
-  const { story, leader } = await withTwoRecords();
+test('a node that has missed a change of settings does not describe the old ones', async () => {
+  const { story } = await withTwoRecords();
   const catalogLeader = story.nodes.find(
     (node) => node.node!.directory.cluster!.describe().catalogLeader === node.name,
   )!;
-  const other = story.nodes.find((node) => node !== catalogLeader && node !== leader)!;
-  await story.transfer(LOG, other);
-  story.network.clog(catalogLeader.name, other.name, 200_000);
+  const [logLeader, other] = story.nodes.filter((node) => node !== catalogLeader) as [SimNode, SimNode];
+  await story.transfer(LOG, logLeader);
+  story.network.partition([catalogLeader.name], [other.name], 'both');
   const change = { log: LOG, retainBytes: NONE, retainMs: 3_600_000, compressions: 0, replication: 0 };
   await story.call(catalogLeader, Op.ALTER_LOG, messages.alterLogRequest, change, messages.emptyResponse);
+  assert.is(await describe(story, other, true).catch((error: ProtocolError) => error.retriable), true);
+  story.network.heal();
+  await story.pass(5);
   assert.is((await describe(story, other, true)).retainMs, change.retainMs);
 });
 

@@ -5,6 +5,7 @@ import { decodeError, decodeResponse } from '../../wire/codec.ts';
 import { OUTCOME_UNKNOWN, RETRIABLE, TLV_NUMBER } from '../../wire/errors.ts';
 import { FRAME_HEADER_SIZE } from '../../wire/frame.ts';
 import type { ResponseOf } from '../../wire/layouts.ts';
+import { IN_REQUESTS } from '../../wire/tlvs.ts';
 import { FEATURE_BITS, featureBitOf, GREASE_TLVS, layoutOf } from '../../wire/layouts.ts';
 import { TLV_PREV_TERM } from './history.ts';
 import type { Request } from './request.ts';
@@ -28,7 +29,11 @@ export function breachOf(request: Request): string | null {
   const isActive = (type: number): boolean => (type < JOBS_TLVS_FROM ? type in layoutOf(op).tlvs : hasJobs);
   const wasOffered = (type: number): boolean =>
     op === 'PUT_POSITION' && type === TLV_PREV_TERM && connection.server.history.canRollBack;
-  const unknown = request.tlvTypes.find((type) => !isActive(type) && !isGrease(type) && !wasOffered(type));
+  const needsNoBit = (type: number): boolean =>
+    IN_REQUESTS.some(([to, added, , feature]) => to === op && added === type && feature === null);
+  const isAllowed = (type: number): boolean =>
+    isActive(type) || isGrease(type) || wasOffered(type) || needsNoBit(type);
+  const unknown = request.tlvTypes.find((type) => !isAllowed(type));
   if (unknown !== undefined && op !== 'GOAWAY') return `SL-HELLO-22: ${op} has the TLV ${unknown}`;
   if (fields['batch'] === undefined) return null;
   try {
