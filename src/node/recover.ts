@@ -108,14 +108,18 @@ export async function planRecovery({ disk, newId, nowMs, yieldTurn }: RecoverOpt
       for (const one of earlier) await files.writeDescriptor(`${TRASH}/${one.uid}`, { ...one, deletedMs: nowMs, trashKeepMs: KEEP_MS_UNKNOWN });
       await forgetLogs(disk, [catalogUid]);
       await keepStanding(disk, null);
-      const { isRecovering: _over, joined: _joined, joinedIndex: _index, ...kept } = identity;
-      const formerNodeIds = [...(identity.formerNodeIds ?? []), identity.nodeId].slice(-FORMER_IDS_MAX);
-      const formerClusterIds = [...(identity.formerClusterIds ?? []), identity.clusterId].slice(-FORMER_IDS_MAX);
-      const recovered = { ...kept, ...version, ...foundedAlone(newId), formerNodeIds, formerClusterIds };
-      await keepIdentity(disk, { ...recovered, recoveredAfterStart: identity.startCount });
+      await keepIdentity(disk, recoveredIdentity({ ...identity, ...version }, newId));
       return given;
     },
   };
+}
+
+/** Returns the identity of a new node in a new cluster, which remembers its former ids. */
+function recoveredIdentity(identity: NodeIdentity, newId: () => string): NodeIdentity {
+  const { isRecovering: _over, joined: _joined, joinedIndex: _index, ...kept } = identity;
+  const formerNodeIds = [...(identity.formerNodeIds ?? []), identity.nodeId].slice(-FORMER_IDS_MAX);
+  const formerClusterIds = [...(identity.formerClusterIds ?? []), identity.clusterId].slice(-FORMER_IDS_MAX);
+  return { ...kept, ...foundedAlone(newId), formerNodeIds, formerClusterIds, recoveredAfterStart: identity.startCount };
 }
 
 async function previewLosses(

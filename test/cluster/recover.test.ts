@@ -105,7 +105,7 @@ test('one node goes on with what it has, and others join it', async () => {
 async function goOnWithOneCopy(comeBackEmpty: boolean): Promise<void> {
   const cluster = await TestCluster.start(5);
   await until(async () => (await (await fetch(`http://${cluster.nodes[0]!.address}/cluster`)).json() as ClusterStatus).logs[0]!.copies === 5, 30_000);
-  await cluster.nodes[0]!.ask((client) => client.logs.create(LOG));
+  await cluster.nodes[0]!.ask((client) => client.logs.create(LOG, { replication: 3 }));
   await cluster.voters(LOG, 3);
   const leader = await cluster.leaderOf(LOG);
   const { replicas } = await leader.ask(async (client) => {
@@ -142,7 +142,7 @@ for (const [kind, name] of [['grown head', 'orders.p0'], ['partition', 'orders.p
     const first = cluster.nodes[0]!;
     const status = async () => await (await fetch(`http://${first.address}/cluster`)).json() as ClusterStatus;
     await until(async () => (await status()).logs[0]!.copies === 5, 30_000);
-    await first.ask((client) => client.logs.create('orders'));
+    await first.ask((client) => client.logs.create('orders', { replication: 3 }));
     assert.is((await run(['log', 'alter', 'orders', '--partitions', '2', '--yes', '--to', first.address])).code, 0);
     const other = name === 'orders.p0' ? 'orders.p1' : 'orders.p0';
     const describe = (log: string, node = first) => node.ask((client) => client.logs.describe(log));

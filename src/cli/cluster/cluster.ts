@@ -136,7 +136,7 @@ A log without a readable replica is deleted. If the cluster itself has no majori
         const advice = offline.map((index) => `The topic remains, but ${describeOffline(topic, index)}`);
         return printResult(values, { log: name, deleted: true }, sentence, ...advice);
       }
-      const { logUid } = await client.logs.describe(log.name);
+      const { logUid } = await client.logs.describe(log.name, { linearizable: false });
       // Only release 0.8 has topics and lacks RECOVER_LOG.
       if (roles.has(name!) && client.server?.server.startsWith('sidelog/0.8.'))
         throw new CliError('nothing was changed. Release 0.8 cannot recover one log of a topic: upgrade the nodes');

@@ -108,7 +108,7 @@ test('a script can still give the group of each partition its own settings', asy
 });
 
 test('a reader of a topic also gets a position in its empty partitions', async () => {
-  await user.lines('consume queue --position a');
+  await user.lines('consume queue --position a --accept-loss');
   assert.is((await user.json('position list queue.p1')).length, 1);
 });
 
