@@ -1,6 +1,6 @@
 // Certificates that were issued with --out are renewed and revoked by name, and a forward tells when its own ends.
 import { X509Certificate } from 'node:crypto';
-import { cpSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { cpSync, existsSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
@@ -65,6 +65,73 @@ test('a revocation by name takes back every key of it, and reaches the folders o
 
   await certs('issue client box --out third');
   assert.is(readdirSync(path('certs/box')).length, 1, 'the revoked copies have gone');
+});
+
+test('--force revokes the client certificate that it overwrites, with its renewals, and no other', async () => {
+  const { attempt, certs, read, isRevoked } = await authority();
+  await certs('issue server hub --out hub');
+  await certs('issue client box');
+  const first = read('certs/box/client.pem');
+  await certs('renew box');
+  const renewed = read('certs/box/client.pem');
+  await certs('issue client box --out overlap');
+  assert.match(
+    (await attempt('issue client box')).stderr,
+    '--force overwrites, and revokes the old certificate',
+  );
+  await certs('issue client box --force');
+  const all = [first, renewed, read('overlap/client.pem'), read('certs/box/client.pem')];
+  assert.equal(
+    all.map((one) => isRevoked(one, 'hub/crl.pem')),
+    [true, true, false, false],
+  );
+  await certs('issue client other --out overlap --force');
+  assert.not(isRevoked(all[2]), 'a folder that is reused for another name revokes nothing');
+});
+
+test('--force overwrites nothing if it cannot revoke', async () => {
+  const { attempt, certs, path, read } = await authority();
+  await certs('issue client box');
+  const before = read('certs/box/client.pem');
+  mkdirSync(path('certs/crl.pem.new'));
+  assert.is((await attempt('issue client box --force')).code, 1);
+  assert.is(read('certs/box/client.pem').serialNumber, before.serialNumber);
+});
+
+test('a replaced server certificate stays valid until its serial number or its name is revoked', async () => {
+  const { attempt, certs, path, read, isRevoked } = await authority();
+  const issued = [];
+  const notes = [];
+  for (let i = 0; i < 3; i++) {
+    // The first certificate is like one from a release that kept no record.
+    if (i === 1) rmSync(path('certs/issued.txt'), { force: true });
+    notes.push((await attempt('issue server hub --force')).stderr);
+    issued.push(read('certs/hub/server.pem'));
+  }
+  assert.not(existsSync(path('certs/crl.pem')));
+  await certs(/sidelog certs (revoke .*)/.exec(notes[2])[1]);
+  assert.equal(
+    issued.map((one) => isRevoked(one)),
+    [false, true, false],
+  );
+  await certs('revoke hub');
+  assert.equal(
+    issued.map((one) => isRevoked(one)),
+    [true, true, true],
+  );
+});
+
+test('a revocation by name covers deleted folders, and the client that init has created', async () => {
+  const { certs, path, read, isRevoked } = await authority();
+  await certs('issue client box');
+  await certs('renew box');
+  const deleted = read('certs/box/client.pem');
+  rmSync(path('certs/box'), { recursive: true });
+  await certs('issue client box');
+  await certs('revoke box');
+  assert.ok(isRevoked(deleted) && isRevoked(read('certs/box/client.pem')));
+  await certs('revoke root');
+  assert.equal([isRevoked(read('certs/client.pem')), isRevoked(read('certs/server.pem'))], [true, false]);
 });
 
 test('certs show tells which certificates are revoked', async () => {

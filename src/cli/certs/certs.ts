@@ -2,12 +2,13 @@
 // overwritten without --force, and private keys are readable by their owner only.
 //
 //   certs/ca.pem ca-key.pem           the authority; its key stays here
+//   certs/issued.txt                  the serial numbers that each name has had (certs/history.ts)
 //   certs/server.pem client.pem …     of this host
 //   certs/NAME/                       for somebody else: a folder to be copied to where it is used; after --out
 //                                     only a copy of the certificate (certs/issued.ts)
 import { createHash, createPrivateKey, createPublicKey, generateKeyPairSync, randomBytes, X509Certificate } from 'node:crypto';
 import type { KeyObject } from 'node:crypto';
-import { closeSync, existsSync, fchmodSync, fchownSync, fsyncSync, openSync, readdirSync, renameSync, rmSync, statSync, writeFileSync } from 'node:fs';
+import { accessSync, closeSync, constants, existsSync, fchmodSync, fchownSync, fsyncSync, openSync, readdirSync, renameSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import type { Stats } from 'node:fs';
 import { isIP } from 'node:net';
 import { hostname } from 'node:os';
@@ -22,6 +23,8 @@ import { FILE_SIZE_MAX, readInputFileSync } from '../../files/input-file.ts';
 import { decodeText } from '../../text/lines.ts';
 import { printable } from '../../text/printable.ts';
 import { tryOr } from '../../wire/errors.ts';
+import { addToHistory, HISTORY_FILE, issuedOf, readHistory } from './history.ts';
+import type { Issued } from './history.ts';
 import { copiesOf, copyOf, originalOf, renewedFiles } from './issued.ts';
 import { CliError, Exit } from '../command.ts';
 import type { Command, CommandInput, ExitCode, OptionSpecs, OptionValues } from '../command.ts';
@@ -65,7 +68,9 @@ export const certsCommands: readonly Command[] = [
     summary: 'issue a certificate for another server or client, into its own folder',
     options: { ...DIR, out: { type: 'string', hint: 'DIR', help: 'output folder (default: NAME in the folder of the CA)' }, ...KINDS },
     details: 'Copy the folder to its host and pass it as --tls-dir. It does not contain the CA\'s private key.\n' +
-      'With --out the CA keeps a copy of the certificate, without its key, to renew and revoke it by name.',
+      'With --out the CA keeps a copy of the certificate, without its key, to renew and revoke it by name.\n' +
+      '--force revokes the certificate of the same client that it overwrites. For an overlap, use another --out.\n' +
+      'A replaced server certificate stays valid until you revoke it.',
   },
   {
     name: 'certs show', operands: '[DIR|FILE]', arity: [0, 1], run: show,
@@ -83,10 +88,11 @@ export const certsCommands: readonly Command[] = [
     details: 'Keys and names are unchanged. A running server reloads the files; copy them again to other hosts.',
   },
   {
-    name: 'certs revoke', operands: 'NAME|FILE', arity: [1, 1], run: revoke,
+    name: 'certs revoke', operands: 'NAME|FILE|SERIAL', arity: [1, 1], run: revoke,
     summary: 'revoke a certificate and close its connections',
     options: DIR,
-    details: 'This cannot be undone. Servers with --tls-dir reload crl.pem; copy it to other hosts.',
+    details: 'NAME revokes every certificate that the name has had. FILE or SERIAL revokes one, with its renewals.\n' +
+      'This cannot be undone. Servers with --tls-dir reload crl.pem. Copy it to one node of each cluster.',
   },
 ];
 
@@ -114,9 +120,12 @@ async function init({ values }: CommandInput): Promise<ExitCode> {
     ...certificateFor('node', name, dir, values, issuer),
     ...certificateFor('client', FIRST_CLIENT, dir, values, issuer),
   ];
-  writeAll(dir, outputs, values['force'] === true);
+  if (values['force'] !== true) refuseToOverwrite(outputs, 'and clients of the old CA are then locked out');
+  writeAll(dir, outputs);
   // It was the list of another authority.
   rmSync(join(dir, LIST), { force: true });
+  rmSync(join(dir, HISTORY_FILE), { force: true });
+  record(dir, [outputs[3]!, outputs[5]!].map(issuedIn));
   report(dir, outputs, `sidelog serve --tls-dir ${dir}`, `sidelog status --tls-dir ${dir}`);
   return Exit.ok;
 }
@@ -133,10 +142,51 @@ async function issue({ values, operands }: CommandInput): Promise<ExitCode> {
     ...certificateFor(kind === 'server' ? 'node' : 'client', name, out, values, issuer),
     ...(kind === 'server' && existsSync(join(dir, LIST)) ? [{ path: join(out, LIST), text: readText(join(dir, LIST)), secret: false }] : []),
   ];
-  writeAll(out, outputs, values['force'] === true);
-  if (resolve(out) !== resolve(dir, name)) keepCopy(dir, name, outputs[2]!);
-  report(out, outputs, kind === 'server' ? `sidelog serve --tls-dir ${out}` : `sidelog log list --tls-dir ${out}`);
+  const certificate = outputs[2]!;
+  const former = tryOr((): X509Certificate | null => readCertificate(certificate.path), null);
+  const replaced = former !== null && isIssuedBy(former, issuer) && !revocationsIn(dir)(former) ? former : null;
+  // A server needs its certificate until the new one has reached it. Another name means that the folder is reused.
+  const revokes = replaced !== null && kind === 'client' && issuedOf(replaced).name === name;
+  if (values['force'] !== true) refuseToOverwrite(outputs, revokes ? 'and revokes the old certificate' : 'and revokes nothing');
+  if (revokes) inFolder(out, () => accessSync(out, constants.W_OK));
+  // The revocation comes first: after a crash, a second attempt would not find the overwritten certificate.
+  const lists = revokes ? revokeSerials(dir, issuer, serialsOfKeys(dir, issuer, [issuedOf(replaced).key], [replaced])) : [];
+  record(dir, [...(replaced === null ? [] : historyOf(replaced)), issuedIn(certificate)]);
+  writeAll(out, outputs);
+  if (resolve(out) !== resolve(dir, name)) keepCopy(dir, name, certificate);
+  if (replaced !== null) writeStderr(`sidelog: ${replacedNote(dir, issuedOf(replaced), revokes)}\n`);
+  report(out, [...outputs, ...lists], kind === 'server' ? `sidelog serve --tls-dir ${out}` : `sidelog log list --tls-dir ${out}`);
   return Exit.ok;
+}
+
+function replacedNote(dir: string, { name, serial }: Issued, isRevoked: boolean): string {
+  const subject = `the old certificate of ${printable(name)}`;
+  if (isRevoked) return `${subject} is revoked; if no server reads ${join(dir, LIST)}, copy that file to one`;
+  return `${subject} stays valid; when it is no longer in use, run: sidelog certs revoke ${serial} --dir ${dir}`;
+}
+
+function issuedIn({ text }: Output): Issued {
+  return issuedOf(new X509Certificate(text));
+}
+
+/** A certificate and its earlier renewals, which a release before 0.11 has not recorded. */
+function historyOf(certificate: X509Certificate): Issued[] {
+  const issued = issuedOf(certificate);
+  return formerSerials(certificate).map((serial) => ({ ...issued, serial: serial.toLowerCase() }));
+}
+
+/** A certificate can be issued even if the CA's folder is read-only. */
+function record(dir: string, certificates: readonly Issued[]): void {
+  try {
+    addToHistory(dir, certificates);
+  } catch (error) {
+    const effect = 'keep the certificate, so that you can revoke it by its file';
+    writeStderr(`sidelog: ${join(dir, HISTORY_FILE)} was not updated (${printable((error as Error).message)}): ${effect}\n`);
+  }
+}
+
+function isIssuedBy(certificate: X509Certificate, { key }: Issuer): boolean {
+  return certificate.verify(createPublicKey(key));
 }
 
 /** The folder of the authority may be read-only, and the certificate is good all the same. */
@@ -265,10 +315,12 @@ function parsedFile<T>(path: string, what: string, parse: (text: string) => T): 
   }
 }
 
-/** Writes all files or, where one is there already, none. */
-function writeAll(dir: string, outputs: readonly Output[], force: boolean): void {
+function refuseToOverwrite(outputs: readonly Output[], effect: string): void {
   const there = outputs.map(({ path }) => path).filter(existsSync);
-  if (there.length > 0 && !force) throw new CliError(`${there.join(', ')} ${there.length === 1 ? 'is' : 'are'} there already; --force overwrites, and whoever uses the old files is locked out`);
+  if (there.length > 0) throw new CliError(`${there.join(', ')} ${there.length === 1 ? 'is' : 'are'} there already; --force overwrites, ${effect}`);
+}
+
+function writeAll(dir: string, outputs: readonly Output[]): void {
   inFolder(dir, () => {
     makeDurableDirectory(dir);
     outputs.forEach(replace);
@@ -388,18 +440,21 @@ async function renew({ values, operands: [name] }: CommandInput): Promise<ExitCo
   }
   const { publicKey } = new X509Certificate(issuer.certificate!);
   const isRevoked = revocationsIn(dir);
+  const renewed: Issued[] = [];
   for (const path of files) {
     const old = new X509Certificate(readText(path));
     // Of another authority, which would have to renew it; or taken back.
     if (!old.verify(publicKey) || isRevoked(old)) continue;
     const oldLifeMs = Date.parse(old.validTo) - Date.parse(old.validFrom) - CLOCKS_DIFFER_MS;
     const text = renewCertificate(old.raw, span(old.publicKey, lifeMs ?? Math.max(oldLifeMs, DAY_MS), issuer, old), issuer);
+    renewed.push(...historyOf(new X509Certificate(text)));
     outputs.push(...renewedFiles({ path, text: readText(path) }, text).map((file) => ({ ...file, secret: false })));
   }
   if (outputs.length === 0 && name !== undefined) {
     throw new CliError(`"${name}" has no certificate to renew in ${dir}, or it is revoked; see: sidelog certs show ${dir}`);
   }
   if (outputs.length === 0) throw new CliError(`there are no certificates of this authority in ${dir}`);
+  record(dir, renewed);
   inFolder(dir, () => outputs.forEach(replace));
   report(dir, outputs, `sidelog certs show ${dir}`);
   return Exit.ok;
@@ -407,20 +462,39 @@ async function renew({ values, operands: [name] }: CommandInput): Promise<ExitCo
 
 async function revoke({ values, operands }: CommandInput): Promise<ExitCode> {
   const dir = folderOf(values);
-  const { certificate: authority, key } = readIssuer(dir);
-  const issuer = new X509Certificate(authority!);
-  const named = certificatesOf(dir, operands[0]!).filter((one) => one.verify(issuer.publicKey));
-  if (named.length === 0) throw new CliError(`${operands[0]} is not a certificate of the authority in ${dir}`);
-  // A file may be older than the authority's copy.
-  const renewed = readableIn(dir).filter((one) => named.some(({ publicKey }) => one.publicKey.equals(publicKey)));
-  const serials = new Set([...named, ...renewed].flatMap(formerSerials));
+  const named = operands[0]!;
+  const issuer = readIssuer(dir);
+  const files = certificatesOf(dir, named, issuer);
+  const own = files.filter((one) => isIssuedBy(one, issuer));
+  const recorded = isFile(named) ? [] : readHistory(dir).filter(({ name, serial }) => name === named || serial === named.toLowerCase());
+  const keys = [...own.map(issuedOf), ...recorded].map(({ key }) => key);
+  if (keys.length === 0 && files.length > 0) throw new CliError(`${named} is not a certificate of the authority in ${dir}`);
+  if (keys.length === 0) throw new CliError(`there is no certificate of "${named}" in ${dir}; name its file, or see: sidelog certs show ${dir}`);
+  const outputs = revokeSerials(dir, issuer, serialsOfKeys(dir, issuer, keys, own));
+  report(dir, outputs, `sidelog certs issue … --force, if ${named} gets a new one`);
+  return Exit.ok;
+}
+
+/** The serial numbers of all certificates with these keys. A file in `known` may be older than the CA's copy. */
+function serialsOfKeys(dir: string, issuer: Issuer, keys: readonly string[], known: readonly X509Certificate[]): string[] {
+  const wanted = new Set(keys);
+  const files = [...known, ...readableIn(dir)].filter((one) => wanted.has(issuedOf(one).key) && isIssuedBy(one, issuer));
+  const all = [...files.flatMap(historyOf), ...readHistory(dir).filter(({ key }) => wanted.has(key))];
+  return [...new Set(all.map(({ serial }) => serial))];
+}
+
+/** Adds to the CA's list, and copies that into the folders of its servers. Returns the files that it wrote. */
+function revokeSerials(dir: string, { certificate, key }: Issuer, serials: readonly string[]): Output[] {
   const nowMs = Date.now();
-  const text = makeRevocationList([...revokedIn(dir), ...[...serials].map((serial) => ({ serial, sinceMs: nowMs }))], nowMs - CLOCKS_DIFFER_MS, Date.parse(issuer.validTo), { certificate: authority!, key });
+  const listed = revokedIn(dir);
+  const known = new Set(listed.map(({ serial }) => plainSerial(serial)));
+  const added = serials.filter((serial) => !known.has(plainSerial(serial))).map((serial) => ({ serial, sinceMs: nowMs }));
+  const untilMs = Date.parse(new X509Certificate(certificate!).validTo);
+  const text = makeRevocationList([...listed, ...added], nowMs - CLOCKS_DIFFER_MS, untilMs, { certificate: certificate!, key });
   const servers = withOriginals(certificatesIn(dir)).filter((path) => basename(path) === 'server.pem').map((path) => dirname(path));
   const outputs = [...new Set([dir, ...servers])].map((folder) => ({ path: join(folder, LIST), text, secret: false }));
   inFolder(dir, () => outputs.forEach(replace));
-  report(dir, outputs, `sidelog certs issue … --force, if ${operands[0]} gets a new one`);
-  return Exit.ok;
+  return outputs;
 }
 
 /** What the authority in a folder has taken back so far. */
@@ -431,18 +505,27 @@ function revokedIn(dir: string): Revocation[] {
 
 /** Tells whether a certificate is on the list in a folder. */
 function revocationsIn(dir: string): (certificate: X509Certificate) => boolean {
-  const plain = (serial: string): string => serial.toLowerCase().replace(/^0+/, '');
-  const revoked = new Set(revokedIn(dir).map(({ serial }) => plain(serial)));
-  return ({ serialNumber }) => revoked.has(plain(serialNumber));
+  const revoked = new Set(revokedIn(dir).map(({ serial }) => plainSerial(serial)));
+  return ({ serialNumber }) => revoked.has(plainSerial(serialNumber));
 }
 
-/** Those that are meant: by a file, or by the name of their folder. */
-function certificatesOf(dir: string, named: string): X509Certificate[] {
-  const isFile = (path: string): boolean => existsSync(path) && statSync(path).isFile();
-  const own = [join(dir, named, 'client.pem'), join(dir, named, 'server.pem')].filter(isFile).slice(0, 1);
-  const paths = isFile(named) ? [named] : [...own, ...copiesOf(dir, named)];
-  if (paths.length === 0) throw new CliError(`there is no certificate of "${named}" in ${dir}; name its file, or see: sidelog certs show ${dir}`);
-  return paths.map(readCertificate);
+function plainSerial(serial: string): string {
+  return serial.toLowerCase().replace(/^0+/, '');
+}
+
+function isFile(path: string): boolean {
+  return existsSync(path) && statSync(path).isFile();
+}
+
+/** The files that an operand refers to: by their path, their common name or serial number, or else their folder. */
+function certificatesOf(dir: string, named: string, issuer: Issuer): X509Certificate[] {
+  if (isFile(named)) return [readCertificate(named)];
+  const found = readableIn(dir).filter((one) => {
+    const { name, serial } = issuedOf(one);
+    return !one.raw.equals(issuer.certificate!) && (name === named || serial === named.toLowerCase());
+  });
+  const inFolder = [join(dir, named, 'client.pem'), join(dir, named, 'server.pem')].filter(isFile).slice(0, 1);
+  return found.length > 0 ? found : inFolder.map(readCertificate);
 }
 
 function readCertificate(path: string): X509Certificate {
