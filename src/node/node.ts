@@ -113,6 +113,8 @@ export interface NodeConfig {
   /** At the first start of a founder: the time that the founding nodes agreed on, in Unix milliseconds. */
   readonly foundedMs?: number | undefined;
   readonly plan?: PlanSettings;
+  /** Whether the node has a `--policy`. */
+  readonly hasPolicy?: boolean;
   readonly role?: NodeRole;
   readonly ballastBytes?: number;
   /** Grows with each start of this node. */
@@ -203,7 +205,7 @@ export class Node {
     this.cluster = clustering && new clustering.Cluster({
       context, replicas: this.replicas, peers: clustering.peers, self: () => factsOf(config),
       joined: config.joined ?? null, past: config.past ?? { starts: [] }, logsMax: config.logsMax, trashKeepMs,
-      plan: config.plan,
+      plan: config.plan, hasPolicy: config.hasPolicy ?? false,
       brokerAddress: () => (config.kafkaBroker ? (config.kafkaBroker.address ?? config.address) : null),
     });
     const directory = local ?? this.cluster!.directory;

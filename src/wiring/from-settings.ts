@@ -61,6 +61,7 @@ export function nodeConfig(settings: Settings, identity: NodeIdentity, threadPoo
     catchUpRate: settings.catchUpRate,
     trashKeepMs: settings.trashAfter,
     plan: { deadServerAfterMs: settings.deadServerAfter },
+    hasPolicy: settings.policy !== null,
     reserveBytes: settings.reserve ?? -1,
     syncsMax: Math.max(1, threadPool - POOL_RESERVED),
     foundsWithOthers: identity.fresh && (settings.bootstrapExpect ?? 1) > 1,

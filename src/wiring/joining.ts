@@ -79,6 +79,7 @@ class WaitingRoom {
       addresses: async () => (await Promise.all(settings.join.map(resolveAddress))).flat(),
       self: () => ({ ...node, address: formatAddress(settings.advertise ?? this.address) }),
       hasLogs: keptLog !== '',
+      hasPolicy: settings.policy !== null,
       forgetLogs: () => prepareJoin(disk, settings, keptLog),
       newId: () => randomBytes(16).toString('hex'),
       pause: (ms) => new Promise((resolve) => setTimeout(resolve, ms)),

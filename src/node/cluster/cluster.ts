@@ -47,7 +47,7 @@ import type { KnownNodes } from './renewal.ts';
 import { clusterStatus } from './report.ts';
 import type { ClusterStatus } from './report.ts';
 import { SelfEntry } from './self-entry.ts';
-import { SettingsWatch } from './shared-settings.ts';
+import { POLICY, SettingsWatch } from './shared-settings.ts';
 import { Standing } from './standing.ts';
 import type { NodePast } from './standing.ts';
 import { survey } from './survey.ts';
@@ -71,6 +71,7 @@ export interface ClusterOptions extends Omit<ClusterParts, 'own'> {
   readonly logsMax: number;
   readonly trashKeepMs: number;
   readonly plan: PlanSettings | undefined;
+  readonly hasPolicy: boolean;
 }
 
 export class Cluster {
@@ -131,6 +132,7 @@ export class Cluster {
       '--max-logs': logsMax,
       '--trash-after (ms)': trashKeepMs,
       '--dead-server-after (ms)': (plan ?? PLAN_DEFAULTS).deadServerAfterMs,
+      [POLICY]: Number(options.hasPolicy),
     };
     this.#inspector = new Inspector({
       ...parts,
@@ -419,6 +421,10 @@ export class Cluster {
     const fault = faultOfAddress(node.address);
     if (fault !== '') {
       const reason = `its address cannot be used, as ${fault}: check its --advertise`;
+      return asJson({ kind: 'refused', reason } satisfies JoinAnswer);
+    }
+    if (asked.hasPolicy === false && this.#settingsWatch.requiresPolicy) {
+      const reason = 'the members have a --policy, and this node has none: start it with the same policy';
       return asJson({ kind: 'refused', reason } satisfies JoinAnswer);
     }
     try {

@@ -41,6 +41,8 @@ export interface JoiningOptions {
   readonly expect: number;
   /** What this node says of itself. */
   readonly self: () => NodeFacts;
+  /** Whether it has a `--policy`. */
+  readonly hasPolicy?: boolean;
   /** Its directory has logs that `forgetLogs` would refuse to forget. */
   readonly hasLogs: boolean;
   /** Forgets logs that nobody misses. Rejects when there are others, which would be in no cluster. */
@@ -155,9 +157,9 @@ export class Joining {
 
   /** Null while the cluster does not let this node in. Rejects with what `forgetLogs` says. */
   async #join(address: string): Promise<NodeIdentity | null> {
-    const { self, logEvent, forgetLogs } = this.#options;
+    const { self, logEvent, forgetLogs, hasPolicy } = this.#options;
     await forgetLogs();
-    const answer = (await this.#ask(address, { kind: 'join', node: self() }, JOIN_MS)) as JoinAnswer | null;
+    const answer = (await this.#ask(address, { kind: 'join', node: self(), hasPolicy }, JOIN_MS)) as JoinAnswer | null;
     if (answer === null) {
       this.#refusal = '';
       this.#founding.unheard();

@@ -84,7 +84,11 @@ export function decodeAnswer(bytes: Buffer): CatalogAnswer {
 }
 
 /** What strangers ask each other; as JSON. To a founding question a member only says that it is one. */
-export type JoinQuestion = FoundingQuestion | Call | { readonly kind: 'join'; readonly node: NodeFacts };
+export type JoinQuestion =
+  | FoundingQuestion
+  | Call
+  /** Releases before 0.11 do not send `hasPolicy`. */
+  | { readonly kind: 'join'; readonly node: NodeFacts; readonly hasPolicy?: boolean | undefined };
 
 export type JoinAnswer =
   | {
