@@ -162,7 +162,12 @@ export class PeerLink {
 
   /** Of the dialer: what it has sent was taken, and what it has asked was answered. Beats do not count: one may always be under way. */
   get isDone(): boolean {
-    return this.pendingBytes <= this.#beatBytes && this.#calls.none;
+    return this.isTaken && this.#calls.none;
+  }
+
+  /** Like `isDone`, but responses may be outstanding. */
+  get isTaken(): boolean {
+    return this.pendingBytes <= this.#beatBytes;
   }
 
   // What the dialer sends; only while `open`

@@ -149,6 +149,8 @@ class Peer {
   readonly lanes: Readonly<Record<Plane, Lane>>;
   /** The connections by which it sends to this node. */
   readonly incoming = new Map<number, PeerLink>();
+  /** The number of the newest connection over which it forwards requests. */
+  forwardingNumber = 0;
   /** Of the process that counts: the id of its start; '' = none was seen yet. */
   start = '';
   /** Of the build that was let in last. */
@@ -192,6 +194,9 @@ export class Peers implements Transport {
   readonly #peers = new Map<NodeId, Peer>();
   /** All whose socket may still be there, oldest first. */
   readonly #links = new Set<PeerLink>();
+  /** Counts up in the order in which the connections were made. */
+  readonly #linkNumbers = new WeakMap<PeerLink, number>();
+  #linkCount = 0;
   readonly #said = new Map<string, { ms: number; times: number }>();
   /** Does not count stalls of this process. */
   #nowMs = 0;
@@ -332,8 +337,10 @@ export class Peers implements Transport {
   /** Asks a node something; `topic` says what it is about. Rejects with CallError. */
   ask(nodeId: NodeId, topic: number, question: Buffer, timeoutMs: number): Promise<Buffer> {
     // Requests of clients are many, and must not be in the way of heartbeats.
-    const link = this.#peers.get(nodeId)?.lanes[topic === Topic.FORWARD ? Plane.ENTRIES : Plane.CONTROL].link;
+    const { link, former } = this.#peers.get(nodeId)?.lanes[topic === Topic.FORWARD ? Plane.ENTRIES : Plane.CONTROL] ?? {};
     if (link == null) return Promise.reject(new CallError('there is no connection to the other node', false));
+    // A request must not overtake those on the connection that is being replaced. The caller retries it.
+    if (topic === Topic.FORWARD && former?.isTaken === false) return Promise.reject(new CallError('the connection is being replaced', false));
     if (link.pendingBytes >= WINDOW_SIZE) return Promise.reject(new CallError('the other node is too slow', false));
     return link.ask(topic, question, timeoutMs);
   }
@@ -415,6 +422,7 @@ export class Peers implements Transport {
     const self = { clusterId, nodeId, nonce: this.#ports.randomBytes(32) };
     const link = new PeerLink({ role, plane, self, introduction, wanted, secret, channel }, host, events, this.#nowMs);
     this.#links.add(link);
+    this.#linkNumbers.set(link, ++this.#linkCount);
     if (this.#closed) link.close('this node stops');
     return link;
   }
@@ -442,8 +450,7 @@ export class Peers implements Transport {
     answer: (link, topic, question) => {
       if (link.isStranger && topic !== Topic.JOIN) return Promise.reject(new Error('only a member of the cluster may ask this'));
       // What an older connection still brings was given up, and may have been sent again in another order.
-      const isOld = topic === Topic.FORWARD && this.#peers.get(link.peer!.nodeId)?.incoming.get(link.options.plane) !== link;
-      if (isOld) return Promise.reject(new Error('there is a newer connection'));
+      if (topic === Topic.FORWARD && !this.#takeForward(link)) return Promise.reject(new Error('there is a newer connection'));
       return this.#ports.answer({ nodeId: link.peer!.nodeId, name: link.peerName }, topic, question);
     },
     taken: () => {},
@@ -459,11 +466,24 @@ export class Peers implements Transport {
     },
   };
 
+  /**
+   * Whether a forwarded request has come over the newest connection. After a renewal that connection does not count
+   * yet, because the former one stays open for its outstanding responses.
+   */
+  #takeForward(link: PeerLink): boolean {
+    const peer = this.#peers.get(link.peer!.nodeId);
+    const number = this.#linkNumbers.get(link)!;
+    if (peer?.incoming.has(link.options.plane) !== true || number < peer.forwardingNumber) return false;
+    peer.forwardingNumber = number;
+    return true;
+  }
+
   /** The first beat shows that the other node has accepted this one, too. From then on this connection counts. */
   #count(peer: Peer, link: PeerLink): void {
     const { plane } = link.options;
     const former = peer.incoming.get(plane);
     peer.incoming.set(plane, link);
+    if (plane === Plane.ENTRIES.charCodeAt(0)) peer.forwardingNumber = this.#linkNumbers.get(link)!;
     former?.close('the other node has connected anew');
     // It is there: no need to wait any longer.
     for (const lane of Object.values(peer.lanes)) {

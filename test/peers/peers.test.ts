@@ -6,6 +6,8 @@ import { MessageKind } from '../../src/raft/types.ts';
 import { Peers } from '../../src/peers/peers.ts';
 import type { Channel } from '../../src/peers/link.ts';
 import type { PeerNode, PeersOptions } from '../../src/peers/peers.ts';
+import { Topic } from '../../src/peers/topics.ts';
+import type { CallError } from '../../src/peers/calls.ts';
 import { CLUSTER, Host, idOf, SECRET } from './wire.ts';
 
 const test = suite('peers/peers');
@@ -24,6 +26,7 @@ class Member {
   readonly resets: string[] = [];
   readonly said: Said[] = [];
   overfull = false;
+  readonly questions: string[] = [];
   leads = 0;
 
   constructor(net: Net, number: number, changes: Partial<PeersOptions>) {
@@ -37,7 +40,11 @@ class Member {
       wallMs: () => 1_790_000_000_000 + 1_000 * number + net.nowMs,
       load: () => ({ freeBytes: 5e12, leads: this.leads }),
       overfull: () => this.overfull,
-      answer: (from, topic, question) => Promise.resolve(Buffer.from(`${from.name} ${topic} ${question.toString()}`)),
+      answer: (from, topic, question) => {
+        this.questions.push(question.toString());
+        if (question.toString() === 'wait') return new Promise(() => {});
+        return Promise.resolve(Buffer.from(`${from.name} ${topic} ${question.toString()}`));
+      },
       logEvent: (level, event, fields) => void this.said.push({ level, event, fields }),
     });
   }
@@ -255,6 +262,25 @@ test('with another certificate each node connects anew, one plane after the othe
   assert.is(net.openCount, before);
   assert.is(second.received.length, sent);
   assert.equal([...first.resets, ...second.resets], []);
+});
+
+test('forwarded requests are taken in order during a renewal, also while a read waits on the old connection', async () => {
+  const [net, first, second] = cluster();
+  const forward = (text: string): Promise<Buffer> => first.peers.ask(idOf(2), Topic.FORWARD, Buffer.from(text), 60_000);
+  const outcomes: string[] = [];
+  const answered = ['wait'];
+  forward('wait').catch(() => outcomes.push('the read has failed'));
+  first.peers.renew();
+  for (let i = 0; i < 30; i++) {
+    forward(String(i)).then(() => answered.push(String(i)), (error: CallError) => error.maybeDone && outcomes.push(error.message));
+    net.run(TICK_MS);
+    await new Promise(setImmediate);
+    net.carry();
+    await new Promise(setImmediate);
+  }
+  assert.equal(outcomes, []);
+  assert.equal(second.questions, answered);
+  assert.is(answered.at(-1), '29');
 });
 
 test('a node whose ticks are late, but not enough for an election, keeps its connections', () => {
