@@ -25,12 +25,14 @@ import type { Connection } from '../tls/connection.ts';
 import type { Transport } from '../tls/transport.ts';
 import { shownBy } from '../tls/shown.ts';
 import type { Shown } from '../tls/shown.ts';
-import { parseTokens, Tokens } from './tokens.ts';
+import { Revocations } from './revocations.ts';
+import { hashesIn, parseTokens, revokedTokensIn, Tokens } from './tokens.ts';
 import type { Token } from './tokens.ts';
 import { isLoopback } from '../text/units.ts';
-import { ErrorCode, withErrorLabel } from '../wire/errors.ts';
+import { ErrorCode, tryOr, withErrorLabel } from '../wire/errors.ts';
 import type { Admission, Identity, SessionConfig } from '../wire/session/ports.ts';
 import { Watched } from '../start/watched.ts';
+import type { Source } from '../start/watched.ts';
 
 /** Why a session must end. */
 export interface Withdrawal {
@@ -54,13 +56,42 @@ const EVERY_LOG = '*';
 export interface AccessFiles {
   readonly tokens: Watched<Tokens> | null;
   readonly rules: Watched<Rules> | null;
+  /** Includes those of the token file. */
+  readonly revocations: Revocations;
 }
 
 /** Loads the token file and the policy file at startup. Rejects with SettingError. */
-export async function openAccessFiles({ tokens, policy }: Settings, logger: Logger): Promise<AccessFiles> {
+export async function openAccessFiles({ tokens, policy }: Settings, logger: Logger, revocations = new Revocations()): Promise<AccessFiles> {
   return {
-    tokens: tokens === null ? null : await watch('tokens', tokens, (text) => new Tokens(parseTokens(text)), logger),
-    rules: policy === null ? null : await watch('policy', policy, (text) => rulesOf(text, logger), logger),
+    tokens: tokens === null ? null : await Watched.open(tokenSource(tokens, revocations), logger),
+    rules: policy === null ? null : await Watched.open(sourceOf('policy', policy, (text) => rulesOf(text, logger)), logger),
+    revocations,
+  };
+}
+
+/** An invalid file adds no tokens, but still removes those that it revokes or no longer lists. */
+function tokenSource(file: string, revocations: Revocations): Source<Tokens> {
+  let invalid: { readonly content: Buffer; isApplied: boolean } | null = null;
+  const source = sourceOf('tokens', file, (text) => {
+    revocations.add(revokedTokensIn(text));
+    const tokens = new Tokens(parseTokens(text));
+    invalid = null;
+    return tokens;
+  });
+  return {
+    ...source,
+    async salvage(present) {
+      const content = (await source.read())[0]!;
+      // A file that is still being written lacks tokens that nobody has removed, so it must be read twice.
+      if (invalid === null || !invalid.content.equals(content)) {
+        invalid = { content, isApplied: false };
+        return null;
+      }
+      if (invalid.isApplied) return null;
+      invalid.isApplied = true;
+      const text = tryOr(() => decodeText(content), null);
+      return text === null ? null : present.limitedTo(hashesIn(text));
+    },
   };
 }
 
@@ -75,18 +106,18 @@ function rulesOf(text: string, logger: Logger): Rules {
   return rules;
 }
 
-function watch<T extends { readonly size: number }>(
-  what: 'tokens' | 'policy', file: string, parse: (text: string) => T, logger: Logger,
-): Promise<Watched<T>> {
+function sourceOf<T extends { readonly size: number }>(
+  what: 'tokens' | 'policy', file: string, parse: (text: string) => T,
+): Source<T> {
   const flag = `--${what}`;
-  return Watched.open({
+  return {
     what, file,
     read: async () => [await readSettingFile(flag, file, FILE_SIZE_MAX[what])],
     parse([content]) {
       return withErrorLabel(SettingError, `${flag} ${file}`, () => parse(decodeText(content!)));
     },
     describe: ({ size }) => ({ lines: size }),
-  }, logger);
+  };
 }
 
 /** A connected client whose access can be revoked: a session, or an HTTP read that waits for records. */
@@ -233,13 +264,17 @@ export class Access {
     if (identity === null) return null;
     const token = this.#tokens.get(identity);
     if (token !== undefined) {
-      if (this.#files.tokens!.value.holds(token, Date.now())) return null;
+      if (this.#files.tokens!.value.holds(token, Date.now()) && !this.revocations.hasToken(token.hash)) return null;
       return { code: ErrorCode.AUTH_REQUIRED, message: 'the token has expired or was revoked' };
     }
     if (identity.mechanism !== 'certificate') return null;
     const isRevoked = this.#tls!.value.trust.hasRevoked(connection.shown);
     return isRevoked ? { code: ErrorCode.AUTH_REQUIRED, message: 'the certificate was revoked' } : null;
   };
+
+  get revocations(): Revocations {
+    return this.#files.revocations;
+  }
 
   get hasFiles(): boolean {
     return this.#files.tokens !== null || this.#files.rules !== null;
@@ -287,6 +322,7 @@ export class Access {
       const isApp = transport.local && !this.#settings.noLocalIdentity && isAppToken(secret);
       return isApp ? { ...this.#local, mechanism: 'token' } : null;
     }
+    if (this.revocations.hasToken(token.hash)) return null;
     const identity: Identity = { name: token.name, mechanism: 'token', admin: true, from };
     this.#tokens.set(identity, token);
     return identity;

@@ -14,11 +14,13 @@ import { findTlsFiles } from '../tls/folder.ts';
 import type { TlsIdentity } from '../tls/listener.ts';
 import { nodeTls } from '../tls/node-tls.ts';
 import { readRevocationLists } from '../tls/revocation.ts';
-import { nodeUriOf, revocationKey, Trust } from '../tls/trust.ts';
+import { nodeUriOf, revocationKeysOf, Trust } from '../tls/trust.ts';
 import { nameKey, partsOf } from '../tls/x509.ts';
 import type { Source } from '../start/watched.ts';
 import { withErrorLabel } from '../wire/errors.ts';
 import { isoTime } from './expiry-watch.ts';
+import { Revocations } from './revocations.ts';
+import type { Revoked } from './revocations.ts';
 import { readSettingFile } from './setting-file.ts';
 
 export interface TlsFiles extends TlsIdentity {
@@ -63,17 +65,18 @@ export function tlsPaths({ tlsCert, tlsKey, tlsDir, clientCa, clusterCa, crl }: 
 
 /** The contents of the files, in the order of TLS_FILES; empty for those that are not used or need not be there. */
 function readTlsFiles(paths: TlsPaths): Promise<Buffer[]> {
-  return Promise.all(TLS_FILES.map(async (file) => {
-    const place = paths[file];
-    if (place === null || (place.isOptional && !existsSync(place.path))) return Buffer.alloc(0);
-    const content = await readSettingFile(place.flag, place.path);
-    // PowerShell's `>` writes UTF-16, which OpenSSL does not read.
-    return encodingOf(content).startsWith('utf-16') ? Buffer.from(decodeText(content)) : content;
-  }));
+  return Promise.all(TLS_FILES.map((file) => readTlsFile(paths[file])));
 }
 
-/** Checks what was read. Throws SettingError. */
-function checkTlsFiles(paths: TlsPaths, contents: readonly Buffer[]): TlsFiles {
+async function readTlsFile(place: Place | null): Promise<Buffer> {
+  if (place === null || (place.isOptional && !existsSync(place.path))) return Buffer.alloc(0);
+  const content = await readSettingFile(place.flag, place.path);
+  // PowerShell's `>` writes UTF-16, which OpenSSL does not read.
+  return encodingOf(content).startsWith('utf-16') ? Buffer.from(decodeText(content)) : content;
+}
+
+/** Checks what was read, and adds its revocations to `known`. Throws SettingError. */
+function checkTlsFiles(paths: TlsPaths, contents: readonly Buffer[], known: Revocations): TlsFiles {
   const [cert, key, clientCa, clusterCa, crl] = contents as [Buffer, Buffer, Buffer, Buffer, Buffer];
   const [certPlace, keyPlace] = [paths.cert!, paths.key!];
   const noCertificate = `${named(certPlace)}: is not a certificate in PEM`;
@@ -86,22 +89,28 @@ function checkTlsFiles(paths: TlsPaths, contents: readonly Buffer[]): TlsFiles {
   const nodeUri = nodeUriOf(certificate);
   // The authority of a folder names the nodes too, if this node itself has such a name.
   const nodes = paths.clusterCa?.flag === '--tls-dir' && nodeUri === '' ? [] : authoritiesIn(paths.clusterCa, clusterCa);
+  const revoked = revokedIn(paths.crl, crl, [...clients, ...nodes]);
+  known.add(revoked);
   return {
     cert, key, beginsMs: Date.parse(certificate.validFrom), expiresMs: Date.parse(certificate.validTo),
-    trust: new Trust(clients, nodes, revokedIn(paths.crl, crl, [...clients, ...nodes])),
+    trust: new Trust(clients, nodes, new Set(revoked.map(({ id }) => id)), known),
     nodeCluster: nodeUri.split('/')[2] || undefined,
     nodeName: nodeUri.slice(nodeUri.lastIndexOf('/') + 1), hasRevocations: crl.length > 0,
   };
 }
 
 /** The files as a setting that changes with them. */
-export function tlsSource(paths: TlsPaths): Source<TlsFiles> {
+export function tlsSource(paths: TlsPaths, known = new Revocations()): Source<TlsFiles> {
   const { path } = paths.cert!;
   return {
     what: 'certificate',
     file: path,
     read: () => readTlsFiles(paths),
-    parse: (contents) => checkTlsFiles(paths, contents),
+    parse: (contents) => checkTlsFiles(paths, contents, known),
+    async salvage({ trust }) {
+      known.add(revokedIn(paths.crl, await readTlsFile(paths.crl), [...trust.clients, ...trust.nodes]));
+      return null;
+    },
     compare(found, present) {
       const nowMs = Date.now();
       if (!isValid(found, nowMs) && isValid(present, nowMs)) {
@@ -134,8 +143,8 @@ function authoritiesIn(place: Place | null, content: Buffer): X509Certificate[] 
 }
 
 /** What was revoked, by `revocationKey`. */
-function revokedIn(place: Place | null, content: Buffer, authorities: readonly X509Certificate[]): ReadonlySet<string> {
-  if (place === null || content.length === 0) return new Set();
+function revokedIn(place: Place | null, content: Buffer, authorities: readonly X509Certificate[]): Revoked[] {
+  if (place === null || content.length === 0) return [];
   const wrong = `${named(place)}: is not a list of revoked certificates in PEM`;
   const lists = attempt(wrong, () => readRevocationLists(content.toString('latin1')));
   const issuers = attempt(wrong, () => lists.map(({ issuer }) => nameKey(issuer)));
@@ -149,10 +158,10 @@ function revokedIn(place: Place | null, content: Buffer, authorities: readonly X
         "if it is an intermediate's, add that intermediate's certificate to their file",
     );
   }
-  const keys = lists.flatMap(({ issuer, revoked }) => {
-    return revoked.map(({ serial }) => revocationKey(issuer, serial));
+  return lists.flatMap(({ issuer, revoked }) => {
+    const keyOf = revocationKeysOf(issuer);
+    return revoked.map(({ serial, sinceMs }): Revoked => ({ kind: 'certificate', id: keyOf(serial), sinceMs }));
   });
-  return new Set(keys);
 }
 
 function attempt<T>(wrong: string, parse: () => T): T {

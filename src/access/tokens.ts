@@ -5,6 +5,7 @@ import { createHash, timingSafeEqual } from 'node:crypto';
 import { StringTable } from '../serve/permissions/string-table.ts';
 import { csvRows } from '../text/csv.ts';
 import type { Row } from '../text/csv.ts';
+import type { Revoked } from './revocations.ts';
 
 export interface Token {
   readonly id: string;
@@ -32,6 +33,26 @@ export function makeToken(name: string, expiresMs: number, random: (size: number
 
 export function tokenLine({ id, name, hash, expiresMs }: Token): string {
   return `${id}, ${name}, ${hash}, ${expiresMs === Infinity ? NEVER : new Date(expiresMs).toISOString()}\n`;
+}
+
+/** Matches a revocation, also after a spreadsheet has quoted it. It is a comment, so releases before 0.11 ignore it. */
+const REVOCATION = /^[,; \t]*"?# revoked ([0-9a-f]{64})\b(?: (\d{4}-\d\d-\d\d))?/gim;
+
+/** The line that replaces a revoked token. Unlike the absence of a token, it can be shared with other nodes. */
+export function revocationLine(hash: string, nowMs: number): string {
+  return `# revoked ${hash} ${new Date(nowMs).toISOString().slice(0, 10)}`;
+}
+
+/** The revocations in a token file, which need not be valid otherwise. */
+export function revokedTokensIn(text: string): Revoked[] {
+  return [...text.matchAll(REVOCATION)].map(([, hash, date = '']) => {
+    return { kind: 'token', id: hash!.toLowerCase(), sinceMs: Date.parse(date) };
+  });
+}
+
+/** The hashes outside of comments in a token file, which need not be valid. */
+export function hashesIn(text: string): Set<string> {
+  return new Set(text.replace(/^[,; \t]*"?#.*/gm, '').toLowerCase().match(/\b[0-9a-f]{64}\b/g));
 }
 
 /** A token, and the number of its line. */
@@ -85,10 +106,20 @@ function expiryOf(text: string): number {
 /** The tokens that a server accepts. */
 export class Tokens {
   /** Maps an id to the token's other fields, joined by commas. The name is last, as it may contain commas. */
-  readonly #byId = new StringTable();
+  #byId = new StringTable();
+  /** If set, only the tokens with these hashes are accepted. */
+  #limit: ReadonlySet<string> | null = null;
 
   constructor(tokens: readonly Token[]) {
     for (const { id, hash, expiresMs, name } of tokens) this.#byId.add(id, `${hash},${expiresMs},${name}`);
+  }
+
+  /** Returns those of the tokens whose hash is in `hashes`. */
+  limitedTo(hashes: ReadonlySet<string>): Tokens {
+    const limited = new Tokens([]);
+    limited.#byId = this.#byId;
+    limited.#limit = hashes;
+    return limited;
   }
 
   /** If several lines of the token file have the same id, the last one is used. */
@@ -96,6 +127,7 @@ export class Tokens {
     const [packed] = this.#byId.valuesOf(id);
     if (packed === undefined) return undefined;
     const [hash, expires, ...name] = packed.split(',');
+    if (this.#limit?.has(hash!) === false) return undefined;
     return { id, name: name.join(','), hash: hash!, expiresMs: Number(expires) };
   }
 

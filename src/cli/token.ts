@@ -2,7 +2,7 @@
 import { randomBytes } from 'node:crypto';
 import { appendFileSync, existsSync, realpathSync, statSync, truncateSync } from 'node:fs';
 import { RESERVED } from '../tls/trust.ts';
-import { makeToken, parseTokens, tokenLine, TOKENS_MAX } from '../access/tokens.ts';
+import { makeToken, parseTokens, revocationLine, revokedTokensIn, tokenLine, TOKENS_MAX } from '../access/tokens.ts';
 import type { ListedToken } from '../access/tokens.ts';
 import { syncParentDirectory } from '../start/durable-directory.ts';
 import { FILE_SIZE_MAX, readInputFileSync } from '../files/input-file.ts';
@@ -15,6 +15,8 @@ import { printJson, writeStdout } from './output/stdout.ts';
 import { formatTable } from './output/terminal.ts';
 
 const USUAL = 'tokens.csv';
+/** Older revocations are removed from the file. The nodes that have read them keep them. */
+const REVOCATIONS_KEPT = 10_000;
 const FILE: OptionSpecs = { tokens: { type: 'string', hint: 'FILE', help: `the --tokens file of the server (default ${USUAL})` } };
 
 export const tokenCommands: readonly Command[] = [
@@ -33,6 +35,7 @@ export const tokenCommands: readonly Command[] = [
     name: 'token revoke', operands: 'CLIENT|ID', arity: [1, 1], run: revoke,
     summary: 'revoke a token, or all tokens of a client, and close their connections',
     options: FILE,
+    details: 'A comment with the hash replaces the token. A node that reads it tells the other nodes of its cluster.',
   },
 ];
 
@@ -84,18 +87,26 @@ async function revoke({ values, operands }: CommandInput): Promise<ExitCode> {
   const gone = tokens.filter(({ id, name }) => id === named || name === named || named!.startsWith(`sl_${id}_`));
   if (gone.length === 0) throw new CliError(`${file} has no token of "${named}"; see: sidelog token list`);
   const goneIds = new Set(gone.map(({ id }) => id));
-  const goneLines = new Set(tokens.filter(({ id }) => goneIds.has(id)).map(({ line }) => line));
-  inFolder(file, () => rewrite(file, withoutLines(text, goneLines)));
+  inFolder(file, () => rewrite(file, withRevocations(text, tokens.filter(({ id }) => goneIds.has(id)))));
   if (process.stdout.isTTY) void writeStdout(`revoked ${gone.map(({ id, name }) => `${id} of ${name}`).join(', ')}\n`);
   else gone.forEach(({ id, name }) => printJson({ id, client: name }));
   return Exit.ok;
 }
 
-function withoutLines(text: string, numbers: ReadonlySet<number>): string {
+/** Removes the lines of the tokens, and appends their revocations. The result is never too large for a server. */
+function withRevocations(text: string, revoked: readonly ListedToken[]): string {
   const lineEnd = text.includes('\r\n') ? '\r\n' : '\n';
-  let kept = '';
-  for (const line of linesOf(text)) if (!numbers.has(line.number)) kept += line.text + lineEnd;
-  return kept;
+  const numbers = new Set(revoked.map(({ line }) => line));
+  const kept = [...linesOf(text)].filter(({ number }) => !numbers.has(number)).map((line) => line.text);
+  const lines = [...kept, ...revoked.map(({ hash }) => revocationLine(hash, Date.now()))].map((line) => line + lineEnd);
+  let excessCount = revokedTokensIn(text).length + revoked.length - Math.max(REVOCATIONS_KEPT, revoked.length);
+  let excessBytes = Buffer.byteLength(lines.join('')) - FILE_SIZE_MAX.tokens;
+  return lines.filter((line) => {
+    if ((excessCount <= 0 && excessBytes <= 0) || revokedTokensIn(line).length === 0) return true;
+    excessCount--;
+    excessBytes -= Buffer.byteLength(line);
+    return false;
+  }).join('');
 }
 
 function rewrite(file: string, text: string): void {

@@ -241,10 +241,10 @@ export class Peers implements Transport {
     return [...this.#peers.values()].filter((peer) => !this.#isHeard(peer)).map(({ node }) => node);
   }
 
-  /** Asks whoever answers at an address about joining, over a connection of its own. Rejects with CallError. */
-  async askAt(address: string, question: Buffer, timeoutMs: number): Promise<Buffer> {
+  /** Asks whoever answers at an address about joining or another topic, over a connection of its own. Rejects with CallError. */
+  async askAt(address: string, question: Buffer, timeoutMs: number, topic: Topic = Topic.JOIN): Promise<Buffer> {
     const nonce = this.#ports.randomBytes(32);
-    const options = { ...this.#options, timeoutMs, nonce, nowMs: this.#nowMs };
+    const options = { ...this.#options, timeoutMs, topic, nonce, nowMs: this.#nowMs };
     const asking = askStranger(this.#connect, address, this.#askingCount++, question, options);
     this.#askings.add(asking);
     try {
@@ -448,7 +448,7 @@ export class Peers implements Transport {
       peer.clockAheadMs = said.wallMs - this.#ports.wallMs();
     },
     answer: (link, topic, question) => {
-      if (link.isStranger && topic !== Topic.JOIN) return Promise.reject(new Error('only a member of the cluster may ask this'));
+      if (link.isStranger && topic !== Topic.JOIN && topic !== Topic.REVOCATIONS) return Promise.reject(new Error('only a member of the cluster may ask this'));
       // What an older connection still brings was given up, and may have been sent again in another order.
       if (topic === Topic.FORWARD && !this.#takeForward(link)) return Promise.reject(new Error('there is a newer connection'));
       return this.#ports.answer({ nodeId: link.peer!.nodeId, name: link.peerName }, topic, question);

@@ -13,6 +13,8 @@ export interface StrangerOptions {
   readonly secret: Buffer;
   /** The answer takes longer where a change of the catalog has to be committed first. */
   readonly timeoutMs: number;
+  /** The default is JOIN. */
+  readonly topic?: Topic;
   readonly nonce: Buffer;
   readonly nowMs: number;
   /** The other side needs a certificate that names it. */
@@ -46,7 +48,7 @@ export function askStranger(dial: Dial, address: string, attempt: number, questi
         return !options.needsCertificate || isNamed ? Verdict.OK : Verdict.CERTIFICATE;
       },
       opened: (opened) => {
-        opened.ask(Topic.JOIN, question, options.timeoutMs).then(resolve, reject).finally(() => opened.close('the question is answered'));
+        opened.ask(options.topic ?? Topic.JOIN, question, options.timeoutMs).then(resolve, reject).finally(() => opened.close('the question is answered'));
       },
       message: () => {},
       beat: () => {},

@@ -8,7 +8,7 @@ export const Topic = {
   CATALOG: 2,
   /** About one log, for its leader. */
   LOG: 3,
-  /** To found a cluster or to join one; the only topic that nodes outside of the cluster may ask about. */
+  /** To found a cluster or to join one. Nodes outside of the cluster may ask only about this and REVOCATIONS. */
   JOIN: 4,
   /** What a node knows of the logs that it leads, for the page about the cluster. */
   STATUS: 5,
@@ -24,5 +24,7 @@ export const Topic = {
   CHECK_SOURCE: 10,
   /** Asks a node to refuse writes to a log that `sidelog cluster recover` is about to replace. */
   PAUSE_WRITES: 11,
+  /** Asks for the revoked certificates and tokens that a node knows. A node asks before it connects as a member, too. */
+  REVOCATIONS: 12,
 } as const;
 export type Topic = (typeof Topic)[keyof typeof Topic];

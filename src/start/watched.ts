@@ -2,9 +2,10 @@
 // files may be replaced in any order, by writing, renaming or turning a symbolic link: only their content counts, which
 // is read every second. (Events of the file system miss links that turn, and mounted folders.)
 //
-// Invariant: the value in use passed its check. Files that do not leave the old one in place.
+// Invariant: the value in use passed its check. Files that do not leave the old one in place, except for what they revoke.
 import { SettingError } from './config.ts';
 import type { Logger } from '../text/logger.ts';
+import { ignoreError } from '../wire/errors.ts';
 
 const LOOK_EVERY_MS = 1000;
 
@@ -19,6 +20,11 @@ export interface Source<T> {
   parse(contents: readonly Buffer[]): T;
   /** Throws SettingError when `found` is worse than `present`, which is in use. */
   compare?(found: T, present: T): void;
+  /**
+   * Called after each failed reload, to apply the revocations that the files still show. Resolves with a value that
+   * replaces `present`, or with null. Rejects with SettingError.
+   */
+  salvage?(present: T): Promise<T | null>;
   /** Fields for the log about a new value, and what happened if that is not "renewed". */
   describe?(value: T, former: T): Record<string, string | number>;
 }
@@ -30,7 +36,8 @@ export class Watched<T> {
   readonly #logger: Logger;
   /** Called with each new value, after the first. */
   onChange: (value: T) => void = () => undefined;
-  #contents: readonly Buffer[];
+  /** Null while the value is a salvaged one. */
+  #contents: readonly Buffer[] | null;
   #lookAtMs = -Infinity;
   #looking: Promise<void> | null = null;
   /** What was wrong at the last look ('' = nothing), and whether it was logged. */
@@ -70,7 +77,7 @@ export class Watched<T> {
     const { what, file } = this.#source;
     try {
       const found = await this.#source.read();
-      if (found.every((content, i) => content.equals(this.#contents[i]!))) {
+      if (this.#contents?.every((content, i) => content.equals(found[i]!))) {
         if (asked) this.#logger.log('info', `${what} unchanged`, { file });
       } else {
         this.#renew(found);
@@ -78,8 +85,17 @@ export class Watched<T> {
       this.#fault = '';
     } catch (error) {
       if (!(error instanceof SettingError)) throw error;
+      await this.#salvage();
       this.#refuse(error.message, asked);
     }
+  }
+
+  async #salvage(): Promise<void> {
+    const value = await this.#source.salvage?.(this.value).catch(ignoreError(SettingError, null));
+    if (value === undefined || value === null) return;
+    this.#contents = null;
+    this.value = value;
+    this.onChange(value);
   }
 
   #renew(found: readonly Buffer[]): void {

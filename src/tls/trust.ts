@@ -3,6 +3,7 @@
 // connections that are open already.
 //
 // Invariant: only the authority of the nodes vouches for a node, whatever else a certificate of another one says.
+import { createHash } from 'node:crypto';
 import type { X509Certificate } from 'node:crypto';
 import { printable } from '../text/printable.ts';
 import { tryOr } from '../wire/errors.ts';
@@ -18,8 +19,23 @@ export type Verdict = { readonly name: string } | { readonly fault: string };
 
 /** How a certificate is called in a list of revoked ones. `issuer` is a name in DER. Throws RangeError. */
 export function revocationKey(issuer: Buffer, serial: string): string {
-  return `${nameKey(issuer)}\n${serial.toLowerCase().replace(/^0+(?=.)/, '')}`;
+  return revocationKeysOf(issuer)(serial);
 }
+
+/** Like `revocationKey`, for many certificates of one issuer. */
+export function revocationKeysOf(issuer: Buffer): (serial: string) => string {
+  const digest = createHash('sha256').update(nameKey(issuer)).digest('hex').slice(0, 32);
+  return (serial) => `${digest}:${serial.toLowerCase().replace(/^0+(?=.)/, '')}`;
+}
+
+/** Revocations that do not depend on the current files, and that can grow at any time. */
+export interface KnownRevocations {
+  readonly version: number;
+  /** By `revocationKey`. */
+  readonly certificates: Pick<ReadonlySet<string>, 'has' | 'size'>;
+}
+
+const NONE_KNOWN: KnownRevocations = { version: 0, certificates: new Set() };
 
 /** What some authorities say of a certificate. `revoked`: each path to them has a revoked certificate. */
 type Standing = 'vouched' | 'revoked' | 'unknown';
@@ -32,9 +48,13 @@ export class Trust {
   readonly revoked: ReadonlySet<string>;
   readonly #configured: readonly X509Certificate[];
   /** A path costs a signature check for each link, so it is built once for a connection. */
-  readonly #standings = { clients: new WeakMap<Shown, Standing>(), nodes: new WeakMap<Shown, Standing>() };
+  #standings = { clients: new WeakMap<Shown, Standing>(), nodes: new WeakMap<Shown, Standing>() };
+  readonly #known: KnownRevocations;
+  /** The version of `#known` for which the standings are valid. */
+  #knownVersion = 0;
 
-  constructor(clients: readonly X509Certificate[], nodes: readonly X509Certificate[], revoked: ReadonlySet<string>) {
+  constructor(clients: readonly X509Certificate[], nodes: readonly X509Certificate[], revoked: ReadonlySet<string>, known = NONE_KNOWN) {
+    this.#known = known;
     this.clients = clients;
     this.nodes = nodes;
     this.revoked = revoked;
@@ -53,12 +73,18 @@ export class Trust {
 
   /** Whether a list names this very certificate. */
   isRevoked({ raw, serialNumber }: X509Certificate): boolean {
-    return this.revoked.size > 0 && this.revoked.has(revocationKey(partsOf(raw).issuer, serialNumber));
+    if (!this.#hasRevocations) return false;
+    const key = revocationKey(partsOf(raw).issuer, serialNumber);
+    return this.revoked.has(key) || this.#known.certificates.has(key);
+  }
+
+  get #hasRevocations(): boolean {
+    return this.revoked.size > 0 || this.#known.certificates.size > 0;
   }
 
   /** Whether the certificate of a connection, or an authority above it, is revoked. */
   hasRevoked(shown: Shown | null): boolean {
-    if (shown === null || shown.fault !== '' || this.revoked.size === 0) return false;
+    if (shown === null || shown.fault !== '' || !this.#hasRevocations) return false;
     return this.#standing(shown, 'clients') === 'revoked' || this.#standing(shown, 'nodes') === 'revoked';
   }
 
@@ -85,6 +111,10 @@ export class Trust {
   }
 
   #standing(shown: Shown, purpose: 'clients' | 'nodes'): Standing {
+    if (this.#knownVersion !== this.#known.version) {
+      this.#knownVersion = this.#known.version;
+      this.#standings = { clients: new WeakMap(), nodes: new WeakMap() };
+    }
     const standing = this.#standings[purpose].get(shown) ?? this.#findStanding(shown, this[purpose]);
     this.#standings[purpose].set(shown, standing);
     return standing;
@@ -106,7 +136,7 @@ export class Trust {
 
   /** A path ends at the first configured authority. In a bundle, a revoked one may stand above that. */
   #isCutOff(certificate: X509Certificate, seen: Set<X509Certificate>): boolean {
-    if (this.revoked.size === 0) return false;
+    if (!this.#hasRevocations) return false;
     if (this.isRevoked(certificate)) return true;
     const own = this.#configured.find(({ fingerprint256 }) => fingerprint256 === certificate.fingerprint256);
     if (own === undefined || seen.has(own)) return false;

@@ -117,6 +117,7 @@ export class MainPort {
     access.countRefusal = (code) => parts.node.counters.error(code);
     access.endSessions = (reasonFor) => this.listener.endSessions(reasonFor);
     if (tls !== null) tls.onChange = (renewed) => this.#tlsRenewed(renewed);
+    access.revocations.onChange = () => this.#endRevoked();
   }
 
   /** Null without `--kafka`. */
@@ -249,11 +250,17 @@ export class MainPort {
 
   #tlsRenewed(files: TlsFiles): void {
     this.listener.renewTls(files);
-    this.#parts.access.endWithdrawn();
-    for (const connection of this.#peerConnections) {
-      if (files.trust.hasRevoked(connection.shown)) connection.destroy();
-    }
+    this.#endRevoked();
     this.#parts.peers?.renew();
+  }
+
+  /** Closes the connections of clients and nodes whose credentials are revoked. */
+  #endRevoked(): void {
+    const { access, trust } = this.#parts;
+    access.endWithdrawn();
+    for (const connection of this.#peerConnections) {
+      if (trust.tls?.value.trust.hasRevoked(connection.shown)) connection.destroy();
+    }
   }
 
   /** Adds the text that only some clients may see. `request` is undefined if its transport is not trusted. */

@@ -42,8 +42,9 @@ test('a revocation reaches the server: its file keeps owner and mode, also behin
   symlinkSync(file, join(cwd, 'link'));
   const before = statSync(file);
   await run(['token', 'revoke', 'app', '--tokens', 'link'], { cwd });
-  const { size, mode, uid, gid } = statSync(file);
-  assert.equal([size, mode, uid, gid], [0, before.mode, before.uid, before.gid]);
+  const { mode, uid, gid } = statSync(file);
+  assert.equal([mode, uid, gid], [before.mode, before.uid, before.gid]);
+  assert.match(readFileSync(file, 'utf8'), /^# revoked [0-9a-f]{64} \d{4}-\d\d-\d\d\n$/);
 });
 
 onLinux('a token that finds no room leaves no half line, with which no server would start', () => {

@@ -39,6 +39,17 @@ export const SECURITY_EVENTS: EventTable = {
     message: 'A reloaded file is invalid or unreadable.',
     remedy: 'correct the file',
   },
+  'revocations received': { message: 'Another node reported revoked certificates or tokens.' },
+  'revocations not stored': {
+    message: 'Writing revocations.txt failed.',
+    effect: 'this node refuses the revoked clients, and retries the write',
+    remedy: CHECK_DISK,
+  },
+  'too many revocations': {
+    message: 'The node has dropped its oldest revocations.',
+    effect: 'those apply only on the nodes whose own files have them',
+    remedy: 'give every node the same CRL and token file',
+  },
   refused: {
     message: 'A client failed authentication or lacks a permission.',
     effect: 'the request was not carried out',

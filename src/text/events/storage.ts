@@ -130,7 +130,7 @@ export const STORAGE_EVENTS: EventTable = {
     remedy: 'unless "sidelog cluster status" shows a repair, stop the node and run "sidelog verify"',
   },
   'metadata file is corrupt': {
-    message: 'A log.json or peers.json failed its checksum, or a log.json cannot be read.',
+    message: 'A log.json, peers.json or revocations.txt is damaged, or a log.json cannot be read.',
     effect: 'writes continue; the node rewrites the file',
     remedy: 'check the disk',
   },
