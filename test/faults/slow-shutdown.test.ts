@@ -1,5 +1,5 @@
 // A shutdown that outlasts --shutdown-grace continues while it makes progress. The tests load a script into the server
-// that changes its syncs after SIGTERM.
+// that changes its syncs after SIGINT.
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { suite } from 'uvu';
@@ -39,7 +39,7 @@ async function serveWithSyncs(
     const onSync = (finish, count) => { ${onSync} };
     let isStopping = false;
     let count = 0;
-    process.once('SIGTERM', () => (isStopping = true));
+    process.once('SIGINT', () => (isStopping = true));
     for (const name of ['fsync', 'fdatasync']) {
       const sync = fs[name];
       fs[name] = (fd, done) => (isStopping ? onSync(() => done(null), ++count) : sync(fd, done));

@@ -31,8 +31,8 @@ export class JoinWatch {
   readonly #cluster: Cluster;
   readonly #peers: Peers;
   readonly #configured: ConfiguredLogs;
-  /** By address. A cluster that stops responding stays here, because it still lacks this node's records. */
-  readonly #others = new Map<string, OtherCluster>();
+  /** By address. A working cluster that stops responding stays here, because it still lacks this node's records. */
+  readonly #others = new Map<string, OtherCluster & { readonly isWorking: boolean }>();
   #yield = (): void => {};
 
   constructor(parts: WatchParts, peers: Peers, configured: ConfiguredLogs) {
@@ -85,15 +85,17 @@ export class JoinWatch {
     try {
       const bytes = await this.#peers.askAt(address, LOOK, ASK_TIMEOUT_MS);
       const answer = parseJson(bytes.toString()) as FoundingAnswer | null;
-      if (answer?.kind !== 'member') this.#others.delete(address);
-      else
-        this.#others.set(address, {
-          clusterId: String(answer.clusterId),
-          mayYield: answer.mayYield === true,
-        });
+      this.#others.delete(address);
+      if (answer?.kind !== 'member') return;
+      const { clusterId, mayYield = false, hasLeader = true } = answer;
+      this.#others.set(address, {
+        clusterId: String(clusterId),
+        mayYield,
+        isWorking: hasLeader && !mayYield,
+      });
     } catch (error) {
       if (!(error instanceof CallError)) throw error;
-      if (this.#others.get(address)?.mayYield === true) this.#others.delete(address);
+      if (this.#others.get(address)?.isWorking === false) this.#others.delete(address);
     }
   }
 
