@@ -245,7 +245,7 @@ test('a terminal is told what to try next, and stdout stays one line', async () 
   assert.is(readFileSync(out, 'utf8').trim().split('\n').length, 1);
 });
 
-test('SIGTERM answers what was read, tells those who wait, and ends before the grace is over', async () => {
+test('a shutdown answers what was read, tells those who wait, and ends before the grace is over', async () => {
   const server = await serve({ args: ['--shutdown-grace', '5s'] });
   const client = await connect({ address: server.address });
   const subscription = client.subscribe('default', { from: 'next' });
@@ -256,7 +256,7 @@ test('SIGTERM answers what was read, tells those who wait, and ends before the g
   const produced = Promise.all(Array.from({ length: 50 }, (_, i) => client.produce('default', { value: Buffer.from(`r${i}`) })));
   await client.ping();
   const started = performance.now();
-  const ended = server.end('SIGTERM');
+  const ended = server.end('SIGINT');
   await Promise.allSettled([produced, waiting]).then((results) => results.forEach(({ status }) => states.push(status)));
   assert.is(states[0], 'fulfilled', 'what was read before the signal is acked');
   assert.is(await ended, 0);
@@ -284,7 +284,7 @@ test('while it drains, probes hear 503 and new connections SHUTTING_DOWN', async
   const server = await serve({ args: ['--shutdown-grace', '60s'] });
   const stuck = await stuckClient(server.port);
   await until(async () => /^sidelog_requests_total\{op="DESCRIBE_CLUSTER"\}/m.test(await (await fetch(`http://${server.address}/metrics`)).text()));
-  const ended = server.end('SIGTERM');
+  const ended = server.end('SIGINT');
   await until(async () => (await fetch(`http://${server.address}/readyz`)).status === 503);
   assert.is((await fetch(`http://${server.address}/livez`)).status, 200);
   const refused = connectSocket({ port: server.port, host: '127.0.0.1' });
@@ -332,7 +332,7 @@ test('a disk that hangs does not keep it from ending, by one signal or two', asy
     const asked = asker.fetch('hangs').catch(() => null);
     await asker.produce('default', { value: Buffer.from('another log goes on') });
     const started = performance.now();
-    server.child.kill('SIGTERM');
+    server.child.kill('SIGINT');
     if (twice) {
       await until(() => server.output.stderr.includes('"stopping"'));
       await insist(server.child, 'SIGTERM');

@@ -128,7 +128,7 @@ test('a server that stands still for three seconds under load loses no ack, and 
   assert.is(await server.end(), 0);
 });
 
-test('SIGTERM under load ends with exit code 0 within the grace, and every ack is durable', async () => {
+test('a shutdown under load ends with exit code 0 within the grace, and every ack is durable', async () => {
   const server = await serve();
   const clients = await Promise.all([open(server.address), open(server.address)]);
   const works = clients.map((client, i) => load(client, `term${i}`, 64));

@@ -14,7 +14,7 @@ test.after.each(endAll);
 
 const newFolder = () => join(temporaryFolder(), 'data');
 
-test('serve --drain sends the backlog after SIGTERM, and gives up after its time', async () => {
+test('serve --drain sends the backlog after a signal, and gives up after its time', async () => {
   const hubAddress = await freeAddress();
   const args = (time) => [...forwardFlags(hubAddress), '--drain', time];
   const hasty = await serve({ args: args('200ms') });
