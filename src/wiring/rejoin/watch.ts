@@ -82,6 +82,8 @@ export class JoinWatch {
   }
 
   async #ask(address: string): Promise<void> {
+    // This node has responded there itself, and one question a second would keep an idle node busy.
+    if (this.#others.get(address)?.clusterId === this.#parts.identity.clusterId) return;
     try {
       const bytes = await this.#peers.askAt(address, LOOK, ASK_TIMEOUT_MS);
       const answer = parseJson(bytes.toString()) as FoundingAnswer | null;
