@@ -880,7 +880,6 @@ export const AREAS = {
     slow: [
       'test/releases/connections',
       'test/releases/data',
-      'test/releases/five-replicas',
       'test/releases/jobs',
       'test/releases/revocations',
       'test/releases/surface',
@@ -889,6 +888,7 @@ export const AREAS = {
     ],
     long: [
       'test/releases/budget',
+      'test/releases/five-replicas',
       'test/releases/recover',
       'test/releases/rolling',
       'test/releases/surface-complete',

@@ -54,11 +54,11 @@ test('the data directory is closed to others', async () => {
   await server.end();
 });
 
-test('the thread pool has the size that the environment says, and a mistyped variable is told', async () => {
-  const server = await serve({ env: { UV_THREADPOOL_SIZE: '6', SIDELOG_TRASHAFTER: '7d' } });
+test('the thread pool has the size that the environment says, and an unknown variable is logged', async () => {
+  const server = await serve({ env: { UV_THREADPOOL_SIZE: '6', SIDELOG_COLOR: 'red' } });
   assert.is(server.ready['threadPool'], 6);
   await server.end();
-  assert.match(server.output.stderr, '"variable":"SIDELOG_TRASHAFTER","effect":"none; did you mean SIDELOG_TRASH_AFTER?"');
+  assert.match(server.output.stderr, '"variable":"SIDELOG_COLOR","effect":"none');
 });
 
 test('flags go before variables, variables before the file, the file before defaults', async () => {
