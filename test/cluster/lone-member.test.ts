@@ -1,5 +1,6 @@
 // A node that already has a cluster of its own, and whose --join leads to another.
 import { join } from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { judgeOtherCluster } from '../../src/catalog/other-cluster.ts';
@@ -122,6 +123,17 @@ test('a backup that is restored at a new address refuses writes', async () => {
   assert.is((await run(['restore', backup, '--data-dir', second.dataDir])).code, 0);
   await second.start(['--join', first.address]);
   assert.match(await (await append(second, 'lost')).text(), '--join leads to cluster');
+});
+
+test('the conflict is logged once, although several nodes of the other cluster respond', async () => {
+  const cluster = await TestCluster.start(3);
+  const lone = new ClusterNode('n4', await freeAddress(), ['--cluster-secret-file', cluster.secret]);
+  await lone.start();
+  assert.ok((await append(lone, 'mine')).ok);
+  await lone.end();
+  await lone.start(['--join', cluster.addresses.join()]);
+  await sleep(4_000);
+  assert.is(lone.log.match(/"join leads to another cluster"/g).length, 1);
 });
 
 test('a recovered node continues beside its former cluster', async () => {

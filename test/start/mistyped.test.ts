@@ -31,7 +31,7 @@ test('a variable that resembles a setting is refused, with the correct name', ()
     SIDELOG_DATA_DIR:
       'SIDELOG_DATADIR SIDELOG_DATA SIDELOG_DATA_PATH SIDELOG_DATA_DIRECTORY sidelog_data_dir',
     SIDELOG_BUCKET: 'SIDELOG_BUCKET_URL SIDELOG_BUKCET SIDLOG_BUCKET SIDE_LOG_BUCKET',
-    SIDELOG_TOKENS: 'SIDELOG_TOKENS_FILE',
+    SIDELOG_TOKENS: 'SIDELOG_TOKENS_FILE SIDELOG_TOKEN_FILE',
     SIDELOG_POLICY: 'SIDELOG_POLICY_FILE',
     SIDELOG_CONFIG: 'SIDELOG_CONFIG_FILE',
     SIDELOG_CLUSTER_SECRET_FILE: 'SIDELOG_CLUSTER_SECRET',
@@ -51,10 +51,11 @@ test('a mistyped variable is refused although the image sets the right one', () 
 
 test('the variables of Kubernetes, of clients and of apps are accepted', () => {
   const names = `SIDELOG_PORT SIDELOG_SERVICE_HOST SIDELOG_KAFKA_PORT SIDELOG_BUCKET_PORT_8400_TCP SIDELOG_TO
-    SIDELOG_TOKEN SIDELOG_TOKEN_FILE SIDELOG_TLS SIDELOG_TLS_CA SIDELOG_FROM SIDELOG_JOB_KEY SIDELOG_BUCKET_PROXY
+    SIDELOG_TOKEN SIDELOG_TLS SIDELOG_TLS_CA SIDELOG_FROM SIDELOG_JOB_KEY SIDELOG_BUCKET_PROXY
     SIDELOG_URL SIDELOG_HOST SIDELOG_NODE SIDELOG_LOG SIDELOG_ADDRESS SIDELOG_KAFKA_TOPIC SIDELOG_VERSION
     SIDELOG_QUEUE SIDEKIQ_ZONE DATA_DIR`;
   for (const name of names.split(/\s+/)) assert.is(refusalOf({ [name]: 'x' }), null, name);
+  assert.is(refusalOf({ SIDELOG_TOKENS: 'tokens.csv', SIDELOG_TOKEN_FILE: 'app.token' }), null);
 });
 
 test('a flag makes a mistyped or empty variable harmless', () => {

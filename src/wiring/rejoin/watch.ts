@@ -87,8 +87,10 @@ export class JoinWatch {
     try {
       const bytes = await this.#peers.askAt(address, LOOK, ASK_TIMEOUT_MS);
       const answer = parseJson(bytes.toString()) as FoundingAnswer | null;
-      this.#others.delete(address);
-      if (answer?.kind !== 'member') return;
+      if (answer?.kind !== 'member') {
+        this.#others.delete(address);
+        return;
+      }
       const { clusterId, mayYield = false, hasLeader = true } = answer;
       this.#others.set(address, {
         clusterId: String(clusterId),
