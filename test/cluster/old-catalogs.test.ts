@@ -20,7 +20,7 @@ test('two of three founders are cut off: the log is founded without them, and th
   const story = await new Story(5).start();
   const decider = story.leaderOf('$cluster')!;
   const known = (node: SimNode) => partOf(node).own.catalog.named('orders');
-  const made = partOf(decider).directory.create('orders', story.cluster.catalog!.named('default')!.settings);
+  const made = partOf(decider).directory.create('orders', { ...story.cluster.catalog!.named('default')!.settings, replication: 3 });
   await story.until(() => known(decider) !== null);
   const { uid } = known(decider)!;
   const second = partOf(decider).directory.create('orders', known(decider)!.settings).then(() => '', (error: ProtocolError) => error.detail.logUid!.toString('hex'));
@@ -82,14 +82,16 @@ test('a leader that missed a deletion acks nothing, and the log comes back with 
 
 test('a replica that is wished away keeps its files for as long as nobody can prove that it is out', async () => {
   const story = await new Story(5).start();
-  const log = story.cluster.catalog!.named('default')!;
+  await story.create(story.nodes[0]!, 'orders', { replication: 3 });
+  await story.pass(1);
+  const log = story.cluster.catalog!.named('orders')!;
   const [holder, ...others] = story.cluster.hosts(log) as [SimNode, SimNode, SimNode];
-  await story.produce(holder, 'default', 'a');
+  await story.produce(holder, 'orders', 'a');
   kill(...others);
   const members = log.members.filter(({ nodeId }) => nodeId !== holder.nodeId);
   await story.finish(partOf(holder).own.ask({ ask: 'command', command: { kind: 'setMembers', uid: log.uid, generation: log.generation, members, force: false } }, Infinity));
   await story.pass(20);
-  assert.is(replicaOn(holder, 'default')?.log.nextOffset, 1);
+  assert.is(replicaOn(holder, 'orders')?.log.nextOffset, 1);
 });
 
 test('a founder whose damaged log ends before the others joined confirms no read by itself, and gets a new copy', async () => {
