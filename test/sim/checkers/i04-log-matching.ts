@@ -13,7 +13,6 @@ const AT_PREV_TERM = 104;
 /** Of an Append: behind prev_index, prev_term, to_index and commit_index. */
 const AT_RUNS = 128;
 const RUN_SIZE = 16;
-const TERMS_MAX = 2 ** 20;
 const U32 = 2 ** 32;
 
 /** Whether anybody has sent, or has on disk, an entry of this index and term; a lone voter sends none, so its disk is asked. */
@@ -21,8 +20,8 @@ export type HasEntry = (from: SimNode, uid: string, index: number, term: number)
 
 export class LogMatching implements Checker {
   readonly rule = 'I4';
-  /** By log, and by index and term: the checksum, and above it one more than the term before, 0 = not known. */
-  readonly #entries = new Map<string, Map<number, number>>();
+  /** By log and term, and then by index. `termBefore` is -1 if it is not known. */
+  readonly #entries = new Map<string, Map<number, { termBefore: number; headerCrc: number }>>();
 
   message(from: SimNode, frame: Buffer): void {
     if (kindOf(frame) !== MessageKind.Append) return;
@@ -38,21 +37,18 @@ export class LogMatching implements Checker {
   }
 
   note(uid: string, index: number, term: number, termBefore: number, headerCrc: number, where: string): void {
-    let entries = this.#entries.get(uid);
-    if (entries === undefined) this.#entries.set(uid, (entries = new Map()));
-    const key = index * TERMS_MAX + term;
-    const value = (termBefore + 1) * U32 + headerCrc;
-    const known = entries.get(key);
-    if (known === value) return;
-    if (known === undefined || known < U32) entries.set(key, value);
+    let entries = this.#entries.get(`${uid} ${term}`);
+    if (entries === undefined) this.#entries.set(`${uid} ${term}`, (entries = new Map()));
+    const known = entries.get(index);
+    if (known === undefined || known.termBefore < 0) entries.set(index, { termBefore, headerCrc });
     if (known === undefined) return;
-    demand(known % U32 === headerCrc, this.rule, () => `entry ${index} of term ${term} of ${uid} is another one on ${where} than elsewhere`);
-    const follows = known < U32 || value < U32;
-    demand(follows, this.rule, () => `entry ${index} of term ${term} of ${uid} follows one of term ${termBefore} on ${where}, and one of term ${Math.floor(known / U32) - 1} elsewhere`);
+    demand(known.headerCrc === headerCrc, this.rule, () => `entry ${index} of term ${term} of ${uid} is another one on ${where} than elsewhere`);
+    const follows = known.termBefore < 0 || termBefore < 0 || known.termBefore === termBefore;
+    demand(follows, this.rule, () => `entry ${index} of term ${term} of ${uid} follows one of term ${termBefore} on ${where}, and one of term ${known.termBefore} elsewhere`);
   }
 
   /** Whether anybody has sent, or has on disk, an entry of this index and term. */
   has(uid: string, index: number, term: number): boolean {
-    return this.#entries.get(uid)?.has(index * TERMS_MAX + term) ?? false;
+    return this.#entries.get(`${uid} ${term}`)?.has(index) ?? false;
   }
 }
