@@ -153,9 +153,10 @@ export class Forwarder {
     if (replica === null) return this.#hasNoRoomToOpen(here);
     if (!isElsewhere(replica.condition.writes)) return false;
     const { condition, group } = replica;
-    if (group.isBehind) return true;
     const { core } = group;
     const isFull = condition.writes === ErrorCode.NOT_LEADER && this.#cannotWrite;
+    // A full replica stays behind, and must still serve what it has once the others are no majority.
+    if (group.isBehind && !isFull) return true;
     const isBroken = core.serving === 'lost' || core.serving === 'stopped' || condition.reads !== 0;
     const isIncomplete = !core.isListed || group.awaitsLostStart;
     if (core.isSoleVoter || !(isFull || isBroken || isIncomplete)) return false;
