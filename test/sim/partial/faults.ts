@@ -13,6 +13,8 @@ export class Faults {
   changedUs = 0;
   /** The kind of each disk fault, by node. */
   readonly disks = new Map();
+  /** Nodes whose failing disk has not been written to yet, so that they cannot know of the fault. */
+  readonly unusedDisks = new Set();
   /** Pairs of nodes. */
   paths = [];
   /** Nodes whose replicas may have stopped after a disk error. A restart resumes them. */
@@ -30,7 +32,13 @@ export class Faults {
     if (kind.startsWith('failing')) {
       const calls = kind === 'failing syncs' ? SYNCS : WRITES;
       this.needRestart.add(node);
-      this.#undo.push(node.disk.fail(({ call }) => (calls.includes(call) ? 'EIO' : null)));
+      this.unusedDisks.add(node);
+      const fail = ({ call }) => {
+        if (!calls.includes(call)) return null;
+        this.unusedDisks.delete(node);
+        return 'EIO';
+      };
+      this.#undo.push(node.disk.fail(fail));
     } else if (kind === 'slow syncs') {
       this.delaySyncs(node, this.#site.prng.between(4, 12) * SECOND_US);
     } else {
@@ -82,6 +90,7 @@ export class Faults {
     for (const undo of this.#undo.splice(0)) undo();
     this.#site.network.heal();
     this.disks.clear();
+    this.unusedDisks.clear();
     this.paths = [];
   }
 

@@ -15,6 +15,7 @@ export async function checkStatus(site: Site, faults: Faults): Promise<void> {
   for (const [node, kind] of faults.disks) {
     // A slow sync is reported only during its last seconds, and a node's row shows only one problem.
     if (kind === 'slow syncs' || !live.includes(node) || paths.some((pair) => pair.includes(node))) continue;
+    if (faults.unusedDisks.has(node)) continue;
     demand(/disk/.test(problemOf(node)), 'status', () => `${node.name} has ${kind}, but ${shown()}`);
     demand(!status.isWell, 'status', () => `${node.name} has ${kind}, but the cluster is well`);
   }
