@@ -8,7 +8,7 @@ export interface SoleMember {
   readonly clusterId: Id;
   /** No client has stored anything in it. */
   readonly isEmpty: boolean;
-  /** The clusters that it belonged to before each `sidelog recover`, or null if an earlier release did not record them. */
+  /** Its clusters before each `sidelog recover`, or null if an earlier release did not record them. */
   readonly formerClusterIds: readonly Id[] | null;
 }
 
