@@ -3,7 +3,7 @@
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { DiskError } from '../../src/index/disk.ts';
-import { JOURNAL_PATHS, RaftStateJournal } from '../../src/segment/raft-state/journal.ts';
+import { JOURNAL_PATHS, RaftStateJournal, readCopy } from '../../src/segment/raft-state/journal.ts';
 import { mergeCopies, replicaKey, JournalVersionError, RECORD_SIZE, type RaftStateRecord } from '../../src/segment/raft-state/journal-format.ts';
 import { crc32 } from '../../src/wire/checksum.ts';
 import { InvariantError } from '../../src/wire/assert.ts';
@@ -157,6 +157,22 @@ test('torn writes: every subset of sectors at every step of a group keeps what w
     }
   }
   assert.ok(crashes > 50, `${crashes} crashes`);
+});
+
+test('a kill at any step of a rewrite leaves no rename that a later power cut could undo', async () => {
+  for (let step = 1, done = false; !done; step++) {
+    const disk = new SimDisk();
+    const journal = await RaftStateJournal.open(disk, SMALL);
+    for (let term = 1; term < SMALL; term++) await put(journal, record(term % 4, term));
+    const halted = disk.haltAt(disk.operationCount + step);
+    await Promise.race([halted, put(journal, record(0, 100)).then(() => (done = true))]);
+    const restarted = disk.crash({ mode: 'process' });
+    await RaftStateJournal.open(restarted, SMALL);
+    for (const left of everyCrash(restarted, 4)) {
+      const [a, b] = await Promise.all(JOURNAL_PATHS.map((path) => readCopy(left, path)));
+      assert.ok(a!.bytes!.equals(b!.bytes!), `step ${step}`);
+    }
+  }
 });
 
 test('a crash at any step of a rewrite, between .a and .b too, loses nothing', async () => {

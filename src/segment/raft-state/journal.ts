@@ -105,6 +105,8 @@ export class RaftStateJournal {
         await file.write(bytes, 0, this.#usedSize, 0);
         await file.sync();
       }
+      // If nothing was added since a rewrite, that rewrite may have been killed before its last rename was synced.
+      if (this.#usedSize === (1 + this.#entries.size) * RECORD_SIZE) await this.#disk.syncDirectory('');
     } catch (error) {
       // Some file systems need free space even to overwrite. Then the next put rewrites both copies.
       if (!isShortage(error)) throw error;
