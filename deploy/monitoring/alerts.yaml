@@ -293,17 +293,17 @@ groups:
           description: >-
             Writes continue, but retention by age is suspended. Check the time service of its host.
 
-      - alert: SidelogIdempotencyKeysEvicted
+      - alert: SidelogIdempotencyKeysRefused
         expr: >-
-          increase(sidelog_idempotency_keys_evicted_total[15m]) > 0
-          or (sidelog_idempotency_keys_evicted_total > 0 and on (job, instance) sidelog_uptime_seconds < 900)
+          increase(sidelog_idempotency_keys_refused_total[15m]) > 0
+          or (sidelog_idempotency_keys_refused_total > 0 and on (job, instance) sidelog_uptime_seconds < 900)
         labels: { severity: warning }
         annotations:
-          summary: "{{ $labels.instance }} evicts idempotency keys before their window ends"
+          summary: "{{ $labels.instance }} refuses appends with new idempotency keys"
           description: >-
-            A log gets more than 100,000 keys in one window, so a late retry is stored again. Writes continue.
-            `sidelog_idempotency_window_seconds` names the log. Spread its keys over several logs, or choose a
-            shorter window with `sidelog log alter LOG --idempotency-window TIME`.
+            A log gets more keys in one window than `--max-idempotency-keys` allows. `sidelog status` names the log.
+            Choose a shorter window with `sidelog log alter LOG --idempotency-window TIME`, raise the limit, or
+            spread the keys over several logs.
 
       - alert: SidelogBudgetFillsUp
         expr: sidelog_log_bytes / sidelog_log_budget_bytes > 0.9

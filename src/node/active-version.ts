@@ -50,6 +50,8 @@ export const HTTP_TERMS_VERSION = 9;
 export const ORIGINAL_LABEL_VERSION = 9;
 /** From this version on, nodes tell Kafka's coordinator where consumers begin to read. */
 export const FIRST_FETCH_VERSION = 9;
+/** From this version on, an entry that registers a producer can name the producer that it evicts. */
+export const EVICTED_PRODUCER_VERSION = 10;
 
 export interface ActiveVersion {
   /**

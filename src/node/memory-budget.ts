@@ -3,6 +3,7 @@
 //
 // Invariant: eviction runs at the end of a turn or in a tick, never inside the call that used the memory, so
 // no caller loses a buffer that it has borrowed from a cache.
+import { IDEMPOTENCY_KEYS_DEFAULT } from '../wire/idempotency.ts';
 
 const MIB = 1024 * 1024;
 
@@ -28,6 +29,11 @@ const PEER_WINDOW_BYTES = { min: 2 * MIB, max: 16 * MIB };
 /** The resident memory of an idle connection: 8 KiB for Kafka, 12 KiB for the binary protocol and 18 KiB for HTTP. */
 const IDLE_CONNECTION_BYTES = 12 * 1024;
 const CONNECTIONS_DEFAULT = 10_000;
+
+/** A key takes 68 bytes, and expired keys stay until the next garbage collection. */
+const IDEMPOTENCY_KEY_BYTES = 100;
+/** So many keys fit into the headroom of the smallest budget. */
+const IDEMPOTENCY_KEYS_OF_ANY_BUDGET = 200_000;
 
 export interface MemoryPlan {
   /** The memory that the whole process may use, or null if there is no limit. */
@@ -55,6 +61,12 @@ export function concurrentReadsMax({ bufferBytes }: MemoryPlan): number {
 /** The default of `--max-connections`. Idle connections may take as much of the headroom as the buffers get. */
 export function defaultConnectionsMax({ bufferBytes, admissionBytes = bufferBytes }: MemoryPlan): number {
   return Math.min(CONNECTIONS_DEFAULT, Math.floor(admissionBytes / IDLE_CONNECTION_BYTES));
+}
+
+/** The default of `--max-idempotency-keys`. One log's keys may take as much of the headroom as the buffers get. */
+export function defaultIdempotencyKeysMax({ bufferBytes, admissionBytes = bufferBytes }: MemoryPlan): number {
+  const affordable = Math.floor(admissionBytes / IDEMPOTENCY_KEY_BYTES);
+  return Math.max(IDEMPOTENCY_KEYS_OF_ANY_BUDGET, Math.min(IDEMPOTENCY_KEYS_DEFAULT, affordable));
 }
 
 /** How many bytes may be in transit to one other node. Both nodes may have to keep them in memory. */

@@ -8,7 +8,7 @@ import type { Disk } from '../index/disk.ts';
 import { PeerWatch } from '../peers/watch.ts';
 import { NO_PEERS } from '../raft/driver/ports.ts';
 import type { Transport } from '../raft/driver/ports.ts';
-import { ACTIVE_VERSION_MAX, HTTP_TERMS_VERSION, SUCCESSOR_FLAG_VERSION } from './active-version.ts';
+import { ACTIVE_VERSION_MAX, EVICTED_PRODUCER_VERSION, HTTP_TERMS_VERSION, SUCCESSOR_FLAG_VERSION } from './active-version.ts';
 import type { NodeFacts, NodeRole } from '../catalog/types.ts';
 import type { PlanSettings } from '../catalog/plan.ts';
 import type { Load, PeerNode } from '../peers/peers.ts';
@@ -42,7 +42,7 @@ import { Expiry } from './logs/expiry.ts';
 import { LogLimitWarnings } from './logs/log-limit.ts';
 import { PeerInbox } from './inbox.ts';
 import { LeaderWork } from './leader-work.ts';
-import { concurrentReadsMax, peerWindowBytes, planMemory } from './memory-budget.ts';
+import { concurrentReadsMax, defaultIdempotencyKeysMax, peerWindowBytes, planMemory } from './memory-budget.ts';
 import type { MemoryPlan } from './memory-budget.ts';
 import { MeteredDisk } from './disk/metered-disk.ts';
 import { createNodeMemory } from './node-memory.ts';
@@ -94,6 +94,8 @@ export interface NodeConfig {
   /** Segment size of logs that do not set their own. */
   readonly segmentBytes: number;
   readonly logsMax: number;
+  /** Default: what the memory plan allows. */
+  readonly idempotencyKeysMax?: number | null;
   /** Bytes accepted and not yet written, over all logs, before clients are slowed down. */
   readonly memoryLimitBytes: number;
   /** Default: that of a process without a memory limit. */
@@ -264,6 +266,8 @@ export class Node {
       writeJournal: createWriteJournal(journalParts, config.writeJournal),
       flagsSuccessors: () => activeVersion() >= SUCCESSOR_FLAG_VERSION,
       hasHttpTerms: () => activeVersion() >= HTTP_TERMS_VERSION,
+      namesEvictedProducers: () => activeVersion() >= EVICTED_PRODUCER_VERSION,
+      idempotencyKeysMax: config.idempotencyKeysMax ?? defaultIdempotencyKeysMax(buffers.memoryBudget.plan),
       pausedLogs: new Set(),
       readGate: new SyncGate(concurrentReadsMax(buffers.memoryBudget.plan)),
       defer: ports.defer,

@@ -113,6 +113,10 @@ export interface ReplicaContext {
   readonly flagsSuccessors?: () => boolean;
   /** Whether the active version permits terms in HTTP responses, which a client sends back to any node. */
   readonly hasHttpTerms?: () => boolean;
+  /** Whether the active version permits an INIT_PRODUCER entry that names the evicted producer. */
+  readonly namesEvictedProducers?: () => boolean;
+  /** The number of idempotency keys at which a log that this node leads refuses new ones. */
+  readonly idempotencyKeysMax?: number;
   /** The uids of the logs that refuse writes, because a recovery is replacing them. */
   readonly pausedLogs?: Set<string>;
   /** Disk reads at once, over all connections. */

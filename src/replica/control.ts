@@ -5,6 +5,7 @@
 //   NOOP           –
 //   CONFIG         id16 log_uid  bytes data   (the group's voters, as raft/config.ts writes them)
 //   INIT_PRODUCER  str name  u64 producer_id (used if the name needs a new id)
+//                  with the type 13, u64 evicted_id follows: the producer that a full table removes
 //   FENCE          u64 token
 //   TRIM           u64 offset            (first record that is kept)
 //   POSITIONS      u16 n  n × { str name  u64 offset | NONE = delete }
@@ -28,7 +29,7 @@ import { ID_SIZE, LIST_LENGTH_MAX } from '../wire/limits.ts';
 import { bufferRules, streamNote } from '../wire/streams/stream.ts';
 import { type CommitDetails, readWithDetails, writeDetails } from './commit-details.ts';
 
-/** Append only: the numbers are in every log on disk. DETAILED_POSITIONS has 11, and BLOCK_MANIFEST 12. */
+/** Append only: the numbers are in every log on disk. DETAILED_POSITIONS has 11, BLOCK_MANIFEST 12 and EVICTING_INIT 13. */
 export const ControlType = {
   /** Never on disk: an unknown entry that may be ignored decodes to this. */
   IGNORED: 0,
@@ -51,6 +52,10 @@ const DETAILED_POSITIONS = 11;
 
 /** The type on disk of modules/kafka/block-manifest.ts. It decodes to IGNORED. */
 export const BLOCK_MANIFEST = 12;
+
+/** The type on disk of an INIT_PRODUCER entry that names the evicted producer. It decodes to INIT_PRODUCER. */
+const EVICTING_INIT = 13;
+const evictingInit = struct({ name: str, producerId: u64, evictedId: u64 });
 
 export const FLAG_IGNORABLE = 1;
 
@@ -99,12 +104,18 @@ const BODY_BY_TYPE: Partial<Record<number, Codec<object>>> = BODIES;
 export type Control =
   | { readonly type: typeof ControlType.IGNORED }
   | { readonly type: typeof ControlType.POSITIONS; readonly updates: readonly PositionUpdate[] }
-  | Variant<'type', typeof BODIES>;
+  | (Variant<'type', typeof BODIES> & { readonly evictedId?: number | undefined });
 
 /** The body of a control batch; `buildControlBatch` of wire/batch.ts puts the header before it. */
 export function encodeControl(control: Control): Buffer {
   assert(control.type !== ControlType.IGNORED, 'an ignored control entry has no bytes of its own');
   const w = new Writer();
+  if (control.type === ControlType.INIT_PRODUCER && control.evictedId !== undefined) {
+    w.u8(EVICTING_INIT);
+    w.u8(0);
+    evictingInit.write(w, { ...control, evictedId: control.evictedId });
+    return w.view();
+  }
   const hasDetails = control.type === ControlType.POSITIONS && control.updates.some(({ details }) => details !== undefined);
   w.u8(hasDetails ? DETAILED_POSITIONS : control.type);
   w.u8(0);
@@ -140,6 +151,7 @@ function readFields(r: Reader, type: number): Control | null {
   if (type === ControlType.POSITIONS || type === DETAILED_POSITIONS) {
     return { type: ControlType.POSITIONS, updates: readUpdates(r, type === DETAILED_POSITIONS) };
   }
+  if (type === EVICTING_INIT) return { type: ControlType.INIT_PRODUCER, ...evictingInit.read(r) };
   const body = BODY_BY_TYPE[type];
   return body === undefined ? null : ({ type, ...body.read(r) } as Control);
 }

@@ -35,7 +35,7 @@ export class Counters {
   recordsProduced = 0;
   /** Appends whose idempotency key was known, and keys that the limit pushed out within their window. */
   keysRepeated = 0;
-  keysEvicted = 0;
+  keysRefused = 0;
   /** From an append to its commit. Sampled: each log measures one append at a time. */
   readonly produceLatency = new LatencyCounts();
   /** Each fdatasync of a file. */

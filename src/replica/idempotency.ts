@@ -1,10 +1,10 @@
 // The leader's operations on a log's idempotency keys (modules/keys.ts): finding, adding and expiring them.
 // They act on the leader's view, so the replica must be accepting writes.
 //
-// Invariant: a key is dropped only when its window has certainly passed, or when it is evicted at the limit.
-// Evictions are counted.
+// Invariant: a key is dropped only when its window has certainly passed. A full table refuses new keys.
 import { batchCount } from '../wire/batch.ts';
-import { IDEMPOTENCY_KEYS_MAX, KEY_WINDOW_MS_DEFAULT } from '../wire/idempotency.ts';
+import { ErrorCode, ProtocolError } from '../wire/errors.ts';
+import { IDEMPOTENCY_KEYS_DEFAULT, KEY_WINDOW_MS_DEFAULT } from '../wire/idempotency.ts';
 import { RoomFor } from './context.ts';
 import type { FirstAnswer, StoredKey } from './modules/idempotency/key-rows.ts';
 import { rowOf } from './modules/idempotency/key-rows.ts';
@@ -16,6 +16,8 @@ import type { LogReplica } from './replica.ts';
 export const KEY_ENTRY_SIZE = 256;
 /** Fewer keys than this are not worth an entry that only frees their memory. */
 const SWEPT_KEYS_MIN = 1_000;
+/** A refused client retries soon, because an administrator can make room before the oldest key expires. */
+const RETRY_AFTER_MS = 1_000;
 const NO_ROW = Buffer.alloc(0);
 
 export type KeyOfRequest = Pick<StoredKey, 'digest' | 'fingerprint'>;
@@ -25,6 +27,22 @@ export function findKey(replica: LogReplica, digest: Buffer): StoredKey | null {
   const table = replica.modules.view(KEYS);
   const found = table.rows.find(digest);
   return found === null || ageMsOf(replica, found.storedAt) >= table.windowMs ? null : found;
+}
+
+/**
+ * Throws unless the table has room for `count` more keys. `log` is the name that clients use.
+ * @throws ProtocolError OVERLOADED
+ */
+export function requireRoomForKeys(replica: LogReplica, count: number, log = replica.name): void {
+  const table = replica.modules.view(KEYS);
+  const limit = keyLimitOf(replica);
+  const excess = table.rows.size + count - limit;
+  if (excess <= 0 || countExpired(replica, table) >= excess) return;
+  replica.context.counters.keysRefused += count;
+  const message =
+    `${log} remembers ${limit} idempotency keys, and accepts new ones only as old ones expire: retry later, ` +
+    `shorten the window with "sidelog log alter ${log} --idempotency-window TIME", or raise --max-idempotency-keys`;
+  throw new ProtocolError(ErrorCode.OVERLOADED, { message, limit, retryAfterMs: RETRY_AFTER_MS });
 }
 
 /** Appends a validated batch and its key atomically. */
@@ -51,16 +69,15 @@ export function keyWindowOf({ state: { modules } }: LogReplica): number {
   return modules.has(KEYS) ? modules.of(KEYS).windowMs : KEY_WINDOW_MS_DEFAULT;
 }
 
-/**
- * Returns the number of committed keys and how long they are retained at the current rate, or null if there
- * are none.
- */
-export function keyStatsOf(replica: LogReplica): { keys: number; heldMs: number } | null {
+/** Returns the number of committed keys, their limit and their window, or null if the log has never had any. */
+export function keyStatsOf(replica: LogReplica): { keys: number; limit: number; windowMs: number } | null {
   if (!replica.state.modules.has(KEYS)) return null;
   const { rows, windowMs } = replica.state.modules.of(KEYS);
-  const isFull = rows.size >= IDEMPOTENCY_KEYS_MAX;
-  const oldestMs = isFull ? Math.max(0, ageMsOf(replica, rows.storedAt(0))) : windowMs;
-  return { keys: rows.size, heldMs: Math.min(windowMs, oldestMs) };
+  return { keys: rows.size, limit: keyLimitOf(replica), windowMs };
+}
+
+function keyLimitOf({ context }: LogReplica): number {
+  return context.idempotencyKeysMax ?? IDEMPOTENCY_KEYS_DEFAULT;
 }
 
 /**
@@ -77,14 +94,11 @@ export function sweepKeys(replica: LogReplica): void {
 }
 
 function adding(replica: LogReplica, key: KeyOfRequest, answer: FirstAnswer): KeyChange {
-  const table = replica.modules.view(KEYS);
-  const expired = countExpired(replica, table);
-  const evicted = Math.max(0, table.rows.size - expired + 1 - IDEMPOTENCY_KEYS_MAX);
-  replica.context.counters.keysEvicted += evicted;
+  const dropped = countExpired(replica, replica.modules.view(KEYS));
   const { digest, fingerprint } = key;
   const { first, count, time } = answer;
   const row = rowOf({ digest, fingerprint, storedAt: replica.context.clock.stampMs(), first, count, time });
-  return { dropped: expired + evicted, windowMs: 0, row };
+  return { dropped, windowMs: 0, row };
 }
 
 function countExpired(replica: LogReplica, { rows, windowMs }: KeyTable): number {

@@ -1,12 +1,17 @@
 // The producers of one log: who may write with which epoch, which seq is next, and the last batches of each.
 //
 // `ProducerTable` has them as committed. `OverlayProducers` has them as of the last entry, for a leader's judgments.
-// Neither judges anything (judge.ts). A full table removes the producer that was used least recently. "Used" means a
-// committed batch or INIT_PRODUCER, by index, so every replica removes the same one.
+// Neither judges anything (judge.ts). A full table removes the producer that the entry names, or else the one that was
+// used least recently. "Used" means a committed batch or INIT_PRODUCER, by index, so every replica removes the same one.
 import { assert } from '../wire/assert.ts';
 import { EPOCH_MAX } from '../wire/limits.ts';
 import type { OverlayRing } from './overlay.ts';
 import type { ReplicaState } from './state.ts';
+
+/** The names that libraries generate for one process, such as `python-UUID`. No later process uses them again. */
+const GENERATED_NAME = /[\da-f]{8}(-[\da-f]{4}){3}-[\da-f]{12}$|^rust-[\da-f]{16}$/;
+/** The most recently used tenth of a full table may still be sending, so it is never preferred for eviction. */
+const IDLE_SHARE = 0.9;
 
 /** What INIT_PRODUCER gives to a name. */
 export interface Incarnation {
@@ -63,7 +68,7 @@ export class ProducerTable {
   }
 
   /** Applies INIT_PRODUCER of `name` at `index`; the caller has checked that `freshId` is free. */
-  init(name: string, freshId: number, index: number): Producer {
+  init(name: string, freshId: number, index: number, evictedId = 0): Producer {
     const current = this.#names.get(name) ?? null;
     const next = nextIncarnation(current, freshId);
     if (current !== null && next.id === current.id) {
@@ -74,7 +79,7 @@ export class ProducerTable {
     }
     // After the last epoch the name gets a new id, and the old id becomes unknown.
     if (current !== null) this.remove(current);
-    else if (this.size === this.limit) this.remove(this.oldest!);
+    else if (this.size === this.limit) this.remove(this.get(evictedId) ?? this.oldest!);
     const window = new BatchWindow(this.windowLimit, next.nextSeq);
     const producer = new Producer(next.id, name, next.epoch, next.nextSeq, index, window);
     producer.captured = this.#capture;
@@ -192,6 +197,7 @@ export class ProducerTable {
 export class Producer {
   readonly id: number;
   readonly name: string;
+  readonly hasGeneratedName: boolean;
   epoch: number;
   /** First seq of the current epoch: below it a seq belongs to an earlier one. */
   firstSeq: number;
@@ -209,6 +215,7 @@ export class Producer {
   constructor(id: number, name: string, epoch: number, firstSeq: number, usedIndex: number, window: BatchWindow) {
     this.id = id;
     this.name = name;
+    this.hasGeneratedName = GENERATED_NAME.test(name);
     this.epoch = epoch;
     this.firstSeq = firstSeq;
     this.usedIndex = usedIndex;
@@ -416,8 +423,23 @@ export class OverlayProducers {
     return producer;
   }
 
+  /**
+   * If registering `name` evicts a producer, returns the id of an idle one with a generated name. Short-lived clients
+   * then do not displace a producer that will resume under its name.
+   */
+  preferredEviction(name: string): number | undefined {
+    const { limit } = this.#state.producers;
+    if (this.size < limit || this.findByName(name) !== null) return undefined;
+    let producer = this.#nextUntouched();
+    for (let left = Math.floor(limit * IDLE_SHARE); producer !== null && left > 0; left--) {
+      if (producer.hasGeneratedName && !this.#byId.has(producer.id)) return producer.id;
+      producer = producer.newer;
+    }
+    return undefined;
+  }
+
   /** Notes the INIT_PRODUCER just added to the ring. */
-  init(name: string, freshId: number): InitEffect {
+  init(name: string, freshId: number, evictedId = 0): InitEffect {
     const index = this.#ring.last;
     assert(freshId !== 0 && this.find(freshId) === null, 'a producer id is proposed only while it is free');
     const current = this.findByName(name);
@@ -431,7 +453,7 @@ export class OverlayProducers {
     }
     let removed: TailProducer | null = null;
     if (current !== null) removed = this.#remove(current.id);
-    else if (this.size === this.#state.producers.limit) removed = this.#remove(this.#leastRecentlyUsed());
+    else if (this.size === this.#state.producers.limit) removed = this.#remove(this.find(evictedId)?.id ?? this.#leastRecentlyUsed());
     const producer = new TailProducer(next.id, name, next.epoch, next.nextSeq, next.nextSeq, index);
     this.#byId.set(producer.id, producer);
     this.#names.set(name, producer);

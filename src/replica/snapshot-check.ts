@@ -1,10 +1,11 @@
 // Checks the digests of a log's snapshot files for the scrubber. It reads them in slices, and changes nothing.
-import { sha256 } from '@noble/hashes/sha2.js';
+import { createHash } from 'node:crypto';
 import { type Disk, DiskError, isUnreadable, withOpen } from '../index/disk.ts';
 import { messageOf } from '../segment/damage.ts';
 import { isSnapshotName, snapshotIndex } from './snapshot-store.ts';
 
 const SLICE_SIZE = 64 * 1024;
+const DIGEST_SIZE = 32;
 
 export interface SnapshotFindings {
   /** The bytes that were read. */
@@ -34,14 +35,14 @@ export async function checkSnapshots(disk: Disk, directory: string): Promise<Sna
 async function matchesDigest(disk: Disk, path: string, findings: SnapshotFindings): Promise<boolean> {
   return withOpen(disk.open(path, 'read'), async (file) => {
     const size = await file.size();
-    const end = size - sha256.outputLen;
+    const end = size - DIGEST_SIZE;
     if (end < 0) return false;
     findings.bytes += size;
-    const hash = sha256.create();
+    const hash = createHash('sha256');
     const slice = Buffer.allocUnsafe(Math.min(size, SLICE_SIZE));
     for (let at = 0; at < end; at += slice.length) {
       hash.update(slice.subarray(0, await file.read(slice, 0, Math.min(slice.length, end - at), at)));
     }
-    return slice.subarray(0, await file.read(slice, 0, sha256.outputLen, end)).equals(hash.digest());
+    return slice.subarray(0, await file.read(slice, 0, DIGEST_SIZE, end)).equals(hash.digest());
   });
 }

@@ -18,7 +18,7 @@ const TEMPORARY_SUFFIX = '.tmp';
 const DIGITS = 20;
 export const SNAPSHOTS_KEPT = 2;
 
-/** Full tables have about 30 MB. */
+/** Full tables of producers and positions have about 30 MB, and the most idempotency keys 180 MB. */
 export const SNAPSHOT_BYTES_MAX = 256 * 1024 * 1024;
 
 export function snapshotName(index: number): string {

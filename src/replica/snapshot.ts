@@ -22,12 +22,13 @@
 //   end       32 bytes SHA-256 of all before it
 //
 // Invariant: a snapshot of which any bit was flipped, cut or added is refused.
-import { sha256 } from '@noble/hashes/sha2.js';
+import { createHash } from 'node:crypto';
 import { assert } from '../wire/assert.ts';
 import { Reader, Writer, unpooled } from '../wire/bytes.ts';
 import { ID_SIZE } from '../wire/limits.ts';
 import { readWithDetails, writeDetails } from './commit-details.ts';
 import { StateError } from './control.ts';
+import { sizeOfParts } from './modules/states.ts';
 import type { Position } from './positions.ts';
 import { BatchWindow, Producer } from './producers.ts';
 import { ReplicaState, STATE_LIMITS } from './state.ts';
@@ -47,8 +48,10 @@ export class SnapshotEncoder {
   readonly #image: Buffer | null;
   readonly #state: ReplicaState;
   readonly #hasDetails: boolean;
-  readonly #hash = sha256.create();
+  readonly #hash = createHash('sha256');
   readonly #w = new Writer(SNAPSHOT_SLICE_SIZE * 2);
+  /** The rest of the head, last part first. */
+  #parts: Buffer[];
   #producers: Producer[];
   #positions: Position[];
   #producersDone = 0;
@@ -61,18 +64,20 @@ export class SnapshotEncoder {
     this.term = state.appliedTerm;
     this.nextOffset = state.nextOffset;
     this.#image = imageOf(state);
-    const modules = state.modules.encode();
+    const modules = state.modules.encodeParts();
     this.size = snapshotSize(state, this.#image, modules);
     this.#producers = state.producers.beginCapture(saveProducer);
     this.#positions = state.positions.list();
     this.#hasDetails = state.positions.detailsCount > 0;
-    writeHead(this.#w, state, modules);
+    writeHead(this.#w, state, modules.length > 0);
+    this.#parts = [...modules, countsOf(state)].reverse();
   }
 
   /** The next bytes, about `sliceSize` of them, in a buffer of their own; null after the last. */
   next(sliceSize = SNAPSHOT_SLICE_SIZE): Buffer | null {
     if (this.#ended) return null;
     const w = this.#w;
+    while (w.length < sliceSize && this.#parts.length > 0) w.raw(this.#parts.pop()!);
     while (w.length < sliceSize && this.#producersDone < this.#producers.length) this.#writeNextProducer();
     if (this.#producersDone === this.#producers.length) {
       while (w.length < sliceSize && this.#positionsDone < this.#positions.length) {
@@ -80,7 +85,7 @@ export class SnapshotEncoder {
         this.#positionsDone += 1;
       }
     }
-    const isLast = this.#producersDone === this.#producers.length && this.#positionsDone === this.#positions.length;
+    const isLast = this.#parts.length === 0 && this.#producersDone === this.#producers.length && this.#positionsDone === this.#positions.length;
     if (isLast && this.#image !== null) w.bytes(this.#image);
     this.#hash.update(w.view());
     if (isLast) {
@@ -97,6 +102,7 @@ export class SnapshotEncoder {
     if (this.#ended) return;
     this.#ended = true;
     this.#state.producers.endCapture(this.#producers);
+    this.#parts = [];
     this.#producers = [];
     this.#positions = [];
     this.#producersDone = 0;
@@ -154,7 +160,7 @@ export function decodeSnapshot(bytes: Buffer, logUid: Buffer, limits: StateLimit
 function* checkDigest(bytes: Buffer): Generator<void, void, void> {
   const end = bytes.length - DIGEST_SIZE;
   if (end < 0) throw bad('it is shorter than its digest');
-  const hash = sha256.create();
+  const hash = createHash('sha256');
   for (let at = 0; at < end; at += SNAPSHOT_SLICE_SIZE) {
     hash.update(bytes.subarray(at, Math.min(end, at + SNAPSHOT_SLICE_SIZE)));
     yield;
@@ -214,7 +220,7 @@ function imageOf({ machine, image }: ReplicaState): Buffer | null {
 export function snapshotSize(
   state: ReplicaState,
   image: Buffer | null = imageOf(state),
-  modules: Buffer = state.modules.encode(),
+  modules: readonly Buffer[] = state.modules.encodeParts(),
 ): number {
   const { producers, positions } = state;
   const producerBytes = producers.size * PRODUCER_FIXED_SIZE + producers.nameBytes;
@@ -225,16 +231,16 @@ export function snapshotSize(
   const configBytes = state.configuration?.length ?? 0;
   const streamBytes = state.stream.isEmpty ? 0 : state.stream.size;
   const imageBytes = image === null ? 0 : 4 + image.length;
-  const headBytes = HEAD_FIXED_SIZE + configBytes + streamBytes + modules.length;
+  const headBytes = HEAD_FIXED_SIZE + configBytes + streamBytes + sizeOfParts(modules);
   return headBytes + producerBytes + windowBytes + positionBytes + detailBytes + imageBytes + DIGEST_SIZE;
 }
 
-/** Writes all that comes before the tables. */
-function writeHead(w: Writer, state: ReplicaState, modules: Buffer): void {
+/** Writes all that comes before the modules. */
+function writeHead(w: Writer, state: ReplicaState, hasModules: boolean): void {
   w.u32(MAGIC);
   w.u16(VERSION);
   const hasMachine = state.machine !== null || state.image !== null;
-  const sections = (state.stream.isEmpty ? 0 : FLAG_STREAM) | (modules.length === 0 ? 0 : FLAG_MODULES);
+  const sections = (state.stream.isEmpty ? 0 : FLAG_STREAM) | (hasModules ? FLAG_MODULES : 0);
   const details = state.positions.detailsCount === 0 ? 0 : FLAG_DETAILS;
   w.u16((hasMachine ? FLAG_MACHINE : 0) | (state.isSealed ? FLAG_SEALED : 0) | sections | details);
   w.id16(state.logUid);
@@ -251,9 +257,13 @@ function writeHead(w: Writer, state: ReplicaState, modules: Buffer): void {
   w.u8(state.configuration === null ? 0 : 1);
   w.bytes(state.configuration ?? Buffer.alloc(0));
   if (!state.stream.isEmpty) state.stream.write(w);
-  w.raw(modules);
+}
+
+function countsOf(state: ReplicaState): Buffer {
+  const w = new Writer(8);
   w.u32(state.producers.size);
   w.u32(state.positions.size);
+  return w.view();
 }
 
 export interface Head {

@@ -191,7 +191,7 @@ export class ReplicaState {
         if (control.logUid.equals(this.logUid)) this.isSealed = true;
         break;
       case ControlType.INIT_PRODUCER:
-        this.#initProducer(index, control.name, control.producerId);
+        this.#initProducer(index, control.name, control.producerId, control.evictedId);
         break;
       case ControlType.FENCE:
         this.#raiseFence(index, control.token);
@@ -252,10 +252,10 @@ export class ReplicaState {
     return producer;
   }
 
-  #initProducer(index: number, name: string, freshId: number): void {
+  #initProducer(index: number, name: string, freshId: number, evictedId?: number): void {
     const free = freshId !== 0 && this.producers.get(freshId) === undefined;
     if (!free) throw this.#bad(index, `producer id ${freshId} is not free`);
-    this.producers.init(name, freshId, index);
+    this.producers.init(name, freshId, index, evictedId);
   }
 
   #raiseFence(index: number, token: number): void {

@@ -13,7 +13,7 @@ import { LogState } from '../segment/log-options.ts';
 import { ErrorCode } from '../wire/errors.ts';
 import { Durability } from '../wire/ops.ts';
 import { isScheduleLog } from '../wire/schedules/schedule-log.ts';
-import { BUDGET_SEGMENTS, isAtBudget, passedOffset } from './budget.ts';
+import { BUDGET_SEGMENTS, isAtBudget, needsSpace, passedOffset } from './budget.ts';
 import type { ReplicaContext } from './context.ts';
 import { ControlType } from './control.ts';
 import { COMPACTED_SEGMENT_BYTES_MAX, COMPACTION, compactionOf } from './modules/compaction/compaction.ts';
@@ -158,7 +158,9 @@ export class LogUpkeep {
     if (log.nextOffset !== logStart || !log.acceptsAppends) return false;
     const newest = log.segmentSummaries().at(-1)!;
     const erases = newest.firstOffset < logStart && !state.stream.rules.dropRead;
-    if (!erases && (newest.bytes < NEWEST_BYTES_MIN || (newest.firstOffset === logStart && !isAtBudget(this.replica)))) return false;
+    // Deleting a segment takes two snapshots, which can be large because of idempotency keys.
+    const bytesMin = Math.max(NEWEST_BYTES_MIN, needsSpace(this.replica) ? 0 : this.snapshots.newestBytes);
+    if (!erases && (newest.bytes < bytesMin || (newest.firstOffset === logStart && !isAtBudget(this.replica)))) return false;
     const isLarge = newest.bytes * NEWEST_SHARE >= descriptor.settings.segmentBytes;
     const nowMs = this.#context.clock.monotonicMs();
     if (!isQuiet && !isLarge && !this.#context.space.full && !(erases && nowMs >= this.#eraseAtMs)) return false;

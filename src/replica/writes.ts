@@ -100,7 +100,8 @@ export class LogWrites {
       code = judgeInitProducer(overlay, verdict, producerId, hasRoom);
     }
     if (code !== Judgment.ACCEPT) return replica.refuse(session, id, Op.INIT_PRODUCER, deadlineMs, code);
-    const index = replica.propose({ type: ControlType.INIT_PRODUCER, name, producerId });
+    const evictedId = replica.context.namesEvictedProducers?.() === true ? overlay.producers.preferredEviction(name) : undefined;
+    const index = replica.propose({ type: ControlType.INIT_PRODUCER, name, producerId, evictedId });
     const made = overlay.initialized!;
     const { pending } = replica;
     const slot = pending.push(session, id, PendingKind.INIT_PRODUCER, deadlineMs, index, 0);

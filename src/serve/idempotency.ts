@@ -7,7 +7,7 @@ import type { LeaderService } from '../node/leader-work.ts';
 import { requireRoom, requireValidBatch, requireWritable, writeError } from '../replica/admission.ts';
 import { RoomFor } from '../replica/context.ts';
 import type { KeyOfRequest } from '../replica/idempotency.ts';
-import { appendWithKey, findKey, KEY_ENTRY_SIZE, stageKeyWindow, sweepKeys } from '../replica/idempotency.ts';
+import { appendWithKey, findKey, KEY_ENTRY_SIZE, requireRoomForKeys, stageKeyWindow, sweepKeys } from '../replica/idempotency.ts';
 import type { FirstAnswer } from '../replica/modules/idempotency/key-rows.ts';
 import { KEYS } from '../replica/modules/idempotency/keys.ts';
 import type { LogReplica } from '../replica/replica.ts';
@@ -135,6 +135,7 @@ async function append(
       size,
       Array.from(fresh, ({ batch }) => batch),
     );
+  if (isStored) requireRoomForKeys(replica, fresh.size);
   if (isStored && isRedrive)
     noteReturnedSources(
       replica,
@@ -171,7 +172,7 @@ function judge({ overlay }: LogReplica, { expectedOffset, fence }: Conditions): 
 }
 
 function store(replica: LogReplica, candidates: readonly Candidate[], fresh: Set<Candidate>): KeyedReceipt[] {
-  // Look up the known keys first: at the key limit, an append may evict the key of a later batch.
+  // Look up the known keys first, because an append drops the keys that have expired meanwhile.
   const known = candidates.map((one) => (fresh.has(one) ? null : findKey(replica, one.digest)));
   replica.context.counters.keysRepeated += candidates.length - fresh.size;
   return candidates.map((one, at) => {

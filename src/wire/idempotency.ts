@@ -23,11 +23,10 @@ import { BATCH_HEADER_SIZE } from './limits.ts';
 import { logUidTlv } from './messages.ts';
 
 export const IDEMPOTENCY_KEY_SIZE_MAX = 256;
-/**
- * The maximum number of keys that a log remembers. Above it the oldest key is evicted, even within its
- * window.
- */
-export const IDEMPOTENCY_KEYS_MAX = 100_000;
+/** The default and the range of `--max-idempotency-keys`. A snapshot must have room for the maximum. */
+export const IDEMPOTENCY_KEYS_DEFAULT = 1_000_000;
+export const IDEMPOTENCY_KEYS_MIN = 100_000;
+export const IDEMPOTENCY_KEYS_MAX = 3_000_000;
 export const KEY_WINDOW_MS_DEFAULT = 600_000;
 export const KEY_WINDOW_MS_MIN = 1_000;
 export const KEY_WINDOW_MS_MAX = 30 * 24 * 3_600_000;

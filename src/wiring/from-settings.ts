@@ -55,6 +55,7 @@ export function nodeConfig(settings: Settings, identity: NodeIdentity, threadPoo
     maxBatchBytes: settings.maxBatch,
     segmentBytes: settings.segmentBytes,
     logsMax: settings.maxLogs,
+    idempotencyKeysMax: settings.maxIdempotencyKeys,
     openLogsLimit,
     memoryLimitBytes: settings.writeBuffer,
     memoryPlan: memoryPlanOf(settings),

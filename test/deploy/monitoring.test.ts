@@ -142,7 +142,7 @@ const HOURS: [Course, ...string[]][] = [
   [{ sidelog_scheduled_late: '0+60x60' }, 'ScheduledLate'],
   [{ sidelog_cron_late: '0x57 0+60x3' }],
   [{ sidelog_cron_late: '0+60x60' }, 'CronLate'],
-  [{ sidelog_idempotency_keys_evicted: '0x55 1x5' }, 'IdempotencyKeysEvicted'],
+  [{ sidelog_idempotency_keys_refused: '0x55 1x5' }, 'IdempotencyKeysRefused'],
   [{ sidelog_group_oldest: '0+60x60' }, 'GroupBehind'],
   // A deploy of the workers, and then their end.
   [{ sidelog_group_unattended: '0x57 0+60x3' }],

@@ -10,8 +10,9 @@ export const keyBugs: readonly Patch[] = [
   },
   {
     file: 'src/replica/modules/idempotency/keys.ts',
-    find: 'this.rows.write(w);',
-    replace: "(MUT('keys-not-in-snapshot') ? new KeyRows() : this.rows).write(w);",
+    find: 'w.u32(this.rows.size); } sharedBytes(): Buffer[] { return this.rows.slices();',
+    replace: `w.u32(MUT('keys-not-in-snapshot') ? 0 : this.rows.size); }
+      sharedBytes(): Buffer[] { return MUT('keys-not-in-snapshot') ? [] : this.rows.slices();`,
   },
   {
     file: 'src/serve/idempotency.ts',

@@ -10,8 +10,11 @@ import { current } from './release.ts';
 import { clusterLines, exportLines, memberLines, singleNodeLines, storedLines } from './surface.ts';
 
 const COMMANDS = await allCommands();
-/** Where the releases contradict each other, the later one stands: it made this gauge a histogram. */
+/** Where the releases contradict each other, the later one stands. */
 const SUPERSEDED = [
+  // A full log now refuses new keys.
+  'metric sidelog_idempotency_keys_evicted_total counter',
+  // This gauge became a histogram.
   'metric sidelog_event_loop_delay_seconds gauge',
   'metric sidelog_event_loop_delay_seconds {quantile}',
 ];

@@ -119,7 +119,7 @@ const CONSTANTS = [
   ['Pauses that `forward wait`', 'features/forwards/retries.ts', 'CUT_EVERY_MS'],
   ['`Retry-After` of an endpoint', 'features/forwards/retries.ts', 'RETRY_AFTER_MS_MAX'],
   ['Former origins', 'replica/modules/forwards/forwards.ts', 'FORMER_ORIGINS_MAX'],
-  ['Idempotency keys of a log', 'wire/idempotency.ts', 'IDEMPOTENCY_KEYS_MAX'],
+  ['Idempotency keys of a log', 'wire/idempotency.ts', 'IDEMPOTENCY_KEYS_DEFAULT'],
   ['Idempotency key, size', 'wire/idempotency.ts', 'IDEMPOTENCY_KEY_SIZE_MAX'],
   ['Origins of a log', 'wire/forwards/origin.ts', 'ORIGINS_MAX'],
   ['Name of an origin', 'wire/forwards/origin.ts', 'ORIGIN_SIZE_MAX'],

@@ -1,13 +1,13 @@
 // The idempotency keys of scheduled records that were delivered or canceled. They are stored on the schedule
 // log, in the state module that all appends use, and stay valid for the target's key window. The key of a
 // record that was canceled or run early is also kept in a second table until the record's due time.
-import { findKey, stageKey, stageKeyWindow } from '../../replica/idempotency.ts';
+import { findKey, requireRoomForKeys, stageKey, stageKeyWindow } from '../../replica/idempotency.ts';
 import { rowOf, type StoredKey } from '../../replica/modules/idempotency/key-rows.ts';
 import { KEYS } from '../../replica/modules/idempotency/keys.ts';
 import { CANCELED_KEYS } from '../../replica/modules/schedules/schedule-history.ts';
 import type { LogReplica } from '../../replica/replica.ts';
 import { readU32, readU64, writeU32, writeU64 } from '../../wire/bytes.ts';
-import { DIGEST_SIZE, digestOf, IDEMPOTENCY_KEYS_MAX } from '../../wire/idempotency.ts';
+import { DIGEST_SIZE, digestOf } from '../../wire/idempotency.ts';
 import type { ScheduleRequest } from '../../wire/schedules/schedules.ts';
 import { fingerprintOfSchedule } from '../../wire/schedules/schedules.ts';
 import type { RequestKey } from './core/keys.ts';
@@ -39,6 +39,8 @@ export interface KnownKey extends RequestKey {
 
 /** The byte of a stored fingerprint that is 1 for a canceled record. */
 const AT_CANCELED = 4;
+/** These keys have outlasted their window, and one that is due late holds all later ones. So the oldest is evicted. */
+const CANCELED_KEYS_MAX = 100_000;
 
 export class FinishedKeys {
   readonly #replica: LogReplica;
@@ -49,6 +51,11 @@ export class FinishedKeys {
 
   find(hash: number): KnownKey | null {
     return knownOf(hash, findKey(this.#replica, storedForm(hash)));
+  }
+
+  /** Refuses a new request while the table is full. A record that is already scheduled always gets its row. */
+  requireRoom(target: string): void {
+    requireRoomForKeys(this.#replica, 1, target);
   }
 
   add(key: KnownKey): void {
@@ -65,7 +72,7 @@ export class FinishedKeys {
   keepUntilDue(key: KnownKey, nowMs: number): void {
     const { modules } = this.#replica;
     const { rows } = modules.view(CANCELED_KEYS);
-    let dropped = Math.max(0, rows.size + 1 - IDEMPOTENCY_KEYS_MAX);
+    let dropped = Math.max(0, rows.size + 1 - CANCELED_KEYS_MAX);
     // Drop the keys whose due time has passed. In this table, `storedAt` holds the due time.
     while (dropped < rows.size && rows.storedAt(dropped) <= nowMs) dropped++;
     const row = rowOf({ ...storedOf(key), storedAt: key.due });

@@ -81,6 +81,7 @@ async function store(journal: ScheduleJournal, addition: Addition, replaced: num
   const { due, delayMs } = timingOf(journal, request, nowMs);
   const count = batchCount(request.batch, 0);
   checkRoom(journal, count - replaced.length, records.length);
+  if (identity !== null) journal.finishedKeys.requireRoom(journal.target);
   const { uid } = journal.replica;
   const firstId = journal.book.idAt(nowMs, crc32(uid, 0, uid.length));
   assert(firstId >= journal.book.nextId, 'a new scheduled record gets an unused id');

@@ -55,9 +55,9 @@ export const LOG_METRICS = metricsOf(({ node }: SidecarFacts) => {
     ({ node }) => node.counters.keysRepeated,
   )
   .counter(
-    'sidelog_idempotency_keys_evicted_total',
-    'Idempotency keys that were evicted before their window ended.',
-    ({ node }) => node.counters.keysEvicted,
+    'sidelog_idempotency_keys_refused_total',
+    'New idempotency keys that were refused, because their log was at --max-idempotency-keys.',
+    ({ node }) => node.counters.keysRefused,
   )
   .per(['log'], ({ logs }) => logs)
   .gauge(
@@ -67,8 +67,8 @@ export const LOG_METRICS = metricsOf(({ node }: SidecarFacts) => {
   )
   .gauge(
     'sidelog_idempotency_window_seconds',
-    'How long an open log remembers keys: its window, or less when keys are evicted.',
-    ({ keyStats }) => keyStats && Math.round(keyStats.heldMs / 1000),
+    'How long an open log remembers idempotency keys.',
+    ({ keyStats }) => keyStats && Math.round(keyStats.windowMs / 1000),
   )
   .gauge(
     'sidelog_log_bytes',

@@ -1,4 +1,5 @@
 // The report of the limits that ordinary use fills slowly, and of lost audit lines.
+import { keyStatsOf } from '../../replica/idempotency.ts';
 import { PENDING_MAX } from '../../wire/schedules/schedules.ts';
 import { metricsOf } from '../metrics/table.ts';
 import type { Report, Warning } from '../report.ts';
@@ -13,6 +14,7 @@ const LIMITS = {
   jobs: 'open jobs: fix or cancel the retrying jobs that "sidelog group show" reports',
   dead: 'dead letters that were handled out of order: retry or discard the oldest dead jobs',
   crons: 'crons: delete unused ones with "sidelog cron delete", or use another log',
+  idempotency: 'idempotency keys: shorten its --idempotency-window, or raise --max-idempotency-keys',
   senders: 'active senders: spread them over more logs',
   scheduled: 'scheduled records: cancel some with "sidelog schedule cancel", or use another log',
   connections: 'connections: close unused clients, or raise --max-connections and ulimit -n',
@@ -29,7 +31,10 @@ type Usage = Partial<Record<Limit, number>> & { readonly subject: string };
 function limitsOf({ node, work, listener }: SidecarFacts): { limit: Limit; users: Usage[] }[] {
   const usages: Usage[] = [
     { subject: 'this node', connections: listener.usedShare, replicas: node.cluster?.replicaShare ?? 0 },
-    ...Array.from(node.replicas.slots(), ({ name, usage }) => ({ subject: `log ${name}`, ...usage?.shares })),
+    ...Array.from(node.replicas.slots(), ({ name, usage, replica }) => {
+      const stats = replica && keyStatsOf(replica);
+      return { subject: `log ${name}`, ...usage?.shares, idempotency: stats ? stats.keys / stats.limit : 0 };
+    }),
     ...work.schedules
       .stats()
       .map((row) => ({ subject: `log ${row.log}`, scheduled: row.pending / PENDING_MAX })),

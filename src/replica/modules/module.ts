@@ -19,6 +19,8 @@ export interface ModuleState<Change> {
   trimmed?(logStart: number): void;
   /** Equal states write equal bytes. */
   write(w: Writer): void;
+  /** The bytes that follow those of `write`, for a state that is too large to copy. They must never change. */
+  sharedBytes?(): Buffer[];
   /** Fills a new state from what `write` wrote. It must copy the bytes that it keeps. */
   read(r: Reader): void;
 }
@@ -31,6 +33,8 @@ export interface StateModule<State extends ModuleState<Change>, Change> {
   /** `read` must copy the bytes that it keeps. */
   readonly codec: Codec<Change>;
   create(): State;
+  /** Creates the leader's view of a state that is too large to copy. */
+  fork?(committed: State): State;
   /**
    * Returns a change that a new leader makes before it accepts any record, or null. Called only if the state
    * is not empty. A module uses this to record where the log ended when a restore gave it a new log_uid.

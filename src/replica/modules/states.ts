@@ -69,6 +69,8 @@ export const MODULES: readonly AnyModule[] = [
   MIRROR_HISTORY,
 ];
 
+const SECTION_HEAD_SIZE = 5;
+
 export class ModuleStates {
   /** Each module's state is created on first use. */
   readonly #states = new Map<AnyModule, ModuleState<unknown>>();
@@ -133,26 +135,36 @@ export class ModuleStates {
     for (const state of this.#states.values()) state.trimmed?.(logStart);
   }
 
-  copy(): ModuleStates {
-    const copy = new ModuleStates();
-    if (!this.isEmpty) copy.read(new Reader(this.encode()));
-    return copy;
+  /** Returns the states for a leader's view. An earlier result becomes invalid. */
+  fork(): ModuleStates {
+    const view = new ModuleStates();
+    view.#announced = this.#announced;
+    for (const module of MODULES) {
+      if (module.fork !== undefined) view.#states.set(module, module.fork(this.of(module)));
+      else if (this.has(module)) view.of(module).read(new Reader(Buffer.concat(sectionOf(this.of(module)))));
+    }
+    return view;
   }
 
   /** Encodes the modules' part of a snapshot. Returns no bytes if all states are empty. */
   encode(): Buffer {
-    if (this.isEmpty) return Buffer.alloc(0);
-    const w = new Writer();
+    return Buffer.concat(this.encodeParts());
+  }
+
+  /** Returns the bytes of `encode` in parts, without a copy of large states. Later changes do not affect them. */
+  encodeParts(): Buffer[] {
+    if (this.isEmpty) return [];
     const used = MODULES.filter((module) => this.has(module));
-    w.u8(used.length);
-    for (const module of used) {
-      const section = new Writer();
-      this.of(module).write(section);
-      w.u8(module.id);
-      w.bytes(section.view());
-    }
-    moduleChanges.write(w, this.#announced);
-    return w.view();
+    const sections = used.flatMap((module) => {
+      const parts = sectionOf(this.of(module));
+      const head = new Writer(SECTION_HEAD_SIZE);
+      head.u8(module.id);
+      head.u32(sizeOfParts(parts));
+      return [head.view(), ...parts];
+    });
+    const announced = new Writer();
+    moduleChanges.write(announced, this.#announced);
+    return [Buffer.of(used.length), ...sections, announced.view()];
   }
 
   read(r: Reader): void {
@@ -166,6 +178,16 @@ export class ModuleStates {
     }
     this.#announced = moduleChanges.read(r);
   }
+}
+
+export function sizeOfParts(parts: readonly Buffer[]): number {
+  return parts.reduce((size, part) => size + part.length, 0);
+}
+
+function sectionOf(state: ModuleState<unknown>): Buffer[] {
+  const w = new Writer();
+  state.write(w);
+  return [w.view(), ...(state.sharedBytes?.() ?? [])];
 }
 
 /** @throws StateError */

@@ -40,6 +40,18 @@ test('a finished id is known for a day, across compactions and restarts, and is 
   assert.is((await statusOf(shop, id)).state, 'unknown');
 });
 
+test('a full table of finished keys refuses new ones, and forgets none within its window', async () => {
+  const shop = await Shop.start({ idempotencyKeysMax: 2 });
+  const { firstId } = await shop.add('a', 1000, 'a');
+  await shop.add('b', 1000, 'b');
+  await shop.add('c', 1000, 'c');
+  await shop.advance(2000);
+  assert.is((await refusalOf(shop.add('d', 1000, 'd'))).code, 'OVERLOADED');
+  assert.is((await shop.add('a', 1000, 'a')).firstId, firstId);
+  await shop.advance(11 * MINUTE, MINUTE);
+  assert.ok((await shop.add('d', 1000, 'd')).firstId > firstId);
+});
+
 test('thousands of scattered ids are appended and canceled in changes that fit an entry', async () => {
   const shop = await Shop.start();
   const { firstId: id } = await shop.add(numbered(0, 10_000), 1000);

@@ -135,30 +135,40 @@ test('of several batches the new ones are stored in order, and a refusal holds f
   assert.equal([refusal.code, replicaOf(world).committedEnd], ['IDEMPOTENCY_KEY_REUSED', 3]);
 });
 
-test('at the limit the oldest key goes, the metrics say so, and a log that gets no more frees them', async () => {
+test('a full log refuses new keys until old ones expire, and one that gets no more frees them', async () => {
+  const world = await World.start({ idempotencyKeysMax: 2_001 });
+  await appendEach(
+    world,
+    Array.from({ length: 2_000 }, (_, i) => keyed(`${i}`)),
+  );
+  await world.advance(2_000);
+  const refusal = await appendEach(world, [keyed('a'), keyed('b')]);
+  assert.equal([refusal.code, refusal.retriable, refusal.outcomeUnknown], ['OVERLOADED', true, false]);
+  assert.match(refusal.message, 'sidelog log alter default --idempotency-window');
+  assert.equal([world.node.counters.keysRefused, replicaOf(world).committedEnd], [2, 2_000]);
+  const client = await world.connect();
+  assert.equal([await append(client, 'a'), await append(client, 'b')], ['stored at 2000', 'OVERLOADED']);
+  assert.is(await append(client, 'a'), 'repeat of 2000');
+  assert.is((await appendEach(world, [keyed('0')])).receipts[0].duplicate, 1);
+  await setWindow(client, 5_000);
+  await world.advance(4_000);
+  assert.equal(keyStatsOf(replicaOf(world)), { keys: 1, limit: 2_001, windowMs: 5_000 });
+  assert.is(await append(await world.connect(), 'b'), 'stored at 2001');
+});
+
+test('with default settings, a key outlasts 101,000 others and a restart', async () => {
   const world = await World.start({ segmentBytes: 64 * 1024 * 1024 });
+  assert.is(await append(await world.connect(), 'payment'), 'stored at 0');
   const batch = records('x');
-  for (let first = 0; first < wire.IDEMPOTENCY_KEYS_MAX; first += 10_000) {
-    const keys = Array.from({ length: 10_000 }, (_, i) => Buffer.from(`${first + i}`));
+  for (let first = 0; first < 101_000; first += 10_100) {
+    const keys = Array.from({ length: 10_100 }, (_, i) => Buffer.from(`${first + i}`));
     await appendEach(
       world,
       keys.map((idempotencyKey) => ({ idempotencyKey, fingerprint: wire.ANY_REQUEST, batch })),
     );
   }
-  await world.advance(2_000);
-  const { counters } = world.node;
-  assert.is(counters.keysEvicted, 0);
-  const { receipts } = await appendEach(world, [keyed('new'), keyed('0')]);
-  assert.equal([receipts[1].duplicate, counters.keysEvicted], [1, 1]);
-  assert.equal(keyStatsOf(replicaOf(world)), { keys: wire.IDEMPOTENCY_KEYS_MAX, heldMs: 2_000 });
-  const again = await appendEach(world, [keyed('1'), keyed('0')]);
-  assert.equal(
-    again.receipts.map(({ duplicate }) => duplicate),
-    [1, 0],
-  );
-  await setWindow(await world.connect(), 5_000);
-  await world.advance(4_000);
-  assert.is(keyStatsOf(replicaOf(world))!.keys, 2);
+  const restarted = await world.restart();
+  assert.is(await append(await restarted.connect(), 'payment'), 'repeat of 0');
 });
 
 test('a log that gets no key has no state for them', async () => {

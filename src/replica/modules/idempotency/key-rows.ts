@@ -1,13 +1,16 @@
-// The idempotency keys of one log, oldest first: a ring of rows off the heap, with a hash index. A row:
+// The idempotency keys of one log, oldest first, as a range of the rows in a store (row-store.ts). A row:
 //
 //   id16 digest  id16 fingerprint  u64 stored_at  u64 first  u32 count  u64 time
 //
-// Rows are numbered as they come, and each links to the row before it in its bucket. A link to a number below
-// the oldest row ends the chain, so dropping rows costs nothing.
+// The leader's view is a second range of the same store. It adds each row first, and the committed table then finds
+// that row already there.
+//
+// Invariant: no row below the committed table's end changes, so a snapshot can write those rows without a copy.
 import { assert } from '../../../wire/assert.ts';
-import type { Reader, Writer } from '../../../wire/bytes.ts';
+import type { Reader } from '../../../wire/bytes.ts';
 import { readU32, readU64, writeU32, writeU64 } from '../../../wire/bytes.ts';
-import { DIGEST_SIZE, IDEMPOTENCY_KEYS_MAX } from '../../../wire/idempotency.ts';
+import { DIGEST_SIZE } from '../../../wire/idempotency.ts';
+import { ROW_SIZE, RowStore } from './row-store.ts';
 
 /**
  * The response to the original request. For an append: the first offset, the record count and the append
@@ -26,15 +29,11 @@ export interface StoredKey extends FirstAnswer {
   readonly storedAt: number;
 }
 
-export const ROW_SIZE = 60;
 const AT_FINGERPRINT = 16;
 const AT_STORED = 32;
 const AT_FIRST = 40;
 const AT_COUNT = 48;
 const AT_TIME = 52;
-
-const CAPACITY_MIN = 16;
-const NUMBER_MAX = 0xffff_ffff;
 
 export function rowOf(key: StoredKey): Buffer {
   const row = Buffer.allocUnsafe(ROW_SIZE);
@@ -52,117 +51,81 @@ export function rowOf(key: StoredKey): Buffer {
 }
 
 export class KeyRows {
-  #ring: Buffer = Buffer.alloc(0);
-  /**
-   * `#newest` has the number of each bucket's newest row. `#before` has, by slot, the previous row in its
-   * bucket.
-   */
-  #newest = new Uint32Array(0);
-  #before = new Uint32Array(0);
-  /** The number of the oldest row. Row `n` is in slot `(n - 1) % capacity`, and 0 means no row. */
-  #oldest = 1;
-  #size = 0;
+  #store = new RowStore();
+  /** The committed table, if this is a leader's view of it. */
+  #committed: KeyRows | null = null;
+  #start = 0;
+  #end = 0;
 
   get size(): number {
-    return this.#size;
+    return this.#end - this.#start;
+  }
+
+  /**
+   * Returns a view that can run ahead of this table. It replaces any earlier view, and stays valid while this table
+   * receives only changes that the view has received before.
+   */
+  fork(): KeyRows {
+    this.#store.truncate(this.#end);
+    const view = new KeyRows();
+    view.#store = this.#store;
+    view.#committed = this;
+    view.#start = this.#start;
+    view.#end = this.#end;
+    return view;
   }
 
   /** The newest row with this digest, as a copy. */
   find(digest: Buffer): StoredKey | null {
-    if (this.#size === 0) return null;
-    const ring = this.#ring;
-    const prefix = readU32(digest, 0);
-    for (
-      let n = this.#newest[prefix % this.#capacity]!;
-      n >= this.#oldest;
-      n = this.#before[this.#slot(n)]!
-    ) {
-      const at = this.#slot(n) * ROW_SIZE;
-      if (readU32(ring, at) !== prefix || digest.compare(ring, at, at + DIGEST_SIZE) !== 0) continue;
-      return {
-        digest,
-        fingerprint: Buffer.from(ring.subarray(at + AT_FINGERPRINT, at + AT_STORED)),
-        storedAt: readU64(ring, at + AT_STORED),
-        first: readU64(ring, at + AT_FIRST),
-        count: readU32(ring, at + AT_COUNT),
-        time: readU64(ring, at + AT_TIME),
-      };
-    }
-    return null;
+    this.#assertCurrent();
+    const row = this.#store.find(digest, this.#start, this.#end);
+    if (row === null) return null;
+    return {
+      digest,
+      fingerprint: Buffer.from(row.subarray(AT_FINGERPRINT, AT_STORED)),
+      storedAt: readU64(row, AT_STORED),
+      first: readU64(row, AT_FIRST),
+      count: readU32(row, AT_COUNT),
+      time: readU64(row, AT_TIME),
+    };
   }
 
   /** Returns `storedAt` of the row that has `older` rows before it. */
   storedAt(older: number): number {
-    return readU64(this.#ring, this.#slot(this.#oldest + older) * ROW_SIZE + AT_STORED);
+    return readU64(this.#store.row(this.#start + older), AT_STORED);
   }
 
   add(row: Buffer): void {
-    const size = this.#size;
-    if (size === this.#capacity || this.#oldest + size === NUMBER_MAX) {
-      this.#rebuild(this.#inOrder(), capacityFor(size));
-    }
-    const n = this.#oldest + this.#size++;
-    this.#ring.set(row, this.#slot(n) * ROW_SIZE);
-    this.#link(n);
+    this.#assertCurrent();
+    const store = this.#store;
+    const number = this.#end++;
+    if (number < store.end && row.equals(store.row(number))) return;
+    // Any rows from here on belong to a leader whose entries were not committed.
+    store.truncate(number);
+    store.append(row);
   }
 
   dropOldest(count: number): void {
-    this.#oldest += count;
-    this.#size -= count;
-    if (this.#capacity > CAPACITY_MIN && this.#size * 4 < this.#capacity) {
-      this.#rebuild(this.#inOrder(), capacityFor(this.#size));
-    }
+    this.#start += count;
+    if (this.#committed === null) this.#store.free(this.#start);
   }
 
-  /** Writes `u32 n` and the rows. */
-  write(w: Writer): void {
-    w.u32(this.#size);
-    for (const part of this.#inOrder()) w.raw(part);
+  /** Returns views of the rows, oldest first. Later changes do not affect the views of a committed table. */
+  slices(): Buffer[] {
+    return this.#store.slices(this.#start, this.#end);
   }
 
+  /** Fills a new table from `u32 n` and the rows. */
   read(r: Reader): void {
-    const size = r.u32('keys');
-    const at = r.skip(size * ROW_SIZE, 'keys');
-    this.#rebuild([r.buffer.subarray(at, at + size * ROW_SIZE)], size);
+    this.#end = r.u32('keys');
+    const at = r.skip(this.#end * ROW_SIZE, 'keys');
+    this.#store.append(r.buffer.subarray(at, at + this.#end * ROW_SIZE));
   }
 
-  get #capacity(): number {
-    return this.#before.length;
+  #assertCurrent(): void {
+    const committed = this.#committed;
+    if (committed === null) return;
+    const isAhead = this.#start >= committed.#start && this.#end >= committed.#end;
+    assert(isAhead && this.#end === this.#store.end, "the leader's view of the keys is ahead of the committed table");
   }
-
-  #slot(n: number): number {
-    return (n - 1) % this.#capacity;
-  }
-
-  #link(n: number): void {
-    const slot = this.#slot(n);
-    const bucket = readU32(this.#ring, slot * ROW_SIZE) % this.#capacity;
-    this.#before[slot] = this.#newest[bucket]!;
-    this.#newest[bucket] = n;
-  }
-
-  /** Returns all rows as two views: the part up to the end of the ring, and the part that wraps around. */
-  #inOrder(): Buffer[] {
-    if (this.#size === 0) return [];
-    const start = this.#slot(this.#oldest) * ROW_SIZE;
-    const head = this.#ring.subarray(start, start + this.#size * ROW_SIZE);
-    return [head, this.#ring.subarray(0, this.#size * ROW_SIZE - head.length)];
-  }
-
-  #rebuild(parts: readonly Buffer[], capacity: number): void {
-    this.#ring = Buffer.alloc(capacity * ROW_SIZE);
-    this.#newest = new Uint32Array(capacity);
-    this.#before = new Uint32Array(capacity);
-    let filled = 0;
-    for (const part of parts) filled += part.copy(this.#ring, filled);
-    this.#oldest = 1;
-    this.#size = filled / ROW_SIZE;
-    for (let n = 1; n <= this.#size; n++) this.#link(n);
-  }
-}
-
-/** Returns twice the row count, capped at the most that a log needs. */
-function capacityFor(size: number): number {
-  const doubled = Math.max(CAPACITY_MIN, 2 * size);
-  return size < IDEMPOTENCY_KEYS_MAX ? Math.min(doubled, IDEMPOTENCY_KEYS_MAX) : doubled;
 }

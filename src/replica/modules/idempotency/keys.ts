@@ -8,7 +8,8 @@ import type { Codec, Reader, Writer } from '../../../wire/bytes.ts';
 import { FieldError } from '../../../wire/errors.ts';
 import { KEY_WINDOW_MS_DEFAULT } from '../../../wire/idempotency.ts';
 import { StateError } from '../../control.ts';
-import { KeyRows, ROW_SIZE } from './key-rows.ts';
+import { KeyRows } from './key-rows.ts';
+import { ROW_SIZE } from './row-store.ts';
 import type { ModuleState, StateModule } from '../module.ts';
 
 export interface KeyChange {
@@ -36,7 +37,11 @@ const keyChange: Codec<KeyChange> = {
 
 export class KeyTable implements ModuleState<KeyChange> {
   windowMs = KEY_WINDOW_MS_DEFAULT;
-  readonly rows = new KeyRows();
+  readonly rows: KeyRows;
+
+  constructor(rows = new KeyRows()) {
+    this.rows = rows;
+  }
 
   get isEmpty(): boolean {
     return this.rows.size === 0 && this.windowMs === KEY_WINDOW_MS_DEFAULT;
@@ -51,7 +56,11 @@ export class KeyTable implements ModuleState<KeyChange> {
 
   write(w: Writer): void {
     w.u32(this.windowMs);
-    this.rows.write(w);
+    w.u32(this.rows.size);
+  }
+
+  sharedBytes(): Buffer[] {
+    return this.rows.slices();
   }
 
   read(r: Reader): void {
@@ -65,4 +74,9 @@ export const KEYS: StateModule<KeyTable, KeyChange> = {
   activeVersion: 3,
   codec: keyChange,
   create: (): KeyTable => new KeyTable(),
+  fork(committed: KeyTable): KeyTable {
+    const view = new KeyTable(committed.rows.fork());
+    view.windowMs = committed.windowMs;
+    return view;
+  },
 };
