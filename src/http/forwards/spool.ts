@@ -9,10 +9,12 @@ import { Durability } from '../../wire/ops.ts';
 import {
   DEFAULT_SPOOL,
   isKept,
+  isKeptIfSpooled,
   METHOD_HEADER,
   PATH_HEADER,
   pathFault,
   QUERY_HEADER,
+  SPOOLED_HEADER,
   type SpoolSettings,
 } from '../../wire/forwards/spooled.ts';
 import { NO_NOTE, Outcome } from '../../wire/streams/stream.ts';
@@ -20,13 +22,14 @@ import { answer, JSON_TYPE } from '../answer.ts';
 import type { Call, Methods } from '../call.ts';
 import { HttpError, httpErrorOf } from '../http-error.ts';
 import { batchOf } from '../new-batch.ts';
-import { dueInHeaders, isDueHeader, schedule } from '../schedules/add.ts';
+import { dueInHeaders, schedule } from '../schedules/add.ts';
 import { mediaTypeOf } from '../streams/stream-format.ts';
 import { refusalOf } from '../streams/stream-write.ts';
 import { digestOf } from '../../wire/idempotency.ts';
 import type { Headers } from '../http-error.ts';
 import type { Idempotency } from '../logs/idempotency.ts';
 import { appendOnce, idempotencyOf, keyHeaders } from '../logs/idempotency.ts';
+import { readSpooledBody, recordOf } from './large-body.ts';
 
 const PROTOBUF_TYPE = 'application/x-protobuf';
 
@@ -43,9 +46,8 @@ async function spool(call: Call): Promise<void> {
     throw new HttpError(409, `log ${log} does not accept PUT: send a POST, or set its forward's allowPut`);
   }
   const due = dueInHeaders(request.headers);
-  const value = await call.bodyAsSent();
-  const headers = storedHeaders(call, settings);
-  const record = headers.length === 0 ? { value } : { value, headers };
+  const value = await readSpooledBody(call);
+  const record = await recordOf(call, value, storedHeaders(call, settings));
   const batch = call.keep(batchOf((add) => add(record), NO_NOTE, undefined, ports.maxBatch));
   const isForwarded = forwarded !== undefined;
   try {
@@ -80,21 +82,24 @@ function answerStored({ request, response }: Call, status: number, headers: Head
   else answer(response, status, { ...headers, 'Content-Type': JSON_TYPE }, '{}');
 }
 
-/** Only allowlisted headers are stored, so `Authorization` and cookies never are. */
-function storedHeaders(
-  { request, log, rest: path, spool }: Call,
-  settings: SpoolSettings,
-): [string, Buffer][] {
+/** Returns the request's method, path, query and end-to-end headers, without credentials. */
+function storedHeaders({ request, rest: path }: Call, settings: SpoolSettings): [string, Buffer][] {
   const { url = '', method, headers } = request;
   const queryAt = url.indexOf('?');
   const texts: [string, string][] = [];
   if (method === 'PUT') texts.push([METHOD_HEADER, method]);
   if (path !== '') texts.push([PATH_HEADER, path]);
   if (queryAt >= 0 && queryAt < url.length - 1) texts.push([QUERY_HEADER, url.slice(queryAt + 1)]);
+  const ofConnection = headers.connection?.toLowerCase().split(/\s*,\s*/) ?? [];
+  let needsMark = false;
   for (const name in headers) {
-    if (isKept(name, settings)) texts.push([name, String(headers[name])]);
-    else if (!isDueHeader(name)) spool.dropped(log, name);
+    const text = String(headers[name]);
+    const isByDefault =
+      !isKept(name, DEFAULT_SPOOL) && isKeptIfSpooled(name, text) && !ofConnection.includes(name);
+    needsMark ||= isByDefault;
+    if (isByDefault || isKept(name, settings)) texts.push([name, text]);
   }
+  if (needsMark) texts.push([SPOOLED_HEADER, 'http']);
   return texts.map(([name, text]) => [name, Buffer.from(text, 'latin1')]);
 }
 

@@ -1,6 +1,7 @@
 // How an HTTP request is stored in a record: the body is the value, and these headers hold the rest. The
 // spool writes the headers. A forward validates them again before sending, because any producer can write
 // them too.
+import { isEndToEnd } from './request-headers.ts';
 
 /** The part of the URL path after the log's name. It starts with a slash and is still percent-encoded. */
 export const PATH_HEADER = 'http-path';
@@ -8,6 +9,12 @@ export const PATH_HEADER = 'http-path';
 export const QUERY_HEADER = 'http-query';
 /** The value is `PUT`. A POST request has no such header. */
 export const METHOD_HEADER = 'spool-method';
+/** Marks a record whose other headers are those of an HTTP request. The headers of other records are not sent. */
+export const SPOOLED_HEADER = 'spool-headers';
+/** Marks a value that the spool has compressed. The record then also has `content-encoding: gzip`. */
+export const COMPRESSED_HEADER = 'spool-encoding';
+/** The largest body that the spool compresses. */
+export const SPOOLED_BODY_SIZE_MAX = 8 * 1024 * 1024;
 /** An application can set its own idempotency key with either of these headers. */
 export const KEY_HEADERS = ['idempotency-key', 'webhook-id'] as const;
 
@@ -44,7 +51,7 @@ const NEVER_KEPT = [
   // These headers would let a producer choose another method or path while using the forward's credentials.
   /^x-((http-)?method(-override)?|(original|rewrite)-url)$/,
   // sidelog uses these header names in records for its own purposes.
-  /^(http-path|http-query|spool-method|stream|sidelog-.*)$/,
+  /^(http-path|http-query|spool-(method|headers|encoding)|stream|sidelog-.*)$/,
 ];
 
 /** Returns true if any setting can keep this header. `name` must be in lower case. */
@@ -54,12 +61,17 @@ export function canBeKept(name: string): boolean {
   return /^[\w.-]+$/.test(name) && !NEVER_KEPT.some((never) => never.test(plain));
 }
 
-/** Returns true if this request header is stored and forwarded. `name` must be in lower case. */
+/** Returns true if this header is forwarded, whoever wrote the record. `name` must be in lower case. */
 export function isKept(name: string, { keptHeaders }: SpoolSettings): boolean {
   if (ALWAYS_KEPT.test(name)) return true;
   const matches = (kept: string): boolean =>
     kept.endsWith('*') ? name.startsWith(kept.slice(0, -1)) : name === kept;
   return keptHeaders.some(matches) && canBeKept(name);
+}
+
+/** Returns true if this header is stored and forwarded for a request that came through the spool. */
+export function isKeptIfSpooled(name: string, value: string): boolean {
+  return canBeKept(name) && isEndToEnd(name, value);
 }
 
 /**

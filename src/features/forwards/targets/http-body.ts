@@ -4,7 +4,7 @@ import { gunzipSync, gzipSync } from 'node:zlib';
 import { tryOr } from '../../../wire/errors.ts';
 import type { SourceRecord } from '../upstream.ts';
 import { JsonError, readJson } from '../../../text/json.ts';
-import { METHOD_HEADER } from '../../../wire/forwards/spooled.ts';
+import { COMPRESSED_HEADER, METHOD_HEADER } from '../../../wire/forwards/spooled.ts';
 import { APPEND_TIME_HEADER } from '../../../wire/forwards/stamps.ts';
 import { type Head, ownKeyOf, Unsendable } from './http-request.ts';
 
@@ -24,7 +24,16 @@ const EMPTY = Buffer.alloc(0);
 const NEWLINE = Buffer.from('\n');
 const GZIP_MARK = Buffer.from([0x1f, 0x8b]);
 const COMMA = Buffer.from(',');
-const TRACE_HEADERS = /^(traceparent|tracestate|baggage|b3|x-b3-.*|uber-trace-id|x-amzn-trace-id)$/;
+/** These headers describe one request or its sender, and not its content. A joined request omits them. */
+const PER_REQUEST = new RegExp(
+  [
+    '^(traceparent|tracestate|baggage|b3|x-b3-.*|x-datadog-.*|x-ot-span-context|newrelic|sw8|request-context)$',
+    '(^|-)(trace|traceparent|trace-context|(trace|span|request|correlation|invocation)-?id|request-start)$',
+    '^(date|user-agent|retry-attempt|.*-retry-count)$',
+  ].join('|'),
+);
+/** These headers are wrong once the body has changed. */
+const CHECKSUM = /^(content-md5|digest|content-digest|repr-digest)$/;
 const JSON_TYPE = /^application\/([\w.-]+\+)?json\s*(;|$)/i;
 const JSON_LINES_TYPE = /^application\/([\w.-]+\+)?(x-)?(ndjson|jsonl|jsonlines)\s*(;|$)/i;
 const PROTOBUF_TYPE = /protobuf/i;
@@ -36,6 +45,22 @@ export interface Joining {
   readonly format: JoinFormat;
   /** The content type for records that do not specify one. */
   readonly contentType: string | null;
+}
+
+/** Whether the spool has compressed the value because of its size. */
+export function isCompressedBySpool({ headers }: SourceRecord): boolean {
+  return headers.some(([name]) => name === COMPRESSED_HEADER);
+}
+
+/** Returns the record with the body that the spool received. Throws Unsendable. */
+export function asReceived(record: SourceRecord): SourceRecord {
+  if (!isCompressedBySpool(record)) return record;
+  const [value] = unpacked([record.value ?? EMPTY], 'decompressed');
+  return {
+    ...record,
+    value: value!,
+    headers: record.headers.filter(([name]) => name !== 'content-encoding'),
+  };
 }
 
 /** Whether a record may share its request at all. */
@@ -66,12 +91,15 @@ function goesAsItIs(head: Head, format: JoinFormat): boolean {
 }
 
 /**
- * Returns whether two records can share a request's path and headers. Trace headers and append times may
- * differ.
+ * Returns whether two records can share a request's path and headers. Trace headers, request ids, checksums
+ * and append times may differ.
  */
 export function haveSameHead(one: Head, other: Head): boolean {
   const agree = (name: string): boolean =>
-    one.get(name) === other.get(name) || TRACE_HEADERS.test(name) || name === APPEND_TIME_HEADER;
+    one.get(name) === other.get(name) ||
+    PER_REQUEST.test(name) ||
+    CHECKSUM.test(name) ||
+    name === APPEND_TIME_HEADER;
   return [...one.keys(), ...other.keys()].every(agree);
 }
 
@@ -93,13 +121,13 @@ export function bodyOf(
   const values = records.map(({ value }) => value ?? EMPTY);
   if (format === null || goesAsItIs(head, format)) return values[0]!;
   if (format === 'concat' && values.length === 1) return values[0]!;
-  if (values.length > 1) {
-    for (const name of head.keys()) if (TRACE_HEADERS.test(name)) delete headers[name];
+  for (const name of head.keys()) {
+    if (CHECKSUM.test(name) || (values.length > 1 && PER_REQUEST.test(name))) delete headers[name];
   }
   const encoding = encodingOf(headers['content-encoding']);
   // Recompress as one gzip member. Some servers read only the first of several members, and would silently
   // lose the rest.
-  const body = joined(encoding === 'gzip' ? unpacked(values) : values, format, headers);
+  const body = joined(encoding === 'gzip' ? unpacked(values, 'joined') : values, format, headers);
   return encoding === 'gzip' ? gzipSync(body, { level: 1 }) : body;
 }
 
@@ -129,7 +157,7 @@ function checkedJson(value: Buffer): Buffer {
   throw new Unsendable('the value is not JSON, and the forward joins records into a JSON array');
 }
 
-function unpacked(values: readonly Buffer[]): Buffer[] {
+function unpacked(values: readonly Buffer[], purpose: 'joined' | 'decompressed'): Buffer[] {
   let room = UNPACKED_SIZE_MAX;
   return values.map((value) => {
     try {
@@ -139,7 +167,7 @@ function unpacked(values: readonly Buffer[]): Buffer[] {
     } catch (error) {
       const isLarge = (error as NodeJS.ErrnoException).code === 'ERR_BUFFER_TOO_LARGE';
       const fault = isLarge ? `has more than ${UNPACKED_SIZE_MAX} bytes unpacked` : 'is not valid gzip';
-      throw new Unsendable(`the value cannot be joined: it ${fault}`);
+      throw new Unsendable(`the value cannot be ${purpose}: it ${fault}`);
     }
   });
 }

@@ -7,11 +7,13 @@ import { createHash, createHmac } from 'node:crypto';
 import type { Delivery, SourceRecord } from '../upstream.ts';
 import {
   isKept,
+  isKeptIfSpooled,
   KEY_HEADERS,
   METHOD_HEADER,
   PATH_HEADER,
   pathFault,
   QUERY_HEADER,
+  SPOOLED_HEADER,
   type SpoolSettings,
 } from '../../../wire/forwards/spooled.ts';
 import { APPEND_TIME_HEADER, NODE_HEADER } from '../../../wire/forwards/stamps.ts';
@@ -39,13 +41,16 @@ export type Head = ReadonlyMap<string, string>;
 /** If `stamps` is true, the result includes the stamps of earlier hops as comma-separated lists. */
 export function headOf({ headers }: SourceRecord, spool: SpoolSettings, stamps: boolean): Head {
   const head = new Map<string, string>();
+  const isSpooled = headers.some(([name]) => name === SPOOLED_HEADER);
   for (const [written, value] of headers) {
     const name = written.toLowerCase();
     const earlier = head.get(name);
     if (stamps && (name === NODE_HEADER || name === APPEND_TIME_HEADER)) {
       head.set(name, listed(earlier, stampText(value)));
-    } else if (earlier === undefined && (NO_HEADERS.has(name) || isKept(name, spool))) {
-      head.set(name, value.toString('latin1'));
+    } else if (earlier === undefined) {
+      const text = value.toString('latin1');
+      const isSent = isKept(name, spool) || (isSpooled && isKeptIfSpooled(name, text));
+      if (isSent || NO_HEADERS.has(name)) head.set(name, text);
     }
   }
   return head;

@@ -8,7 +8,14 @@ import { UpstreamTimeout } from '../../../outbound/timeout.ts';
 import type { Delivery, HttpAnswer, HttpUpstream, SourceRecord } from '../upstream.ts';
 import { printable } from '../../../text/printable.ts';
 import { DEFAULT_SPOOL, SOURCE_HEADER, type SpoolSettings } from '../../../wire/forwards/spooled.ts';
-import { bodyOf, haveSameHead, isJoinable, type JoinFormat } from './http-body.ts';
+import {
+  asReceived,
+  bodyOf,
+  haveSameHead,
+  isCompressedBySpool,
+  isJoinable,
+  type JoinFormat,
+} from './http-body.ts';
 import { Connections, type Route } from '../../../outbound/http-connections.ts';
 import {
   ANSWER_BODY_MS,
@@ -94,13 +101,15 @@ export class NodeHttpUpstream implements HttpUpstream {
 
   joinsWith(first: SourceRecord): (next: SourceRecord) => boolean {
     const { join: format, contentType } = this.#target;
-    if (format === null) return () => false;
+    if (format === null || isCompressedBySpool(first)) return () => false;
     const joining = { format, contentType };
     const head = this.#headOf(first);
     if (!isJoinable(head, first.value, joining)) return () => false;
     return (next) => {
       const other = this.#headOf(next);
-      return haveSameHead(head, other) && isJoinable(other, next.value, joining);
+      return (
+        haveSameHead(head, other) && !isCompressedBySpool(next) && isJoinable(other, next.value, joining)
+      );
     };
   }
 
@@ -151,12 +160,13 @@ export class NodeHttpUpstream implements HttpUpstream {
 
   #build(delivery: Delivery, { headers: own, signingKeys }: HttpCredentials): Outgoing {
     const { url, join, contentType, stamp } = this.#target;
-    const first = delivery.records[0]!;
+    const records = delivery.records.map(asReceived);
+    const first = records[0]!;
     const head = this.#headOf(first);
     const method = methodOf(head, this.#spool);
     const path = pathOf(url, head);
     const headers = headersOf(head);
-    const body = bodyOf(delivery.records, join, head, headers);
+    const body = bodyOf(records, join, head, headers);
     if (contentType !== null && !head.has('content-type')) headers['content-type'] = contentType;
     headers['content-type'] ??= 'application/octet-stream';
     headers['user-agent'] ??= `sidelog/${__SIDELOG_VERSION__}`;

@@ -1,4 +1,5 @@
 // What the spool keeps, answers and tells on real servers: an edge, and a hub that sends on to an endpoint.
+import { randomBytes } from 'node:crypto';
 import { cpSync } from 'node:fs';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
@@ -11,8 +12,8 @@ import { ask, drained, fileWith, Receiver, recordsOf } from './support.ts';
 
 const test = suite('features/forwards/http/spool-settings');
 
-const GITHUB = { 'x-github-event': 'push', 'x-hub-signature-256': 'sha256=0a1b' };
-const LARGE = Buffer.alloc(1_150_000);
+const GITHUB = { 'x-github-event': 'push', 'x-hub-signature-256': 'sha256=0a1b', 'x-gitlab-token': 't' };
+const LARGE = randomBytes(1_150_000);
 let receiver: Receiver;
 let edge: Server;
 let hub: Server;
@@ -26,13 +27,15 @@ function start(nodeName: string, forward: object, dataDir?: string): Promise<Ser
 
 test.before(async () => {
   receiver = await Receiver.start();
-  const kept = { keepHeaders: ['X-GitHub-*', 'X-Hub-Signature-256'], allowPut: true };
+  const kept = { keepHeaders: ['X-Gitlab-*'], allowPut: true };
   hub = await start('hub', {
     chain: { url: `${receiver.url}/chain`, ...kept, stamp: true },
     copy: { url: `${receiver.url}/copy`, log: 'chain' },
   });
   edge = await start('box1', {
     plain: `${receiver.url}/plain`,
+    whole: { url: `${receiver.url}/whole`, headersFile: fileWith('X-Tenant: fixed') },
+    joined: { url: `${receiver.url}/joined`, join: 'array' },
     kept: { url: `${receiver.url}/kept`, ...kept, spoolStatus: 204, join: 'array' },
     chain: { url: `sidelog://${hub.address}`, ...kept, stamp: true },
   });
@@ -50,22 +53,61 @@ const linesOf = (event: string) =>
     .filter((line) => line.includes(`"${event}"`))
     .map((line) => JSON.parse(line));
 
-test('a request that the app repeats arrives once with its key, and the loss of a signature is told once', async () => {
-  const headers = { ...GITHUB, 'idempotency-key': 'order-17', 'x-scope-orgid': 'a' };
-  for (const _ of [1, 2]) await ask(edge, 'POST', '/v1/spool/plain', 'v', headers);
+test('a request that the app repeats arrives once with its key', async () => {
+  for (const _ of [1, 2]) await ask(edge, 'POST', '/v1/spool/plain', 'v', { 'idempotency-key': 'order-17' });
   const requests = await arrived(edge, 'plain');
   assert.equal(
     requests.map(({ headers }) => headers['idempotency-key']),
     ['order-17'],
   );
-  assert.not.ok('x-hub-signature-256' in requests[0].headers);
-  await until(() => linesOf('spool dropped a header').length >= 2);
-  const told = linesOf('spool dropped a header');
+});
+
+test("a spooled request keeps its headers, except credentials and a proxy's, and another record does not", async () => {
+  const kept = `x-github-event x-hub-signature-256 x-scope-orgid stripe-signature x-event-key paypal-auth-algo
+    x-honeycomb-dataset user-agent x-shopify-hmac-sha256 webhook-signature x-author`.split(/\s+/);
+  const omitted =
+    `x-api-key dd-api-key x-honeycomb-team x-gitlab-token signoz-ingestion-key uptrace-dsn x-auth-user
+    x-forwarded-user x-real-ip remote-user x-ms-client-principal-id x_tenant x-hop accept-encoding`.split(
+      /\s+/,
+    );
+  const headers = Object.fromEntries([...kept, ...omitted].map((name) => [name, 'v']));
+  const others = { 'x-tenant': 'chosen', 'x-upstream': 'Bearer abc', connection: 'keep-alive, X-Hop' };
+  await ask(edge, 'PUT', '/v1/logs/whole/positions/test', '{"offset":0}');
+  await ask(edge, 'POST', '/v1/spool/whole', 'v', { ...headers, ...others });
+  const client = await connect(edge.address);
+  await client.produce('whole', { value: 'v', headers: [['x-github-event', 'v']] });
+  await client.close();
+  const [spooled, produced] = await arrived(edge, 'whole');
   assert.equal(
-    told.map(({ header }) => header),
-    ['x-hub-signature-256', 'x-scope-orgid'],
+    Object.keys(headers).filter((name) => spooled.headers[name] === 'v'),
+    kept,
   );
-  assert.match(told[0].remedy, 'keepHeaders');
+  assert.equal([spooled.headers['x-tenant'], spooled.headers['x-upstream']], ['fixed', undefined]);
+  assert.is(produced.headers['x-github-event'], undefined);
+  const [stored] = await recordsOf(edge, 'whole');
+  assert.not.ok(stored.headers.some(([name]) => [...omitted, 'x-upstream'].includes(name)));
+});
+
+test('request ids do not prevent joining, and a large body arrives alone, as it came', async () => {
+  const large = JSON.stringify('span '.repeat(300_000));
+  // The requests wait in the log while the first one is in flight.
+  const { answer } = receiver;
+  const held = new Promise((resolve) => (receiver.answer = (_request, response) => resolve(response)));
+  await ask(edge, 'POST', '/v1/spool/joined', '0');
+  const response = await held;
+  receiver.answer = answer;
+  for (const [at, body] of ['1', '2', large, '4'].entries()) {
+    const headers = { 'x-request-id': `r${at}`, 'content-md5': `m${at}`, 'x-scope-orgid': 'a' };
+    assert.is((await ask(edge, 'POST', '/v1/spool/joined', body, headers)).status, 200);
+  }
+  response.end();
+  const [, ...requests] = await arrived(edge, 'joined');
+  assert.ok(requests.map(({ body }) => String(body)).join(' ') === `[1,2] [${large}] [4]`);
+  const names = ['x-request-id', 'content-md5', 'x-scope-orgid', 'content-encoding'];
+  assert.equal(
+    requests.map(({ headers }) => names.map((name) => headers[name]).join()),
+    [',,a,', 'r2,,a,', 'r3,,a,'],
+  );
 });
 
 test('with its settings the spool answers 204, and keeps named headers and a PUT', async () => {
@@ -97,7 +139,8 @@ test('each hop stamps a record, also one that was compressed, and leaves the res
   assert.equal([atHub[1].key, atHub[1].clientTime], ['k', atEdge[1].clientTime]);
   assert.equal([second.headers['sidelog-node'], second.body.length], ['box1, hub', 40_000]);
   const [copied] = await arrived(hub, 'copy');
-  assert.not.ok('sidelog-node' in copied.headers || 'x-github-event' in copied.headers);
+  assert.not.ok('sidelog-node' in copied.headers || 'x-gitlab-token' in copied.headers);
+  assert.is(copied.headers['x-github-event'], 'push');
 });
 
 test("a node with another name and stamps goes on at the hub's cursor, and tells of a record that no longer fits", async () => {
@@ -113,7 +156,10 @@ test("a node with another name and stamps goes on at the hub's cursor, and tells
   await drained(box, 'late');
   await box.end();
   box = await start('box3', { late: { url, stamp: true } }, copy);
-  const [, largest] = /at most (\d+) bytes/.exec((await ask(box, 'POST', '/v1/spool/late', LARGE)).text)!;
+  const encoded = { 'content-encoding': 'br' };
+  const [, largest] = /at most (\d+) bytes/.exec(
+    (await ask(box, 'POST', '/v1/spool/late', LARGE, encoded)).text,
+  )!;
   for (const value of [LARGE.subarray(0, Number(largest)), 'c']) {
     assert.is((await ask(box, 'POST', '/v1/spool/late', value, { 'content-type': 'a/b' })).status, 200);
   }
@@ -145,7 +191,7 @@ test('what the spool refuses is counted and logged', async () => {
   assert.match(told[0].reason, '--max-batch');
 });
 
-test('a flood of names gives a line a minute, one series, and a bounded number of warnings', () => {
+test('a flood of names gives a line a minute and one series', () => {
   const events: string[] = [];
   let nowMs = 0;
   const watch = new SpoolWatch([], { log: (_level, event) => events.push(event) }, () => nowMs);
@@ -155,8 +201,6 @@ test('a flood of names gives a line a minute, one series, and a bounded number o
     watch.refusals.map(({ log, status, count }) => [log, status, count]),
     [['', 404, 1201]],
   );
-  for (let i = 0; i < 1000; i++) watch.dropped('a', `x-signature-${i}`);
-  assert.is(events.length, 256);
 });
 
 test.run();

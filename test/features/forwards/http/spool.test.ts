@@ -1,5 +1,6 @@
 // The spool and the control of forwards on one real server: over HTTP, in the client, and by command.
 import { gzipSync } from 'node:zlib';
+import { randomBytes } from 'node:crypto';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { connect } from '../../../../src/client/client.ts';
@@ -87,7 +88,8 @@ test('what the spool refuses is not stored', async () => {
     [404, post('/v1/spool/opem')],
     [405, ask(server, 'GET', '/v1/spool/open')],
     [409, post('/v1/spool/soft')],
-    [413, post('/v1/spool/open', Buffer.alloc(1 << 20))],
+    [413, post('/v1/spool/open', randomBytes(1 << 20))],
+    [413, post('/v1/spool/open', Buffer.alloc(1 << 20), { 'content-encoding': 'br' })],
     [421, post('/v1/spool/open', 'v', { host: 'other.example' })],
   ];
   for (const [status, answer] of refusals) assert.is((await answer).status, status, (await answer).text);
