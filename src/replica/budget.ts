@@ -3,6 +3,7 @@
 //
 // Invariant: the budget refuses records and nothing else, so a full log can always be read, passed and trimmed.
 import { RoomFor } from './context.ts';
+import { FORWARDS } from './modules/forwards/forwards.ts';
 import { SKIPPED_RANGES } from './modules/skipped-ranges.ts';
 import type { LogReplica } from './replica.ts';
 
@@ -56,4 +57,25 @@ export function passedOffset(replica: LogReplica): number {
   const lowest = Math.min(overlay.positions.lowest, committedLowest, overlay.modules.lowestOffset, lowestSkipped(replica));
   if (lowest >= committedEnd) return committedEnd;
   return log.segmentSummaries().findLast(({ nextOffset }) => nextOffset <= lowest)?.nextOffset ?? 0;
+}
+
+/** From this share of its budget, a forwarded log deletes delivered records that its retention would keep. */
+const RETAINED_SHARE = 0.75;
+
+/**
+ * For a leader: the offset up to which drop-read may delete records despite the log's retention. A forward turns on
+ * drop-read without being asked, so a retention that the application declares takes precedence until room is needed.
+ */
+export function droppableOffset(replica: LogReplica): number {
+  const { context, descriptor, overlay, log, logStart } = replica;
+  const { retainMs, retainBytes } = descriptor.settings;
+  if ((retainMs === 0 && retainBytes === 0) || !overlay.modules.has(FORWARDS) || context.space.full) return Infinity;
+  const bytesMax = RETAINED_SHARE * (overlay.stream.rules.budgetBytes || Infinity);
+  let bytes = 0;
+  for (const segment of log.segmentSummaries().toReversed()) {
+    if (segment.nextOffset <= logStart) break;
+    bytes += segment.bytes;
+    if (bytes >= bytesMax) return segment.nextOffset;
+  }
+  return 0;
 }

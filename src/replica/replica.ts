@@ -39,6 +39,7 @@ import type { ReplicaState } from './state.ts';
 import { admitsBatch } from './tombstone-room.ts';
 import { answerWrite, expireWrite, LogWrites, PendingKind } from './writes.ts';
 import { activeFence } from './modules/lifted-fence.ts';
+import { KEYLESS_REFUSAL, lacksRequiredKey } from './modules/compaction/keyless.ts';
 
 /**
  * The PRODUCEs of one connection to this log. Their deadlines never go down, so that none expires before an earlier
@@ -233,6 +234,7 @@ export class LogReplica implements GroupEvents, PendingVisitor<Session> {
       else this.refuse(session, id, Op.PRODUCE, deadlineMs, code);
       return;
     }
+    if (lacksRequiredKey(this.state, buffer, start)) return this.keepPlace(session, id, deadlineMs, ErrorCode.INVALID_ARGUMENT, 0, KEYLESS_REFUSAL.field);
     const appendTime = this.nextAppendTime;
     const baseOffset = overlay.nextOffset;
     const index = this.appendRecords(buffer, start, end, appendTime);

@@ -13,7 +13,7 @@ import { LogState } from '../segment/log-options.ts';
 import { ErrorCode } from '../wire/errors.ts';
 import { Durability } from '../wire/ops.ts';
 import { isScheduleLog } from '../wire/schedules/schedule-log.ts';
-import { BUDGET_SEGMENTS, isAtBudget, needsSpace, passedOffset } from './budget.ts';
+import { BUDGET_SEGMENTS, droppableOffset, isAtBudget, needsSpace, passedOffset } from './budget.ts';
 import type { ReplicaContext } from './context.ts';
 import { ControlType } from './control.ts';
 import { COMPACTED_SEGMENT_BYTES_MAX, COMPACTION, compactionOf } from './modules/compaction/compaction.ts';
@@ -23,6 +23,7 @@ import type { LogReplica } from './replica.ts';
 import { isSegmentBreak, isTrimToEnd } from './segment-break.ts';
 import { SNAPSHOTS_KEPT } from './snapshot-store.ts';
 import type { SnapshotStore } from './snapshot-store.ts';
+import { batchBorder } from './writes.ts';
 
 /** At a new segment, a snapshot is written if this many times its size was appended since the last one. */
 const SNAPSHOT_WORTH = 8;
@@ -173,7 +174,7 @@ export class LogUpkeep {
   #retain(): void {
     const { descriptor, log, condition } = this.replica;
     const { retainBytes, retainMs } = descriptor.settings;
-    if (retainBytes === 0 && retainMs === 0) return;
+    if (retainBytes === 0 && retainMs === 0) return this.#expireLetters();
     this.#noteAge();
     if (condition.writes !== 0) return;
     const { ages, clock } = this.#context;
@@ -181,8 +182,20 @@ export class LogUpkeep {
     this.#trimTo(Math.max(byAge, trimOffsetByBytes(log.segmentSummaries(), retainBytes)), 'retention');
   }
 
+  /** Trims a dead-letter log that has no retention of its own, but never past one of its readers. */
+  #expireLetters(): void {
+    const { condition, overlay, state, logStart } = this.replica;
+    if (condition.writes !== 0 || !state.modules.has(ORIGINS)) return;
+    const { expiredEnd } = state.modules.of(ORIGINS);
+    if (expiredEnd <= logStart || this.#context.awaitsPosition?.(this.replica) === true) return;
+    const offset = Math.min(expiredEnd, overlay.positions.lowest, state.modules.lowestOffset, overlay.modules.lowestOffset);
+    if (offset > logStart) this.#trimTo(batchBorder(this.replica, offset), 'retention');
+  }
+
   #dropRead(): void {
-    if (this.replica.condition.writes === 0) this.#trimTo(passedOffset(this.replica), 'drop-read');
+    if (this.replica.condition.writes !== 0) return;
+    const passed = passedOffset(this.replica);
+    if (passed > this.replica.logStart) this.#trimTo(Math.min(passed, droppableOffset(this.replica)), 'drop-read');
   }
 
   /** From half of the budget on, room is made at every tick, so that producers with good readers are not refused. */

@@ -32,6 +32,7 @@ import type { LogReplica } from './replica.ts';
 import { judgeStream } from './streams.ts';
 import type { LogFigures } from './settings.ts';
 import { admitsBatch } from './tombstone-room.ts';
+import { KEYLESS_REFUSAL, lacksRequiredKey } from './modules/compaction/keyless.ts';
 
 const CLOSED_MESSAGE =
   'the log was closed for good: it takes no more records under this log_uid. ' +
@@ -127,6 +128,7 @@ export class LogWrites {
       this.#fillStream(slot, outcome, producer);
       return replica.releaseReady();
     }
+    if (hasRecords && lacksRequiredKey(replica.state, batch, 0)) return this.#answer(session, id, Op.APPEND_STREAM, ErrorCode.INVALID_ARGUMENT, 0, KEYLESS_REFUSAL.field);
     const hasRoom = hasRecords ? admitsBatch(replica, batch, 0, batch.length) : context.space.admits(RoomFor.SMALL_STATE, SMALL_ENTRY_SIZE);
     if (!hasRoom) return this.#answer(session, id, Op.APPEND_STREAM, ErrorCode.STORAGE_FULL);
     const index = hasRecords ? replica.appendRecords(batch, 0, batch.length, replica.nextAppendTime) : replica.propose({ type: ControlType.STREAM, note });
@@ -310,14 +312,14 @@ export class LogWrites {
     return true;
   }
 
-  #answer(session: Session, id: number, op: Op, code: ErrorCode, detail = 0): void {
+  #answer(session: Session, id: number, op: Op, code: ErrorCode, detail = 0, field: string | null = null): void {
     this.#replica.countError(code);
-    session.error(id, op, code, writeErrorOptions(this.#replica, code, detail, null));
+    session.error(id, op, code, writeErrorOptions(this.#replica, code, detail, field));
   }
 }
 
 /** The largest batch border ≤ min(offset, committed end); the log's start when it lies below. */
-function batchBorder(replica: LogReplica, offset: number): number {
+export function batchBorder(replica: LogReplica, offset: number): number {
   if (offset >= replica.committedEnd) return replica.committedEnd;
   // The borders of lost batches are unknown.
   if (offset < lostBelow(replica)) return replica.logStart;
@@ -471,6 +473,7 @@ export function writeErrorOptions(replica: LogReplica, code: number, detail: num
     case ErrorCode.NOT_LEADER:
       return { message: replica.condition.message };
     default:
+      if (field === KEYLESS_REFUSAL.field) return KEYLESS_REFUSAL;
       return field === null ? refusalOptions(code, detail) : optionsOfField(field);
   }
 }

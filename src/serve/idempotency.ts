@@ -7,7 +7,14 @@ import type { LeaderService } from '../node/leader-work.ts';
 import { requireRoom, requireValidBatch, requireWritable, writeError } from '../replica/admission.ts';
 import { RoomFor } from '../replica/context.ts';
 import type { KeyOfRequest } from '../replica/idempotency.ts';
-import { appendWithKey, findKey, KEY_ENTRY_SIZE, requireRoomForKeys, stageKeyWindow, sweepKeys } from '../replica/idempotency.ts';
+import {
+  appendWithKey,
+  findKey,
+  KEY_ENTRY_SIZE,
+  requireRoomForKeys,
+  stageKeyWindow,
+  sweepKeys,
+} from '../replica/idempotency.ts';
 import type { FirstAnswer } from '../replica/modules/idempotency/key-rows.ts';
 import { KEYS } from '../replica/modules/idempotency/keys.ts';
 import type { LogReplica } from '../replica/replica.ts';
@@ -22,6 +29,7 @@ import { Outcome } from '../wire/streams/stream.ts';
 import { handler, type RequestFor } from './request.ts';
 import type { Handlers, NodeService } from './service.ts';
 import { noteReturnedSources } from './permissions/sources.ts';
+import { requireKeys } from '../replica/modules/compaction/keyless.ts';
 
 export const KEY_HANDLERS: Handlers = {
   ...handler(ops.APPEND_ONCE, appendOnce),
@@ -129,6 +137,7 @@ async function append(
   const outcome = fresh.size === 0 ? Outcome.APPENDED : judge(replica, conditions);
   const isStored = fresh.size > 0 && outcome === Outcome.APPENDED;
   const size = batches.reduce((sum, { batch }) => sum + batch.length + KEY_ENTRY_SIZE, 0);
+  if (isStored) for (const { batch } of fresh) requireKeys(replica.state, batch);
   if (isStored)
     requireRoom(
       replica,

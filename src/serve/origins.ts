@@ -23,6 +23,7 @@ import { handler, type RequestFor } from './request.ts';
 import { noteSender } from './senders.ts';
 import type { Handlers } from './service.ts';
 import { noteSources } from './permissions/sources.ts';
+import { requireKeys } from '../replica/modules/compaction/keyless.ts';
 
 export const ORIGIN_HANDLERS: Handlers = handler(APPEND_ORIGIN, handleAppend, {
   validate: ({ fields, client }) => checkRequest(fields, client.session.identity),
@@ -77,6 +78,7 @@ async function append(
     if (refusal !== null) throw refusal;
     return { cursor: stored.next, check: stored.check, baseOffset, nextOffset: baseOffset, logUid };
   }
+  if (batch.length > 0) requireKeys(replica.state, batch);
   if (!hasRoom(replica, request)) throw writeError(replica, ErrorCode.STORAGE_FULL);
   requireNoGrowth(replica, request.log);
   onAccepted();

@@ -20,8 +20,9 @@ let client: Client;
 test.before(async () => {
   server = await serve();
   client = await connect(server.address);
-  await client.logs.create('expired', { compact: true, retainMs: 1_000 });
+  await client.logs.create('expired', { keyIndex: true });
   await write(client, 'expired', 'a=1', 'b=1', '=x', 'a=2', 'b');
+  await client.logs.alter('expired', { compact: true, retainMs: 1_000 });
   await client.positions.put('expired', 'cache', 2);
 });
 test.after(async () => {

@@ -2,9 +2,7 @@
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { keyFieldOption } from '../../src/cli/produce/key-field/keyed-input.ts';
-import { MissingKeys } from '../../src/cli/produce/missing-keys.ts';
 import { type Client, connect } from '../../src/client/client.ts';
-import { ErrorCode, ProtocolError } from '../../src/wire/errors.ts';
 import { run, serve } from '../support/in-process.ts';
 import { endAll, type RunResult, type Server } from '../support/sidecar.ts';
 
@@ -150,17 +148,14 @@ test('--key-field applies to an operand and to input that is one batch', async (
   ]);
 });
 
-test('each way to send records without a key to a compacted log warns once, and succeeds', async () => {
+test('each way to send records without a key to a compacted log fails, and says how to add keys', async () => {
   const modes = ['a', '-', '--input json', '--resume r', '--idempotency-key k', '--after 1h'];
   for (const mode of modes) {
-    const { code, stderr } = await sidelog(`produce table ${mode}`, '{"value":"a"}\n{"value":"b"}\n');
-    assert.is(code, 0, stderr);
-    assert.match(
-      stderr,
-      /^sidelog: warning: records without a key .*--key KEY, or --key-field NAME[^\n]*\n$/,
-      mode,
-    );
+    const { code, stderr } = await sidelog(`produce table ${mode}`, '{"value":"a"}\n{"value":null}\n');
+    assert.is(code, 1, mode);
+    assert.match(stderr, /must have a key.*--key KEY, or --key-field NAME/, `${mode}: ${stderr}`);
   }
+  assert.equal(await stored('table'), []);
 });
 
 test('keys, and plain logs, cause no warning', async () => {
@@ -176,36 +171,10 @@ test('keys, and plain logs, cause no warning', async () => {
   }
 });
 
-test('a tombstone without a key causes a warning on a compacted log', async () => {
-  const { code, stderr } = await sidelog(
-    'produce strict --input json',
-    '{"key":"a","value":"1"}\n{"value":null}\n',
-  );
-  assert.is(code, 0);
-  assert.match(stderr, /warning: line 2 has a null value and no key, so it deletes nothing/);
-});
-
 test('a tombstone with an empty --key is refused', async () => {
   const { code, stderr } = await sidelog('produce strict --tombstone --key=');
   assert.is(code, 2);
   assert.match(stderr, /needs a --key that is not empty/);
-});
-
-test('if the settings are refused, only a tombstone without a key causes a warning', async () => {
-  const settings = (): Promise<never> => Promise.reject(new ProtocolError(ErrorCode.FORBIDDEN));
-  const refusing = { server: client.server, logs: { settings } } as unknown as Client;
-  const missingKeys = new MissingKeys(refusing, 'table');
-  const { write } = process.stderr;
-  const written: string[] = [];
-  process.stderr.write = (text): boolean => written.push(String(text)) > 0;
-  try {
-    missingKeys.check({ value: 'a' }, 1);
-    missingKeys.check({ value: null }, 2);
-    await missingKeys.settled();
-  } finally {
-    process.stderr.write = write;
-  }
-  assert.match(written.join(''), /^sidelog: warning: line 2 has a null value and no key[^\n]*\n$/);
 });
 
 test.run();

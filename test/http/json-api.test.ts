@@ -93,6 +93,21 @@ test('records keep keys, headers, bytes and digits, and read as consume prints t
   assert.equal([part.records.length, part.nextOffset, part.committedEnd, part.upToDate], [1, 2, 6, false]);
 });
 
+test('JSON records with the default type of fetch are refused, and other lines are stored', async () => {
+  await send(`${logs}/mislabeled`, 'PUT');
+  const post = (query: string, body: string, type = 'text/plain;charset=UTF-8') =>
+    send(`${logs}/mislabeled/records${query}`, 'POST', body, { 'content-type': type });
+  const record = '{"key":"a","value":null}';
+  for (const body of [record, `[${record},${record}]`, `${record}\n${record}\n`]) {
+    const { status, json } = await post('', body);
+    assert.equal([status, json.message.includes('send Content-Type: application/json')], [415, true]);
+  }
+  await post('?format=lines', record);
+  await post('', record, 'text/plain');
+  await post('', '{"level":"info","value":1}');
+  assert.equal(await valuesIn('mislabeled'), [record, record, '{"level":"info","value":1}']);
+});
+
 test('lines are records, as shippers and editors write them', async () => {
   await send(`${logs}/lines`, 'PUT');
   const post = (query: string, body: string | Buffer, headers: Record<string, string>) =>

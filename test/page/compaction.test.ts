@@ -23,8 +23,9 @@ test('status and metrics show the counts, and a forward that did not deliver a r
   await client.logs.create('orders');
   await client.produce('orders', { key: 'bob', value: null });
   await until(() => client.forwards.skip('orders').catch(() => null), TIMEOUT_MS);
-  await client.logs.create('customers', { compact: true, retainMs: 1000 });
+  await client.logs.create('customers', { keyIndex: true });
   await client.produce('customers', [{ key: KEY, value: '<i>1</i>' }, { value: 'no key'.repeat(100) }]);
+  await client.logs.alter('customers', { compact: true, retainMs: 1000 });
   await until(async () => (await client.logs.compaction('customers')).keylessExpired === 1, TIMEOUT_MS);
   await client.logs.alter('customers', { retainMs: 3_600_000 });
   await client.produce('customers', { key: 'cy', value: null });

@@ -18,16 +18,16 @@ export function spawnOnTerminal(command: string): ChildProcessWithoutNullStreams
 }
 
 /**
- * Runs `sidelog ARGS` at a terminal; `screen` is what it shows. `answer` is typed when it asks something.
+ * Runs `sidelog ARGS` at a terminal; `screen` is what it shows. `answer`, or what it resolves with, is typed when it asks something.
  */
-export async function onTerminal(args: readonly string[], answer = ''): Promise<{ code: number | null; screen: string }> {
+export async function onTerminal(args: readonly string[], answer: string | (() => Promise<string>) = ''): Promise<{ code: number | null; screen: string }> {
   // `exec`: a shell that stays in between, as dash does, would be ended by Ctrl-C itself and answer for the command.
   const child = spawnOnTerminal(`exec ${[process.execPath, BUILT, ...args].map(quoted).join(' ')}`);
   child.stderr.pipe(process.stderr);
   let screen = '';
-  child.stdout.on('data', (chunk: Buffer) => {
+  child.stdout.on('data', async (chunk: Buffer) => {
     screen += chunk.toString();
-    if (screen.endsWith('? [y/N] ')) child.stdin.write(answer);
+    if (screen.endsWith('? [y/N] ')) child.stdin.write(typeof answer === 'string' ? answer : await answer());
   });
   const [code] = (await once(child, 'close')) as [number | null];
   return { code, screen: screen.replaceAll('\r\n', '\n') };

@@ -42,9 +42,14 @@ def summaries(reader):
 
 
 def test_every_checkpoint_resumes_after_its_event(client, log):
+    with pytest.raises(sidelog.SidelogError, match="must have a key"):
+        sidelog.Producer(client, log).append([Record(b"keyless")])
     assert summaries(client.read_table(log, timeout=PATIENT)) == ["reset", "caught_up"]
     batch = [Record(b"1", b"a"), Record(b"keyless"), Record(b"", b""), Record(None, b"a"), Record(b"keyless")]
+    log = f"{log}-later"
+    client.ensure_log(log, key_index=True)
     sidelog.Producer(client, log).append(batch)
+    client.ensure_log(log, compact=True, retain=3600)
     events = until_caught_up(client.read_table(log, timeout=PATIENT))
     expected = ["reset", (b"a", b"1"), (b"", b""), (b"a", None), "caught_up"]
     assert list(map(summary, events)) == expected

@@ -202,6 +202,22 @@ const alter = define(
   },
 );
 
+const keyless = define(
+  'keyless',
+  'A compacted log refuses a batch that has a record without a key.',
+  'COMPACT-23',
+  { kills: ['srv:compacted-log-accepts-keyless'] },
+  async (t) => {
+    const table = await Table.create(t);
+    const { log, requests } = table;
+    await table.compact(LONG_RETENTION_MS);
+    const batch = buildBatch({ records: [{ key: 'k', value: 'v' }, { value: 'no key' }] });
+    await requests.invalid('PRODUCE', { log, batch }, 'with a record without a key', 'key');
+    await table.append([{ key: '', value: 'the empty key' }]);
+    await table.verify();
+  },
+);
+
 const reservedMark = define(
   'reserved-mark',
   "No op stores a client's batch with the producer fields of a copy.",
@@ -235,4 +251,4 @@ function hasNoClientTime({ encoded }: StoredRecord): boolean {
   return encoded.readBigUInt64BE(AT_CLIENT_TIME) === 0n;
 }
 
-export const settingCases = [enable, unsuitable, refusals, concurrent, alter, reservedMark];
+export const settingCases = [enable, unsuitable, refusals, concurrent, alter, keyless, reservedMark];

@@ -117,13 +117,13 @@ const pass = define(
         `keyless_retained is ${count}`,
         async () => (await statusOf(t, table)).keylessRetained === count,
       );
-    await table.compact(LONG_RETENTION_MS);
     await table.append([
       { value: 'no key' },
       { key: '', value: 'the empty key' },
       { value: null },
       tombstone('k'),
     ]);
+    await table.compact(LONG_RETENTION_MS);
     await hasKeyless(2n);
     await table.compact(SHORT_RETENTION_MS);
     await table.awaitPass(() => verifyTableStart(t, table));

@@ -28,6 +28,14 @@ export const tableStartMutants: readonly Fault[] = [
       'tableStart: replica.logStart, keylessRetained: 0',
     ),
   ]),
+  ...mutantsIn('src/replica/modules/compaction/keyless.ts', [
+    {
+      name: 'compacted-log-accepts-keyless',
+      bug: 'a compacted log accepts a record without a key',
+      at: 'return «!hasKey»;',
+      code: 'false',
+    },
+  ]),
   ...mutantsIn('src/serve/request.ts', [
     {
       name: 'table-start-without-bit',

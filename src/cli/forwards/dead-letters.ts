@@ -114,11 +114,14 @@ function discard(input: CommandInput): Promise<ExitCode> {
     throw new CliError('name the dead letters to discard, or use --all', Exit.usage);
   }
   return withForward(input, async (client, name) => {
-    if (letters === undefined) {
-      const { deadWaiting } = await client.forwards.status(name);
+    let before: number | undefined;
+    if (letters === undefined && input.values.yes !== true) {
+      const { deadWaiting, position } = await client.forwards.status(name);
+      // More records may be rejected during the prompt.
+      before = position;
       await confirm(input.values, `forward ${name} will never send ${counted(deadWaiting, 'dead letter')}`);
     }
-    const result = await client.forwards.discardDead(name, letters ?? 'all');
+    const result = await client.forwards.discardDead(name, letters ?? 'all', { before });
     const sentence = `Discarded ${counted(result.letters, 'dead letter')} of forward ${name}.`;
     printResult(input.values, result, sentence, ...leftOut(result, true));
   });

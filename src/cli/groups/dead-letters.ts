@@ -36,13 +36,14 @@ function discardDead(input: CommandInput): Promise<number> {
   const { values } = input;
   const limit = numberOption(values, 'limit', 1, U32_MAX) ?? U32_MAX;
   return withGroup(input, async (client, log, group) => {
-    const { deadWaiting } = await client.groups.describe(log, group);
-    // Discard no more than the user confirmed, because more jobs may be dead-lettered during the prompt.
+    const { deadWaiting, dead, lost } = await client.groups.describe(log, group);
     const count = Math.min(limit, deadWaiting);
     if (count > 0)
       await confirm(values, `${counted(count, 'dead letter')} of group "${group}" can then never be retried`);
+    // More jobs may die during the prompt.
+    const options = { limit: count, deathsSeen: dead + lost };
     const result =
-      count > 0 ? await client.groups.discardDead(log, group, { limit: count }) : { discarded: 0, left: 0 };
+      count > 0 ? await client.groups.discardDead(log, group, options) : { discarded: 0, left: 0 };
     const sentences = [`Discarded ${counted(result.discarded, 'dead letter')}.`];
     if (result.left > 0) sentences.push(`${number(result.left)} left.`);
     printResult(values, { log, group, ...result }, ...sentences);

@@ -206,20 +206,30 @@ async function backlogOf(client: Client, { operands: [log, group] }: CommandInpu
   return groups.reduce((sum, one) => sum + (one.group === group ? one.backlog : 0), 0);
 }
 
+/** Resolves with the end of each partition at the time of the count, so that later jobs are kept. */
+async function confirmPurge(
+  client: Client,
+  input: CommandInput,
+  group: string,
+): Promise<Map<string, number>> {
+  const ends = new Map<string, number>();
+  if (input.values.yes === true) return ends;
+  for (const log of await partitionsOf(client.logs, input.operands[0]!)) {
+    ends.set(log, (await client.logs.describe(log)).committedEnd);
+  }
+  const backlog = counted(await backlogOf(client, input), 'record');
+  await confirm(input.values, `group "${group}" has ${backlog} left to do, and will never do them`);
+  return ends;
+}
+
 function purge(input: CommandInput): Promise<number> {
   const { values } = input;
-  let confirmed: Promise<void> | undefined;
+  let confirmed: Promise<Map<string, number>> | undefined;
   return withEachPartition(input, async (client, log, group) => {
     // This reports a missing group before the question.
     await client.groups.describe(log, group);
-    confirmed ??= backlogOf(client, input).then((backlog) =>
-      confirm(
-        values,
-        `group "${group}" has ${counted(backlog, 'record')} left to do, and will never do them`,
-      ),
-    );
-    await confirmed;
-    const { canceled } = await client.groups.purge(log, group);
+    confirmed ??= confirmPurge(client, input, group);
+    const { canceled } = await client.groups.purge(log, group, { before: (await confirmed).get(log) });
     printResult(values, { log, group, canceled }, `Canceled ${counted(canceled, 'job')}.`);
   });
 }

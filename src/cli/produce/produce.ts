@@ -19,7 +19,6 @@ import { counted, JSON_OPTION, printResult } from '../output/output.ts';
 import { CONDITION_OPTIONS, conditionsOption, produceIfUnchanged } from './conditional.ts';
 import { KEY_FIELD_DETAILS, KEY_FIELD_OPTION, keyFieldOption } from './key-field/keyed-input.ts';
 import { DUE_DETAILS, DUE_OPTIONS, dueOption, produceLater, REPLACE_OPTION } from './later.ts';
-import { MissingKeys } from './missing-keys.ts';
 import { idempotencyKeyOption, ONCE_ADVICE, type OncePlan, produceOnce } from './once.ts';
 import { StreamProducer } from './stream-producer.ts';
 import { parseJsonRecord } from '../record-json.ts';
@@ -106,13 +105,13 @@ ${DUE_DETAILS}`,
     const conditions = conditionsOption(input.values);
     const key = idempotencyKeyOption(input.values);
     const due = dueOption(input.values);
-    const send = (client: Client, plan: ProducePlan): Promise<ExitCode> => {
+    const send = (client: Client): Promise<ExitCode> => {
       if (conditions !== undefined) return produceIfUnchanged(client, plan, conditions, input.values);
       if (due !== undefined) return produceLater(client, plan, due, key, input.values);
       if (key === undefined) return produce(client, plan, input.values);
       return produceOnce(client, plan, input.values, ONCE_ADVICE, () => ({ idempotencyKey: key }));
     };
-    return withClient(input.values, (client) => checkingKeys(client, plan, send), { connectTimeoutMs });
+    return withClient(input.values, send, { connectTimeoutMs });
   },
 };
 
@@ -156,23 +155,6 @@ function planOf({ values, operands, literals }: CommandInput): ProducePlan {
   }
   if (plan.expect !== undefined && plan.producer !== undefined) throw new CliError('--expect and --producer do not go together', Exit.usage);
   return plan;
-}
-
-/** Runs `send` with a plan that also checks each record for a missing key. */
-async function checkingKeys(
-  client: Client,
-  plan: ProducePlan,
-  send: (client: Client, plan: ProducePlan) => Promise<ExitCode>,
-): Promise<ExitCode> {
-  const missingKeys = new MissingKeys(client, plan.log);
-  const parse: ProducePlan['parse'] = (line, number) => {
-    const record = plan.parse(line, number);
-    if (record !== null) missingKeys.check(record, number);
-    return record;
-  };
-  const code = await send(client, { ...plan, parse });
-  await missingKeys.settled();
-  return code;
 }
 
 /** Throws CliError (usage). */

@@ -205,14 +205,38 @@ function tell(
   else writeStderr(`sidelog: record ${result.id} ${WHY_NOT[outcome]}\n`);
 }
 
+/** After a prompt, cancels only the records that it has counted. Resolves with the number of canceled records. */
+async function cancelConfirmed(
+  client: Client,
+  values: OptionValues,
+  log: string,
+  pending: number,
+): Promise<number> {
+  const lossOf = (count: number): string =>
+    `log "${log}" has ${counted(count, 'scheduled record')}, which will never be appended`;
+  if (values.yes === true || !process.stdin.isTTY) {
+    await confirm(values, lossOf(pending));
+    return client.schedules.cancelAll(log);
+  }
+  const pages: number[][] = [];
+  for (let page = await client.schedules.list(log, { limit: SCHEDULED_AT_ONCE_MAX }); ; ) {
+    if (page.records.length > 0) pages.push(page.records.map(({ id }) => id));
+    if (page.next === null) break;
+    page = await client.schedules.list(log, { limit: SCHEDULED_AT_ONCE_MAX, after: page.next });
+  }
+  await confirm(values, lossOf(pages.flat().length));
+  let canceled = 0;
+  for (const ids of pages)
+    canceled += (await client.schedules.cancel(log, ids)).filter((one) => one === 'ok').length;
+  return canceled;
+}
+
 function cancelAll({ values, operands }: CommandInput): Promise<ExitCode> {
   const [log, id] = operands as [string, string?];
   if (id !== undefined) throw new CliError('--all cannot be combined with an ID', Exit.usage);
   return withClient(values, async (client) => {
     const { pending } = await client.schedules.describe(log);
-    const loss = `log "${log}" has ${counted(pending, 'scheduled record')}, which will never be appended`;
-    if (pending > 0) await confirm(values, loss);
-    const canceled = pending > 0 ? await client.schedules.cancelAll(log) : 0;
+    const canceled = pending > 0 ? await cancelConfirmed(client, values, log, pending) : 0;
     printResult(values, { log, canceled }, `Canceled ${counted(canceled, 'record')}.`);
     const left = await client.schedules.describe(log);
     if (left.blocked === null || left.pending === 0) return Exit.ok;

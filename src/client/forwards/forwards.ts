@@ -166,10 +166,18 @@ export class Forwards {
     return this.#ask(ForwardAction.RETRY_DEAD, checkName('name', name), NONE, { letters, limit });
   }
 
-  /** Discards dead letters. They stay in the dead-letter log but can never be retried. Requires `admin`. */
-  async discardDead(name: string, letters: readonly number[] | 'all'): Promise<ForwardLetterResult> {
+  /**
+   * Discards dead letters. They stay in the dead-letter log but can never be retried. Requires `admin`. With `'all'`,
+   * `before` keeps the dead letters of the records from that offset on. Pass the `position` of an earlier status.
+   */
+  async discardDead(
+    name: string,
+    letters: readonly number[] | 'all',
+    options?: { before?: number | undefined },
+  ): Promise<ForwardLetterResult> {
     checkName('name', name);
-    if (letters === 'all') return this.#ask(ForwardAction.DISCARD_ALL_DEAD, name);
+    const { before = NONE } = checkOptions('options', options, { before: whole(0, Number.MAX_SAFE_INTEGER) });
+    if (letters === 'all') return this.#ask(ForwardAction.DISCARD_ALL_DEAD, name, before);
     checkLetters('letters', letters);
     return this.#ask(ForwardAction.DISCARD_DEAD, name, NONE, { letters });
   }

@@ -10,7 +10,7 @@ import { checkNumber } from '../../wire/record.ts';
 import type { ClientContext } from '../call.ts';
 import { invoke } from '../invoke.ts';
 import { checkName, checkOptions, readStart } from '../options.ts';
-import { GROUP, GROUP_CHANGES, parseJobQuery, RETRY_DEAD, WAIT_FOR_JOB } from './options.ts';
+import { GROUP, GROUP_CHANGES, parseJobQuery, PURGE, RETRY_DEAD, WAIT_FOR_JOB } from './options.ts';
 import { changeJobs, findJobs, type GroupNames, summarizeJobs } from './search.ts';
 import { jobStatus } from './status.ts';
 import type * as types from './types.ts';
@@ -90,9 +90,17 @@ export class GroupAdmin {
     await invoke(this.#context, ops.DELETE_GROUP, this.#names(log, group));
   }
 
-  /** Cancels every job in the backlog. The log and the dead letters are kept. */
-  async purge(log: string, group: string): Promise<{ canceled: number }> {
-    return invoke(this.#context, ops.PURGE_GROUP, this.#names(log, group));
+  /**
+   * Cancels every job in the backlog. The log and the dead letters are kept. With `before`, it cancels only the jobs
+   * below that offset, and fails with WRONG_STATE if the group has reached later ones.
+   */
+  async purge(
+    log: string,
+    group: string,
+    options?: { before?: number | undefined },
+  ): Promise<{ canceled: number }> {
+    const { before } = checkOptions('options', options, PURGE);
+    return invoke(this.#context, ops.PURGE_GROUP, { ...this.#names(log, group), before });
   }
 
   /** Retries waiting dead letters, oldest first, with a fresh set of attempts. */
@@ -101,8 +109,12 @@ export class GroupAdmin {
     group: string,
     options?: types.DeadLetterOptions,
   ): Promise<types.RetryDeadResult> {
-    const { limit = 0 } = checkOptions('options', options, RETRY_DEAD);
-    return invoke(this.#context, ops.RETRY_DEAD, { ...this.#names(log, group), maxRecords: limit });
+    const { limit = 0, deathsSeen } = checkOptions('options', options, RETRY_DEAD);
+    return invoke(this.#context, ops.RETRY_DEAD, {
+      ...this.#names(log, group),
+      maxRecords: limit,
+      deathsSeen,
+    });
   }
 
   /** Discards waiting dead letters, oldest first. They stay in the dead-letter log but cannot be retried. */
@@ -111,8 +123,12 @@ export class GroupAdmin {
     group: string,
     options?: types.DeadLetterOptions,
   ): Promise<types.DiscardDeadResult> {
-    const { limit = 0 } = checkOptions('options', options, RETRY_DEAD);
-    return invoke(this.#context, ops.DISCARD_DEAD, { ...this.#names(log, group), maxRecords: limit });
+    const { limit = 0, deathsSeen } = checkOptions('options', options, RETRY_DEAD);
+    return invoke(this.#context, ops.DISCARD_DEAD, {
+      ...this.#names(log, group),
+      maxRecords: limit,
+      deathsSeen,
+    });
   }
 
   /**

@@ -70,7 +70,11 @@ export const GROUP: Checks<types.GroupOptions> = {
   },
 };
 
-export const RETRY_DEAD: Checks<types.DeadLetterOptions> = { limit: whole(1, U32_MAX) };
+export const RETRY_DEAD: Checks<types.DeadLetterOptions> = {
+  limit: whole(1, U32_MAX),
+  deathsSeen: whole(0, Number.MAX_SAFE_INTEGER),
+};
+export const PURGE: Checks<{ before?: number | undefined }> = { before: whole(0, Number.MAX_SAFE_INTEGER) };
 
 const JOB_QUERY: Checks<types.JobQuery> = {
   state: oneOf(...Object.keys(STATE_WORDS)),

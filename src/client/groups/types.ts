@@ -114,6 +114,8 @@ export interface JobQuery {
 export interface DeadLetterOptions {
   /** The maximum number of dead letters to handle, oldest first. Default: all. */
   limit?: number | undefined;
+  /** The sum of `dead` and `lost` in an earlier description of the group. Jobs that have died since are left alone. */
+  deathsSeen?: number | undefined;
 }
 
 /** The result of `groups.discardDead`. */

@@ -235,8 +235,9 @@ export class Forwards implements ForwardControl {
     identity: Identity,
     name: string,
     letters: readonly number[] | 'all',
+    before?: number,
   ): Promise<ForwardLetterResult> {
-    if (letters === 'all') return this.#changeLetters(identity, name, LetterChange.DISCARD_ALL, []);
+    if (letters === 'all') return this.#changeLetters(identity, name, LetterChange.DISCARD_ALL, [], before);
     return this.#changeLetters(identity, name, LetterChange.DISCARD_NAMED, letters);
   }
 

@@ -126,7 +126,7 @@ function carryOut(
     case LetterChange.RETRY_NAMED:
       return requests.changeNamed(letters, rules.queueLetters, most);
     case LetterChange.DISCARD_ALL:
-      return requests.discardAll();
+      return requests.discardAll(most);
     case LetterChange.DISCARD_NAMED:
       return requests.changeNamed(letters, rules.settleLetters, most);
     default:

@@ -49,7 +49,10 @@ export const LetterChange = {
 } as const;
 export type LetterChange = (typeof LetterChange)[keyof typeof LetterChange];
 
-/** `limit` is the maximum number of dead letters to retry, oldest first. NONE means all. */
+/**
+ * `limit` is the maximum number of dead letters to retry, oldest first. For DISCARD_ALL, it is the offset from which
+ * records keep their dead letters. NONE means all.
+ */
 export const changeLettersRequest = layout({
   log: name,
   forward: name,

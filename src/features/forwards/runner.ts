@@ -20,6 +20,7 @@ import { DeadLetters } from './dead-letters/dead-letters.ts';
 import { HttpSender } from './http-target/http-sender.ts';
 import { RateLimit } from './pacing.ts';
 import { ForwardPosition } from './position.ts';
+import type { LetterExpiry } from '../dead-letters/expiry.ts';
 import { LetterHold } from '../dead-letters/hold.ts';
 import { Redriver } from './redrive/redriver.ts';
 import { LetterRequests } from './redrive/requests.ts';
@@ -35,6 +36,7 @@ import { TargetWatch } from './sidelog-target/target-watch.ts';
 import { holdForRename } from './status/orphans.ts';
 import type { Forward } from './upstream.ts';
 import { UpstreamCheck } from './sidelog-target/upstream-check.ts';
+import { letterExpiryOf } from './redrive/expiry.ts';
 
 /**
  * How long the response to a wait is delayed for the upstream check. A check that finishes later counts at
@@ -81,6 +83,7 @@ export class Runner {
   readonly #localBackoff: Backoff;
   readonly #loop: Promise<void>;
   readonly hold: LetterHold;
+  readonly #letterExpiry: LetterExpiry;
   /** Created when dead letters are first queued. */
   #redriver: Redriver | null = null;
   #seenLogStart: number;
@@ -104,6 +107,7 @@ export class Runner {
     this.#seenLogStart = replica.logStart;
     this.letters = new DeadLetters(ports, forward, replica, this.#position);
     this.hold = holdOf(forward, replica, logs);
+    this.#letterExpiry = letterExpiryOf(settings, replica, logs, this.#position);
     this.#parts = {
       settings,
       replica,
@@ -149,6 +153,7 @@ export class Runner {
   tick(): void {
     if (this.#isCurrent) {
       this.hold.tick();
+      this.#letterExpiry.tick();
       this.target?.tick();
     }
     const { logStart } = this.#replica;

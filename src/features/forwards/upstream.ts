@@ -96,7 +96,14 @@ export type CursorAnswer =
    * The upstream will never accept this batch unchanged: it is too large, is corrupt, or uses an unsupported
    * compression.
    */
-  | { readonly outcome: 'refused'; readonly reason: string };
+  | BatchRefusal;
+
+export interface BatchRefusal {
+  readonly outcome: 'refused';
+  readonly reason: string;
+  /** True if a record's content is the cause, so that the upstream would accept another batch of this size. */
+  readonly isAboutContent?: boolean;
+}
 
 export interface SidelogUpstream {
   readonly kind: 'sidelog';

@@ -8,6 +8,7 @@ import type { LedGroup, LogGroups } from './log-groups.ts';
 import { hasRedrivePolicy, withRedrive } from './dead-letters/redrive.ts';
 import type { AddHandler, GroupRequest, RequestOf } from './requests.ts';
 import { addSearchHandlers } from './search/handlers.ts';
+import { wrongState } from './dead-letters/waiting-letters.ts';
 
 export function addJobHandlers(add: AddHandler): void {
   add(ops.LIST_JOBS, listJobs);
@@ -50,9 +51,15 @@ function changeJob(request: RequestOf<typeof ops.CHANGE_JOB>): void {
   change(request, work, ({ jobs }) => jobs.checkChange(action, offset, letterOffset));
 }
 
+const PASSED_PURGE =
+  'workers have reached jobs that were added after the count, so nothing was canceled: pause the group first';
+
 function purgeGroup(request: RequestOf<typeof ops.PURGE_GROUP>): void {
-  change(request, async ({ jobs }, { leader: { replica, service } }) => {
-    const canceled = jobs.purge();
+  change(request, async ({ jobs, dispatcher }, { leader }) => {
+    const { replica, service } = leader;
+    const { before = Infinity } = request.fields;
+    if (dispatcher.group.next > before) await leader.refuseByState(wrongState(PASSED_PURGE));
+    const canceled = jobs.purge(before);
     await replica.modules.committed(service.deadline());
     return { canceled };
   });
@@ -60,11 +67,11 @@ function purgeGroup(request: RequestOf<typeof ops.PURGE_GROUP>): void {
 
 function retryDead(request: RequestOf<typeof ops.RETRY_DEAD>): void {
   change(request, async ({ dispatcher }, { leader }) => {
-    const { maxRecords } = request.fields;
+    const { maxRecords, deathsSeen } = request.fields;
     const moved = hasRedrivePolicy(leader, dispatcher)
       ? await withRedrive(leader, dispatcher, (redrive) => redrive.moveOldest(maxRecords))
       : null;
-    return moved ?? (await dispatcher.waitingLetters.handleOldest('retry', maxRecords));
+    return moved ?? (await dispatcher.waitingLetters.handleOldest('retry', maxRecords, deathsSeen));
   });
 }
 
@@ -73,6 +80,7 @@ function discardDead(request: RequestOf<typeof ops.DISCARD_DEAD>): void {
     const { retried, left } = await dispatcher.waitingLetters.handleOldest(
       'discard',
       request.fields.maxRecords,
+      request.fields.deathsSeen,
     );
     return { discarded: retried, left };
   });

@@ -214,10 +214,10 @@ export class Jobs {
     await this.#leader.refuseByState(wrongState(`job ${offset} is ${words}: ${ONLY[action]}`));
   }
 
-  /** Cancels the backlog and returns the number of canceled jobs. */
-  purge(): number {
+  /** Cancels the backlog below `before`, which the group must not have passed. Returns the number of canceled jobs. */
+  purge(before = Infinity): number {
     const { group, schedule } = this.#dispatcher;
-    const { nextOffset } = this.#leader.replica.overlay;
+    const nextOffset = Math.min(before, this.#leader.replica.overlay.nextOffset);
     const isSpared = ({ state, ending }: Row): boolean =>
       state === RowState.DYING || ending === Ending.CANCELED;
     const count = group.backlog(nextOffset) - [...group.rows()].filter(isSpared).length;

@@ -106,6 +106,7 @@ export class LogGroups implements LeaderTask {
         void stats.refresh();
         dispatcher.forgetSilentWorkers();
         if (this.leader.leads) dispatcher.letters.hold.tick();
+        if (this.leader.mayStage) dispatcher.waitingLetters.expiry.tick();
         if (dispatcher.group.outcomes?.pages.size && this.leader.mayStage) dispatcher.forgetOldOutcomes();
       }
       this.#warnOfLosses();

@@ -19,6 +19,7 @@ import type { KeyIndex } from './key-index.ts';
 import { INDEX_WAIT_MS } from './limits.ts';
 import { keyedRecordAt } from './records.ts';
 import { IndexNotReadyError, KeySearch, type Match } from './search.ts';
+import { requireKeys } from '../../replica/modules/compaction/keyless.ts';
 
 export interface ConditionalRequest extends AppendIfRequest {
   /** False for a client without FEATURE.appendIdCheck, whose retries are recognized by their id alone. */
@@ -181,6 +182,7 @@ export class ConditionalAppend {
     const { batch, appendId, fence } = this.#request;
     const refusal = stateError(replica, fence);
     if (refusal !== null) return this.#refuse(refusal);
+    requireKeys(replica.state, batch);
     requireRoom(replica, batch.length, [batch]);
     batches.markConditional(batch, appendId);
     const { nextAppendTime: appendTime, overlay } = replica;

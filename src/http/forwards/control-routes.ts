@@ -57,7 +57,10 @@ const LETTERS_OR_ALL: Field<number[] | 'all'> = {
   expected: `"all" or ${LETTERS.expected}`,
   read: (value) => (value === 'all' ? value : LETTERS.read(value)),
 };
-export const DISCARD_FIELDS = { letters: LETTERS_OR_ALL };
+export const DISCARD_FIELDS = {
+  letters: LETTERS_OR_ALL,
+  before: whole('With "all": the position of an earlier status. Later records keep their dead letters.'),
+};
 
 export const FORWARDS: Methods = { GET: list, HEAD: list };
 export const FORWARD: Methods = { GET: status, HEAD: status, DELETE: forget };
@@ -150,13 +153,13 @@ async function retryDead(call: Call): Promise<void> {
 
 async function discardDead(call: Call): Promise<void> {
   refuseStrayConditions(call);
-  const { letters } = await bodyOf(call, DISCARD_FIELDS);
+  const { letters, before } = await bodyOf(call, DISCARD_FIELDS);
   if (letters === undefined) {
     throw new HttpError(400, 'the body needs the letters to discard: {"letters":[3,4]} or {"letters":"all"}');
   }
   answerJson(
     call.response,
     200,
-    await controlOf(call).discardDead(call.identity, call.names.forward!, letters),
+    await controlOf(call).discardDead(call.identity, call.names.forward!, letters, before),
   );
 }

@@ -18,6 +18,7 @@ const BODY_SIZE_MAX = 1024;
 export const DEAD_QUERY = {
   limit: whole('Maximum number of dead letters, oldest first; all by default.', 1, U32_MAX),
   logUid: LOG_UID,
+  deathsSeen: whole("The group's dead plus lost, as read earlier. Jobs that have died since are left alone."),
 };
 
 export const GROUPS: Methods = { GET: list, HEAD: list };
@@ -72,9 +73,9 @@ async function remove(call: Call): Promise<void> {
 
 async function changeDead(call: Call, op: Operation<FieldsOf<typeof ops.RETRY_DEAD>, object>): Promise<void> {
   const { logs, log } = call;
-  const { limit = 0, logUid } = queryOf(call, DEAD_QUERY);
+  const { limit = 0, logUid, deathsSeen } = queryOf(call, DEAD_QUERY);
   await refuseOptionsInBody(call);
-  const fields = { log, logUid, group: groupOf(call), maxRecords: limit };
+  const fields = { log, logUid, group: groupOf(call), maxRecords: limit, deathsSeen };
   answerJson(call.response, 200, await logs.invoke(op, fields));
 }
 

@@ -186,6 +186,7 @@ async function append(call: Call): Promise<void> {
   }
   const note = noteOf(headers);
   const body = await call.body();
+  if (query.format === undefined && format === 'lines') refuseMislabeledJson(headers['content-type']!, body);
   const source = format === 'lines' ? linesOf(body) : jsonRecordsOf(body);
   const batch = call.keep(batchOf(source, note, traceOf(headers), ports.maxBatch));
   if (batch.length === 0) throw new HttpError(400, 'the body has no records: send one like {"value":"text"}');
@@ -220,6 +221,21 @@ function formatOf(contentType = ''): 'json' | 'lines' {
     415,
     `Content-Type ${quoted(type)} is not accepted; expected ${taken}, or ?format=lines`,
   );
+}
+
+/**
+ * `fetch` and other HTTP libraries label a string as text/plain with a charset. Storing JSON records as lines would
+ * silently drop their keys and headers. A bare text/plain is no library's default, so its sender means it.
+ */
+function refuseMislabeledJson(contentType: string, body: Buffer): void {
+  if (!contentType.includes(';') || !body.includes('"value"')) return;
+  const isRecords = (): boolean => {
+    jsonRecordsOf(body)(() => {});
+    return true;
+  };
+  if (!tryOr(isRecords, false, HttpError)) return;
+  const remedy = `send Content-Type: ${JSON_TYPE}, or add ?format=lines to store each line as a value`;
+  throw new HttpError(415, `the body has JSON records, but its Content-Type is text/plain: ${remedy}`);
 }
 
 /** Parses one record, an array of records, or one record per line. */

@@ -8,9 +8,7 @@
 // never gets a code that means "not stored".
 import { requireValidBatch, requireWritable, stateError, writeError } from '../../replica/admission.ts';
 import { admitsBatch } from '../../replica/tombstone-room.ts';
-import { isCompacted } from '../../replica/modules/compaction/compaction.ts';
 import { KAFKA_PRODUCERS, type ProducerBatch } from '../../replica/modules/kafka/kafka-producers.ts';
-import { KAFKA_TOPIC_MARK } from '../../replica/modules/kafka/kafka-topic.ts';
 import { kafkaRangeOf } from '../../replica/modules/kafka/record-order.ts';
 import { recordEnd } from '../../replica/records/unpack.ts';
 import type { LogReplica } from '../../replica/replica.ts';
@@ -19,11 +17,11 @@ import { BatchBuilder, batchCount } from '../../wire/batch.ts';
 import { ErrorCode, ProtocolError } from '../../wire/errors.ts';
 import { BATCH_HEADER_SIZE, NONE } from '../../wire/limits.ts';
 import { Durability } from '../../wire/ops.ts';
-import { RecordReader } from '../../wire/record.ts';
 import { KafkaCode, KafkaError, toProduceError } from '../protocol/errors.ts';
 import type { AppendRequest, AppendResponse, AppendResult, ConvertedBatch } from './operations.ts';
 import { findOriginal } from './sequences.ts';
 import { MIRROR_REFUSAL } from '../../wire/error-sentences.ts';
+import { lacksRequiredKey } from '../../replica/modules/compaction/keyless.ts';
 
 /** The disk space for the entry that moves a cursor. */
 const CURSOR_ENTRY_SIZE = 128;
@@ -136,8 +134,7 @@ class AppendRun {
   #admit(parts: readonly Buffer[]): void {
     const replica = this.#replica;
     for (const part of parts) requireValidBatch(replica, part);
-    // Compaction would delete an acknowledged record without a key. Kafka refuses it too.
-    if (replica.overlay.modules.has(KAFKA_TOPIC_MARK) && isCompacted(replica) && !parts.every(hasOnlyKeys))
+    if (parts.some((part) => lacksRequiredKey(replica.state, part, 0)))
       throw new KafkaError(KafkaCode.INVALID_RECORD, 'every record of a compacted topic must have a key');
     if (replica.overlay.isMirror) throw new KafkaError(KafkaCode.POLICY_VIOLATION, MIRROR_REFUSAL);
     if (stateError(replica, 0) !== null) {
@@ -151,12 +148,6 @@ class AppendRun {
     if (this.#isFull) throw writeError(replica, ErrorCode.STORAGE_FULL);
     this.mayBeStored = true;
   }
-}
-
-function hasOnlyKeys(part: Buffer): boolean {
-  const reader = new RecordReader().reset(part, BATCH_HEADER_SIZE, part.length);
-  while (reader.next()) if (reader.keyStart < 0) return false;
-  return true;
 }
 
 /** The node that received the first attempt may have split the batch elsewhere, so this can cut a part. */

@@ -119,8 +119,8 @@ function showLetter(route: Route, forward: Forward, letter: Letter | undefined):
 }
 
 /** The Retry and Discard buttons for one dead letter or, without `one`, for all waiting dead letters. */
-function buttonsFor({ name, deadWaiting, compactedTarget }: Forward, one?: Letter): Element[] {
-  const what = one ? `record ${number(one.offset)}` : `all dead letters (now ${number(deadWaiting)})`;
+function buttonsFor({ name, deadWaiting, position, compactedTarget }: Forward, one?: Letter): Element[] {
+  const what = one ? `record ${number(one.offset)}` : counted(deadWaiting, 'dead letter');
   const suffix = one ? '' : ' all';
   const noun = one ? 'dead letter' : counted(deadWaiting, 'dead letter');
   const skipped = 'skipped';
@@ -134,7 +134,7 @@ function buttonsFor({ name, deadWaiting, compactedTarget }: Forward, one?: Lette
       effect: compactedTarget === undefined ? order : revival,
       verb: `Retry ${noun}`,
       path: `${pathOf(name)}/retry-dead`,
-      body: one ? { letters: [one.letter] } : {},
+      body: one ? { letters: [one.letter] } : { limit: deadWaiting },
       done: 'Done',
       counts: { letters: 'queued', skipped, partlyAccepted: 'skipped as partly accepted' },
     }),
@@ -144,7 +144,7 @@ function buttonsFor({ name, deadWaiting, compactedTarget }: Forward, one?: Lette
       verb: `Discard ${noun}`,
       isFinal: true,
       path: `${pathOf(name)}/discard-dead`,
-      body: { letters: one ? [one.letter] : 'all' },
+      body: one ? { letters: [one.letter] } : { letters: 'all', before: position },
       done: 'Done',
       counts: { letters: 'discarded', skipped },
     }),

@@ -68,13 +68,14 @@ export function jobButtons(group: Group, { offset, state, letterOffset }: Job, k
 }
 
 /**
- * The buttons for all dead jobs. Each request is limited to the count shown, so that it does not affect a job
+ * The buttons for all dead jobs. Each request says how many jobs had died, so that it does not affect a job
  * that dies while the dialog is open.
  */
 export function allDeadButtons(group: Group): Element[] {
   if (group.deadWaiting === 0) return [];
   const jobs = counted(group.deadWaiting, 'dead job');
-  const pathFor = (action: string): string => `${pathOf(group)}/${action}-dead?limit=${group.deadWaiting}`;
+  const query = `limit=${group.deadWaiting}&deathsSeen=${group.dead + group.lost}`;
+  const pathFor = (action: string): string => `${pathOf(group)}/${action}-dead?${query}`;
   return [
     changeButton('Retry all', {
       question: `Retry ${jobs} in ${queueLabel(group)}?`,

@@ -31,6 +31,8 @@ export const LETTER_ORIGIN_SUFFIX = '/dead-letters';
 
 /** The server origin of a hold on dead letters (features/dead-letters/hold.ts) ends with this. */
 export const HOLD_ORIGIN_SUFFIX = '/$hold';
+/** The server origin below whose cursor all dead letters have expired (features/dead-letters/expiry.ts) ends with this. */
+export const EXPIRED_ORIGIN_SUFFIX = '/$expired';
 /** A hold ends this long after its last renewal. */
 export const HOLD_MS = 7 * 24 * 3_600_000;
 

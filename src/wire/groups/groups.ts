@@ -517,7 +517,14 @@ export const releaseUnseenRequest = layout(
  * Requeues the dead letters that no earlier request has requeued, oldest first. A `maxRecords` of 0 means
  * all.
  */
-export const retryDeadRequest = layout({ log: name, group: name, maxRecords: u32 }, { logUid: logUidTlv });
+export const retryDeadRequest = layout(
+  { log: name, group: name, maxRecords: u32 },
+  {
+    logUid: logUidTlv,
+    /** Private: the group's `dead` plus `lost` when the caller counted the dead jobs. Later ones are left alone. */
+    deathsSeen: tlv(0x70, false, u64),
+  },
+);
 
 export type RetryDeadResponse = Values<typeof retryDeadResponse>;
 export const retryDeadResponse = answer({

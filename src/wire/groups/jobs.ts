@@ -239,5 +239,12 @@ export const changeJobRequest = layout(
 export const discardDeadResponse = answer({ discarded: u32, left: u64 });
 
 /** Cancels every job that is not dying or dead, and so moves the group to the end of the log. */
-export const purgeGroupRequest = layout({ log: name, group: name }, { logUid: logUidTlv });
+export const purgeGroupRequest = layout(
+  { log: name, group: name },
+  {
+    logUid: logUidTlv,
+    /** Private: only the jobs below this offset are canceled. */
+    before: tlv(0x70, false, u64),
+  },
+);
 export const purgeGroupResponse = answer({ canceled: u64 });

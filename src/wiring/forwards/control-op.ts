@@ -88,7 +88,7 @@ async function carryOut(
     case ForwardAction.DISCARD_DEAD:
       return control.discardDead(identity, forward, letters ?? []);
     case ForwardAction.DISCARD_ALL_DEAD:
-      return control.discardDead(identity, forward, 'all');
+      return control.discardDead(identity, forward, 'all', offset);
     default:
       throw invalid('action');
   }

@@ -31,7 +31,7 @@ test('readers end with the right table after a failover and a pass', async () =>
   spread.reader.close();
 
   // These records exceed the credit of the reader that has stopped reading, so it never receives the tombstone.
-  for (let i = 0; i < 12; i++) await admin.produce(LOG, { value: Buffer.alloc(512 * 1024) });
+  for (let i = 0; i < 12; i++) await admin.produce(LOG, { key: 'erased', value: Buffer.alloc(512 * 1024) });
   await write(admin, LOG, 'erased');
   const { committedEnd } = await admin.fetch(LOG, { from: 'next' });
   await admin.logs.alter(LOG, { retainMs: 1_000 });
@@ -44,7 +44,7 @@ test('readers end with the right table after a failover and a pass', async () =>
   }
   const stale = new Cache(client, LOG, { checkpoint });
   for (const cache of [slow, stale]) {
-    assert.match(await cache.until(), /^(reset (kept=2\* )*)+caughtUp$/);
+    assert.match(await cache.until(), /^(erased=\0+ )*(reset (kept=2\* )*)+caughtUp$/);
     assert.equal([...cache.table], [['kept', '2']]);
   }
   const { value: followed } = await client.followKey(LOG, 'kept', { from: 'earliest' }).next();

@@ -22,9 +22,12 @@ test.after(async () => {
   await endAll();
 });
 
-async function create(log: string, ...texts: string[]): Promise<string> {
-  const { logUid } = await client.logs.create(log, { compact: true, retainMs: HOUR_MS });
-  if (texts.length > 0) await write(client, log, ...texts);
+/** The log is compacted last, so that the records need no key. */
+async function create(log: string, ...batches: (string | string[])[]): Promise<string> {
+  const { logUid } = await client.logs.create(log, { keyIndex: true });
+  for (const texts of Array.isArray(batches[0]) ? batches : [batches])
+    if (texts.length > 0) await write(client, log, ...texts);
+  await client.logs.alter(log, { compact: true, retainMs: HOUR_MS });
   return logUid;
 }
 
@@ -59,8 +62,7 @@ test('every checkpoint resumes after its event, also inside a batch and after an
 });
 
 test('chunks have one event and one checkpoint for each batch that has a key', async () => {
-  const logUid = await create('chunked', 'a=1', '=x', 'b=2');
-  await write(client, 'chunked', '=y');
+  const logUid = await create('chunked', ['a=1', '=x', 'b=2'], ['=y']);
   const reader = client.readTable('chunked');
   const seen: unknown[] = [];
   for await (const chunk of reader.chunks()) {

@@ -19,8 +19,9 @@ let checkpoint: string;
 test.before(async () => {
   const first = await serve();
   await withClient(first.address, async (admin) => {
-    const { logUid } = await admin.logs.create(LOG, { compact: true, retainMs: HOUR_MS });
+    const { logUid } = await admin.logs.create(LOG, { keyIndex: true });
     await write(admin, LOG, 'cold=1', 'erased=1', '=keyless');
+    await admin.logs.alter(LOG, { compact: true, retainMs: HOUR_MS });
     checkpoint = `${logUid}:3`;
     await write(admin, LOG, 'erased');
     await writeHistory(admin, LOG);

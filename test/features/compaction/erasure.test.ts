@@ -52,7 +52,6 @@ for (const [bound, start] of Object.entries(BOUNDS)) {
     await writeUntilFull(node, (count) => `small${count}=${'v'.repeat(1_000)}`);
     const key = 'k'.repeat(2_000);
     assert.is(await isAccepted(node, 'k0', `${key}=1`), false);
-    assert.is(await isAccepted(node, 'k0', key, ''), false, 'a record without a key is no tombstone');
     assert.is(await isAccepted(node, 'k0', 'k1', 'k2', 'k3', 'k4', key), true);
     const batch = buildBatch([{ key, value: null }]);
     const once = { idempotencyKey: Buffer.from('once'), fingerprint: Buffer.alloc(16), batch };
@@ -105,10 +104,10 @@ test('records without a key are reported after their append, until a pass has de
     const { keylessRetained, keylessExpired } = await node.describe();
     return [keylessRetained, keylessExpired];
   };
-  await node.write('=1', 'a=1');
+  await node.copy('=1', 'a=1');
   await node.pass(2_000);
   assert.equal(await counts(), [1, 0]);
-  await node.write('=2', '');
+  await node.copy('=2', '');
   await node.continueIn(node.world.crash());
   await node.pass(4_000);
   assert.equal(await counts(), [3, 0]);

@@ -11,7 +11,7 @@ const test = suite('compaction: passes');
 test('a pass keeps the latest record of each key, and deletes tombstones and records without a key', async () => {
   const node = await CompactedNode.start();
   const writtenMs = node.world.clock.wall;
-  await node.write('a=1', 'b=1', '=keyless', 'c=1', 'a=2', 'b', 'empty=');
+  await node.copy('a=1', 'b=1', '=keyless', 'c=1', 'a=2', 'b', 'empty=');
   await node.pass(RETAIN_MS - 2_000);
   assert.is(await node.contents(), 'a=1 b=1 =keyless c=1 a=2 b empty=');
   await node.pass(EXPIRY_MS - RETAIN_MS);

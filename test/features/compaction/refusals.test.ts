@@ -13,6 +13,7 @@ import type { Logs } from '../../../src/wire/session/logs.ts';
 import { NO_NOTE } from '../../../src/wire/streams/stream.ts';
 import { LOG } from '../key-index/support.ts';
 import { CompactedNode, EXPIRY_MS, RETAIN_MS } from './support.ts';
+import { schedulesOf } from '../schedules/calls.ts';
 
 const test = suite('compaction: refusals');
 
@@ -31,6 +32,31 @@ const CONFLICTS: Record<string, (logs: Logs, node: CompactedNode) => Promise<unk
     return new DeadLetterWriter(world.service.open(SERVER_IDENTITY), LOG, source, 1 << 20).prepare();
   },
 };
+
+test('every kind of append needs keys, but a record that was already scheduled is delivered', async () => {
+  const node = await CompactedNode.startPlain();
+  const batch = buildBatch([{ key: 'k', value: '1' }, { value: 'no key' }]);
+  const schedule = (logs) => schedulesOf(logs).add(log, { batch, due: { afterMs: 2_000 } });
+  const once = (logs, key) =>
+    logs.appendOnce(log, [{ idempotencyKey: Buffer.from(key), fingerprint: Buffer.alloc(16), batch }]);
+  assert.equal([await node.attempt(schedule), await node.attempt((logs) => once(logs, 'old'))], ['ok', 'ok']);
+  await node.enable();
+  const none = Buffer.alloc(0);
+  for (const append of [
+    schedule,
+    (logs) => once(logs, 'new'),
+    (logs) => logs.append(log, { batch, note: NO_NOTE, expectedOffset: NONE }),
+    (logs) => logs.appendOrigin(log, { origin: 'edge', expected: NONE, next: 1, check: none, batch }),
+  ]) {
+    assert.is(
+      await node.attempt(append),
+      'INVALID_ARGUMENT: the log is compacted, so every record must have a key',
+    );
+  }
+  assert.is(await node.attempt((logs) => once(logs, 'old')), 'ok');
+  await node.pass(4_000);
+  assert.is(await node.contents(), 'k=1 =no key k=1 =no key');
+});
 
 for (const [name, conflict] of Object.entries(CONFLICTS)) {
   test(`compaction and ${name} are refused in either order`, async () => {

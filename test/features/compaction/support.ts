@@ -3,7 +3,7 @@ import type { CompactionLimits } from '../../../src/features/compaction/limits.t
 import { type Compaction, compactionOf } from '../../../src/replica/modules/compaction/compaction.ts';
 import { MODULES } from '../../../src/replica/modules/states.ts';
 import { recordEnd, unpack } from '../../../src/replica/records/unpack.ts';
-import { baseOffset, batchSize, isCopy } from '../../../src/wire/batch.ts';
+import { baseOffset, batchSize, buildBatch, isCopy } from '../../../src/wire/batch.ts';
 import { ProtocolError } from '../../../src/wire/errors.ts';
 import { DESCRIBE_COMPACTION } from '../../../src/wire/operations/compaction.ts';
 import { From } from '../../../src/wire/ops.ts';
@@ -22,6 +22,11 @@ export interface ReadRecord {
   readonly value: string | null;
   readonly clientTime: number;
   readonly isCopy: boolean;
+}
+
+function recordOf(text: string) {
+  const [key, value = null] = text.split('=');
+  return { key: key || null, value };
 }
 
 export class CompactedNode {
@@ -76,12 +81,15 @@ export class CompactedNode {
 
   /** Appends one batch. `a=1` sets a key, `a` is a tombstone, and `=1` has no key. */
   write(...records: string[]): Promise<void> {
-    return this.keyed.produce([
-      records.map((text) => {
-        const [key, value = null] = text.split('=');
-        return { key: key || null, value };
-      }),
-    ]);
+    return this.keyed.produce([records.map(recordOf)]);
+  }
+
+  /** Like `write`, but as a mirror or a due scheduled record would append it, so a record may lack its key. */
+  async copy(...records: string[]): Promise<void> {
+    const batch = buildBatch(records.map(recordOf));
+    const replica = this.keyed.replica();
+    replica.appendRecords(batch, 0, batch.length, replica.nextAppendTime);
+    await this.world.settle();
   }
 
   describe() {

@@ -101,7 +101,7 @@ test('below active version 7 the log gets no new kind of entry, and the table st
   const { activeVersion } = node.world.node.directory;
   Object.defineProperty(activeVersion, 'current', { value: 6, configurable: true });
   await node.enable();
-  await node.write('gone', '=keyless', ...Array.from({ length: 200 }, (_, count) => `a=${count}`));
+  await node.copy('gone', '=keyless', ...Array.from({ length: 200 }, (_, count) => `a=${count}`));
   await node.pass(5_000);
   assert.equal([await tableStartOf(node), node.newestModuleVersion], [0, 6]);
   delete activeVersion.current;

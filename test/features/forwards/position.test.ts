@@ -28,6 +28,24 @@ test('a missing log becomes a buffer, and an existing one keeps its rules', asyn
   assert.equal((await stateOf(kept)).rules, { budgetBytes: 0, dropRead: false });
 });
 
+test('a buffer keeps delivered records for its retention, or until its budget needs the room', async () => {
+  const endpoint = new Endpoint();
+  const edge = await Edge.start([forwardTo(endpoint, { budgetBytes: 2 ** 20 })]);
+  await edge.run(edge.logs.alter(ORDERS, { retainMs: 120_000 }));
+  await edge.produce(numbered(0, 20));
+  await edge.advance(60_000, 5_000);
+  assert.equal([endpoint.requests.length, await edge.values()], [20, numbered(0, 20)]);
+  await edge.advance(100_000, 5_000);
+  assert.equal(await edge.values(), []);
+  for (let i = 0; i < 60; i++) {
+    await edge.produce(['v'.repeat(50_000)]);
+    await edge.advance(200, 50);
+  }
+  await edge.advance(10_000);
+  const { length } = await edge.values();
+  assert.ok(length >= 10 && length <= 15, `${length} records of 50 kB are kept in a budget of 1 MiB`);
+});
+
 test('a first start that ends before the log is a buffer is followed by a warning, once', async () => {
   const warningsOf = ({ world }) =>
     world.events.filter(({ event }) => event === 'forwarded log has no limit');

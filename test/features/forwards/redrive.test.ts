@@ -41,6 +41,30 @@ async function undelete(edge, log) {
   await edge.advance(1000);
 }
 
+test('discarding all keeps a dead letter that arrived after the count', async () => {
+  const { edge, endpoint } = await withLetters(['a', 'b']);
+  const { position } = await edge.status();
+  endpoint.answer = () => 400;
+  await edge.produce(['new']);
+  assert.is((await edge.run(edge.forwards.discardDead(ADMIN, 'out', 'all', position))).letters, 2);
+  assert.equal([await waiting(edge), (await edge.status()).deadWaiting], [['new'], 1]);
+});
+
+test("handled dead letters expire with the log's retention, up to the first waiting one", async () => {
+  const { edge, endpoint } = await withLetters(['partly'], { deadLetterLog: 'out.dead' });
+  await discard(edge, 'all');
+  await edge.run(edge.logs.alter({ log: 'orders' }, { retainMs: 60_000 }));
+  endpoint.answer = () => 400;
+  for (const value of ['discarded', 'resent', 'waiting']) await edge.produce([value]);
+  endpoint.answer = () => 200;
+  await discard(edge, [1]);
+  await retry(edge, { letters: [2] });
+  await edge.advance(50_000, 2_000);
+  assert.is((await edge.values('out.dead')).length, 4);
+  await edge.advance(30_000, 2_000);
+  assert.equal([await edge.values('out.dead'), await waiting(edge)], [['waiting'], ['waiting']]);
+});
+
 test('each letter is sent once, in order and with its key, after the log has dropped its record', async () => {
   const { edge, endpoint, keys } = await withLetters(numbered(0, 12));
   await edge.trim(12);

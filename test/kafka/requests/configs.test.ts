@@ -198,7 +198,7 @@ test('a compacted topic refuses a record without a key, also after a restart', a
         ]),
       )
     ).error;
-  assert.equal([await send(TOPIC, null), await send(TOPIC, ''), await send('native', null)], [87, 0, 0]);
+  assert.equal([await send(TOPIC, null), await send(TOPIC, ''), await send('native', null)], [87, 0, 87]);
 });
 
 test('DeleteRecords trims whole batches, and DescribeLogDirs reports the size', async () => {

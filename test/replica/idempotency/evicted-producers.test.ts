@@ -25,12 +25,16 @@ async function register(world, names) {
 /** A name that the log has forgotten gets the epoch 0. */
 async function nextEpochOf(world, name) {
   const client = await world.connect();
-  return (await client.call(Op.INIT_PRODUCER, initProducerRequest, { log, name }, initProducerResponse)).value.epoch;
+  return (await client.call(Op.INIT_PRODUCER, initProducerRequest, { log, name }, initProducerResponse)).value
+    .epoch;
 }
 
 test('short-lived producers do not displace a named one, also in a replay', async () => {
   let world = await World.start({ segmentBytes: 64 * 1024 * 1024 });
-  await register(world, ['events.csv', ...Array.from({ length: PRODUCERS_MAX + 100 }, (_, i) => generated(i))]);
+  await register(world, [
+    'events.csv',
+    ...Array.from({ length: PRODUCERS_MAX + 100 }, (_, i) => generated(i)),
+  ]);
   world = await world.crash();
   assert.is(await nextEpochOf(world, 'events.csv'), 1);
   assert.is(await nextEpochOf(world, generated(101)), 1);

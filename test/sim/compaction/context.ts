@@ -17,6 +17,8 @@ export class Context {
   /** The loops that `repeat` has started. */
   readonly loops: Promise<void>[] = [];
   isFaulty = true;
+  /** Whether ENABLE_COMPACTION has been acknowledged. */
+  isCompacted = false;
   readonly #model = new Model();
 
   constructor(stage: Stage, seed: number) {

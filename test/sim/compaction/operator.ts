@@ -51,6 +51,7 @@ export class Operator {
       { log: LOG, retainMs: this.#context.plan.retentionTimesMs[0]! },
       NO_RESPONSE,
     );
+    this.#context.isCompacted = true;
   }
 
   async setRetention(retainMs: number): Promise<void> {

@@ -14,7 +14,7 @@ import { describe, violates, type Write } from './model.ts';
 import { LOG } from './plan.ts';
 
 const { produceRequest, produceResponse, initProducerRequest, initProducerResponse } = messages;
-const { KEY_CHANGED, OFFSET_OUT_OF_RANGE } = ErrorCode;
+const { INVALID_ARGUMENT, KEY_CHANGED, OFFSET_OUT_OF_RANGE } = ErrorCode;
 
 /** Finds the values of writes in raw bytes. The group is the write's id. */
 export const VALUE_PATTERN = /<value (\d+)>/g;
@@ -52,23 +52,27 @@ export class Writer {
     const context = this.#context;
     const { prng } = context.stage;
     return Array.from({ length: prng.between(1, 5) }, () =>
-      this.draw(prng.chance(0.1) ? null : context.drawKey(0.75)),
+      this.draw(prng.chance(context.isCompacted ? 0.01 : 0.1) ? null : context.drawKey(0.75)),
     );
   }
 
   /** Sends one request, which may fail. */
   async sendPlainly(writes: readonly Write[]): Promise<void> {
+    const mustRefuse = this.#context.isCompacted && lacksKey(writes);
     const outcome = await this.#app.call(Op.PRODUCE, produceRequest, produce(writes), produceResponse);
+    demand(!(outcome.ok && mustRefuse), 'answers', () => `write ${writes[0]!.id} was stored without a key`);
     if (outcome.ok) this.#acknowledged(writes, outcome.value.baseOffset);
   }
 
-  /** Retries until the batch is stored. */
+  /** Retries until the batch is stored, or refused because a record lacks its key. */
   async sendIdempotently(writes: readonly Write[]): Promise<void> {
     this.#producer ??= await this.#newProducer();
     const request = produce(writes, this.#producer);
-    const { baseOffset } = await this.#app.get(Op.PRODUCE, produceRequest, request, produceResponse);
+    const refusals = lacksKey(writes) ? [INVALID_ARGUMENT] : [];
+    const outcome = await this.#app.insist(Op.PRODUCE, produceRequest, request, produceResponse, refusals);
+    if (!outcome.ok) return;
     this.#producer.seq++;
-    this.#acknowledged(writes, baseOffset);
+    this.#acknowledged(writes, outcome.value.baseOffset);
   }
 
   /** Claims keys as new, or reads them and appends up to `pauseMsMax` later, so that a pass may come between. */
@@ -173,4 +177,8 @@ function produce(writes: readonly Write[], producer: BatchOptions = {}) {
     fence: 0,
     batch: batchOf(writes, producer),
   };
+}
+
+function lacksKey(writes: readonly Write[]): boolean {
+  return writes.some(({ key }) => key === null);
 }

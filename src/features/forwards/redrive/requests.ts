@@ -84,9 +84,20 @@ export class LetterRequests {
     return counts;
   }
 
-  async discardAll(): Promise<LetterCounts> {
+  /** `positionSeen` is the forward's position when the caller counted. The dead letters of later records are kept. */
+  async discardAll(positionSeen = Infinity): Promise<LetterCounts> {
     const { dead } = this.#position.row;
     const log = await this.#open();
+    if (log !== null && positionSeen < this.#position.row.position) {
+      const counted: rules.LetterRef[] = [];
+      let hasLater = false;
+      const scanned = await scan(log, this.#ownerIn(log), 0, (letter) => {
+        if (letter !== null && letter.record.offset >= positionSeen) hasLater = true;
+        else if (letter !== null) counted.push({ letter: letter.letter, kind: letter.kind });
+        return true;
+      });
+      if (hasLater || scanned < log.end) return this.#change(log, counted, rules.settleLetters, Infinity);
+    }
     const state = log === null ? rules.clearQueue(this.#position.redrive) : this.#ownerIn(log).state;
     const settled = Math.max(dead, state.settled);
     await this.#commit({ ...rules.closeBelow(state, log?.end ?? 0), settled });
@@ -108,12 +119,22 @@ export class LetterRequests {
       const kind = (await log.letterAt(offset, owner))?.kind;
       if (kind !== undefined) found.push({ letter: offset, kind });
     }
+    const counts = await this.#change(log, found, change, limit);
+    return { ...counts, skipped: counts.skipped + named.length - found.length };
+  }
+
+  async #change(
+    log: LetterLog,
+    letters: readonly rules.LetterRef[],
+    change: typeof rules.queueLetters,
+    limit: number,
+  ): Promise<LetterCounts> {
     const { state } = this.#ownerIn(log);
-    const open = found.filter((letter) => !rules.isClosed(state, letter));
+    const open = letters.filter((letter) => !rules.isClosed(state, letter));
     const changed = change(state, open.slice(0, limit));
     if (rules.isTooScattered(changed)) throw tooScattered();
     await this.#commit(changed);
-    return { ...NO_COUNTS, letters: Math.min(open.length, limit), skipped: named.length - open.length };
+    return { ...NO_COUNTS, letters: Math.min(open.length, limit), skipped: letters.length - open.length };
   }
 
   /** Opens the dead-letter log, and reports the queued dead letters that were deleted from it. */

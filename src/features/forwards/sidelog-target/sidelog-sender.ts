@@ -19,7 +19,7 @@ import type { Idle, Sender, SenderParts } from '../sender.ts';
 import type { TargetWatch } from './target-watch.ts';
 import { batchAt, TRIMMED } from '../source.ts';
 import type { UpstreamCheck } from './upstream-check.ts';
-import type { SidelogUpstream, UpstreamCursor } from '../upstream.ts';
+import type { BatchRefusal, SidelogUpstream, UpstreamCursor } from '../upstream.ts';
 import { explainGap } from '../status/gaps.ts';
 
 /** An idle forward asks this often whether the upstream still has everything. */
@@ -195,15 +195,15 @@ export class SidelogSender implements Sender {
     return joinBatches(await readBatches(this.#parts.replica, from, limits.sizeMax), from, limits);
   }
 
-  #refused(row: ForwardRow, { batch, next, isCompressed }: Joined, answer: string): void {
+  #refused(row: ForwardRow, { batch, next, isCompressed }: Joined, refusal: BatchRefusal): void {
     this.#ahead = null;
     if (isCompressed) {
       this.#keepsCompressed = false;
     } else if (next - row.position > 1) {
-      this.#sizeLimit = Math.floor(batch.length / 2);
-      this.#sizeMax = this.#sizeLimit;
+      this.#sizeMax = Math.floor(batch.length / 2);
+      if (refusal.isAboutContent !== true) this.#sizeLimit = this.#sizeMax;
     } else {
-      const rejection = { reason: 'refused', status: '', answer };
+      const rejection = { reason: 'refused', status: '', answer: refusal.reason };
       this.#parts.refusals.count(rejection);
       this.#parts.position.giveUp(row, { next, ...rejection });
     }
@@ -215,19 +215,19 @@ export class SidelogSender implements Sender {
   async #moveCursor(row: ForwardRow): Promise<void> {
     const check = (await batchAt(this.#parts.replica, row.position - 1))?.check ?? NO_BYTES;
     const refusal = await this.#append(row, { batch: NO_BYTES, next: row.position, check });
-    if (refusal !== null) throw new ForwardError('retrying', refusal);
+    if (refusal !== null) throw new ForwardError('retrying', refusal.reason);
   }
 
-  /** Resolves with the reason if the batch was refused. */
+  /** Resolves with null unless the batch was refused. */
   async #append(
     row: ForwardRow,
     { batch, next, check }: Omit<Joined, 'isCompressed'>,
-  ): Promise<string | null> {
+  ): Promise<BatchRefusal | null> {
     const { position, backoff } = this.#parts;
     const { origin, next: expected } = this.#known!;
     const request = { origin, expected, next, check, batch };
     const answer = await this.#call(() => this.#upstream.append(request));
-    if (answer.outcome === 'refused') return answer.reason;
+    if (answer.outcome === 'refused') return answer;
     if (answer.outcome === 'mismatch') {
       const cursor = answer.cursor?.next ?? 'gone';
       throw new ForwardError('retrying', `the upstream's cursor has changed, and is ${cursor} now`);

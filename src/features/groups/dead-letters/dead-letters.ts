@@ -25,6 +25,8 @@ import type { LogRef, Logs, LogState } from '../../../wire/session/logs.ts';
 import type { Leader } from '../leader.ts';
 import { letterOf, readLetter } from './letters.ts';
 import type { JobQueue } from '../job-queue.ts';
+import { type HandledLetters, LetterExpiry } from '../../dead-letters/expiry.ts';
+import { isDefaultDeadLog } from '../../../wire/groups/log-names.ts';
 
 const WRITE_AGAIN_MS = 1_000;
 const LETTER_GONE = 'its dead letter is gone';
@@ -61,6 +63,24 @@ export class DeadLetters {
         lowestNeeded: () => this.#group.lowestLetterOffset,
       },
     );
+  }
+
+  /** Creates the expiry of the handled dead letters, which `open` finds. */
+  expiryOf(open: () => Promise<HandledLetters | null>): LetterExpiry {
+    const { replica, service } = this.#leader;
+    const group = this.#group;
+    const revision = (): string | null => {
+      const { progress, outOfTurn } = group.letters;
+      if (progress.number + outOfTurn.size === 0) return null;
+      if (!isDefaultDeadLog(group.settings.deadLog, replica.name, group.name)) return null;
+      return `${progress.number} ${outOfTurn.size} ${group.lowestLetterOffset}`;
+    };
+    const committed = async (): Promise<void> => {
+      if (!this.mayStage) throw this.#leader.refusal;
+      await replica.modules.confirmed(service.deadline());
+    };
+    const source = { log: replica.name, kind: 'group', name: group.name } as const;
+    return new LetterExpiry(source, { logs: this.#logs, replica, revision, open, committed });
   }
 
   end(): void {

@@ -21,6 +21,7 @@ import { StubOriginals } from './stub-originals.ts';
 import type { JobQueue } from '../job-queue.ts';
 import { ReadQueue } from '../read-queue.ts';
 import type { Progress } from '../search/progress.ts';
+import type { HandledLetters, LetterExpiry } from '../../dead-letters/expiry.ts';
 
 /** A bulk action lets other requests run after this many changes. */
 const SLICE_LENGTH = 100;
@@ -56,6 +57,8 @@ export interface LetterView {
 interface Tally {
   readonly handling: Handling;
   readonly wanted: number;
+  /** Dead letters from this number on are left waiting. */
+  readonly endNumber?: number;
   handled: number;
   skipped: number;
 }
@@ -67,6 +70,7 @@ interface RevivedRow {
 }
 
 export class WaitingLetters {
+  readonly expiry: LetterExpiry;
   readonly #leader: Leader;
   readonly #schedule: JobQueue;
   readonly #group: GroupRows;
@@ -81,6 +85,7 @@ export class WaitingLetters {
     this.#group = schedule.group;
     this.#letters = letters;
     this.#revived = revived;
+    this.expiry = letters.expiryOf(() => this.#openHandled());
     this.#originals = new StubOriginals(leader, this.#group);
     this.#queue = new ReadQueue(leader, this.#group, 'the dead-letter log is slow: try again');
   }
@@ -108,10 +113,12 @@ export class WaitingLetters {
 
   /**
    * Handles the oldest `count` dead letters, or all if `count` is 0. `retried` also counts discarded ones.
+   * `deathsSeen` is an earlier sum of the group's `dead` and `lost`, and excludes the jobs that have died since.
    */
-  handleOldest(handling: Handling, count: number): Promise<RetryDeadResponse> {
+  handleOldest(handling: Handling, count: number, deathsSeen?: number): Promise<RetryDeadResponse> {
     return this.#handleInTurn(handling, async (untilMs) => {
-      const tally = { handling, wanted: count || Infinity, handled: 0, skipped: 0 };
+      const endNumber = deathsSeen === undefined ? Infinity : this.#writtenAsOf(deathsSeen);
+      const tally = { handling, wanted: count || Infinity, endNumber, handled: 0, skipped: 0 };
       const left = await this.#handleInOrder(tally, untilMs);
       const { handled, skipped } = tally;
       if (!this.#leader.leads || (handled === 0 && !this.#letters.mayStage)) throw this.#leader.refusal;
@@ -120,6 +127,14 @@ export class WaitingLetters {
       await (handled > 0 ? modules.committed(deadlineMs) : modules.confirmed(deadlineMs));
       return { retried: handled, skipped, left };
     });
+  }
+
+  /** A job that was lost without a dead letter makes the result too low, which is the safe side. */
+  #writtenAsOf(deathsSeen: number): number {
+    const { letters, totals } = this.#group;
+    const since = totals.dead + totals.lost - deathsSeen;
+    // The sum falls only if the group was replaced or restored.
+    return since < 0 ? 0 : letters.written - since;
   }
 
   /** Retries or discards the dead letter of one record. Returns false if none is waiting. */
@@ -256,6 +271,26 @@ export class WaitingLetters {
     });
   }
 
+  /** Returns the dead-letter log for `LetterExpiry`, or null if it does not exist. */
+  async #openHandled(): Promise<HandledLetters | null> {
+    const state = await this.#letters.logState();
+    if (state === null) return null;
+    const ref = { log: state.log, logUid: state.logUid };
+    const { progress } = this.#group.letters;
+    const seenBelow = state.logUid.toString('hex') === progress.logUid ? 0 : progress.number;
+    let chunk: Chunk | null = null;
+    const handledTime = async (offset: number): Promise<number | null> => {
+      if (chunk === null || offset >= chunk.end) chunk = await this.#letters.read(ref, offset);
+      const letter = readLetter(this.#group, chunk, offset);
+      if (letter === null || this.#group.get(letter.offset)?.letterOffset === offset) return null;
+      const kind = this.#kindOf(letter, { seenBelow });
+      // A dead letter from before active version 3 has no log_uid, so only its offset shows that it was handled.
+      const isBehind = seenBelow === 0 && offset < progress.offset && letter.number < progress.number;
+      return kind === 'passed' || kind === 'out-of-turn' || isBehind ? letter.diedAt : null;
+    };
+    return { ref, start: state.logStart, end: state.nextOffset, handledTime };
+  }
+
   #skipHandled(untilMs: number): Promise<number> {
     return this.#handleInOrder({ handling: 'retry', wanted: 0, handled: 0, skipped: 0 }, untilMs);
   }
@@ -333,7 +368,10 @@ export class WaitingLetters {
    * - `early`: its dying row has not been removed yet.
    * - `stray`: it belongs to a history that a restore has undone.
    */
-  #kindOf(letter: OwnLetter, { seenBelow }: Scan): 'passed' | 'early' | 'stray' | 'out-of-turn' | 'waiting' {
+  #kindOf(
+    letter: OwnLetter,
+    { seenBelow }: Pick<Scan, 'seenBelow'>,
+  ): 'passed' | 'early' | 'stray' | 'out-of-turn' | 'waiting' {
     const { letters, deaths } = this.#group;
     const { number, logUid } = letter;
     if (number < seenBelow || (logUid !== '' && number < letters.progress.number)) return 'passed';
@@ -415,7 +453,8 @@ export class WaitingLetters {
       const letter = readLetter(this.#group, chunk, scan.offset);
       const kind = letter === null ? 'passed' : this.#kindOf(letter, scan);
       if (letter === null || kind === 'passed') continue;
-      if (kind === 'early' || (kind === 'waiting' && taken.size >= room)) break;
+      const isUnwanted = taken.size >= room || letter.number >= (tally.endNumber ?? Infinity);
+      if (kind === 'early' || (kind === 'waiting' && isUnwanted)) break;
       if (kind !== 'stray') {
         scan.seenBelow = 0;
         number = letter.number + 1;

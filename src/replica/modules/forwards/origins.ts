@@ -5,6 +5,7 @@
 // The section is `u32 n` and the rows: the server's own, then those of clients, least recently moved first.
 import type { Reader, Writer } from '../../../wire/bytes.ts';
 import {
+  EXPIRED_ORIGIN_SUFFIX,
   HOLD_MS,
   HOLD_ORIGIN_SUFFIX,
   isServerOrigin,
@@ -64,6 +65,15 @@ export class OriginTable implements ModuleState<CursorMove> {
       if (untilMs + clock.steppedSinceMs(untilMs - HOLD_MS) > clock.nowMs()) lowest = Math.min(lowest, next);
     }
     return lowest;
+  }
+
+  /** The offset below which all records are handled dead letters that have outlived their source's retention. */
+  get expiredEnd(): number {
+    let end = 0;
+    for (const { origin, next } of this.#own.values()) {
+      if (origin.endsWith(EXPIRED_ORIGIN_SUFFIX)) end = Math.max(end, next);
+    }
+    return end;
   }
 
   apply(move: CursorMove): void {

@@ -126,6 +126,9 @@ export class KeyRows {
     const committed = this.#committed;
     if (committed === null) return;
     const isAhead = this.#start >= committed.#start && this.#end >= committed.#end;
-    assert(isAhead && this.#end === this.#store.end, "the leader's view of the keys is ahead of the committed table");
+    assert(
+      isAhead && this.#end === this.#store.end,
+      "the leader's view of the keys is ahead of the committed table",
+    );
   }
 }

@@ -73,7 +73,8 @@ export class RowStore {
       at += rows.copy(this.#chunkOf(this.end), slot * ROW_SIZE, at, at + size);
       this.end += size / ROW_SIZE;
     }
-    if (this.end - this.#start > this.#buckets.length || this.end - this.#linkBase > LINK_MAX) this.#reindex();
+    if (this.end - this.#start > this.#buckets.length || this.end - this.#linkBase > LINK_MAX)
+      this.#reindex();
     else for (let number = first; number < this.end; number++) this.#link(number);
   }
 

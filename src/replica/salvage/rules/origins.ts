@@ -3,7 +3,7 @@
 // Invariant: a cursor never counts a record beyond the log's end, because the log would refuse that record when it is resent.
 import { LINKED_PRODUCER, producerId } from '../../../wire/batch.ts';
 import { splitDeadHeaders } from '../../../wire/dead-letter.ts';
-import { HOLD_ORIGIN_SUFFIX } from '../../../wire/forwards/origin.ts';
+import { EXPIRED_ORIGIN_SUFFIX, HOLD_ORIGIN_SUFFIX } from '../../../wire/forwards/origin.ts';
 import { ORIGINS, type OriginTable } from '../../modules/forwards/origins.ts';
 import { SENDERS } from '../../modules/forwards/senders.ts';
 import { describeList } from '../describe.ts';
@@ -68,6 +68,8 @@ function salvageOrigins(context: SalvageContext): void {
 function keepSources(origins: OriginTable, ahead: OriginTable): void {
   for (const move of ahead.serverCursors()) {
     const { origin, check } = move;
+    // New dead letters will reuse the lost offsets, and must not count as expired.
+    if (origin.endsWith(EXPIRED_ORIGIN_SUFFIX)) continue;
     const isWriter = origin.includes('/') && check.length > 0 && !origin.endsWith(HOLD_ORIGIN_SUFFIX);
     if (!isWriter) origins.apply(move);
     // Without its check, a writer does not count its last records as written.

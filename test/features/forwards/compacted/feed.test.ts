@@ -39,6 +39,20 @@ async function deadLetter(edge: Edge, change: string): Promise<void> {
   await edge.advance(2_000);
 }
 
+test('a record without a key becomes a dead letter, and the others arrive', async () => {
+  const edge = await startFeed();
+  const keyed = (from, to) =>
+    Array.from({ length: to - from }, (_, i) => ({ key: `k${from + i}`, value: 'v' }));
+  await edge.produceBatch(buildBatch([...keyed(0, 50), { value: 'no key' }, ...keyed(50, 100)]));
+  await edge.advance(3_000);
+  const letters = await edge.deadLetters();
+  assert.equal(
+    letters.map(({ value, answer }) => [value, answer]),
+    [['no key', 'the log is compacted, so every record must have a key']],
+  );
+  assert.equal(await edge.figures('behind', 'dead'), { behind: 0, dead: 1 });
+});
+
 test('keys, headers, client times, tombstones and order survive', async () => {
   const edge = await startFeed();
   const records = [
