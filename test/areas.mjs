@@ -700,7 +700,7 @@ export const AREAS = {
       'test/http/sqs/redrive',
       'test/http/sqs/rules-one-node',
     ],
-    long: ['test/http/sqs/rules-cluster', 'test/releases/sqs'],
+    long: ['test/http/sqs/rules-cluster', 'test/releases/sqs', 'test/releases/job-ids'],
     needs: ['releases'],
     simulations: ['queues', 'planted-bugs'],
     steps: ['sqs', 'sqs-moto', 'sqs-spring', 'sqs-countdown', 'sqs-cluster'],

@@ -126,3 +126,17 @@ func TestACertificateWithoutItsKeyCausesAWarning(t *testing.T) {
 	must(t, errorOf(sidelog.FromEnv()))
 	wantEqual(t, strings.Count(output.String(), "SIDELOG_TLS_CERT is ignored because SIDELOG_TLS_KEY is not set"), 1)
 }
+
+func TestGroupThatIsCreatedAgainSkipsFinishedJobs(t *testing.T) {
+	client := newClient(t)
+	must(t, errorOf(client.Append(ctx, "default", sidelog.Record{Value: []byte("finished")})))
+	must(t, client.CreateGroup(ctx, "default", "again", sidelog.GroupSettings{From: sidelog.FromLatest()}))
+	backlogs := []uint64{0, 0, 1}
+	for i, settings := range []sidelog.GroupSettings{{}, {MaxHeld: 1}, {From: sidelog.FromEarliest()}} {
+		must(t, client.DeleteGroup(ctx, "default", "again"))
+		must(t, client.CreateGroup(ctx, "default", "again", settings))
+		status, err := client.DescribeGroup(ctx, "default", "again")
+		must(t, err)
+		wantEqual(t, status.Backlog, backlogs[i])
+	}
+}

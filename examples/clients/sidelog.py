@@ -3694,6 +3694,8 @@ _FROM_OFFSET_admin, _FROM_TIME = 0, 3
 _NAMED_STARTS = {"earliest": 1, "latest": 2}
 _DEAD_JOBS_PER_REQUEST_MAX = 2**32 - 1
 _TLV_RESULTS, _TLV_FAIR, _TLV_MAX_HELD_PER_KEY = 0x10, 0x11, 0x12
+# An ext that says that the caller named no start. Release 0.10 ignores it, and uses the earliest record.
+_DEFAULT_START = pack(">HHH", 4, 0x13, 0)
 
 
 class GroupChanges(TypedDict, total=False):
@@ -3721,7 +3723,9 @@ class GroupSettings(GroupChanges, total=False):
     """The keyword arguments of `ensure_group`: those of `alter_group`, and two for a new group."""
 
     by_key: bool  # jobs with the same key run in order; this cannot change after creation
-    start: GroupStart  # where a new group starts: "earliest" (the default), "latest", an offset or a time
+    # Where a new group starts: "earliest", "latest", an offset or a time. The default is the oldest unfinished
+    # job of a deleted group of this name, or otherwise "earliest".
+    start: GroupStart
 
 
 def create_group(
@@ -3742,13 +3746,16 @@ def create_group(
         milliseconds("delay", delay, 7),
         milliseconds("max_delay", max_delay, 7),
     )
-    payload = text(log) + text(group) + _start(by_key, "earliest") + fields + text(dead_log) + NO_EXT
-    return bool((yield from send(Request(CREATE_GROUP, payload, numbers("B"), Feature.GROUPS)))[0])
+    head = text(log) + text(group) + _start(by_key, "earliest") + fields + text(dead_log)
+    marked = head + _DEFAULT_START
+    request = Request(CREATE_GROUP, head + NO_EXT, numbers("B"), Feature.GROUPS, jobs_payload=marked)
+    return bool((yield from send(request))[0])
 
 
 def define_group_request(log: str, group: str, settings: GroupSettings) -> Request[tuple[Any, ...]]:
     start = _start(settings.get("by_key", False), settings.get("start", "earliest"))
-    payload = text(log) + text(group) + start + _encode_changes(settings)
+    ext = NO_EXT if "start" in settings else _DEFAULT_START
+    payload = text(log) + text(group) + start + _encode_changes(settings, ext)
     return Request(DEFINE_GROUP, payload, numbers("B"), _features_for(settings))
 
 
@@ -3846,7 +3853,7 @@ def _encode_labels(labels: Labels | None) -> bytes:
     return pack(">BH", 1, ranged("the number of labels", len(pairs), 0, 65535)) + b"".join(pairs)
 
 
-def _encode_changes(settings: GroupChanges) -> bytes:
+def _encode_changes(settings: GroupChanges, ext: bytes = NO_EXT) -> bytes:
     check_names("group", settings, GroupSettings.__annotations__)
 
     def duration(name: str, value: Duration | None, days_max: float) -> bytes:
@@ -3871,10 +3878,10 @@ def _encode_changes(settings: GroupChanges) -> bytes:
         number("shares_dead_log", settings.get("shares_dead_log"), "B", 1),
         _encode_labels(settings.get("labels")),
     ]
-    return b"".join(fields) + _encode_tlv_settings(settings)
+    return b"".join(fields) + _encode_tlv_settings(settings, ext)
 
 
-def _encode_tlv_settings(settings: GroupChanges) -> bytes:
+def _encode_tlv_settings(settings: GroupChanges, ext: bytes) -> bytes:
     values = {}
     if (results := settings.get("results")) is not None:
         values[_TLV_RESULTS] = pack(">I", milliseconds("results", results, 30))
@@ -3882,7 +3889,7 @@ def _encode_tlv_settings(settings: GroupChanges) -> bytes:
         values[_TLV_FAIR] = pack(">B", ranged("fair", fair, 0, 1))
     if (limit := settings.get("max_held_per_key")) is not None:
         values[_TLV_MAX_HELD_PER_KEY] = pack(">I", ranged("max_held_per_key", limit, 0, 10_000))
-    return merge_ext(*(critical(kind, value) for kind, value in values.items()))
+    return merge_ext(ext, *(critical(kind, value) for kind, value in values.items()))
 
 
 # ---- _core/compaction.py

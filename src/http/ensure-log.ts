@@ -16,12 +16,13 @@ interface Ensured {
 
 /**
  * `check` receives the log's state, or null if the log does not exist, and may throw to abort the call. With several
- * `partitions`, this creates only the head of a topic, and an unfinished topic counts as missing.
+ * `partitions`, this creates only the head of a topic, and an unfinished topic counts as missing. `settings`
+ * may instead be a function that creates the log, and resolves with its log_uid.
  */
 export async function ensureLog(
   logs: Logs,
   log: string,
-  settings: NewSettings,
+  settings: NewSettings | (() => Promise<Buffer>),
   check: (state: LogState | null) => void,
   partitions = 1,
 ): Promise<Ensured> {
@@ -34,6 +35,7 @@ export async function ensureLog(
     }
     try {
       check(null);
+      if (typeof settings === 'function') return { logUid: await settings(), found: null };
       if (partitions === 1) return { logUid: await logs.create(log, settings), found: null };
       const { logUid } = await logs.invoke(CREATE_TOPIC, { ...settings, log, partitions, declared: null });
       return { logUid, found: null };

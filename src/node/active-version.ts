@@ -48,6 +48,8 @@ export const MISSED_TOMBSTONES_VERSION = 9;
 export const HTTP_TERMS_VERSION = 9;
 /** From this version on, a group's copy has a label with its original settings. Earlier releases would compare it. */
 export const ORIGINAL_LABEL_VERSION = 9;
+/** From this version on, a log remembers where its deleted groups stopped, and has a salt for its job ids. */
+export const GROUP_HISTORY_VERSION = 10;
 /** From this version on, nodes tell Kafka's coordinator where consumers begin to read. */
 export const FIRST_FETCH_VERSION = 9;
 /** From this version on, an entry that registers a producer can name the producer that it evicts. */

@@ -29,6 +29,7 @@ import { DESCRIBE_COMPACTION, ENABLE_COMPACTION } from '../wire/operations/compa
 import { APPEND_EACH_ONCE, SET_KEY_WINDOW } from '../wire/operations/idempotency.ts';
 import { DESCRIBE_KEY_INDEX, SET_KEY_INDEX } from '../wire/operations/keys.ts';
 import { APPEND_ORIGIN, SENDERS } from '../wire/operations/origins.ts';
+import { CREATOR_CONFIG } from '../wire/operations/topics.ts';
 import { FETCH_LINEARIZABLE, From, Op } from '../wire/ops.ts';
 import type { TopicRole } from '../wire/partitions.ts';
 import type { AppendOriginResponse } from '../wire/forwards/origin.ts';
@@ -151,6 +152,11 @@ export class Caller extends Exchange implements Logs {
     const { directory } = this.#service.parts;
     const place = directory.find(log);
     return place === null ? null : topicRoleOf(directory, place.log);
+  }
+
+  creatorOf({ log, logUid }: LogRef): string | null {
+    const declared = this.#service.find(log, logUid?.toString('hex') ?? null)?.log.settings.declared;
+    return declared?.configs.find(({ name }) => name === CREATOR_CONFIG)?.value ?? null;
   }
 
   async closedLogHasGroup(log: string, group: string): Promise<boolean | null> {

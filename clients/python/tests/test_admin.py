@@ -140,3 +140,17 @@ def test_listed_jobs_have_their_keys_and_tasks(client, log, only):
     client.work(log, "g", die, until_empty=True)
     jobs = client.list_jobs(log, "g", "dead", **only)
     assert [(job.key, job.task) for job in jobs] == [("café", "mail"), (None, None)]
+
+
+def test_a_group_that_is_created_again_skips_finished_jobs_unless_it_names_a_start(log):
+    log.create_group("default", "again")
+    log.append("default", b"finished")
+    log.purge_group("default", "again")
+    for create, backlog in [
+        (log.create_group, 0),
+        (log.ensure_group, 0),
+        (lambda *names: log.ensure_group(*names, start="earliest"), 1),
+    ]:
+        log.delete_group("default", "again")
+        create("default", "again")
+        assert log.describe_group("default", "again").backlog == backlog

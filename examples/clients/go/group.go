@@ -3,6 +3,7 @@ package sidelog
 import (
 	"context"
 	"errors"
+	"slices"
 )
 
 // CreateGroup creates a group, unless it exists with these settings. If it has others, the error is GroupExists.
@@ -14,11 +15,12 @@ func (c *Client) CreateGroup(ctx context.Context, log, group string, s GroupSett
 	r := &request{parse: func(r *reader) { r.u8(); r.end() }, acceptsNewCluster: true}
 	if !s.isBasic() {
 		r.op = opDefineGroup
-		r.payload, r.needs = s.changes().appendTo(head)
+		r.payload, r.needs = s.changes().appendTo(head, s.From.tlvs())
 	} else {
 		r.op, r.needs = opCreateGroup, featureGroups
-		r.payload = head.u32(uint32(wholeMs(s.Lease))).u16(s.MaxAttempts).
-			u32(uint32(wholeMs(s.Delay))).u32(uint32(wholeMs(s.MaxDelay))).text(s.DeadLog).sized(nil)
+		fields := head.u32(uint32(wholeMs(s.Lease))).u16(s.MaxAttempts).
+			u32(uint32(wholeMs(s.Delay))).u32(uint32(wholeMs(s.MaxDelay))).text(s.DeadLog)
+		r.payload, r.jobsPayload = slices.Clone(fields).sized(nil), fields.sized(s.From.tlvs())
 	}
 	return c.call(ctx, r)
 }
@@ -48,7 +50,7 @@ func (c *Client) AlterGroup(ctx context.Context, log, group string, changes Grou
 	if err := changes.validate(); err != nil {
 		return err
 	}
-	payload, needs := changes.appendTo(message{}.text(log).text(group))
+	payload, needs := changes.appendTo(message{}.text(log).text(group), nil)
 	return c.call(ctx, &request{op: opAlterGroup, payload: payload, parse: readEmpty, needs: needs})
 }
 

@@ -24,15 +24,19 @@ type GroupSettings struct {
 	Paused        bool          // the group delivers no jobs
 	NoIsolation   bool          // a job that may have crashed a worker does not run alone
 	SharesDeadLog bool          // DeadLog may also hold the dead letters of other logs
-	From          GroupStart    // where a new group starts; the default is the earliest kept record
+	From          GroupStart    // where a new group starts; see GroupStart for the default
 }
 
-// A GroupStart is the result of FromLatest, FromOffset or FromTime.
+// A GroupStart is the result of FromEarliest, FromLatest, FromOffset or FromTime. The zero value starts a group at the
+// oldest unfinished job of a deleted group of the same name, or otherwise at the earliest kept record.
 type GroupStart struct {
 	isSet  bool
 	origin uint8
 	value  uint64
 }
+
+// FromEarliest starts a group at the earliest kept record, even if a deleted group of its name had passed it.
+func FromEarliest() GroupStart { return GroupStart{true, fromEarliest, 0} }
 
 // FromLatest starts a group after the records that the log already has.
 func FromLatest() GroupStart { return GroupStart{true, fromEnd, 0} }
@@ -50,6 +54,14 @@ func (s GroupStart) encode() message {
 		s.origin = fromEarliest
 	}
 	return message{}.u8(s.origin).u64(s.value)
+}
+
+// tlvs tells the server that the caller named no start. Release 0.10 ignores that, and starts at the earliest record.
+func (s GroupStart) tlvs() message {
+	if s.isSet {
+		return nil
+	}
+	return message{}.u16(tlvDefaultStart).sized(nil)
 }
 
 // GroupChanges has the fields of GroupSettings that can change. A nil field is unchanged, and a pointer to zero
@@ -124,8 +136,9 @@ func (g GroupChanges) validate() error {
 	)
 }
 
-// appendTo completes a DEFINE_GROUP or ALTER_GROUP request, and returns the features that it needs.
-func (g GroupChanges) appendTo(m message) (payload message, needs uint64) {
+// appendTo completes a DEFINE_GROUP or ALTER_GROUP request, and returns the features that it needs. The
+// request's TLVs begin with ext.
+func (g GroupChanges) appendTo(m, ext message) (payload message, needs uint64) {
 	m = appendOptional(m, g.Lease, message.ms)
 	m = appendOptional(m, g.MaxAttempts, message.u16)
 	m = appendOptional(m, g.Delay, message.ms)
@@ -142,7 +155,7 @@ func (g GroupChanges) appendTo(m message) (payload message, needs uint64) {
 	for key, value := range g.Labels {
 		m = appendOptional(m.text(key), value, message.text)
 	}
-	ext, needs := message{}, uint64(featureJobs)
+	needs = featureJobs
 	if g.Results != nil {
 		ext, needs = ext.raw(critical(tlvResults, message{}.ms(*g.Results))), needs|featureOutcomes
 	}

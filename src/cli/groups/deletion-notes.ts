@@ -6,12 +6,14 @@ import { counted } from '../output/output.ts';
 export function notesAfterDeletion(
   { backlog, canceled, deadWaiting, lowestOffset, nextOffset, open }: GroupDescription,
   { logStart, committedEnd }: { logStart: number; committedEnd: number },
+  /** Whether the server starts the next group of this name at this one's oldest unfinished job. */
+  isRemembered: boolean,
 ): string[] {
   const notes: string[] = [];
   const from = `--from ${lowestOffset}`;
   if (deadWaiting > 0)
     notes.push(`its ${counted(deadWaiting, 'dead letter')} can be read, but no longer retried`);
-  if (lowestOffset > logStart) {
+  if (!isRemembered && lowestOffset > logStart) {
     const passed = `${counted(lowestOffset - logStart, 'record')} that this one had passed`;
     notes.push(`a new group would run ${passed}, unless it is created with ${from}`);
   }
@@ -25,11 +27,13 @@ export function notesAfterDeletion(
   );
   if (finished > 0) {
     const repeated = `${atLeast}${counted(finished, 'finished job')}`;
-    notes.push(`jobs finished out of order, so a new group would repeat ${repeated} even with ${from}`);
+    const condition = isRemembered ? '' : ` even with ${from}`;
+    notes.push(`jobs finished out of order, so a new group would repeat ${repeated}${condition}`);
   }
   if (retried > 0) {
     const missed = `${atLeast}${counted(retried, 'unfinished job')}`;
-    notes.push(`with ${from}, a new group would miss ${missed} that this one was retrying from dead letters`);
+    const condition = isRemembered ? '' : `with ${from}, `;
+    notes.push(`${condition}a new group would miss ${missed} that this one was retrying from dead letters`);
   }
   return notes;
 }

@@ -29,6 +29,8 @@ export const groupCommands: readonly Command[] = [
     options: { ...CREATE_OPTIONS, ...COMMON_OPTIONS },
     details: `Each record is delivered at least once. Creating a group again with its original or current
 settings does nothing; to change them, use group alter. If LOG is a topic, each partition gets the group.
+Without --from, the group starts at the oldest unfinished job of a deleted group of this name, or at
+the earliest record.
   sidelog group create jobs mail --by-key --attempts 5
   sidelog group create jobs import --fair --max-held-per-key 5`,
     run: create,
@@ -240,13 +242,14 @@ function remove(input: CommandInput): Promise<number> {
   return withEachPartition(input, async (client, log, group) => {
     confirmed ??= backlogOf(client, input).then(async (backlog) => {
       const undone = `group "${group}" has ${counted(backlog, 'record')} left to do`;
-      if (backlog > 0) await confirm(values, `${undone}, and deleting it forgets which they are`);
+      if (backlog > 0) await confirm(values, `${undone}, and no worker gets them once it is deleted`);
     });
     await confirmed;
     const description = await client.groups.describe(log, group);
     const range = await client.logs.describe(log);
-    await client.groups.delete(log, group);
+    const { resumeOffset } = await client.groups.delete(log, group);
     printResult(values, { log, group, deleted: true }, `Deleted group ${group} of log ${log}.`);
-    for (const note of notesAfterDeletion(description, range)) writeStderr(`sidelog: ${note}\n`);
+    for (const note of notesAfterDeletion(description, range, resumeOffset !== null))
+      writeStderr(`sidelog: ${note}\n`);
   });
 }

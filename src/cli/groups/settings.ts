@@ -64,7 +64,7 @@ export const CREATE_OPTIONS: OptionSpecs = {
   'by-key': { type: 'boolean', help: 'run jobs with the same key one at a time, in order' },
   order: { type: 'string', hint: 'none|by-key', help: 'by-key is the same as --by-key' },
   ...CHANGE_OPTIONS,
-  from: { type: 'string', hint: 'WHERE', help: 'an offset, earliest (default), next or time:ISO' },
+  from: { type: 'string', hint: 'WHERE', help: 'an offset, earliest, next or time:ISO' },
   paused: { type: 'boolean', help: 'deliver no jobs until sidelog group resume' },
 };
 

@@ -48,9 +48,10 @@ export class GroupAdmin {
       changes,
     };
     const plain = asCreateGroup(request);
+    const isDefaultStart = start === undefined || undefined;
     const { created, backlog } = await (plain === null
-      ? invoke(this.#context, ops.DEFINE_GROUP, request)
-      : invoke(this.#context, ops.CREATE_GROUP, plain, { withJobs: { wantsBacklog: true } }));
+      ? invoke(this.#context, ops.DEFINE_GROUP, { ...request, isDefaultStart })
+      : invoke(this.#context, ops.CREATE_GROUP, plain, { withJobs: { wantsBacklog: true, isDefaultStart } }));
     return { created: created !== 0, ...(backlog === undefined ? {} : { backlog }) };
   }
 
@@ -85,9 +86,20 @@ export class GroupAdmin {
     return described.descriptionOf(log, info!);
   }
 
-  /** Deletes the group and its progress. The log and the dead-letter log are kept. */
-  async delete(log: string, group: string): Promise<void> {
-    await invoke(this.#context, ops.DELETE_GROUP, this.#names(log, group));
+  /**
+   * Deletes the group. The log and the dead-letter log are kept. By default, the next group of this name starts at
+   * `resumeOffset`, this group's oldest unfinished job. It is null below active version 10, where the default is the
+   * log's earliest record.
+   */
+  async delete(log: string, group: string): Promise<{ resumeOffset: number | null }> {
+    const how = { withJobs: { wantsResumeOffset: true as const } };
+    const { resumeOffset = null } = await invoke(
+      this.#context,
+      ops.DELETE_GROUP,
+      this.#names(log, group),
+      how,
+    );
+    return { resumeOffset };
   }
 
   /**

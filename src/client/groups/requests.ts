@@ -39,6 +39,8 @@ export interface ClaimAnswer {
   /** The group's attempt timeout, or 0 if it has none. */
   readonly timeoutMs: number;
   readonly keepsResults: boolean;
+  /** Only a push asks for it. */
+  readonly idSalt?: wire.ClaimResponse['idSalt'];
 }
 
 export class GroupRequests {
@@ -61,7 +63,10 @@ export class GroupRequests {
   }
 
   /** Resolves with null if `signal` has ended the wait. */
-  async claim(options: ClaimOptions, keyLimits?: wire.KeyLimit[]): Promise<ClaimAnswer | null> {
+  async claim(
+    options: ClaimOptions,
+    ofPush?: Pick<wire.ClaimRequest, 'keyLimits' | 'wantsIdSalt'>,
+  ): Promise<ClaimAnswer | null> {
     const {
       limit = 1,
       maxBytes = 0,
@@ -72,7 +77,7 @@ export class GroupRequests {
     } = options;
     const timeoutMs = this.#context.requestTimeoutMs + maxWaitMs;
     const how = { map: claimAnswerOf, timeoutMs, signal, withJobs: { workerName } };
-    const request = this.#named({ maxRecords: limit, maxBytes, waitMs: maxWaitMs, leaseMs, keyLimits });
+    const request = this.#named({ maxRecords: limit, maxBytes, waitMs: maxWaitMs, leaseMs, ...ofPush });
     return invoke(this.#context, CLAIM, request, how).catch(nullIf('CANCELED'));
   }
 
@@ -180,9 +185,10 @@ function claimAnswerOf({
   backlog,
   timeoutMs = 0,
   resultSizeMax,
+  idSalt,
 }: wire.ClaimResponse): ClaimAnswer {
   const keepsResults = resultSizeMax !== undefined;
-  return { claimed: records.map(claimedOf), leaseMs, maxAttempts, backlog, timeoutMs, keepsResults };
+  return { claimed: records.map(claimedOf), leaseMs, maxAttempts, backlog, timeoutMs, keepsResults, idSalt };
 }
 
 function claimedOf({ token, offset, appendTime, term, attempt, flags, record }: wire.ClaimedRecord): Claimed {

@@ -58,7 +58,7 @@ export interface GroupChanges extends GroupSettingChanges {
 export interface GroupOptions extends GroupChanges {
   /** Processes records with the same key one at a time, in log order. Default false. */
   byKey?: boolean | undefined;
-  /** Where a new group starts. Default `earliest`. */
+  /** Where a new group starts. Default: the oldest unfinished job of a deleted group of this name, or `earliest`. */
   from?: { offset: number } | { time: number } | 'earliest' | 'next' | undefined;
 }
 

@@ -128,12 +128,13 @@ abstract class Claim implements Fetching, Waiting {
     const isWanted = !gone && !session.dead;
     const timeoutMs = session.lacksFeature?.(FEATURE.jobs) ? undefined : answer.timeoutMs;
     const resultSizeMax = session.lacksFeature?.(FEATURE.outcomes) ? undefined : answer.resultSizeMax;
+    const idSalt = this.request.wantsIdSalt && answer.idSalt;
     const { leaseMs, maxAttempts, backlog, records, isAtLimit } = answer;
     if (session.lacksFeature?.(FEATURE.attempts)) {
       for (const record of records) record.flags &= ~CLAIMED_INTERRUPTED;
     }
     const sent = { leaseMs, maxAttempts, backlog, records: isWanted ? records : [], timeoutMs, isAtLimit };
-    session.reply(this.id, Op.CLAIM, (w) => claimResponse.write(w, { resultSizeMax, ...sent }));
+    session.reply(this.id, Op.CLAIM, (w) => claimResponse.write(w, { resultSizeMax, idSalt, ...sent }));
     return isWanted;
   }
 

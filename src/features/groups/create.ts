@@ -67,7 +67,9 @@ async function create(creation: Creation): Promise<Response> {
   const late = obstacleOf(creation);
   if (late !== null) return answerByState(creation, late);
   const { logStart, nextOffset } = replica.overlay;
-  const start = asked.from === From.EARLIEST ? logStart : asked.from === From.NEXT ? nextOffset : value;
+  const named = asked.from === From.EARLIEST ? logStart : asked.from === From.NEXT ? nextOffset : value;
+  const resumed = asked.isDefaultStart && replica.modules.view(GROUPS).deleted.offsetOf(asked.group);
+  const start = resumed ?? named;
   const series = replica.context.randomBytes(SERIES_SIZE).toString('hex');
   const copy = replica.modules.view(GROUPS).get(asked.group);
   if (copy !== undefined) {
@@ -191,7 +193,7 @@ function otherSettings({ asked: { log, group }, config }: Creation, existing: Gr
   const remedy =
     existing.settings.byKey === config.settings.byKey
       ? `"sidelog group alter ${log} ${group}" changes them`
-      : 'order by key cannot change, and a new group runs finished jobs again unless --from says where it starts';
+      : 'order by key cannot change: delete the group, and create it again';
   const problem = `the log ${log} has a group ${group} with other settings`;
   const message = `${problem}: "sidelog group show ${log} ${group}" shows them; ${remedy}`;
   return new ProtocolError(ErrorCode.GROUP_EXISTS, { field: 'group', message });

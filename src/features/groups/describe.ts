@@ -1,7 +1,8 @@
 // Handles DESCRIBE_GROUPS, INSPECT_GROUPS and GET_GROUP_CONFIG.
 import { hasVersion, JOBS_VERSION } from '../../node/active-version.ts';
 import type { LogSlot } from '../../node/logs/opener.ts';
-import { GROUP_POSITION_PREFIX } from '../../replica/modules/readers.ts';
+import { GROUPS } from '../../replica/modules/groups/groups.ts';
+import { GROUP_POSITION_PREFIX, moduleReaders } from '../../replica/modules/readers.ts';
 import type { LogReplica } from '../../replica/replica.ts';
 import { Errand } from '../../serve/client.ts';
 import { lacksVersion } from '../../serve/version.ts';
@@ -41,13 +42,25 @@ export function describeGroups(request: Request): void {
 }
 
 export function getConfig(request: RequestOf<typeof ops.GET_GROUP_CONFIG>): void {
-  request.atGroup(request.fields.group, null, ({ dispatcher }, { leader }) => {
+  request.atGroup(request.fields.group, null, async ({ dispatcher }, { leader }) => {
     if (request.service.find(request.fields.log, null)?.log.settings.isGrown)
-      return Promise.reject(new ProtocolError(ErrorCode.GROUP_NOT_FOUND));
-    const { log, wantsOriginal } = request.fields;
+      throw new ProtocolError(ErrorCode.GROUP_NOT_FOUND);
+    const { replica, service, table } = leader;
+    const { log, wantsOriginal, wantsReaders } = request.fields;
     const original = wantsOriginal && originalLabelOf(log, dispatcher.group);
-    return Promise.resolve({ logUid: leader.replica.uid, ...dispatcher.group.config, original });
+    const hasOtherReaders = wantsReaders && readerCountOf(replica) > 1;
+    const idSalt = table.idSalt ?? undefined;
+    const { config } = dispatcher.group;
+    // An id must not be derived from a salt that a change of leader could still undo.
+    if (idSalt !== undefined && replica.state.modules.of(GROUPS).idSalt === null)
+      await replica.modules.committed(service.deadline());
+    else if (wantsReaders) await replica.modules.confirmed(service.deadline());
+    return { logUid: replica.uid, ...config, original, idSalt, hasOtherReaders };
   });
+}
+
+function readerCountOf({ overlay }: LogReplica): number {
+  return overlay.positions.size + moduleReaders(overlay.modules, overlay.nextOffset).length;
 }
 
 async function describe(request: Request, replica: LogReplica, groups: LedGroup[]): Promise<Response> {

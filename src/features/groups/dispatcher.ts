@@ -492,7 +492,8 @@ export class Dispatcher {
     const backlog = group.backlog(replica.overlay.nextOffset);
     const isAtLimit = (claim.isReceive && rows.length === 0 && this.#isAtInFlightLimit) || undefined;
     const resultSizeMax = group.resultsMs > 0 ? RESULT_SIZE_MAX : undefined;
-    const answer = { leaseMs, maxAttempts, backlog, records, timeoutMs, resultSizeMax, isAtLimit };
+    const idSalt = this.#leader.table.idSalt ?? undefined;
+    const answer = { leaseMs, maxAttempts, backlog, records, timeoutMs, resultSizeMax, isAtLimit, idSalt };
     claim.taken(picked.reduce((bytes, { record }) => bytes + claimedSizeOf(record), 0));
     const { modules } = replica;
     (rows.length > 0 ? modules.committed(service.deadline()) : modules.confirmed(service.deadline())).then(

@@ -1,7 +1,9 @@
 // The handlers of the ops about groups, except those in job-handlers.ts. All of them run at the log's leader.
+import { GROUP_HISTORY_VERSION } from '../../node/active-version.ts';
 import { RoomFor } from '../../replica/context.ts';
 import { GroupChangeType } from '../../replica/modules/groups/group-changes.ts';
 import type { Handlers } from '../../serve/service.ts';
+import { lacksVersion } from '../../serve/version.ts';
 import { Writer } from '../../wire/bytes.ts';
 import { invalidField } from '../../wire/errors.ts';
 import { asDefineGroup } from '../../wire/groups/group-settings.ts';
@@ -68,10 +70,15 @@ function define(request: RequestOf<typeof ops.DEFINE_GROUP>): void {
 function remove(request: RequestOf<typeof ops.DELETE_GROUP>): void {
   request.atGroup(request.fields.group, RoomFor.MAINTENANCE, async (group, log) => {
     const { replica, service, stage } = log.leader;
-    stage({ type: GroupChangeType.DELETE, groupId: group.dispatcher.group.id });
+    const { id: groupId, name, lowestOffset } = group.dispatcher.group;
+    const { discardsBacklog, wantsResumeOffset } = request.fields;
+    const offset = discardsBacklog ? replica.overlay.nextOffset : lowestOffset;
+    const remembers = !lacksVersion(service, GROUP_HISTORY_VERSION);
+    if (remembers) stage({ type: GroupChangeType.REMEMBER_DELETED, name, offset });
+    stage({ type: GroupChangeType.DELETE, groupId });
     log.forget(group);
     await replica.modules.committed(service.deadline());
-    return {};
+    return { resumeOffset: remembers && wantsResumeOffset ? offset : undefined };
   });
 }
 

@@ -1,5 +1,10 @@
 // State and helpers shared by all groups of a log while this node leads the log.
-import { JOBS_VERSION, OUTCOMES_VERSION, TASKS_VERSION } from '../../node/active-version.ts';
+import {
+  GROUP_HISTORY_VERSION,
+  JOBS_VERSION,
+  OUTCOMES_VERSION,
+  TASKS_VERSION,
+} from '../../node/active-version.ts';
 import type { NodeContext } from '../../node/context.ts';
 import { RoomFor } from '../../replica/context.ts';
 import type { GroupChange } from '../../replica/modules/groups/group-changes.ts';
@@ -60,7 +65,17 @@ export function stageChange(service: NodeService, replica: LogReplica, change: G
   replica.modules.stage(GROUPS, change);
 }
 
-function upgrade(service: NodeService, { modules }: LogReplica): void {
+function upgrade(service: NodeService, replica: LogReplica): void {
+  upgradeRules(service, replica);
+  const table = replica.modules.view(GROUPS);
+  if (table.idSalt !== null || lacksVersion(service, GROUP_HISTORY_VERSION)) return;
+  // The salt is the current log_uid. It is stored because a restore changes the log_uid, and must not change the ids.
+  const fromOffset = table.lastGroupId === 0 ? 0 : replica.overlay.nextOffset;
+  const idSalt = { salt: replica.descriptor.uid, fromOffset };
+  replica.modules.stage(GROUPS, { type: GroupChangeType.SET_ID_SALT, idSalt });
+}
+
+function upgradeRules(service: NodeService, { modules }: LogReplica): void {
   const { isUpgraded, isV4, isV5 } = modules.view(GROUPS);
   if (isV5 || lacksVersion(service, JOBS_VERSION)) return;
   if (!isUpgraded) modules.stage(GROUPS, { type: GroupChangeType.UPGRADE });

@@ -8,6 +8,7 @@ import type { LogRecord } from '../../client/types.ts';
 import { exponentialDelayMs } from '../../wire/backoff.ts';
 import { ErrorCode, hasCode } from '../../wire/errors.ts';
 import { type KeyLimit, Settle, type Settlement } from '../../wire/groups/groups.ts';
+import type { IdSalt } from '../../wire/groups/id-salt.ts';
 import { hashOfKey } from '../../wire/groups/key-hash.ts';
 import { fenceOf } from '../../wire/groups/tokens.ts';
 import { NONE } from '../../wire/limits.ts';
@@ -46,6 +47,7 @@ export class GatedRequests extends GroupRequests {
   /** The group's timeout according to the last claim; 0 = none. */
   timeoutMs = 0;
   keepsResults = false;
+  idSalt: IdSalt | undefined;
   readonly fairness: FairnessCheck;
   readonly #gates: Gates;
   readonly #groups: GroupAdmin;
@@ -132,7 +134,10 @@ export class GatedRequests extends GroupRequests {
     let answer: ClaimAnswer | null;
     this.#asked += limit;
     try {
-      answer = await super.claim({ limit, maxBytes, maxWaitMs, signal }, keys?.limits);
+      answer = await super.claim(
+        { limit, maxBytes, maxWaitMs, signal },
+        { keyLimits: keys?.limits, wantsIdSalt: true },
+      );
     } finally {
       this.#asked -= limit;
       memory.release(reservedBytes);
@@ -141,6 +146,8 @@ export class GatedRequests extends GroupRequests {
     if (answer === null) return null;
     this.timeoutMs = answer.timeoutMs;
     this.keepsResults = answer.keepsResults;
+    // Responses can arrive out of order, so an earlier one without a salt must not remove it.
+    this.idSalt = answer.idSalt ?? this.idSalt;
     if (answer.backlog === 0 && answer.claimed.length === 0) emptied();
     if (keys !== null) this.#checkKeyLimits(answer, keys.limits);
     const { claimed, returned } = this.#admit(answer);

@@ -7,6 +7,8 @@ export interface PushedJob {
   readonly log: string;
   readonly group: string;
   readonly record: LogRecord;
+  /** See wire/groups/id-salt.ts. Empty if the job has none. */
+  readonly idSalt: string;
   /** The attempt number, starting at 1. */
   readonly attempt: number;
   readonly maxAttempts: number;

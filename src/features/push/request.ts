@@ -61,8 +61,9 @@ export function requestOf(
 }
 
 /** The same for every attempt, on every node, and after a restore, which changes the log's uid. */
-export function jobIdOf({ log, group, record }: PushedJob): string {
+export function jobIdOf({ log, group, record, idSalt }: PushedJob): string {
   const hash = createHash('sha256').update(`${log}\n${group}\n${record.offset}\n${record.appendTime}`);
+  if (idSalt) hash.update(`\n${idSalt}`);
   return `msg_${hash.digest('hex').slice(0, 32)}`;
 }
 

@@ -8,6 +8,7 @@ import { resultOfBody } from '../../client/groups/results.ts';
 import type { Job } from '../../client/groups/types.ts';
 import type { LogRecord } from '../../client/types.ts';
 import { UpstreamTimeout } from '../../outbound/timeout.ts';
+import { saltAt } from '../../wire/groups/id-salt.ts';
 import { CONNECT_MS_MAX } from './breaker.ts';
 import type { GatedRequests, Gates } from './claims.ts';
 import { type EndedRequest, mayReportCrash, type Overload } from './concurrency.ts';
@@ -60,10 +61,11 @@ export class Sender {
     // The job must be released before the group's timeout, which would use up the attempt.
     const connectMs = Math.min(CONNECT_MS_MAX, Math.floor(timeoutMs / 2));
     const { keyHash, wasInterrupted } = requests.factsOf(job.fence);
+    const idSalt = saltAt(requests.idSalt, record.offset);
     const startedMs = performance.now();
     const openBefore = this.openRequests++;
     const response = await this.#endpoint
-      .post({ log, group, record, attempt, maxAttempts }, { connectMs, timeoutMs, keepsResults, job })
+      .post({ log, group, record, idSalt, attempt, maxAttempts }, { connectMs, timeoutMs, keepsResults, job })
       .catch((error: Error) => error);
     this.openRequests--;
     const isConcurrent = openBefore > 0 || this.openRequests > 0;

@@ -14,9 +14,10 @@ export async function createGroup(
   logs: Logs,
   { log, logUid }: LogRef,
   group: string,
-  { byKey, from = From.EARLIEST, value = 0, ...changes }: NewGroup,
+  { byKey, from, value = 0, ...changes }: NewGroup,
 ): Promise<boolean> {
-  const request = { log, logUid, group, flags: byKey === true ? GROUP_BY_KEY : 0, from, value, changes };
+  const start = { from: from ?? From.EARLIEST, value, isDefaultStart: from === undefined || undefined };
+  const request = { log, logUid, group, flags: byKey === true ? GROUP_BY_KEY : 0, ...start, changes };
   const basic = asCreateGroup(request);
   const { created } = await (basic === null
     ? logs.invoke(DEFINE_GROUP, request)

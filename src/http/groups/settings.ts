@@ -13,7 +13,8 @@ const END = oneOf('The first record that the log has, or the next one to come.',
 
 const START: Field<Pick<NewGroup, 'from' | 'value'>> = {
   schema: {
-    description: 'Where a new group starts; earliest by default.',
+    description:
+      'Where a new group starts. The default is the oldest unfinished job of a deleted group of this name, or earliest.',
     oneOf: [END.schema, OFFSET.schema],
   },
   expected: '"earliest", "next" or an offset',

@@ -1,18 +1,19 @@
 // The CreateQueue action.
 //
 // Invariant: the group is created last. So a queue that exists is complete, and a retry finishes a partial
-// creation.
+// creation. Only a log that SQS has created is configured.
 import type { Call } from '../call.ts';
 import { ensureLog } from '../ensure-log.ts';
 import { ErrorCode, hasCode, nullIf, ProtocolError } from '../../wire/errors.ts';
 import { INSPECT_GROUPS } from '../../wire/operations/groups.ts';
-import type { LogRef, LogService } from '../../wire/session/logs.ts';
+import type { LogRef, LogService, LogState } from '../../wire/session/logs.ts';
 import { DEFAULT_SETTINGS } from '../../wire/session/logs.ts';
 import { createGroup } from '../groups/calls.ts';
 import { invalid, SqsError } from './errors.ts';
 import { differingFairness } from './fairness.ts';
 import type { Input } from './input.ts';
 import { FIFO_SUFFIX, GROUP, isQueueName, urlOf } from './names.ts';
+import { createOwnLog, hasOwnMark, JOINED_LABEL } from './ownership.ts';
 import type { Queue } from './queue.ts';
 import { findQueue, getQueue, LABEL_PREFIX } from './queue.ts';
 import type { QueueChanges } from './queue-attributes.ts';
@@ -99,14 +100,23 @@ async function create(call: Call, wanted: Wanted, labels: Record<string, string>
   const { logs } = call;
   const { name: log, isFifo } = wanted;
   await checkRedrive(call, wanted, isFifo);
-  const { logUid, found } = await ensureLog(logs, log, DEFAULT_SETTINGS, () => {});
+  const { logUid, found } = await ensureLog(
+    logs,
+    log,
+    () => createOwnLog(logs, log),
+    () => {},
+  );
   if (found?.compact) throw invalid(`${log} is a compacted log, which cannot be a queue. Use another name.`);
   if (logs.topicRoleOf(log) !== null)
     throw invalid(`${log} is a partitioned topic, which cannot be a queue. Use another name.`);
   const ref = { log, logUid };
+  const isOwn = found === null || hasOwnMark(logs, ref);
   try {
-    await prepareLog(call, ref, wanted, found === null || found.nextOffset === 0);
-    const changes = { ...wanted.group, labels: { ...labels, ...wanted.markers } };
+    if (found === null || (isOwn && (await isUnused(call, found, wanted))))
+      await configureLog(call, ref, wanted);
+    else await checkExistingLog(call, found, wanted);
+    const joined: Record<string, string> = isOwn ? {} : { [JOINED_LABEL]: '' };
+    const changes = { ...wanted.group, labels: { ...labels, ...wanted.markers, ...joined } };
     await createGroup(logs, ref, GROUP, { ...GROUP_DEFAULTS, ...changes, byKey: isFifo });
   } catch (error) {
     if (hasCode(error, ErrorCode.GROUP_EXISTS)) return;
@@ -128,15 +138,27 @@ async function resetUnused({ logs }: Call, ref: LogRef): Promise<void> {
   }
 }
 
-/** Configures an unused log as a queue. A log that has had records keeps its settings. */
-async function prepareLog(call: Call, ref: LogRef, wanted: Wanted, isBlank: boolean): Promise<void> {
-  const { isFifo, retainMs } = wanted;
-  if (isBlank) {
-    const idempotencyWindowMs = isFifo ? DEDUPLICATION_WINDOW_MS : undefined;
-    await call.logs.alter(ref, { dropRead: true, retainMs, idempotencyWindowMs });
-  } else {
-    await checkRetention(call, ref, wanted);
-  }
+/** Whether a log that an earlier or concurrent CreateQueue made has no record, and no retention from somebody else. */
+async function isUnused({ logs }: Call, log: LogState, wanted: Wanted): Promise<boolean> {
+  if (log.nextOffset > 0) return false;
+  if (log.rules.dropRead) return true;
+  const { retainMs } = await logs.describe({ log: log.log, logUid: log.logUid });
+  return retainMs === 0 || retainMs === wanted.retainMs;
+}
+
+function configureLog({ logs }: Call, ref: LogRef, { isFifo, retainMs }: Wanted): Promise<void> {
+  const idempotencyWindowMs = isFifo ? DEDUPLICATION_WINDOW_MS : undefined;
+  return logs.alter(ref, { dropRead: true, retainMs, idempotencyWindowMs });
+}
+
+/** The log keeps its settings, so they must suit the queue. */
+async function checkExistingLog(call: Call, state: LogState, wanted: Wanted): Promise<void> {
+  const { log, logUid, idempotencyWindowMs } = state;
+  await checkRetention(call, { log, logUid }, wanted);
+  // With a longer window, the queue would drop messages that SQS accepts. With a shorter one, it would repeat them.
+  if (!wanted.isFifo || idempotencyWindowMs === DEDUPLICATION_WINDOW_MS) return;
+  const problem = `The existing log ${log} must have an idempotency window of 5 minutes to be a FIFO queue`;
+  throw invalid(`${problem}. Run "sidelog log alter ${log} --idempotency-window 5m", or use another name.`);
 }
 
 /** Rejects if the queue differs from the request. Only the attributes in the request are compared. */

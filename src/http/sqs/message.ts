@@ -4,7 +4,8 @@
 import { isUtf8 } from 'node:buffer';
 import { DEAD_HEADER_PREFIX, splitDeadHeaders } from '../../wire/dead-letter.ts';
 import type { ClaimedRecord } from '../../wire/groups/groups.ts';
-import { contentOf } from '../../wire/groups/groups.ts';
+import { contentOf, QUEUE_GROUP } from '../../wire/groups/groups.ts';
+import { type IdSalt, saltAt } from '../../wire/groups/id-salt.ts';
 import { digestOf } from '../../wire/idempotency.ts';
 import { U16_MAX } from '../../wire/limits.ts';
 import type { RecordBytes } from '../../wire/record.ts';
@@ -35,6 +36,8 @@ export interface Place {
   readonly log: string;
   readonly offset: number;
   readonly appendTime: number;
+  /** Distinguishes logs of the same name on different servers. Empty if the record has none. */
+  readonly salt: string;
 }
 
 type Header = readonly [string, Buffer];
@@ -81,9 +84,14 @@ export function recordOf(message: Message): RecordBytes {
   return { value: message.body, key, headers, clientTime: message.sentAt };
 }
 
-export function messageOf(log: string, { record, offset, appendTime }: ClaimedRecord): StoredMessage {
+export function messageOf(
+  log: string,
+  { record, offset, appendTime }: ClaimedRecord,
+  idSalt: IdSalt | undefined,
+): StoredMessage {
+  const here = { log, offset, appendTime, salt: saltAt(idSalt, offset) };
   const content = contentOf(record)!;
-  const { own, place, source } = unwrapped(content.headers, { log, offset, appendTime });
+  const { own, place, source } = unwrapped(content.headers, here);
   const headers = joined(own);
   const text = (name: string): string | undefined => headers.get(name)?.toString();
   const value = content.value ?? Buffer.alloc(0);
@@ -112,8 +120,8 @@ export function isBase64Notice({ name }: Attribute): boolean {
  * Derives a version 8 UUID from a record's location. This lets a FIFO queue return the original message's id
  * for a duplicate.
  */
-export function idOfPlace({ log, offset, appendTime }: Place): string {
-  const hex = digestOf(`${log} ${offset} ${appendTime}`).toString('hex');
+export function idOfPlace({ log, offset, appendTime, salt }: Place): string {
+  const hex = digestOf(`${log} ${offset} ${appendTime}${salt && ` ${salt}`}`).toString('hex');
   return hex.replace(/^(.{8})(.{4}).(.{3}).(.{3})/, '$1-$2-8$3-8$4-');
 }
 
@@ -129,10 +137,16 @@ function unwrapped(
   let own = headers;
   let place = here;
   let source: string | undefined;
+  let isPlaceFinal = false;
   for (let depth = 0; depth < DEATHS_MAX && own[0]?.[0] === `${DEAD_HEADER_PREFIX}log`; depth++) {
     const { facts, own: inner } = splitDeadHeaders(own);
     if (facts.log === undefined) break;
-    place = { log: facts.log, offset: Number(facts.offset), appendTime: Number(facts['append-time']) || 0 };
+    // The dead letter of a native group or a forward is a new message, because one record can have several.
+    isPlaceFinal ||= facts.group !== QUEUE_GROUP && place.salt !== '';
+    if (!isPlaceFinal) {
+      const appendTime = Number(facts['append-time']) || 0;
+      place = { log: facts.log, offset: Number(facts.offset), appendTime, salt: facts['id-salt'] ?? '' };
+    }
     source ??= facts.log;
     own = inner;
   }

@@ -4,6 +4,7 @@ import { GET_GROUP_CONFIG } from '../../wire/operations/groups.ts';
 import type { Call } from '../call.ts';
 import type { GroupConfig } from '../../wire/groups/group-settings.ts';
 import { LEASE_MS_MIN } from '../../wire/groups/groups.ts';
+import type { IdSalt } from '../../wire/groups/id-salt.ts';
 import { isDefaultDeadLog } from '../../wire/groups/log-names.ts';
 import type { LogRef } from '../../wire/session/logs.ts';
 import { isMissingQueue } from './errors.ts';
@@ -36,10 +37,12 @@ export const ZERO_VISIBILITY_LEASE_MS = LEASE_MS_MIN;
 export class Queue {
   readonly ref: LogRef;
   readonly config: GroupConfig;
+  readonly idSalt: IdSalt | undefined;
 
-  constructor(ref: LogRef, config: GroupConfig) {
+  constructor(ref: LogRef, config: GroupConfig, idSalt: IdSalt | undefined) {
     this.ref = ref;
     this.config = config;
+    this.idSalt = idSalt;
   }
 
   get name(): string {
@@ -82,8 +85,8 @@ export class Queue {
 }
 
 export async function getQueue({ logs }: Call, log: string): Promise<Queue> {
-  const { logUid, ...config } = await logs.invoke(GET_GROUP_CONFIG, { log, group: GROUP });
-  return new Queue({ log, logUid }, config);
+  const { logUid, idSalt, ...config } = await logs.invoke(GET_GROUP_CONFIG, { log, group: GROUP });
+  return new Queue({ log, logUid }, config, idSalt);
 }
 
 /** Resolves with null if the queue does not exist. */

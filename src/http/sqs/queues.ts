@@ -1,15 +1,16 @@
 // The actions on an existing queue: get its URL, get and set its attributes, purge it and delete it.
-import { ALTER_GROUP, PURGE_GROUP } from '../../wire/operations/groups.ts';
+import { ALTER_GROUP, DELETE_GROUP, PURGE_GROUP } from '../../wire/operations/groups.ts';
 import { CANCEL_SCHEDULED, LIST_SCHEDULED, STATISTICS_ONLY } from '../../wire/operations/schedules.ts';
 import { CANCEL_ALL } from '../../wire/schedules/schedules.ts';
 import type { Call } from '../call.ts';
 import { ProtocolError } from '../../wire/errors.ts';
 import { defaultDeadLog } from '../../wire/groups/log-names.ts';
 import { describeGroup } from '../groups/calls.ts';
-import { missing } from './errors.ts';
+import { missing, unsupported } from './errors.ts';
 import { FAIR, fairnessAttributes, MAX_IN_FLIGHT_PER_GROUP } from './fairness.ts';
 import { type Input, integerOf } from './input.ts';
 import { GROUP, logOf, urlOf } from './names.ts';
+import { hasOtherReaders, isSoleUser, ownsLog } from './ownership.ts';
 import type { Queue } from './queue.ts';
 import { getQueue, LABEL_PREFIX } from './queue.ts';
 import {
@@ -24,12 +25,13 @@ import {
 type Figures = Record<string, number | boolean>;
 
 const MODIFIED = 'LastModifiedTimestamp';
+const RETENTION = 'MessageRetentionPeriod';
 
 /** The attributes that need an extra request, which is made only if the client asks for one of them. */
 const LOOKUPS: readonly { names: string[]; ask: (call: Call, queue: Queue) => Promise<Figures> }[] = [
   { names: ['ApproximateNumberOfMessages', 'ApproximateNumberOfMessagesNotVisible'], ask: askGroup },
   { names: ['ApproximateNumberOfMessagesDelayed'], ask: askSchedules },
-  { names: ['CreatedTimestamp', MODIFIED, 'MessageRetentionPeriod'], ask: askLog },
+  { names: ['CreatedTimestamp', MODIFIED, RETENTION], ask: askLog },
 ];
 
 async function askGroup({ logs }: Call, { ref }: Queue): Promise<Figures> {
@@ -51,7 +53,7 @@ async function askLog({ logs }: Call, queue: Queue): Promise<Figures> {
   return {
     CreatedTimestamp: createdSeconds,
     [MODIFIED]: integerOf(queue.label(MODIFIED)) || createdSeconds,
-    MessageRetentionPeriod: retentionSecondsOf(retainMs),
+    [RETENTION]: retentionSecondsOf(retainMs),
   };
 }
 
@@ -80,11 +82,13 @@ export async function getQueueAttributes(call: Call, input: Input): Promise<obje
 
 export async function setQueueAttributes(call: Call, input: Input): Promise<object> {
   const attributes = input.textMap('Attributes');
-  const { ref, isFifo } = await getQueue(call, logOf(input));
+  const queue = await getQueue(call, logOf(input));
+  const { ref, isFifo } = queue;
   if (attributes.size === 0) throw missing('Attributes');
-  const changes = parseAttributes(attributes, isFifo);
+  const changes = parseAttributes(await withoutSameRetention(call, queue, attributes), isFifo);
   await checkRedrive(call, changes, isFifo);
   const { group, retainMs } = changes;
+  if (retainMs !== undefined) await checkRetentionChange(call, queue, retainMs);
   const labels = { ...changes.labels, ...changes.markers };
   labels[LABEL_PREFIX + MODIFIED] = String(Math.floor(call.ports.nowMs() / 1000));
   await call.logs.invoke(ALTER_GROUP, { ...ref, group: GROUP, changes: { ...group, labels } });
@@ -92,17 +96,52 @@ export async function setQueueAttributes(call: Call, input: Input): Promise<obje
   return {};
 }
 
+/**
+ * Removes a retention period that equals the reported one. Clients write back what they have read, and the reported
+ * period of a log that keeps its records forever is four days.
+ */
+async function withoutSameRetention(
+  { logs }: Call,
+  { ref }: Queue,
+  attributes: ReadonlyMap<string, string>,
+): Promise<ReadonlyMap<string, string>> {
+  if (![...attributes.keys()].some((name) => name.trim() === RETENTION)) return attributes;
+  const reported = retentionSecondsOf((await logs.describe(ref)).retainMs);
+  return new Map(
+    [...attributes].filter(([name, value]) => name.trim() !== RETENTION || integerOf(value) !== reported),
+  );
+}
+
+/** Rejects if the new retention could delete records that do not belong to the queue alone. */
+async function checkRetentionChange({ logs }: Call, queue: Queue, retainMs: number): Promise<void> {
+  const refusal = (reason: string): Error =>
+    unsupported(
+      `${RETENTION} cannot be changed, because ${reason}. Use "sidelog log alter ${queue.name} --retain-time".`,
+    );
+  if (!(await ownsLog(logs, queue))) throw refusal(`CreateQueue did not create the log ${queue.name}`);
+  const isShorter = retainMs < ((await logs.describe(queue.ref)).retainMs || Infinity);
+  if (isShorter && (await hasOtherReaders(logs, queue)))
+    throw refusal(`the log ${queue.name} has other readers`);
+}
+
 export async function purgeQueue(call: Call, input: Input): Promise<object> {
-  const { ref } = await getQueue(call, logOf(input));
-  // Cancel before purging, so that the purge catches a message that becomes due in the meantime.
-  await call.logs.invoke(CANCEL_SCHEDULED, { ...ref, flags: CANCEL_ALL, ids: [] });
-  await call.logs.invoke(PURGE_GROUP, { ...ref, group: GROUP });
+  const { logs } = call;
+  const queue = await getQueue(call, logOf(input));
+  const { ref } = queue;
+  // Cancel before purging, so that the purge catches a message that becomes due in the meantime. In a shared log, a
+  // scheduled record is also a job of the other readers.
+  if (await isSoleUser(logs, queue))
+    await logs.invoke(CANCEL_SCHEDULED, { ...ref, flags: CANCEL_ALL, ids: [] });
+  await logs.invoke(PURGE_GROUP, { ...ref, group: GROUP });
   return {};
 }
 
 export async function deleteQueue(call: Call, input: Input): Promise<object> {
-  const { ref, config, deadLetterQueue } = await getQueue(call, logOf(input));
-  await call.logs.delete(ref);
+  const { logs } = call;
+  const queue = await getQueue(call, logOf(input));
+  const { ref, config, deadLetterQueue } = queue;
+  if (await isSoleUser(logs, queue)) await logs.delete(ref);
+  else await logs.invoke(DELETE_GROUP, { ...ref, group: GROUP, discardsBacklog: true });
   await deleteIfUnused(
     call,
     deadLetterQueue === null ? config.settings.deadLog : defaultDeadLog(ref.log, GROUP),

@@ -91,7 +91,11 @@ async function receive(
   const workerName = `sqs ${request.socket.remoteAddress ?? 'local'}`;
   const { log, logUid } = queue.ref;
   const fields = { log, logUid, group: GROUP, maxRecords, maxBytes: CHUNK_SIZE, waitMs, leaseMs, workerName };
-  const { records, isAtLimit } = await logs.invoke(CLAIM, { ...fields, isReceive: true });
+  const { records, isAtLimit, idSalt } = await logs.invoke(CLAIM, {
+    ...fields,
+    isReceive: true,
+    wantsIdSalt: true,
+  });
   if (isAtLimit && isShortPoll) throw overLimit();
   if (records.length === 0) return {};
   try {
@@ -107,7 +111,11 @@ async function receive(
     await giveBack(call, queue.ref, GROUP, records);
     throw error;
   }
-  return { Messages: records.map((record) => jsonOfMessage(call, queue, record, asked)) };
+  return {
+    Messages: records.map((record) =>
+      jsonOfMessage(call, queue, record, messageOf(log, record, idSalt), asked),
+    ),
+  };
 }
 
 function overLimit(): SqsError {
@@ -115,8 +123,13 @@ function overLimit(): SqsError {
   return new SqsError('OverLimit', `${problem}: delete some of them, or spread them over more queues.`);
 }
 
-function jsonOfMessage(call: Call, queue: Queue, claimed: ClaimedRecord, selection: Selection): object {
-  const message = messageOf(queue.name, claimed);
+function jsonOfMessage(
+  call: Call,
+  queue: Queue,
+  claimed: ClaimedRecord,
+  message: StoredMessage,
+  selection: Selection,
+): object {
   const attributes = message.attributes.filter(
     (one) => isBase64Notice(one) || selection.patterns.some((pattern) => matches(pattern, one.name)),
   );

@@ -8,6 +8,7 @@ import { SCHEDULE } from '../../wire/operations/schedules.ts';
 import { SCHEDULE_AFTER } from '../../wire/schedules/schedules.ts';
 import type { Call } from '../call.ts';
 import { BatchBuilder } from '../../wire/batch.ts';
+import { saltAt } from '../../wire/groups/id-salt.ts';
 import { ANY_REQUEST, digestOf } from '../../wire/idempotency.ts';
 import { BATCH_HEADER_SIZE, NONE } from '../../wire/limits.ts';
 import type { RecordBytes } from '../../wire/record.ts';
@@ -209,8 +210,10 @@ async function storeOnce(call: Call, queue: Queue, { messages }: Part): Promise<
   });
   const answer = await call.logs.appendOnce(queue.ref, batches);
   checkStored(answer);
+  // The log may have received its salt between the lookup of the queue and the append.
+  const idSalt = queue.idSalt ?? (await getQueue(call, queue.name)).idSalt;
   return answer.receipts.map(({ baseOffset: offset, appendTime }) => ({
-    MessageId: idOfPlace({ log: queue.name, offset, appendTime }),
+    MessageId: idOfPlace({ log: queue.name, offset, appendTime, salt: saltAt(idSalt, offset) }),
     SequenceNumber: sequenceNumberOf(offset),
   }));
 }

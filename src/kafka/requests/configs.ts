@@ -1,6 +1,6 @@
 // DescribeConfigs, AlterConfigs and IncrementalAlterConfigs.
 import { ErrorCode, hasCode } from '../../wire/errors.ts';
-import { DECLARE_CONFIGS } from '../../wire/operations/topics.ts';
+import { CREATOR_CONFIG, DECLARE_CONFIGS } from '../../wire/operations/topics.ts';
 import { Op } from '../../wire/ops.ts';
 import type { LogRef } from '../../wire/session/logs.ts';
 import type { KafkaCaller } from '../connection/caller.ts';
@@ -162,7 +162,8 @@ async function configsOf(caller: KafkaCaller, type: number, log: string): Promis
 }
 
 function declaredConfigsOf({ front }: KafkaCaller, log: string): ExistingTopic['declared'] {
-  return front.service.find(log, null)?.log.settings.declared?.configs ?? null;
+  const configs = front.service.find(log, null)?.log.settings.declared?.configs;
+  return configs?.filter(({ name }) => name !== CREATOR_CONFIG) ?? null;
 }
 
 async function alterAll<Resource extends { type: number; name: string }>(

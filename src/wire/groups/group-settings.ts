@@ -4,7 +4,8 @@ import { ErrorCode, FieldError } from '../errors.ts';
 import { GROUP_SETTING_TABLE as TABLE } from './group-setting-table.ts';
 import type { GroupSettingValues, NumericSetting } from './group-setting-table.ts';
 import type { CreateGroupRequest, GroupSettings } from './groups.ts';
-import { GROUP_BY_KEY, groupStart, nameOrEmpty } from './groups.ts';
+import { defaultStartTlv, GROUP_BY_KEY, groupStart, nameOrEmpty } from './groups.ts';
+import { idSalt } from './id-salt.ts';
 import { defaultDeadLog } from './log-names.ts';
 import type { Field, Layout, Values } from '../layout.ts';
 import {
@@ -176,7 +177,10 @@ export type DefineGroupRequest = Values<typeof defineGroupRequest>;
  * `createGroupResponse`.
  */
 export const defineGroupRequest = withTlvSettings(
-  layout({ log: name, group: name, ...groupStart, changes }, changeTlvs),
+  layout(
+    { log: name, group: name, ...groupStart, changes },
+    { ...changeTlvs, isDefaultStart: defaultStartTlv },
+  ),
 );
 
 export type AlterGroupRequest = Values<typeof alterGroupRequest>;
@@ -189,7 +193,7 @@ export const alterGroupRequest = withTlvSettings(layout({ log: name, group: name
 /** The request of the private op GET_GROUP_CONFIG. */
 export const groupConfigRequest = layout(
   { log: name, group: name },
-  { logUid: logUidTlv, wantsOriginal: marker(3, false) },
+  { logUid: logUidTlv, wantsOriginal: marker(3, false), wantsReaders: marker(4, false) },
 );
 export const groupConfigResponse = answer(
   {
@@ -208,6 +212,9 @@ export const groupConfigResponse = answer(
   {
     /** With `wantsOriginal`: the value of ORIGINAL_LABEL for a copy of this group, if it needs one. */
     original: tlv(1, false, str),
+    idSalt: tlv(3, false, idSalt),
+    /** With `wantsReaders`: whether the log has another group, a position or a forward. Release 0.10 omits it. */
+    hasOtherReaders: tlv(4, false, flag),
   },
 );
 

@@ -1,6 +1,7 @@
 // The wire format of consumer groups, in which workers share the records of a log: requests, responses,
 // and the defaults and limits of the settings. The log's leader handles all of these requests.
 import type { Codec } from '../bytes.ts';
+import { idSalt } from './id-salt.ts';
 import type { JobResult } from './job-outcomes.ts';
 import type { Field, Values } from '../layout.ts';
 import {
@@ -154,6 +155,12 @@ export const groupStart = {
   value: usedIf((sofar) => sofar.from === From.OFFSET || sofar.from === From.TIME, u64, unusedU64),
 };
 
+/**
+ * The caller named no start. If the log remembers a deleted group of this name, the new group starts at that group's
+ * oldest unfinished job. Otherwise, and on a server that does not know this TLV, `from` applies.
+ */
+export const defaultStartTlv = marker(0x13, false);
+
 export type CreateGroupRequest = Values<typeof createGroupRequest>;
 export const createGroupRequest = layout(
   {
@@ -167,7 +174,7 @@ export const createGroupRequest = layout(
     /** An empty name selects `defaultDeadLog`, which must also fit in `NAME_SIZE_MAX` bytes. */
     deadLog: nameOrEmpty,
   },
-  { logUid: logUidTlv, wantsBacklog: marker(0x10, false) },
+  { logUid: logUidTlv, wantsBacklog: marker(0x10, false), isDefaultStart: defaultStartTlv },
 );
 
 /**
@@ -186,8 +193,18 @@ export interface GroupSettings {
   readonly deadLog: string;
 }
 
-/** The response is `emptyResponse`. The dead-letter log is kept. */
-export const deleteGroupRequest = layout({ log: name, group: name }, { logUid: logUidTlv });
+/** The dead-letter log is kept. */
+export const deleteGroupRequest = layout(
+  { log: name, group: name },
+  {
+    logUid: logUidTlv,
+    wantsResumeOffset: marker(0x10, false),
+    /** Private, for DeleteQueue: the next group of this name skips the unfinished jobs too. */
+    discardsBacklog: marker(0x70, false),
+  },
+);
+/** With `wantsResumeOffset`, from active version 10: the default start of the next group of this name. */
+export const deleteGroupResponse = answer({}, { resumeOffset: tlv(0x10, false, u64) });
 
 // DESCRIBE_GROUPS
 
@@ -301,6 +318,8 @@ export const claimRequest = layout(
     worker: workerTlv,
     isReceive: receiveTlv,
     keyLimits: keyLimitsTlv,
+    /** Private: the claimant derives job ids, and needs the log's salt. */
+    wantsIdSalt: marker(0x73, false),
   },
 );
 
@@ -374,6 +393,8 @@ export const claimResponse = answer(
     resultSizeMax: tlv(0x11, false, u32),
     /** Private, and only for `isReceive`: the response is empty because of a limit on jobs in flight. */
     isAtLimit: marker(0x71, false),
+    /** Private, and only for `wantsIdSalt`. Absent if the log has no salt. */
+    idSalt: tlv(0x73, false, idSalt),
   },
 );
 

@@ -86,7 +86,7 @@ export const ALTER_GROUP = logOperation({
 export const DELETE_GROUP = logOperation({
   op: Op.DELETE_GROUP,
   request: groups.deleteGroupRequest,
-  response: emptyResponse,
+  response: groups.deleteGroupResponse,
   permission: 'manage',
   version: NEEDS_GROUPS,
   retry: 'certain',

@@ -39,6 +39,9 @@ export function versionForPartitions(topic: string, count: number): RequiredVers
   return count > FORMER_PARTITIONS_MAX ? NEEDS_MANY_PARTITIONS : NEEDS_PARTITIONS;
 }
 
+/** The declared config that names the interface that created a log. Kafka's clients can neither see nor set it. */
+export const CREATOR_CONFIG = 'sidelog.creator';
+
 const configs = list(struct({ name: str, value: str }));
 const declaration = struct({ replicas: u8, configs });
 export type NewDeclaration = Values<typeof declaration>;

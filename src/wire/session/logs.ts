@@ -147,7 +147,7 @@ export interface ReadResult {
   readonly isSparse?: boolean;
 }
 
-/** Omitted settings get their defaults. By default a group starts at the log's earliest record. */
+/** Omitted settings get their defaults. The default start is that of `defaultStartTlv`, or the earliest record. */
 export type NewGroup = GroupChanges & {
   readonly byKey?: boolean | undefined;
   readonly from?: Exclude<From, typeof From.POSITION> | undefined;
@@ -174,6 +174,8 @@ export interface Logs {
   list(prefix: string, after: string, limit: number): ListedLog[];
   /** Returns null unless this node knows the log as a head or a partition. It checks no permission. */
   topicRoleOf(log: string): TopicRole | null;
+  /** Returns the CREATOR_CONFIG of a log that this node knows, or null. It checks no permission. */
+  creatorOf(ref: LogRef): string | null;
   /**
    * Returns whether a closed log has this group, without opening the log. Returns null if the log's leader has
    * to be asked. The caller must have found the log with `list`, which checks the permission.

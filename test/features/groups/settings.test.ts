@@ -37,7 +37,7 @@ test('a group may be created with its first or its present settings; others are 
   }
   assert.match((await ops.tryTo('create', { maxAttempts: 4 })).message, 'sidelog group alter jobs mail');
   assert.is((await ops.tryTo('create', { maxAttempts: 5, maxHeld: 3 })).code, 'GROUP_EXISTS');
-  assert.match((await ops.tryTo('create', { byKey: true })).message, 'runs finished jobs again');
+  assert.match((await ops.tryTo('create', { byKey: true })).message, 'order by key cannot change');
   const { maxAttempts, paused } = await ops.do('describe');
   assert.equal([maxAttempts, paused], [5, true]);
   const app = new Worker(await after.connect(), worker.names);

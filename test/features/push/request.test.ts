@@ -62,7 +62,7 @@ test('a key is percent-encoded, and what HTTP cannot carry is omitted', () => {
   assert.is(headers['sidelog-omitted'], 'headers, key');
 });
 
-test('the id depends on log, group, offset and append time, and not on the attempt', () => {
+test('the id depends on log, group, offset, append time and salt, and not on the attempt', () => {
   const job = jobOf();
   assert.is(jobIdOf({ ...job, attempt: 2 }), jobIdOf(job));
   const others = [
@@ -70,8 +70,10 @@ test('the id depends on log, group, offset and append time, and not on the attem
     { ...job, group: 'a' },
     jobOf({ offset: 8 }),
     jobOf({ appendTime: 1 }),
+    { ...job, idSalt: 'a' },
+    { ...job, idSalt: 'b' },
   ];
-  assert.is(new Set([job, ...others].map(jobIdOf)).size, 5);
+  assert.is(new Set([job, ...others].map(jobIdOf)).size, 7);
 });
 
 test('429 snoozes only with Retry-After, for 1 s to 1 h, and Sidelog-Job: dead overrides any status', () => {

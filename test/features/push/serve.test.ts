@@ -3,6 +3,7 @@ import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
+import { jobIdOf } from '../../../src/features/push/request.ts';
 import { RESULT_SIZE_MAX } from '../../../src/wire/groups/job-outcomes.ts';
 import { freeAddress, run, spawnSidelog, temporaryFolder, until } from '../../support/sidecar.ts';
 import { App, cleanUp, pushing } from './app.ts';
@@ -30,6 +31,24 @@ test('one POST enqueues a job, and one route handles it', async () => {
   const metrics = await (await page('/metrics')).text();
   assert.match(metrics, 'sidelog_push_jobs_total{log="jobs",group="mail",result="done"} 1\n');
   assert.equal(await client.groups.create('jobs', 'mail'), { created: false });
+});
+
+test('after its group was deleted, a push repeats no finished job, and its ids have the salt of the log', async () => {
+  const app = await App.start();
+  const dataDir = temporaryFolder();
+  const first = await pushing(app.url, [], [], dataDir);
+  await first.enqueue('a', 'b');
+  await first.drained();
+  assert.equal(await first.client.groups.delete('jobs', 'mail'), { resumeOffset: 2 });
+  await first.server.end('SIGKILL');
+  const { client, enqueue, drained, statusWhen } = await pushing(app.url, [], [], dataDir);
+  await statusWhen(({ state }) => state === 'active');
+  const { appendTime } = await enqueue('c');
+  await drained();
+  assert.equal(app.received.map(({ body }) => body).sort(), ['a', 'b', 'c']);
+  const idSalt = (await client.logs.describe('jobs')).logUid;
+  const job = { log: 'jobs', group: 'mail', record: { offset: 2, appendTime }, idSalt };
+  assert.is(app.received[2].headers['webhook-id'], jobIdOf(job));
 });
 
 test("the response body is the job's result, unless it is too large", async () => {

@@ -4,6 +4,7 @@ import * as assert from 'uvu/assert';
 import type { Call } from '../../../src/http/call.ts';
 import { createQueue } from '../../../src/http/sqs/create.ts';
 import { Input } from '../../../src/http/sqs/input.ts';
+import { createOwnLog } from '../../../src/http/sqs/ownership.ts';
 import type { Policy } from '../../../src/serve/permissions/policy.ts';
 import type { Logs } from '../../../src/wire/session/logs.ts';
 import { NO_NOTE, Outcome } from '../../../src/wire/streams/stream.ts';
@@ -88,6 +89,19 @@ test('a queue does not inherit the retention of a refused creation', async () =>
   assert.is(await node.finish(create(node, logs, { ...REFUSED, MessageRetentionPeriod: '60' })), 'FORBIDDEN');
   assert.is(await node.finish(create(node, logs, {})), 'created');
   assert.is((await node.finish(logs.describe({ log }))).retainMs, 0);
+});
+
+test('a creation completes the log that a crashed or concurrent one left, unless it has got a retention', async () => {
+  const node = await start();
+  for (const [name, retainMs] of [
+    ['left', 0],
+    ['kept', 60_000],
+  ] as const) {
+    await node.finish(createOwnLog(node.logs, name));
+    await node.finish(node.logs.alter({ log: name }, { retainMs }));
+    assert.is(await node.finish(create(node, node.logs, {}, name)), 'created');
+    assert.is((await node.finish(node.logs.state({ log: name }))).rules.dropRead, retainMs === 0);
+  }
 });
 
 test.run();

@@ -35,7 +35,7 @@ test('a queue is a log that drops what is read, with a group that neither waits 
   assert.equal(await queue.attributes('QueueArn', 'Policy'), { QueueArn: ARN + queue.name });
 });
 
-test('a log with records becomes a queue and keeps its settings, and an empty one is completed', async () => {
+test('an existing log becomes a queue and keeps its settings, even if it is empty', async () => {
   for (const name of ['used', 'empty']) await client.logs.create(name);
   await client.produce('used', { value: 'old' });
   await sqs.refused('GetQueueUrl', { QueueName: 'used' }, 'QueueDoesNotExist');
@@ -43,7 +43,7 @@ test('a log with records becomes a queue and keeps its settings, and an empty on
   const Attributes = { MessageRetentionPeriod: '60' };
   await sqs.refused('CreateQueue', { QueueName: 'used', Attributes }, 'QueueNameExists');
   for (const QueueName of ['used', 'empty']) await sqs.call('CreateQueue', { QueueName });
-  assert.equal([(await logOf('used')).dropRead, (await logOf('empty')).dropRead], [false, true]);
+  assert.equal([(await logOf('used')).dropRead, (await logOf('empty')).dropRead], [false, false]);
   await new Queue(sqs, 'used').gets(['old']);
 });
 

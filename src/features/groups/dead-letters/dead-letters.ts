@@ -134,7 +134,13 @@ export class DeadLetters {
       mayCreateLog: !this.#hasDeadQueue,
       load: async (at) => {
         const row = group.get(offsets[at]!)!;
-        return letterOf(group, row, { number: first + at, logUid }, await this.load(row));
+        return letterOf(
+          group,
+          row,
+          { number: first + at, logUid },
+          await this.load(row),
+          this.#leader.table.idSalt,
+        );
       },
       appended: (offset) => this.#includeInScans(offset),
       confirm: async () => {

@@ -6,7 +6,8 @@ import { bytesOf } from '../../../replica/records/chunk.ts';
 import type { DeadLetter } from '../../../wire/dead-letter.ts';
 import { splitDeadHeaders } from '../../../wire/dead-letter.ts';
 import { shortError } from '../../../wire/groups/described-groups.ts';
-import { ATTEMPTS_MAX, contentOf } from '../../../wire/groups/groups.ts';
+import { ATTEMPTS_MAX, contentOf, QUEUE_GROUP } from '../../../wire/groups/groups.ts';
+import { type IdSalt, saltAt } from '../../../wire/groups/id-salt.ts';
 import { withContent } from '../records.ts';
 
 /** Identifies a dead letter by its sequence number and its source's log_uid. See `LetterLedger`. */
@@ -30,7 +31,15 @@ export interface OwnLetter extends Death {
   readonly error: string;
 }
 
-export function letterOf(group: GroupRows, row: Row, death: Death, stored: StoredRecord): DeadLetter {
+export function letterOf(
+  group: GroupRows,
+  row: Row,
+  death: Death,
+  stored: StoredRecord,
+  idSalt: IdSalt | null,
+): DeadLetter {
+  // An SQS message needs its salt to keep its MessageId in the dead-letter queue.
+  const salt = group.name === QUEUE_GROUP ? saltAt(idSalt, row.offset) : '';
   const isIntact = stored.fault === '';
   const details = {
     reason: reasonOf(group, row),
@@ -40,6 +49,7 @@ export function letterOf(group: GroupRows, row: Row, death: Death, stored: Store
     series: group.series,
     number: String(death.number),
     ...(death.logUid === '' ? {} : { 'log-uid': death.logUid }),
+    ...(salt === '' ? {} : { 'id-salt': salt }),
   };
   return { offset: row.offset, record: isIntact ? contentOf(bytesOf(stored)) : null, details };
 }

@@ -3,6 +3,7 @@
 import { FieldError } from '../../../wire/errors.ts';
 import { controlFields, labels } from '../../../wire/groups/group-settings.ts';
 import { CLAIM_RECORDS_MAX } from '../../../wire/groups/groups.ts';
+import { idSalt } from '../../../wire/groups/id-salt.ts';
 import type { Field, Values } from '../../../wire/layout.ts';
 import { bool, list, listOf, str, struct, u16, u32, u64, variants } from '../../../wire/layout.ts';
 import { moveTask } from '../../../wire/groups/move-tasks.ts';
@@ -49,6 +50,9 @@ export const GroupChangeType = {
   FORGET_OUTCOMES: 35,
   // These types need active version 6.
   SNOOZE_WITH_REASON: 36,
+  // These types need active version 10.
+  SET_ID_SALT: 37,
+  REMEMBER_DELETED: 38,
 } as const;
 
 /** `u16 n`, then n runs of `u64 first, u16 count`. Most claims cover consecutive offsets. */
@@ -166,6 +170,10 @@ const CODECS = {
   /** Deletes pages of `OutcomePages`. */
   [GroupChangeType.FORGET_OUTCOMES]: struct({ groupId: u32, pages: listOf(u64) }),
   [GroupChangeType.SNOOZE_WITH_REASON]: struct({ ...ofRow, ...delay, reason: str }),
+  /** Occurs once. */
+  [GroupChangeType.SET_ID_SALT]: struct({ idSalt }),
+  /** Precedes a DELETE, and stores the default start of the next group of this name. */
+  [GroupChangeType.REMEMBER_DELETED]: struct({ name: str, offset: u64 }),
 };
 
 export const groupChange = variants('type', CODECS);

@@ -5,12 +5,15 @@
 //   once upgraded, for each of them in turn: what active version 3 adds
 //   once upgraded to active version 4, and then to 5, for each of them in turn: what that version adds
 //   if any of them has fairness settings or has skipped jobs, for each of them in turn: that state
+//   if it has a salt or remembers a deleted group: u8 n  n salts (0 or 1), then deleted-groups.ts
 //
 // Invariant: no group id and no claim number is given out twice under one log_uid.
 import type { Reader, Writer } from '../../../wire/bytes.ts';
 import { QUEUE_GROUP, RowState } from '../../../wire/groups/groups.ts';
+import { type IdSalt, idSalt } from '../../../wire/groups/id-salt.ts';
 import { NONE } from '../../../wire/limits.ts';
 import { StateError } from '../../control.ts';
+import { DeletedGroups } from './deleted-groups.ts';
 import type { GroupChange } from './group-changes.ts';
 import { GroupChangeType, groupChange } from './group-changes.ts';
 import { GroupRows, plainConfig, withMoveTask } from './group-rows.ts';
@@ -41,6 +44,8 @@ const V5_SECTION = 5;
 const FAIRNESS_SECTION = 0x85;
 /** An optional section of active version 6. */
 const SNOOZE_SECTION = 0x86;
+/** An optional section of active version 10. */
+const HISTORY_SECTION = 0x8a;
 
 export class GroupTable implements ModuleState<GroupChange> {
   lastClaim = 0;
@@ -57,6 +62,9 @@ export class GroupTable implements ModuleState<GroupChange> {
   /** True once the changes and the snapshot section of active version 5 apply. */
   isV5 = false;
   lastGroupId = 0;
+  /** Null before active version 10. It belongs to the log, so a job keeps its id if its group is created again. */
+  idSalt: IdSalt | null = null;
+  readonly deleted = new DeletedGroups();
   readonly #byId = new Map<number, GroupRows>();
   readonly #byName = new Map<string, GroupRows>();
 
@@ -126,11 +134,16 @@ export class GroupTable implements ModuleState<GroupChange> {
     } else if (change.type === GroupChangeType.UPGRADE_V5) {
       this.isV5 = true;
       for (const group of this.groups()) group.voids = new ResultVoids(group.next);
+    } else if (change.type === GroupChangeType.SET_ID_SALT) {
+      this.idSalt = change.idSalt;
+    } else if (change.type === GroupChangeType.REMEMBER_DELETED) {
+      this.deleted.remember(change.name, change.offset);
     } else if (change.type === GroupChangeType.CREATE || change.type === GroupChangeType.DEFINE) {
       const { name, series, next } = change;
       if (this.#byName.has(name)) throw new StateError('BAD_ENTRY', `the group ${name} is created twice`);
       const config = 'config' in change ? change.config : plainConfig(change.settings);
       this.#add(new GroupRows(++this.lastGroupId, name, series, config, next));
+      this.deleted.forget(name);
       if (this.isV4) this.get(name)!.trackOutcomes();
       if (this.isV5) this.get(name)!.voids = new ResultVoids(0);
     } else {
@@ -175,6 +188,7 @@ export class GroupTable implements ModuleState<GroupChange> {
 
   trimmed(logStart: number): void {
     for (const group of this.groups()) group.trimmed(logStart, this.isUpgraded);
+    this.deleted.trimmed(logStart);
   }
 
   write(w: Writer): void {
@@ -199,6 +213,11 @@ export class GroupTable implements ModuleState<GroupChange> {
       w.u8(SNOOZE_SECTION);
       for (const group of this.groups()) snapshot.writeSnoozeReasons(w, group);
     }
+    if (this.idSalt === null && this.deleted.size === 0) return;
+    w.u8(HISTORY_SECTION);
+    w.u8(Number(this.idSalt !== null));
+    if (this.idSalt !== null) idSalt.write(w, this.idSalt);
+    this.deleted.write(w);
   }
 
   read(r: Reader): void {
@@ -213,8 +232,11 @@ export class GroupTable implements ModuleState<GroupChange> {
     if (this.isV5) for (const group of this.groups()) snapshot.readV5(r, group);
     if (beginsOptional(r, FAIRNESS_SECTION))
       for (const group of this.groups()) snapshot.readFairness(r, group);
-    if (beginsSection(r, SNOOZE_SECTION))
+    if (beginsOptional(r, SNOOZE_SECTION))
       for (const group of this.groups()) snapshot.readSnoozeReasons(r, group);
+    if (!beginsSection(r, HISTORY_SECTION)) return;
+    if (r.u8('has_salt') !== 0) this.idSalt = idSalt.read(r);
+    this.deleted.read(r);
   }
 
   #add(group: GroupRows): void {

@@ -72,6 +72,8 @@ export class LateReplay {
   #apply(change: GroupChange): void {
     upgradeFor(this.table, change);
     if (isCreation(change)) this.#create(change);
+    if (change.type === GroupChangeType.SET_ID_SALT || change.type === GroupChangeType.REMEMBER_DELETED)
+      this.table.apply(change);
     if (!('groupId' in change) || this.restartedIds.has(change.groupId)) return;
     const group = this.table.byId(change.groupId);
     if (group !== undefined) applyLeniently(this.table, group, change);

@@ -88,6 +88,7 @@ class GroupSalvage implements FeatureSalvage {
     if (!isInDoubt) return;
     table.lastGroupId = this.#late?.ids.lastId ?? table.lastGroupId;
     table.lastClaim = table.isEmpty ? 0 : table.lastClaim + LOST_CLAIMS;
+    table.deleted.rewind(state.nextOffset);
     for (const group of table.groups()) this.#settle(group);
     this.#announceUnknownGroups();
   }

@@ -125,7 +125,7 @@ test('/status and group delete account for jobs that finished out of order', asy
   const { end, backlog } = groups.find((group) => group.log === log);
   assert.equal({ end, backlog }, { end: 7, backlog: 3 });
   const { stderr } = await run(['group', 'delete', log, 'g', '--yes', '--to', server.address]);
-  assert.match(stderr, 'would repeat 3 finished jobs even with --from 1');
+  assert.match(stderr, 'would repeat 3 finished jobs\n');
 });
 
 test('job list shows the waiting jobs, or says how many it omits', async ({ server, jobs }) => {
