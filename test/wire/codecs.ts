@@ -141,7 +141,7 @@ export const RESPONSE_CODECS: Record<number, AnyCodec> = {
   [Op.DESCRIBE_KEY_INDEX]: keys.describeKeyIndexResponse,
   [Op.FETCH_KEY]: keys.fetchKeyResponse,
   [Op.CREATE_GROUP]: groups.createGroupResponse,
-  [Op.DELETE_GROUP]: wire.emptyResponse,
+  [Op.DELETE_GROUP]: groups.deleteGroupResponse,
   [Op.DESCRIBE_GROUPS]: groups.describeGroupsResponse,
   [Op.CLAIM]: groups.claimResponse,
   [Op.SETTLE]: groups.outcomesResponse,

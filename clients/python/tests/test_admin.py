@@ -142,15 +142,14 @@ def test_listed_jobs_have_their_keys_and_tasks(client, log, only):
     assert [(job.key, job.task) for job in jobs] == [("café", "mail"), (None, None)]
 
 
-def test_a_group_that_is_created_again_skips_finished_jobs_unless_it_names_a_start(log):
-    log.create_group("default", "again")
-    log.append("default", b"finished")
-    log.purge_group("default", "again")
+def test_a_group_that_is_created_again_skips_finished_jobs_unless_it_names_a_start(client, log):
+    client.append(log, b"finished")
+    client.purge_group(log, "g")
     for create, backlog in [
-        (log.create_group, 0),
-        (log.ensure_group, 0),
-        (lambda *names: log.ensure_group(*names, start="earliest"), 1),
+        (client.create_group, 0),
+        (client.ensure_group, 0),
+        (lambda *names: client.ensure_group(*names, start="earliest"), 1),
     ]:
-        log.delete_group("default", "again")
-        create("default", "again")
-        assert log.describe_group("default", "again").backlog == backlog
+        client.delete_group(log, "g")
+        create(log, "g")
+        assert client.describe_group(log, "g").backlog == backlog

@@ -74,7 +74,7 @@ const (
 	tlvResults                = 0x10
 	tlvMaxWait                = 3          // in FETCH_KEY
 	tlvFair, tlvMaxHeldPerKey = 0x11, 0x12 // in DEFINE_GROUP and ALTER_GROUP
-	tlvDefaultStart = 0x13 // in CREATE_GROUP and DEFINE_GROUP
+	tlvDefaultStart           = 0x13       // in CREATE_GROUP and DEFINE_GROUP
 	tlvFairness, tlvLanes     = 0x11, 0x12 // in the response to INSPECT_GROUPS
 	none                      = math.MaxUint64
 	maxFrame                  = 64 << 20

@@ -247,7 +247,7 @@ function remove(input: CommandInput): Promise<number> {
     await confirmed;
     const description = await client.groups.describe(log, group);
     const range = await client.logs.describe(log);
-    const { resumeOffset } = await client.groups.delete(log, group);
+    const resumeOffset = await client.groups.deleteWithResumeOffset(log, group);
     printResult(values, { log, group, deleted: true }, `Deleted group ${group} of log ${log}.`);
     for (const note of notesAfterDeletion(description, range, resumeOffset !== null))
       writeStderr(`sidelog: ${note}\n`);

@@ -87,19 +87,17 @@ export class GroupAdmin {
   }
 
   /**
-   * Deletes the group. The log and the dead-letter log are kept. By default, the next group of this name starts at
-   * `resumeOffset`, this group's oldest unfinished job. It is null below active version 10, where the default is the
-   * log's earliest record.
+   * Deletes the group. The log and the dead-letter log are kept. From active version 10, the next group of this name
+   * starts at this group's oldest unfinished job by default.
    */
-  async delete(log: string, group: string): Promise<{ resumeOffset: number | null }> {
+  async delete(log: string, group: string): Promise<void> {
+    await this.deleteWithResumeOffset(log, group);
+  }
+
+  /** @internal Resolves with the default start of the next group of this name, or null if the server stores none. */
+  async deleteWithResumeOffset(log: string, group: string): Promise<number | null> {
     const how = { withJobs: { wantsResumeOffset: true as const } };
-    const { resumeOffset = null } = await invoke(
-      this.#context,
-      ops.DELETE_GROUP,
-      this.#names(log, group),
-      how,
-    );
-    return { resumeOffset };
+    return (await invoke(this.#context, ops.DELETE_GROUP, this.#names(log, group), how)).resumeOffset ?? null;
   }
 
   /**

@@ -46,6 +46,7 @@ export function getConfig(request: RequestOf<typeof ops.GET_GROUP_CONFIG>): void
     if (request.service.find(request.fields.log, null)?.log.settings.isGrown)
       throw new ProtocolError(ErrorCode.GROUP_NOT_FOUND);
     const { replica, service, table } = leader;
+    const { modules } = replica;
     const { log, wantsOriginal, wantsReaders } = request.fields;
     const original = wantsOriginal && originalLabelOf(log, dispatcher.group);
     const hasOtherReaders = wantsReaders && readerCountOf(replica) > 1;
@@ -53,8 +54,8 @@ export function getConfig(request: RequestOf<typeof ops.GET_GROUP_CONFIG>): void
     const { config } = dispatcher.group;
     // An id must not be derived from a salt that a change of leader could still undo.
     if (idSalt !== undefined && replica.state.modules.of(GROUPS).idSalt === null)
-      await replica.modules.committed(service.deadline());
-    else if (wantsReaders) await replica.modules.confirmed(service.deadline());
+      await modules.committed(service.deadline());
+    else if (wantsReaders) await modules.confirmed(service.deadline());
     return { logUid: replica.uid, ...config, original, idSalt, hasOtherReaders };
   });
 }

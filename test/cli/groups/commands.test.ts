@@ -268,7 +268,7 @@ test('retry-dead says why nothing came back', async ({ client, server, jobs }) =
   assert.is(await retry(), '');
   await giveUp();
   await client.groups.delete(log, 'g');
-  await client.groups.create(log, 'g');
+  await client.groups.create(log, 'g', { from: 'earliest' });
   assert.match(await retry(), /deleted group cannot be retried/);
   await giveUp();
   await client.logs.delete(`${log}.g.dead`);

@@ -218,7 +218,7 @@ test('the command line handles jobs, and asks before it gives many up', async (c
   assert.match(retried.stderr, /WRONG_STATE.*4.*\n.*OFFSET_OUT_OF_RANGE.*99/);
   assert.match(
     (await sidelog('group', 'delete', '--yes')).stderr,
-    /2 dead letters.*\n.*run 3 records .*--from 3\n.*miss 1 unfinished job /,
+    /2 dead letters.*\n.*: a new group would miss 1 unfinished job /,
   );
 });
 

@@ -61,6 +61,7 @@ for (const [kind, addReader] of [
     await queue.send('now');
     await queue.call('PurgeQueue');
     assert.equal(await queue.counts(), [0, 0, 1]);
+    if (kind === 'group') assert.is((await client.groups.describe(queue.name, 'billing')).backlog, 1);
     await queue.refused('SetQueueAttributes', retention('60'), 'UnsupportedOperation');
     await queue.call('SetQueueAttributes', retention('7200'));
     await queue.call('DeleteQueue');

@@ -162,9 +162,8 @@ test('a letter that was deleted in its queue is dropped, and retry-dead does not
   assert.is((await client.groups.describe(queue.name, 'sqs')).deadWaiting, 0);
 });
 
-test('a purge takes visible, held and delayed messages, and leaves other groups theirs', async () => {
+test('a purge takes visible, held and delayed messages', async () => {
   const queue = await sqs.create();
-  await client.groups.create(queue.name, 'audit');
   await queue.send('held');
   const [{ ReceiptHandle }] = await queue.gets(['held']);
   await queue.send('visible');
@@ -174,7 +173,6 @@ test('a purge takes visible, held and delayed messages, and leaves other groups 
   assert.equal(await queue.counts(), [0, 0, 0]);
   await queue.send('new');
   await queue.gets(['new']);
-  assert.is((await client.groups.describe(queue.name, 'audit')).backlog, 3);
 });
 
 test('a deleted queue leaves no log, ends long polls, and is empty when it is made again', async () => {

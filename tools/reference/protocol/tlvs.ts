@@ -11,6 +11,9 @@ const ADDED_TYPES: Readonly<Record<string, Pick<JsonField, 'type' | 'of'>>> = {
   max_wait_ms: { type: 'u32' },
   backlog: { type: 'u64' },
   'CREATE_GROUP backlog': { type: 'empty' },
+  default_start: { type: 'empty' },
+  wants_resume_offset: { type: 'empty' },
+  resume_offset: { type: 'u64' },
   worker_name: { type: 'str' },
   lease_ms: { type: 'u32' },
   failed_together: { type: 'empty' },
@@ -46,6 +49,8 @@ const NOT_CRITICAL = [
   'accepts_canceled',
   'max_wait_ms',
   'backlog',
+  'default_start',
+  'wants_resume_offset',
   'worker_name',
   'failed_together',
 ];

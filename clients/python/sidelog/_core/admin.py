@@ -46,8 +46,8 @@ class GroupSettings(GroupChanges, total=False):
     """The keyword arguments of `ensure_group`: those of `alter_group`, and two for a new group."""
 
     by_key: bool  # jobs with the same key run in order; this cannot change after creation
-    # Where a new group starts: "earliest", "latest", an offset or a time. The default is the oldest unfinished
-    # job of a deleted group of this name, or otherwise "earliest".
+    # Where a new group starts: "earliest", "latest", an offset or a time. The default is the oldest
+    # unfinished job of a deleted group of this name, or otherwise "earliest".
     start: GroupStart
 
 
