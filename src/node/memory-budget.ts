@@ -30,8 +30,8 @@ const PEER_WINDOW_BYTES = { min: 2 * MIB, max: 16 * MIB };
 const IDLE_CONNECTION_BYTES = 12 * 1024;
 const CONNECTIONS_DEFAULT = 10_000;
 
-/** A key takes 68 bytes, and expired keys stay until the next garbage collection. */
-const IDEMPOTENCY_KEY_BYTES = 100;
+/** A row of 60 bytes, and two links in the index. */
+const IDEMPOTENCY_KEY_BYTES = 68;
 /** So many keys fit into the headroom of the smallest budget. */
 const IDEMPOTENCY_KEYS_OF_ANY_BUDGET = 200_000;
 

@@ -236,14 +236,23 @@ function purge(input: CommandInput): Promise<number> {
   });
 }
 
+async function confirmDeletion(client: Client, input: CommandInput, group: string): Promise<void> {
+  const all = await groupsOfLogs(client, await partitionsOf(client.logs, input.operands[0]!));
+  const total = (figure: 'backlog' | 'deadWaiting'): number =>
+    all.reduce((sum, one) => sum + (one.group === group ? one[figure] : 0), 0);
+  const [backlog, dead] = [total('backlog'), total('deadWaiting')];
+  const losses = [
+    backlog > 0 && `${counted(backlog, 'record')} left to do, and no worker gets them once it is deleted`,
+    dead > 0 && `${counted(dead, 'dead job')} that can then never be retried`,
+  ].filter(Boolean);
+  if (losses.length > 0) await confirm(input.values, `group "${group}" has ${losses.join('; it also has ')}`);
+}
+
 function remove(input: CommandInput): Promise<number> {
   const { values } = input;
   let confirmed: Promise<void> | undefined;
   return withEachPartition(input, async (client, log, group) => {
-    confirmed ??= backlogOf(client, input).then(async (backlog) => {
-      const undone = `group "${group}" has ${counted(backlog, 'record')} left to do`;
-      if (backlog > 0) await confirm(values, `${undone}, and no worker gets them once it is deleted`);
-    });
+    confirmed ??= confirmDeletion(client, input, group);
     await confirmed;
     const description = await client.groups.describe(log, group);
     const range = await client.logs.describe(log);

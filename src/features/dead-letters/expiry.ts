@@ -1,4 +1,4 @@
-// Deletes the handled dead letters of one group or forward once they are older than the retention time of its log.
+// Deletes the handled dead letters of one group or forward once the retention time of its log has passed for them.
 // Only the source knows which dead letters are handled, and only the dead-letter log knows its own readers. So the
 // source stores an origin cursor in that log, and the log's leader trims up to it (replica/upkeep.ts).
 //
@@ -16,13 +16,20 @@ const CHECK_EVERY_MS = 5_000;
 const LETTERS_PER_CHECK = 10_000;
 const NO_BYTES = Buffer.alloc(0);
 
+interface HandledLetter {
+  /** The offset of the original record in the source log. */
+  readonly offset: number;
+  /** The append time of the dead letter. */
+  readonly diedAt: number;
+}
+
 /** A dead-letter log, as its source sees it. */
 export interface HandledLetters {
   readonly ref: LogRef;
   readonly start: number;
   readonly end: number;
-  /** Resolves with the append time of a dead letter that the source no longer needs, and otherwise with null. */
-  handledTime(offset: number): Promise<number | null>;
+  /** Resolves with null unless the record is a dead letter that the source no longer needs. */
+  handledAt(offset: number): Promise<HandledLetter | null>;
 }
 
 interface ExpiryPorts {
@@ -41,8 +48,8 @@ export class LetterExpiry {
   readonly #origin: string;
   readonly #ports: ExpiryPorts;
   #checkAtMs = 0;
-  /** Where the last check stopped: at a handled dead letter of this time, or else until the revision changes. */
-  #blocked: { readonly revision: string; readonly time: number | null } | null = null;
+  /** Where the last check stopped: at a handled dead letter until it expires, or else until the revision changes. */
+  #blocked: { readonly revision: string; readonly letter: HandledLetter | null } | null = null;
 
   constructor({ log, kind, name }: DeadLetterSource, ports: ExpiryPorts) {
     this.#origin = `${SERVER_ORIGIN_PREFIX}${log}/${kind}/${name}${EXPIRED_ORIGIN_SUFFIX}`;
@@ -68,13 +75,15 @@ export class LetterExpiry {
   #isBlocked(revision: string): boolean {
     const blocked = this.#blocked;
     if (blocked === null) return false;
-    return blocked.time === null ? blocked.revision === revision : !this.#hasExpired(blocked.time);
+    return blocked.letter === null ? blocked.revision === revision : !this.#hasExpired(blocked.letter);
   }
 
-  #hasExpired(appendTime: number): boolean {
-    const { context, descriptor } = this.#ports.replica;
+  /** Drop-read deletes the original before its time, so only the dead letter's age counts there. */
+  #hasExpired({ offset, diedAt }: HandledLetter): boolean {
+    const { context, descriptor, state } = this.#ports.replica;
     const { retainMs } = descriptor.settings;
-    return retainMs > 0 && context.clock.ageMs(appendTime) >= retainMs;
+    if (retainMs === 0) return false;
+    return (offset < state.logStart && !state.stream.rules.dropRead) || context.clock.ageMs(diedAt) >= retainMs;
   }
 
   async #check(revision: string): Promise<void> {
@@ -82,7 +91,7 @@ export class LetterExpiry {
     this.#blocked = null;
     const letters = await this.#ports.open();
     if (letters === null) {
-      this.#blocked = { revision, time: null };
+      this.#blocked = { revision, letter: null };
       return;
     }
     const query = { origin: this.#origin, expected: NONE, next: NONE, check: NO_BYTES, batch: NO_BYTES };
@@ -90,15 +99,15 @@ export class LetterExpiry {
     const from = Math.max(letters.start, cursor);
     const limit = from + LETTERS_PER_CHECK;
     let next = from;
-    let time: number | null = null;
+    let letter: HandledLetter | null = null;
     for (; next < limit; next++) {
-      time = next < letters.end ? await letters.handledTime(next) : null;
-      if (time === null || !this.#hasExpired(time)) break;
+      letter = next < letters.end ? await letters.handledAt(next) : null;
+      if (letter === null || !this.#hasExpired(letter)) break;
     }
     if (next > from) {
       await this.#ports.committed();
       await logs.appendOrigin(letters.ref, { ...query, expected: cursor, next });
     }
-    if (next < limit) this.#blocked = { revision, time };
+    if (next < limit) this.#blocked = { revision, letter };
   }
 }

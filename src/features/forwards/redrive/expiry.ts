@@ -25,12 +25,13 @@ export function letterExpiryOf(
     const log = await LetterLog.open(logs, deadLetterLog, position.redrive.deadLog);
     if (log === null) return null;
     const owner = { ...position.owner, state: log.adopt(position.redrive) };
-    const handledTime = async (offset: number): Promise<number | null> => {
+    const handledAt: HandledLetters['handledAt'] = async (offset) => {
       const letter = await log.letterAt(offset, owner);
-      return letter !== null && isClosed(owner.state, letter) ? letter.deadAt : null;
+      if (letter === null || !isClosed(owner.state, letter)) return null;
+      return { offset: letter.record.offset, diedAt: letter.deadAt };
     };
     const ref = { log: deadLetterLog, logUid: Buffer.from(log.logUid, 'hex') };
-    return { ref, start: log.start, end: log.end, handledTime };
+    return { ref, start: log.start, end: log.end, handledAt };
   };
   const source = { log: replica.name, kind: 'forward', name } as const;
   return new LetterExpiry(source, { logs, replica, revision, open, committed: () => position.confirm() });

@@ -279,16 +279,16 @@ export class WaitingLetters {
     const { progress } = this.#group.letters;
     const seenBelow = state.logUid.toString('hex') === progress.logUid ? 0 : progress.number;
     let chunk: Chunk | null = null;
-    const handledTime = async (offset: number): Promise<number | null> => {
+    const handledAt: HandledLetters['handledAt'] = async (offset) => {
       if (chunk === null || offset >= chunk.end) chunk = await this.#letters.read(ref, offset);
       const letter = readLetter(this.#group, chunk, offset);
       if (letter === null || this.#group.get(letter.offset)?.letterOffset === offset) return null;
       const kind = this.#kindOf(letter, { seenBelow });
       // A dead letter from before active version 3 has no log_uid, so only its offset shows that it was handled.
       const isBehind = seenBelow === 0 && offset < progress.offset && letter.number < progress.number;
-      return kind === 'passed' || kind === 'out-of-turn' || isBehind ? letter.diedAt : null;
+      return kind === 'passed' || kind === 'out-of-turn' || isBehind ? { offset: letter.offset, diedAt: letter.diedAt } : null;
     };
-    return { ref, start: state.logStart, end: state.nextOffset, handledTime };
+    return { ref, start: state.logStart, end: state.nextOffset, handledAt };
   }
 
   #skipHandled(untilMs: number): Promise<number> {
