@@ -84,6 +84,57 @@ func TestShutdownUsesNoAttempt(t *testing.T) {
 	}
 }
 
+func TestAHandlerThatReturnsAtItsContextIsNotDone(t *testing.T) {
+	polling := func(look func(context.Context) error) func(context.Context) {
+		return func(ctx context.Context) {
+			for look(ctx) == nil {
+				time.Sleep(time.Millisecond)
+			}
+		}
+	}
+	for name, wait := range map[string]func(context.Context){
+		"Done":    func(ctx context.Context) { <-ctx.Done() },
+		"Err":     polling(context.Context.Err),
+		"Cause":   polling(context.Cause),
+		"derived": func(ctx context.Context) { child, cancel := context.WithCancel(ctx); <-child.Done(); cancel() },
+		"ignored": func(context.Context) { time.Sleep(50 * time.Millisecond) },
+	} {
+		client := newClient(t)
+		enqueue(t, client, "jobs", 1)
+		working, stop := context.WithCancel(ctx)
+		handler := func(ctx context.Context, _ *sidelog.Job) error { stop(); wait(ctx); return nil }
+		must(t, client.Work(working, "jobs", "g", handler, sidelog.WorkOptions{ShutdownTimeout: time.Millisecond}))
+		if status := statusOf(t, client, "jobs", 0); (status.State == sidelog.JobFinished) != (name == "ignored") {
+			t.Errorf("%s: %+v", name, status)
+		}
+	}
+}
+
+func TestAResultThatJSONEmptiesIsMissing(t *testing.T) {
+	type report struct {
+		Failure error
+		Seen    map[string]struct{}
+		At      time.Time
+		Hidden  error `json:"-"`
+	}
+	lost, seen := errors.New("lost"), map[string]struct{}{"a": {}}
+	values := []any{report{Seen: seen, At: time.Now(), Hidden: lost}, []report{{Failure: lost}}}
+	client := newClient(t)
+	must(t, client.EnsureGroup(ctx, "default", "r", sidelog.GroupSettings{Results: time.Minute}))
+	for range values {
+		_, err := client.Append(ctx, "default", sidelog.Record{})
+		must(t, err)
+	}
+	handler := sidelog.Returning(func(_ context.Context, job *sidelog.Job) (any, error) { return values[job.Offset], nil })
+	must(t, client.Work(ctx, "default", "r", handler, untilEmpty))
+	for offset, want := range []sidelog.ResultState{sidelog.ResultPresent, sidelog.ResultMissing} {
+		status, err := client.DescribeJob(ctx, "default", "r", uint64(offset))
+		if must(t, err); status.ResultState != want {
+			t.Errorf("%+v", status)
+		}
+	}
+}
+
 func TestShutdownDoesNotSnoozeAJobThatIsStillRunning(t *testing.T) {
 	client := newClient(t)
 	enqueue(t, client, "jobs", 1)

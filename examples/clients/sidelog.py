@@ -18,6 +18,7 @@ import abc
 import asyncio
 import base64
 import collections
+import collections.abc
 import contextlib
 import copy
 import dataclasses
@@ -57,7 +58,7 @@ from contextvars import ContextVar
 from dataclasses import dataclass, field, replace
 from datetime import datetime, timedelta, timezone
 from struct import pack, unpack, unpack_from
-from typing import Any, AsyncContextManager, AsyncGenerator, AsyncIterator, Awaitable, Callable, Collection, ContextManager, Coroutine, Dict, Generator, Generic, Iterable, Iterator, List, Literal, Mapping, NamedTuple, NoReturn, Optional, Sequence, TYPE_CHECKING, Tuple, TypeVar, TypedDict, Union, cast, overload
+from typing import Any, AsyncContextManager, AsyncGenerator, AsyncIterator, Awaitable, Callable, Collection, Container, ContextManager, Coroutine, Dict, Generator, Generic, Iterable, Iterator, List, Literal, Mapping, NamedTuple, NoReturn, Optional, Sequence, TYPE_CHECKING, Tuple, TypeVar, TypedDict, Union, cast, overload
 
 
 # ---- _core/wire.py
@@ -2691,6 +2692,26 @@ class Dead(Exception):
     """Raise this in a handler to make the job a dead letter now, without further attempts."""
 
 
+class LostEvent(threading.Event):
+    """Notes that a handler has looked at it, and may therefore have stopped early."""
+
+    was_checked = False
+
+    def is_set(self) -> bool:
+        self.was_checked = True
+        return super().is_set()
+
+    def wait(self, timeout: float | None = None) -> bool:
+        self.was_checked = True
+        return super().wait(timeout)
+
+
+def aborted() -> Error:
+    return Error(
+        Code.FENCED, "the handler returned after its attempt was aborted, so it may have stopped early"
+    )
+
+
 @dataclass(frozen=True, eq=False)
 class Job:
     """A record that this worker holds. It may have been delivered before."""
@@ -2699,7 +2720,7 @@ class Job:
     attempt: int  # starts at 1
     max_attempts: int
     fence: int  # increases with every claim, so that another system can reject a stale worker
-    lost: threading.Event = field(default_factory=threading.Event)  # set when the handler should raise
+    lost: threading.Event = field(default_factory=LostEvent)  # set when the handler should stop
     log: str = ""
 
     @property
@@ -2794,6 +2815,7 @@ class Lease:
     is_lost: bool = False
     is_interrupted: bool = False  # the worker's shutdown deadline has passed
     is_canceled: bool = False  # a task's job was canceled, which causes no warning
+    judges_own_abort: bool = False  # a task decides itself whether an abort has cut its work short
     is_watched: bool = False  # the job emits output, so somebody may be waiting for a cancel to take effect
 
     @property
@@ -3422,9 +3444,9 @@ class Attempt:
     ):
         self._worker_loop = asyncio.get_running_loop()
         self._handler_loop, self._on_end, self._detector = handler_loop, on_end, detector
-        self._result_size_max = lease.result_size_max
+        self._lease = lease
         self._task: asyncio.Task[Ending] | None = None
-        self._is_awaiting = self._is_canceled = False
+        self._is_awaiting = self._is_canceled = self._has_got_cancel = False
         if inspect.iscoroutinefunction(handler):
             self._await(lambda: handler(lease.job))
         else:
@@ -3441,7 +3463,7 @@ class Attempt:
 
     def _cancel_task(self) -> None:
         if self._task is not None:
-            self._task.cancel()
+            self._has_got_cancel = self._task.cancel()
 
     def _call(self, handler: Handler, lease: Lease) -> Awaitable[object] | Result | None:
         """Runs in the handler's thread, so that encoding a large result does not delay lease extensions."""
@@ -3450,7 +3472,16 @@ class Attempt:
             return value
         if inspect.isgenerator(value) or inspect.isasyncgen(value):
             raise TypeError("the handler is a generator, so calling it does no work")
-        return encode_result(value, self._result_size_max)
+        return self._result_of(value)
+
+    def _result_of(self, value: object) -> Result | None:
+        """A handler that has checked `job.lost`, or has caught its cancellation, may have stopped early."""
+        lost = self._lease.job.lost
+        if not self._lease.judges_own_abort and (
+            self._has_got_cancel or (getattr(lost, "was_checked", False) and lost.is_set())
+        ):
+            raise aborted()
+        return encode_result(value, self._lease.result_size_max)
 
     def _after_call(self, called: Future[Awaitable[object] | Result | None]) -> None:
         if called.exception() is not None:
@@ -3482,7 +3513,7 @@ class Attempt:
         try:
             work = start()
             value = await (self._detector.timed(work) if inspect.iscoroutine(work) else work)
-            return encode_result(value, self._result_size_max)
+            return self._result_of(value)
         except (GeneratorExit, KeyboardInterrupt):
             raise  # these are meant for the program, and do not come from the job
         except BaseException as error:  # a SystemExit that left the task would stop the loop
@@ -7304,7 +7335,13 @@ POSITION_NOT_FOUND, SEQ_GAP, POSITION_MISMATCH = 209, 303, 307
 TASK_GROUP = "tasks"
 # A delayed job has a random value here. A restore can append the job again, at another offset and time.
 NONCE_HEADER = "sidelog-task-nonce"
+LOST_HEADER = "sidelog-task-lost"  # describes what JSON has removed from the input
 QUEUE_NAME_LENGTH_MAX = 186
+
+
+class EncodedInput(NamedTuple):
+    data: bytes | None
+    lost: bytes | None = None  # the value of LOST_HEADER
 
 
 def check_name(what: str, name: str, length_max: int = 200) -> str:
@@ -7332,10 +7369,14 @@ def output_key_of(log_uid: str, offset: int) -> bytes:
     return f"output/{log_uid}/{offset}".encode()
 
 
-def task_record(task: str, value: bytes | None, key: str | None, headers: dict[str, str]) -> Record:
+def task_record(task: str, value: EncodedInput, key: str | None, headers: dict[str, str]) -> Record:
     if "task" in headers:
         raise ValueError('headers must not include "task", which holds the name of the task')
-    return Record(value, None if key is None else to_bytes("key", key), headers={"task": task, **headers})
+    if value.lost is not None:
+        headers = {**headers, LOST_HEADER: value.lost.decode()}
+    return Record(
+        value.data, None if key is None else to_bytes("key", key), headers={"task": task, **headers}
+    )
 
 
 def header_text(record: Record, name: str) -> str | None:
@@ -7439,6 +7480,291 @@ def _cancel_requests() -> int:
     return int(getattr(asyncio.current_task(), "cancelling", int)())
 
 
+# ---- _tasks/guards.py
+
+LossPath = Tuple[Union[str, int, None], ...]  # None stands for every member of its container
+OnUse = Callable[[str], BaseException]  # gets the name of what was lost, and returns the error to raise
+
+_DESCRIPTION_SIZE_MAX = 32 << 10  # a longer description uses wildcards, so that it fits into a header
+_CONVERTED_KEY = r"-?[0-9][0-9.e+-]*|true|false|null"
+_MAY_HAVE_CONVERTED_KEY = re.compile(rb'":(?:(?<=[0-9]":)|(?<=true":)|(?<=false":)|(?<=null":))')
+_PLAIN_TYPES = (str, int, float, bool, type(None))
+
+
+class _GuardedKey(str):
+    """The text of a key that was no string. It can be converted and printed, but not compared with a number.
+
+    It has no hash, because a set or another dict would silently treat it as different from the original key.
+    """
+
+    fail: Callable[[], NoReturn]
+
+    def __eq__(self, other: object) -> bool:
+        return self.fail() if isinstance(other, (int, float)) else str.__eq__(self, other)
+
+    def __ne__(self, other: object) -> bool:
+        return self.fail() if isinstance(other, (int, float)) else str.__ne__(self, other)
+
+    def __hash__(self) -> int:
+        self.fail()
+
+    def __lt__(self, other: object) -> bool:
+        self.fail()
+
+    __le__ = __gt__ = __ge__ = __lt__
+
+    def __reduce__(self) -> Any:
+        return str, (str(self),)
+
+
+class _GuardedDict(Dict[Any, Any]):
+    """A decoded dict that raises an error where the original object would have given another result."""
+
+    def __init__(self, items: dict[Any, Any], on_use: OnUse, guards_iteration: bool):
+        super().__init__(dict.items(items))
+        self._on_use, self._guards_iteration = on_use, guards_iteration
+        self.original_keys: dict[str, Any] = {}  # by their text
+        self._texts: dict[Any, str] = {}  # the reverse
+        self.lost_fields: list[str] = []  # of a JavaScript object
+
+    def guard_keys(self) -> None:
+        for text in dict.keys(self):
+            if isinstance(text, str) and re.fullmatch(_CONVERTED_KEY, text):
+                try:
+                    self.original_keys[text] = json.loads(text)
+                except ValueError:  # a string such as "2030-01-01"
+                    continue
+                self._texts[self.original_keys[text]] = text
+
+    def _checked(self, key: Any) -> Any:
+        if isinstance(key, _GuardedKey):
+            return str(key)
+        if dict.__contains__(self, key):
+            return key
+        if key in self.lost_fields:
+            raise self._on_use(key)
+        if key in self._texts and dict.__contains__(self, self._texts[key]):
+            raise self._on_use(self._texts[key])
+        return key
+
+    def _guarded(self, text: Any) -> Any:
+        if not self._guards_iteration or text not in self.original_keys:
+            return text
+
+        def fail() -> NoReturn:
+            raise self._on_use(text)
+
+        key = _GuardedKey(text)
+        key.fail = fail
+        return key
+
+    def __getitem__(self, key: Any) -> Any:
+        return super().__getitem__(self._checked(key))
+
+    def __setitem__(self, key: Any, value: Any) -> None:
+        super().__setitem__(key if key in self.lost_fields else self._checked(key), value)
+
+    def __delitem__(self, key: Any) -> None:
+        super().__delitem__(self._checked(key))
+
+    def __contains__(self, key: object) -> bool:
+        return super().__contains__(self._checked(key))
+
+    def get(self, key: Any, default: Any = None) -> Any:
+        return super().get(self._checked(key), default)
+
+    def setdefault(self, key: Any, default: Any = None) -> Any:
+        return super().setdefault(self._checked(key), default)
+
+    def pop(self, key: Any, *default: Any) -> Any:
+        return super().pop(self._checked(key), *default)
+
+    def popitem(self) -> tuple[Any, Any]:
+        key, value = super().popitem()
+        return self._guarded(key), value
+
+    def update(self, *args: Any, **kwargs: Any) -> None:
+        for key, value in dict(*args, **kwargs).items():
+            self[key] = value
+
+    def __iter__(self) -> Iterator[Any]:
+        return map(self._guarded, super().__iter__())
+
+    def __reversed__(self) -> Iterator[Any]:
+        return reversed(list(self))
+
+    def keys(self) -> Any:
+        return collections.abc.KeysView(self)
+
+    def items(self) -> Any:
+        return collections.abc.ItemsView(self)
+
+    def __eq__(self, other: object) -> bool:
+        for key in dict.keys(other) if isinstance(other, dict) else ():
+            self._checked(key)
+        return super().__eq__(other)
+
+    def __ne__(self, other: object) -> bool:
+        return not self == other
+
+    def copy(self) -> _GuardedDict:
+        copied = _GuardedDict(self, self._on_use, self._guards_iteration)
+        vars(copied).update(vars(self))
+        return copied
+
+    __copy__ = copy
+
+    def __deepcopy__(self, memo: dict[int, Any]) -> _GuardedDict:
+        copied = self.copy()
+        dict.update(copied, copy.deepcopy(dict(dict.items(self)), memo))
+        return copied
+
+    def __reduce__(self) -> Any:
+        """Another process cannot fail the job, so it gets the original keys."""
+        return dict, (with_original_keys(self),)
+
+
+class Omitted:
+    """Replaces a part of a pydantic model that its JSON lacks. Every use raises an error."""
+
+    def __init__(self, fail: Callable[[], BaseException]):
+        self._fail = fail
+
+    def _use(self, *_: object) -> Any:
+        raise self._fail()
+
+    def __getattr__(self, name: str) -> Any:
+        if name.startswith("_"):  # libraries probe every object for such names
+            raise AttributeError(name)
+        return self._use()
+
+    def __deepcopy__(self, memo: object) -> Omitted:
+        return self
+
+    def __repr__(self) -> str:
+        return "<not stored>"
+
+    __bool__ = __str__ = __format__ = __int__ = __float__ = __index__ = __hash__ = __call__ = _use
+    __eq__ = __ne__ = __lt__ = __le__ = __gt__ = __ge__ = __len__ = __iter__ = __getitem__ = _use
+    __add__ = __radd__ = __sub__ = __rsub__ = __mul__ = __rmul__ = __truediv__ = __rtruediv__ = _use
+
+
+def with_original_keys(value: Any) -> Any:
+    """Returns a copy without guarded dicts, for code that rebuilds a value before it encodes it."""
+    if isinstance(value, dict):
+        originals = value.original_keys if isinstance(value, _GuardedDict) else {}
+        items = dict.items(value) if isinstance(value, _GuardedDict) else value.items()
+        return {originals.get(key, key): with_original_keys(part) for key, part in items}
+    return list(map(with_original_keys, value)) if isinstance(value, (list, tuple)) else value
+
+
+def members_of(item: Any) -> Iterable[tuple[str | int, Any]]:
+    """Returns the members of a container, model or dataclass, each with its name in a path."""
+    if isinstance(item, dict):
+        return [(_text_of(key), part) for key, part in dict.items(item)]
+    if isinstance(item, (list, tuple)):
+        return enumerate(item)
+    if hasattr(type(item), "model_dump"):
+        return list(vars(item).items())
+    if dataclasses.is_dataclass(type(item)):
+        return [(each.name, getattr(item, each.name, None)) for each in dataclasses.fields(item)]
+    return ()
+
+
+def _text_of(key: object) -> str:
+    if isinstance(key, str):
+        return str.__str__(key)
+    return json.dumps(key) if key is None or isinstance(key, (int, float)) else str(key)
+
+
+def describe_losses(value: object, data: bytes, omitted: Sequence[LossPath] = ()) -> bytes | None:
+    """Returns None if `data`, the JSON of the value, has lost nothing. Plain data is not traversed."""
+    converted: list[LossPath] = []
+    pending: list[tuple[LossPath, Any]] = [((), value)] if _MAY_HAVE_CONVERTED_KEY.search(data) else []
+    while pending:
+        path, item = pending.pop()
+        if isinstance(item, dict) and (
+            getattr(item, "original_keys", None) or not all(isinstance(key, str) for key in dict.keys(item))
+        ):
+            converted.append(path)
+        pending += [
+            ((*path, name), part) for name, part in members_of(item) if type(part) not in _PLAIN_TYPES
+        ]
+    if not converted and not omitted:
+        return None
+    for wildcards in ((), (int,), (int, str)):  # the last leaves one path for each depth
+        losses = [
+            {"paths": list(dict.fromkeys(_generalized(path, wildcards) for path in paths)), kind: True}
+            for kind, paths in (("keys", converted), ("omitted", omitted))
+            if paths
+        ]
+        description = encode_json(losses)
+        if len(description) <= _DESCRIPTION_SIZE_MAX:
+            break
+    return description
+
+
+def _generalized(path: LossPath, wildcards: tuple[type, ...]) -> LossPath:
+    return tuple(None if isinstance(name, wildcards) else name for name in path)
+
+
+def guard_losses(value: Any, losses: list[Any], on_use: OnUse, guards_iteration: bool = True) -> Any:
+    """Returns the value with guards. A part that a schema has converted back gets none."""
+
+    def guarded(part: Any, loss: dict[str, Any], passed: tuple[str, ...]) -> Any:
+        if loss.get("omitted"):
+            return Omitted(lambda: on_use(f"the field {'.'.join(passed)!r}"))
+        if type(part) not in (dict, _GuardedDict) or not (loss.get("keys") or loss.get("fields")):
+            return part
+
+        def on_member_use(name: str) -> BaseException:
+            kind = "the type of the key" if name in result.original_keys else "the field"
+            return on_use(f"{kind} {'.'.join((*passed, name))!r}")
+
+        result: _GuardedDict = (
+            part if isinstance(part, _GuardedDict) else _GuardedDict(part, on_member_use, guards_iteration)
+        )
+        result.lost_fields += loss.get("fields", [])
+        if loss.get("keys"):
+            result.guard_keys()
+        return result if result.original_keys or result.lost_fields else part
+
+    def descend(part: Any, loss: dict[str, Any], path: Sequence[Any], passed: tuple[str, ...]) -> Any:
+        if len(passed) == len(path):
+            return guarded(part, loss, passed)
+        for name, member in _members_named(part, path[len(passed)]):
+            replacement = descend(member, loss, path, (*passed, str(name)))
+            if replacement is not member:
+                part = _with_member(part, name, replacement)
+        return part
+
+    for loss in losses:
+        for path in loss["paths"]:
+            value = descend(value, loss, path, ())
+    return value
+
+
+def _members_named(item: Any, name: Any) -> list[tuple[Any, Any]]:
+    """Returns the members at one element of a path, each with its actual key."""
+    if isinstance(item, dict):
+        if dict.__contains__(item, name) and name is not None:
+            return [(name, dict.__getitem__(item, name))]
+        return [(key, part) for key, part in dict.items(item) if name is None or _text_of(key) == name]
+    if isinstance(item, (list, tuple)) and isinstance(name, int):
+        return [(name, item[name])] if 0 <= name < len(item) else []
+    return [member for member in members_of(item) if name is None or member[0] == name]
+
+
+def _with_member(item: Any, name: Any, member: Any) -> Any:
+    if isinstance(item, tuple):
+        return tuple.__new__(type(item), (*item[:name], member, *item[name + 1 :]))
+    if isinstance(item, (dict, list)):
+        item[name] = member
+    else:
+        object.__setattr__(item, name, member)  # a model or dataclass may be frozen
+    return item
+
+
 # ---- _tasks/history.py
 
 _PAGE_RECORDS_MAX = 65535
@@ -7494,6 +7820,7 @@ class JobHistory:
         self._first_offset = page.records[0].offset if page.records else 0
         self.marks: list[AttemptMark] = []
         self.steps: dict[str, StoredStep] = {}
+        self.failures: dict[str, dict[str, Any] | None] = {}  # the caught errors; None if voided
         self._last_step: StoredStep | None = None
         self.next_seq = 0
         for record in page.records:
@@ -7517,7 +7844,9 @@ class JobHistory:
     def _add(self, record: Record) -> None:
         entry = decode_json(record.value)
         self.next_seq = entry["seq"] + 1
-        if "fence" in entry:
+        if "failed" in entry:
+            self.failures[entry["failed"]] = entry["error"]
+        elif "fence" in entry:
             self.marks.append(AttemptMark(record.offset, entry["fence"], entry["logUid"]))
         elif "step" in entry and self.marks:
             self._last_step = self.steps[entry["step"]] = StoredStep(
@@ -7749,6 +8078,12 @@ class StepValue(NamedTuple):
     name: str
     data: bytes
     enclosing: StepNames
+    lost: bytes | None = None  # describes what JSON has removed from the value
+
+
+class StepFailure(NamedTuple):
+    name: str
+    error: dict[str, Any] | None  # None voids the stored failure
 
 
 class ReplayedStep(NamedTuple):
@@ -7756,7 +8091,7 @@ class ReplayedStep(NamedTuple):
     enclosing: StepNames
 
 
-JournalChange = Union[EmittedValue, StepValue, ReplayedStep]
+JournalChange = Union[EmittedValue, StepValue, StepFailure, ReplayedStep]
 
 
 def superseded() -> Error:
@@ -7795,10 +8130,12 @@ class Recorder:
         self.is_open = True
 
     def find(self, name: str) -> Any:
-        """Returns the value that an earlier attempt has stored for a step, or NOT_STORED."""
+        """Returns the decoded record of a stored step, a `StepFailure`, or NOT_STORED."""
         self._check_history()
-        step = self._history.steps.get(name)
-        return NOT_STORED if step is None else decode_json(step.record.value).get("value")
+        step, error = self._history.steps.get(name), self._history.failures.get(name)
+        if step is not None:
+            return decode_json(step.record.value)
+        return NOT_STORED if error is None else StepFailure(name, error)
 
     async def write(self, changes: list[JournalChange]) -> None:
         for change in changes:
@@ -7806,6 +8143,8 @@ class Recorder:
                 await self._emit(change)
             elif isinstance(change, ReplayedStep):
                 await self._replay(change)
+            elif isinstance(change, StepFailure):
+                self._add_failure(change)
             else:
                 self._add_step(change)
         await self._append()
@@ -7905,6 +8244,8 @@ class Recorder:
     def _add_step(self, step: StepValue) -> None:
         count, start = self._counts.pop(step.name, (0, 0))
         entry = b'{"seq":%d,"step":%b,"value":%b' % (self._seq, encode_json(step.name), step.data)
+        if step.lost is not None:
+            entry += b',"lost":%b' % step.lost
         entry += b',"emitted":%d,"from":%d' % (count, start) if count else b',"emitted":0'
         if step.enclosing:
             entry += b',"nested":true'
@@ -7915,6 +8256,13 @@ class Recorder:
             entry += b',"outputComplete":true'
         self._seq += 1
         self._records.append(Record(entry + b"}", self._checkpoint_key))
+
+    def _add_failure(self, failure: StepFailure) -> None:
+        """The record repeats the mark, because TypeScript in release 0.10 reads it as one in any case."""
+        mark = {"seq": self._seq, "fence": self._job.fence, "logUid": self._log_uid}
+        entry = encode_json({**mark, "failed": failure.name, "error": failure.error})
+        self._seq += 1
+        self._records.append(Record(entry, self._checkpoint_key))
 
     def _add_reset(self) -> None:
         if not self._has_reset:
@@ -8007,7 +8355,7 @@ class QueueSetup:
 
     def create_journal(self) -> Operation[LogInfo]:
         name = journal_log_of(self.name)
-        info = yield from unless_refused(_describe(name), Code.LOG_NOT_FOUND)
+        info = yield from unless_refused(_describe_setup(name), Code.LOG_NOT_FOUND)
         if info is None:
             retain_ms = _CHECKPOINTS_MS if self.checkpoints_ms is None else self.checkpoints_ms
             info = yield from _create_marked(name, retain_ms, for_key_index=True)
@@ -8041,7 +8389,7 @@ class QueueSetup:
 
     def has_expired(self, job: Record) -> Operation[bool]:
         """Returns True if retention may have deleted all checkpoints of the job."""
-        info = yield from _describe(journal_log_of(self.name))
+        info = yield from _describe_setup(journal_log_of(self.name))
         if info.retain and job.append_time <= _expiry_ms(info):
             return True
         limits = yield from KeyReader(info.name, _EXPIRED_BEFORE_KEY).read_all()
@@ -8054,7 +8402,7 @@ class QueueSetup:
             self._checked = log_uid, journal_pin
 
     def _create(self) -> Operation[LogInfo]:
-        info = yield from unless_refused(_describe(self.name), Code.LOG_NOT_FOUND)
+        info = yield from unless_refused(_describe_setup(self.name), Code.LOG_NOT_FOUND)
         if info is None:
             # A server without fair groups refuses this request, before anything has been created.
             probe = alter_group(self.name, "version-probe", {"fair": True})
@@ -8071,7 +8419,7 @@ class QueueSetup:
             group = yield from describe_group(self.name, TASK_GROUP)
         if _SETUP_LABEL in group.labels:
             yield from unless_refused(self._finish(info), Code.FORBIDDEN)
-        return info if info.drop_read else (yield from _describe(self.name))
+        return info if info.drop_read else (yield from _describe_setup(self.name))
 
     def _finish(self, info: LogInfo) -> Operation[None]:
         if info.segment_bytes == _QUEUE_SEGMENT_BYTES:
@@ -8097,7 +8445,7 @@ class QueueSetup:
         if info.segment_bytes == _QUEUE_SEGMENT_BYTES:
             options += [(name, getattr(info, name), default) for name, default in _LOG_DEFAULTS.items()]
         journal = yield from unless_refused(
-            _describe(journal_log_of(self.name)), Code.LOG_NOT_FOUND, Code.FORBIDDEN
+            _describe_setup(journal_log_of(self.name)), Code.LOG_NOT_FOUND, Code.FORBIDDEN
         )
         if journal is not None and journal.segment_bytes == _QUEUE_SEGMENT_BYTES:
             options.append(("checkpoints", journal.retain, _CHECKPOINTS_MS // 1000))
@@ -8114,7 +8462,7 @@ class QueueSetup:
         if self.checkpoints_ms is not None:
             yield from self._set_retention(self.checkpoints_ms, warn)
         info = yield from unless_refused(
-            _describe(journal_log_of(self.name)), Code.LOG_NOT_FOUND, Code.FORBIDDEN
+            _describe_setup(journal_log_of(self.name)), Code.LOG_NOT_FOUND, Code.FORBIDDEN
         )
         if info is not None and (info.retain_bytes or info.drop_read):
             warn(f"steps may run again, because the log {info.name} has a size limit or drop-read")
@@ -8162,14 +8510,14 @@ def _expiry_ms(info: LogInfo) -> int:
     return int((time.time() - info.retain.total_seconds()) * 1000)
 
 
-def _describe(log: str) -> Operation[LogInfo]:
+def _describe_setup(log: str) -> Operation[LogInfo]:
     return describe_log(KnownLogs(), log)
 
 
 def _create_marked(log: str, retain_ms: int, for_key_index: bool) -> Operation[LogInfo]:
     request = create_log_request(log, retain_ms, _QUEUE_SEGMENT_BYTES, for_key_index)
     yield from unless_refused(send(request), Code.LOG_EXISTS)
-    return (yield from _describe(log))
+    return (yield from _describe_setup(log))
 
 
 def _differences(wanted: Mapping[str, Any], stored: object) -> Any:
@@ -8203,7 +8551,7 @@ class Journal(typing.Protocol):
         """Returns when the queued changes are stored."""
 
     async def replay(self, name: str, enclosing: StepNames) -> Any:
-        """Returns a stored step's value, and restores its output. Returns NOT_STORED for a new step."""
+        """Returns what `Recorder.find` does, and restores the output of a stored step."""
 
     async def finish(self, has_returned: bool) -> None:
         """Like `flush`, after the task's function has returned or raised an exception."""
@@ -8292,7 +8640,7 @@ class LogJournal:
         value = self._recorder.find(name)
         if value is NOT_STORED:
             await self._confirm()
-        else:
+        elif not isinstance(value, StepFailure):
             self.add(ReplayedStep(name, enclosing))
             await self.flush()
         return value
@@ -8382,63 +8730,145 @@ def _is_stale(sent_at: float) -> bool:
     return abs(time.time() - sent_at) > _CONFIRMED_FOR
 
 
-# ---- _tasks/swallowed.py
+# ---- _tasks/failures.py
 
-_FAILURES_MAX = 100
+_TEXT_LENGTH_MAX = 1000
+_FIELDS_MAX = 16
 
 
-@dataclass
-class _StepFailure:
+class StepFailed(Exception):
+    """A step raises this if an earlier attempt has caught its exception and has then started another step.
+
+    `name` is the class name of that exception, and `fields` has its attributes that are strings, numbers or
+    booleans. A task that does not catch `StepFailed` makes its job dead.
+    """
+
+    def __init__(self, step: str, name: str, message: str, fields: dict[str, Any]):
+        super().__init__(step, name, message, fields)
+        self.step, self.name, self.message, self.fields = step, name, message, fields
+
+    def __str__(self) -> str:
+        return self.message
+
+
+class _Failure(NamedTuple):
     name: str
     enclosing: StepNames
     error: BaseException
+    count_at_start: int  # the number of failures before the step was called
     number: int  # counts the failures of the attempt from 1
-    # The first stored step that started after this failure, and the number of failures before it started.
-    successor: tuple[int, str] | None = None
 
 
 class FailureTracker:
     def __init__(self) -> None:
-        self.count = 0
-        self._failures: list[_StepFailure] = []
+        self._all: list[_Failure] = []
+        self._unstored: dict[str, _Failure] = {}  # no step of another name has followed them
+        self.stored: set[str] = set()  # by this attempt, unless a success has replaced the failure
+        self._replayed: dict[int, StepFailed] = {}  # by their ids
 
-    def note_failure(self, name: str, enclosing: StepNames, error: BaseException) -> None:
-        self.count += 1
-        self._failures = [
-            each for each in self._failures if each.error is not error or name not in each.enclosing
-        ]
-        if len(self._failures) < _FAILURES_MAX:
-            self._failures.append(_StepFailure(name, enclosing, error, self.count))
+    @property
+    def count(self) -> int:
+        return len(self._all)
 
-    def note_stored(self, name: str, count_at_start: int) -> None:
-        """A retry does not repeat a failed step whose name, or whose enclosing step, is now stored."""
-        self._failures = [each for each in self._failures if name not in (*each.enclosing, each.name)]
-        for each in self._failures:
-            if each.number <= count_at_start and (not each.successor or count_at_start < each.successor[0]):
-                each.successor = count_at_start, name
+    def note_failure(
+        self, name: str, enclosing: StepNames, error: BaseException, count_at_start: int
+    ) -> None:
+        self._forget_inside(name)
+        self._unstored[name] = _Failure(name, enclosing, error, count_at_start, self.count + 1)
+        self._all.append(self._unstored[name])
+
+    def note_success(self, name: str) -> None:
+        self._forget_inside(name)
+        self.stored.discard(name)
 
     def has_failed_outside(self, name: str, count_at_start: int) -> bool:
-        return any(each.number > count_at_start and name not in each.enclosing for each in self._failures)
+        return any(name not in each.enclosing for each in self._all[count_at_start:])
 
-    def swallowed(self, thrown: BaseException | None) -> tuple[str, str] | None:
-        """Returns the failed step and the later one. Steps that clean up after `thrown` do not count."""
-        rethrown = self._number_of(thrown, set())
-        for each in self._failures:
-            if each.successor is not None and each.successor[0] < rethrown:
-                return each.name, each.successor[1]
-        return None
+    def take_before(
+        self, name: str, count_at_start: int, catchers: Container[str] | None
+    ) -> list[StepFailure]:
+        """Returns the failures that must be stored before a step starts.
 
-    def _number_of(self, error: BaseException | None, seen: set[int]) -> int:
-        """Returns the number of the failure that has caused an error, or a number above all of them."""
-        if error is None or id(error) in seen or not self._failures:
-            return self.count + 1
-        seen.add(id(error))
-        for each in self._failures:
-            if each.error is error:
-                return each.number
-        is_group = any(kind.__name__ == "BaseExceptionGroup" for kind in type(error).__mro__)
-        causes = getattr(error, "exceptions", ()) if is_group else [error.__cause__ or error.__context__]
-        return min(self._number_of(cause, seen) for cause in causes)
+        After the task's function has ended, only the running steps, the `catchers`, can have caught one.
+        """
+        self._unstored.pop(name, None)
+        due = []
+        for each in list(self._unstored.values()):
+            may_be_caught = catchers is None or (each.enclosing and each.enclosing[-1] in catchers)
+            if each.number <= count_at_start and may_be_caught:
+                del self._unstored[each.name]
+                self.stored.add(each.name)
+                due.append(StepFailure(each.name, _describe_failures(each.error)))
+        return due
+
+    def take_raised(self, raised: BaseException) -> list[StepFailure]:
+        """Returns the changes that void the stored failures which the task has raised."""
+        causes, latest = _causes_of(raised), {id(each.error): each for each in self._all}
+        voided = []
+        for each in self._all:
+            # Steps can raise the same object. A failure before the call of the last of them was caught.
+            if id(each.error) in causes and each.number > latest[id(each.error)].count_at_start:
+                self._unstored.pop(each.name, None)
+                if each.name in self.stored:
+                    self.stored.remove(each.name)
+                    voided.append(StepFailure(each.name, None))
+        return voided
+
+    def replay(self, failure: StepFailure) -> StepFailed:
+        stored = failure.error or {}
+        error = StepFailed(failure.name, stored["name"], stored["message"], stored.get("fields", {}))
+        self._replayed[id(error)] = error
+        return error
+
+    def dead_if_replayed(self, raised: BaseException) -> Dead | None:
+        """Every retry would get a replayed failure again, so a task that raises one cannot succeed."""
+        found = next((self._replayed[each] for each in _causes_of(raised) if each in self._replayed), None)
+        if found is None or isinstance(raised, Dead):
+            return None
+        dead = Dead(
+            f"an earlier attempt caught the {found.name} of the step {found.step!r}, but this one raised it; "
+            "a replayed failure has lost its class, so also catch sidelog.StepFailed"
+        )
+        dead.__cause__ = raised
+        return dead
+
+    def _forget_inside(self, name: str) -> None:
+        """No later step depends on an unstored failure inside a step that has ended."""
+        if self._unstored:
+            self._unstored = {key: each for key, each in self._unstored.items() if name not in each.enclosing}
+
+
+def _describe_failures(error: BaseException) -> dict[str, Any]:
+    if isinstance(error, StepFailed):
+        return {"name": error.name, "message": error.message, "fields": error.fields}
+    try:
+        message = str(error)
+    except Exception:
+        message = ""
+    fields = [
+        (name, value[:_TEXT_LENGTH_MAX] if isinstance(value, str) else value)
+        for name, value in vars(error).items()
+        if not name.startswith("_")
+        and (isinstance(value, (str, int)) or (isinstance(value, float) and math.isfinite(value)))
+    ]
+    described = {"name": type(error).__name__, "message": message[:_TEXT_LENGTH_MAX]}
+    return {**described, "fields": dict(fields[:_FIELDS_MAX])} if fields else described
+
+
+def _causes_of(error: BaseException) -> dict[int, BaseException]:
+    """Returns the error, its causes and the members of its groups, by their ids.
+
+    `__context__` does not count, because every error in an `except` block has it, such as that of a fallback.
+    """
+    causes: dict[int, BaseException] = {}
+    pending: list[BaseException | None] = [error]
+    while pending:
+        each = pending.pop()
+        if each is not None and id(each) not in causes:
+            causes[id(each)] = each
+            is_group = any(kind.__name__ == "BaseExceptionGroup" for kind in type(each).__mro__)
+            pending += [each.__cause__, *(getattr(each, "exceptions", ()) if is_group else ())]
+    return causes
 
 
 # ---- _tasks/steps.py
@@ -8446,12 +8876,12 @@ class FailureTracker:
 class RunningStep:
     def __init__(self, name: str, enclosing: StepScope):
         self.name, self.enclosing = name, enclosing
-        self.failures_at_start = 0
+        self.failures_at_start = 0  # when `step` was called
         self.reads_lost = False  # the step's own code has read `job.lost`
         self.is_exposed = False  # this step or a nested one has read it
         self.refusal: BaseException | None = None  # a call inside the step was refused, so it is incomplete
         self.has_ended = self.has_failed = False  # as its caller sees it
-        self.data: bytes | None = None  # the stored value, as long as a repeated call may need it
+        self.data: StepValue | None = None  # the stored value, as long as a repeated call may need it
         self.nested: list[RunningStep] = []  # only a top-level step lists them
 
     @property
@@ -8482,7 +8912,8 @@ class StepTracker:
         self.failures = FailureTracker()
         self.has_function_ended = self.has_returned = self.is_closed = False
         self._lost = lost
-        self._is_lost_read_outside = False
+        self._is_lost_read_outside = self._is_return_judged = False
+        self.may_heed_abort = False  # the task has read `job.lost`, or has been canceled
         self._by_name: dict[str, RunningStep] = {}
 
     def enter(self, scope: StepScope) -> Any:
@@ -8495,13 +8926,19 @@ class StepTracker:
         return scope if owner is self else None
 
     def note_lost_read(self) -> None:
-        scope = self.scope()
+        scope, self.may_heed_abort = self.scope(), True
         if not scope:
             self._is_lost_read_outside = True
             return
         scope[-1].reads_lost = True
         for step in scope:
             step.is_exposed = True
+
+    def judge_return(self) -> None:
+        """Fails a task that may have returned because of an abort. Only the first call counts."""
+        if not self._is_return_judged and self.may_heed_abort and self._lost.is_set():
+            self.failure = self.failure or aborted()
+        self._is_return_judged = True
 
     def admit(self, scope: StepScope) -> None:
         """Raises the reason why no step or emit may start in this scope."""
@@ -8527,6 +8964,7 @@ class StepTracker:
             self.admit(step.enclosing)
             if previous is not None and not previous.has_ended:
                 return False
+            step.failures_at_start = self.failures.count
             self._by_name[step.name], step.data = step, previous.data if previous else None
             if step.enclosing:
                 step.enclosing[0].nested.append(step)
@@ -8543,7 +8981,7 @@ class StepTracker:
     def running_step(self, step: RunningStep) -> Iterator[None]:
         with self.lock:
             self.admit(step.enclosing)
-            self.running[step], step.failures_at_start = None, self.failures.count
+            self.running[step] = None
         try:
             yield
         finally:
@@ -8552,8 +8990,15 @@ class StepTracker:
 
     def note_failure(self, step: RunningStep, error: BaseException) -> None:
         with self.lock:
-            if not self._lost.is_set():
-                self.failures.note_failure(step.name, names_of(step.enclosing), error)
+            # A TaskGroup cancels the siblings of a failed step, and the task never sees their errors.
+            is_collateral = isinstance(error, asyncio.CancelledError) and self.has_sibling_failed(step)
+            if not (self._lost.is_set() or is_collateral):
+                self.failures.note_failure(step.name, names_of(step.enclosing), error, step.failures_at_start)
+
+    def failures_before(self, step: RunningStep) -> list[StepFailure]:
+        """The caller must hold `lock`, and must store the failures before the step starts."""
+        catchers = {each.name for each in self.running} if self.has_function_ended else None
+        return self.failures.take_before(step.name, step.failures_at_start, catchers)
 
     def has_sibling_failed(self, step: RunningStep) -> bool:
         """Returns True if a step outside this one has failed while it was running."""
@@ -8570,9 +9015,9 @@ class StepTracker:
         if self._lost.is_set() and (is_exposed or self._is_lost_read_outside):
             raise self._abort(step.enclosing)  # streams often end quietly when they are aborted
 
-    def note_stored(self, step: RunningStep, data: bytes) -> None:
-        step.data = data
-        self.failures.note_stored(step.name, step.failures_at_start)
+    def note_stored(self, step: RunningStep, value: StepValue) -> None:
+        step.data = value
+        self.failures.note_success(step.name)
 
     def _abort(self, scope: StepScope) -> BaseException:
         if self.has_function_ended:
@@ -8607,6 +9052,10 @@ class JobOrigin(NamedTuple):
     is_overdue: Callable[[], bool]  # the attempt's timeout or the shutdown's deadline has passed
 
 
+def lost_use(user: str, what: str, owner: str) -> Dead:
+    return Dead(f"{user} used {what} of {owner}, which JSON does not keep; use plain data with string keys")
+
+
 def run_inline(coroutine: Awaitable[T]) -> T:
     """Runs a coroutine that never suspends, without an event loop."""
     try:
@@ -8633,7 +9082,7 @@ class BaseTaskJob:
         """Is set after a cancel, a timeout, a lost lease or the shutdown's deadline.
 
         From then on, a step stores no value if the task has used this event in that step or outside all
-        steps, because the value may be incomplete.
+        steps, because the value may be incomplete. A task that has used it fails even if it returns.
         """
         self._steps.note_lost_read()
         return self._lost
@@ -8654,7 +9103,7 @@ class BaseTaskJob:
         return {
             name: value.decode(errors="replace")
             for name, value in self.record.headers
-            if name not in ("task", NONCE_HEADER)
+            if name not in ("task", NONCE_HEADER, LOST_HEADER)
         }
 
     def step_key(self, name: str) -> str:
@@ -8674,13 +9123,16 @@ class BaseTaskJob:
             steps.has_function_ended = steps.is_closed = True
             raise
         except BaseException as error:
+            self._note_raised(error)
             await self._wait_for_steps()
             await self._finish_journal()
+            steps.failure = steps.failure or steps.failures.dead_if_replayed(error)
             if steps.failure is None or not isinstance(error, Exception):
                 raise
         else:
             with steps.lock:  # there is no wait, since the function may have raced a step against a timer
                 steps.has_function_ended = steps.has_returned = steps.is_closed = True
+                steps.judge_return()
             if self._journal is not None or self.attempt > 1:
                 await self._finish_journal()
         finally:
@@ -8688,6 +9140,35 @@ class BaseTaskJob:
         if steps.failure is not None:
             raise steps.failure
         return result
+
+    def _note_raised(self, error: BaseException) -> None:
+        """Voids the stored failures that the function has raised, so that the retry runs their steps."""
+        with self._steps.lock:
+            self._steps.has_function_ended = True
+            for change in self._steps.failures.take_raised(error):
+                journal = self._open_journal()
+                journal.add(change)
+                journal.write_soon()
+
+    def _guard_input(self, value: Any) -> Any:
+        description = header_text(self.record, LOST_HEADER)
+        if description is None:
+            return value
+        try:
+            return self._guard(value, decode_json(description.encode()), "its input")
+        except (ValueError, TypeError, LookupError, AttributeError, RecursionError):
+            problem = f"its header {LOST_HEADER} is malformed"
+            raise Dead(f"the input of the task {self.task!r} is invalid: {problem}") from None
+
+    def _guard(self, value: Any, losses: Any, owner: str) -> Any:
+        """After the use of something lost, the job is dead even if the function catches the error."""
+
+        def on_use(what: str) -> BaseException:
+            return self._steps.fail(
+                self._steps.scope() or (), lost_use(f"the task {self.task!r}", what, owner)
+            )
+
+        return guard_losses(value, losses, on_use) if losses else value
 
     async def _wait_for_steps(self) -> None:
         """Refuses new top-level steps, and waits for the running ones. A second call returns at once."""
@@ -8736,14 +9217,32 @@ class BaseTaskJob:
         return value
 
     async def _replay_or_run(self, step: RunningStep, function: Callable[[], Any]) -> Any:
-        if step.data is not None:  # a failure has kept the stored value from an earlier caller
+        owner, value = f"the value of the step {step.name!r}", step.data
+        if value is not None:  # a failure has kept the stored value from an earlier caller
             await self._use_journal(lambda journal: journal.flush())
-            return decode_json(step.data)
-        stored = await self._use_journal(lambda journal: journal.replay(step.name, names_of(step.enclosing)))
-        if stored is not NOT_STORED:
-            return stored
-        with self._steps.running_step(step):
-            return decode_json(await self._store(step, await self._call(step, function)))
+        else:
+            await self._store_failures_before(step)
+            found = await self._use_journal(
+                lambda journal: journal.replay(step.name, names_of(step.enclosing))
+            )
+            if isinstance(found, StepFailure):
+                raise self._steps.failures.replay(found)
+            if found is not NOT_STORED:
+                return self._guard(found.get("value"), found.get("lost"), owner)
+            with self._steps.running_step(step):
+                value = await self._store(step, await self._call(step, function))
+        return self._guard(decode_json(value.data), decode_json(value.lost), owner)
+
+    async def _store_failures_before(self, step: RunningStep) -> None:
+        if step.failures_at_start == 0:
+            return
+        with self._steps.lock:
+            for failure in self._steps.failures_before(step):
+                self._open_journal().add(failure)
+        if (
+            self._steps.failures.stored
+        ):  # a concurrent call may have queued the failure that this step follows
+            await self._use_journal(lambda journal: journal.flush())
 
     async def _call(self, step: RunningStep, function: Callable[[], Any]) -> Any:
         token = self._steps.enter((*step.enclosing, step))
@@ -8755,14 +9254,15 @@ class BaseTaskJob:
         finally:
             leave_scope(token)
 
-    async def _store(self, step: RunningStep, value: object) -> bytes:
+    async def _store(self, step: RunningStep, value: object) -> StepValue:
         self._steps.check_complete(step)
         data = self._encode(f"the value of the step {step.name!r}", value, step.enclosing)
+        stored = StepValue(step.name, data, names_of(step.enclosing), describe_losses(value, data))
         with self._steps.lock:
-            self._open_journal().add(StepValue(step.name, data, names_of(step.enclosing)))
-            self._steps.note_stored(step, data)
+            self._open_journal().add(stored)
+            self._steps.note_stored(step, stored)
         await self._use_journal(lambda journal: journal.flush())
-        return data
+        return stored
 
     def _queue_value(self, value: object) -> Journal:
         with self._steps.lock:
@@ -8819,7 +9319,8 @@ class TaskJob(BaseTaskJob):
     def step(self, name: str, function: Callable[P, T], /, *args: P.args, **kwargs: P.kwargs) -> T:
         """Calls the function and stores its value, or returns the value that an earlier attempt stored.
 
-        The value is always decoded from JSON. A step that was interrupted runs again; see `step_key`.
+        The value is always decoded from JSON. A step that was interrupted runs again; see `step_key`. If an
+        earlier attempt has caught the step's exception and has gone on, the step raises `StepFailed`.
         """
         return cast(T, run_inline(self._step(name, function, args, kwargs)))
 
@@ -8889,10 +9390,11 @@ class AsyncTaskJob(BaseTaskJob):
     async def _resolve(self, value: Any, step: RunningStep | None = None) -> Any:
         if not inspect.isawaitable(value):
             return value
-        if step is None:
-            return await value
         cancellations = CancellationWatch()
         result = await cancellations.run(value)
+        if step is None:
+            self._steps.may_heed_abort |= cancellations.was_raised or cancellations.is_pending()
+            return result
         # A function that swallows its cancellation may return an incomplete value. Under wait_for(), the
         # caller has asked for that value. Nobody has if the worker or a TaskGroup canceled the function.
         is_pending = cancellations.is_pending()
@@ -8925,7 +9427,7 @@ class TaskDispatcher(Dispatcher):
 
     def handler_for(self, session: Session, keeper: LeaseKeeper, lease: Lease) -> Handler:
         job, loop = lease.job, asyncio.get_running_loop()
-        owner = self._queues[job.log]
+        owner, lease.judges_own_abort = self._queues[job.log], True
         open_journal = functools.partial(LogJournal, loop, session, owner._setup, keeper, lease)
         origin = JobOrigin(
             uid_of_pin(lease.pin), loop, open_journal, lambda: lease.is_overdue(time.monotonic())
@@ -9268,6 +9770,29 @@ def find_losses(value: object, dumped: object) -> ValueLosses:
     return ValueLosses(_first_masked(secrets, dumped) if secrets else None, list(omissions))
 
 
+def omitted_paths(value: object, restored: object, path: LossPath = ()) -> list[LossPath]:
+    """Locates the omissions of `find_losses`, except those that the schema has undone in `restored`."""
+    if isinstance(value, float) and not math.isfinite(value):
+        return [] if isinstance(restored, float) else [path]
+    fields, counterparts, paths = _fields_of(type(value)), dict(members_of(restored)), []
+    for name, part in members_of(value):
+        field = fields.get(str(name))
+        if not _is_excluded(field, part):
+            paths += omitted_paths(part, counterparts.get(name), (*path, name))
+        elif not _is_default(field, part) and not (
+            name in counterparts and _is_equal(part, counterparts[name])
+        ):
+            paths.append((*path, name))
+    return paths
+
+
+def _is_equal(value: object, other: object) -> bool:
+    try:
+        return not isinstance(value, Omitted) and bool(value == other)
+    except Exception:  # the values cannot be compared
+        return False
+
+
 def _fields_of(kind: type) -> Mapping[str, Any]:
     return getattr(kind, "__pydantic_fields__", None) or getattr(kind, "model_fields", {})
 
@@ -9291,8 +9816,8 @@ def _is_excluded(field: Any, value: object) -> bool:
 
 def _is_default(field: Any, value: object) -> bool:
     try:
-        return bool(value == field.get_default(call_default_factory=True))
-    except Exception:  # the factory needs the other fields, or the values cannot be compared
+        return _is_equal(value, field.get_default(call_default_factory=True))
+    except Exception:  # the factory needs the other fields
         return False
 
 
@@ -9345,7 +9870,7 @@ class TaskSignature:
         except TypeError as error:
             raise TypeError(f"the task {name!r} must accept (input, job), (input) or (): {error}") from None
 
-    def encode_input(self, value: object) -> bytes | None:
+    def encode_input(self, value: object) -> EncodedInput:
         """Validates the input as the worker will see it."""
         first = self._input
         if (
@@ -9355,10 +9880,8 @@ class TaskSignature:
             and not _may_be(first, "None|Optional")
         ):
             raise TypeError(f"the task {self._name!r} must be given its input {first.name!r}")
-        data = encode_task_input(self._name, value, self._warn, accepts_models=self._schema is not None)
-        if self._schema is not None:
-            self._decode_input(data)
-        return data
+        decode = None if self._schema is None else self._decode_input
+        return encode_task_input(self._name, value, self._schema is not None, decode)
 
     def arguments_for(self, data: bytes | None, job: object) -> tuple[Any, ...]:
         try:
@@ -9375,7 +9898,8 @@ class TaskSignature:
             return value
         try:
             if dumped is not value:
-                _check_losses(f"the result of the task {self._name}", value, dumped, self._warn)
+                for omission in _omissions_of(value, dumped):
+                    self._warn(f"the result of the task {self._name} contains {omission}")
         except (TypeError, ValueError) as error:
             return missing_result(f"the result is not JSON: {error}")
         return dumped
@@ -9435,17 +9959,19 @@ def _dump_model(value: Any) -> Any:
     return value
 
 
-def _check_losses(what: str, value: object, dumped: object, warn: Warn) -> None:
+def _omissions_of(value: object, dumped: object) -> list[str]:
     """Only a masked secret is an error, because working programs rely on the other changes."""
     masked, omissions = find_losses(value, dumped)
     if masked is not None:
         raise TypeError(f"it contains {masked}, which JSON masks; use a plain str or a field_serializer")
-    for omission in omissions:
-        warn(f"{what} contains {omission}")
+    return omissions
 
 
-def encode_task_input(task: str, value: object, warn: Warn, accepts_models: bool) -> bytes | None:
+def encode_task_input(
+    task: str, value: object, accepts_models: bool, decode: Callable[[bytes | None], Any] | None = None
+) -> EncodedInput:
     """A task without a schema accepts no models, because its function would receive dicts instead."""
+    omissions: list[str] = []
 
     def convert(item: Any) -> Any:
         is_dataclass = dataclasses.is_dataclass(type(item))
@@ -9455,14 +9981,17 @@ def encode_task_input(task: str, value: object, warn: Warn, accepts_models: bool
         if not accepts_models:
             raise TypeError(f"the task needs a schema= that converts JSON back to {type(item).__name__}")
         if not is_dataclass:  # `asdict` keeps all fields, and the encoder passes their models here
-            _check_losses(f"the input of the task {task}", item, converted, warn)
+            omissions.extend(_omissions_of(item, converted))
         return converted
 
     try:
-        return None if value is NO_INPUT else encode_json(value, convert)
+        data = None if value is NO_INPUT else encode_json(value, convert)
     except (TypeError, ValueError) as error:
         kind = TypeError if isinstance(error, TypeError) else ValueError
         raise kind(f"the input of the task {task!r} must be JSON: {error}") from None
+    restored = decode and decode(data)
+    omitted = omitted_paths(value, restored) if omissions else ()
+    return EncodedInput(data, describe_losses(value, data or b"", omitted))
 
 
 # ---- _tasks/task.py
@@ -9529,24 +10058,9 @@ class BaseTask(Generic[InputT, ResultT]):
         job = (AsyncTaskJob if self._signature.is_async else TaskJob)(self.name, claim, origin)
         with hooked(self._queue.around_run, job):
             arguments = self._signature.arguments_for(claim.value, job)
-            try:
-                result = await job._run(self.function, arguments)
-            except BaseException as error:
-                self._warn_of_swallowed_failure(job, error)
-                raise
-            self._warn_of_swallowed_failure(job, None)
-            return self._signature.dump_result(result)
-
-    def _warn_of_swallowed_failure(self, job: BaseTaskJob, thrown: BaseException | None) -> None:
-        found = job._steps.failures.swallowed(thrown) if job._steps.failures.count else None
-        if found is not None:
-            failed, stored = found
-            self._queue._warn_once(
-                f'the task {self.name} caught the failure of the step "{failed}" and then stored the step '
-                f'"{stored}". A failure is not stored, so a retry runs "{failed}" again and may take another '
-                "path. Catch the exception inside the step's function, and return a value such as None",
-                key=self.name,
-            )
+            if arguments:
+                arguments = (job._guard_input(arguments[0]), *arguments[1:])
+            return self._signature.dump_result(await job._run(self.function, arguments))
 
 
 def hooked(hook: Callable[[T], ContextManager[object]] | None, argument: T) -> ContextManager[object]:
@@ -9629,7 +10143,7 @@ class MemoryJournal:
     async def replay(self, name: str, enclosing: StepNames) -> Any:
         self._open()
         value = self._recorder.find(name)
-        if value is not NOT_STORED:
+        if value is not NOT_STORED and not isinstance(value, StepFailure):
             self.add(ReplayedStep(name, enclosing))
         return value
 
@@ -9740,6 +10254,7 @@ class MemoryQueue:
             earlier.recorded.state = "canceled"
         record.append_time = int(time.time() * 1000)
         headers = {name: value.decode(errors="replace") for name, value in record.headers}
+        headers.pop(LOST_HEADER, None)
         recorded = RecordedJob(
             id="",
             task=headers.pop("task"),
@@ -9989,7 +10504,7 @@ class BaseQueue(abc.ABC, Generic[ClientT]):
             values = [self._tasks[name]._signature.encode_input(each) for each in inputs]
         else:
             check_name("a task's name", name)
-            values = [encode_task_input(name, each, self._warn_once, accepts_models=True) for each in inputs]
+            values = [encode_task_input(name, each, accepts_models=True) for each in inputs]
         call = EnqueueCall(self.name, name, options.get("key"), dict(options.get("headers") or {}))
         with hooked(self.around_enqueue, call):
             records = [task_record(name, value, call.key, call.headers) for value in values]
@@ -10339,6 +10854,7 @@ __all__ = [
     "ScheduledRecord",
     "ScheduledStatus",
     "Snooze",
+    "StepFailed",
     "TableCaughtUp",
     "TableEvent",
     "TableReader",
@@ -10368,6 +10884,7 @@ for _exported in (
     Refused,
     Retry,
     Snooze,
+    StepFailed,
     Unavailable,
     UnknownJob,
 ):

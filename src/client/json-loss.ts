@@ -1,7 +1,10 @@
 // Finds the parts of a value whose content JSON.stringify drops without an error.
 import { types } from 'node:util';
 
-type Replacer = (key: string, part: unknown) => unknown;
+export type Replacer = (key: string, part: unknown) => unknown;
+
+/** The decoded objects that have already lost fields in a step or an input. */
+export const guardedObjects = new WeakSet<object>();
 
 /**
  * Returns a replacer that throws a TypeError for such a part. If `onEmptied` is given, an object other than a Map,
@@ -39,6 +42,7 @@ function refuseEmptied(kind: string): never {
 /** An object without fields has content if it is built in or iterable, or if its class has getters or private fields. */
 function isEmptied(part: object): boolean {
   const prototype = Object.getPrototypeOf(part) as object | null;
+  if (guardedObjects.has(part)) return Object.keys(part).length === 0;
   if (prototype === Object.prototype || prototype === null || Object.keys(part).length > 0) return false;
   if (types.isBoxedPrimitive(part) || types.isTypedArray(part)) return false;
   const isBuiltIn = Object.prototype.toString.call(part) !== '[object Object]';

@@ -10,14 +10,22 @@ const { rawJSON } = JSON as { rawJSON?: (text: string) => unknown };
 /** True during `stringifyExactly`, which must see the BigInts that `toJSON` would convert. */
 let keepsBigInts = false;
 
-/** Like JSON.stringify, but writes a BigInt as an integer. */
-export function stringifyExactly(value: unknown): string | undefined {
-  const prefix = randomUUID();
+/** Like JSON.stringify, but writes a BigInt as an integer. `inspect` sees every part, as a replacer would. */
+export function stringifyExactly(
+  value: unknown,
+  inspect?: (key: string, part: unknown) => unknown,
+): string | undefined {
+  let prefix: string | undefined;
   const before = keepsBigInts;
   keepsBigInts = true;
   try {
-    const json = JSON.stringify(value, (_key, part) => (typeof part === 'bigint' ? prefix + part : part));
-    return json?.replace(new RegExp(`"${prefix}(-?\\d+)"`, 'g'), '$1');
+    const json = JSON.stringify(value, function (this: object, key, part) {
+      inspect?.call(this, key, part);
+      if (typeof part !== 'bigint') return part;
+      prefix ??= randomUUID();
+      return prefix + part;
+    });
+    return prefix === undefined ? json : json.replace(new RegExp(`"${prefix}(-?\\d+)"`, 'g'), '$1');
   } finally {
     keepsBigInts = before;
   }

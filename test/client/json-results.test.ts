@@ -32,7 +32,7 @@ test('only an integer whose digits a number would change becomes a BigInt', asyn
   const plain = [2 ** 60, 1e21, 0.12345678901234568, '\\" 9007199254740993', { '9007199254740993': 1 }];
   const exact = { ids: [-9007199254740993n, 2n ** 80n], name: 'é' };
   const deep = `${'['.repeat(50_000)}9007199254740993${']'.repeat(50_000)}`;
-  const { jobs, warnings } = await store([plain, exactJson(exact), exactJson(7n), text(deep)]);
+  const { jobs, warnings } = await store([plain, exact, exactJson(7n), text(deep)]);
   assert.equal(jobs[0].result, plain);
   assert.equal(jobs[1].result, exact);
   assert.is(jobs[2].result, 7);
@@ -56,7 +56,7 @@ test('JSON.stringify keeps the digits of a status, its copy and its result', asy
 
 test("JSON.stringify keeps the digits of a task's status", async () => {
   const queue = new Queue('ids', { resultsMs: 600_000, connection: { address: (await serve()).address } });
-  const { id } = await queue.task('next', () => exactJson(9007199254740993n)).enqueue();
+  const { id } = await queue.task('next', () => 9007199254740993n).enqueue();
   await queue.work({ untilEmpty: true });
   const status = await queue.status(id).finally(() => queue.close());
   assert.is(status.result, 9007199254740993n);
@@ -71,24 +71,23 @@ test('job show prints the stored numbers on one line', async () => {
   assert.match(describeJob('default', 'g', jobs[0]), ` ${compact}\n`);
 });
 
-test('a result that JSON changes is still stored, with one warning for each kind of loss', async () => {
-  const { jobs, warnings } = await store([{ tags: new Set([1]) }, [new Set()], exactJson([1n, Number.NaN])]);
+test('a result that JSON changes is missing', async () => {
+  const { jobs } = await store([{ tags: new Set([1]) }, [new Response()], [1n, Number.NaN]]);
   assert.equal(
-    jobs.map(({ result }) => result),
-    [{ tags: {} }, [{}], [1, null]],
+    jobs.map(({ resultState, resultError }) => [resultState, /contains (a )?(\w+)/.exec(resultError)?.[2]]),
+    ['Set', 'Response', 'NaN'].map((kind) => ['missing', kind]),
   );
-  assert.match(warnings.join('\n'), /^.*job 0 of the log default: it contains a Set\n.*job 2 .*NaN$/);
 });
 
 test('each dropped result causes a warning with its reason', async () => {
-  const values = [{ id: 1n }, 'x'.repeat(300_000), 'x'.repeat(200_000)];
+  const values = [Symbol(), 'x'.repeat(300_000), 'x'.repeat(200_000)];
   const { jobs, warnings } = await store(values, ['--max-frame', '128KiB', '--max-batch', '64KiB']);
   assert.equal(
     jobs.map(({ resultState }) => resultState),
     ['missing', 'missing', 'missing'],
   );
   assert.is(warnings.length, 3);
-  assert.match(warnings[0], /result of job 0 of the log default was dropped: .*BigInt/);
+  assert.match(warnings[0], /result of job 0 of the log default was dropped: .*symbol/);
   assert.match(warnings[1], /result of job 1 .* larger than/);
   assert.match(warnings[2], /--max-frame/);
 });

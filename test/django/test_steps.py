@@ -34,18 +34,26 @@ def test_no_step_starts_after_a_cancel(manage, task):
 def test_a_timeout_discards_only_the_value_of_a_step_that_it_may_have_cut_short(configure, manage):
     configure(job_timeout=2.5, max_attempts=4, isolation=False)
     replies = [stepped.cut_short.enqueue(), stepped.cut_short_async.enqueue()]
+    replies += [stepped.stop_early.enqueue(), stepped.stop_early_async.enqueue()]
     charge = stepped.outlast_timeout.enqueue()
-    manage("sidelog_worker", "--until-empty", "--parallel", "3").exits()
-    assert [finished(result).return_value for result in replies] == ["complete"] * 2
+    manage("sidelog_worker", "--until-empty", "--parallel", "5").exits()
+    assert [finished(result).return_value for result in replies] == ["complete"] * 4
     assert (finished(charge).status, items()) == ("SUCCESSFUL", ["charge"])
 
 
-def test_a_swallowed_failure_causes_one_warning_per_task(manage):
-    for task in [stepped.swallow, stepped.swallow_async] * 2:
-        task.enqueue()
-    output = manage("sidelog_worker", "--until-empty").exits()
-    for name in ("swallow", "swallow_async"):
-        assert output.count(f'stepped.{name} caught the failure of the step "charge"') == 1
+def test_a_retry_replays_a_caught_failure(manage):
+    results = [stepped.fall_back.enqueue(), stepped.fall_back_async.enqueue()]
+    manage("sidelog_worker", "--until-empty").exits()
+    assert [finished(result).return_value for result in results] == ["invoiced"] * 2
+
+
+def test_a_task_fails_if_it_uses_an_integer_key_but_can_pass_it_on(manage):
+    lookups = [stepped.look_up.enqueue({7: 100}), stepped.look_up.enqueue(None)]
+    passed_on = stepped.look_up.enqueue({7: 100}, returns=True)
+    manage("sidelog_worker", "--until-empty").exits()
+    for result in [*map(finished, lookups), stepped.look_up.using(backend="immediate").enqueue(None)]:
+        assert result.status == "FAILED" and "the type of the key" in result.errors[0].traceback
+    assert finished(passed_on).return_value == {"7": 100}
 
 
 def test_a_snooze_keeps_complete_output(manage):

@@ -33,6 +33,7 @@ from ._tables import AsyncTableReader, TableReader
 from ._tasks.async_queue import AsyncQueue, AsyncTask
 from ._tasks.blocking_queue import Queue as Queue
 from ._tasks.blocking_queue import Task as Task
+from ._tasks.failures import StepFailed
 from ._tasks.ids import UnknownJob
 from ._tasks.job import AsyncTaskJob, TaskJob
 from ._tasks.testing import QueueTester, RecordedJob
@@ -84,6 +85,7 @@ __all__ = [
     "ScheduledRecord",
     "ScheduledStatus",
     "Snooze",
+    "StepFailed",
     "TableCaughtUp",
     "TableEvent",
     "TableReader",
@@ -113,6 +115,7 @@ for _exported in (
     Refused,
     Retry,
     Snooze,
+    StepFailed,
     Unavailable,
     UnknownJob,
 ):

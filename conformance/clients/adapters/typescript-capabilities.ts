@@ -1,6 +1,5 @@
 // The TypeScript adapter's commands for the capability checks: see ../capabilities/README.md.
 import type { Client, GroupChanges, JobStatus, LogRecord, LogSettings } from '../../../src/client/client.ts';
-import { exactJson } from '../../../src/client/client.ts';
 import { stringifyExactly, withExactIntegers } from '../../../src/client/json.ts';
 import type { CapabilityCommand } from './capability-command.ts';
 
@@ -10,7 +9,7 @@ function jobResponse({ result, outcome, attempts, resultState }: JobStatus): obj
 
 function returnValue({ value }: LogRecord): unknown {
   const json = String(value);
-  return json === 'unserializable' ? Symbol() : exactJson(withExactIntegers(JSON.parse(json), json));
+  return json === 'unserializable' ? Symbol() : withExactIntegers(JSON.parse(json), json);
 }
 
 export const CAPABILITIES: Record<string, (client: Client, command: CapabilityCommand) => unknown> = {

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"strings"
+	"sync/atomic"
 	"time"
 )
 
@@ -27,7 +28,9 @@ type Job struct {
 
 // A Handler does a job. With nil it is done. After an error or a panic it is retried; see also RetryAfter, Snooze
 // and Dead. The context ends when another worker may have the job, with the cause LeaseLost, and at the group's
-// timeout, with TimedOut, and at the ShutdownTimeout, with ShuttingDown. Use Returning for a job with a result.
+// timeout, with TimedOut, and at the ShutdownTimeout, with ShuttingDown. A handler that has used
+// its context and returns nil after that may have stopped early, so the cause counts as its error. Use Returning for
+// a job with a result.
 type Handler func(context.Context, *Job) error
 
 // RetryAfter is for a Handler to return: the attempt has failed, and the next one is due after the delay.
@@ -84,6 +87,31 @@ func settlementOf(err error) settlement {
 	return settlement{action: chosen.action, delayMs: chosen.delayMs, cause: err, text: errorText(err), trace: trace}
 }
 
+// A watchedContext notes that a handler, or a context derived from it, has looked at its cancellation.
+type watchedContext struct {
+	context.Context
+	wasUsed atomic.Bool
+}
+
+func (c *watchedContext) Done() <-chan struct{} {
+	c.wasUsed.Store(true)
+	return c.Context.Done()
+}
+
+func (c *watchedContext) Err() error {
+	c.wasUsed.Store(true)
+	return c.Context.Err()
+}
+
+// Value is how context.Cause finds the canceled context.
+func (c *watchedContext) Value(key any) any {
+	value := c.Context.Value(key)
+	if _, isContext := value.(context.Context); isContext {
+		c.wasUsed.Store(true)
+	}
+	return value
+}
+
 // runHandler sends exactly one result, even if the handler or a method of its error panics or calls
 // runtime.Goexit. The result is safe to use without calling into the handler's code again.
 func runHandler(ctx context.Context, handler Handler, job *Job, results chan<- settlement) {
@@ -109,7 +137,11 @@ func runHandler(ctx context.Context, handler Handler, job *Job, results chan<- s
 		}
 		result.cause = errors.New(result.text)
 	}()
-	err = handler(ctx, job)
+	watched := &watchedContext{Context: ctx}
+	err = handler(watched, job)
+	if err == nil && watched.wasUsed.Load() {
+		err = context.Cause(ctx)
+	}
 	result = settlementOf(err)
 	if err == nil {
 		_, result.result = resultSlotOf(ctx).contents()

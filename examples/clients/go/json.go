@@ -2,6 +2,7 @@ package sidelog
 
 import (
 	"bytes"
+	"encoding"
 	"encoding/json"
 	"reflect"
 	"strconv"
@@ -24,6 +25,68 @@ func marshalJSON(value any) ([]byte, error) {
 		data = []byte(separatorEscapes.Replace(string(data)))
 	}
 	return data, nil
+}
+
+// findEmptied returns the type of a part of value that has content but is encoded as {}, such as an error from
+// errors.New, or nil. data is the encoded value.
+func findEmptied(value any, data []byte) reflect.Type {
+	if !bytes.Contains(data, []byte("{}")) {
+		return nil
+	}
+	return emptiedIn(reflect.ValueOf(value), map[reference]bool{})
+}
+
+func emptiedIn(value reflect.Value, visited map[reference]bool) (emptied reflect.Type) {
+	if !value.IsValid() || value.IsZero() || encodesItself(value.Type()) {
+		return nil
+	}
+	switch value.Kind() {
+	case reflect.Pointer:
+		if self := (reference{value.Pointer(), value.Type()}); !visited[self] {
+			visited[self] = true
+			return emptiedIn(value.Elem(), visited)
+		}
+	case reflect.Interface:
+		return emptiedIn(value.Elem(), visited)
+	case reflect.Slice, reflect.Array:
+		for i := 0; i < value.Len() && emptied == nil; i++ {
+			emptied = emptiedIn(value.Index(i), visited)
+		}
+	case reflect.Map:
+		for entry := value.MapRange(); emptied == nil && entry.Next(); {
+			emptied = emptiedIn(entry.Value(), visited)
+		}
+	case reflect.Struct:
+		return emptiedInStruct(value, visited)
+	}
+	return emptied
+}
+
+func emptiedInStruct(value reflect.Value, visited map[reference]bool) reflect.Type {
+	hasExported := false
+	for _, field := range reflect.VisibleFields(value.Type()) {
+		hasExported = hasExported || field.IsExported()
+		if !field.IsExported() || field.Anonymous || value.Type().Field(field.Index[0]).Tag.Get("json") == "-" ||
+			field.Tag.Get("json") == "-" {
+			continue
+		}
+		// The error means that an embedded pointer is nil.
+		if part, err := value.FieldByIndexErr(field.Index); err == nil {
+			if emptied := emptiedIn(part, visited); emptied != nil {
+				return emptied
+			}
+		}
+	}
+	if hasExported {
+		return nil
+	}
+	return value.Type()
+}
+
+func encodesItself(kind reflect.Type) bool {
+	pointer := reflect.PointerTo(kind)
+	return pointer.Implements(reflect.TypeFor[json.Marshaler]()) ||
+		pointer.Implements(reflect.TypeFor[encoding.TextMarshaler]())
 }
 
 // unmarshalJSON is json.Unmarshal, except that an interface receives a json.Number if a float64 would change the

@@ -11,8 +11,8 @@ import (
 const resultEmpty, resultJSON, resultBytes, resultMissing, resultForbidden = 1, 2, 3, 4, 5
 
 // Returning turns a function that returns a value into a Handler. If the group keeps results, the value is
-// stored with the job: a []byte as it is, and anything else as JSON. A value that cannot be encoded or is too
-// large does not fail the job; its result is then missing.
+// stored with the job: a []byte as it is, and anything else as JSON. A value that cannot be encoded, is too
+// large, or contains a struct without exported fields does not fail the job; its result is then missing.
 func Returning[T any](handler func(context.Context, *Job) (T, error)) Handler {
 	return func(ctx context.Context, job *Job) error {
 		slot := resultSlotOf(ctx)
@@ -45,6 +45,9 @@ func encodeResult(value any, sizeMax int) (result *jobResult) {
 	if data, isBytes := value.([]byte); isBytes {
 		result = &jobResult{resultBytes, bytes.Clone(data)}
 	} else if data, err := marshalJSON(value); err == nil {
+		if emptied := findEmptied(value, data); emptied != nil {
+			return missingResult("the result is not JSON: it contains a %v, whose content JSON omits", emptied)
+		}
 		result = &jobResult{resultJSON, data}
 	} else {
 		return missingResult("the result is not JSON: %v", err)

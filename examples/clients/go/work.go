@@ -26,7 +26,7 @@ type WorkOptions struct {
 	Logger     *slog.Logger  // for failed jobs, lost leases and a server that is unreachable; nil = slog.Default()
 
 	// ShutdownTimeout is how long running handlers may continue after the worker starts to stop; 0 means no
-	// limit. Their contexts are then canceled, and the job of a handler that fails is snoozed, which uses no
+	// limit. Their contexts are then canceled, and the job of a handler that stops is snoozed, which uses no
 	// attempt. If a handler is still running ten seconds later, Work returns TimedOut and the lease expires.
 	ShutdownTimeout time.Duration
 }

@@ -35,9 +35,11 @@ export function attempt(handler: JobHandler, lease: Lease): AttemptResult | Prom
 
 /** The value is not touched unless the group keeps results, because a handler may return anything. */
 function done(value: unknown, lease: Lease): AttemptResult {
+  const abort = lease.observedAbort;
+  if (abort !== null) return resultOfFailure(abort, lease);
   if (!lease.keepsResult || value === undefined) return DONE;
   const jobName = (): string => `job ${lease.record.offset} of the log ${lease.job.log}`;
-  const result = encodeResult(value, jobName, lease.hasStrictResult);
+  const result = encodeResult(value, jobName);
   return { settlement: { ...DONE.settlement, result } };
 }
 

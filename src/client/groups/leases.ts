@@ -63,8 +63,8 @@ export class Lease implements LeaseControl {
   interruption: ProtocolError | null = null;
   /** True if the lease was lost because the job was canceled. */
   isCanceled = false;
-  /** Set for a task, whose result is dropped if JSON would lose a part of it. */
-  hasStrictResult = false;
+  /** True if the code that calls the handler decides itself whether an abort has cut the work short. */
+  judgesOwnAbort = false;
   /** True if the handler threw before any abort, and the attempt then only waited for its steps. */
   hasThrownInTime = false;
   readonly #owner: Leases;
@@ -95,6 +95,11 @@ export class Lease implements LeaseControl {
     const reason = this.loss ?? this.interruption;
     if (reason !== null) this.#controller.abort(reason);
     return this.#controller.signal;
+  }
+
+  /** The abort's reason, if the handler has read its signal and may therefore have stopped early. */
+  get observedAbort(): ProtocolError | null {
+    return this.#controller === null || this.judgesOwnAbort ? null : (this.loss ?? this.interruption);
   }
 
   renew(sinceMs: number): void {

@@ -217,9 +217,9 @@ export interface Job extends Attempt {
 }
 
 /**
- * If the handler returns, the job is done. If it throws, the job is retried; see also JobError. A group with
- * `resultsMs` stores the return value: a Uint8Array as bytes and anything else as JSON, up to 256 KiB.
- * A value that cannot be stored causes a process warning. For a BigInt, see `exactJson`.
+ * If the handler returns, the job is done. If it throws, or has read `job.signal` and returns after the abort, the job
+ * is retried; see also JobError. A group with `resultsMs` stores the return value: a Uint8Array as bytes and anything
+ * else as JSON, up to 256 KiB. A value that cannot be stored causes a process warning.
  */
 export type JobHandler = (record: LogRecord, job: Job) => unknown;
 

@@ -49,6 +49,8 @@ export class Worker {
   readonly ended: Promise<void>;
   /** Called when a log turns out to be a topic. It adds the partitions, or rejects. */
   onTopic = (_rank: number, refusal: ProtocolError): Promise<undefined> => Promise.reject(refusal);
+  /** False for a push, whose handler returns only after a complete response. */
+  distrustsAbortedHandlers = false;
   readonly #link: Link;
   readonly #handler: JobHandler;
   readonly #options: WorkOptions;
@@ -275,6 +277,7 @@ export class Worker {
   /** Starts the handler. Returns true if it finished synchronously. */
   #run(lease: Lease): boolean {
     this.#running += 1;
+    lease.judgesOwnAbort = !this.distrustsAbortedHandlers;
     const result = attempt(this.#handler, lease);
     const hasEnded = 'settlement' in result;
     if (hasEnded) this.#finish(lease, result);

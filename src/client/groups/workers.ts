@@ -48,6 +48,7 @@ export class Workers {
     link.demandOpen();
     if (this.#isClosing) throw new LocalError(LocalCode.CLIENT_CLOSED, 'the client is closing', 'none');
     const worker = new Worker(link, requests, handler, options);
+    worker.distrustsAbortedHandlers = true;
     const topics = new Set<number>();
     worker.onTopic = async (rank, refusal): Promise<undefined> => {
       const admin = new LogAdmin(this.#context);

@@ -3,6 +3,7 @@ import { U16_MAX } from '../../wire/limits.ts';
 import { checkpointKeyOf, headerText, outputKeyOf } from '../../wire/groups/task-format.ts';
 import type { LeaseControl } from '../groups/leases.ts';
 import type { LogRecord } from '../types.ts';
+import type { Loss } from './lost-fields.ts';
 
 /** The size of the first page of output whose steps have no count. */
 const UNCOUNTED_PAGE_SIZE = 64;
@@ -58,6 +59,7 @@ export interface StepCheckpoint {
   readonly seq: number;
   readonly step: string;
   readonly value?: unknown;
+  readonly lost?: readonly Loss[];
   /** The number of output values that name the step. Release 0.6 writes neither this nor the next fields. */
   readonly emitted?: number;
   /** An offset at or before the first of those values. */
@@ -67,8 +69,26 @@ export interface StepCheckpoint {
   readonly outputComplete?: boolean;
 }
 
-export type Checkpoint =
-  { readonly seq: number; readonly fence: number; readonly logUid: string } | StepCheckpoint;
+export interface StoredError {
+  readonly name: string;
+  readonly message: string;
+  readonly fields?: Readonly<Record<string, unknown>>;
+}
+
+interface MarkCheckpoint {
+  readonly seq: number;
+  readonly fence: number;
+  readonly logUid: string;
+}
+
+/** It repeats the attempt's mark, because release 0.10 reads every record without `step` as a mark. */
+interface FailureCheckpoint extends MarkCheckpoint {
+  readonly failed: string;
+  /** Null voids the stored failure. */
+  readonly error: StoredError | null;
+}
+
+export type Checkpoint = MarkCheckpoint | StepCheckpoint | FailureCheckpoint;
 
 /** An earlier attempt, with the steps that it stored. */
 export interface Mark {
@@ -91,6 +111,8 @@ export interface StoredStep {
 
 export interface History {
   readonly steps: ReadonlyMap<string, StoredStep>;
+  /** The caught failures, by the name of their step. */
+  readonly failures: ReadonlyMap<string, StoredError>;
   /** False if a checkpoint may have been deleted. */
   readonly isComplete: boolean;
   /** True if a later attempt has marked the job. */
@@ -105,6 +127,7 @@ export async function readHistory(store: JournalStore, job: JournalJob): Promise
   const { records, nextOffset, logStart } = await store.read(checkpointKeyOf(job.offset, job.appendTime));
   const outputKey = outputKeyOf(job.logUid, job.offset);
   const steps = new Map<string, StoredStep>();
+  const failures = new Map<string, StoredError>();
   let mark: Mark = { offset: 0, outputKey: '', steps: [] };
   let outputCompleteAt: number | null = null;
   let isSuperseded = false;
@@ -117,8 +140,12 @@ export async function readHistory(store: JournalStore, job: JournalJob): Promise
       const { step: name, emitted = null, from = mark.offset, nested: isNested = false } = checkpoint;
       const step = { name, record, offset, mark, emitted, from, isNested };
       steps.set(name, step);
+      failures.delete(name);
       mark.steps.push(step);
       outputCompleteAt = checkpoint.outputComplete && mark.outputKey === outputKey ? offset : null;
+    } else if ('failed' in checkpoint) {
+      if (checkpoint.error === null) failures.delete(checkpoint.failed);
+      else failures.set(checkpoint.failed, checkpoint.error);
     } else {
       isSuperseded ||= checkpoint.logUid === job.logUid && checkpoint.fence > job.fence;
       mark = { offset, outputKey: outputKeyOf(checkpoint.logUid, job.offset), steps: [] };
@@ -128,7 +155,7 @@ export async function readHistory(store: JournalStore, job: JournalJob): Promise
   if (records.length === 0 && logStart > 0 && (await store.hasExpired(job.appendTime))) nextSeq = 1;
   const isComplete = nextSeq === records.length;
   if (!isComplete) outputCompleteAt = null;
-  return { steps, isComplete, isSuperseded, outputCompleteAt, nextSeq, nextOffset };
+  return { steps, failures, isComplete, isSuperseded, outputCompleteAt, nextSeq, nextOffset };
 }
 
 /**

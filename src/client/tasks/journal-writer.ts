@@ -13,6 +13,8 @@ import {
   type JournalRecord,
   type JournalStore,
   readHistory,
+  type StoredError,
+  type StoredRecord,
   type StoredStep,
 } from './history.ts';
 import { OutputLedger } from './output-ledger.ts';
@@ -91,6 +93,13 @@ export class JournalWriter {
       return [{ key: this.#checkpointKey, value: `{"seq":${this.#nextSeq++},${fields},${output}}` }];
     });
     this.#checkLease();
+  }
+
+  /** Stores the failure of a step. Null voids it. */
+  queueFailure(failed: string, error: StoredError | null): void {
+    const { fence, logUid } = this.#job;
+    const fields = JSON.stringify({ fence, logUid, failed, error }).slice(1);
+    this.#queue(fields, () => [{ key: this.#checkpointKey, value: `{"seq":${this.#nextSeq++},${fields}` }]);
   }
 
   /** Removes the kept values of the steps that a successful attempt has skipped. */
@@ -178,7 +187,7 @@ export class JournalWriter {
     const sentMs = this.#store.nowMs();
     try {
       const { records } = await this.#store.read(this.#checkpointKey, this.#nextOffset);
-      if (records.some(({ value }) => 'fence' in (fromJson(value) as Checkpoint))) throw superseded();
+      if (records.some(isMark)) throw superseded();
       this.#confirmedAtMs = sentMs;
     } catch (error) {
       throw this.fail(error);
@@ -249,6 +258,11 @@ function* partsOf(records: readonly JournalRecord[]): Generator<JournalRecord[]>
     partBytes += bytes;
   }
   if (part.length > 0) yield part;
+}
+
+function isMark({ value }: StoredRecord): boolean {
+  const checkpoint = fromJson(value) as Checkpoint;
+  return 'fence' in checkpoint && !('failed' in checkpoint);
 }
 
 function superseded(): Error {

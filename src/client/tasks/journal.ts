@@ -8,9 +8,11 @@ import { JobError } from '../groups/job-error.ts';
 import { callback, text } from '../options.ts';
 import type { JournalJob, JournalStore, StepCheckpoint } from './history.ts';
 import { JournalWriter } from './journal-writer.ts';
-import { StepFailures, StepRun } from './step-run.ts';
+import { guardFields, restorePrimitives } from './lost-fields.ts';
+import { StepFailures } from './step-failures.ts';
+import { StepRun } from './step-run.ts';
 import type { StepContext } from './types.ts';
-import { fromJson, toJson } from './values.ts';
+import { type EncodedValue, encodeOutput, encodeStepValue, fromJson } from './values.ts';
 
 const STEP_NAME_SIZE_MAX = 200;
 const VALUE_SIZE_MAX = 256 * 1024;
@@ -36,7 +38,7 @@ export class Journal {
   /** The calls of `step` that have not failed, by name. */
   readonly #calls = new Map<string, Call>();
   readonly #failures = new StepFailures();
-  #startedSteps = 0;
+  #calledSteps = 0;
   #runningSteps = 0;
   #onIdle: (() => void) | null = null;
   /** While the attempt is `waiting`, its handler has thrown, and only running steps may continue. */
@@ -44,6 +46,8 @@ export class Journal {
   #hasReadSignalOutsideSteps = false;
   /** Set if the abort has refused or cut short a part of the handler's work. */
   #interruption: Error | null = null;
+  /** Set if the handler has used a field that JSON has removed. */
+  #lostFieldUse: Error | null = null;
 
   constructor(store: JournalStore, job: JournalJob) {
     this.#job = job;
@@ -62,7 +66,7 @@ export class Journal {
     else throw new TypeError(`each step of a job must have its own name, but "${name}" is used twice`);
     this.#calls.set(name, call);
     try {
-      return (fromJson(await call.record) as StepCheckpoint).value;
+      return this.#valueOf(fromJson(await call.record) as StepCheckpoint);
     } catch (error) {
       if (this.#calls.get(name) === call) this.#calls.delete(name);
       throw error;
@@ -78,7 +82,7 @@ export class Journal {
         const message = `over ${UNWRITTEN_BYTES_MAX} bytes of output are not stored yet; await job.emit()`;
         throw writer.fail(new RangeError(message));
       }
-      writer.queueValue(this.#encode('an emitted value', value) ?? 'null', namesOf(scope));
+      writer.queueValue(this.#encodeOutput(value), namesOf(scope));
       this.#job.lease.watch();
       return writer.written;
     } catch (error) {
@@ -96,12 +100,21 @@ export class Journal {
     else step.noteSignalRead();
   }
 
+  /** Returns the error for the use of a lost field. The job is dead even if the handler catches it. */
+  refuseLostField(field: string, owner: string): Error {
+    const problem = `the task ${this.#job.task} used the field "${field}" of ${owner}, which JSON does not keep`;
+    this.#lostFieldUse ??= new JobError(`${problem}; copy it into plain data first`, { action: 'dead' });
+    return refuse(this.#scope(), this.#lostFieldUse);
+  }
+
   /**
    * Ends the attempt and waits for its queued records. If the handler has thrown, it first waits for the running
    * steps. A step that outlives the attempt may still store its value, but cannot emit.
    */
   async finish(thrown: { error: unknown } | null): Promise<void> {
     const interruption = this.#interruption;
+    if (thrown !== null)
+      for (const name of this.#failures.takeThrown(thrown.error)) this.#writer.queueFailure(name, null);
     if (thrown !== null && this.#runningSteps > 0) {
       this.#phase = 'waiting';
       const idle = new Promise<void>((resolve) => {
@@ -110,9 +123,12 @@ export class Journal {
       await this.#job.lease.waitFor(idle, STEP_WAIT_MS_MAX);
     }
     this.#phase = 'ended';
-    const failure = this.#writer.failure ?? interruption;
+    const failure =
+      this.#writer.failure ??
+      this.#lostFieldUse ??
+      interruption ??
+      (thrown && this.#failures.deadIfReplayed(thrown.error));
     if (thrown === null && failure === null) this.#writer.queueEnd();
-    this.#warnOfSwallowedFailure(thrown);
     await this.#writer.written;
     if (failure !== null) throw failure;
   }
@@ -128,6 +144,7 @@ export class Journal {
 
   async #replayOrRun(name: string, run: StepFunction, scope: Scope): Promise<string> {
     this.#demandActive(scope);
+    const number = this.#calledSteps++;
     const history = await this.#writer.open();
     if (!history.isComplete) {
       const message = `the job's checkpoints have expired or were trimmed, so the step "${name}" may have run before`;
@@ -136,9 +153,16 @@ export class Journal {
       );
     }
     const stored = history.steps.get(name);
+    const failure = history.failures.get(name);
+    this.#demandActive(scope);
+    for (const [failed, error] of this.#failures.takeBefore(name, number, this.#phase === 'waiting'))
+      this.#writer.queueFailure(failed, error);
+    // A concurrent call may have queued the failure that this step follows.
+    if (this.#failures.hasStored) await this.#writer.written;
+    if (failure !== undefined) throw this.#failures.replay(name, failure);
     if (stored === undefined) await this.#writer.confirm();
     this.#demandActive(scope);
-    if (stored === undefined) return this.#track(new StepRun(name, scope, this.#startedSteps++), run);
+    if (stored === undefined) return this.#track(new StepRun(name, scope, number), run);
     this.#writer.queueReplay(stored, namesOf(scope));
     await this.#writer.written;
     return stored.record;
@@ -149,11 +173,11 @@ export class Journal {
     try {
       const record = await this.#runAndStore(step, run);
       step.state = 'stored';
-      this.#failures.noteStored(step);
+      this.#failures.noteSucceeded(step);
       return record;
     } catch (error) {
       step.state = 'failed';
-      if (!this.#job.signal.aborted) this.#failures.noteFailed(step, error, this.#startedSteps);
+      if (!this.#job.signal.aborted) this.#failures.noteFailed(step, error, this.#calledSteps);
       throw error;
     } finally {
       if (--this.#runningSteps === 0) this.#onIdle?.();
@@ -175,41 +199,42 @@ export class Journal {
     // A stream often ends without an error when its signal is aborted, and the value is then only a part.
     if (job.signal.aborted && (this.#hasReadSignalOutsideSteps || step.mayUseSignal))
       throw this.#interrupt(chain);
-    const json = this.#encode(`the value of the step "${name}"`, value);
-    const fields = `"step":${JSON.stringify(name)}${json === undefined ? '' : `,"value":${json}`}`;
+    const { json, lost } = this.#encode(`the value of the step "${name}"`, (what) =>
+      encodeStepValue(what, value),
+    );
+    let fields = `"step":${JSON.stringify(name)}${json === undefined ? '' : `,"value":${json}`}`;
+    if (lost !== null) fields += `,"lost":${lost}`;
     this.#writer.queueStep(name, fields, chain.length > 1);
     await this.#writer.written;
     return `{${fields}}`;
   }
 
-  /** A value that cannot be stored makes the job dead, because each retry would repeat the step's side effects. */
-  #encode(what: string, value: unknown): string | undefined {
+  #valueOf({ step, value, lost }: StepCheckpoint): unknown {
+    if (lost === undefined) return value;
+    guardFields(value, lost, (field) => this.refuseLostField(field, `the value of the step "${step}"`));
+    return restorePrimitives(value, lost);
+  }
+
+  #encodeOutput(value: unknown): string {
     const { task, warnOnce } = this.#job;
+    const onEmptied = (kind: string): void => {
+      const problem = `an emitted value of the task ${task} contains ${kind}, which is stored as {}`;
+      warnOnce(`${problem}; use plain data instead`, `emptied/${task}/${kind}`);
+    };
+    return this.#encode('an emitted value', (what) => encodeOutput(what, value, onEmptied)).json ?? 'null';
+  }
+
+  /** A value that cannot be stored makes the job dead, because each retry would repeat the step's side effects. */
+  #encode(what: string, encode: (what: string) => EncodedValue): EncodedValue {
     try {
-      const json = toJson(what, value, (kind) => {
-        const problem = `${what} of the task ${task} contains ${kind}, which is stored as {}`;
-        warnOnce(`${problem}; use plain data instead`, `emptied/${task}/${kind}`);
-      });
-      const size = Buffer.byteLength(json ?? '');
+      const encoded = encode(what);
+      const size = Buffer.byteLength(encoded.json ?? '');
       if (size > VALUE_SIZE_MAX)
         throw new RangeError(`${what} must have at most ${VALUE_SIZE_MAX} bytes, not ${size}`);
-      return json;
+      return encoded;
     } catch (error) {
       throw this.#writer.fail(new JobError((error as Error).message, { action: 'dead' }));
     }
-  }
-
-  #warnOfSwallowedFailure(thrown: { error: unknown } | null): void {
-    const found = this.#failures.findSwallowed(thrown);
-    if (found === null) return;
-    const { task, warnOnce } = this.#job;
-    const [failed, later] = [JSON.stringify(found.failed), JSON.stringify(found.later)];
-    const sentences = [
-      `the task ${task} caught the failure of the step ${failed} and then stored the step ${later}.`,
-      `A failure is not stored, so a retry runs ${failed} again and may take another path.`,
-      `Catch the error inside the step and return a value: job.step(${failed}, () => run().catch(() => null))`,
-    ];
-    warnOnce(sentences.join(' '), `swallowed/${task}`);
   }
 
   #scope(): Scope {
@@ -220,6 +245,7 @@ export class Journal {
   /** A refusal affects only the steps in `scope`, so that the other running steps can still store their values. */
   #demandActive(scope: Scope): void {
     if (this.#writer.failure !== null) throw this.#writer.failure;
+    if (this.#lostFieldUse !== null) throw refuse(scope, this.#lostFieldUse);
     if (this.#job.signal.aborted) throw this.#interrupt(scope);
     if (this.#phase === 'running') return;
     if (this.#phase === 'waiting' && scope.some(({ state }) => state === 'running')) return;

@@ -8,12 +8,14 @@ import type { LogRecord } from '../types.ts';
 import type { QueueDefinition, TaskDefinition } from './backend.ts';
 import type { JournalStore } from './history.ts';
 import { Journal } from './journal.ts';
+import { guardFields, type Loss, parseLosses, restorePrimitives } from './lost-fields.ts';
 import type { TaskJob } from './types.ts';
-import { fromJson, validate } from './values.ts';
+import { fromJson, LOST_HEADER, validate } from './values.ts';
 
 /** During a rollout, a job with an unknown task waits this long for a newer worker without using an attempt. */
 const UNKNOWN_TASK_WAIT_MS = 3_600_000;
 const UNKNOWN_TASK_SNOOZE_MS = 10_000;
+const LIBRARY_HEADERS = ['task', NONCE_HEADER, LOST_HEADER];
 
 type JobRecord = Omit<LogRecord, 'clientTime' | 'term'>;
 type Claim = Omit<Job, 'token'>;
@@ -102,7 +104,7 @@ class RunningJob implements TaskJob {
   }
 
   get headers(): Record<string, string> {
-    const headers = this.#record.headers.filter(([name]) => name !== 'task' && name !== NONCE_HEADER);
+    const headers = this.#record.headers.filter(([name]) => !LIBRARY_HEADERS.includes(name));
     return Object.fromEntries(headers.map(([name, value]) => [name, value.toString()]));
   }
 
@@ -123,9 +125,14 @@ class RunningJob implements TaskJob {
   async run({ schema, handler }: TaskDefinition): Promise<unknown> {
     let input = this.#parseInput();
     if (schema !== undefined) input = await validate(schema, input, (problem) => this.#invalid(problem));
+    const lost = headerText(this.#record.headers, LOST_HEADER);
+    if (lost !== null) input = this.#guardInput(input, lost, schema !== undefined);
     let thrown: { error: unknown } | null = null;
     try {
-      return await handler(input, this);
+      const result = await handler(input, this);
+      // A handler that stops at its signal returns with only a part of its work done.
+      if (this.#hasReadSignal) this.#claim.signal.throwIfAborted();
+      return result;
     } catch (error) {
       thrown = { error };
       throw error;
@@ -143,6 +150,18 @@ class RunningJob implements TaskJob {
     } catch {
       throw this.#invalid('it must be JSON');
     }
+  }
+
+  /** A schema decides the primitive values itself. */
+  #guardInput(input: unknown, description: string, hasSchema: boolean): unknown {
+    let losses: Loss[];
+    try {
+      losses = parseLosses(description);
+    } catch {
+      throw this.#invalid(`its header ${LOST_HEADER} is malformed`);
+    }
+    guardFields(input, losses, (field) => this.#openJournal().refuseLostField(field, 'its input'));
+    return hasSchema ? input : restorePrimitives(input, losses);
   }
 
   #invalid(problem: string): JobError {

@@ -99,7 +99,8 @@ export class ServerBackend implements Backend {
     const source = { logUid: session.logUid!, openStore: () => session.openStore(), leaseOf };
     const { onError = warnOfError.bind(null, session) } = options;
     const handler: JobHandler = (record, claim) => {
-      leaseOf(claim).hasStrictResult = true;
+      // The journal reads the signal too, so only the runner knows whether the task has read it.
+      leaseOf(claim).judgesOwnAbort = true;
       return runJob(queue, source, record, claim);
     };
     await client.work(queue.name, TASK_GROUP, handler, {

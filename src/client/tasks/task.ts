@@ -9,7 +9,7 @@ import { ENQUEUE, ENQUEUE_MANY, TASK_CRON } from './options.ts';
 import type { Queue } from '../client.ts';
 import { withHook } from './runner.ts';
 import type { EnqueuedJob, EnqueueOptions, TaskCronOptions, TaskStatus } from './types.ts';
-import { fromJson, toJson, validate } from './values.ts';
+import { type EncodedValue, encodeInput, fromJson, LOST_HEADER, validate } from './values.ts';
 
 /** `enqueueMany` waits for the server after this many jobs, or characters of input. */
 const CHUNK_JOBS = 4_096;
@@ -40,7 +40,7 @@ export class Task<Input, Result> {
     return this.#write(async (backend) => {
       const given = checkOptions('options', options, ENQUEUE);
       const value = this.#encode(input);
-      return this.#submit([value], given, (fields) => backend.enqueue({ value, ...fields }, given));
+      return this.#submit([value], given, (fields) => backend.enqueue(recordOf(value, fields), given));
     });
   }
 
@@ -57,7 +57,7 @@ export class Task<Input, Result> {
         const jobs: EnqueuedJob[] = [];
         for (const chunk of chunksOf(values))
           jobs.push(
-            ...(await Promise.all(chunk.map((value) => backend.enqueue({ value, ...fields }, given)))),
+            ...(await Promise.all(chunk.map((value) => backend.enqueue(recordOf(value, fields), given)))),
           );
         return jobs;
       });
@@ -76,7 +76,7 @@ export class Task<Input, Result> {
     if (earlier !== undefined && !site.isReloadOf(earlier.site))
       throw new TypeError(`the queue already has the cron ${name}; set the option name`);
     crons.set(name, {
-      record: { value: this.#encode(input), key, headers: [['task', this.name]] },
+      record: recordOf(this.#encode(input), { key, headers: [['task', this.name]] }),
       options: { ...schedule, skipWhile: skipIfRunning ? TASK_GROUP : undefined },
       site,
     });
@@ -93,12 +93,12 @@ export class Task<Input, Result> {
     return this.queue.result(id, options);
   }
 
-  #encode(input: unknown): string | null {
-    return toJson(`the input of the task ${this.name}`, input) ?? null;
+  #encode(input: unknown): EncodedValue {
+    return encodeInput(`the input of the task ${this.name}`, input);
   }
 
   #submit<T>(
-    values: readonly (string | null)[],
+    values: readonly EncodedValue[],
     { key, headers, afterMs, at }: EnqueueOptions,
     send: (fields: Omit<TaskRecord, 'value'>) => Promise<T>,
   ): Promise<T> {
@@ -110,18 +110,22 @@ export class Task<Input, Result> {
       if (schema !== undefined) {
         const refuse = (problem: string): Error =>
           new TypeError(`the input of the task ${this.name} is invalid: ${problem}`);
-        for (const value of values) await validate(schema, fromJson(value), refuse);
+        for (const { json } of values) await validate(schema, fromJson(json), refuse);
       }
       return send({ key: info.key, headers: [['task', this.name], ...Object.entries(info.headers)] });
     });
   }
 }
 
-function* chunksOf(values: readonly (string | null)[]): Generator<(string | null)[]> {
-  let chunk: (string | null)[] = [];
+function recordOf({ json, lost }: EncodedValue, { key, headers }: Omit<TaskRecord, 'value'>): TaskRecord {
+  return { value: json ?? null, key, headers: lost === null ? headers : [...headers, [LOST_HEADER, lost]] };
+}
+
+function* chunksOf(values: readonly EncodedValue[]): Generator<EncodedValue[]> {
+  let chunk: EncodedValue[] = [];
   let length = 0;
   for (const value of values) {
-    length += value?.length ?? 0;
+    length += (value.json?.length ?? 0) + (value.lost?.length ?? 0);
     if (chunk.push(value) < CHUNK_JOBS && length < CHUNK_LENGTH) continue;
     yield chunk;
     chunk = [];

@@ -16,7 +16,7 @@ import { asBytes, MemoryStore } from './memory-store.ts';
 import { OutputDecoder } from './output.ts';
 import { permanentId, runJob } from './runner.ts';
 import type { EnqueuedJob, EnqueueOptions, OutputEvent, TaskStatus, TestJob } from './types.ts';
-import { fromJson } from './values.ts';
+import { fromJson, LOST_HEADER } from './values.ts';
 
 const MAX_ATTEMPTS_DEFAULT = 10;
 const POLL_MS = 5;
@@ -55,7 +55,7 @@ export class TestBackend implements Backend {
 
   jobs(): TestJob[] {
     return Array.from(this.#entries.values(), ({ offset, record, options, status }) => {
-      const { task, ...headers } = Object.fromEntries(record.headers);
+      const { task, [LOST_HEADER]: _lost, ...headers } = Object.fromEntries(record.headers);
       const decoder = new OutputDecoder();
       const records = this.#store.recordsOf(outputKeyOf(this.#logUid, offset));
       const output: unknown[] = [];
@@ -169,7 +169,7 @@ export class TestBackend implements Backend {
     try {
       const value = await runJob(this.#queue, source, { ...asBytes(record), offset, appendTime }, claim);
       if (signal.aborted) return;
-      const encoded = encodeResult(value, () => status.id, true);
+      const encoded = encodeResult(value, () => status.id);
       status.state = 'done';
       status.error = null;
       status.result = valueOfResult(encoded);

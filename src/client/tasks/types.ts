@@ -9,15 +9,17 @@ type JsonValue =
   string | number | boolean | null | undefined | readonly JsonValue[] | { [key: string]: JsonValue };
 
 /** The type of a value after a round trip through JSON. For example, a Date becomes a string. */
-export type Jsonified<T> = T extends JsonValue
+export type Jsonified<T, Integer = bigint> = T extends JsonValue
   ? T
   : T extends { toJSON(): infer Json }
     ? Json
-    : T extends NotJson
-      ? never
-      : T extends object
-        ? { [Key in keyof T]: Jsonified<T[Key]> }
-        : T;
+    : T extends bigint
+      ? Integer
+      : T extends NotJson
+        ? never
+        : T extends object
+          ? { [Key in keyof T]: Jsonified<T[Key], Integer> }
+          : T;
 
 /** Replaces each part of a type that JSON would change with `never`, so that the compiler refuses it. */
 export type JsonInput<T> = T extends JsonValue
@@ -29,7 +31,7 @@ export type JsonInput<T> = T extends JsonValue
       : T;
 
 /** The type that a caller receives for a handler's return type. */
-export type TaskResult<T> = T extends Uint8Array ? Buffer : Jsonified<T>;
+export type TaskResult<T> = T extends Uint8Array ? Buffer : Jsonified<T, number | bigint>;
 
 /** A validator that implements Standard Schema, such as a schema of Zod, Valibot or ArkType. */
 export interface TaskSchema<Input = unknown, Output = Input> {
@@ -129,10 +131,14 @@ export interface TaskJob {
   readonly fence: number;
   /**
    * Aborted when the job is canceled, the lease is lost, the attempt times out, or the worker's `shutdownTimeoutMs`
-   * has passed. A step that can have used the signal stores nothing after that.
+   * has passed. A step that can have used the signal stores nothing after that, and a handler that has read it fails
+   * even if it returns.
    */
   readonly signal: AbortSignal;
-  /** Calls `run` and stores its value as JSON. A later attempt gets the stored value, and does not call `run`. */
+  /**
+   * Calls `run` and stores its value as JSON. A later attempt gets the stored value, or the error that the handler has
+   * caught, and does not call `run`. Using a field that JSON has removed makes the job dead.
+   */
   step<T>(name: string, run: (step: StepContext) => T): Promise<Jsonified<Awaited<T>>>;
   /** Appends a JSON value to the job's output. Values are stored in order even if the calls are not awaited. */
   emit(value: unknown): Promise<void>;

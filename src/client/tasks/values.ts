@@ -1,18 +1,41 @@
 // Encodes, decodes and validates the JSON values of tasks.
-import { withExactIntegers } from '../json.ts';
+import { stringifyExactly, withExactIntegers } from '../json.ts';
 import { lossChecker } from '../json-loss.ts';
+import { LossCollector } from './lost-fields.ts';
 import type { TaskSchema } from './types.ts';
 
-/**
- * Returns undefined for undefined. `onEmptied` accepts an object that JSON turns into `{}`, and gets its kind.
- * @throws TypeError for a value whose content JSON would lose.
- */
-export function toJson(what: string, value: unknown, onEmptied?: (kind: string) => void): string | undefined {
+/** The header of a job that describes what JSON has removed from its input. */
+export const LOST_HEADER = 'sidelog-task-lost';
+
+export interface EncodedValue {
+  /** Undefined for undefined. */
+  readonly json: string | undefined;
+  /** Describes what JSON has removed, if anything. */
+  readonly lost: string | null;
+}
+
+/** The caller can still correct an input, so a part that JSON would empty is refused. @throws TypeError */
+export function encodeInput(what: string, value: unknown): EncodedValue {
+  return encodeWith(what, (losses) => JSON.stringify(value, losses.replacer(lossChecker())));
+}
+
+/** The step has already had its effect, so anything that JSON can encode is accepted. @throws TypeError */
+export function encodeStepValue(what: string, value: unknown): EncodedValue {
+  return encodeWith(what, (losses) => stringifyExactly(value, losses.replacer()));
+}
+
+function encodeWith(what: string, stringify: (losses: LossCollector) => string | undefined): EncodedValue {
+  const losses = new LossCollector();
   try {
-    return JSON.stringify(value, lossChecker(onEmptied));
+    return { json: stringify(losses), lost: losses.describe() };
   } catch (error) {
     throw new TypeError(`${what} must be JSON: ${(error as Error).message}`);
   }
+}
+
+/** `onEmptied` gets the kind of each object that JSON turns into `{}`. @throws TypeError for any other loss. */
+export function encodeOutput(what: string, value: unknown, onEmptied: (kind: string) => void): EncodedValue {
+  return encodeWith(what, () => JSON.stringify(value, lossChecker(onEmptied)));
 }
 
 /** Returns undefined for an absent or empty text. @throws SyntaxError */

@@ -93,6 +93,36 @@ test('a reply that a shutdown cuts off is generated again, even if the handler c
   assert.is(await task.result(id), 'whole');
 });
 
+test('a handler of client.work that returns after the abort is done only if it has not read its signal', async () => {
+  const { client } = app;
+  await client.ensureGroup('default', 'g');
+  await client.produce('default', [{ value: 'reads' }, { value: 'ignores' }]);
+  const [stop, aborted, attempts] = [new AbortController(), gate(), [] as string[]];
+  const handler = async ({ value }, job) => {
+    if (attempts.push(`${value} ${job.attempt}`) === 2) stop.abort();
+    if (String(value) === 'reads') job.signal.onabort = aborted.open;
+    await aborted.opened;
+  };
+  await client.work('default', 'g', handler, { parallel: 2, signal: stop.signal, shutdownTimeoutMs: 0 });
+  await client.work('default', 'g', handler, { untilEmpty: true });
+  assert.equal(attempts, ['reads 1', 'ignores 1', 'reads 1']);
+});
+
+test('a task with a step that returns after the abort is done if only the library has read the signal', async () => {
+  const queue = app.queue('unaware');
+  const started = gate();
+  const task = queue.task('t', async (_, job) => {
+    await job.step('first', () => 1);
+    started.open();
+    await setTimeout(50);
+  });
+  const { id } = await task.enqueue();
+  void queue.work({ shutdownTimeoutMs: 0 });
+  await started.opened;
+  await queue.close();
+  assert.is((await queue.status(id))!.state, 'done');
+});
+
 test('a job that snoozes stores its output once, and can then continue it', async () => {
   const queue = app.queue('polling');
   let polls = 0;

@@ -14,6 +14,7 @@ const queue = new Queue('q');
 const invoice = queue.task('invoice', async (input: { order: number }, job) => {
   typeOf(await job.step('dates', async () => [new Date()])).is<string[]>(true);
   typeOf(await job.step('unknown', (): unknown => 1)).is<unknown>(true);
+  typeOf(await job.step('big', () => ({ id: 1n }))).is<{ id: bigint }>(true);
   (await job.step('any', () => JSON.parse('{}'))).anything;
   return { order: input.order, at: new Date() };
 });

@@ -68,39 +68,62 @@ test('a step that the abort cuts short does not keep its sibling from being stor
   assert.equal([outcomes[0].status, outcomes[1].value], ['rejected', 'charged']);
 });
 
-async function warningsOfHandler(handler) {
-  const { task, mode } = define((_, job) => handler(job.step).then(() => {}));
-  const jobs = await task.enqueueMany([1, 2]);
-  return warningsOf(() => Promise.allSettled(jobs.map(({ id }) => mode.run(id))));
+/** Runs two attempts. The step `card` fails in the first, and so does the handler. Returns the card's runs. */
+async function cardRuns(handler, error: unknown = new Error('declined')) {
+  let runs = 0;
+  const { task, mode } = define(async (_, job) => {
+    const card = () => job.step('card', () => ++runs > 1 || Promise.reject(error));
+    await handler(card, job.step, job.attempt);
+    if (job.attempt === 1) await fail();
+  });
+  await task.enqueue();
+  await failureOf(mode.run());
+  await mode.run().catch(String);
+  return { runs, ...mode.jobs[0] };
 }
 
-test('a swallowed failure that is followed by a stored step causes one warning per task', async () => {
-  const fallBack = (step) => step('card', () => fail()).catch(() => step('invoice', () => 1));
-  for (const handler of [
-    fallBack,
-    (step) => fallBack(step).then(() => step('mail', () => fail())),
-    (step) => step('outer', () => fallBack(step).then(() => fail())),
-  ]) {
-    const warnings = await warningsOfHandler(handler);
-    assert.match(
-      warnings,
-      /^the task t caught the failure of the step "card" .* step "invoice".*inside[^\n]*$/,
-    );
+test('a failure is voided if its attempt throws it as a cause, or in an AggregateError', async () => {
+  for (const wrap of [(cause) => new Error('wrapped', { cause }), (error) => new AggregateError([error])]) {
+    const cleanUp = (step, error) => step('undo', () => 1).then(() => Promise.reject(wrap(error)));
+    const { runs, state } = await cardRuns((card, step) => card().catch((error) => cleanUp(step, error)));
+    assert.equal([runs, state], [2, 'done']);
   }
 });
 
-test('a failure that is rethrown, caught inside a step, or followed by a success causes no warning', async () => {
-  const card = (step) => step('card', () => fail());
-  const cleanUp = (step, error) => step('undo', () => 1).then(() => Promise.reject(error));
-  for (const handler of [
-    (step) => card(step).catch((error) => cleanUp(step, error)),
-    (step) => card(step).catch((cause) => cleanUp(step, new JobError('declined', { action: 'dead', cause }))),
-    (step) => step('outer', () => card(step)).catch((error) => cleanUp(step, error)),
-    (step) => step('outer', () => card(step).catch(String)).then(() => step('mail', () => 1)),
-    (step) => card(step).catch(() => step('card', () => 1).then(() => step('mail', () => 1))),
-    (step) => Promise.allSettled([card(step), step('sibling', () => setImmediate())]),
-  ])
-    assert.is(await warningsOfHandler(handler), '', String(handler));
+test('a step that was called before a failure does not store it', async () => {
+  const { runs } = await cardRuns((card, step) =>
+    Promise.allSettled([card(), step('sibling', () => setImmediate())]),
+  );
+  assert.is(runs, 2);
+});
+
+test('a later step that throws the same constant does not void a failure', async () => {
+  const mail = (step, attempt) => step('mail', () => attempt > 1 || Promise.reject('down'));
+  const { runs, state } = await cardRuns(
+    (card, step, attempt) => card().catch(() => mail(step, attempt)),
+    'down',
+  );
+  assert.equal([runs, state], [1, 'done']);
+});
+
+test('a replayed error has its name, message and plain fields, and rethrowing it makes the job dead', async () => {
+  class Declined extends Error {
+    code = 'card_declined';
+    request = { body: 'large' };
+  }
+  const caught: Error[] = [];
+  const fallBack = (card, step) =>
+    card().catch((error) => {
+      caught.push(error);
+      return error instanceof Declined ? step('invoice', () => 1) : Promise.reject(error);
+    });
+  const { runs, state, attempts, error } = await cardRuns(fallBack, new Declined('no funds'));
+  assert.equal([runs, state, attempts], [1, 'dead', 2]);
+  assert.equal(
+    [caught[1].message, { ...caught[1] }],
+    ['no funds', { code: 'card_declined', name: 'Declined' }],
+  );
+  assert.match(error, /step "card".*caused by Declined: no funds/);
 });
 
 test('a failed step can run again under its name, without repeating its nested steps', async () => {
@@ -159,14 +182,14 @@ const EMPTIED = [
   new Money(),
 ];
 
-test('a value that JSON empties is refused as an input, and reported as a result, step value or output', async () => {
+test('a value that JSON empties is refused as an input, and reported as a result or output', async () => {
   for (const part of EMPTIED) {
     const kind = `contains an? ${part.constructor.name}`;
-    const { task, mode } = define((_, job) => job.step('call', () => [part]).then(() => ({ part })));
+    const { task, mode } = define((_, job) => job.step('call', () => [part]));
     assert.match((await failureOf(task.enqueue({ part }))).message, new RegExp(kind));
     await task.enqueue();
-    assert.match(await warningsOf(() => mode.run()), new RegExp(`the step "call" of the task t ${kind}`));
-    assert.match(mode.jobs[0].resultError, new RegExp(kind));
+    await warningsOf(() => mode.run());
+    assert.match(mode.jobs[0].resultError, 'whose content JSON omits');
   }
   const { task, mode } = define((_, job) => job.emit({ error: EMPTIED[1] }));
   await task.enqueueMany([1, 2]);

@@ -59,8 +59,12 @@ test('hooks carry a context into steps, and cannot hide a failure', async () => 
 });
 
 test('a value that cannot be stored makes the job dead, even if the handler ignores the error', async () => {
-  for (const value of [1n, { a: new Map() }, [Number.NaN], () => 1, 'é'.repeat(140_000)]) {
-    for (const use of [(job) => job.step('s', () => value).catch(() => 0), (job) => void job.emit(value)]) {
+  const cyclic: unknown[] = [];
+  cyclic.push(cyclic);
+  const unstorable = [cyclic, () => 1, 'é'.repeat(140_000)];
+  for (const value of [1n, { a: new Map() }, [Number.NaN], ...unstorable]) {
+    const inStep = (job) => job.step('s', () => value).catch(() => 0);
+    for (const use of [(job) => void job.emit(value), ...(unstorable.includes(value) ? [inStep] : [])]) {
       const { task, mode } = define((_, job) => use(job));
       await task.enqueue();
       assert.match((await failureOf(mode.run())).message, /must be JSON|at most 262144 bytes/);

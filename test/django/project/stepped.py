@@ -12,7 +12,7 @@ from django.tasks import task
 from django.tasks.signals import task_finished
 from jobs import Declined, undeclared, wait_for
 from shop.models import Order
-from sidelog import Snooze
+from sidelog import Snooze, StepFailed
 from sidelog.django import aemit, astep, current_job, emit, step
 
 executor = ThreadPoolExecutor(2)
@@ -115,21 +115,43 @@ def outlast_timeout(context):
     assert context.attempt > 1
 
 
-@task
-def swallow():
-    with suppress(Declined):
-        step("charge", fail_once, current_job().id)
-    step("invoice", int)
+@task(takes_context=True)
+def stop_early(context):
+    return "cut" if current_job().lost.wait(60 if context.attempt == 1 else 0) else "complete"
+
+
+@task(takes_context=True)
+async def stop_early_async(context):
+    with suppress(asyncio.CancelledError):
+        await asyncio.sleep(60 if context.attempt == 1 else 0)
+        return "complete"
+    return "cut"
 
 
 @task
-async def swallow_async():
-    async def charge():
-        raise Declined
+def fall_back():
+    try:
+        outcome = step("charge", fail_once, current_job().id)
+    except (Declined, StepFailed):
+        outcome = step("invoice", str, "invoiced")
+    fail_once(f"snooze {current_job().id}")
+    return outcome
 
-    with suppress(Declined):
-        await astep("charge", charge)
-    await astep("invoice", asyncio.sleep, 0)
+
+@task
+async def fall_back_async():
+    try:
+        outcome = await astep("charge", fail_once, current_job().id)
+    except (Declined, StepFailed):
+        outcome = await astep("invoice", str, "invoiced")
+    fail_once(f"snooze {current_job().id}")
+    return outcome
+
+
+@task
+def look_up(prices, returns=False):
+    prices = prices or step("prices", dict, {7: 100})
+    return prices if returns else prices.get(7, 0)
 
 
 @task

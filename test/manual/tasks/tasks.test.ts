@@ -20,7 +20,6 @@ export function sendReceipt(payment: string) {
   console.log('mail', payment);
   if (mails++ === 0) throw new Error('the mail server is down');
 }
-export class CardDeclined extends Error {}
 export function sendInvoice(order: number) {}
 export function requestApproval(order: number) {}
 export const isApproved = (order: number) => true;

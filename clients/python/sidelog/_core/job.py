@@ -8,7 +8,7 @@ import traceback
 from dataclasses import dataclass, field
 from typing import Any, Callable
 
-from .errors import allocate
+from .errors import Code, Error, allocate
 from .records import Record
 from .wire import Duration, milliseconds
 
@@ -52,6 +52,26 @@ class Dead(Exception):
     """Raise this in a handler to make the job a dead letter now, without further attempts."""
 
 
+class LostEvent(threading.Event):
+    """Notes that a handler has looked at it, and may therefore have stopped early."""
+
+    was_checked = False
+
+    def is_set(self) -> bool:
+        self.was_checked = True
+        return super().is_set()
+
+    def wait(self, timeout: float | None = None) -> bool:
+        self.was_checked = True
+        return super().wait(timeout)
+
+
+def aborted() -> Error:
+    return Error(
+        Code.FENCED, "the handler returned after its attempt was aborted, so it may have stopped early"
+    )
+
+
 @dataclass(frozen=True, eq=False)
 class Job:
     """A record that this worker holds. It may have been delivered before."""
@@ -60,7 +80,7 @@ class Job:
     attempt: int  # starts at 1
     max_attempts: int
     fence: int  # increases with every claim, so that another system can reject a stale worker
-    lost: threading.Event = field(default_factory=threading.Event)  # set when the handler should raise
+    lost: threading.Event = field(default_factory=LostEvent)  # set when the handler should stop
     log: str = ""
 
     @property

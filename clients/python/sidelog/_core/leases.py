@@ -79,6 +79,7 @@ class Lease:
     is_lost: bool = False
     is_interrupted: bool = False  # the worker's shutdown deadline has passed
     is_canceled: bool = False  # a task's job was canceled, which causes no warning
+    judges_own_abort: bool = False  # a task decides itself whether an abort has cut its work short
     is_watched: bool = False  # the job emits output, so somebody may be waiting for a cancel to take effect
 
     @property

@@ -206,7 +206,7 @@ class BaseQueue(abc.ABC, Generic[ClientT]):
             values = [self._tasks[name]._signature.encode_input(each) for each in inputs]
         else:
             check_name("a task's name", name)
-            values = [encode_task_input(name, each, self._warn_once, accepts_models=True) for each in inputs]
+            values = [encode_task_input(name, each, accepts_models=True) for each in inputs]
         call = EnqueueCall(self.name, name, options.get("key"), dict(options.get("headers") or {}))
         with hooked(self.around_enqueue, call):
             records = [task_record(name, value, call.key, call.headers) for value in values]

@@ -42,7 +42,7 @@ class TaskDispatcher(Dispatcher):
 
     def handler_for(self, session: Session, keeper: LeaseKeeper, lease: Lease) -> Handler:
         job, loop = lease.job, asyncio.get_running_loop()
-        owner = self._queues[job.log]
+        owner, lease.judges_own_abort = self._queues[job.log], True
         open_journal = functools.partial(LogJournal, loop, session, owner._setup, keeper, lease)
         origin = JobOrigin(
             uid_of_pin(lease.pin), loop, open_journal, lambda: lease.is_overdue(time.monotonic())

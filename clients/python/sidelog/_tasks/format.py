@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import json
 import re
-from typing import Any, NoReturn
+from typing import Any, NamedTuple, NoReturn
 
 from .._core.records import Record
 from .._core.wire import to_bytes
@@ -12,7 +12,13 @@ from .._core.wire import to_bytes
 TASK_GROUP = "tasks"
 # A delayed job has a random value here. A restore can append the job again, at another offset and time.
 NONCE_HEADER = "sidelog-task-nonce"
+LOST_HEADER = "sidelog-task-lost"  # describes what JSON has removed from the input
 QUEUE_NAME_LENGTH_MAX = 186
+
+
+class EncodedInput(NamedTuple):
+    data: bytes | None
+    lost: bytes | None = None  # the value of LOST_HEADER
 
 
 def check_name(what: str, name: str, length_max: int = 200) -> str:
@@ -40,10 +46,14 @@ def output_key_of(log_uid: str, offset: int) -> bytes:
     return f"output/{log_uid}/{offset}".encode()
 
 
-def task_record(task: str, value: bytes | None, key: str | None, headers: dict[str, str]) -> Record:
+def task_record(task: str, value: EncodedInput, key: str | None, headers: dict[str, str]) -> Record:
     if "task" in headers:
         raise ValueError('headers must not include "task", which holds the name of the task')
-    return Record(value, None if key is None else to_bytes("key", key), headers={"task": task, **headers})
+    if value.lost is not None:
+        headers = {**headers, LOST_HEADER: value.lost.decode()}
+    return Record(
+        value.data, None if key is None else to_bytes("key", key), headers={"task": task, **headers}
+    )
 
 
 def header_text(record: Record, name: str) -> str | None:

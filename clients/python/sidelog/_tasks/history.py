@@ -5,7 +5,7 @@ from __future__ import annotations
 import itertools
 import typing
 from dataclasses import dataclass
-from typing import NamedTuple
+from typing import Any, NamedTuple
 
 from .._core.errors import Code, Refused
 from .._core.records import Record
@@ -64,6 +64,7 @@ class JobHistory:
         self._first_offset = page.records[0].offset if page.records else 0
         self.marks: list[AttemptMark] = []
         self.steps: dict[str, StoredStep] = {}
+        self.failures: dict[str, dict[str, Any] | None] = {}  # the caught errors; None if voided
         self._last_step: StoredStep | None = None
         self.next_seq = 0
         for record in page.records:
@@ -87,7 +88,9 @@ class JobHistory:
     def _add(self, record: Record) -> None:
         entry = decode_json(record.value)
         self.next_seq = entry["seq"] + 1
-        if "fence" in entry:
+        if "failed" in entry:
+            self.failures[entry["failed"]] = entry["error"]
+        elif "fence" in entry:
             self.marks.append(AttemptMark(record.offset, entry["fence"], entry["logUid"]))
         elif "step" in entry and self.marks:
             self._last_step = self.steps[entry["step"]] = StoredStep(

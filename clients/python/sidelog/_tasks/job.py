@@ -15,10 +15,11 @@ from .._core.records import encode_json
 from .._core.request import T
 from .._io.handoff import run_on_loop
 from .cancellation import CancellationWatch
-from .format import NONCE_HEADER, decode_json
+from .format import LOST_HEADER, NONCE_HEADER, decode_json, header_text
+from .guards import describe_losses, guard_losses
 from .ids import JobRef
 from .journal import Journal
-from .recorder import NOT_STORED, EmittedValue, StepValue
+from .recorder import NOT_STORED, EmittedValue, StepFailure, StepValue
 from .steps import RunningStep, StepScope, StepTracker, leave_scope, names_of
 
 if TYPE_CHECKING:
@@ -39,6 +40,10 @@ class JobOrigin(NamedTuple):
     loop: asyncio.AbstractEventLoop | None
     open_journal: Callable[[], Journal]
     is_overdue: Callable[[], bool]  # the attempt's timeout or the shutdown's deadline has passed
+
+
+def lost_use(user: str, what: str, owner: str) -> Dead:
+    return Dead(f"{user} used {what} of {owner}, which JSON does not keep; use plain data with string keys")
 
 
 def run_inline(coroutine: Awaitable[T]) -> T:
@@ -67,7 +72,7 @@ class BaseTaskJob:
         """Is set after a cancel, a timeout, a lost lease or the shutdown's deadline.
 
         From then on, a step stores no value if the task has used this event in that step or outside all
-        steps, because the value may be incomplete.
+        steps, because the value may be incomplete. A task that has used it fails even if it returns.
         """
         self._steps.note_lost_read()
         return self._lost
@@ -88,7 +93,7 @@ class BaseTaskJob:
         return {
             name: value.decode(errors="replace")
             for name, value in self.record.headers
-            if name not in ("task", NONCE_HEADER)
+            if name not in ("task", NONCE_HEADER, LOST_HEADER)
         }
 
     def step_key(self, name: str) -> str:
@@ -108,13 +113,16 @@ class BaseTaskJob:
             steps.has_function_ended = steps.is_closed = True
             raise
         except BaseException as error:
+            self._note_raised(error)
             await self._wait_for_steps()
             await self._finish_journal()
+            steps.failure = steps.failure or steps.failures.dead_if_replayed(error)
             if steps.failure is None or not isinstance(error, Exception):
                 raise
         else:
             with steps.lock:  # there is no wait, since the function may have raced a step against a timer
                 steps.has_function_ended = steps.has_returned = steps.is_closed = True
+                steps.judge_return()
             if self._journal is not None or self.attempt > 1:
                 await self._finish_journal()
         finally:
@@ -122,6 +130,35 @@ class BaseTaskJob:
         if steps.failure is not None:
             raise steps.failure
         return result
+
+    def _note_raised(self, error: BaseException) -> None:
+        """Voids the stored failures that the function has raised, so that the retry runs their steps."""
+        with self._steps.lock:
+            self._steps.has_function_ended = True
+            for change in self._steps.failures.take_raised(error):
+                journal = self._open_journal()
+                journal.add(change)
+                journal.write_soon()
+
+    def _guard_input(self, value: Any) -> Any:
+        description = header_text(self.record, LOST_HEADER)
+        if description is None:
+            return value
+        try:
+            return self._guard(value, decode_json(description.encode()), "its input")
+        except (ValueError, TypeError, LookupError, AttributeError, RecursionError):
+            problem = f"its header {LOST_HEADER} is malformed"
+            raise Dead(f"the input of the task {self.task!r} is invalid: {problem}") from None
+
+    def _guard(self, value: Any, losses: Any, owner: str) -> Any:
+        """After the use of something lost, the job is dead even if the function catches the error."""
+
+        def on_use(what: str) -> BaseException:
+            return self._steps.fail(
+                self._steps.scope() or (), lost_use(f"the task {self.task!r}", what, owner)
+            )
+
+        return guard_losses(value, losses, on_use) if losses else value
 
     async def _wait_for_steps(self) -> None:
         """Refuses new top-level steps, and waits for the running ones. A second call returns at once."""
@@ -170,14 +207,32 @@ class BaseTaskJob:
         return value
 
     async def _replay_or_run(self, step: RunningStep, function: Callable[[], Any]) -> Any:
-        if step.data is not None:  # a failure has kept the stored value from an earlier caller
+        owner, value = f"the value of the step {step.name!r}", step.data
+        if value is not None:  # a failure has kept the stored value from an earlier caller
             await self._use_journal(lambda journal: journal.flush())
-            return decode_json(step.data)
-        stored = await self._use_journal(lambda journal: journal.replay(step.name, names_of(step.enclosing)))
-        if stored is not NOT_STORED:
-            return stored
-        with self._steps.running_step(step):
-            return decode_json(await self._store(step, await self._call(step, function)))
+        else:
+            await self._store_failures_before(step)
+            found = await self._use_journal(
+                lambda journal: journal.replay(step.name, names_of(step.enclosing))
+            )
+            if isinstance(found, StepFailure):
+                raise self._steps.failures.replay(found)
+            if found is not NOT_STORED:
+                return self._guard(found.get("value"), found.get("lost"), owner)
+            with self._steps.running_step(step):
+                value = await self._store(step, await self._call(step, function))
+        return self._guard(decode_json(value.data), decode_json(value.lost), owner)
+
+    async def _store_failures_before(self, step: RunningStep) -> None:
+        if step.failures_at_start == 0:
+            return
+        with self._steps.lock:
+            for failure in self._steps.failures_before(step):
+                self._open_journal().add(failure)
+        if (
+            self._steps.failures.stored
+        ):  # a concurrent call may have queued the failure that this step follows
+            await self._use_journal(lambda journal: journal.flush())
 
     async def _call(self, step: RunningStep, function: Callable[[], Any]) -> Any:
         token = self._steps.enter((*step.enclosing, step))
@@ -189,14 +244,15 @@ class BaseTaskJob:
         finally:
             leave_scope(token)
 
-    async def _store(self, step: RunningStep, value: object) -> bytes:
+    async def _store(self, step: RunningStep, value: object) -> StepValue:
         self._steps.check_complete(step)
         data = self._encode(f"the value of the step {step.name!r}", value, step.enclosing)
+        stored = StepValue(step.name, data, names_of(step.enclosing), describe_losses(value, data))
         with self._steps.lock:
-            self._open_journal().add(StepValue(step.name, data, names_of(step.enclosing)))
-            self._steps.note_stored(step, data)
+            self._open_journal().add(stored)
+            self._steps.note_stored(step, stored)
         await self._use_journal(lambda journal: journal.flush())
-        return data
+        return stored
 
     def _queue_value(self, value: object) -> Journal:
         with self._steps.lock:
@@ -253,7 +309,8 @@ class TaskJob(BaseTaskJob):
     def step(self, name: str, function: Callable[P, T], /, *args: P.args, **kwargs: P.kwargs) -> T:
         """Calls the function and stores its value, or returns the value that an earlier attempt stored.
 
-        The value is always decoded from JSON. A step that was interrupted runs again; see `step_key`.
+        The value is always decoded from JSON. A step that was interrupted runs again; see `step_key`. If an
+        earlier attempt has caught the step's exception and has gone on, the step raises `StepFailed`.
         """
         return cast(T, run_inline(self._step(name, function, args, kwargs)))
 
@@ -323,10 +380,11 @@ class AsyncTaskJob(BaseTaskJob):
     async def _resolve(self, value: Any, step: RunningStep | None = None) -> Any:
         if not inspect.isawaitable(value):
             return value
-        if step is None:
-            return await value
         cancellations = CancellationWatch()
         result = await cancellations.run(value)
+        if step is None:
+            self._steps.may_heed_abort |= cancellations.was_raised or cancellations.is_pending()
+            return result
         # A function that swallows its cancellation may return an incomplete value. Under wait_for(), the
         # caller has asked for that value. Nobody has if the worker or a TaskGroup canceled the function.
         is_pending = cancellations.is_pending()

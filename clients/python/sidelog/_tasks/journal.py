@@ -32,6 +32,7 @@ from .recorder import (
     JournalChange,
     Recorder,
     ReplayedStep,
+    StepFailure,
     StepNames,
     StepValue,
     superseded,
@@ -55,7 +56,7 @@ class Journal(typing.Protocol):
         """Returns when the queued changes are stored."""
 
     async def replay(self, name: str, enclosing: StepNames) -> Any:
-        """Returns a stored step's value, and restores its output. Returns NOT_STORED for a new step."""
+        """Returns what `Recorder.find` does, and restores the output of a stored step."""
 
     async def finish(self, has_returned: bool) -> None:
         """Like `flush`, after the task's function has returned or raised an exception."""
@@ -144,7 +145,7 @@ class LogJournal:
         value = self._recorder.find(name)
         if value is NOT_STORED:
             await self._confirm()
-        else:
+        elif not isinstance(value, StepFailure):
             self.add(ReplayedStep(name, enclosing))
             await self.flush()
         return value

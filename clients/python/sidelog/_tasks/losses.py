@@ -11,6 +11,7 @@ import math
 from typing import Any, Iterable, Mapping, NamedTuple
 
 from .._core.records import encode_json
+from .guards import LossPath, Omitted, members_of
 
 _SCALARS = (str, int, float, bool, type(None))
 _SEQUENCES = (list, tuple, set, frozenset, collections.deque)
@@ -46,6 +47,29 @@ def find_losses(value: object, dumped: object) -> ValueLosses:
     return ValueLosses(_first_masked(secrets, dumped) if secrets else None, list(omissions))
 
 
+def omitted_paths(value: object, restored: object, path: LossPath = ()) -> list[LossPath]:
+    """Locates the omissions of `find_losses`, except those that the schema has undone in `restored`."""
+    if isinstance(value, float) and not math.isfinite(value):
+        return [] if isinstance(restored, float) else [path]
+    fields, counterparts, paths = _fields_of(type(value)), dict(members_of(restored)), []
+    for name, part in members_of(value):
+        field = fields.get(str(name))
+        if not _is_excluded(field, part):
+            paths += omitted_paths(part, counterparts.get(name), (*path, name))
+        elif not _is_default(field, part) and not (
+            name in counterparts and _is_equal(part, counterparts[name])
+        ):
+            paths.append((*path, name))
+    return paths
+
+
+def _is_equal(value: object, other: object) -> bool:
+    try:
+        return not isinstance(value, Omitted) and bool(value == other)
+    except Exception:  # the values cannot be compared
+        return False
+
+
 def _fields_of(kind: type) -> Mapping[str, Any]:
     return getattr(kind, "__pydantic_fields__", None) or getattr(kind, "model_fields", {})
 
@@ -69,8 +93,8 @@ def _is_excluded(field: Any, value: object) -> bool:
 
 def _is_default(field: Any, value: object) -> bool:
     try:
-        return bool(value == field.get_default(call_default_factory=True))
-    except Exception:  # the factory needs the other fields, or the values cannot be compared
+        return _is_equal(value, field.get_default(call_default_factory=True))
+    except Exception:  # the factory needs the other fields
         return False
 
 

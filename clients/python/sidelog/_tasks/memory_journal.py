@@ -10,7 +10,7 @@ from .._core.records import Record
 from .format import decode_json, header_text
 from .history import JournalPage, is_output_value
 from .job import run_inline
-from .recorder import NOT_STORED, JournalChange, Recorder, ReplayedStep, StepNames, superseded
+from .recorder import NOT_STORED, JournalChange, Recorder, ReplayedStep, StepFailure, StepNames, superseded
 
 if TYPE_CHECKING:
     from .testing import RecordedJob
@@ -76,7 +76,7 @@ class MemoryJournal:
     async def replay(self, name: str, enclosing: StepNames) -> Any:
         self._open()
         value = self._recorder.find(name)
-        if value is not NOT_STORED:
+        if value is not NOT_STORED and not isinstance(value, StepFailure):
             self.add(ReplayedStep(name, enclosing))
         return value
 

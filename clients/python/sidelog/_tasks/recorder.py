@@ -28,6 +28,12 @@ class StepValue(NamedTuple):
     name: str
     data: bytes
     enclosing: StepNames
+    lost: bytes | None = None  # describes what JSON has removed from the value
+
+
+class StepFailure(NamedTuple):
+    name: str
+    error: dict[str, Any] | None  # None voids the stored failure
 
 
 class ReplayedStep(NamedTuple):
@@ -35,7 +41,7 @@ class ReplayedStep(NamedTuple):
     enclosing: StepNames
 
 
-JournalChange = Union[EmittedValue, StepValue, ReplayedStep]
+JournalChange = Union[EmittedValue, StepValue, StepFailure, ReplayedStep]
 
 
 def superseded() -> Error:
@@ -74,10 +80,12 @@ class Recorder:
         self.is_open = True
 
     def find(self, name: str) -> Any:
-        """Returns the value that an earlier attempt has stored for a step, or NOT_STORED."""
+        """Returns the decoded record of a stored step, a `StepFailure`, or NOT_STORED."""
         self._check_history()
-        step = self._history.steps.get(name)
-        return NOT_STORED if step is None else decode_json(step.record.value).get("value")
+        step, error = self._history.steps.get(name), self._history.failures.get(name)
+        if step is not None:
+            return decode_json(step.record.value)
+        return NOT_STORED if error is None else StepFailure(name, error)
 
     async def write(self, changes: list[JournalChange]) -> None:
         for change in changes:
@@ -85,6 +93,8 @@ class Recorder:
                 await self._emit(change)
             elif isinstance(change, ReplayedStep):
                 await self._replay(change)
+            elif isinstance(change, StepFailure):
+                self._add_failure(change)
             else:
                 self._add_step(change)
         await self._append()
@@ -184,6 +194,8 @@ class Recorder:
     def _add_step(self, step: StepValue) -> None:
         count, start = self._counts.pop(step.name, (0, 0))
         entry = b'{"seq":%d,"step":%b,"value":%b' % (self._seq, encode_json(step.name), step.data)
+        if step.lost is not None:
+            entry += b',"lost":%b' % step.lost
         entry += b',"emitted":%d,"from":%d' % (count, start) if count else b',"emitted":0'
         if step.enclosing:
             entry += b',"nested":true'
@@ -194,6 +206,13 @@ class Recorder:
             entry += b',"outputComplete":true'
         self._seq += 1
         self._records.append(Record(entry + b"}", self._checkpoint_key))
+
+    def _add_failure(self, failure: StepFailure) -> None:
+        """The record repeats the mark, because TypeScript in release 0.10 reads it as one in any case."""
+        mark = {"seq": self._seq, "fence": self._job.fence, "logUid": self._log_uid}
+        entry = encode_json({**mark, "failed": failure.name, "error": failure.error})
+        self._seq += 1
+        self._records.append(Record(entry, self._checkpoint_key))
 
     def _add_reset(self) -> None:
         if not self._has_reset:

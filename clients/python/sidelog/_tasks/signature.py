@@ -15,8 +15,9 @@ from .._core.job import Dead
 from .._core.records import encode_json
 from .._core.results import missing_result
 from .._work.dispatcher import Warn
-from .format import decode_json
-from .losses import find_losses
+from .format import EncodedInput, decode_json
+from .guards import describe_losses
+from .losses import find_losses, omitted_paths
 
 NO_INPUT: Any = object()
 _DUMP_OPTIONS = {"mode": "json", "by_alias": True, "round_trip": True}
@@ -51,7 +52,7 @@ class TaskSignature:
         except TypeError as error:
             raise TypeError(f"the task {name!r} must accept (input, job), (input) or (): {error}") from None
 
-    def encode_input(self, value: object) -> bytes | None:
+    def encode_input(self, value: object) -> EncodedInput:
         """Validates the input as the worker will see it."""
         first = self._input
         if (
@@ -61,10 +62,8 @@ class TaskSignature:
             and not _may_be(first, "None|Optional")
         ):
             raise TypeError(f"the task {self._name!r} must be given its input {first.name!r}")
-        data = encode_task_input(self._name, value, self._warn, accepts_models=self._schema is not None)
-        if self._schema is not None:
-            self._decode_input(data)
-        return data
+        decode = None if self._schema is None else self._decode_input
+        return encode_task_input(self._name, value, self._schema is not None, decode)
 
     def arguments_for(self, data: bytes | None, job: object) -> tuple[Any, ...]:
         try:
@@ -81,7 +80,8 @@ class TaskSignature:
             return value
         try:
             if dumped is not value:
-                _check_losses(f"the result of the task {self._name}", value, dumped, self._warn)
+                for omission in _omissions_of(value, dumped):
+                    self._warn(f"the result of the task {self._name} contains {omission}")
         except (TypeError, ValueError) as error:
             return missing_result(f"the result is not JSON: {error}")
         return dumped
@@ -141,17 +141,19 @@ def _dump_model(value: Any) -> Any:
     return value
 
 
-def _check_losses(what: str, value: object, dumped: object, warn: Warn) -> None:
+def _omissions_of(value: object, dumped: object) -> list[str]:
     """Only a masked secret is an error, because working programs rely on the other changes."""
     masked, omissions = find_losses(value, dumped)
     if masked is not None:
         raise TypeError(f"it contains {masked}, which JSON masks; use a plain str or a field_serializer")
-    for omission in omissions:
-        warn(f"{what} contains {omission}")
+    return omissions
 
 
-def encode_task_input(task: str, value: object, warn: Warn, accepts_models: bool) -> bytes | None:
+def encode_task_input(
+    task: str, value: object, accepts_models: bool, decode: Callable[[bytes | None], Any] | None = None
+) -> EncodedInput:
     """A task without a schema accepts no models, because its function would receive dicts instead."""
+    omissions: list[str] = []
 
     def convert(item: Any) -> Any:
         is_dataclass = dataclasses.is_dataclass(type(item))
@@ -161,11 +163,14 @@ def encode_task_input(task: str, value: object, warn: Warn, accepts_models: bool
         if not accepts_models:
             raise TypeError(f"the task needs a schema= that converts JSON back to {type(item).__name__}")
         if not is_dataclass:  # `asdict` keeps all fields, and the encoder passes their models here
-            _check_losses(f"the input of the task {task}", item, converted, warn)
+            omissions.extend(_omissions_of(item, converted))
         return converted
 
     try:
-        return None if value is NO_INPUT else encode_json(value, convert)
+        data = None if value is NO_INPUT else encode_json(value, convert)
     except (TypeError, ValueError) as error:
         kind = TypeError if isinstance(error, TypeError) else ValueError
         raise kind(f"the input of the task {task!r} must be JSON: {error}") from None
+    restored = decode and decode(data)
+    omitted = omitted_paths(value, restored) if omissions else ()
+    return EncodedInput(data, describe_losses(value, data or b"", omitted))

@@ -2,24 +2,26 @@
 
 from __future__ import annotations
 
+import asyncio
 import contextlib
 import threading
 from contextvars import ContextVar
 from typing import Any, Iterator, Tuple
 
-from .recorder import StepNames, superseded
-from .swallowed import FailureTracker
+from .._core.job import aborted
+from .failures import FailureTracker
+from .recorder import StepFailure, StepNames, StepValue, superseded
 
 
 class RunningStep:
     def __init__(self, name: str, enclosing: StepScope):
         self.name, self.enclosing = name, enclosing
-        self.failures_at_start = 0
+        self.failures_at_start = 0  # when `step` was called
         self.reads_lost = False  # the step's own code has read `job.lost`
         self.is_exposed = False  # this step or a nested one has read it
         self.refusal: BaseException | None = None  # a call inside the step was refused, so it is incomplete
         self.has_ended = self.has_failed = False  # as its caller sees it
-        self.data: bytes | None = None  # the stored value, as long as a repeated call may need it
+        self.data: StepValue | None = None  # the stored value, as long as a repeated call may need it
         self.nested: list[RunningStep] = []  # only a top-level step lists them
 
     @property
@@ -50,7 +52,8 @@ class StepTracker:
         self.failures = FailureTracker()
         self.has_function_ended = self.has_returned = self.is_closed = False
         self._lost = lost
-        self._is_lost_read_outside = False
+        self._is_lost_read_outside = self._is_return_judged = False
+        self.may_heed_abort = False  # the task has read `job.lost`, or has been canceled
         self._by_name: dict[str, RunningStep] = {}
 
     def enter(self, scope: StepScope) -> Any:
@@ -63,13 +66,19 @@ class StepTracker:
         return scope if owner is self else None
 
     def note_lost_read(self) -> None:
-        scope = self.scope()
+        scope, self.may_heed_abort = self.scope(), True
         if not scope:
             self._is_lost_read_outside = True
             return
         scope[-1].reads_lost = True
         for step in scope:
             step.is_exposed = True
+
+    def judge_return(self) -> None:
+        """Fails a task that may have returned because of an abort. Only the first call counts."""
+        if not self._is_return_judged and self.may_heed_abort and self._lost.is_set():
+            self.failure = self.failure or aborted()
+        self._is_return_judged = True
 
     def admit(self, scope: StepScope) -> None:
         """Raises the reason why no step or emit may start in this scope."""
@@ -95,6 +104,7 @@ class StepTracker:
             self.admit(step.enclosing)
             if previous is not None and not previous.has_ended:
                 return False
+            step.failures_at_start = self.failures.count
             self._by_name[step.name], step.data = step, previous.data if previous else None
             if step.enclosing:
                 step.enclosing[0].nested.append(step)
@@ -111,7 +121,7 @@ class StepTracker:
     def running_step(self, step: RunningStep) -> Iterator[None]:
         with self.lock:
             self.admit(step.enclosing)
-            self.running[step], step.failures_at_start = None, self.failures.count
+            self.running[step] = None
         try:
             yield
         finally:
@@ -120,8 +130,15 @@ class StepTracker:
 
     def note_failure(self, step: RunningStep, error: BaseException) -> None:
         with self.lock:
-            if not self._lost.is_set():
-                self.failures.note_failure(step.name, names_of(step.enclosing), error)
+            # A TaskGroup cancels the siblings of a failed step, and the task never sees their errors.
+            is_collateral = isinstance(error, asyncio.CancelledError) and self.has_sibling_failed(step)
+            if not (self._lost.is_set() or is_collateral):
+                self.failures.note_failure(step.name, names_of(step.enclosing), error, step.failures_at_start)
+
+    def failures_before(self, step: RunningStep) -> list[StepFailure]:
+        """The caller must hold `lock`, and must store the failures before the step starts."""
+        catchers = {each.name for each in self.running} if self.has_function_ended else None
+        return self.failures.take_before(step.name, step.failures_at_start, catchers)
 
     def has_sibling_failed(self, step: RunningStep) -> bool:
         """Returns True if a step outside this one has failed while it was running."""
@@ -138,9 +155,9 @@ class StepTracker:
         if self._lost.is_set() and (is_exposed or self._is_lost_read_outside):
             raise self._abort(step.enclosing)  # streams often end quietly when they are aborted
 
-    def note_stored(self, step: RunningStep, data: bytes) -> None:
-        step.data = data
-        self.failures.note_stored(step.name, step.failures_at_start)
+    def note_stored(self, step: RunningStep, value: StepValue) -> None:
+        step.data = value
+        self.failures.note_success(step.name)
 
     def _abort(self, scope: StepScope) -> BaseException:
         if self.has_function_ended:

@@ -20,7 +20,7 @@ from .._core.job import Job
 from .._core.request import T
 from .._core.wire import Duration, milliseconds
 from .format import TASK_GROUP, check_name, task_record
-from .job import AsyncTaskJob, BaseTaskJob, JobOrigin, TaskJob
+from .job import AsyncTaskJob, JobOrigin, TaskJob
 from .setup import DeclaredCron
 from .signature import NO_INPUT, TaskSignature
 
@@ -89,24 +89,9 @@ class BaseTask(Generic[InputT, ResultT]):
         job = (AsyncTaskJob if self._signature.is_async else TaskJob)(self.name, claim, origin)
         with hooked(self._queue.around_run, job):
             arguments = self._signature.arguments_for(claim.value, job)
-            try:
-                result = await job._run(self.function, arguments)
-            except BaseException as error:
-                self._warn_of_swallowed_failure(job, error)
-                raise
-            self._warn_of_swallowed_failure(job, None)
-            return self._signature.dump_result(result)
-
-    def _warn_of_swallowed_failure(self, job: BaseTaskJob, thrown: BaseException | None) -> None:
-        found = job._steps.failures.swallowed(thrown) if job._steps.failures.count else None
-        if found is not None:
-            failed, stored = found
-            self._queue._warn_once(
-                f'the task {self.name} caught the failure of the step "{failed}" and then stored the step '
-                f'"{stored}". A failure is not stored, so a retry runs "{failed}" again and may take another '
-                "path. Catch the exception inside the step's function, and return a value such as None",
-                key=self.name,
-            )
+            if arguments:
+                arguments = (job._guard_input(arguments[0]), *arguments[1:])
+            return self._signature.dump_result(await job._run(self.function, arguments))
 
 
 def hooked(hook: Callable[[T], ContextManager[object]] | None, argument: T) -> ContextManager[object]:

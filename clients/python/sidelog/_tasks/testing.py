@@ -21,7 +21,7 @@ from .._core.results import ResultKind, decode_result, encode_result
 from .._core.status import JobStatus
 from .._core.wire import Duration
 from .._work.dispatcher import Warn
-from .format import decode_json
+from .format import LOST_HEADER, decode_json
 from .ids import JobRef, decode_job_id, foreign_job
 from .job import JobOrigin, run_inline
 from .memory_journal import MemoryJournal, MemoryStore
@@ -118,6 +118,7 @@ class MemoryQueue:
             earlier.recorded.state = "canceled"
         record.append_time = int(time.time() * 1000)
         headers = {name: value.decode(errors="replace") for name, value in record.headers}
+        headers.pop(LOST_HEADER, None)
         recorded = RecordedJob(
             id="",
             task=headers.pop("task"),

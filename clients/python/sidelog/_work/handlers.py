@@ -7,7 +7,7 @@ import inspect
 from concurrent.futures import Future
 from typing import Awaitable, Callable
 
-from .._core.job import Handler
+from .._core.job import Handler, aborted
 from .._core.leases import Ending, Lease
 from .._core.results import Result, encode_result
 from .._io.threads import ThreadPool, call_from_loop, call_on
@@ -28,9 +28,9 @@ class Attempt:
     ):
         self._worker_loop = asyncio.get_running_loop()
         self._handler_loop, self._on_end, self._detector = handler_loop, on_end, detector
-        self._result_size_max = lease.result_size_max
+        self._lease = lease
         self._task: asyncio.Task[Ending] | None = None
-        self._is_awaiting = self._is_canceled = False
+        self._is_awaiting = self._is_canceled = self._has_got_cancel = False
         if inspect.iscoroutinefunction(handler):
             self._await(lambda: handler(lease.job))
         else:
@@ -47,7 +47,7 @@ class Attempt:
 
     def _cancel_task(self) -> None:
         if self._task is not None:
-            self._task.cancel()
+            self._has_got_cancel = self._task.cancel()
 
     def _call(self, handler: Handler, lease: Lease) -> Awaitable[object] | Result | None:
         """Runs in the handler's thread, so that encoding a large result does not delay lease extensions."""
@@ -56,7 +56,16 @@ class Attempt:
             return value
         if inspect.isgenerator(value) or inspect.isasyncgen(value):
             raise TypeError("the handler is a generator, so calling it does no work")
-        return encode_result(value, self._result_size_max)
+        return self._result_of(value)
+
+    def _result_of(self, value: object) -> Result | None:
+        """A handler that has checked `job.lost`, or has caught its cancellation, may have stopped early."""
+        lost = self._lease.job.lost
+        if not self._lease.judges_own_abort and (
+            self._has_got_cancel or (getattr(lost, "was_checked", False) and lost.is_set())
+        ):
+            raise aborted()
+        return encode_result(value, self._lease.result_size_max)
 
     def _after_call(self, called: Future[Awaitable[object] | Result | None]) -> None:
         if called.exception() is not None:
@@ -88,7 +97,7 @@ class Attempt:
         try:
             work = start()
             value = await (self._detector.timed(work) if inspect.iscoroutine(work) else work)
-            return encode_result(value, self._result_size_max)
+            return self._result_of(value)
         except (GeneratorExit, KeyboardInterrupt):
             raise  # these are meant for the program, and do not come from the job
         except BaseException as error:  # a SystemExit that left the task would stop the loop

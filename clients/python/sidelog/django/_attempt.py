@@ -20,6 +20,8 @@ from django.utils import timezone
 from django.utils.json import normalize_json
 
 from .. import Dead, Error, Job, Snooze, TaskJob
+from .._tasks.format import LOST_HEADER, header_text
+from .._tasks.guards import with_original_keys
 from .._tasks.job import run_inline
 from ._backend import Backend
 from ._call import Call, as_stored
@@ -69,8 +71,11 @@ class TaskAttempt:
             try:
                 value = self._call(result, job)
             except BaseException as exception:
+                job._note_raised(exception)
                 run_inline(job._wait_for_steps())
-                self._fail(result, exception)
+                steps = job._steps
+                steps.failure = steps.failure or steps.failures.dead_if_replayed(exception)
+                self._fail(result, steps.failure if isinstance(steps.failure, Dead) else exception)
                 raise
             self._succeed(result, value)
             return value
@@ -103,13 +108,17 @@ class TaskAttempt:
 
     def _call(self, result: Result, job: TaskJob) -> Any:
         context = [_Context(task_result=result, job=job)] if self._task.takes_context else []
-        call = partial(self._task.func, *context, *result.args, **result.kwargs)
+        arguments = {"args": result.args, "kwargs": result.kwargs}
+        if header_text(job.record, LOST_HEADER) is not None:  # the signals' receivers get no guards
+            arguments = job._guard_input(as_stored(arguments))
+        call = partial(self._task.func, *context, *arguments["args"], **arguments["kwargs"])
         value = async_to_sync(self._await)(call, job) if iscoroutinefunction(self._task.func) else call()
+        job._steps.judge_return()
         if job._steps.failure is not None:  # the task has caught an error that still fails its attempt
             raise job._steps.failure
         refuse_open_transactions()
         try:
-            return as_stored(normalize_json(value))
+            return as_stored(normalize_json(with_original_keys(value)))
         except (TypeError, ValueError, RecursionError) as error:
             self._encoding_error = error
             # A retry would repeat the task's effects and then fail in the same way.
@@ -123,12 +132,14 @@ class TaskAttempt:
         async def watch() -> None:
             while not self._claim.lost.is_set():
                 await asyncio.sleep(_LOSS_POLL_SECONDS)
+            job._steps.may_heed_abort = True
             task.cancel()
 
         watcher = asyncio.create_task(watch())
         try:
             return await call()
-        except BaseException:
+        except BaseException as exception:
+            job._note_raised(exception)
             await AsyncJobView(job)._wait_for_steps()  # they need this loop, which ends with the task
             raise
         finally:

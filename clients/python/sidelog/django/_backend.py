@@ -14,11 +14,10 @@ from django.tasks import Task
 from django.tasks.backends.base import BaseTaskBackend
 from django.tasks.exceptions import InvalidTask, TaskResultDoesNotExist
 from django.tasks.signals import task_enqueued
-from django.utils.json import normalize_json
 
 from .. import Queue, UnknownJob
 from .._tasks.format import check_name as check_task_name
-from ._call import Call, as_stored, is_result_id, new_result_id
+from ._call import Call, encode_arguments, is_result_id, new_result_id
 from ._checks import check_backend
 from ._context import current_key
 from ._history import History
@@ -73,8 +72,7 @@ class Backend(BaseTaskBackend):
             id=new_result_id() if run_after else None,
             task=task.module_path,
             queue=task.queue_name,
-            args=as_stored(normalize_json(args)),
-            kwargs=as_stored(normalize_json(kwargs)),
+            **encode_arguments(args, kwargs),
             key=current_key.get(),
             enqueued_at=now,
             run_after=run_after and run_after.astimezone(timezone.utc),

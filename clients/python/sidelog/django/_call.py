@@ -10,8 +10,11 @@ from dataclasses import dataclass
 from datetime import datetime, timezone
 from typing import Any
 
+from django.utils.json import normalize_json
+
 from .._core.records import Record, encode_json
 from .._tasks.format import decode_json, header_text
+from .._tasks.guards import describe_losses, with_original_keys
 
 
 @dataclass(frozen=True)
@@ -24,6 +27,7 @@ class Call:
     key: str | None
     enqueued_at: datetime
     run_after: datetime | None = None
+    lost: str | None = None  # describes what JSON has removed from the arguments
 
     @property
     def result_id(self) -> str:
@@ -35,7 +39,8 @@ class Call:
 
     def to_json(self) -> dict[str, Any]:
         run_after = self.run_after and self.run_after.isoformat()
-        return {**vars(self), "enqueued_at": self.enqueued_at.isoformat(), "run_after": run_after}
+        fields = {name: value for name, value in vars(self).items() if name != "lost" or value is not None}
+        return {**fields, "enqueued_at": self.enqueued_at.isoformat(), "run_after": run_after}
 
     @classmethod
     def from_json(cls, value: dict[str, Any]) -> Call:
@@ -43,6 +48,7 @@ class Call:
             **{name: value[name] for name in ("id", "task", "queue", "args", "kwargs", "key")},
             enqueued_at=datetime.fromisoformat(value["enqueued_at"]),
             run_after=value["run_after"] and datetime.fromisoformat(value["run_after"]),
+            lost=value.get("lost"),
         )
 
     @classmethod
@@ -70,6 +76,14 @@ def time_of(unix_ms: int) -> datetime:
 def as_stored(value: Any) -> Any:
     """Returns the value that a reader will decode. Raises an error for a value such as NaN."""
     return json.loads(encode_json(value))
+
+
+def encode_arguments(args: Any, kwargs: Any) -> dict[str, Any]:
+    """Returns the fields `args`, `kwargs` and `lost` of a call."""
+    arguments = normalize_json(with_original_keys({"args": args, "kwargs": kwargs}))
+    data = encode_json(arguments)
+    lost = describe_losses(arguments, data)
+    return {**json.loads(data), "lost": lost and lost.decode()}
 
 
 def new_result_id() -> str:

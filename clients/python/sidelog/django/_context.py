@@ -15,12 +15,15 @@ import threading
 from collections.abc import Awaitable, Callable, Coroutine, Iterator
 from contextlib import contextmanager
 from contextvars import ContextVar, copy_context
+from functools import partial
 from inspect import markcoroutinefunction
 from typing import Any
 from uuid import UUID
 
 from .. import TaskJob
 from .._core.records import encode_json
+from .._tasks.guards import describe_losses, guard_losses
+from .._tasks.job import lost_use
 from ._steps import AsyncJobView
 
 current_key: ContextVar[str | None] = ContextVar("sidelog_key", default=None)
@@ -109,11 +112,19 @@ def _job_for(call: str) -> TaskJob | None:
     return job
 
 
+def _as_replayed(name: str, value: Any) -> Any:
+    """Django's own backends copy a returned dict key by key, so its keys get no guards here."""
+    data = encode_json(value)
+    losses = json.loads(describe_losses(value, data) or "[]")
+    on_use = partial(lost_use, "the task", owner=f"the value of the step {name!r}")
+    return guard_losses(json.loads(data), losses, on_use, guards_iteration=False)
+
+
 def step(name: str, function: Callable[..., Any], /, *args: Any, **kwargs: Any) -> Any:
     """Calls the function and stores its JSON value. Later attempts get that value without the call."""
     job = _job_for("step")
     if job is None:
-        return json.loads(encode_json(function(*args, **kwargs)))
+        return _as_replayed(name, function(*args, **kwargs))
     return job.step(name, lambda: function(*args, **kwargs))
 
 
@@ -121,7 +132,7 @@ async def astep(name: str, function: Callable[..., Awaitable[Any]], /, *args: An
     """Like `step`, for an async function."""
     job = _job_for("astep")
     if job is None:
-        return json.loads(encode_json(await function(*args, **kwargs)))
+        return _as_replayed(name, await function(*args, **kwargs))
     return await AsyncJobView(job).step(name, lambda: function(*args, **kwargs))
 
 

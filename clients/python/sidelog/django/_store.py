@@ -11,6 +11,7 @@ from dataclasses import replace
 from typing import Any
 
 from .. import connect
+from .._tasks.format import LOST_HEADER
 from ._call import Call
 from ._history import History, HistoryLog
 from ._options import Options, check_name
@@ -52,6 +53,7 @@ class Store:
             call.task,
             call.to_input(),
             key=call.key,
+            headers=call.lost and {LOST_HEADER: call.lost},
             at=call.run_after,
             idempotency_key=idempotency_key,
             timeout=self.options.timeout,

@@ -1,9 +1,12 @@
 """Values from which pydantic would remove something."""
 
+import contextlib
 import dataclasses
 from typing import Any, Dict, List, Optional
 
 import pytest
+
+import sidelog
 
 pydantic = pytest.importorskip("pydantic")
 
@@ -77,25 +80,45 @@ def test_a_result_with_a_masked_secret_is_reported_as_missing(tasks):
         assert "the secret field password" in status.result_error
 
 
-def test_an_excluded_field_causes_one_warning_if_it_differs_from_its_default(tasks, caplog):
-    task = tasks.task(lambda account: Account(dry_run=account.note == "dry"), name="t", schema=Account)
-    task.enqueue(Account())
-    tasks.work(until_empty=True)
-    assert caplog.text == ""
-    task.enqueue_many([Account(dry_run=True, note="dry")] * 2)
-    tasks.work(until_empty=True)
-    assert len(caplog.messages) == 2
-    for what, message in zip(["input", "result"], caplog.messages):
-        assert f"the {what} of the task t contains the excluded field dry_run" in message
+def outcome_of(tasks, job):
+    with contextlib.suppress(sidelog.Dead):  # the test mode raises it
+        tasks.work(until_empty=True)
+    status = tasks.status(job.id)
+    return status.result if status.state == "done" else status.error
 
 
-def test_nan_in_a_model_is_refused_or_reported(tasks, caplog):
+def test_a_task_fails_only_if_it_uses_an_excluded_field_that_has_lost_its_value(tasks):
+    task = tasks.task(lambda account: account.note or bool(account.dry_run), name="t", schema=Account)
+    assert outcome_of(tasks, task.enqueue(Account())) is False
+    assert outcome_of(tasks, task.enqueue(Account(dry_run=True, note="ignored"))) == "ignored"
+    assert "the field 'dry_run' of its input" in outcome_of(tasks, task.enqueue(Account(dry_run=True)))
+
+
+def test_an_excluded_field_of_a_result_causes_a_warning(tasks, caplog):
+    outcome_of(tasks, tasks.task(lambda: Account(dry_run=True), name="t").enqueue())
+    assert "the result of the task t contains the excluded field dry_run" in caplog.text
+
+
+def test_what_a_model_converts_back_is_no_loss(tasks):
+    class Cart(pydantic.BaseModel):
+        prices: Dict[int, int]
+        untyped: dict = {}
+        total: int = pydantic.Field(0, exclude=True)
+
+        def model_post_init(self, _):
+            self.total = sum(self.prices.values())
+
+    task = tasks.task(lambda cart: [cart.prices[7], cart.total, cart.untyped.get(7)], name="t", schema=Cart)
+    assert outcome_of(tasks, task.enqueue(Cart(prices={7: 100, 8: 250}))) == [100, 350, None]
+    assert "'untyped.7'" in outcome_of(tasks, task.enqueue(Cart(prices={7: 100}, untyped={7: 1})))
+
+
+def test_nan_in_a_model_is_refused_or_guarded(tasks):
     class Reading(pydantic.BaseModel):
         mean: float = 0
         details: Any = None
 
-    task = tasks.task(lambda reading: None, name="t", schema=Reading)
+    task = tasks.task(lambda reading: reading.details["max"] > 1, name="t", schema=Reading)
     with pytest.raises(ValueError, match="must be JSON"):
         task.enqueue(Reading(mean=float("nan")))
-    task.enqueue(Reading(details={"max": float("inf")}))
-    assert "contains inf in the field details" in caplog.text
+    assert "'details.max'" in outcome_of(tasks, task.enqueue(Reading(details={"max": float("inf")})))

@@ -49,6 +49,26 @@ def chain(length, job):
     return added
 
 
+@queue.task
+def collect(_, job):
+    """releases.test.ts has the same task."""
+    seen = []
+
+    def decline():
+        seen.append("ran")
+        raise OSError("declined 1")
+
+    job.step("quote", lambda: job.emit("quote") or {7: 100})
+    try:
+        job.step("card", decline)
+        seen.append("paid")
+    except Exception as error:
+        seen.append(str(error))
+    job.step("invoice", lambda: job.emit("invoice") or seen.append("invoiced"))
+    job.emit("end")
+    raise sidelog.Dead(f"<{','.join(seen)}>")
+
+
 def enqueue(task, values, options):
     return [vars(queue.enqueue(task, value, **options)) for value in values]
 

@@ -63,7 +63,6 @@ class Interpreter(logging.Handler):
                 "responses": [each for each in responses if each is not NO_RESPONSE],
                 "effects": list(self.effects),
                 "warnings": len(self.messages),
-                "swallowed": re.findall(r'failure of the step "(\w+)"', "\n".join(self.messages)),
             }
             self.gates["end"].set()
             if "calls" not in self.scenario:

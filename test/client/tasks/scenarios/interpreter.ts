@@ -48,7 +48,6 @@ export class Interpreter {
       state: (await this.#queue.status(this.#id))?.state,
       events,
       output: events.slice(events.lastIndexOf('reset') + 1),
-      swallowed: this.warnings.flatMap((text) => /failure of the step "(\w+)"/.exec(text)?.[1] ?? []),
     };
   }
 

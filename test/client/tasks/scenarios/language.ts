@@ -54,8 +54,6 @@ export interface Observation {
   output?: string[];
   /** All values and resets that a reader receives. Only a server is checked. */
   events?: string[];
-  /** The failed steps that the warnings name. */
-  swallowed?: string[];
   /** The number of warnings and reported errors. */
   warnings?: number;
 }

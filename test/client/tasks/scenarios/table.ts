@@ -29,6 +29,9 @@ const OUTLAST_SIBLING = atFirst(open('started'), waitFor('failed'), sleep(300));
 const failBeside = (ending = FAIL) => [step('mail', atFirst(waitFor('started'), open('failed'), ending))];
 const DRAFT = step('draft', effect('draft'), emit('a'), emit('b'));
 
+const CARD = step('card', effect('card'), atFirst(FAIL));
+const INVOICE = step('invoice', effect('invoice'));
+
 const CALLS: Scenario[] = [
   {
     title: 'a second cancel of a waiting job',
@@ -85,7 +88,7 @@ const RUNNING_STEPS: Scenario[] = [
   ...[FAIL, SNOOZE].map((ending) => ({
     title: `a running step is stored after its sibling has chosen to ${ending[0]}`,
     task: [all([step('charge', OUTLAST_SIBLING, effect('charge'))], failBeside(ending)), effect('end')],
-    expected: { state: 'done', effects: ['charge', 'end'], swallowed: [] },
+    expected: { state: 'done', effects: ['charge', 'end'] },
   })),
   {
     title: 'a running step may emit and start nested steps after the failure',
@@ -111,6 +114,12 @@ const RUNNING_STEPS: Scenario[] = [
 ];
 
 const ABORTS: Scenario[] = [
+  {
+    title: 'a task that returns at its signal runs again',
+    only: 'server',
+    task: [effect('run'), atFirst(SHUT_DOWN, STREAM_UNTIL_ABORT)],
+    expected: { state: 'done', effects: ['run', 'run'] },
+  },
   {
     title: 'a canceled job starts no further step, and causes no warning',
     task: [step('think', CANCEL_ITSELF), step('pay', effect('pay'))],
@@ -144,23 +153,58 @@ const ABORTS: Scenario[] = [
 
 const FAILED_STEPS: Scenario[] = [
   {
-    title: 'a swallowed failure before a stored step causes one warning',
+    title: 'a retry replays a caught failure, however often it calls the step',
     task: [
-      tryCatch([step('card', FAIL)], step('invoice', effect('invoice'))),
-      step('mail', atFirst(FAIL)),
-      step('archive'),
+      tryCatch([CARD], INVOICE),
+      inRun(2, tryCatch([CARD])),
+      step('mail', atFirst(FAIL), inRun(2, FAIL)),
     ],
-    expected: { state: 'done', effects: ['invoice'], swallowed: ['card'] },
+    expected: { state: 'done', effects: ['card', 'invoice'] },
   },
   {
-    title: 'a failure that is caught inside a step causes no warning',
-    task: [step('pay', tryCatch([step('card', FAIL)], step('invoice'))), step('mail')],
-    expected: { state: 'done', swallowed: [] },
+    title: 'a failure stays stored if the fallback fails',
+    task: [tryCatch([CARD], step('invoice', effect('invoice'), atFirst(FAIL)))],
+    expected: { state: 'done', effects: ['card', 'invoice', 'invoice'] },
   },
   {
-    title: 'a step that cleans up before a rethrow causes no warning, and the failed step runs again',
+    title: 'a failure stays stored if the task fails after its fallback',
+    task: [tryCatch([CARD], INVOICE, atFirst(FAIL))],
+    expected: { state: 'done', effects: ['card', 'invoice'] },
+  },
+  {
+    title: 'a failure that no other step follows is not stored',
+    task: [tryCatch([CARD]), atFirst(tryCatch([CARD]), FAIL)],
+    expected: { state: 'done', effects: ['card', 'card', 'card'] },
+  },
+  {
+    title: 'a success replaces a stored failure',
+    task: [tryCatch([CARD], step('pause'), step('card', effect('again'))), atFirst(FAIL)],
+    expected: { state: 'done', effects: ['card', 'again'] },
+  },
+  {
+    title: 'a stored failure is voided if the step fails again and the task throws that error',
+    task: [tryCatch([CARD], step('pause'), CARD)],
+    expected: { state: 'done', effects: ['card', 'card', 'card'] },
+  },
+  {
+    title: 'a task that throws a replayed failure is dead',
+    task: [atFirst(tryCatch([CARD], INVOICE), FAIL), effect('retry'), CARD],
+    expected: { state: 'dead', effects: ['card', 'invoice', 'retry'] },
+  },
+  {
+    title: 'a failure that is caught inside a step is replayed when that step runs again',
+    task: [step('pay', tryCatch([CARD], INVOICE), atFirst(FAIL))],
+    expected: { state: 'done', effects: ['card', 'invoice'] },
+  },
+  {
+    title: 'a failure that is rethrown through its enclosing step is voided',
+    task: [tryRethrow([step('pay', tryRethrow([CARD], step('release')))], step('report'))],
+    expected: { state: 'done', effects: ['card', 'card'] },
+  },
+  {
+    title: 'a step that cleans up before a rethrow lets the failed step run again',
     task: [tryRethrow([step('card', effect('card'), atFirst(FAIL))], step('release', effect('release')))],
-    expected: { state: 'done', effects: ['card', 'release', 'card'], swallowed: [] },
+    expected: { state: 'done', effects: ['card', 'release', 'card'] },
   },
   {
     title: 'the name of a failed step can be used again, and its nested step does not run twice',
@@ -171,7 +215,7 @@ const FAILED_STEPS: Scenario[] = [
       ),
       step('mail', atFirst(FAIL)),
     ],
-    expected: { state: 'done', effects: ['quote', 'pay'], output: ['a'], swallowed: [] },
+    expected: { state: 'done', effects: ['quote', 'pay'], output: ['a'] },
   },
   {
     title: 'a step that is tried again waits for its nested step that is still running',
