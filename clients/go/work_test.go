@@ -99,14 +99,16 @@ func TestAHandlerThatReturnsAtItsContextIsNotDone(t *testing.T) {
 		"derived": func(ctx context.Context) { child, cancel := context.WithCancel(ctx); <-child.Done(); cancel() },
 		"ignored": func(context.Context) { time.Sleep(50 * time.Millisecond) },
 	} {
-		client := newClient(t)
-		enqueue(t, client, "jobs", 1)
-		working, stop := context.WithCancel(ctx)
-		handler := func(ctx context.Context, _ *sidelog.Job) error { stop(); wait(ctx); return nil }
-		must(t, client.Work(working, "jobs", "g", handler, sidelog.WorkOptions{ShutdownTimeout: time.Millisecond}))
-		if status := statusOf(t, client, "jobs", 0); (status.State == sidelog.JobFinished) != (name == "ignored") {
-			t.Errorf("%s: %+v", name, status)
-		}
+		t.Run(name, func(t *testing.T) {
+			client := newClient(t)
+			enqueue(t, client, "jobs", 1)
+			working, stop := context.WithCancel(ctx)
+			handler := func(ctx context.Context, _ *sidelog.Job) error { stop(); wait(ctx); return nil }
+			must(t, client.Work(working, "jobs", "g", handler, sidelog.WorkOptions{ShutdownTimeout: time.Millisecond}))
+			if status := statusOf(t, client, "jobs", 0); (status.State == sidelog.JobFinished) != (name == "ignored") {
+				t.Errorf("%s: %+v", name, status)
+			}
+		})
 	}
 }
 

@@ -57,9 +57,9 @@ export const taskBugs: readonly (Patch & { check: string })[] = [
   {
     file: JOURNAL,
     check: 'value',
-    find: '(fromJson(await call.record) as StepCheckpoint).value',
+    find: 'this.#valueOf(fromJson(await call.record) as StepCheckpoint)',
     replace: `((value) => MUT('value-not-decoded') ? { ...value, date: new Date(0) } : value)(
-      (fromJson(await call.record) as StepCheckpoint).value)`,
+      this.#valueOf(fromJson(await call.record) as StepCheckpoint))`,
   },
   {
     file: HISTORY,

@@ -208,7 +208,7 @@ function visitAll(
   visit: (holder: Container, key: string, path: readonly string[]) => void,
 ): void {
   const descend = (holder: Container, key: string, path: Path, passed: readonly string[]): void => {
-    if (passed.length === path.length) return visit(holder, key, passed);
+    if (passed.length === path.length) return void visit(holder, key, passed);
     const part = holder[key];
     if (typeof part !== 'object' || part === null) return;
     const next = path[passed.length];
