@@ -32,6 +32,21 @@ const CHANGED_BY_A_RELEASE = [
     "of [client.produce('t', value('b')), client.fetch(",
     "of [client.produce('t', value('b'), { expectedOffset: 0 }), client.fetch(",
   ],
+  // Since 0.11, a handler that has read its signal and returns after the abort is not done.
+  ...['workers', 'client/groups'].flatMap((folder) => [
+    [`test/${folder}/deploy.test.ts`, "[['interrupted', 1]]", "[['interrupted', 1], ['done', 1]]"],
+    [
+      `test/${folder}/deploy.test.ts`,
+      "'g')).done, 1);\n});\n\ntest('ensureGroup creates",
+      "'g')).done, 0);\n});\n\ntest('ensureGroup creates",
+    ],
+  ]),
+  // Since 0.11, a guard replaces the warning about a field that an input has lost.
+  ...['an_excluded_field_causes_one_warning', 'nan_in_a_model_is_refused_or_reported'].map((name) => [
+    'clients/python/tests/long/test_task_values.py',
+    `def test_${name}`,
+    `def omitted_${name}`,
+  ]),
 ];
 
 // Since 0.8, a read by key without a start succeeds on a compacted log after a pass. An expired start still fails.

@@ -9,7 +9,7 @@ const test = suite('client/groups/deploy');
 withSidecar(test);
 
 test('a job that the shutdown timeout interrupts uses no attempt', async ({ client, jobs }) => {
-  const log = await jobs(['interrupted', 'done', 'dead'], { maxAttempts: 1, delayMs: 60_000 });
+  const log = await jobs(['interrupted', 'returned', 'dead'], { maxAttempts: 1, delayMs: 60_000 });
   const stop = new AbortController();
   const reasons = [];
   let running = 0;
@@ -29,9 +29,12 @@ test('a job that the shutdown timeout interrupts uses no attempt', async ({ clie
   const claims = await client.claim(log, 'g', { limit: 3, maxWaitMs: 5_000 });
   assert.equal(
     claims.map(({ record, attempt }) => [String(record.value), attempt]),
-    [['interrupted', 1]],
+    [
+      ['interrupted', 1],
+      ['returned', 1],
+    ],
   );
-  assert.is((await client.groups.describe(log, 'g')).done, 1);
+  assert.is((await client.groups.describe(log, 'g')).done, 0);
 });
 
 test('ensureGroup creates a group once, however many call it', async ({ client, jobs }) => {

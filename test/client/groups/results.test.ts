@@ -32,7 +32,8 @@ test('a caller awaits what the handler returns, and a bad value leaves the job d
     [resultOfBody('text/plain', Buffer.from('ok')), 'present', 'ok'],
     ...numbered(5).map(() => [large, 'present', large]),
     [`${large}x`, 'missing', 'the result is larger than 262144 bytes, which is the limit'],
-    [1n, 'missing', 'the result is not JSON: Do not know how to serialize a BigInt'],
+    [1n, 'present', 1],
+    [new Set([1]), 'missing', 'the result is not JSON: it contains a Set'],
   ];
   const log = await jobs(numbered(cases.length), KEEPS);
   const results = Promise.all(cases.map((_, offset) => resultOf(client, log, offset)));
