@@ -7487,7 +7487,6 @@ OnUse = Callable[[str], BaseException]  # gets the name of what was lost, and re
 
 _DESCRIPTION_SIZE_MAX = 32 << 10  # a longer description uses wildcards, so that it fits into a header
 _CONVERTED_KEY = r"-?[0-9][0-9.e+-]*|true|false|null"
-_MAY_HAVE_CONVERTED_KEY = re.compile(rb'":(?:(?<=[0-9]":)|(?<=true":)|(?<=false":)|(?<=null":))')
 _PLAIN_TYPES = (str, int, float, bool, type(None))
 
 
@@ -7680,7 +7679,7 @@ def _text_of(key: object) -> str:
 def describe_losses(value: object, data: bytes, omitted: Sequence[LossPath] = ()) -> bytes | None:
     """Returns None if `data`, the JSON of the value, has lost nothing. Plain data is not traversed."""
     converted: list[LossPath] = []
-    pending: list[tuple[LossPath, Any]] = [((), value)] if _MAY_HAVE_CONVERTED_KEY.search(data) else []
+    pending: list[tuple[LossPath, Any]] = [((), value)] if _may_have_converted_key(data) else []
     while pending:
         path, item = pending.pop()
         if isinstance(item, dict) and (
@@ -7702,6 +7701,14 @@ def describe_losses(value: object, data: bytes, omitted: Sequence[LossPath] = ()
         if len(description) <= _DESCRIPTION_SIZE_MAX:
             break
     return description
+
+
+def _may_have_converted_key(data: bytes) -> bool:
+    """Deleting the characters of numbers and constants empties such a key. This is faster than a pattern."""
+    return b'"":' in data.translate(None, b"0123456789.+-truefalsn") and (
+        b'"":' in data.translate(None, b"0123456789.+-e")
+        or any(key in data for key in (b'"true":', b'"false":', b'"null":'))
+    )
 
 
 def _generalized(path: LossPath, wildcards: tuple[type, ...]) -> LossPath:

@@ -33,13 +33,10 @@ const CHANGED_BY_A_RELEASE = [
     "of [client.produce('t', value('b'), { expectedOffset: 0 }), client.fetch(",
   ],
   // Since 0.11, a handler that has read its signal and returns after the abort is not done.
-  ...['workers', 'client/groups'].flatMap((folder) => [
-    [`test/${folder}/deploy.test.ts`, "[['interrupted', 1]]", "[['interrupted', 1], ['done', 1]]"],
-    [
-      `test/${folder}/deploy.test.ts`,
-      "'g')).done, 1);\n});\n\ntest('ensureGroup creates",
-      "'g')).done, 0);\n});\n\ntest('ensureGroup creates",
-    ],
+  ...['workers', 'client/groups'].map((folder) => [
+    `test/${folder}/deploy.test.ts`,
+    "1]],\n  );\n  assert.is((await client.groups.describe(log, 'g')).done, 1);",
+    "1], ['done', 1]],\n  );\n  assert.is((await client.groups.describe(log, 'g')).done, 0);",
   ]),
   // Since 0.11, a guard replaces the warning about a field that an input has lost.
   ...['an_excluded_field_causes_one_warning', 'nan_in_a_model_is_refused_or_reported'].map((name) => [

@@ -155,6 +155,11 @@ def test_code_that_does_not_depend_on_the_type_of_the_keys_succeeds():
     assert run(task, {"7": 1}).result == [{"7": 100, "8": 250}, [1, 2]]
 
 
+@pytest.mark.parametrize("key", [-1, 0.5, 1e-30, True, False, None])
+def test_every_kind_of_converted_key_is_guarded(key):
+    assert "the type of the key" in run(lambda value: value.get(key), {key: 1, "total": 1}).error
+
+
 def test_keys_that_a_schema_converts_back_are_no_loss():
     def schema(prices):
         return {int(key): price for key, price in prices.items()}
