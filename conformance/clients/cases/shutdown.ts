@@ -43,12 +43,17 @@ export const shutdownCases = [
       await t.ok(work);
     },
   ),
-  define('done-after-signal', 'CLIENT-16', 'A job that succeeds after the signal is done.', async (t) => {
-    const { job, work } = await stopWithJob(t, GRACE_MS);
-    await handlerIsSignaled(t);
-    await finishAs(t, job, 'DONE');
-    await t.ok(work);
-  }),
+  define(
+    'return-at-signal',
+    'CLIENT-16',
+    'A job whose handler returns at the signal is snoozed.',
+    async (t) => {
+      const { job, work } = await stopWithJob(t, GRACE_MS);
+      await handlerIsSignaled(t);
+      await finishAs(t, job, 'SNOOZE');
+      await t.ok(work);
+    },
+  ),
   define(
     'failure-before-deadline',
     'CLIENT-15',

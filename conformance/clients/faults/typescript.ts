@@ -91,12 +91,7 @@ export const typescriptFaults: readonly ClientFault[] = [
   at('groups/ensure')('never-alters', 'ensure/alters', 'changed.length > 0', '$& && !BUG'),
   at('groups/error-text')('no-trace', 'work/stack-trace', 'text += frame;', 'if (!BUG) $&'),
   at('groups/attempt')('shutdown-uses-attempt', 'shutdown/snoozes', 'interruption !== null', '$& && !BUG'),
-  at('groups/attempt')(
-    'success-is-snoozed',
-    'shutdown/done-after-signal',
-    'return DONE;',
-    'if (BUG && lease.interruption !== null) return INTERRUPTED; $&',
-  ),
+  at('groups/attempt')('early-return-is-done', 'shutdown/return-at-signal', 'abort !== null', '$& && !BUG'),
   at('groups/attempt')(
     'failure-is-snoozed',
     'shutdown/failure-before-deadline',
