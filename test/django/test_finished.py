@@ -38,11 +38,13 @@ def test_a_task_that_returns_after_its_timeout_reports_its_real_outcome(configur
     assert finish_signals(result.id, worker) == [finished(result).status]
 
 
-def test_a_task_that_returns_after_the_shutdown_timeout_is_successful(manage):
-    result, worker = jobs.return_after_loss.enqueue(), manage("sidelog_worker", "--shutdown-timeout", "0.1")
-    until(items)
+def test_a_task_that_returns_after_the_shutdown_timeout_is_successful_unless_it_has_looked(manage):
+    stopped, result = (jobs.return_after_loss.enqueue(looks) for looks in (True, False))
+    worker = manage("sidelog_worker", "--shutdown-timeout", "0.1", "--parallel", "2")
+    until(lambda: len(items()) == 2)
     worker.terminate()
     worker.exits()
+    assert finish_signals(stopped.id, worker) == []
     assert finish_signals(result.id, worker) == [finished(result).status] == ["SUCCESSFUL"]
 
 

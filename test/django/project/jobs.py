@@ -127,9 +127,9 @@ def hang():
 
 
 @task
-def return_after_loss():
+def return_after_loss(looks=True):
     undeclared("waiting")
-    current_job().lost.wait()
+    (current_job().lost if looks else current_job()._lost).wait()
 
 
 @task

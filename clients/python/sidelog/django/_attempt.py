@@ -108,7 +108,7 @@ class TaskAttempt:
 
     def _call(self, result: Result, job: TaskJob) -> Any:
         context = [_Context(task_result=result, job=job)] if self._task.takes_context else []
-        arguments = {"args": result.args, "kwargs": result.kwargs}
+        arguments: dict[str, Any] = {"args": result.args, "kwargs": result.kwargs}
         if header_text(job.record, LOST_HEADER) is not None:  # the signals' receivers get no guards
             arguments = job._guard_input(as_stored(arguments))
         call = partial(self._task.func, *context, *arguments["args"], **arguments["kwargs"])

@@ -38,7 +38,7 @@ def parse_cron(backend: Backend, entry: Mapping[str, Any]) -> CronEntry:
         raise ValueError(f"task must be the dotted path of a declared task, not {entry['task']!r}")
     if backend.queues and task.queue_name not in backend.queues:
         raise ValueError(f"the task's queue {task.queue_name!r} must be in QUEUES")
-    arguments = normalize_json({"args": entry.get("args", []), "kwargs": entry.get("kwargs", {})})
+    arguments: Any = normalize_json({"args": entry.get("args", []), "kwargs": entry.get("kwargs", {})})
     parse_input(as_stored(arguments))
     schedule, key = entry["schedule"], entry.get("tenant")
     needs_zone = isinstance(schedule, str) and not schedule.startswith(("CRON_TZ=", "TZ=", "@every"))

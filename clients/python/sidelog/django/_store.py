@@ -53,7 +53,7 @@ class Store:
             call.task,
             call.to_input(),
             key=call.key,
-            headers=call.lost and {LOST_HEADER: call.lost},
+            headers={LOST_HEADER: call.lost} if call.lost else None,
             at=call.run_after,
             idempotency_key=idempotency_key,
             timeout=self.options.timeout,
