@@ -653,12 +653,13 @@ export const AREAS = {
     ],
     long: [
       'test/cli/buffer',
+      'test/cli/database-recipes',
       'test/cli/errors',
       'test/cli/operations-recipes',
       'test/cli/regular',
       'test/cli/round-trip',
     ],
-    steps: ['node-26'],
+    steps: ['node-26', 'database-recipes'],
   },
   'job-commands': {
     sources: ['src/cli/groups/'],

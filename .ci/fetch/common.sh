@@ -145,6 +145,12 @@ fetch_recipes() {
   test/external/forwards/fetch-recipes.sh "$cache/recipes"
 }
 
+# The PostgreSQL client with which the database recipes run.
+fetch_pg_client() {
+  [[ -d $cache/pg-client/node_modules/pg ]] ||
+    timeout 300 npm install --prefix "$cache/pg-client" --no-save --no-audit --no-fund --ignore-scripts pg@8.23.1
+}
+
 # Clients of Amazon SQS: its SDKs, Celery and sqs-consumer. For the long checks, moto's tests and Spring Cloud AWS.
 fetch_sqs() {
   test/external/sqs/fetch.sh "$cache/sqs" sdks

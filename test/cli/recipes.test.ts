@@ -139,7 +139,7 @@ test('produce --resume stores each line of an input once, however often it begin
   await server.end();
 });
 
-test('the guide has three recipes', () => assert.is(recipes.length, 3));
+test('the guide has three recipes, and the lines for PostgreSQL', () => assert.is(recipes.length, 4));
 
 test('kill -9 of apps and server loses, doubles and reorders nothing', async () => {
   const hasShell = process.platform === 'linux' && ['bash', 'tail', 'stat'].every(hasProgram);
