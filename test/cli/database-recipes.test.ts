@@ -13,7 +13,16 @@ import { connect } from '../../src/client/client.ts';
 import { POSTGRES_FOLDER, Postgres } from '../external/kafka/pipelines/postgres.ts';
 import { hasHistory } from '../releases/builds.mjs';
 import { Prng, testSeed } from '../support/prng.ts';
-import { BUILT, cleanEnvironment, endAll, run as command, serve, skipUnless, temporaryFolder, until } from '../support/sidecar.ts';
+import {
+  BUILT,
+  cleanEnvironment,
+  endAll,
+  run as command,
+  serve,
+  skipUnless,
+  temporaryFolder,
+  until,
+} from '../support/sidecar.ts';
 
 const GUIDE = 'docs/guides/exactly-once.md';
 const RELEASE_0_10 = '80e7994d';
@@ -24,7 +33,9 @@ const { PG_CLIENT = '' } = process.env;
 const canRun = builtinModules.includes('node:sqlite') && PG_CLIENT !== '' && POSTGRES_FOLDER && hasHistory();
 
 const test = suite('cli/database-recipes');
-const whenReady = skipUnless(canRun, 'the database recipes need the long piece database-recipes') ? test : test.skip;
+const whenReady = skipUnless(canRun, 'the database recipes need the long piece database-recipes')
+  ? test
+  : test.skip;
 const programs = new Set<Program>();
 
 test.after.each(async () => {
@@ -110,7 +121,10 @@ async function runReleased(site, database, app, results): Promise<void> {
     // That release printed its recipes only for SQLite.
     await app('CREATE TABLE outbox (id BIGSERIAL PRIMARY KEY, body TEXT)');
     await app(insert);
-    await site.client.produce('orders', values.map((value, i) => ({ key: `${i + 1}`, value })));
+    await site.client.produce(
+      'orders',
+      values.map((value, i) => ({ key: `${i + 1}`, value })),
+    );
     const { logUid } = await site.client.logs.describe('orders');
     await results('CREATE TABLE result AS SELECT body FROM outbox');
     await results(`CREATE TABLE position AS SELECT '${logUid}' AS log, 10 AS next`);
@@ -151,62 +165,73 @@ async function valuesOf(client): Promise<string[]> {
 }
 
 for (const start of [sqlite, postgresql]) {
-  whenReady(`on ${start.name}, each row arrives once through an upgrade, two copies, kills and an undelete`, async () => {
-    const random = new Prng(testSeed('database recipes'));
-    const folder = temporaryFolder();
-    mkdirSync(join(folder, 'node_modules/sidelog'), { recursive: true });
-    symlinkSync(BUILT, join(folder, 'node_modules/sidelog/index.js'));
-    const database = await start(folder);
-    try {
-      const { address: hubAddress } = await serve();
-      const hub = await connect(hubAddress);
-      await hub.logs.create('orders');
-      const args = ['--forward', `orders=sidelog://${hubAddress}/orders`];
-      let server = await serve({ args });
-      const { address, dataDir } = server;
-      const client = await connect({ address, connectTimeoutMs: TIMEOUT_MS });
-      const site = { folder, client, env: cleanEnvironment({ SIDELOG_TO: address, ...database.env }) };
-      const run = (heading: string) => new Program(database.adapt(printed(heading)), site);
-      const [app, results] = [await database.open('app.db'), await database.open('result.db')];
-      const stored = async () => (await results('SELECT body FROM result')).map(({ body }) => body);
+  whenReady(
+    `on ${start.name}, each row arrives once through an upgrade, two copies, kills and an undelete`,
+    async () => {
+      const random = new Prng(testSeed('database recipes'));
+      const folder = temporaryFolder();
+      mkdirSync(join(folder, 'node_modules/sidelog'), { recursive: true });
+      symlinkSync(BUILT, join(folder, 'node_modules/sidelog/index.js'));
+      const database = await start(folder);
+      try {
+        const { address: hubAddress } = await serve();
+        const hub = await connect(hubAddress);
+        await hub.logs.create('orders');
+        const args = ['--forward', `orders=sidelog://${hubAddress}/orders`];
+        let server = await serve({ args });
+        const { address, dataDir } = server;
+        const client = await connect({ address, connectTimeoutMs: TIMEOUT_MS });
+        const site = { folder, client, env: cleanEnvironment({ SIDELOG_TO: address, ...database.env }) };
+        const run = (heading: string) => new Program(database.adapt(printed(heading)), site);
+        const [app, results] = [await database.open('app.db'), await database.open('result.db')];
+        const stored = async () => (await results('SELECT body FROM result')).map(({ body }) => body);
 
-      await runReleased(site, database, app, results);
-      const copies = [run('From a database'), run('Into a database'), run('Into a database')];
-      await follow(copies[0]!, app, /DELETE FROM outbox WHERE id <= KEY.*TEXT;/g, 'KEY', 10);
-      await until(async () => (await client.positions.list('orders')).some(({ name }) => name === 'results'), TIMEOUT_MS);
-      copies.push(run('From a database'));
-      await app(`INSERT INTO outbox (body) VALUES ('${'x'.repeat(1_100_000)}')`);
-      const writing = Promise.all(Array.from({ length: WRITERS }, (_, i) => write(database, i, random.fork())));
-      for (const victim of random.shuffle([...copies, ...copies, 'server', 'server'])) {
-        await sleep(random.between(300, 1_000));
-        if (victim instanceof Program) victim.kill();
-        else server = await server.end('SIGKILL').then(() => serve({ dataDir, listen: address, args }));
+        await runReleased(site, database, app, results);
+        const copies = [run('From a database'), run('Into a database'), run('Into a database')];
+        await follow(copies[0]!, app, /DELETE FROM outbox WHERE id <= KEY.*TEXT;/g, 'KEY', 10);
+        await until(
+          async () => (await client.positions.list('orders')).some(({ name }) => name === 'results'),
+          TIMEOUT_MS,
+        );
+        copies.push(run('From a database'));
+        await app(`INSERT INTO outbox (body) VALUES ('${'x'.repeat(1_100_000)}')`);
+        const writing = Promise.all(
+          Array.from({ length: WRITERS }, (_, i) => write(database, i, random.fork())),
+        );
+        for (const victim of random.shuffle([...copies, ...copies, 'server', 'server'])) {
+          await sleep(random.between(300, 1_000));
+          if (victim instanceof Program) victim.kill();
+          else server = await server.end('SIGKILL').then(() => serve({ dataDir, listen: address, args }));
+        }
+        const written = await writing;
+        const expected = [...Array.from({ length: 10 }, (_, i) => `old ${i + 1}`), ...written.flat()];
+        await until(
+          async () => (await app('SELECT id FROM outbox WHERE error IS NULL')).length === 0,
+          TIMEOUT_MS,
+        );
+        await until(async () => (await stored()).length >= expected.length, TIMEOUT_MS);
+        await until(async () => (await client.forwards.status('orders')).behind === 0, TIMEOUT_MS);
+        assert.equal((await valuesOf(hub)).sort(), expected.toSorted());
+        assert.is((await app('SELECT id FROM outbox')).length, 1, 'the oversized row is set aside');
+
+        for (const program of copies) await program.stop();
+        const { logUid, committedEnd } = await client.logs.describe('orders');
+        await client.logs.delete('orders');
+        assert.is((await command(['log', 'undelete', logUid, '--to', address])).code, 0);
+        const consumer = run('Into a database');
+        await follow(consumer, results, /UPDATE progress SET log_uid = '\w+'.*;/g, 'OFFSET', committedEnd);
+        assert.is((await command(['produce', 'orders', 'last', '--to', address])).code, 0);
+        await until(async () => (await stored()).includes('last'), TIMEOUT_MS);
+        assert.equal((await stored()).sort(), [...expected, 'last'].sort());
+        await Promise.all([client.close(), hub.close()]);
+      } catch (error) {
+        for (const { errors } of programs) console.log(errors.slice(-1_000));
+        throw error;
+      } finally {
+        await database.stop();
       }
-      const written = await writing;
-      const expected = [...Array.from({ length: 10 }, (_, i) => `old ${i + 1}`), ...written.flat()];
-      await until(async () => (await app('SELECT id FROM outbox WHERE error IS NULL')).length === 0, TIMEOUT_MS);
-      await until(async () => (await stored()).length >= expected.length, TIMEOUT_MS);
-      await until(async () => (await client.forwards.status('orders')).behind === 0, TIMEOUT_MS);
-      assert.equal((await valuesOf(hub)).sort(), expected.toSorted());
-      assert.is((await app('SELECT id FROM outbox')).length, 1, 'the oversized row is set aside');
-
-      for (const program of copies) await program.stop();
-      const { logUid, committedEnd } = await client.logs.describe('orders');
-      await client.logs.delete('orders');
-      assert.is((await command(['log', 'undelete', logUid, '--to', address])).code, 0);
-      const consumer = run('Into a database');
-      await follow(consumer, results, /UPDATE progress SET log_uid = '\w+'.*;/g, 'OFFSET', committedEnd);
-      assert.is((await command(['produce', 'orders', 'last', '--to', address])).code, 0);
-      await until(async () => (await stored()).includes('last'), TIMEOUT_MS);
-      assert.equal((await stored()).sort(), [...expected, 'last'].sort());
-      await Promise.all([client.close(), hub.close()]);
-    } catch (error) {
-      for (const { errors } of programs) console.log(errors.slice(-1_000));
-      throw error;
-    } finally {
-      await database.stop();
-    }
-  });
+    },
+  );
 }
 
 test.run();

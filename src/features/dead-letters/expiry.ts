@@ -83,7 +83,9 @@ export class LetterExpiry {
     const { context, descriptor, state } = this.#ports.replica;
     const { retainMs } = descriptor.settings;
     if (retainMs === 0) return false;
-    return (offset < state.logStart && !state.stream.rules.dropRead) || context.clock.ageMs(diedAt) >= retainMs;
+    return (
+      (offset < state.logStart && !state.stream.rules.dropRead) || context.clock.ageMs(diedAt) >= retainMs
+    );
   }
 
   async #check(revision: string): Promise<void> {

@@ -286,7 +286,9 @@ export class WaitingLetters {
       const kind = this.#kindOf(letter, { seenBelow });
       // A dead letter from before active version 3 has no log_uid, so only its offset shows that it was handled.
       const isBehind = seenBelow === 0 && offset < progress.offset && letter.number < progress.number;
-      return kind === 'passed' || kind === 'out-of-turn' || isBehind ? { offset: letter.offset, diedAt: letter.diedAt } : null;
+      return kind === 'passed' || kind === 'out-of-turn' || isBehind
+        ? { offset: letter.offset, diedAt: letter.diedAt }
+        : null;
     };
     return { ref, start: state.logStart, end: state.nextOffset, handledAt };
   }
