@@ -89,7 +89,7 @@ export const AREAS = {
       'test/serve/current-reads',
       'test/serve/no-copy',
     ],
-    simulations: ['remedies', 'worlds', 'mix', 'saturation', 'planted-bugs'],
+    simulations: ['remedies', 'worlds', 'mix', 'saturation', 'readers', 'planted-bugs'],
     steps: ['conformance', 'crash', 'saturated-nodes'],
   }),
   kafka: {
@@ -112,7 +112,7 @@ export const AREAS = {
       'test/sim/kafka-cuts',
     ],
     needs: ['go', 'javac', 'mvn', 'kcat', 'kafka_long'],
-    simulations: ['kafka', 'ordered', 'mix', 'planted-bugs'],
+    simulations: ['kafka', 'ordered', 'mix', 'readers', 'planted-bugs'],
     steps: [
       'kafka-clients',
       'kafka-no-kernels',
@@ -485,7 +485,7 @@ export const AREAS = {
       'test/features/mirrors/topics',
     ],
     needs: ['chromium', 'releases'],
-    simulations: ['mirrors', 'takeover', 'planted-bugs'],
+    simulations: ['mirrors', 'takeover', 'readers', 'planted-bugs'],
   },
   schedules: {
     sources: [

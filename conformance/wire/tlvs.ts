@@ -11,6 +11,7 @@ export const IN_REQUESTS: readonly AddedTlv[] = [
   ['FETCH_KEY', 3, 'max_wait_ms', 'follow-key'],
   ['PUT_POSITION', 3, 'prev_term', 'prev-term'],
   ['DESCRIBE_BUDGET', 3, 'with_replication', null],
+  ['LIST_POSITIONS', 10, 'with_soft', null],
   ...(['FETCH', 'FETCH_KEY', 'FIND_OFFSET', 'DESCRIBE_LOG'] as const).map(
     (op): AddedTlv => [op, 4, 'current', null],
   ),
@@ -34,6 +35,7 @@ export const IN_RESPONSES: readonly AddedTlv[] = [
   ['FETCH', 3, 'prev_term', 'prev-term'],
   ['SUBSCRIBE', 3, 'prev_term', 'prev-term'],
   ['LIST_POSITIONS', 9, 'kafka_groups', null],
+  ['LIST_POSITIONS', 10, 'soft_positions', null],
   ['CREATE_GROUP', 16, 'backlog', 'jobs'],
   ['DEFINE_GROUP', 16, 'backlog', 'jobs'],
   ['DELETE_GROUP', 16, 'resume_offset', 'jobs'],

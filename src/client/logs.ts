@@ -11,7 +11,7 @@ import {
 import type { CreateLogRequest, LogInfo } from '../wire/messages.ts';
 import { UNFENCE } from '../wire/operations/fence.ts';
 import { Op } from '../wire/ops.ts';
-import { readPositionList } from '../wire/operations/position-list.ts';
+import { readPositionList, withSoftFlag } from '../wire/operations/position-list.ts';
 import { checkNumber } from '../wire/record.ts';
 import { compressionMask } from './batches.ts';
 import { describeBudget, hasBudgetSettings, requireBudgets, setBudget } from './budget.ts';
@@ -340,11 +340,12 @@ export class Positions {
     await this.#store(log, name, NONE, options);
   }
 
-  /** All positions of a log, by name. */
+  /** All positions of a log, by name. The list includes soft positions, which `get` does not return. */
   async list(log: string): Promise<PositionEntry[]> {
-    const answer = { read: (r: Reader): PositionEntry[] => readPositionList(r) };
+    const answer = { read: (r: Reader): PositionEntry[] => readPositionList(r).map(withSoftFlag) };
     const how = { op: Op.LIST_POSITIONS, request: listPositionsRequest, answer, retry: 'always' as const };
-    const frames = await exchangeList(this.#context, how, { log: checkName('log', log), logUid: this.#context.pins.get(log) });
+    const request = { log: checkName('log', log), logUid: this.#context.pins.get(log), withSoft: true as const };
+    const frames = await exchangeList(this.#context, how, request);
     return frames.flat();
   }
 

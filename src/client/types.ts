@@ -352,6 +352,11 @@ export interface PositionEntry {
   readonly offset: number;
   /** When it was changed last. */
   readonly updated: number;
+  /**
+   * Set for a soft position. The server keeps one in a drop-read log for a reader that it knows, but that has stored
+   * no position. `offset` is the oldest record that the log keeps for that reader.
+   */
+  readonly soft?: true;
   /** Set for a Kafka group on a compacted topic, to which the log's own start and end do not apply. */
   readonly kafka?: {
     readonly logStart: number;

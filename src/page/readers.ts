@@ -106,7 +106,8 @@ export function showForwards(snapshot: Snapshot, log: string): void {
  */
 function lagsOf(log: string, position: string): Series {
   return levels((snapshot) => {
-    const reader = snapshot.status.readers.find((one) => one.log === log && one.position === position);
+    const { readers, softPositions = [] } = snapshot.status;
+    const reader = [...readers, ...softPositions].find((one) => one.log === log && one.position === position);
     if (reader === undefined) return Number.NaN;
     const figures = statisticsOf(snapshot, log);
     if (figures === undefined || 'kafkaStart' in reader) return reader.lag;
@@ -120,14 +121,17 @@ export function showPositions(snapshot: Snapshot, log: string): void {
   const nameOf = (reader: { log: string; position: string }): string => `${reader.position} ${reader.log}`;
   // Skip the positions of forwards, which have their own table.
   const named = status.readers.filter(({ position }) => !position.includes(':'));
-  const readers = ofTopic(snapshot, named, log).sort((a, b) => nameOf(a).localeCompare(nameOf(b)));
+  const soft = new Set(status.softPositions);
+  const readers = ofTopic(snapshot, [...named, ...soft], log).sort((a, b) =>
+    nameOf(a).localeCompare(nameOf(b)),
+  );
   const isCut = status.readers.length >= POSITIONS_MAX;
   const title = isCut ? `Positions (the ${POSITIONS_MAX} furthest behind)` : 'Positions';
   const lags = readers.map((reader) => lagsOf(reader.log, reader.position));
   const top = topOf(lags);
   const columns = [textColumn('Position'), numberColumn('Offset'), trendColumn('Behind', top)];
   const rows = readers.map((reader, i) => [
-    stacked(reader.position, logLink(reader.log)),
+    stacked(soft.has(reader) ? `${reader.position} (soft)` : reader.position, logLink(reader.log)),
     element('a', { href: hrefOf(routeTo(reader.log, reader.offset)) }, number(reader.offset)),
     trend(lags[i]!, top),
   ]);

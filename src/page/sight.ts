@@ -191,6 +191,9 @@ export interface Snapshot extends ReportRows {
     }[];
     readonly senderCounts: readonly { readonly log: string; readonly count: number }[];
     readonly overtakenPositions?: readonly OvertakenPosition[] | undefined;
+    readonly softPositions?:
+      | readonly { readonly log: string; readonly position: string; readonly offset: number; readonly lag: number }[]
+      | undefined;
     readonly readers: readonly {
       readonly log: string;
       readonly position: string;

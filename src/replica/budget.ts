@@ -6,6 +6,7 @@ import { RoomFor } from './context.ts';
 import { FORWARDS } from './modules/forwards/forwards.ts';
 import { SKIPPED_RANGES } from './modules/skipped-ranges.ts';
 import type { LogReplica } from './replica.ts';
+import { bytesKeptForSoftPositions, limitBySoftPositions } from './soft-positions/holding.ts';
 
 /** Room comes back by whole segments, so a budget is cut into at least so many. */
 export const BUDGET_SEGMENTS = 8;
@@ -23,7 +24,7 @@ export function isAtBudget(replica: LogReplica): boolean {
   const { budgetBytes } = replica.state.stream.rules;
   if (budgetBytes === 0) return false;
   const excess = replica.log.sizeBytes - budgetBytes;
-  return excess >= 0 && excess >= bytesKeptForOthers(replica);
+  return excess >= 0 && excess >= bytesKeptForOthers(replica) && excess >= bytesKeptForSoftPositions(replica);
 }
 
 /** Trimmed segments that another replica still needs. They do not count, or one slow node would stop the log. */
@@ -54,7 +55,8 @@ export function passedOffset(replica: LogReplica): number {
   const committedLowest = state.modules.lowestOffset;
   // Without a committed reader nothing counts as read.
   if (state.positions.size === 0 && committedLowest === Infinity) return 0;
-  const lowest = Math.min(overlay.positions.lowest, committedLowest, overlay.modules.lowestOffset, lowestSkipped(replica));
+  const read = Math.min(overlay.positions.lowest, committedLowest, overlay.modules.lowestOffset, lowestSkipped(replica));
+  const lowest = limitBySoftPositions(replica, read);
   if (lowest >= committedEnd) return committedEnd;
   return log.segmentSummaries().findLast(({ nextOffset }) => nextOffset <= lowest)?.nextOffset ?? 0;
 }

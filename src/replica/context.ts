@@ -44,6 +44,8 @@ export type RoomFor = (typeof RoomFor)[keyof typeof RoomFor];
 export interface Room {
   /** A batch may be refused for want of room. */
   readonly full: boolean;
+  /** The disk will soon refuse records, or does so already, and deleting records would help. */
+  readonly isLow?: boolean;
   /** Why `full` is true, in words; '' when it is not. */
   readonly reason: string;
   admits(purpose: RoomFor, bytes: number): boolean;
@@ -140,6 +142,8 @@ export interface ReplicaContext {
   awaitsPosition?: (replica: LogReplica) => boolean;
   /** Whether a forward in this node's settings reads or writes the log. */
   isUsedByForward?: (log: string) => boolean;
+  /** Resolves with the forwards that read a log, as its leader knows them. Rejects with ProtocolError. */
+  forwardsOf?: (log: string) => Promise<readonly string[]>;
   /** Whether a mirror in this node's settings names the log or its topic. */
   isNamedByMirror?: (log: Pick<LogDescriptor, 'name' | 'settings'>) => boolean;
   /** What the log's mirror in this node's settings knows: its source's URL, and why it may lack records, or ''. */

@@ -275,6 +275,7 @@ export class ReplicaState {
     const size = this.positions.sizeAfter(updates);
     if (size > this.positions.limit) throw this.#bad(index, `${size} positions where ${this.positions.limit} fit`);
     this.positions.apply(updates, appendTime);
+    this.modules.positionsUpdated(updates);
   }
 
   #command(index: number, data: Buffer, appendTime: number): void {

@@ -361,8 +361,12 @@ export class Caller extends Exchange implements Logs {
     };
   }
 
-  async positions(ref: LogRef): Promise<ListedPosition[]> {
-    const { payload, earlier } = await this.#read(Op.LIST_POSITIONS, messages.listPositionsRequest, ref);
+  async positions(
+    { log, logUid }: LogRef,
+    { withSoft }: { withSoft?: true } = {},
+  ): Promise<ListedPosition[]> {
+    const request = { log, logUid, withSoft };
+    const { payload, earlier } = await this.#read(Op.LIST_POSITIONS, messages.listPositionsRequest, request);
     return [...earlier, payload].flatMap((page) => readPositionList(page));
   }
 

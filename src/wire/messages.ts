@@ -328,16 +328,18 @@ export const getPositionResponse = answer({ offset: u64 }, { logUid: logUidAnswe
 export type PositionInfo = Values<typeof positionInfo>;
 export const positionInfo = struct({ name, offset: u64, updated: u64 });
 
-export const listPositionsRequest = layout({ log: name }, { logUid: logUidTlv });
+export const listPositionsRequest = layout({ log: name }, { logUid: logUidTlv, withSoft: marker(10, false) });
 
 /** `index` counts within the frame's list (operations/position-list.ts). */
 const kafkaGroups = struct({
   logStart: u64, nextOffset: u64, groups: list(struct({ index: u16, mayHaveMissedDeletions: bool })),
 });
 
+const softPositions = struct({ rows: list(struct({ index: u16, reader: u8 })) });
+
 export const listPositionsResponse = answer(
   { positions: list(positionInfo) },
-  { kafkaGroups: tlv(9, false, kafkaGroups) },
+  { kafkaGroups: tlv(9, false, kafkaGroups), softPositions: tlv(10, false, softPositions) },
 );
 
 // The preface, before all frames (docs/protocol.md §2)

@@ -11,11 +11,13 @@ import { addKafkaOnDemand } from '../kafka/service.ts';
 import { LossWatch } from '../node/loss-watch.ts';
 import type { Node } from '../node/node.ts';
 import { SenderWatch } from '../node/sender-watch.ts';
+import { SoftPositionWatch } from '../node/soft-position-watch.ts';
 import { ScheduleService } from '../features/schedules/service.ts';
 import { HANDOFF_HANDLERS } from '../serve/handoffs.ts';
 import { MIRROR_HANDLERS } from '../serve/mirrors.ts';
 import { SENDER_HANDLERS } from '../serve/senders.ts';
 import type { NodeService } from '../serve/service.ts';
+import { SOFT_POSITION_HANDLERS } from '../serve/soft-positions.ts';
 
 export interface Features {
   readonly compaction: CompactionService;
@@ -26,6 +28,7 @@ export interface Features {
   readonly losses: LossWatch;
   readonly schedules: ScheduleService;
   readonly senders: SenderWatch;
+  readonly softPositions: SoftPositionWatch;
 }
 
 /** Must be called before the node's first tick. Without `alarm`, due records wait for the next tick. */
@@ -33,8 +36,10 @@ export function attachFeatures(node: Node, service: NodeService, alarm: Alarm | 
   service.addHandlers(SENDER_HANDLERS);
   service.addHandlers(HANDOFF_HANDLERS);
   service.addHandlers(MIRROR_HANDLERS);
+  service.addHandlers(SOFT_POSITION_HANDLERS);
   addKafkaOnDemand(service);
   const senders = new SenderWatch(node);
+  const softPositions = new SoftPositionWatch(node);
   const losses = new LossWatch(node);
   const groups = new GroupService(service, node);
   const keyIndex = new KeyIndexService(service, node);
@@ -44,5 +49,5 @@ export function attachFeatures(node: Node, service: NodeService, alarm: Alarm | 
   const cron = new CronService(service, node);
   schedules.alarm = alarm;
   cron.alarm = alarm;
-  return { senders, losses, groups, keyIndex, keyStreams, compaction, schedules, cron };
+  return { senders, softPositions, losses, groups, keyIndex, keyStreams, compaction, schedules, cron };
 }

@@ -39,6 +39,15 @@ function consume(...args: string[]): Promise<RunResult> {
   return run(['consume', ...args, '--to', server.address]);
 }
 
+test('a new position is stored before the first record, so that drop-read waits for its reader', async () => {
+  await make('unread', 3);
+  await client.logs.trim('unread', 3);
+  assert.is((await consume('unread', '--position', 'once')).stdout, '');
+  assert.is(await client.positions.get('unread', 'once'), 3);
+  const child = spawnSidelog(['consume', 'unread', '--position', 'follower', '--follow', '--to', server.address]);
+  await until(async () => (await client.positions.get('unread', 'follower')) === 3).finally(() => child.kill('SIGKILL'));
+});
+
 test('it reads on from there; a new one begins at the earliest record', async () => {
   await make('on', 5);
   assert.is((await consume('on', '--position', 'p', '--count', '2')).stdout, '0\n1\n');
@@ -58,7 +67,7 @@ test('what could not be written is not counted as read', async () => {
   await make('full', 3);
   const { code } = await run(['consume', 'full', '--position', 'p', '--to', server.address], { stdio: ['ignore', openSync('/dev/full', 'w'), 'pipe'] });
   assert.is(code, 1);
-  assert.is(await client.positions.get('full', 'p'), null);
+  assert.is(await client.positions.get('full', 'p'), 0);
 });
 
 test('records that are gone are said with how to go on', async () => {

@@ -53,6 +53,7 @@ async function busyNode(program) {
   await client.positions.put('orders', 'reader', 0);
   await client.logs.create('table', { compact: true, retainMs: 3_600_000 });
   await client.logs.create('events');
+  await client.logs.create('buffer', { dropRead: true });
   await client.produce('table', record);
   await client.logs.create('trimmed');
   await client.positions.put('trimmed', 'overtaken', 0);
@@ -65,7 +66,7 @@ async function busyNode(program) {
   await client.close();
   const kafka = await KafkaClient.connect(address);
   await kafka.metadata(['missing']);
-  await joinGroup(kafka, 'billing', ['orders']);
+  await joinGroup(kafka, 'billing', ['orders', 'buffer']);
   kafka.close();
   await fetch(`http://${address}/v1/spool/out`, { method: 'PUT' });
   return untilScraped(

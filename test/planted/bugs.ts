@@ -13,6 +13,7 @@ import { groupBugs } from './group-bugs.ts';
 import { journalBugs } from './journal-bugs.ts';
 import { kafkaBugs } from './kafka-bugs.ts';
 import { mirrorBugs } from './mirror-bugs.ts';
+import { softPositionBugs } from './soft-position-bugs.ts';
 import { mixBugs } from './mix-bugs.ts';
 import { operatorBugs } from './operator-bugs.ts';
 import { partialBugs } from './partial-bugs.ts';
@@ -48,6 +49,7 @@ export const bugs: readonly Patch[] = [
   ...compactionBugs,
   ...orderedBugs,
   ...mirrorBugs,
+  ...softPositionBugs,
   ...kafkaBugs,
   ...bucketBugs,
   ...forwardBugs,

@@ -11,6 +11,7 @@ import { KEY_STREAM_MUTANTS } from './key-streams/mutants.ts';
 import { CLUSTER_EVERY, OPENING_EVERY } from './mix/seeds.ts';
 import type { FaultKind, WorldKind } from './options.ts';
 import { PARTIAL_MUTANTS } from './partial/mutants.ts';
+import { READER_MUTANTS } from './readers/mutants.ts';
 import { TAKEOVER_MUTANTS } from './takeover/mutants.ts';
 import { MIRROR_MUTANTS } from './mirrors/mutants.ts';
 import { REMEDY_MUTANTS } from './remedies/mutants.ts';
@@ -172,6 +173,7 @@ export const MUTANTS: readonly Mutant[] = [
   ...REMEDY_MUTANTS.map(([name, what]) => ({ ...among('remedies', name, what), nodes: 1 as const })),
   ...MIRROR_MUTANTS.map(([name, what]) => among('mirrors', name, what)),
   ...TAKEOVER_MUTANTS.map(([name, what]) => among('takeover', name, what)),
+  ...READER_MUTANTS.map(([name, what]) => among('readers', name, what)),
   ...KAFKA_MUTANTS.map(([name, what]) => among('kafka', name, what)),
   ...BUCKET_MUTANTS.map(([name, what]) => among('bucket', name, what)),
   ...ROLLOUT_MUTANTS.map(([name, what]) => among('rollouts', name, what)),

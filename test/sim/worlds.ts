@@ -21,6 +21,7 @@ import { OperatorWorld } from './operator/world.ts';
 import { drawOptions, type OptionWishes, type SimOptions } from './options.ts';
 import { PartialWorld } from './partial/world.ts';
 import { QueueWorld } from './queues/world.ts';
+import { ReaderWorld } from './readers/world.ts';
 import { RemedyWorld } from './remedies/world.ts';
 import { SaturationWorld } from './saturation/world.ts';
 import { ScheduleWorld } from './schedules/world.ts';
@@ -37,6 +38,7 @@ const KINDS = {
   forwards: ForwardWorld,
   mirrors: MirrorWorld,
   takeover: TakeoverWorld,
+  readers: ReaderWorld,
   keys: KeyWorld,
   'key-index': KeyIndexWorld,
   'key-streams': KeyStreamWorld,

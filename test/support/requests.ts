@@ -21,6 +21,7 @@ import { appendOnceRequest, setKeyWindowRequest } from '../../src/wire/idempoten
 import { Op } from '../../src/wire/ops.ts';
 import { appendOriginRequest } from '../../src/wire/forwards/origin.ts';
 import * as schedules from '../../src/wire/schedules/schedules.ts';
+import { SOFT_POSITION } from '../../src/wire/operations/soft-positions.ts';
 import { SenderAction, sendersRequest } from '../../src/wire/forwards/senders.ts';
 import { encode, records } from '../replica/support.ts';
 import { MIRROR_ROLE } from '../../src/wire/operations/mirrors.ts';
@@ -127,6 +128,7 @@ export const REQUESTS: Readonly<Partial<Record<keyof typeof Op, Case>>> = {
   DELETE_CRON: ask('admin', cron.namedCronRequest, { name: 'c' }),
   DELETE_GROUP: ask('admin', groups.deleteGroupRequest, { group }),
   MIRROR_ROLE: ask('admin', MIRROR_ROLE.request, { promotes: 1 }),
+  SOFT_POSITION: ask('consume', SOFT_POSITION.request, { name: 'p', reader: 0, action: 0, offset: 0 }),
   UNFENCE: ask('admin', deleteLogRequest, {}),
   RECOVER_LOG: ask('admin', recoverLogRequest, {}),
   ABANDON_LOG: ask('admin', deleteLogRequest, {}),

@@ -80,8 +80,8 @@ ${TEMPLATE_HELP}
 To load a compacted log into an empty state, begin at its table start with --from=table. That skips
 old records, but prints the current value of every key.
 
-A new --position starts at the earliest record. It is stored every second and at the end, so a
-crash may repeat a second of records. If two consumers use one name, one of them exits.
+A new --position starts at the earliest record. It is stored at once, every second and at the end, so
+a crash may repeat a second of records. If two consumers use one name, one of them exits.
 
 To export or copy records, use --json. The default format omits keys and headers, prints a
 tombstone as an empty line, and prints a value that contains newlines as several lines. --exec
@@ -282,11 +282,7 @@ async function consumeAll(client: Client, given: AskedPlan, values: OptionValues
 async function consume(client: Client, plan: ConsumePlan, readers: Readers, shortfall: Shortfall): Promise<void> {
   const position = plan.position === undefined ? null : await ReaderPosition.open(client, plan.log, plan.position);
   try {
-    // Drop-read must also wait for this reader in the partitions from which it prints nothing yet.
-    if (readers.width > 1 && position?.start === 'earliest') {
-      const { logUid, logStart } = await findStart(client, plan.log, 'earliest');
-      await position.storeNow(logUid, logStart);
-    }
+    await position?.storeStart();
     if (plan.exec !== undefined) await consumeInto(plan.exec, client, plan, position!, readers);
     else await read(client, plan, position, readers, shortfall);
   } catch (error) {

@@ -6,6 +6,7 @@ import type { Client, ReadFrom } from '../../client/client.ts';
 import { CliError } from '../command.ts';
 import { explain } from '../connection.ts';
 import { isStdoutGone, syncStdout } from '../output/stdout.ts';
+import { findStart } from './start.ts';
 
 const STORE_EVERY_MS = 1000;
 /** How often the last offset is sent when answers get lost. */
@@ -43,6 +44,18 @@ export class ReaderPosition {
   /** A new name begins at the earliest record. */
   get start(): ReadFrom {
     return this.#stored === null ? 'earliest' : { offset: this.#stored };
+  }
+
+  /** Stores a new position at the log's start, so that drop-read waits for a reader that has printed nothing yet. */
+  async storeStart(): Promise<void> {
+    if (this.#stored !== null) return;
+    // The log may be trimmed before the position arrives, so the start is read again.
+    for (let sent = -1; ; ) {
+      const { logUid, logStart } = await findStart(this.#client, this.#log, 'earliest');
+      if (logStart <= sent) return;
+      await this.storeNow(logUid, logStart);
+      sent = logStart;
+    }
   }
 
   /** Stdout has every record before `nextOffset`. */

@@ -5,6 +5,7 @@ import type { Disk } from '../../index/disk.ts';
 import { BLOCK_SIZE } from '../../index/mapped-file.ts';
 import { ENTRIES_PER_BLOCK, INDEX_MAGIC } from '../../index/offset-index.ts';
 import { decodeControl, StateError } from '../../replica/control.ts';
+import { SOFT_POSITIONS } from '../../replica/modules/soft-positions.ts';
 import { decodeSnapshot } from '../../replica/snapshot.ts';
 import { SNAPSHOT_BYTES_MAX } from '../../replica/snapshot-store.ts';
 import {
@@ -179,6 +180,7 @@ export async function dumpSnapshot(disk: NodeDisk, name: string, emit: Emit): Pr
       await emit({ kind: 'producer', name: producer.name, id: producer.id, epoch: producer.epoch, nextSeq: producer.window.next, usedIndex: producer.usedIndex });
     }
     for (const position of state.positions.list()) await emit({ kind: 'position', ...position });
+    for (const position of state.modules.of(SOFT_POSITIONS).list()) await emit({ kind: 'soft-position', ...position });
     return true;
   } catch (error) {
     if (!(error instanceof StateError) && !(error instanceof RangeError)) throw error;

@@ -18,6 +18,7 @@ interface Row {
   readonly lag: number;
   readonly lost: number;
   readonly mayHaveMissedDeletions?: boolean;
+  readonly soft?: true;
   /** Set if `lag` counts from the log's start, although the consumer may begin at the end. */
   readonly isUpperBound?: boolean;
 }
@@ -82,7 +83,7 @@ function columnsOf(rows: readonly Row[], isTopic: boolean, groups: readonly Cons
   return {
     POSITION: ({ name }) => name,
     ...(isTopic && { PARTITION: ({ partition }: Row) => partition! }),
-    OFFSET: ({ offset }) => offset ?? 'none',
+    OFFSET: ({ offset, soft }) => (soft ? `${offset} (soft)` : (offset ?? 'none')),
     'RECORDS BEHIND': ({ lag, isUpperBound }) => (isUpperBound ? `up to ${lag}` : lag),
     STORED: ({ updated }) => (updated === null ? 'never' : new Date(updated).toISOString()),
     ...(rows.some(({ lost }) => lost > 0) && {

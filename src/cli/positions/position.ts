@@ -20,6 +20,9 @@ export const positionCommands: readonly Command[] = [
       const offset = await client.positions.get(operands[0]!, operands[1]!);
       if (offset === null) {
         const names = (await client.positions.list(operands[0]!)).map(({ name }) => name);
+        if (names.includes(operands[1]!)) {
+          throw new CliError(`log "${operands[0]}" has only a soft position "${operands[1]}": its reader has stored no offset yet`);
+        }
         throw new CliError(`log "${operands[0]}" has no position "${operands[1]}"${didYouMean(operands[1]!, names)}`);
       }
       const [log, name] = operands as [string, string];
@@ -46,7 +49,7 @@ export const positionCommands: readonly Command[] = [
       return withClient(values, async (client) => {
         const offset = place === null ? null : await offsetWithin(client, log, place);
         const isAsked = offset === null && !wantsJson(values);
-        const isAbsent = isAsked && (await client.positions.get(log, name)) === null;
+        const isAbsent = isAsked && !(await client.positions.list(log)).some((position) => position.name === name);
         const warnings = await warningsOfPut(client, values, log, name, offset !== null && options.expected === undefined);
         if (offset === null) await client.positions.delete(log, name, options);
         else await client.positions.put(log, name, offset, options);

@@ -32,7 +32,12 @@ import { ForwardService } from './leader-service.ts';
 import { forwardHandlers, runningForward } from './handlers.ts';
 import { askLeader } from './leaders.ts';
 import { Change, LetterChange } from './messages.ts';
-import { CHANGE_FORWARD, CHANGE_FORWARD_LETTERS, LIST_FORWARD_LETTERS } from './operations.ts';
+import {
+  CHANGE_FORWARD,
+  CHANGE_FORWARD_LETTERS,
+  DESCRIBE_FORWARDS,
+  LIST_FORWARD_LETTERS,
+} from './operations.ts';
 import { ForwardPermissions, noSuchForward } from './permissions.ts';
 import type { ForwardSettings } from './settings.ts';
 import type { LogSetup } from './setup.ts';
@@ -93,6 +98,11 @@ export class Forwards implements ForwardControl {
       leaderService.awaitsPosition(replica) || leaderService.awaitsTarget(replica);
     node.context.isUsedByForward = (name) =>
       this.configured.some(({ log, isLocal, targetLog }) => log === name || (isLocal && targetLog === name));
+    node.context.forwardsOf = async (log) => {
+      const { forwards } = await askLeader(service, SERVER_IDENTITY, DESCRIBE_FORWARDS, { log, awaited: '' });
+      const configured = leaderService.forwardsOf(log).map(({ settings }) => settings.name);
+      return [...new Set([...configured, ...forwards.map(({ name }) => name)])];
+    };
     node.leaderWork.add(leaderService);
     service.addHandlers(forwardHandlers(leaderService));
   }

@@ -1,5 +1,5 @@
-// The requests that a mirror sends to its source. They need only the permission `read`, and a source may run
-// release 0.8.
+// The requests that a mirror sends to its source. Only those that store a position need more than the permission
+// `read`. A source may run release 0.8.
 import { Reader, type Writer } from '../../wire/bytes.ts';
 import { ErrorCode, ProtocolError } from '../../wire/errors.ts';
 import type { Layout, Values } from '../../wire/layout.ts';
@@ -9,6 +9,7 @@ import type { ResponseOf } from '../../wire/operation.ts';
 import { DESCRIBE_BUDGET } from '../../wire/operations/budget.ts';
 import { DESCRIBE_COMPACTION } from '../../wire/operations/compaction.ts';
 import { MIRROR_ROLE, type RoleResponse } from '../../wire/operations/mirrors.ts';
+import { SOFT_POSITION, type SoftAction, SoftReader } from '../../wire/operations/soft-positions.ts';
 import { FETCH_LINEARIZABLE, From, Op } from '../../wire/ops.ts';
 import { partitionName } from '../../wire/partitions.ts';
 import { ForwardError } from '../forwards/retries.ts';
@@ -30,6 +31,12 @@ const WITHOUT_ROLE: readonly number[] = [
   ErrorCode.LOG_STOPPED,
 ];
 
+const WITHOUT_SOFT_POSITION: readonly number[] = [
+  ...WITHOUT_ROLE,
+  ErrorCode.FORBIDDEN,
+  ErrorCode.STORAGE_FULL,
+];
+
 const READ = {
   from: From.OFFSET,
   flags: 0,
@@ -48,6 +55,8 @@ export class SourceLog {
   /** Release 0.8 describes a topic like a plain log, and only the first read shows the difference. */
   #isUnverified = false;
   #hasRole = true;
+  /** The source audits every refusal, so a forbidden request is not repeated on this connection. */
+  #mayConsume = true;
 
   constructor(send: SendRequest, log: string, mirror: Pick<Mirror, 'pages' | 'server'>) {
     this.#send = send;
@@ -117,6 +126,14 @@ export class SourceLog {
     return (await this.#frames(Op.PUT_POSITION, messages.putPositionRequest, fields)).length > 0;
   }
 
+  /** Resolves with whether the soft position exists. A source that refuses the request is read without one. */
+  async changeSoftPosition(name: string, action: SoftAction, offset: number): Promise<boolean> {
+    const { op, request, response } = SOFT_POSITION;
+    const fields = { name, reader: SoftReader.MIRROR, action, offset };
+    const [frame] = this.#mayConsume ? await this.#frames(op, request, fields) : [];
+    return frame !== undefined && response.read(new Reader(frame)).exists;
+  }
+
   async #ask<Q, A>(op: Op, request: Layout<Q>, fields: Omit<Q, 'log'>, response: Layout<A>): Promise<A> {
     return response.read(new Reader((await this.#frames(op, request, fields))[0]!));
   }
@@ -129,6 +146,8 @@ export class SourceLog {
       const { status, code, message, detail } = error;
       if (op === Op.PUT_POSITION && status === ErrorCode.STORAGE_FULL) return [];
       if (op === Op.MIRROR_ROLE && WITHOUT_ROLE.includes(status)) return [];
+      if (op === Op.SOFT_POSITION && status === ErrorCode.FORBIDDEN) this.#mayConsume = false;
+      if (op === Op.SOFT_POSITION && WITHOUT_SOFT_POSITION.includes(status)) return [];
       if (status === ErrorCode.DATA_LOSS) throw new ForwardError('held', `${DAMAGED}; ${message}`);
       if (detail.reason === 'partitioned' && this.#isUnverified) throw new ForwardError('held', OLD_TOPIC);
       throw new ForwardError('retrying', `the source ${log} failed with ${code}: ${message}`);

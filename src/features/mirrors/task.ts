@@ -22,6 +22,7 @@ import { copyPositions } from './positions.ts';
 import { OPEN_LOAD, resume, startLoad } from './resume.ts';
 import { RetryLoop } from './retry-loop.ts';
 import { adopt, alignSettings, alignTopic } from './setup.ts';
+import { SourceHold } from './soft-position.ts';
 import { SourceLog, UNKNOWN_BATCH_SIZE } from './source.ts';
 import { sweep } from './sweep.ts';
 
@@ -147,6 +148,8 @@ export class MirrorTask implements LeaderTask {
     const [mirror, copy] = [this.#mirror, this.copy];
     const { service, position, copiesPositions } = mirror;
     await resume(mirror, copy, source);
+    const hold = new SourceHold(mirror, copy, source);
+    hold.storeId();
     const settingsEveryMs = copiesPositions ? PARTITIONS_EVERY_MS : SETTINGS_EVERY_MS;
     let [positionsAtMs, settingsAtMs, reported] = [0, service.clockMs + settingsEveryMs, NONE];
     for (;;) {
@@ -166,10 +169,12 @@ export class MirrorTask implements LeaderTask {
           (await source.putPosition(position, next, this.#prevTerm))
         )
           reported = next;
+        if (position === null) await hold.advance(next);
+        else if (reported !== NONE) await hold.release();
         if (copiesPositions) await copyPositions(copy, source, position);
         positionsAtMs = service.clockMs + POSITIONS_EVERY_MS;
       }
-      const owesPositions = copiesPositions || (position !== null && reported !== next);
+      const owesPositions = copiesPositions || (position === null ? hold.isBehind(next) : reported !== next);
       if (loadEnd !== NONE && next >= loadEnd) await this.#finishLoad(source);
       else if (loadEnd === OPEN_LOAD && this.behind === 0) await this.#awaitLoadOfSource(source);
       else if (this.behind === 0) await this.#awaitPage(source, owesPositions ? POSITIONS_EVERY_MS : WAIT_MS);

@@ -1,5 +1,6 @@
 // /v1/logs/NAME/positions: where the readers of a log are, and how far behind.
 import { NONE } from '../../wire/limits.ts';
+import { withSoftFlag } from '../../wire/operations/position-list.ts';
 import type { LogState } from '../../wire/session/logs.ts';
 import { answer, answerJson } from '../answer.ts';
 import type { Call, Methods } from '../call.ts';
@@ -28,11 +29,11 @@ export const POSITION: Methods = { GET: get, HEAD: get, PUT: put, DELETE: remove
 async function list(call: Call): Promise<void> {
   const { logs, log } = call;
   const known = await logs.state({ log, ...queryOf(call, LOG_QUERY) });
-  const stored = await logs.positions(known);
+  const stored = await logs.positions(known, { withSoft: true });
   // Read the state after the positions, which the leader confirmed, so that the log end is not older than
   // they are.
   const state = await logs.state(known);
-  const positions = stored.map(({ kafka, ...position }) => ({
+  const positions = stored.map(withSoftFlag).map(({ kafka, ...position }) => ({
     ...position,
     lag: lagOf(position.offset, { ...state, ...kafka }),
   }));

@@ -204,7 +204,17 @@ export const SCHEMAS: Properties = {
   NewPosition: requestOf(schemasOf(POSITION_FIELDS), ['offset']),
   Position: answerOf({ ...POSITION, ...RANGE }),
   Positions: answerOf({
-    positions: listOf(answerOf({ ...POSITION, updated: count('Unix milliseconds.') })),
+    positions: listOf(
+      answerOf(
+        { ...POSITION, updated: count('Unix milliseconds.') },
+        {
+          soft: {
+            type: 'boolean',
+            description: 'Set for a soft position, whose reader has stored no offset.',
+          },
+        },
+      ),
+    ),
     ...RANGE,
   }),
   Level: answerOf({ level: LEVEL }),

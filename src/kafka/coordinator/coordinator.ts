@@ -7,7 +7,7 @@ import { MessageReader, NO_BYTES } from '../protocol/schema.ts';
 import { ClassicGroup } from './classic-group.ts';
 import { ConsumerGroup, Epoch, NO_ASSIGNOR } from './consumer-group.ts';
 import { noteFirstFetches, subscriptionsOf } from './first-fetches.ts';
-import type { Group, GroupContext } from './group.ts';
+import type { Group, GroupContext, Member } from './group.ts';
 import {
   type Call,
   type CallName,
@@ -16,7 +16,15 @@ import {
   type DescribedGroup,
   decodeMessage,
 } from './messages.ts';
-import { classicRecord, consumerRecord, GroupKind, recordHead, recordWithAssignors } from './records.ts';
+import {
+  classicRecord,
+  consumerRecord,
+  GroupKind,
+  type Holding,
+  HoldingState,
+  recordHead,
+  recordWithAssignors,
+} from './records.ts';
 import { faultOfGrowth, type GroupLimits } from './room.ts';
 
 /** The number of member ids that were issued and not used yet. The oldest one is forgotten first. */
@@ -66,6 +74,18 @@ export class Coordinator {
   /** Returns a number that changes whenever a waiting call for this group may be able to finish. */
   revisionOf(name: string): number {
     return this.#groups.get(name)?.group.revision ?? -1;
+  }
+
+  get groupNames(): string[] {
+    return [...this.#groups.keys()];
+  }
+
+  /** Returns the partitions that the group's members are assigned, or those of one member. */
+  assignmentsOf(name: string, memberId?: string): Holding[] {
+    const members = this.#groups.get(name)?.group.members ?? new Map<string, Member>();
+    const wanted = memberId === undefined ? [...members.values()] : [members.get(memberId) ?? []].flat();
+    const holdings = wanted.flatMap((member) => [...member.holdings.values()]);
+    return holdings.filter(({ state }) => state === HoldingState.ASSIGNED);
   }
 
   /** Returns 0 for an unknown member. */

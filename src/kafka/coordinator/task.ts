@@ -13,6 +13,7 @@ import { KafkaError } from '../protocol/errors.ts';
 import { contextOf, mayDivideGroups } from './context.ts';
 import { Coordinator, type CoordinatorContext, type Origin } from './coordinator.ts';
 import type { Call, CallName, CallResponse } from './messages.ts';
+import { AssignmentHolds } from './soft-positions.ts';
 import { GroupStore } from './store.ts';
 
 /**
@@ -21,6 +22,9 @@ import { GroupStore } from './store.ts';
  */
 const WAIT_MS_MAX = 1_000;
 const TICK_EVERY_MS = 250;
+const HOLD_EVERY_MS = 2_000;
+/** These calls tell a member its partitions. */
+const ASSIGNING_CALLS: readonly CallName[] = ['sync', 'reconcile', 'reconcileWithAssignor'];
 /** These calls work even if their group cannot be stored. */
 const UNSTORED_CALLS: readonly CallName[] = ['issue', 'stamp', 'fence', 'describe', 'list', 'readers'];
 
@@ -36,6 +40,7 @@ export class CoordinatorTask implements LeaderTask {
   readonly #service: NodeService;
   readonly #replica: LogReplica;
   readonly #store: GroupStore;
+  readonly #holds: AssignmentHolds;
   readonly #term: number;
   readonly #onStop: () => void;
   readonly #waiters = new Set<Waiter>();
@@ -43,6 +48,7 @@ export class CoordinatorTask implements LeaderTask {
   #isLoaded = false;
   #isStopped = false;
   #tickedMs = 0;
+  #heldMs = 0;
   /** The write in progress, and the one that has not begun yet. All calls that arrive in between share the latter. */
   #currentWrite: Promise<unknown> = Promise.resolve();
   #nextWrite: Promise<ReadonlySet<string>> | null = null;
@@ -51,6 +57,7 @@ export class CoordinatorTask implements LeaderTask {
     this.#service = service;
     this.#replica = replica;
     this.#store = new GroupStore(replica);
+    this.#holds = new AssignmentHolds(service);
     this.#term = replica.group.term;
     this.#onStop = onStop;
   }
@@ -78,11 +85,17 @@ export class CoordinatorTask implements LeaderTask {
       outcome = error;
     }
     if (coordinator.revisionOf(origin.group) !== revision) this.#wakeWaiters();
-    if (outcome === null)
-      return this.#wait(origin.group, 'memberId' in call.request ? String(call.request.memberId) : '');
+    const memberId = 'memberId' in call.request ? String(call.request.memberId) : '';
+    if (outcome === null) return this.#wait(origin.group, memberId);
     if ((call.name === 'heartbeat' || call.name === 'fetched') && !(outcome instanceof KafkaError))
       return outcome;
-    const unstored = await this.#write();
+    const assigned = ASSIGNING_CALLS.includes(call.name)
+      ? coordinator.assignmentsOf(origin.group, memberId)
+      : [];
+    const [unstored] = await Promise.all([
+      this.#write(),
+      this.#holds.beforeAssignment(origin.group, assigned),
+    ]);
     if (unstored.has(origin.group) && !UNSTORED_CALLS.includes(call.name))
       throw writeError(this.#replica, ErrorCode.STORAGE_FULL);
     if (outcome instanceof KafkaError) throw outcome;
@@ -99,11 +112,16 @@ export class CoordinatorTask implements LeaderTask {
       coordinator.tick(this.#context);
       if (coordinator.unstored.size > 0) this.#write().catch(ignoreError(ProtocolError));
     }
+    if (isDue && nowMs - this.#heldMs >= HOLD_EVERY_MS) {
+      this.#heldMs = nowMs;
+      for (const group of coordinator.groupNames) this.#holds.start(group, coordinator.assignmentsOf(group));
+    }
     this.#wakeWaiters();
   }
 
   stop(): void {
     this.#isStopped = true;
+    this.#holds.stop();
     this.#onStop();
     this.#wakeWaiters();
   }

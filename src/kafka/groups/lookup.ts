@@ -11,6 +11,7 @@ import { PROTOCOL_TYPE } from './consumer-protocol.ts';
 import { askCoordinator, hasCoordinator } from './coordinator-calls.ts';
 import { fanOut } from './fan-out.ts';
 import { findPositionName } from './names.ts';
+import { groupsIn } from './position-index.ts';
 import { type SurveyedGroup, surveyGroups, unlessGone } from './survey.ts';
 
 /** The strategy that is shown for a group whose members hold leases through other nodes. */
@@ -73,7 +74,7 @@ export class GroupLookup {
     return (await this.partitionsOf(name)).length > 0 ? EMPTY_GROUP : null;
   }
 
-  /** Returns the partitions in which the group has a position, and which the client may consume. */
+  /** Returns the partitions in which the group has a position or a soft one, and which the client may consume. */
   async partitionsOf(
     name: string,
     isWanted: (log: string) => boolean = () => true,
@@ -86,7 +87,9 @@ export class GroupLookup {
     const logs = (await positionIndex.logsOf(caller, position)).filter(isWanted);
     const found = await fanOut(caller, logs, async (log) => {
       const offset = await unlessGone(caller.logs.position({ log }, position), NONE);
-      return offset === NONE ? [] : (partitionOf(service.parts.directory, log) ?? []);
+      const isFound =
+        offset !== NONE || (await unlessGone(groupsIn(caller.logs, log), [])).includes(position);
+      return isFound ? (partitionOf(service.parts.directory, log) ?? []) : [];
     });
     return found.flat();
   }

@@ -6,7 +6,9 @@
 import { SERVER_IDENTITY } from '../../serve/permissions/policy.ts';
 import { ErrorCode, hasCode, ProtocolError } from '../../wire/errors.ts';
 import { isHiddenLog } from '../../wire/hidden-logs.ts';
+import { SoftReader } from '../../wire/operations/soft-positions.ts';
 import { servedNameOf } from '../../wire/partitions.ts';
+import type { Logs } from '../../wire/session/logs.ts';
 import type { KafkaCaller } from '../connection/caller.ts';
 import { mapLimited } from '../requests/api.ts';
 import { requireKnownLogs } from '../requests/metadata.ts';
@@ -49,7 +51,7 @@ class Snapshot {
       if (isHiddenLog(log) || partitionOf(directory, log) === null) return;
       try {
         if (isUnreachable(directory, log)) this.unknownLogs.add(log);
-        else for (const { name } of await logs.positions({ log })) this.add(name, log);
+        else for (const name of await groupsIn(logs, log)) this.add(name, log);
       } catch (error) {
         if (!(error instanceof ProtocolError)) throw error;
         if (!hasCode(error, ErrorCode.LOG_NOT_FOUND)) this.unknownLogs.add(log);
@@ -82,9 +84,9 @@ export class PositionIndex {
     // Kafka also omits the groups whose offsets are offline.
     const reachable = [...unknownLogs].filter((log) => isVisible(log) && !isUnreachable(directory, log));
     const others = await mapLimited(caller, reachable, (log) =>
-      unlessGone(caller.logs.positions({ log: currentNameOf(caller, log) }), []),
+      unlessGone(groupsIn(caller.logs, currentNameOf(caller, log)), []),
     );
-    return [...new Set([...groups, ...others.flat().map(({ name }) => name)])];
+    return [...new Set([...groups, ...others.flat()])];
   }
 
   /** Makes the next request see every position that exists now. */
@@ -113,6 +115,14 @@ export class PositionIndex {
     await snapshot.built;
     return snapshot;
   }
+}
+
+/** Resolves with the names of a log's positions, and of the Kafka groups that have only a soft position there. */
+export async function groupsIn(logs: Logs, log: string): Promise<string[]> {
+  const positions = await logs.positions({ log }, { withSoft: true });
+  return positions.flatMap(({ name, softReader }) =>
+    softReader === undefined || softReader === SoftReader.KAFKA_GROUP ? name : [],
+  );
 }
 
 /** A log may have grown since the index was built. */

@@ -3,6 +3,7 @@ import { requireWritable } from '../../replica/admission.ts';
 import { COMPACTION_LAG, lagOf, NOT_PREPARED } from '../../replica/modules/kafka/compaction-lag.ts';
 import { KAFKA_TOPIC_MARK } from '../../replica/modules/kafka/kafka-topic.ts';
 import type { LogReplica } from '../../replica/replica.ts';
+import { putSoftPosition } from '../../replica/soft-positions/changes.ts';
 import { handler, type RequestFor } from '../../serve/request.ts';
 import type { NodeService } from '../../serve/service.ts';
 import { lacksVersion } from '../../serve/version.ts';
@@ -12,6 +13,7 @@ import { NONE } from '../../wire/limits.ts';
 import type { ResponseOf } from '../../wire/operation.ts';
 import { KAFKA_TOPIC, type LagLimits, NEEDS_COMPACTION_LAG } from '../../wire/operations/compaction.ts';
 import { KAFKA_GROUPS } from '../../wire/operations/consumers.ts';
+import { NEEDS_SOFT_POSITIONS, SoftReader } from '../../wire/operations/soft-positions.ts';
 import { CoordinatorService } from '../coordinator/service.ts';
 import { randomId } from '../random-id.ts';
 import { appendBatches } from './append.ts';
@@ -97,6 +99,9 @@ async function changeLease(
     stamps.advance(fields.group, fields.stamp, nowMs);
     // A read has a stamp only if a member subscribes to the topic.
     setUnusedSince(replica, fields.group, NONE);
+    // The coordinator's own request may not have reached this log, and the member is about to read it.
+    if (!lacksVersion(service, NEEDS_SOFT_POSITIONS.version))
+      putSoftPosition(replica, fields.group, SoftReader.KAFKA_GROUP);
   }
   const metadata = replica.overlay.positions.detailsOf(fields.group)?.metadata || undefined;
   const result = isRead ? { ...response(false), tableId: stamps.id, metadata } : response(true);

@@ -139,6 +139,11 @@ export class Space implements Room {
     return this.freeBytes < this.#keptBytes - beyondDefault + this.#options.maxBatchBytes;
   }
 
+  /** True when the room for records is smaller than the default reserve. Soft positions then yield. */
+  get isLow(): boolean {
+    return this.needsDeleting || this.freeBytes < this.#keptBytes + this.#defaultReserve;
+  }
+
   /** So little is free that the ballast may be needed soon. */
   get tight(): boolean {
     return this.#freeBytes < TIGHT_FACTOR * (this.#reserveBytes + 2 * this.#options.ballastBytes);

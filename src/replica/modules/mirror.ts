@@ -4,6 +4,7 @@ import type { Reader, Writer } from '../../wire/bytes.ts';
 import { oneOf, str, struct, u8, u64, u64OrNone, type Values } from '../../wire/layout.ts';
 import { NONE } from '../../wire/limits.ts';
 import { MirrorRole, NEEDS_MIRRORS } from '../../wire/operations/mirrors.ts';
+import { NEEDS_SOFT_POSITIONS } from '../../wire/operations/soft-positions.ts';
 import type { LogReplica } from '../replica.ts';
 import type { ModuleState, StateModule } from './module.ts';
 import { currentOf, type ModuleViews, wholeModule } from './whole-state.ts';
@@ -30,6 +31,9 @@ const progressCodec = struct({
 export type Progress = Readonly<Values<typeof progressCodec>>;
 
 export const MIRROR = wholeModule<Progress>(24, NEEDS_MIRRORS.version, progressCodec);
+
+/** The id under which a mirror has its soft position at the source. */
+export const MIRROR_ID = wholeModule(45, NEEDS_SOFT_POSITIONS.version, struct({ id: str }));
 
 export const NO_PROGRESS: Progress = {
   role: MirrorRole.MIRROR,

@@ -1,8 +1,8 @@
 // The interface that each kind of replicated per-log state implements. Types only; states.ts lists the
 // modules.
 //
-// Invariant: a state depends only on its changes and the log's trims, in log order. It sees no index, record
-// or clock, so a leader can apply a change before the change has an entry.
+// Invariant: a state depends only on its changes, the log's trims and the names of updated positions, in log order. It
+// sees no index, record or clock, so a leader can apply a change before the change has an entry.
 import type { Codec, Reader, Writer } from '../../wire/bytes.ts';
 
 export interface ModuleState<Change> {
@@ -17,6 +17,8 @@ export interface ModuleState<Change> {
   apply(change: Change): void;
   /** Called when the records below `logStart` have been trimmed. */
   trimmed?(logStart: number): void;
+  /** Called when an entry has set or deleted these named positions. */
+  positionsUpdated?(updates: readonly { readonly name: string }[]): void;
   /** Equal states write equal bytes. */
   write(w: Writer): void;
   /** The bytes that follow those of `write`, for a state that is too large to copy. They must never change. */

@@ -10,7 +10,7 @@ import { Reader, Writer } from '../../wire/bytes.ts';
 import { FieldError } from '../../wire/errors.ts';
 import { NONE } from '../../wire/limits.ts';
 import { moduleChanges, StateError } from '../control.ts';
-import type { ModuleChange } from '../control.ts';
+import type { ModuleChange, PositionUpdate } from '../control.ts';
 import { ACCEPTED_LOSS } from './accepted-loss.ts';
 import { COMPACTION } from './compaction/compaction.ts';
 import { COMPACTION_TAIL } from './compaction/compaction-tail.ts';
@@ -25,7 +25,7 @@ import { KAFKA_TOPIC_MARK } from './kafka/kafka-topic.ts';
 import { RECORD_ORDER } from './kafka/record-order.ts';
 import { KEY_INDEX } from './key-index.ts';
 import { KEYS } from './idempotency/keys.ts';
-import { COPIED_POSITIONS, MIRROR } from './mirror.ts';
+import { COPIED_POSITIONS, MIRROR, MIRROR_ID } from './mirror.ts';
 import { MIRROR_HISTORY } from './mirror-history.ts';
 import { LIFTED_FENCE } from './lifted-fence.ts';
 import type { AnyModule, ModuleState, StateModule } from './module.ts';
@@ -36,6 +36,7 @@ import { SCHEDULE } from './schedules/schedule.ts';
 import { CANCELED_KEYS, SCHEDULE_HISTORY } from './schedules/schedule-history.ts';
 import { SENDERS } from './forwards/senders.ts';
 import { SKIPPED_RANGES } from './skipped-ranges.ts';
+import { SOFT_POSITIONS } from './soft-positions.ts';
 import { STREAM_CUTOFFS } from './stream-cutoffs.ts';
 
 /** In the order of their ids. */
@@ -67,6 +68,8 @@ export const MODULES: readonly AnyModule[] = [
   SKIPPED_RANGES,
   COMPACTION_LAG,
   MIRROR_HISTORY,
+  SOFT_POSITIONS,
+  MIRROR_ID,
 ];
 
 const SECTION_HEAD_SIZE = 5;
@@ -133,6 +136,10 @@ export class ModuleStates {
 
   trimmed(logStart: number): void {
     for (const state of this.#states.values()) state.trimmed?.(logStart);
+  }
+
+  positionsUpdated(updates: readonly PositionUpdate[]): void {
+    for (const state of this.#states.values()) state.positionsUpdated?.(updates);
   }
 
   /** Returns the states for a leader's view. An earlier result becomes invalid. */

@@ -1,6 +1,7 @@
 // The requests that read: FETCH, SUBSCRIBE, FIND_OFFSET, GET_POSITION and LIST_POSITIONS. Each is parsed here and
 // handed to its log. FETCH and SUBSCRIBE go on in fetch.ts and subscription.ts.
 import { kafkaPositionOf } from '../../replica/modules/kafka/missed-records.ts';
+import { SOFT_POSITIONS, type SoftPosition } from '../../replica/modules/soft-positions.ts';
 import type { Position } from '../../replica/positions.ts';
 import { OUT_OF_TOUCH, offsetOfTime } from '../../replica/read.ts';
 import type { LogReplica } from '../../replica/replica.ts';
@@ -88,10 +89,10 @@ function getPosition(service: NodeService, client: Client, id: number, payload: 
 }
 
 function listPositions(service: NodeService, client: Client, id: number, payload: Reader): void {
-  const { log: name, logUid } = listPositionsRequest.read(payload);
+  const { log: name, logUid, withSoft } = listPositionsRequest.read(payload);
   service.withLog(client, Op.LIST_POSITIONS, id, name, logUid, 'read', (log, { deadlineMs }) => {
     new LinearizableRead(client, log, Op.LIST_POSITIONS, id, deadlineMs, () => {
-      new Listing(client, Op.LIST_POSITIONS, id, deadlineMs, positionsOf(log)).advance();
+      new Listing(client, Op.LIST_POSITIONS, id, deadlineMs, positionsOf(log, withSoft === true)).advance();
     }).advance();
   });
 }
@@ -101,15 +102,21 @@ const POSITIONS = {
   write: (w: Writer, positions: ListedPosition[]) => writePositionList(w, positions, NO_GREASE),
 };
 
-function positionsOf(log: LogReplica): ListSource<Position, ListedPosition> {
+function positionsOf(log: LogReplica, withSoft: boolean): ListSource<Position | SoftPosition, ListedPosition> {
   return {
     begin: () => {
       // The log may have been deleted while the client took other answers.
       // If it was only closed, its state still holds.
       const refusal = log.condition.reads;
-      return refusal === 0 || refusal === ErrorCode.SHUTTING_DOWN ? log.state.positions.list() : refusal;
+      if (refusal !== 0 && refusal !== ErrorCode.SHUTTING_DOWN) return refusal;
+      const { positions, modules, stream } = log.state;
+      if (!withSoft || !stream.rules.dropRead || !modules.has(SOFT_POSITIONS)) return positions.list();
+      return [...positions.values(), ...modules.of(SOFT_POSITIONS).values()].sort((a, b) => (a.name < b.name ? -1 : 1));
     },
     element: (position) => {
+      if ('reader' in position) {
+        return { name: position.name, offset: position.offset, updated: position.seenMs, softReader: position.reader };
+      }
       const kafka = kafkaPositionOf(log.state, position);
       return { name: position.name, offset: position.offset, updated: position.updatedMs, ...(kafka && { kafka }) };
     },

@@ -16,6 +16,7 @@ import type { CREATE_TOPIC } from '../../wire/operations/topics.ts';
 import { SERIES_SIZE } from '../../wire/schedules/schedule-log.ts';
 import type { NodeService } from '../service.ts';
 import { newDeclaration } from './declaration.ts';
+import { requireUnforwardedName } from './forwards.ts';
 import { alreadyExists, createUnlessTaken, requireSpace, requireValidCount } from './growth.ts';
 import { indexesBelow } from './logs.ts';
 import { invalidTopic, requireUnreservedName } from './refusals.ts';
@@ -39,6 +40,7 @@ export async function createTopic(
     return log;
   }
   if (directory.find(name) === null) {
+    requireUnforwardedName(service, name);
     const series = context.randomBytes(SERIES_SIZE).toString('hex');
     const settings = { ...wished, ...declaration, series, partitionCount: 0 };
     requireSpace(service, { name, settings }, indexesBelow(partitions), 1);

@@ -19,9 +19,10 @@ import {
 import { faultOfTopic, nameTakenError, partitionName } from '../../wire/partitions.ts';
 import { SERIES_SIZE } from '../../wire/schedules/schedule-log.ts';
 import type { NodeService } from '../service.ts';
+import { requireNoForward } from './forwards.ts';
 import { addGroups, countOwnLogs, sharedGroups } from './groups.ts';
 import { confirmedHead, indexesBelow, runAll } from './logs.ts';
-import { addPositions, listNames, topicPositions } from './positions.ts';
+import { addPositions, addSoftPositions, listNames, NO_POSITIONS, topicPositions } from './positions.ts';
 import { invalidTopic } from './refusals.ts';
 import { deleteOrphans } from './removal.ts';
 import { applyTemplate, refOf, restoreHeadSettings, templateOf } from './settings.ts';
@@ -118,14 +119,16 @@ async function createPartitions(
   const existing = others.flatMap((index) => findPartition(directory, head, index) ?? []);
   const isPromoted = (await mirrorRole(service, head)) === MirrorRole.PROMOTED;
   for (let template = await templateOf(service, head); ; ) {
+    if (template.stored.dropRead && indexes.at(-1)! >= head.settings.partitionCount!)
+      await requireNoForward(service, head.name, existing);
     const groups = await service.asServer((logs) =>
       sharedGroups(service, logs, existing, template.stored.dropRead),
     );
     const missing = indexes.filter((index) => findPartition(directory, head, index) === null);
     requireSpace(service, head, indexes, missing.length * countOwnLogs(groups));
-    const { copied, skipped } = template.stored.dropRead
+    const positions = template.stored.dropRead
       ? await service.asServer((logs) => topicPositions(logs, directory, existing))
-      : { copied: [], skipped: [] };
+      : NO_POSITIONS;
     await runAll(indexes, async (index) => {
       const name = partitionName(head.name, index);
       // A recreated partition gets records at once, and retention must not delete them before it is compacted.
@@ -137,13 +140,14 @@ async function createPartitions(
       if (place === null)
         throw directory.find(name) ? nameTakenError(name) : new ProtocolError(ErrorCode.LOG_NOT_FOUND);
       if (isPromoted) await promote(service, place.log);
-      await service.asServer((logs) => addPositions(logs, place.log, copied));
+      await service.asServer((logs) => addPositions(logs, place.log, positions));
       await service.asServer((logs) => addGroups(logs, name, groups));
       await applyTemplate(service, template, place);
+      await service.asServer((logs) => addSoftPositions(logs, place.log, positions));
     });
     const applied = template;
     template = await templateOf(service, head);
-    if (isDeepStrictEqual(template, applied)) return skipped;
+    if (isDeepStrictEqual(template, applied)) return positions.skipped;
   }
 }
 

@@ -1,12 +1,20 @@
 // Gives the new partitions of a drop-read topic the positions of its readers. Without them, drop-read would delete the
 // records of a new partition before a stopped reader gets them. But a position that nobody advances fills it.
 //
-// Invariant: a position is copied unless there is evidence that its reader reads only some partitions.
+// Invariant: a position is copied unless there is evidence that its reader reads only some partitions. From active
+// version 10, the copy is soft unless the reader is known to read all of them.
 import { hasVersion, KAFKA_CLUSTER_VERSION } from '../../node/active-version.ts';
 import type { Directory, LogFacts, Place } from '../../node/directory.ts';
 import { nullIf, ProtocolError } from '../../wire/errors.ts';
 import { KAFKA_GROUPS_LOG } from '../../wire/hidden-logs.ts';
 import { KAFKA_GROUPS } from '../../wire/operations/consumers.ts';
+import type { ListedPosition } from '../../wire/operations/position-list.ts';
+import {
+  NEEDS_SOFT_POSITIONS,
+  SOFT_POSITION,
+  SoftAction,
+  SoftReader,
+} from '../../wire/operations/soft-positions.ts';
 import type { Logs } from '../../wire/session/logs.ts';
 import { runAll } from './logs.ts';
 import { refOf } from './settings.ts';
@@ -16,12 +24,15 @@ const NAMES_SHOWN_MAX = 10;
 
 export interface TopicPositions {
   readonly copied: readonly string[];
+  readonly soft: ReadonlyMap<string, SoftReader>;
   readonly skipped: readonly string[];
 }
 
+export const NO_POSITIONS: TopicPositions = { copied: [], soft: new Map(), skipped: [] };
+
 interface PartitionReaders {
   readonly logStart: number;
-  readonly positions: readonly { readonly name: string; readonly offset: number }[];
+  readonly positions: readonly ListedPosition[];
 }
 
 /** Decides which positions of these partitions belong to the whole topic. */
@@ -30,17 +41,31 @@ export async function topicPositions(
   directory: Directory,
   partitions: readonly Place[],
 ): Promise<TopicPositions> {
+  const soft = new Map<string, SoftReader>();
+  const counts = new Map<string, number>();
   const readers = await Promise.all(
     partitions.map(async ({ log }) => {
       const { logStart } = await logs.state(refOf(log));
-      return { logStart, positions: await logs.positions(refOf(log)) };
+      const listed = await logs.positions(refOf(log), { withSoft: true });
+      for (const { name, softReader } of listed) {
+        if (softReader === undefined) counts.set(name, (counts.get(name) ?? 0) + 1);
+        else soft.set(name, softReader as SoftReader);
+      }
+      return { logStart, positions: listed.filter(({ softReader }) => softReader === undefined) };
     }),
   );
-  const partial = partialReaders(readers);
-  const skipped = partial.length === 0 ? [] : await withoutKafkaGroups(logs, directory, partitions, partial);
-  const names = new Set(readers.flatMap(({ positions }) => positions.map(({ name }) => name)));
-  for (const name of skipped) names.delete(name);
-  return { copied: [...names], skipped };
+  const incomplete = [...counts].flatMap(([name, count]) => (count < partitions.length ? name : []));
+  const doubtful = new Set(
+    incomplete.length === 0 ? [] : await withoutKafkaGroups(logs, directory, partitions, incomplete),
+  );
+  const skipped = partialReaders(readers).filter((name) => doubtful.has(name) && !soft.has(name));
+  for (const name of skipped) counts.delete(name);
+  if (doubtful.size > 0 && (await hasVersion(directory.activeVersion, NEEDS_SOFT_POSITIONS.version))) {
+    for (const name of doubtful)
+      if (counts.delete(name) && !soft.has(name)) soft.set(name, SoftReader.POSITION);
+  }
+  for (const name of counts.keys()) soft.delete(name);
+  return { copied: [...counts.keys()], soft, skipped };
 }
 
 /**
@@ -84,9 +109,16 @@ async function withoutKafkaGroups(
   }
 }
 
-export function addPositions(logs: Logs, partition: LogFacts, names: readonly string[]): Promise<void> {
-  return runAll(names, (name) =>
+export function addPositions(logs: Logs, partition: LogFacts, { copied }: TopicPositions): Promise<void> {
+  return runAll(copied, (name) =>
     logs.putPosition(refOf(partition), name, 0, 0).catch(nullIf('POSITION_MISMATCH')),
+  );
+}
+
+/** The partition must have drop-read already. */
+export function addSoftPositions(logs: Logs, partition: LogFacts, { soft }: TopicPositions): Promise<void> {
+  return runAll([...soft], ([name, reader]) =>
+    logs.invoke(SOFT_POSITION, { ...refOf(partition), name, reader, action: SoftAction.HOLD, offset: 0 }),
   );
 }
 

@@ -216,7 +216,8 @@ export interface Logs {
   /** A node that cannot reach the leader serves the records that it has, and fails a read at their end. */
   read(ref: LogRef, start: ReadStart, limits: ReadLimits): Promise<ReadResult>;
 
-  positions(ref: LogRef): Promise<ListedPosition[]>;
+  /** Omits soft positions unless `withSoft` is set. */
+  positions(ref: LogRef, options?: { readonly withSoft?: true }): Promise<ListedPosition[]>;
   position(ref: LogRef, name: string): Promise<number>;
   /**
    * An `offset` of NONE deletes the position. An `expected` of NONE matches any value. A missing position

@@ -12,7 +12,7 @@ import { Compression } from '../../../src/wire/ops.ts';
 import { Browser, hasBrowser } from '../../page/browser.ts';
 import { testEachRelease } from '../../releases/release.ts';
 import { TopicUser } from '../../serve/topics/support.ts';
-import { endAll, skipUnless, temporaryFolder } from '../../support/sidecar.ts';
+import { endAll, skipUnless, temporaryFolder, until } from '../../support/sidecar.ts';
 import { mirrorFlags, Site, startPair } from './support.ts';
 
 const test = suite('features/mirrors/operating');
@@ -36,6 +36,41 @@ test('a mirror from the settings file needs only consume, and reads a replaced t
   await gateway.untilState('copy', 'retrying', /FORBIDDEN/);
   writeFileSync(tokenFile, shop!.secret);
   await gateway.expectValues('copy.p1', ['1']);
+});
+
+test('a mirror that may only read copies a drop-read log without a soft position', async () => {
+  const [root, shop] = ['root', 'shop'].map((name) => makeToken(name, Infinity, randomBytes));
+  const tokens = fileWith([root, shop].map((made) => `${tokenLine(made!.token).trim()}\n`).join(''));
+  const policy = fileWith('p, root, *, admin\np, root, *, produce\np, root, *, read\np, shop, jobs, read\n');
+  const hub = await Site.start(['--tokens', tokens, '--policy', policy, '--no-local-identity']);
+  const admin = new TopicUser(hub.server, root!.secret);
+  await admin.lines('log create jobs --drop-read');
+  await admin.lines('produce jobs a');
+  const gateway = await Site.start(mirrorFlags(hub.address, 'jobs', `tokenFile=${fileWith(shop!.secret)}`));
+  await gateway.expectValues('jobs', ['a']);
+  assert.equal(await admin.json('position list jobs'), []);
+});
+
+test('a soft position shows what it has yielded, survives a restore, and is replaced by a position', async () => {
+  const [hub, gateway] = await startPair('--drop-read');
+  const listed = (): Promise<string[]> =>
+    hub.ask(async ({ positions }) =>
+      (await positions.list('events')).map(({ name, offset }) => `${name} ${offset}`),
+    );
+  const name = String(await until(async () => (await listed())[0]?.split(' ')[0]));
+  const restore = await gateway.backUp();
+  await gateway.server.end();
+  await hub.append('events', 'a', 'b');
+  await hub.ask(({ logs }) => logs.trim('events', 1));
+  assert.match(
+    String((await hub.status()).notes),
+    `the soft position ${name} of events has yielded 1 record`,
+  );
+  await restore();
+  await until(async () => String(await listed()) === `${name} 2`);
+  assert.not.match(String((await hub.status()).notes), 'yielded');
+  await gateway.restart(mirrorFlags(hub.address, 'events', 'position=shop'));
+  await until(async () => String(await listed()) === 'shop 2');
 });
 
 testEachRelease(

@@ -164,7 +164,7 @@ async function topicWithReaders(log: string, positions: readonly string[]): Prom
 const untilDropped = (log: string): Promise<unknown> =>
   until(async () => (await user.http('GET', `logs/${log}`))['logStart'] === 1);
 const readersOf = async (log: string): Promise<unknown[]> =>
-  (await user.json(`position list ${log}`)).map(({ name }) => name);
+  (await user.json(`position list ${log}`)).map(({ name, soft }) => (soft ? `${name} (soft)` : name));
 
 test('growth skips and reports the positions that read only some partitions', async () => {
   await topicWithReaders('shards', ['p0 shard-0 1', 'p1 shard-1 1', 'p0 audit 1', 'p1 audit 1']);
@@ -181,13 +181,61 @@ test('growth copies the position of a late reader that has not reached every par
   await topicWithReaders('late', ['p0 main 1', 'p1 main 1', 'p0 late 0']);
   await untilDropped('late.p1');
   assert.is((await user.run('log alter late --partitions 3')).stderr, '');
-  assert.equal(await readersOf('late.p2'), ['late', 'main']);
+  assert.equal(await readersOf('late.p2'), ['late (soft)', 'main']);
 });
 
 test('growth copies all positions while no partition has dropped a record', async () => {
   await topicWithReaders('young', ['p0 first 0', 'p1 second 0']);
   await user.lines('log alter young --partitions 3');
-  assert.equal(await readersOf('young.p2'), ['first', 'second']);
+  assert.equal(await readersOf('young.p2'), ['first (soft)', 'second (soft)']);
+});
+
+test('the commands, HTTP and the library show a soft position, delete it, and never return it', async () => {
+  await topicWithReaders('partial', ['p0 a 0', 'p0 b 0']);
+  await user.lines('log alter partial --partitions 3');
+  const log = 'partial.p2';
+  assert.match(await user.refusal(`position get ${log} a`), 'only a soft position');
+  const { positions } = (await user.http('GET', `logs/${log}/positions`)) as { positions: { soft?: true }[] };
+  assert.equal(
+    positions.map(({ soft }) => soft),
+    [true, true],
+  );
+  await withClient(server.address, async (client) => {
+    assert.is(await client.positions.get(log, 'a'), null);
+    assert.is((await client.positions.list(log))[0]!.soft, true);
+  });
+  await user.lines(`position put ${log} a none`);
+  await user.lines(`position put ${log} b 0`);
+  assert.equal(await readersOf(log), ['b']);
+});
+
+test('a forward prevents the growth of a drop-read topic, and a topic under the name of its source', async () => {
+  const args = [
+    '--forward',
+    'sent=local://copy',
+    '--forward-option',
+    'sent.log=sales.p1',
+    '--forward',
+    'later=local://copy',
+  ];
+  const other = new TopicUser(await serve({ args }));
+  await other.lines('log create sales --partitions 2 --drop-read');
+  assert.match(
+    await other.refusal('log alter sales --partitions 3'),
+    /the forward sent reads sales\.p1.*--keep-read/,
+  );
+  assert.equal(await other.names('sales.p2'), []);
+  await other.lines('log alter sales --keep-read');
+  await other.lines('log alter sales --partitions 3');
+  for (const log of ['later', 'copy'])
+    assert.match(await other.refusal(`log create ${log} --partitions 2`), 'a forward names it');
+});
+
+test('a forward that has sent no record yet prevents the growth of its target', async () => {
+  await user.lines('log create central');
+  await serve({ args: ['--forward', `idle=sidelog://${server.address}/central`] });
+  await until(async () => (await user.json('sender list central')).length === 1);
+  await expectRefusal('central', 'has senders');
 });
 
 test.run();

@@ -29,6 +29,8 @@ const ADDED_TYPES: Readonly<Record<string, Pick<JsonField, 'type' | 'of'>>> = {
   completion: { type: 'CompletedAttempt' },
   snooze_reason: { type: 'str' },
   kafka_groups: { type: 'KafkaGroups' },
+  with_soft: { type: 'empty' },
+  soft_positions: { type: 'list', of: 'SoftPosition' },
   compacted: { type: 'empty' },
   mirror_loading: { type: 'u8' },
   with_replication: { type: 'empty' },
@@ -125,4 +127,5 @@ export const TLV_STRUCTS: Readonly<Record<string, readonly JsonField[]>> = {
     { name: 'groups', type: 'list', of: 'KafkaGroup' },
   ],
   KafkaGroup: fields({ index: 'u16', may_have_missed_deletions: 'u8' }),
+  SoftPosition: fields({ index: 'u16', reader: 'u8' }),
 };

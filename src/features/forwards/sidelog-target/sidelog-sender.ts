@@ -77,7 +77,7 @@ export class SidelogSender implements Sender {
     try {
       if (mustAsk) await this.#findResumption(row);
       else if (row.position < replica.committedEnd) await this.#sendRecords(row);
-      else if ((this.#known!.next ?? 0) < row.position) await this.#moveCursor(row);
+      else if (this.#mustMoveCursor(row)) await this.#moveCursor(row);
       else return this.#idle();
     } catch (error) {
       if (!(error instanceof ForwardError)) throw error;
@@ -86,6 +86,12 @@ export class SidelogSender implements Sender {
       if (this.#parts.maySend()) backoff.failed(error);
     }
     return null;
+  }
+
+  /** A cursor makes the upstream refuse to partition its log, so a remote one gets it even before the first record. */
+  #mustMoveCursor({ position }: ForwardRow): boolean {
+    const { next } = this.#known!;
+    return next === null ? position > 0 || !this.#parts.settings.isLocal : next < position;
   }
 
   #idle(): Idle {
@@ -213,7 +219,8 @@ export class SidelogSender implements Sender {
    * Advances the upstream's cursor past records that were given up, or creates the cursor for a new origin.
    */
   async #moveCursor(row: ForwardRow): Promise<void> {
-    const check = (await batchAt(this.#parts.replica, row.position - 1))?.check ?? NO_BYTES;
+    const last = row.position === 0 ? null : await batchAt(this.#parts.replica, row.position - 1);
+    const check = last?.check ?? NO_BYTES;
     const refusal = await this.#append(row, { batch: NO_BYTES, next: row.position, check });
     if (refusal !== null) throw new ForwardError('retrying', refusal.reason);
   }

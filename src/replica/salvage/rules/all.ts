@@ -13,6 +13,7 @@ import { POSITIONS_RULE } from './positions.ts';
 import { RECORDS_RULE } from './records.ts';
 import { SCHEDULES_RULE } from './schedules.ts';
 import { SKIPPED_RANGES_RULE } from './skipped-ranges.ts';
+import { SOFT_POSITIONS_RULE } from './soft-positions.ts';
 import { FENCE_RULE, IDEMPOTENCY_RULE, PRODUCERS_RULE, STREAM_RULE } from './writers.ts';
 
 export const RULES: readonly SalvageRule[] = [
@@ -26,6 +27,7 @@ export const RULES: readonly SalvageRule[] = [
   STREAM_RULE,
   // This rule needs the drop-read setting, which the previous one restores.
   POSITIONS_RULE,
+  SOFT_POSITIONS_RULE,
   ORIGINS_RULE,
   FORWARDS_RULE,
   SKIPPED_RANGES_RULE,

@@ -3,13 +3,13 @@
 // Invariant: the progress never counts a record beyond the log's end.
 import { isControl, isCopy, LINKED_PRODUCER, producerId } from '../../../wire/batch.ts';
 import { MirrorRole } from '../../../wire/operations/mirrors.ts';
-import { COPIED_POSITIONS, MIRROR, type Progress } from '../../modules/mirror.ts';
+import { COPIED_POSITIONS, MIRROR, MIRROR_ID, type Progress } from '../../modules/mirror.ts';
 import { MIRROR_HISTORY } from '../../modules/mirror-history.ts';
 import { currentOf } from '../../modules/whole-state.ts';
 import type { FeatureSalvage, SalvageContext, SalvageRule } from '../rule.ts';
 
 export const MIRROR_RULE: SalvageRule = {
-  modules: [MIRROR, COPIED_POSITIONS, MIRROR_HISTORY],
+  modules: [MIRROR, COPIED_POSITIONS, MIRROR_HISTORY, MIRROR_ID],
   start: (context) => new MirrorSalvage(context),
 };
 
@@ -34,6 +34,7 @@ class MirrorSalvage implements FeatureSalvage {
     if (newest === null) return;
     if (ahead !== null) state.modules.replace(COPIED_POSITIONS, ahead.modules.of(COPIED_POSITIONS));
     if (ahead !== null) state.modules.replace(MIRROR_HISTORY, ahead.modules.of(MIRROR_HISTORY));
+    if (ahead !== null) state.modules.replace(MIRROR_ID, ahead.modules.of(MIRROR_ID));
     const mirror = state.modules.of(MIRROR);
     if (newest.role === MirrorRole.PROMOTED || this.#hasLocalRecords) {
       mirror.apply({ ...newest, role: MirrorRole.PROMOTED });

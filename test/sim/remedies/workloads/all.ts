@@ -8,6 +8,7 @@ import { MirrorWorkload } from './mirrors.ts';
 import { PositionWorkload } from './positions.ts';
 import { ProducerWorkload } from './producers.ts';
 import { ScheduleWorkload } from './schedules.ts';
+import { SoftPositionWorkload } from './soft-positions.ts';
 import { StepWorkload } from './steps.ts';
 import { TableWorkload } from './tables.ts';
 import { TopicWorkload } from './topics.ts';
@@ -27,5 +28,6 @@ export function allWorkloads(): Workload[] {
     new HubForwardWorkload(),
     new MirrorWorkload('mirrored-log', false),
     new MirrorWorkload('mirrored-keys', true),
+    new SoftPositionWorkload(),
   ];
 }

@@ -1,7 +1,7 @@
 // A mirror of a plain log or a table at the hub. It must stay read-only, and continue without a gap or a duplicate.
 import { mirrorStatus } from '../../../../src/features/mirrors/status.ts';
 import type { MirrorSettings } from '../../../../src/features/mirrors/task.ts';
-import { COPIED_POSITIONS, MIRROR } from '../../../../src/replica/modules/mirror.ts';
+import { COPIED_POSITIONS, MIRROR, MIRROR_ID } from '../../../../src/replica/modules/mirror.ts';
 import { MIRROR_HISTORY } from '../../../../src/replica/modules/mirror-history.ts';
 import type { AnyModule } from '../../../../src/replica/modules/module.ts';
 import { NONE } from '../../../../src/wire/limits.ts';
@@ -23,7 +23,7 @@ export class MirrorWorkload implements Workload {
 
   constructor(log: string, isTable: boolean) {
     this.log = log;
-    this.modules = [MIRROR, MIRROR_HISTORY, ...(isTable ? [] : [COPIED_POSITIONS])];
+    this.modules = [MIRROR, MIRROR_HISTORY, MIRROR_ID, ...(isTable ? [] : [COPIED_POSITIONS])];
     this.#isTable = isTable;
   }
 
