@@ -73,7 +73,7 @@ test('--exec to a server that is away loses nothing, and delivers all when it is
   const failed = await ship(`127.0.0.1:${await freePort()}`);
   assert.is(failed.code, 1);
   assert.match(failed.stderr, 'exited with 3; the next run begins again at offset 0');
-  assert.is(await client.positions.get('readings', 'shipper'), null);
+  assert.is(await client.positions.get('readings', 'shipper'), 0);
   assert.is((await ship(server.address)).code, 0);
   assert.is(await client.positions.get('readings', 'shipper'), 3);
   const { records } = await client.fetch('default', { from: 'earliest' });

@@ -95,7 +95,7 @@ test('whatever is printed arrives, however slow the reader is', async () => {
   const all = commands.map(piped);
   await Promise.all(all.map(begun));
   await new Promise((done) => setTimeout(done, SLOW_MS));
-  assert.is(await client.positions.get('slow', 'place'), null, 'the pipe has not taken the first write');
+  assert.is(await client.positions.get('slow', 'place'), 0, 'the pipe has not taken the first write');
   await Promise.all(all.map(read));
   assert.equal(await Promise.all(all.map(ended)), [0, 0, 0], all.map(({ stderr }) => stderr).join());
   assert.equal([lines(all[0]!.text), lines(all[1]!.text)], [740, 740]);

@@ -67,7 +67,7 @@ test('a large compressed batch stays compressed, unless the upstream refuses tha
   await hub.run(hub.logs.alter({ log: 'orders' }, { compressions: 1 }));
   await edge.produceBatch(large);
   assert.equal(
-    hub.appends.map(({ batch }) => batchCompression(batch, 0)),
+    hub.appends.slice(1).map(({ batch }) => batchCompression(batch, 0)),
     [1, 0],
   );
   assert.equal(await hub.values(), await edge.values());
@@ -167,7 +167,8 @@ test('an upstream that has lost records gets them again, and what is gone here i
   await edge.produce(numbered(3, 6));
   await edge.trim(3);
   const restored = await Hub.start();
-  await restored.run(restored.append(hub.appends[0]));
+  // The first append only creates the cursor.
+  for (const append of hub.appends.slice(0, 2)) await restored.run(restored.append(append));
   hub.world = restored.world;
   await edge.advance(31_000, 1000);
   assert.equal(await hub.values(), ['r0', 'r1', 'r3', 'r4', 'r5']);
