@@ -35,7 +35,8 @@ export const topicBugs: readonly (Patch & { readonly scenario: string })[] = [
   {
     file: GROWTH,
     find: 'if (isDeepStrictEqual(template, applied)) return positions.skipped;',
-    replace: "if (isDeepStrictEqual(template, applied) || MUT('concurrent-setting-missed')) return positions.skipped;",
+    replace:
+      "if (isDeepStrictEqual(template, applied) || MUT('concurrent-setting-missed')) return positions.skipped;",
     scenario: 'changed concurrently',
   },
   {

@@ -25,6 +25,8 @@ export interface Move extends Partition {
   /** Null stands for no position. */
   readonly previous: number | null;
   readonly offset: number | null;
+  /** Set if the move deletes a soft position. */
+  readonly deletesSoft: boolean;
   /** The start and the end that the position's consumer sees. */
   readonly logStart: number;
   readonly committedEnd: number;
@@ -49,7 +51,18 @@ export async function planMove(seek: Seek, partition: Partition): Promise<Move> 
   // A former position can be below the start or beyond Kafka's end, and must be accepted to undo a move.
   if (offset !== null && offset > Math.max(committedEnd, own.committedEnd))
     throw new CliError(`offset ${offset} is beyond the end of "${log}", which is ${committedEnd}`);
-  return { ...partition, logUid: own.logUid, previous, offset, logStart, committedEnd, isOrdered };
+  const listed = previous === null && offset === null ? await client.positions.list(log) : [];
+  const deletesSoft = listed.some((position) => position.name === name);
+  return {
+    ...partition,
+    logUid: own.logUid,
+    previous,
+    offset,
+    deletesSoft,
+    logStart,
+    committedEnd,
+    isOrdered,
+  };
 }
 
 function offsetIn(

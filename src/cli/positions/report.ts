@@ -37,7 +37,10 @@ export function printOutcomes(values: OptionValues, name: string, outcomes: read
 
 /** Prints the command that restores the positions which have changed, or may have. */
 export function printUndo(log: string, name: string, outcomes: readonly Outcome[]): void {
-  const changed = outcomes.filter(({ result }) => result === 'moved' || result === 'unknown');
+  // No command restores a soft position.
+  const changed = outcomes.filter(
+    ({ result, deletesSoft }) => !deletesSoft && (result === 'moved' || result === 'unknown'),
+  );
   if (changed.length === 0) return;
   const where = changed.map(({ partition, previous }) => `${partition ?? 0}=${previous ?? 'none'}`).join(',');
   // After two dashes, a name may begin with one.

@@ -108,7 +108,7 @@ async function makePlan(
     (group?.kafka ?? (isCompacted && (await hasKafkaOffsets(client, partitions, name))));
   const seek = { client, values, name, target, timeMs, isKafka, isCompacted };
   const moves = await mapPartitions(partitions, (partition) => planMove(seek, partition));
-  if (group === undefined && moves.every(({ previous }) => previous === null)) {
+  if (group === undefined && moves.every(({ previous, deletesSoft }) => previous === null && !deletesSoft)) {
     const others = groups.map((one) => one.group);
     const isCreated = moves.some(({ offset }) => offset !== null);
     warn(
@@ -139,8 +139,8 @@ async function hasKafkaOffsets(
   return lists.flat().some((position) => position.name === name && position.kafka !== undefined);
 }
 
-function releasesRecords({ previous, offset, logStart, committedEnd }: Move): boolean {
-  if (previous === null && offset === null) return false;
+function releasesRecords({ previous, offset, deletesSoft, logStart, committedEnd }: Move): boolean {
+  if (previous === null && offset === null && !deletesSoft) return false;
   return (offset ?? committedEnd) > Math.max(previous ?? 0, logStart);
 }
 
@@ -173,7 +173,7 @@ async function applyPlan({ seek, moves }: Plan, log: string): Promise<ExitCode> 
   throw new CliError(`the position in ${failed.log} ${state}: ${message}`, exitCode);
 }
 
-function resultOf({ previous, offset }: Move, failure: Failure | null): Outcome['result'] {
+function resultOf({ previous, offset, deletesSoft }: Move, failure: Failure | null): Outcome['result'] {
   if (failure !== null) return failure.isOutcomeUnknown ? 'unknown' : 'not moved';
-  return previous === offset ? 'unchanged' : 'moved';
+  return previous === offset && !deletesSoft ? 'unchanged' : 'moved';
 }

@@ -191,9 +191,10 @@ test('growth copies all positions while no partition has dropped a record', asyn
 });
 
 test('the commands, HTTP and the library show a soft position, delete it, and never return it', async () => {
-  await topicWithReaders('partial', ['p0 a 0', 'p0 b 0']);
+  await topicWithReaders('partial', ['p0 a 0', 'p0 b 0', 'p0 c 0']);
   await user.lines('log alter partial --partitions 3');
   const log = 'partial.p2';
+  assert.is((await user.json(`position seek ${log} c none --yes`))[0]!['result'], 'moved');
   assert.match(await user.refusal(`position get ${log} a`), 'only a soft position');
   const { positions } = (await user.http('GET', `logs/${log}/positions`)) as { positions: { soft?: true }[] };
   assert.equal(

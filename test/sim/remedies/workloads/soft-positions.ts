@@ -11,7 +11,7 @@ import type { Branch, Workload } from '../workload.ts';
 const NAME = 'mirror-1';
 
 export class SoftPositionWorkload implements Workload {
-  readonly log = 'outbox';
+  readonly log = 'unread';
   readonly modules = [SOFT_POSITIONS];
   readonly #offsets: Version<number>[] = [];
   #dropRead: Version<boolean>['footprint'] | null = null;
