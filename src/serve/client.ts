@@ -21,6 +21,12 @@ import type { Policy } from './permissions/policy.ts';
 import type { Lane } from './relay/lane.ts';
 import type { DeadlineQueue, ServiceTask } from './tasks.ts';
 
+/** The service, with the parts that decide which node handles a request. */
+interface RoutingService extends Service {
+  readonly forwarder: { mustPass(op: Op, place: Place, isForwarded: boolean): boolean };
+  find(name: string, uid: string): Place | null;
+}
+
 /** Disk reads under way for one connection: with two, the next one is ready while one is sent. */
 const STORED_READS_MAX = 2;
 
@@ -91,7 +97,7 @@ export class Client {
   /** The connection ended, or its peer's side of it. */
   gone = false;
   readonly policy: Policy;
-  readonly #service: Service;
+  readonly #service: RoutingService;
   readonly #context: NodeContext;
   readonly #uses = new Map<string, LogUse>();
   #postponed: Postponed[] = [];
@@ -100,7 +106,7 @@ export class Client {
   #unsettled = 0;
 
   constructor(
-    service: Service, session: Session, deadlines: DeadlineQueue, context: NodeContext, waitsMax: number, policy: Policy,
+    service: RoutingService, session: Session, deadlines: DeadlineQueue, context: NodeContext, waitsMax: number, policy: Policy,
   ) {
     this.#service = service;
     this.policy = policy;
@@ -121,6 +127,12 @@ export class Client {
     const w = new Writer();
     write(w);
     this.#service.request(this.session, op, id, new Reader(w.view()));
+  }
+
+  /** Whether `askAgain` would send a request about this replica's log elsewhere, or refuse it. */
+  wouldPass(op: Op, { name, descriptor }: LogReplica): boolean {
+    const place = this.#service.find(name, descriptor.uid);
+    return place === null || this.#service.forwarder.mustPass(op, place, this.session.isForwarded);
   }
 
   /** Passes an error on. */

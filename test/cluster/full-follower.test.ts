@@ -5,7 +5,7 @@ import { ErrorCode } from '../../src/wire/errors.ts';
 import {
   deleteLogRequest, fetchRequest, fetchResponse, listLogsRequest, listLogsResponse, trimRequest, trimResponse,
 } from '../../src/wire/messages.ts';
-import { From, Op } from '../../src/wire/ops.ts';
+import { FETCH_LINEARIZABLE, From, Op } from '../../src/wire/ops.ts';
 import { kill, partOf, replicaOn, Story } from '../sim/story.ts';
 
 const test = suite('cluster/full-follower');
@@ -63,6 +63,18 @@ test('while the others are no majority, it serves what it has', async () => {
   kill(leader);
   await story.pass(20);
   assert.is((await story.read(full, LOG)).length, replicaOn(full, LOG)!.committedEnd);
+});
+
+test('while the others are no majority, it refuses a linearizable read, and keeps running', async () => {
+  const { story, leader, full } = await filled();
+  const request = { log: LOG, from: From.EARLIEST, flags: FETCH_LINEARIZABLE, value: 0, positionName: '', minBytes: 0, maxBytes: 1, maxWaitMs: 0 };
+  const replica = replicaOn(full, LOG)!;
+  replica.group.requestRead();
+  await story.until(() => replica.group.isBehind);
+  kill(...story.nodes.filter((node) => node !== leader && node !== full));
+  await story.pass(20);
+  const refusal = await story.call(full, Op.FETCH, fetchRequest, request, fetchResponse).catch((error) => error);
+  assert.is(refusal.retriable, true, String(refusal));
 });
 
 test('the leader frees what is trimmed, also while it offers a new copy that does not fit, again and again', async () => {

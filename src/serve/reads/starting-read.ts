@@ -97,7 +97,9 @@ export abstract class StartingRead implements LogWait, StoredReader, Waiting {
     if (refusal !== 0) return this.fail(refusal);
     if (this.#isCautious && group.isCutOff) this.ticket = 0;
     if (this.ticket === NONE) this.ticket = group.requestRead() || NONE;
-    if (this.isUnconfirmed && group.isBehind) return this.#leaveToLeader();
+    // The service keeps the reads of a full replica here if the others are no majority.
+    const mayLeave = this.isUnconfirmed && group.isBehind && this.client.wouldPass(this.op, this.replica);
+    if (mayLeave) return this.#leaveToLeader();
     // The client may have the offset from a leader that this node does not hear now.
     if (this.ticket === NONE && this.#isBeyond) return this.#awaitRecords();
     if (this.isUnconfirmed) return this.wait(Infinity);
