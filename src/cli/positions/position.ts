@@ -21,7 +21,8 @@ export const positionCommands: readonly Command[] = [
       if (offset === null) {
         const names = (await client.positions.list(operands[0]!)).map(({ name }) => name);
         if (names.includes(operands[1]!)) {
-          throw new CliError(`log "${operands[0]}" has only a soft position "${operands[1]}": its reader has stored no offset yet`);
+          const problem = `log "${operands[0]}" has only a soft position "${operands[1]}"`;
+          throw new CliError(`${problem}: its reader has stored no offset yet`);
         }
         throw new CliError(`log "${operands[0]}" has no position "${operands[1]}"${didYouMean(operands[1]!, names)}`);
       }
