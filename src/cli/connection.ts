@@ -219,7 +219,7 @@ function details({ code, detail }: SidelogError, message: string): string {
   const offsetIs = code === ErrorCode.POSITION_MISMATCH ? 'it is at' : 'the next offset is';
   const parts = [
     ...(code === ErrorCode.LOG_NOT_FOUND ? ['see: sidelog log create'] : []),
-    ...(message.includes('must have a key') ? ['add --key KEY, or --key-field NAME for NDJSON and CSV'] : []),
+    ...(detail.reason === 'keyless' ? ['add --key KEY, or --key-field NAME for NDJSON and CSV'] : []),
     ...(range === undefined ? [] : [describeRange(code, range)]),
     ...(nextOffset === undefined ? [] : [`${offsetIs} ${nextOffset}`]),
     ...(fence === undefined ? [] : [`the fence is ${fence}`]),

@@ -264,9 +264,7 @@ export class Node {
       handles: new HandleCache({ disk, yieldTurn: ports.yieldTurn, limit: handlesBeside(openLogsLimit), blocks: indexBlocks }),
       syncGate,
       writeJournal: createWriteJournal(journalParts, config.writeJournal),
-      flagsSuccessors: () => activeVersion() >= SUCCESSOR_FLAG_VERSION,
-      hasHttpTerms: () => activeVersion() >= HTTP_TERMS_VERSION,
-      namesEvictedProducers: () => activeVersion() >= EVICTED_PRODUCER_VERSION,
+      ...versionGates(activeVersion),
       idempotencyKeysMax: config.idempotencyKeysMax ?? defaultIdempotencyKeysMax(buffers.memoryBudget.plan),
       pausedLogs: new Set(),
       readGate: new SyncGate(concurrentReadsMax(buffers.memoryBudget.plan)),
@@ -604,4 +602,13 @@ function sayClock(context: NodeContext, movedMs: number, starting: boolean): voi
       ? 'the age of records continues from the last shutdown until this date has lasted for 10 minutes'
       : 'no record ages by a jump; append times follow it after 10 minutes',
   });
+}
+
+/** What a replica may do at the active version. */
+function versionGates(activeVersion: () => number): Pick<NodeContext, 'flagsSuccessors' | 'hasHttpTerms' | 'namesEvictedProducers'> {
+  return {
+    flagsSuccessors: () => activeVersion() >= SUCCESSOR_FLAG_VERSION,
+    hasHttpTerms: () => activeVersion() >= HTTP_TERMS_VERSION,
+    namesEvictedProducers: () => activeVersion() >= EVICTED_PRODUCER_VERSION,
+  };
 }

@@ -71,7 +71,7 @@ const RETAINED_SHARE = 0.75;
 export function droppableOffset(replica: LogReplica): number {
   const { context, descriptor, overlay, log, logStart } = replica;
   const { retainMs, retainBytes } = descriptor.settings;
-  if ((retainMs === 0 && retainBytes === 0) || !overlay.modules.has(FORWARDS) || context.space.full) return Infinity;
+  if ((retainMs === 0 && retainBytes === 0) || !overlay.modules.has(FORWARDS) || context.space.isLow === true) return Infinity;
   const bytesMax = RETAINED_SHARE * (overlay.stream.rules.budgetBytes || Infinity);
   let bytes = 0;
   for (const segment of log.segmentSummaries().toReversed()) {

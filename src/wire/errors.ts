@@ -155,7 +155,7 @@ export interface LeaderHint {
 }
 
 /** Tells apart causes that share a code. A newer server may send others. */
-export type ErrorReason = 'out-of-service' | 'replicas-lost' | 'certificate' | 'unreadable' | 'partitioned' | 'mirror' | 'accepted';
+export type ErrorReason = 'out-of-service' | 'replicas-lost' | 'certificate' | 'unreadable' | 'partitioned' | 'mirror' | 'accepted' | 'keyless';
 
 /** What an error carries besides its code: the TLVs of docs/protocol.md §11.1, each absent unless sent. */
 export interface ErrorDetail {

@@ -65,6 +65,7 @@ test('a delay and an append time start after the request was sent, over both pro
     http: async () => {
       const response = await fetch(`http://${proxy.address}${RECORDS}?after=1h`, {
         method: 'POST',
+        headers: { 'content-type': 'application/json' },
         body: BODY,
       });
       return new Date((await response.json()).due).getTime() - HOUR_MS;

@@ -16,7 +16,7 @@ test('a snapshot keeps the highest end of each target, in any order of changes',
   for (const change of [handoff(1, 5), handoff(2, 1), handoff(1, 9), handoff(1, 7)]) {
     states.of(HANDOFFS).apply(change);
   }
-  assert.equal(states.copy().of(HANDOFFS).list(), [handoff(2, 1), handoff(1, 9)]);
+  assert.equal(states.fork().of(HANDOFFS).list(), [handoff(2, 1), handoff(1, 9)]);
 });
 
 test('at the limit, the target that was written to least recently is forgotten', () => {

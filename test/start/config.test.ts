@@ -57,6 +57,7 @@ const WITHIN: Partial<Record<keyof Settings, [string, unknown][]>> = {
   maxWaitingReads: [['512', 512]],
   memoryBudget: [['256MiB', 256 * 1024 ** 2]],
   writeBuffer: [['9MiB', 9 * 1024 ** 2]],
+  maxIdempotencyKeys: [['2000000', 2_000_000]],
 };
 
 function goodFor(setting: (typeof SETTINGS)[number]): [string, unknown][] {

@@ -42,7 +42,7 @@ export const IMPORT_TABLE: Readonly<Record<string, readonly string[]>> = {
   'features/bucket/': ['features/bucket/', 'node/', 'replica/', 'raft/', 'segment/', 'index/', 'wire/', 'text/'],
   'features/bucket/stores/': ['features/bucket/stores/', 'features/bucket/store.ts', 'features/bucket/hedge.ts', 'outbound/', 'files/', 'client/types.ts', 'text/'],
   'features/pool/': ['features/pool/', 'features/bucket/', 'features/forwards/', 'serve/', 'node/', 'replica/', 'wire/', 'text/'],
-  'features/dead-letters/': ['features/dead-letters/', 'wire/'],
+  'features/dead-letters/': ['features/dead-letters/', 'replica/replica.ts', 'index/disk.ts', 'wire/'],
   'outbound/': ['outbound/', 'client/types.ts', 'tls/', 'wire/', 'text/'],
   'features/forwards/targets/': ['outbound/', 'features/forwards/', 'client/', 'tls/', 'wire/', 'text/'],
   'features/push/': ['features/push/', 'features/forwards/targets/', 'outbound/', 'client/', 'wire/', 'text/'],

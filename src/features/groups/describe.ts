@@ -15,6 +15,7 @@ import { Op } from '../../wire/ops.ts';
 import type { LedGroup } from './log-groups.ts';
 import { originalLabelOf } from './original-settings.ts';
 import type { GroupRequest, RequestOf } from './requests.ts';
+import { SOFT_POSITIONS } from '../../replica/modules/soft-positions.ts';
 
 /** DESCRIBE_GROUPS has the same request, and its response omits some fields of each group. */
 type Request = GroupRequest<FieldsOf<typeof ops.INSPECT_GROUPS>, ResponseOf<typeof ops.DESCRIBE_GROUPS>>;
@@ -61,7 +62,8 @@ export function getConfig(request: RequestOf<typeof ops.GET_GROUP_CONFIG>): void
 }
 
 function readerCountOf({ overlay }: LogReplica): number {
-  return overlay.positions.size + moduleReaders(overlay.modules, overlay.nextOffset).length;
+  const softCount = overlay.modules.has(SOFT_POSITIONS) ? overlay.modules.of(SOFT_POSITIONS).size : 0;
+  return overlay.positions.size + softCount + moduleReaders(overlay.modules, overlay.nextOffset).length;
 }
 
 async function describe(request: Request, replica: LogReplica, groups: LedGroup[]): Promise<Response> {

@@ -46,10 +46,6 @@ export const DUE_HEADER_PARAMETERS = Object.entries(DUE_HEADERS).map(([name, fie
 });
 
 /** `name` must be lowercase. */
-export function isDueHeader(name: string): boolean {
-  return name === 'sidelog-at' || name === 'sidelog-after';
-}
-
 export function hasDueHeader(headers: IncomingHttpHeaders): boolean {
   return (headers['sidelog-at'] ?? headers['sidelog-after']) !== undefined;
 }

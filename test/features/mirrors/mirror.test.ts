@@ -66,7 +66,11 @@ test('HTTP, streams, SQS and Kafka are refused, and so are growth and compaction
     ['PUT', '/v1/stream/events/chat', bytes, 'local'],
     ['POST', '/', sqs, JSON.stringify({ QueueUrl: `${url}/000000000000/events`, MessageBody: 'local' })],
   ] as const) {
-    const response = await fetch(url + path, { method, headers, body });
+    const response = await fetch(url + path, {
+      method,
+      headers: { 'content-type': 'application/json', ...headers },
+      body,
+    });
     const text = await response.text();
     assert.ok(response.status >= 400 && text.includes('mirror'), `${path}: ${response.status} ${text}`);
   }

@@ -11,7 +11,7 @@ const test = suite('push/run');
 test.after.each(cleanUp);
 
 const PRELUDE = `const logs = 'http://' + process.env.SIDELOG_TO + '/v1/logs/default';
-  const enqueue = () => fetch(logs + '/records', { method: 'POST', body: '{"value":"x"}' });`;
+  const enqueue = () => fetch(logs + '/records', { method: 'POST', body: 'x' });`;
 
 /** Resolves with the number of readers that were behind. The drain is longer than a test's command may take. */
 async function runApp(script: string, ...flags: string[]): Promise<number> {

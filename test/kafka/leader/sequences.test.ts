@@ -103,7 +103,7 @@ test('a snapshot keeps every field, and an incomplete last batch', () => {
 
 test('a full table forgets the least recently active producer, also after a snapshot', () => {
   const producers = Array.from({ length: PRODUCERS_MAX }, (_, producerId) => ({ producerId }));
-  const states = statesWith([...producers, { producerId: 0, sequence: 1 }]).copy();
+  const states = statesWith([...producers, { producerId: 0, sequence: 1 }]).fork();
   states.of(KAFKA_PRODUCERS).apply(batch({ producerId: PRODUCERS_MAX }));
   assert.is(classify(states, { producerId: 0, sequence: 2 }), 'new');
   assert.is(classify(states, { producerId: 1, sequence: 1 }), UNKNOWN_PRODUCER_ID);

@@ -10,6 +10,7 @@ import { COMPACTION } from './compaction.ts';
 
 export const KEYLESS_REFUSAL = {
   field: 'key',
+  reason: 'keyless',
   message: 'the log is compacted, so every record must have a key',
 } as const;
 

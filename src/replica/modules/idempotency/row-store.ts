@@ -119,7 +119,7 @@ export class RowStore {
 
   #reindex(): void {
     const size = Math.max(BUCKETS_MIN, this.end - this.#start);
-    this.#buckets = new Uint32Array(2 ** Math.ceil(Math.log2(size)));
+    this.#buckets = new Uint32Array(1 << (32 - Math.clz32(size - 1)));
     this.#linkBase = this.#start - 1;
     for (let number = this.#start; number < this.end; number++) this.#link(number);
   }
