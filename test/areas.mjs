@@ -774,6 +774,7 @@ export const AREAS = {
       'test/client/tasks/faults/recovery',
       'test/client/tasks/faults/retention',
       'test/client/tasks/interfaces/interfaces',
+      'test/client/tasks/languages/crons',
       'test/client/tasks/languages/python',
       'test/client/tasks/languages/releases',
       'test/client/tasks/scenarios/server',

@@ -125,6 +125,19 @@ def test_an_error_in_one_queue_stops_the_worker(configure, manage):
     assert "CommandError" in output and "Traceback" not in output
 
 
+def test_a_cron_that_the_settings_no_longer_have_is_retired(configure, manage):
+    entry = {"task": "jobs.echo", "schedule": "0 3 29 2 *"}
+    configure(crons={"old": entry})
+    manage("sidelog_worker", "--setup").exits(0)
+    queue = configure(crons={"new": entry}).queue()
+    manage("sidelog_worker", "--setup").exits(0)
+    old, new = (queue.client.run_cron(queue.log, name) for name in ("old", "new"))
+    manage("sidelog_worker")
+    assert queue.client.wait_for_job(queue.log, "tasks", new, max_wait=PATIENCE).outcome == "done"
+    until(lambda: queue.client.describe_job(queue.log, "tasks", old).state == "delayed")
+    assert queue.client.describe_job(queue.log, "tasks", old).error == ""
+
+
 def test_gunicorn_workers_enqueue_after_a_preload(manage):
     def request(item):
         http = HTTPConnection(*listener.getsockname(), timeout=PATIENCE)

@@ -14,6 +14,8 @@ export interface TaskDefinition {
 export interface CronDefinition {
   readonly record: TaskRecord;
   readonly options: CronOptions;
+  /** The definition that the cron's task had when the cron was declared. */
+  readonly task: TaskDefinition;
   readonly site: DefinitionSite;
 }
 

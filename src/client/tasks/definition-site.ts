@@ -36,10 +36,15 @@ export class DefinitionSite {
     this.#versions = this.#files.map(versionOf);
   }
 
+  /** True if a file of the calling code has changed since the definition. */
+  wasEdited(): boolean {
+    return this.#files.some((file, i) => versionOf(file) !== this.#versions[i]);
+  }
+
   /** True if the same call runs again later, or if the source of the earlier definition may have been edited. */
   isReloadOf(earlier: DefinitionSite): boolean {
     if (this.#run === earlier.#run) return false;
-    if (earlier.#files.some((file, i) => versionOf(file) !== earlier.#versions[i])) return true;
+    if (earlier.wasEdited()) return true;
     if (this.#files.join('\n') !== earlier.#files.join('\n')) return false;
     return this.#position === earlier.#position || earlier.#versions[0] === null;
   }

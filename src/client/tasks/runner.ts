@@ -6,6 +6,7 @@ import type { LeaseControl } from '../groups/leases.ts';
 import type { Job } from '../groups/types.ts';
 import type { LogRecord } from '../types.ts';
 import type { QueueDefinition, TaskDefinition } from './backend.ts';
+import { CRON_MARK_HEADER } from './crons.ts';
 import type { JournalStore } from './history.ts';
 import { Journal } from './journal.ts';
 import { guardFields, type Loss, parseLosses, restorePrimitives } from './lost-fields.ts';
@@ -15,7 +16,7 @@ import { fromJson, LOST_HEADER, validate } from './values.ts';
 /** During a rollout, a job with an unknown task waits this long for a newer worker without using an attempt. */
 const UNKNOWN_TASK_WAIT_MS = 3_600_000;
 const UNKNOWN_TASK_SNOOZE_MS = 10_000;
-const LIBRARY_HEADERS = ['task', NONCE_HEADER, LOST_HEADER];
+const LIBRARY_HEADERS = ['task', NONCE_HEADER, LOST_HEADER, CRON_MARK_HEADER];
 
 type JobRecord = Omit<LogRecord, 'clientTime' | 'term'>;
 type Claim = Omit<Job, 'token'>;

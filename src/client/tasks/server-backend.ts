@@ -10,8 +10,10 @@ import type { Job, JobHandler, WaitForJobOptions, WorkOptions } from '../groups/
 import type { LogRecord } from '../types.ts';
 import { warn } from '../warnings.ts';
 import type { Backend, QueueDefinition, TaskRecord } from './backend.ts';
+import { keepCrons } from './crons.ts';
 import { cancelJob, locate, statusOf } from './jobs.ts';
 import { followOutput } from './output.ts';
+import { RetiredRuns } from './retired-runs.ts';
 import { permanentId, runJob } from './runner.ts';
 import { Session } from './session.ts';
 import { applySettings, isError, warnOfOmittedOptions } from './setup.ts';
@@ -53,7 +55,7 @@ export class ServerBackend implements Backend {
   setup(): Promise<void> {
     return this.#use(async (session) => {
       await session.prepare();
-      await applySettings(session.client, this.#queue);
+      await applySettings(session);
     });
   }
 
@@ -88,7 +90,7 @@ export class ServerBackend implements Backend {
     const unsubscribe = whenAborted(options.signal, () => void session.close());
     try {
       await session.prepare();
-      await applySettings(client, queue);
+      await applySettings(session);
       await warnOfOmittedOptions(client, queue);
     } catch (error) {
       if (!options.signal.aborted) throw error;
@@ -98,18 +100,27 @@ export class ServerBackend implements Backend {
     if (options.signal.aborted) return;
     const source = { logUid: session.logUid!, openStore: () => session.openStore(), leaseOf };
     const { onError = warnOfError.bind(null, session) } = options;
+    const retiredRuns = new RetiredRuns(session);
     const handler: JobHandler = (record, claim) => {
       // The journal reads the signal too, so only the runner knows whether the task has read it.
       leaseOf(claim).judgesOwnAbort = true;
-      return runJob(queue, source, record, claim);
+      const run = (): Promise<unknown> => runJob(queue, source, record, claim);
+      const cron = retiredRuns.undeclaredCronOf(record);
+      return cron === null ? run() : retiredRuns.admit(cron, record, claim.attempt).then(run);
     };
-    await client.work(queue.name, TASK_GROUP, handler, {
-      ...options,
-      onError: (error, record, claim) =>
-        claim !== undefined && leaseOf(claim).isCancellation(error)
-          ? undefined
-          : onError(error, record, claim),
-    });
+    const ended = new AbortController();
+    void keepCrons(client, queue, ended.signal);
+    try {
+      await client.work(queue.name, TASK_GROUP, handler, {
+        ...options,
+        onError: (error, record, claim) =>
+          claim !== undefined && leaseOf(claim).isCancellation(error)
+            ? undefined
+            : onError(error, record, claim),
+      });
+    } finally {
+      ended.abort();
+    }
   }
 
   #acquire(): Session {

@@ -7,10 +7,11 @@ import { GROUP_SETTING_TABLE, mapGroupSettings } from '../../wire/groups/group-s
 import { defaultDeadLog, isDefaultDeadLog } from '../../wire/groups/log-names.ts';
 import { EXPIRED_BEFORE_KEY, journalLogOf, TASK_GROUP } from '../../wire/groups/task-format.ts';
 import type { Client } from '../client.ts';
-import type { Cron, CronOptions } from '../cron/types.ts';
 import type { ErrorCode } from '../errors.ts';
 import type { LogDescription } from '../types.ts';
-import type { QueueDefinition, TaskRecord } from './backend.ts';
+import type { QueueDefinition } from './backend.ts';
+import { applyCrons } from './crons.ts';
+import { RetiredRuns } from './retired-runs.ts';
 import type { Session } from './session.ts';
 
 /** This unusual segment size identifies a log that a queue created. It is set with the log and never changes. */
@@ -75,7 +76,8 @@ export async function createJournal(client: Client, queue: QueueDefinition): Pro
 }
 
 /** Writes the settings and crons that differ. A missing permission only causes a warning. */
-export async function applySettings(client: Client, queue: QueueDefinition): Promise<void> {
+export async function applySettings(session: Session): Promise<void> {
+  const { client, queue } = session;
   const { name, settings } = queue;
   const warnIfForbidden = (what: string) => (error: unknown) => {
     if (!isError(error, 'FORBIDDEN')) throw error;
@@ -83,7 +85,8 @@ export async function applySettings(client: Client, queue: QueueDefinition): Pro
   };
   await client.ensureGroup(name, TASK_GROUP, settings).catch(warnIfForbidden('settings'));
   await applyRetention(client, queue).catch(warnIfForbidden('checkpointsMs'));
-  await applyCrons(client, queue).catch(warnIfForbidden('crons'));
+  const retired = await applyCrons(client, queue).catch(warnIfForbidden('crons'));
+  await new RetiredRuns(session).deleteExpired(retired ?? []);
   await warnOfRetention(client, queue);
 }
 
@@ -148,33 +151,6 @@ async function applyRetention(client: Client, queue: QueueDefinition): Promise<v
     await client.produce(log.log, record, { logUid: log.logUid });
   }
   await client.logs.alter(log.log, { retainMs });
-}
-
-async function applyCrons(client: Client, queue: QueueDefinition): Promise<void> {
-  const stored = await client.cron.list(queue.name, { records: true });
-  for (const { name } of stored.filter((cron) => !queue.crons.has(cron.name))) {
-    const advice = `if it is obsolete, run "sidelog cron delete ${queue.name} ${name}"`;
-    queue.warnOnce(
-      `the queue ${queue.name} has the cron ${name}, which this worker does not declare; ${advice}`,
-    );
-  }
-  for (const [name, { record, options }] of queue.crons) {
-    const current = stored.find((cron) => cron.name === name);
-    if (current === undefined || !isSameCron(current, record, options))
-      await client.cron.set(queue.name, name, record, options);
-  }
-}
-
-function isSameCron(cron: Cron, record: TaskRecord, options: CronOptions): boolean {
-  return (
-    cron.expression === (options.expression ?? null) &&
-    cron.everyMs === (options.everyMs ?? null) &&
-    (cron.zone || 'UTC') === (options.zone ?? 'UTC') &&
-    cron.skipWhile === (options.skipWhile ?? null) &&
-    (cron.record?.key?.toString() ?? null) === record.key &&
-    (cron.record?.value?.toString() ?? null) === record.value &&
-    String(cron.record?.headers) === String(record.headers)
-  );
 }
 
 function isOwn(log: LogDescription): boolean {

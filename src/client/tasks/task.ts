@@ -3,7 +3,7 @@ import { refused } from '../../wire/record.ts';
 import { TASK_GROUP } from '../../wire/groups/task-format.ts';
 import type { WaitForJobOptions } from '../groups/types.ts';
 import { checkOptions } from '../options.ts';
-import type { Backend, QueueDefinition, TaskRecord } from './backend.ts';
+import type { Backend, CronDefinition, QueueDefinition, TaskRecord } from './backend.ts';
 import { DefinitionSite } from './definition-site.ts';
 import { ENQUEUE, ENQUEUE_MANY, TASK_CRON } from './options.ts';
 import type { Queue } from '../client.ts';
@@ -68,18 +68,19 @@ export class Task<Input, Result> {
   cron(options: TaskCronOptions & (undefined extends Input ? { input?: Input } : { input: Input })): this {
     const given = checkOptions<TaskCronOptions & { input?: unknown }>('options', options, TASK_CRON);
     const { name = this.name, key = null, input, skipIfRunning, ...schedule } = given;
-    const { crons } = this.#definition;
+    const { crons, tasks } = this.#definition;
     if ((schedule.expression === undefined) === (schedule.everyMs === undefined))
       throw new TypeError('options must have either expression or everyMs');
-    const site = new DefinitionSite(Task.prototype.cron);
-    const earlier = crons.get(name);
-    if (earlier !== undefined && !site.isReloadOf(earlier.site))
-      throw new TypeError(`the queue already has the cron ${name}; set the option name`);
-    crons.set(name, {
+    const cron = {
       record: recordOf(this.#encode(input), { key, headers: [['task', this.name]] }),
       options: { ...schedule, skipWhile: skipIfRunning ? TASK_GROUP : undefined },
-      site,
-    });
+      task: tasks.get(this.name)!,
+      site: new DefinitionSite(Task.prototype.cron),
+    };
+    const earlier = crons.get(name);
+    if (earlier !== undefined && !isReload(cron, earlier))
+      throw new TypeError(`the queue already has the cron ${name}; set the option name`);
+    crons.set(name, cron);
     return this;
   }
 
@@ -115,6 +116,15 @@ export class Task<Input, Result> {
       return send({ key: info.key, headers: [['task', this.name], ...Object.entries(info.headers)] });
     });
   }
+}
+
+/** A loop with `await` also repeats a call later, but it declares another job or schedule each time. */
+function isReload(cron: CronDefinition, earlier: CronDefinition): boolean {
+  if (!cron.site.isReloadOf(earlier.site)) return false;
+  if (earlier.site.wasEdited()) return true;
+  const isSame = (part: 'record' | 'options'): boolean =>
+    JSON.stringify(cron[part]) === JSON.stringify(earlier[part]);
+  return isSame('record') && (isSame('options') || cron.task !== earlier.task);
 }
 
 function recordOf({ json, lost }: EncodedValue, { key, headers }: Omit<TaskRecord, 'value'>): TaskRecord {

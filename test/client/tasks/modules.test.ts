@@ -86,4 +86,24 @@ test('a duplicate in one module, in another module or behind a helper is still r
   }
 });
 
+test('crons of one name in a loop with await are refused, unless they are identical', async () => {
+  const shared = `const task = queue.task('t', () => {});`;
+  for (const [before, call] of [
+    [shared, `task.cron({ everyMs: 60_000, input: n })`],
+    [shared, `task.cron({ everyMs: 60_000, key: String(n) })`],
+    [shared, `task.cron({ everyMs: n * 60_000 })`],
+    ['', `queue.task('t', () => {}).cron({ everyMs: 60_000, input: n })`],
+    [shared, null],
+  ]) {
+    const { queue, edit, load } = project();
+    queue.test();
+    edit(
+      'loop',
+      `${before} for (const n of [1, 2]) { await 0; ${call ?? 'task.cron({ everyMs: 60_000 })'}; }`,
+    );
+    if (call === null) await load('loop');
+    else assert.match((await failureOf(load('loop'))).message, 'already has the cron t; set the option name');
+  }
+});
+
 test.run();

@@ -50,7 +50,7 @@ test('an existing queue needs only produce and consume, and differences cause wa
   const changed = queue('q', { maxAttempts: 2, checkpointsMs: 5_000 });
   define(changed, '@daily');
   assert.match(await warningsOf(() => drain(changed)), /its settings.*\n.*its checkpointsMs.*\n.*its crons/);
-  assert.match(await warningsOf(() => drain(queue('q'))), 'the cron t, which this worker does not declare');
+  assert.match(await warningsOf(() => drain(queue('q'))), 'cannot retire the cron t');
   assert.match((await failureOf(queue('q2').setup())).message, 'with the permission admin');
 });
 

@@ -61,6 +61,18 @@ def list_crons(log: str, records: bool) -> Operation[list[Cron]]:
             return crons
 
 
+def get_cron(log: str, name: str) -> Operation[Cron | None]:
+    """Returns the cron with its record, or None."""
+    payload = text(log) + pack(">B", True) + text(name) + text("") + NO_EXT
+    try:
+        page, _ = yield from send(Request(wire.LIST_CRONS, payload, _parse_page, Feature.CRON))
+    except Refused as error:
+        if error.code != Code.CRON_NOT_FOUND:
+            raise
+        return None
+    return page[0]
+
+
 def run_cron(known: KnownLogs, log: str, name: str) -> Operation[int]:
     pin = yield from current_pin(log)  # the response does not say which log the offset belongs to
     payload = text(log) + text(name) + pin

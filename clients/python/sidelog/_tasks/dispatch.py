@@ -10,13 +10,16 @@ from typing import TYPE_CHECKING, Any, Sequence
 from .._core.identity import pin_of_uid, uid_of_pin
 from .._core.job import Dead, Handler, Job, Snooze
 from .._core.leases import Lease
+from .._io.handoff import run_on_loop
 from .._io.session import Session
 from .._replacement import logger
 from .._work.dispatcher import Dispatcher, LeaseKeeper, Warn
+from .crons import recreate_crons
 from .format import header_text
 from .ids import JobRef
 from .job import JobOrigin, run_inline
 from .journal import LogJournal
+from .retired_runs import RetiredRuns, marked_cron_of
 
 if TYPE_CHECKING:
     from .base_queue import BaseQueue
@@ -32,13 +35,20 @@ class TaskDispatcher(Dispatcher):
         self._queues = dict(zip(self.logs, queues))
         self._is_testing = any(each._memory is not None for each in queues)
         self._reported: set[tuple[str, str]] = set()
+        self._retired_runs: dict[str, RetiredRuns] = {}  # for each prepared log
 
     async def prepare(self, session: Session, log: str, warn: Warn) -> bytes:
         if self._is_testing:
             await asyncio.Event().wait()  # the worker stays idle until it is stopped
         setup = self._queues[log]._setup
         info = await session.run(session.router.on_any_cluster(lambda: setup.apply(warn, is_worker=True)))
-        return pin_of_uid(bytes.fromhex(info.uid))
+        log_uid = bytes.fromhex(info.uid)
+        self._retired_runs[log] = RetiredRuns(log, log_uid, warn)
+        return pin_of_uid(log_uid)
+
+    async def maintain(self, session: Session, log: str) -> None:
+        if crons := self._queues[log]._setup.crons:
+            await session.run(recreate_crons(log, crons))
 
     def handler_for(self, session: Session, keeper: LeaseKeeper, lease: Lease) -> Handler:
         job, loop = lease.job, asyncio.get_running_loop()
@@ -47,6 +57,16 @@ class TaskDispatcher(Dispatcher):
         origin = JobOrigin(
             uid_of_pin(lease.pin), loop, open_journal, lambda: lease.is_overdue(time.monotonic())
         )
+        cron = marked_cron_of(job.record)
+        if cron is not None and cron not in owner._setup.crons:
+            retired_runs = self._retired_runs[job.log]
+
+            def handle_undeclared(job: Job) -> Any:
+                has_task = owner.find_task(header_text(job.record, "task") or "") is not None
+                run_on_loop(loop, session.run(retired_runs.admit(cron, job, has_task)))
+                return self.handle(origin, job)
+
+            return handle_undeclared
         task = owner._tasks.get(header_text(job.record, "task") or "")
         if task is not None and task._signature.is_async:
             return functools.partial(task._run, origin)  # needs no thread

@@ -13,6 +13,7 @@ TASK_GROUP = "tasks"
 # A delayed job has a random value here. A restore can append the job again, at another offset and time.
 NONCE_HEADER = "sidelog-task-nonce"
 LOST_HEADER = "sidelog-task-lost"  # describes what JSON has removed from the input
+CRON_MARK_HEADER = "sidelog-task-cron"  # marks a cron that a library has stored, and each of its runs
 QUEUE_NAME_LENGTH_MAX = 186
 
 

@@ -15,7 +15,7 @@ from .._core.records import encode_json
 from .._core.request import T
 from .._io.handoff import run_on_loop
 from .cancellation import CancellationWatch
-from .format import LOST_HEADER, NONCE_HEADER, decode_json, header_text
+from .format import CRON_MARK_HEADER, LOST_HEADER, NONCE_HEADER, decode_json, header_text
 from .guards import describe_losses, guard_losses
 from .ids import JobRef
 from .journal import Journal
@@ -93,7 +93,7 @@ class BaseTaskJob:
         return {
             name: value.decode(errors="replace")
             for name, value in self.record.headers
-            if name not in ("task", NONCE_HEADER, LOST_HEADER)
+            if name not in ("task", NONCE_HEADER, LOST_HEADER, CRON_MARK_HEADER)
         }
 
     def step_key(self, name: str) -> str:

@@ -43,7 +43,7 @@ def find_losses(value: object, dumped: object) -> ValueLosses:
             if not _is_excluded(fields.get(part_name), part):
                 pending.append((part_name, part))
             elif not _is_default(fields[part_name], part):
-                omissions[f"the excluded field {part_name}, which is not stored and gets its default"] = None
+                omissions[f"the excluded field {part_name}, which is not stored"] = None
     return ValueLosses(_first_masked(secrets, dumped) if secrets else None, list(omissions))
 
 

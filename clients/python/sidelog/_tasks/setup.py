@@ -8,21 +8,22 @@ from __future__ import annotations
 import time
 from dataclasses import dataclass, field
 from datetime import timedelta
-from typing import Any, Mapping, NamedTuple
+from typing import Any, Mapping
 
-from .._core import admin, cron, group_info, logs
+from .._core import admin, group_info, logs
 from .._core.admin import GroupChanges
-from .._core.cron import Cron
 from .._core.errors import Code, Refused
 from .._core.identity import KnownLogs, pin_of_uid
 from .._core.logs import LogInfo, LogSettings
 from .._core.producer import ProducerPool
 from .._core.records import Record, encode
 from .._core.request import Operation, Request, T, raw, send
-from .._core.wire import DESCRIBE_BUDGET, Duration, Feature, milliseconds, text
+from .._core.wire import DESCRIBE_BUDGET, Feature, milliseconds, text
 from .._work.dispatcher import Warn
+from .crons import DeclaredCron, apply_crons
 from .format import TASK_GROUP, journal_log_of
 from .reading import KeyReader
+from .retired_runs import RetiredRuns
 
 # This segment size marks a log that a queue created. It is set atomically with the log, and cannot change.
 _QUEUE_SEGMENT_BYTES = (16 << 20) + 4096
@@ -46,28 +47,6 @@ _GROUP_DEFAULTS = {
     "shares_dead_log": False,
 }
 _LOG_DEFAULTS = {"budget_bytes": 0, "idempotency_window": 600}
-
-
-class DeclaredCron(NamedTuple):
-    schedule: str | Duration
-    record: Record
-    zone: str
-    skip_while: str
-
-    def matches(self, stored: Cron) -> bool:
-        schedule, zone = self.schedule, self.zone
-        if isinstance(schedule, str):  # the server stores an expression in a normal form
-            words = schedule.split()
-            if words and not zone and "TZ=" in words[0]:
-                zone = words.pop(0).partition("=")[2]
-            schedule = " ".join(words)
-        return (
-            _is_same(schedule, stored.schedule)
-            and (zone or "UTC") == (stored.zone or "UTC")
-            and self.skip_while == (stored.skip_while or "")
-            and stored.record is not None
-            and encode(self.record) == encode(stored.record)
-        )
 
 
 @dataclass
@@ -110,7 +89,7 @@ class QueueSetup:
         updates = {
             "settings": self._update_settings(info),
             "checkpoint retention": self._update_journal(warn),
-            "crons": self._update_crons(warn),
+            "crons": self._update_crons(info, warn),
         }
         for what, update in updates.items():
             try:
@@ -220,21 +199,9 @@ class QueueSetup:
             yield from ProducerPool(info.name, pin_of_uid(bytes.fromhex(info.uid))).append(encode(record))
         yield from logs.alter_log(info.name, {"retain": retain_ms / 1000})
 
-    def _update_crons(self, warn: Warn) -> Operation[None]:
-        stored = {each.name: each for each in (yield from cron.list_crons(self.name, True))}
-        for name in sorted(stored.keys() - self.crons.keys()):
-            warn(
-                f'this worker does not declare the cron "{name}"; '
-                f"if it is obsolete, run: sidelog cron delete {self.name} {name}"
-            )
-        for name, declared in list(self.crons.items()):
-            if name not in stored or not declared.matches(stored[name]):
-                schedule, record, zone, skip_while = declared
-                try:
-                    yield from cron.set_cron(self.name, name, schedule, encode(record), zone, skip_while)
-                except Refused as error:
-                    error.args = (f'the cron "{name}": {error}',)
-                    raise
+    def _update_crons(self, info: LogInfo, warn: Warn) -> Operation[None]:
+        retired = yield from apply_crons(self.name, self.crons, warn)
+        yield from RetiredRuns(self.name, bytes.fromhex(info.uid), warn).delete_expired(retired)
 
 
 def unless_refused(operation: Operation[T], *codes: Code) -> Operation[T | None]:

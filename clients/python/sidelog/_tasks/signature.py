@@ -16,7 +16,7 @@ from .._core.records import encode_json
 from .._core.results import missing_result
 from .._work.dispatcher import Warn
 from .format import EncodedInput, decode_json
-from .guards import describe_losses
+from .guards import LossPath, describe_losses
 from .losses import find_losses, omitted_paths
 
 NO_INPUT: Any = object()
@@ -79,12 +79,26 @@ class TaskSignature:
         except ValueError:
             return value
         try:
-            if dumped is not value:
-                for omission in _omissions_of(value, dumped):
-                    self._warn(f"the result of the task {self._name} contains {omission}")
+            omissions = [] if dumped is value else _omissions_of(value, dumped)
         except (TypeError, ValueError) as error:
             return missing_result(f"the result is not JSON: {error}")
+        if adapter is None:  # the reader gets plain data, to which nothing adds a default
+            for omission in omissions:
+                self._warn(f"the result of the task {self._name} contains {omission}")
+        elif omissions and (paths := self._replaced_paths(value, dumped)):
+            name = ".".join(map(str, paths[0]))
+            return missing_result(
+                f"JSON does not keep the field {name!r} of the result, so a reader would get another value; "
+                "store the field, or return a model without it"
+            )
         return dumped
+
+    def _replaced_paths(self, value: Any, dumped: Any) -> list[LossPath]:
+        """Locates the parts of a result that `decode_result` would replace without an error."""
+        try:
+            return omitted_paths(value, self.decode_result(dumped))
+        except Exception:  # the reader gets this error too
+            return []
 
     def decode_result(self, value: Any) -> Any:
         return (

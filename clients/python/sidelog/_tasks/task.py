@@ -19,9 +19,9 @@ from typing import (
 from .._core.job import Job
 from .._core.request import T
 from .._core.wire import Duration, milliseconds
+from .crons import DeclaredCron
 from .format import TASK_GROUP, check_name, task_record
 from .job import AsyncTaskJob, JobOrigin, TaskJob
-from .setup import DeclaredCron
 from .signature import NO_INPUT, TaskSignature
 
 if TYPE_CHECKING:

@@ -32,6 +32,10 @@ class Dispatcher(abc.ABC):
         """Returns the log's pin. The worker calls it at startup, and after the log or group was replaced."""
 
     @abc.abstractmethod
+    async def maintain(self, session: Session, log: str) -> None:
+        """Recreates what has vanished since `prepare`. The worker calls it periodically."""
+
+    @abc.abstractmethod
     def handler_for(self, session: Session, keeper: LeaseKeeper, lease: Lease) -> Handler:
         """Returns the handler for a claimed job."""
 

@@ -48,7 +48,7 @@ class Engine:
         """Returns after a stop, when all jobs are settled. Raises the error that stopped the worker."""
         chores: list[Callable[[], Awaitable[None]]] = [self._watch_leases]
         for source in self._sources:
-            chores += [source.keep_leases, source.send_settlements]
+            chores += [source.keep_leases, source.send_settlements, source.maintain]
         tasks = [asyncio.ensure_future(chore()) for chore in chores]
         tasks.append(asyncio.ensure_future(self._work()))
         try:

@@ -18,6 +18,7 @@ from .._io.session import Session
 from .dispatcher import Dispatcher
 from .state import WorkerState
 
+_MAINTENANCE_INTERVAL = 10.0  # seconds
 _SETTLEMENTS_PER_REQUEST = 50
 _RESULTS_SIZE_PER_REQUEST = 60 << 10  # fits the smallest frame; a larger result is sent alone
 
@@ -114,6 +115,16 @@ class Source:
                 await self._state.changed(None if next_at == math.inf else next_at - now)
             elif not await self._extend(due):
                 await asyncio.sleep(0.1 if self._state.failure is None else 1)
+
+    async def maintain(self) -> None:
+        while True:
+            await asyncio.sleep(_MAINTENANCE_INTERVAL)
+            if isinstance(self._handler, Dispatcher) and self._is_prepared:
+                try:
+                    await self._handler.maintain(self._session, self._requests.log)
+                except Error as error:
+                    if not error.retriable and not self._survives(error):
+                        self._state.warn_once(self._requests.label, str(error))
 
     async def send_settlements(self) -> None:
         while True:

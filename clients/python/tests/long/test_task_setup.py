@@ -39,7 +39,7 @@ def test_an_existing_log_gets_a_warning_instead_of_deletion(client, log, caplog)
     assert not client.describe_log(log).drop_read and "keeps finished jobs forever" in caplog.text
 
 
-def test_only_a_worker_changes_settings_and_it_reports_undeclared_crons(queue, client, caplog):
+def test_only_a_worker_changes_settings_and_it_retires_undeclared_crons(queue, client):
     queue.task(echo).cron(86400, "nightly")
     queue.setup()
     newer = sidelog.Queue(queue.name, client=client, max_attempts=7, budget_bytes=1 << 21)
@@ -50,7 +50,8 @@ def test_only_a_worker_changes_settings_and_it_reports_undeclared_crons(queue, c
     assert client.describe_group(queue.log, "tasks").max_attempts == 7
     assert client.describe_log(queue.log).budget_bytes == 1 << 21
     assert client.job_result(queue.log, "tasks", offset) == "nightly"
-    assert 'the cron "echo"' in caplog.text and len(client.list_crons(queue.log)) == 1
+    [stored] = client.list_crons(queue.log, records=True)
+    assert dict(stored.record.headers)["sidelog-task-cron"] == b"retired/%d" % (offset + 1)
 
 
 async def test_a_worker_that_cannot_start_fails_loudly(queue, caplog, monkeypatch):

@@ -99,6 +99,18 @@ def test_an_excluded_field_of_a_result_causes_a_warning(tasks, caplog):
     assert "the result of the task t contains the excluded field dry_run" in caplog.text
 
 
+def test_a_typed_result_never_gets_a_default_in_place_of_an_excluded_value(tasks):
+    def create(dry_run: bool) -> Account:
+        return Account(dry_run=dry_run)
+
+    task = tasks.task(create)
+    kept, lost = task.enqueue(False), task.enqueue(True)
+    outcome_of(tasks, kept)
+    assert task.result(kept.id) == Account() and tasks.status(lost.id).state == "done"
+    with pytest.raises(sidelog.NoResult, match="the field 'dry_run' of the result"):
+        task.result(lost.id)
+
+
 def test_what_a_model_converts_back_is_no_loss(tasks):
     class Cart(pydantic.BaseModel):
         prices: Dict[int, int]

@@ -118,7 +118,6 @@ testEachLanguage(test, 'an old worker keeps the tasks and crons of a new release
   old.begin('work');
   await apps.checkDone(old, known);
   await eventually(async () => (await describeGroup(server)).delayed === 1);
-  await eventually(() => /added/.test(old.stderr));
   await old.kill();
   assert.is((await describeGroup(server)).maxAttempts, 1);
 
