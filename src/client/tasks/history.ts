@@ -16,6 +16,12 @@ export interface JournalRecord {
   readonly headers?: readonly (readonly [string, string])[];
 }
 
+export interface OutputValue {
+  readonly json: string;
+  /** Describes what JSON has removed, if anything. */
+  readonly lost: string | null;
+}
+
 export interface JournalPage {
   readonly records: readonly StoredRecord[];
   readonly nextOffset: number;
@@ -159,13 +165,13 @@ export async function readHistory(store: JournalStore, job: JournalJob): Promise
 }
 
 /**
- * Returns the JSON texts that each step of one attempt emitted. The pages start small and end at the last of these
+ * Returns the values that each step of one attempt emitted. The pages start small and end at the last of these
  * values, so the cost does not depend on the output of other attempts. A trim makes the read fail.
  */
-export async function readStepOutput(store: JournalStore, mark: Mark): Promise<Map<string, string[]>> {
+export async function readStepOutput(store: JournalStore, mark: Mark): Promise<Map<string, OutputValue[]>> {
   const steps = mark.steps.filter(({ emitted }) => emitted !== 0);
   const ends = new Map(steps.map(({ name, offset }) => [name, offset]));
-  const output = new Map(steps.map(({ name }) => [name, [] as string[]]));
+  const output = new Map(steps.map(({ name }) => [name, [] as OutputValue[]]));
   let from = steps.reduce((lowest, step) => Math.min(lowest, step.from), Infinity);
   let unread = steps.reduce((sum, { emitted }) => sum + (emitted ?? Infinity), 0);
   // The extra record is the reset that may precede the first value.
@@ -175,7 +181,7 @@ export async function readStepOutput(store: JournalStore, mark: Mark): Promise<M
     for (const { offset, value, headers } of page.records) {
       for (const name of JSON.parse(headerText(headers, 'steps') ?? '[]') as string[]) {
         if (offset >= (ends.get(name) ?? 0)) continue;
-        output.get(name)!.push(String(value));
+        output.get(name)!.push({ json: String(value), lost: headerText(headers, 'lost') });
         unread -= 1;
       }
     }

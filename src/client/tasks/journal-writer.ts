@@ -12,6 +12,7 @@ import {
   type JournalJob,
   type JournalRecord,
   type JournalStore,
+  type OutputValue,
   readHistory,
   type StoredError,
   type StoredRecord,
@@ -78,8 +79,9 @@ export class JournalWriter {
     return this.#history;
   }
 
-  queueValue(json: string, steps: readonly string[]): void {
-    this.#queue(json + JSON.stringify(steps), (ledger) => ledger.add([json], steps, this.#nextOffset));
+  queueValue(value: OutputValue, steps: readonly string[]): void {
+    const text = value.json + (value.lost ?? '') + JSON.stringify(steps);
+    this.#queue(text, (ledger) => ledger.add([value], steps, this.#nextOffset));
   }
 
   queueReplay(step: StoredStep, outer: readonly string[]): void {

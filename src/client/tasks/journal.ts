@@ -6,7 +6,7 @@ import { AsyncLocalStorage } from 'node:async_hooks';
 import { createHash } from 'node:crypto';
 import { JobError } from '../groups/job-error.ts';
 import { callback, text } from '../options.ts';
-import type { JournalJob, JournalStore, StepCheckpoint } from './history.ts';
+import type { JournalJob, JournalStore, OutputValue, StepCheckpoint } from './history.ts';
 import { JournalWriter } from './journal-writer.ts';
 import { guardFields, restorePrimitives } from './lost-fields.ts';
 import { StepFailures } from './step-failures.ts';
@@ -215,13 +215,16 @@ export class Journal {
     return restorePrimitives(value, lost);
   }
 
-  #encodeOutput(value: unknown): string {
+  #encodeOutput(value: unknown): OutputValue {
     const { task, warnOnce } = this.#job;
     const onEmptied = (kind: string): void => {
       const problem = `an emitted value of the task ${task} contains ${kind}, which is stored as {}`;
       warnOnce(`${problem}; use plain data instead`, `emptied/${task}/${kind}`);
     };
-    return this.#encode('an emitted value', (what) => encodeOutput(what, value, onEmptied)).json ?? 'null';
+    const { json = 'null', lost } = this.#encode('an emitted value', (what) =>
+      encodeOutput(what, value, onEmptied),
+    );
+    return { json, lost };
   }
 
   /** A value that cannot be stored makes the job dead, because each retry would repeat the step's side effects. */

@@ -7,6 +7,7 @@ import {
   type JournalRecord,
   type JournalStore,
   type Mark,
+  type OutputValue,
   readStepOutput,
   type StepCheckpoint,
   type StoredStep,
@@ -18,7 +19,7 @@ const NO_STEP = '';
 export class OutputLedger {
   readonly #store: JournalStore;
   readonly #key: string;
-  readonly #loaded = new Map<Mark, Map<string, string[]>>();
+  readonly #loaded = new Map<Mark, Map<string, OutputValue[]>>();
   /** False if the history does not tell which steps have values. */
   readonly #isCounted: boolean;
   /** The top-level steps of earlier attempts that have values, and that this attempt has not replayed. */
@@ -54,7 +55,7 @@ export class OutputLedger {
 
   /** Returns the records for new values of the given steps. `nextOffset` must not exceed the offsets they get. */
   async add(
-    values: readonly string[],
+    values: readonly OutputValue[],
     steps: readonly string[],
     nextOffset: number,
   ): Promise<JournalRecord[]> {
@@ -101,15 +102,19 @@ export class OutputLedger {
     return { ...count, ...(isNested && { nested: true }), ...(isComplete && { outputComplete: true }) };
   }
 
-  async #valuesOf({ name, mark, emitted }: StoredStep): Promise<readonly string[]> {
+  async #valuesOf({ name, mark, emitted }: StoredStep): Promise<readonly OutputValue[]> {
     if (emitted === 0) return [];
     if (!this.#loaded.has(mark)) this.#loaded.set(mark, await readStepOutput(this.#store, mark));
     return this.#loaded.get(mark)!.get(name)!;
   }
 
-  #records(values: readonly string[], steps: readonly string[]): JournalRecord[] {
+  #records(values: readonly OutputValue[], steps: readonly string[]): JournalRecord[] {
     const headers: [string, string][] = [['type', 'value']];
     if (steps.length > 0) headers.push(['steps', JSON.stringify(steps)]);
-    return values.map((value) => ({ key: this.#key, value, headers }));
+    return values.map(({ json, lost }) => ({
+      key: this.#key,
+      value: json,
+      headers: lost === null ? headers : [...headers, ['lost', lost]],
+    }));
   }
 }

@@ -3,11 +3,12 @@
 // The end comes from the job's outcome and not from a record, because no worker could write that record for a
 // job that is canceled, or whose last attempt crashes.
 import { ErrorCode, nullIf, ProtocolError } from '../../wire/errors.ts';
-import { journalLogOf, outputKeyOf, outputTypeOf } from '../../wire/groups/task-format.ts';
+import { headerText, journalLogOf, outputKeyOf, outputTypeOf } from '../../wire/groups/task-format.ts';
 import { whenAborted } from '../groups/shared-signal.ts';
 import { sleep } from '../groups/timeout.ts';
 import type { StoredRecord } from './history.ts';
 import { locate, statusOf } from './jobs.ts';
+import { guardFields, parseLosses } from './lost-fields.ts';
 import type { Session } from './session.ts';
 import { isError } from './setup.ts';
 import type { OutputEvent, TaskStatus } from './types.ts';
@@ -29,7 +30,7 @@ export class OutputDecoder {
       this.#hasValues = false;
     } else if (type === 'value' && this.#hasReset) {
       this.#hasValues = true;
-      yield { type, value: fromJson(value) };
+      yield { type, value: guarded(fromJson(value), headerText(headers, 'lost')) };
     } else if (type === 'value') {
       this.#hasSkipped = true;
     }
@@ -41,6 +42,13 @@ export class OutputDecoder {
     const message = "the beginning of the job's output has expired or was trimmed";
     throw new ProtocolError(ErrorCode.OFFSET_OUT_OF_RANGE, { message });
   }
+}
+
+function guarded(value: unknown, lost: string | null): unknown {
+  const refuse = (field: string): Error =>
+    new TypeError(`JSON does not keep the field "${field}" of an emitted value; emit plain data instead`);
+  if (lost !== null) guardFields(value, parseLosses(lost), refuse);
+  return value;
 }
 
 /** The caller must abort `signal` when it stops iterating. */

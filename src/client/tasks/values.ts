@@ -35,7 +35,7 @@ function encodeWith(what: string, stringify: (losses: LossCollector) => string |
 
 /** `onEmptied` gets the kind of each object that JSON turns into `{}`. @throws TypeError for any other loss. */
 export function encodeOutput(what: string, value: unknown, onEmptied: (kind: string) => void): EncodedValue {
-  return encodeWith(what, () => JSON.stringify(value, lossChecker(onEmptied)));
+  return encodeWith(what, (losses) => JSON.stringify(value, losses.replacer(lossChecker(onEmptied))));
 }
 
 /** Returns undefined for an absent or empty text. @throws SyntaxError */

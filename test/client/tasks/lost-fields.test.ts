@@ -118,4 +118,15 @@ test('a malformed description makes the job dead', async () => {
   }
 });
 
+test('a reader that uses a lost field of an emitted value gets an error, also after a replay', async () => {
+  const emitting = async (_, job) => {
+    await job.emit('before');
+    await job.step('s', () => job.emit({ order: new Order() }));
+    if (job.attempt === 1) throw new Error('once more');
+  };
+  const { state, output } = await run(emitting);
+  assert.equal([state, JSON.stringify(output)], ['done', '["before",{"order":{"cents":250}}]']);
+  assert.throws(() => output[1].order.total, /the field "order.total" of an emitted value/);
+});
+
 test.run();

@@ -197,7 +197,7 @@ test('a value that JSON empties is refused as an input, and reported as a result
     await warningsOf(() => mode.run()),
     /^an emitted value of the task t contains an Error[^\n]*$/,
   );
-  assert.equal(mode.jobs[1].output, [{ error: {} }]);
+  assert.is(JSON.stringify(mode.jobs[1].output), '[{"error":{}}]');
 });
 
 test('a result with a Set, a Map or NaN is reported, and values that are merely empty are accepted', async () => {

@@ -61,12 +61,12 @@ class TaskDispatcher(Dispatcher):
         if cron is not None and cron not in owner._setup.crons:
             retired_runs = self._retired_runs[job.log]
 
-            def handle_undeclared(job: Job) -> Any:
+            def handle_undeclared(name: str, job: Job) -> Any:
                 has_task = owner.find_task(header_text(job.record, "task") or "") is not None
-                run_on_loop(loop, session.run(retired_runs.admit(cron, job, has_task)))
+                run_on_loop(loop, session.run(retired_runs.admit(name, job, has_task)))
                 return self.handle(origin, job)
 
-            return handle_undeclared
+            return functools.partial(handle_undeclared, cron)
         task = owner._tasks.get(header_text(job.record, "task") or "")
         if task is not None and task._signature.is_async:
             return functools.partial(task._run, origin)  # needs no thread

@@ -55,7 +55,7 @@ class StoredStep:
     emitted: int | None  # the number of its values; None if release 0.6 stored the step
     is_nested: bool
     is_output_complete: bool  # the output then had exactly the values of all stored top-level steps
-    output: list[bytes | None] | None = None  # None until the values are loaded
+    output: list[Record] | None = None  # None until the values are loaded
 
 
 class JobHistory:
@@ -105,7 +105,7 @@ class JobHistory:
 
     async def _load(self, mark: AttemptMark, steps: list[StoredStep]) -> bool:
         """Reads only near the records of one attempt, so that the output of the others costs nothing."""
-        found: dict[str, list[bytes | None]] = {step.name: [] for step in steps}
+        found: dict[str, list[Record]] = {step.name: [] for step in steps}
         start, end = min(step.start for step in steps), max(step.record.offset for step in steps)
         limit = 1 + sum(step.emitted or _UNCOUNTED_VALUES for step in steps)
         while start < end and any(len(found[step.name]) != step.emitted for step in steps):
@@ -115,7 +115,7 @@ class JobHistory:
             for record in page.records:
                 for name in decode_json(dict(record.headers).get("steps")) or []:
                     if name in found and record.offset < self.steps[name].record.offset:
-                        found[name].append(record.value)
+                        found[name].append(record)
             start, limit = page.next_offset, 2 * limit
         for step in steps:
             step.output = found[step.name]

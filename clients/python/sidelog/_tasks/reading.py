@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from struct import pack
+from typing import Any
 
 from .._core import wire
 from .._core.errors import Code, Refused, refusal
@@ -12,6 +13,7 @@ from .._core.records import Record
 from .._core.request import Operation, Request, send
 from .._core.wire import LINEARIZABLE, NO_EXT, Feature, long_bytes, text
 from .format import decode_json, header_text
+from .guards import guard_losses
 from .values import OutputEvent
 
 
@@ -70,9 +72,18 @@ class OutputDecoder:
             elif kind == "value":
                 self._has_values = True
                 if self._has_begun:
-                    events.append(OutputEvent("value", decode_json(record.value)))
+                    events.append(OutputEvent("value", _emitted_value(record)))
         return events
 
     def check_complete(self) -> None:
         if self._has_values and not self._has_begun:
             raise refusal(Code.OFFSET_OUT_OF_RANGE, "the beginning of the job's output has been deleted")
+
+
+def _emitted_value(record: Record) -> Any:
+    def on_use(what: str) -> BaseException:
+        return TypeError(f"JSON does not keep {what} of an emitted value; emit plain data instead")
+
+    return guard_losses(
+        decode_json(record.value), decode_json(dict(record.headers).get("lost")) or [], on_use
+    )

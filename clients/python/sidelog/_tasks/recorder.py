@@ -22,6 +22,11 @@ _OUTSIDE_STEPS = ""  # no step has this name
 class EmittedValue(NamedTuple):
     data: bytes | None
     enclosing: StepNames
+    lost: bytes | None = None  # describes what JSON has removed from a value that TypeScript emitted
+
+
+def _copy_of(record: Record, enclosing: StepNames) -> EmittedValue:
+    return EmittedValue(record.value, enclosing, dict(record.headers).get("lost"))
 
 
 class StepValue(NamedTuple):
@@ -169,8 +174,8 @@ class Recorder:
             if step.output is None:
                 await self._history.load_output()
                 self._check_history()
-            for data in step.output or []:
-                await self._emit(EmittedValue(data, replayed.enclosing))
+            for record in step.output or []:
+                await self._emit(_copy_of(record, replayed.enclosing))
             return
         self._awaited.remove(step.name)
         if self._uncopied is None:
@@ -188,8 +193,8 @@ class Recorder:
             self._copy_output(name)
 
     def _copy_output(self, name: str) -> None:
-        for data in self._history.steps[name].output or []:
-            self._add_value(EmittedValue(data, ()))
+        for record in self._history.steps[name].output or []:
+            self._add_value(_copy_of(record, ()))
 
     def _add_step(self, step: StepValue) -> None:
         count, start = self._counts.pop(step.name, (0, 0))
@@ -222,7 +227,9 @@ class Recorder:
     def _add_value(self, value: EmittedValue) -> None:
         self._add_reset()
         steps = {"steps": encode_json(value.enclosing)} if value.enclosing else {}
-        self._records.append(Record(value.data, self._output_key, headers={"type": b"value", **steps}))
+        lost = {} if value.lost is None else {"lost": value.lost}
+        headers = {"type": b"value", **steps, **lost}
+        self._records.append(Record(value.data, self._output_key, headers=headers))
 
     async def _append(self) -> None:
         records, self._records = self._records, []

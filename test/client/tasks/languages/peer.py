@@ -92,6 +92,14 @@ def output(job_id):
     ]
 
 
+def read_field(job_id, field):
+    [value] = [each.value for each in queue.output(job_id) if isinstance(each.value, dict)][-1:]
+    try:
+        return value.get(field)
+    except TypeError as error:
+        return str(error)
+
+
 def link(job_id, secret, expires_ms):
     return queue.link(
         job_id, secret=secret, expires_at=datetime.fromtimestamp(expires_ms / 1000, timezone.utc)

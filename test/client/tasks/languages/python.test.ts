@@ -1,10 +1,11 @@
 // The TypeScript and Python libraries share ids, checkpoints and output.
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
+import { JobError } from '../../../../src/client/client.ts';
 import { buildRelease, hasHistory, NO_HISTORY, RELEASES } from '../../../releases/builds.mjs';
 import { skipUnless } from '../../../support/skip.ts';
-import { drain, failureOf, stopAll } from '../queues.ts';
-import { OPTIONS, startBoth, VALUES } from './both.ts';
+import { drain, failureOf, start, stopAll } from '../queues.ts';
+import { OPTIONS, pythonPeer, startBoth, VALUES } from './both.ts';
 
 const test = suite('client/tasks/languages/python');
 test.after.each(stopAll);
@@ -60,6 +61,23 @@ test('a server of release 0.5 refuses a Python queue before anything is created'
   assert.match((await failureOf(python('enqueue', 'echo', [1], {}))).stderr, 'needs sidelog 0.6');
   assert.match((await failureOf(python('work'))).stderr, 'needs sidelog 0.6');
   assert.is((await failureOf(client.logs.describe('shared'))).code, 'LOG_NOT_FOUND');
+});
+
+test('Python copies and guards the lost fields of a value that TypeScript emitted', async () => {
+  const { server, client, queue: open } = await start();
+  const [queue, python] = [open('shared'), pythonPeer(server.address)];
+  const task = queue.task('collect', async (_, job) => {
+    await job.step('quote', () => job.emit(Object.assign(new Error('x'), { code: 1 })));
+    await job.emit('a value outside the steps makes the retry copy the output');
+    throw new JobError('Python continues', { action: 'dead' });
+  });
+  const { id } = await task.enqueue();
+  await drain(queue);
+  await queue.status(id, { maxWaitMs: 60_000 });
+  await client.groups.retryDead('shared', 'tasks');
+  await python('work');
+  assert.is(await python('read_field', id, 'code'), 1);
+  assert.match(await python('read_field', id, 'message'), "the field 'message' of an emitted value");
 });
 
 test.run();
