@@ -18,6 +18,7 @@ try {
   const { address } = JSON.parse(readyLine);
   const response = await fetch(`http://${address}/v1/logs/default/records`, {
     method: 'POST',
+    headers: { 'content-type': 'application/json' },
     body: '{"value":"x"}',
   });
   if (!response.ok) throw new Error(await response.text());

@@ -3011,6 +3011,10 @@ class Dispatcher(abc.ABC):
         """Returns the log's pin. The worker calls it at startup, and after the log or group was replaced."""
 
     @abc.abstractmethod
+    async def maintain(self, session: Session, log: str) -> None:
+        """Recreates what has vanished since `prepare`. The worker calls it periodically."""
+
+    @abc.abstractmethod
     def handler_for(self, session: Session, keeper: LeaseKeeper, lease: Lease) -> Handler:
         """Returns the handler for a claimed job."""
 
@@ -3114,6 +3118,7 @@ class WorkerState:
 
 # ---- _work/source.py
 
+_MAINTENANCE_INTERVAL = 10.0  # seconds
 _SETTLEMENTS_PER_REQUEST = 50
 _RESULTS_SIZE_PER_REQUEST = 60 << 10  # fits the smallest frame; a larger result is sent alone
 
@@ -3210,6 +3215,16 @@ class Source:
                 await self._state.changed(None if next_at == math.inf else next_at - now)
             elif not await self._extend(due):
                 await asyncio.sleep(0.1 if self._state.failure is None else 1)
+
+    async def maintain(self) -> None:
+        while True:
+            await asyncio.sleep(_MAINTENANCE_INTERVAL)
+            if isinstance(self._handler, Dispatcher) and self._is_prepared:
+                try:
+                    await self._handler.maintain(self._session, self._requests.log)
+                except Error as error:
+                    if not error.retriable and not self._survives(error):
+                        self._state.warn_once(self._requests.label, str(error))
 
     async def send_settlements(self) -> None:
         while True:
@@ -3552,7 +3567,7 @@ class Engine:
         """Returns after a stop, when all jobs are settled. Raises the error that stopped the worker."""
         chores: list[Callable[[], Awaitable[None]]] = [self._watch_leases]
         for source in self._sources:
-            chores += [source.keep_leases, source.send_settlements]
+            chores += [source.keep_leases, source.send_settlements, source.maintain]
         tasks = [asyncio.ensure_future(chore()) for chore in chores]
         tasks.append(asyncio.ensure_future(self._work()))
         try:
@@ -4059,6 +4074,18 @@ def list_crons(log: str, records: bool) -> Operation[list[Cron]]:
         crons += page
         if not (page and has_more):
             return crons
+
+
+def get_cron(log: str, name: str) -> Operation[Cron | None]:
+    """Returns the cron with its record, or None."""
+    payload = text(log) + pack(">B", True) + text(name) + text("") + NO_EXT
+    try:
+        page, _ = yield from send(Request(LIST_CRONS, payload, _parse_page_cron, Feature.CRON))
+    except Refused as error:
+        if error.code != Code.CRON_NOT_FOUND:
+            raise
+        return None
+    return page[0]
 
 
 def run_cron(known: KnownLogs, log: str, name: str) -> Operation[int]:
@@ -7336,6 +7363,7 @@ TASK_GROUP = "tasks"
 # A delayed job has a random value here. A restore can append the job again, at another offset and time.
 NONCE_HEADER = "sidelog-task-nonce"
 LOST_HEADER = "sidelog-task-lost"  # describes what JSON has removed from the input
+CRON_MARK_HEADER = "sidelog-task-cron"  # marks a cron that a library has stored, and each of its runs
 QUEUE_NAME_LENGTH_MAX = 186
 
 
@@ -7396,6 +7424,95 @@ _STRICT_JSON = json.JSONDecoder(parse_constant=_refuse_constant)
 def decode_json(data: bytes | None) -> Any:
     """Unlike `json.loads`, it refuses NaN and UTF-16, which workers in other languages cannot read."""
     return _STRICT_JSON.decode(data.decode()) if data else None
+
+
+# ---- _tasks/crons.py
+
+ACTIVE_MARK = "active"
+
+
+class DeclaredCron(NamedTuple):
+    schedule: str | Duration
+    record: Record
+    zone: str
+    skip_while: str
+
+    def matches(self, stored: Cron) -> bool:
+        schedule, zone = self.schedule, self.zone
+        if isinstance(schedule, str):  # the server stores an expression in a normal form
+            words = schedule.split()
+            if words and not zone and "TZ=" in words[0]:
+                zone = words.pop(0).partition("=")[2]
+            schedule = " ".join(words)
+        else:
+            schedule = timedelta(milliseconds=milliseconds("a schedule", schedule, 366))
+        return (
+            schedule == stored.schedule
+            and (zone or "UTC") == (stored.zone or "UTC")
+            and self.skip_while == (stored.skip_while or "")
+            and stored.record is not None
+            and _with_mark(self.record, ACTIVE_MARK) == encode(stored.record)
+        )
+
+    def store(self, log: str, name: str, mark: str) -> Operation[None]:
+        try:
+            record = _with_mark(self.record, mark)
+            yield from set_cron(log, name, self.schedule, record, self.zone, self.skip_while)
+        except Refused as error:
+            error.args = (f'the cron "{name}": {error}',)
+            raise
+
+
+def mark_of(stored: Cron | None) -> str | None:
+    return None if stored is None or stored.record is None else header_text(stored.record, CRON_MARK_HEADER)
+
+
+def retired_from(mark: str | None) -> int | None:
+    """Returns the offset from which a retired cron's runs are snoozed, or None for any other mark."""
+    match = re.fullmatch(r"retired/([0-9]+)", mark or "")
+    return int(match[1]) if match else None
+
+
+def apply_crons(log: str, declared: Mapping[str, DeclaredCron], warn: Warn) -> Operation[list[Cron]]:
+    """Stores the declared crons, and retires the other marked ones. Returns those retired earlier."""
+    stored = {each.name: each for each in (yield from list_crons(log, True))}
+    for name, each in list(declared.items()):
+        if name not in stored or not each.matches(stored[name]):
+            yield from each.store(log, name, ACTIVE_MARK)
+    undeclared = [each for each in stored.values() if each.name not in declared]
+    for other in undeclared:
+        if mark_of(other) == ACTIVE_MARK:
+            yield from retire_cron(
+                log, other, 0 if other.last_offset is None else other.last_offset + 1, warn
+            )
+    return [each for each in undeclared if retired_from(mark_of(each)) is not None]
+
+
+def retire_cron(log: str, stored: Cron, from_offset: int, warn: Warn) -> Operation[bool]:
+    """Changes only the mark. Returns False if that is refused, which must not stop a worker."""
+    assert stored.record is not None, "a marked cron has a record"
+    definition = DeclaredCron(stored.schedule, stored.record, stored.zone, stored.skip_while or "")
+    try:
+        yield from definition.store(log, stored.name, f"retired/{from_offset}")
+    except Refused as error:
+        if error.retriable:
+            raise
+        warn(f"could not retire {error}")
+        return False
+    return True
+
+
+def recreate_crons(log: str, declared: Mapping[str, DeclaredCron]) -> Operation[None]:
+    """Recreates each vanished cron as retired, because a newer release may have removed it."""
+    stored = {each.name for each in (yield from list_crons(log, False))}
+    for name, each in list(declared.items()):
+        if name not in stored:
+            yield from each.store(log, name, "retired/0")
+
+
+def _with_mark(record: Record, mark: str) -> bytes:
+    headers = [header for header in record.headers if header[0] != CRON_MARK_HEADER]
+    return encode(record._replace(headers=[*headers, (CRON_MARK_HEADER, mark)]))
 
 
 # ---- _tasks/ids.py
@@ -7818,7 +7935,7 @@ class StoredStep:
     emitted: int | None  # the number of its values; None if release 0.6 stored the step
     is_nested: bool
     is_output_complete: bool  # the output then had exactly the values of all stored top-level steps
-    output: list[bytes | None] | None = None  # None until the values are loaded
+    output: list[Record] | None = None  # None until the values are loaded
 
 
 class JobHistory:
@@ -7868,7 +7985,7 @@ class JobHistory:
 
     async def _load(self, mark: AttemptMark, steps: list[StoredStep]) -> bool:
         """Reads only near the records of one attempt, so that the output of the others costs nothing."""
-        found: dict[str, list[bytes | None]] = {step.name: [] for step in steps}
+        found: dict[str, list[Record]] = {step.name: [] for step in steps}
         start, end = min(step.start for step in steps), max(step.record.offset for step in steps)
         limit = 1 + sum(step.emitted or _UNCOUNTED_VALUES for step in steps)
         while start < end and any(len(found[step.name]) != step.emitted for step in steps):
@@ -7878,7 +7995,7 @@ class JobHistory:
             for record in page.records:
                 for name in decode_json(dict(record.headers).get("steps")) or []:
                     if name in found and record.offset < self.steps[name].record.offset:
-                        found[name].append(record.value)
+                        found[name].append(record)
             start, limit = page.next_offset, 2 * limit
         for step in steps:
             step.output = found[step.name]
@@ -8061,12 +8178,21 @@ class OutputDecoder:
             elif kind == "value":
                 self._has_values = True
                 if self._has_begun:
-                    events.append(OutputEvent("value", decode_json(record.value)))
+                    events.append(OutputEvent("value", _emitted_value(record)))
         return events
 
     def check_complete(self) -> None:
         if self._has_values and not self._has_begun:
             raise refusal(Code.OFFSET_OUT_OF_RANGE, "the beginning of the job's output has been deleted")
+
+
+def _emitted_value(record: Record) -> Any:
+    def on_use(what: str) -> BaseException:
+        return TypeError(f"JSON does not keep {what} of an emitted value; emit plain data instead")
+
+    return guard_losses(
+        decode_json(record.value), decode_json(dict(record.headers).get("lost")) or [], on_use
+    )
 
 
 # ---- _tasks/recorder.py
@@ -8079,6 +8205,11 @@ _OUTSIDE_STEPS = ""  # no step has this name
 class EmittedValue(NamedTuple):
     data: bytes | None
     enclosing: StepNames
+    lost: bytes | None = None  # describes what JSON has removed from a value that TypeScript emitted
+
+
+def _copy_of(record: Record, enclosing: StepNames) -> EmittedValue:
+    return EmittedValue(record.value, enclosing, dict(record.headers).get("lost"))
 
 
 class StepValue(NamedTuple):
@@ -8226,8 +8357,8 @@ class Recorder:
             if step.output is None:
                 await self._history.load_output()
                 self._check_history()
-            for data in step.output or []:
-                await self._emit(EmittedValue(data, replayed.enclosing))
+            for record in step.output or []:
+                await self._emit(_copy_of(record, replayed.enclosing))
             return
         self._awaited.remove(step.name)
         if self._uncopied is None:
@@ -8245,8 +8376,8 @@ class Recorder:
             self._copy_output(name)
 
     def _copy_output(self, name: str) -> None:
-        for data in self._history.steps[name].output or []:
-            self._add_value(EmittedValue(data, ()))
+        for record in self._history.steps[name].output or []:
+            self._add_value(_copy_of(record, ()))
 
     def _add_step(self, step: StepValue) -> None:
         count, start = self._counts.pop(step.name, (0, 0))
@@ -8279,13 +8410,157 @@ class Recorder:
     def _add_value(self, value: EmittedValue) -> None:
         self._add_reset()
         steps = {"steps": encode_json(value.enclosing)} if value.enclosing else {}
-        self._records.append(Record(value.data, self._output_key, headers={"type": b"value", **steps}))
+        lost = {} if value.lost is None else {"lost": value.lost}
+        headers = {"type": b"value", **steps, **lost}
+        self._records.append(Record(value.data, self._output_key, headers=headers))
 
     async def _append(self) -> None:
         records, self._records = self._records, []
         if records:
             keys = [self._checkpoint_key, self._output_key]
             self._since = await self._store.append(records, keys, self._since)
+
+
+# ---- _tasks/retired_runs.py
+
+_SNOOZED_MS_MAX = 3_600_000
+_SNOOZE_MS = 10_000
+_NEW_RUN_SNOOZE_MS = 1_000  # so that a new run soon reaches a worker that declares its cron
+_NEW_RUN_AGE_MS = 30_000
+_NO_JOURNAL = (Code.FORBIDDEN, Code.LOG_NOT_FOUND, Code.NO_KEY_INDEX)
+
+
+def marked_cron_of(record: Record) -> str | None:
+    """Returns the cron's name if the record is a run of a marked cron."""
+    return None if header_text(record, CRON_MARK_HEADER) is None else header_text(record, "sidelog-cron")
+
+
+class RetiredRuns:
+    """A `state` is the progress of one cron's retirement, with the fields of docs/reference/tasks.md."""
+
+    def __init__(self, log: str, log_uid: bytes, warn: Warn):
+        self._log, self._log_uid, self._warn = log, log_uid, warn
+        self._known = KnownLogs.only(log, pin_of_uid(log_uid))
+        self._journal: tuple[bytes, ProducerPool] | None = None  # its pin, and the producers for it
+        self._unstored: dict[str, dict[str, Any]] = {}  # replaces the journal if the worker cannot use it
+
+    def admit(self, name: str, job: Job, has_task: bool) -> Operation[None]:
+        """Returns if the worker should run the job. Otherwise it raises the exception that settles it."""
+        if has_task and job.attempt > 1:  # a run that has begun may have done half of its work
+            return
+        is_new = time.time() * 1000 - job.record.append_time < _NEW_RUN_AGE_MS
+        delay_ms = _NEW_RUN_SNOOZE_MS if is_new else _SNOOZE_MS
+        try:
+            if (yield from self._advance(name, job.record, has_task, delay_ms)):
+                return
+        except Error:
+            pass  # a failed request must not use an attempt, and the next claim repeats it
+        raise Snooze(delay_ms / 1000, f"this worker does not declare the cron {name}")
+
+    def delete_expired(self, crons: Iterable[Cron]) -> Operation[None]:
+        """Deletes those of the retired crons that a worker was not permitted to delete."""
+        for each in crons:
+            state = dict((yield from self._read(each.name)))
+            if state.pop("expired", None) == mark_of(each) and (yield from self._delete(each.name)):
+                yield from self._write(each.name, state)
+
+    def _advance(self, name: str, run: Record, has_task: bool, delay_ms: int) -> Operation[bool]:
+        """Returns True if the run was enqueued before its cron was retired, and so is an ordinary job."""
+        offset, state = run.offset, (yield from self._read(name))
+        cancel_from, cancel_end = cancel = state.get("cancel", (0, 0))
+        may_run = has_task and header_text(run, CRON_MARK_HEADER) == ACTIVE_MARK
+        if offset < cancel_end:
+            if may_run and offset < cancel_from:
+                return True
+            yield from self._cancel(name, offset)
+            return False
+        if not may_run and (yield from self._counts_another_run(state, offset)):
+            return False
+
+        stored = yield from get_cron(self._log, name)
+        mark = mark_of(stored)
+        from_offset = retired_from(mark)
+        if stored is not None and mark == ACTIVE_MARK:
+            # Another process has declared the cron since this worker started, so the hour starts again.
+            if (yield from retire_cron(self._log, stored, offset, self._warn)):
+                state = {"cancel": cancel}
+        elif may_run and (from_offset is None or offset < from_offset):
+            return True
+        if may_run and (yield from self._counts_another_run(state, offset)):
+            return False
+
+        if state.get("offset", offset) != offset:  # another worker has finished the counted run
+            state = {"cancel": cancel}
+        snoozed_ms = state.get("snoozedMs", 0)
+        if snoozed_ms >= _SNOOZED_MS_MAX:
+            yield from self._expire(name, mark)
+        else:
+            yield from self._write(name, {**state, "offset": offset, "snoozedMs": snoozed_ms + delay_ms})
+        return False
+
+    def _counts_another_run(self, state: dict[str, Any], offset: int) -> Operation[bool]:
+        counted = state.get("offset", offset)
+        return counted != offset and (yield from describe_job(self._target(counted))).outcome is None
+
+    def _expire(self, name: str, mark: str | None) -> Operation[None]:
+        """Deletes the cron. Each of its runs is canceled at its next claim."""
+        from_offset, state = retired_from(mark), {}
+        if from_offset is not None and not (yield from self._delete(name)):
+            state = {"expired": mark}
+        end = (yield from describe_log(KnownLogs(), self._log)).committed_end
+        yield from self._write(name, {**state, "cancel": [from_offset or 0, end]})
+
+    def _delete(self, name: str) -> Operation[bool]:
+        """Returns False without the permission."""
+        try:
+            if (yield from delete_cron(self._log, name)):
+                self._warn(f'deleted the cron "{name}", which no worker has run for an hour')
+        except Refused as error:
+            if error.code != Code.FORBIDDEN:
+                raise
+            return False
+        return True
+
+    def _cancel(self, name: str, offset: int) -> Operation[None]:
+        try:
+            yield from change_job(self._target(offset), JobAction.CANCEL)
+        except Refused as error:
+            if error.code != Code.FORBIDDEN:
+                raise
+            raise Dead(
+                f"no worker has declared the cron {name} for an hour, and this one may not cancel its runs; "
+                "call queue.setup() with the permission admin"
+            ) from None
+
+    def _read(self, name: str) -> Operation[dict[str, Any]]:
+        if name in self._unstored:
+            return self._unstored[name]
+        reader = KeyReader(journal_log_of(self._log), self._key_of(name))
+        try:
+            records = yield from reader.read_page(only_last=True)
+        except Refused as error:
+            if error.code not in _NO_JOURNAL:
+                raise
+            return self._unstored.setdefault(name, {})
+        if self._journal is None or self._journal[0] != reader.pin:
+            self._journal = reader.pin, ProducerPool(journal_log_of(self._log), reader.pin)
+        return dict(records[0].json()) if records else {}
+
+    def _write(self, name: str, state: dict[str, Any]) -> Operation[None]:
+        if name not in self._unstored and self._journal is not None:
+            try:
+                yield from self._journal[1].append(encode(Record(encode_json(state), self._key_of(name))))
+                return
+            except Refused as error:
+                if error.code not in _NO_JOURNAL:
+                    raise
+        self._unstored[name] = state
+
+    def _key_of(self, name: str) -> bytes:
+        return f"cron/{self._log_uid.hex()}/{name}".encode()
+
+    def _target(self, offset: int) -> JobTarget:
+        return job_target(self._known, self._log, TASK_GROUP, offset)
 
 
 # ---- _tasks/setup.py
@@ -8312,28 +8587,6 @@ _GROUP_DEFAULTS = {
     "shares_dead_log": False,
 }
 _LOG_DEFAULTS = {"budget_bytes": 0, "idempotency_window": 600}
-
-
-class DeclaredCron(NamedTuple):
-    schedule: str | Duration
-    record: Record
-    zone: str
-    skip_while: str
-
-    def matches(self, stored: Cron) -> bool:
-        schedule, zone = self.schedule, self.zone
-        if isinstance(schedule, str):  # the server stores an expression in a normal form
-            words = schedule.split()
-            if words and not zone and "TZ=" in words[0]:
-                zone = words.pop(0).partition("=")[2]
-            schedule = " ".join(words)
-        return (
-            _is_same(schedule, stored.schedule)
-            and (zone or "UTC") == (stored.zone or "UTC")
-            and self.skip_while == (stored.skip_while or "")
-            and stored.record is not None
-            and encode(self.record) == encode(stored.record)
-        )
 
 
 @dataclass
@@ -8376,7 +8629,7 @@ class QueueSetup:
         updates = {
             "settings": self._update_settings(info),
             "checkpoint retention": self._update_journal(warn),
-            "crons": self._update_crons(warn),
+            "crons": self._update_crons(info, warn),
         }
         for what, update in updates.items():
             try:
@@ -8486,21 +8739,9 @@ class QueueSetup:
             yield from ProducerPool(info.name, pin_of_uid(bytes.fromhex(info.uid))).append(encode(record))
         yield from alter_log(info.name, {"retain": retain_ms / 1000})
 
-    def _update_crons(self, warn: Warn) -> Operation[None]:
-        stored = {each.name: each for each in (yield from list_crons(self.name, True))}
-        for name in sorted(stored.keys() - self.crons.keys()):
-            warn(
-                f'this worker does not declare the cron "{name}"; '
-                f"if it is obsolete, run: sidelog cron delete {self.name} {name}"
-            )
-        for name, declared in list(self.crons.items()):
-            if name not in stored or not declared.matches(stored[name]):
-                schedule, record, zone, skip_while = declared
-                try:
-                    yield from set_cron(self.name, name, schedule, encode(record), zone, skip_while)
-                except Refused as error:
-                    error.args = (f'the cron "{name}": {error}',)
-                    raise
+    def _update_crons(self, info: LogInfo, warn: Warn) -> Operation[None]:
+        retired = yield from apply_crons(self.name, self.crons, warn)
+        yield from RetiredRuns(self.name, bytes.fromhex(info.uid), warn).delete_expired(retired)
 
 
 def unless_refused(operation: Operation[T], *codes: Code) -> Operation[T | None]:
@@ -9110,7 +9351,7 @@ class BaseTaskJob:
         return {
             name: value.decode(errors="replace")
             for name, value in self.record.headers
-            if name not in ("task", NONCE_HEADER, LOST_HEADER)
+            if name not in ("task", NONCE_HEADER, LOST_HEADER, CRON_MARK_HEADER)
         }
 
     def step_key(self, name: str) -> str:
@@ -9424,13 +9665,20 @@ class TaskDispatcher(Dispatcher):
         self._queues = dict(zip(self.logs, queues))
         self._is_testing = any(each._memory is not None for each in queues)
         self._reported: set[tuple[str, str]] = set()
+        self._retired_runs: dict[str, RetiredRuns] = {}  # for each prepared log
 
     async def prepare(self, session: Session, log: str, warn: Warn) -> bytes:
         if self._is_testing:
             await asyncio.Event().wait()  # the worker stays idle until it is stopped
         setup = self._queues[log]._setup
         info = await session.run(session.router.on_any_cluster(lambda: setup.apply(warn, is_worker=True)))
-        return pin_of_uid(bytes.fromhex(info.uid))
+        log_uid = bytes.fromhex(info.uid)
+        self._retired_runs[log] = RetiredRuns(log, log_uid, warn)
+        return pin_of_uid(log_uid)
+
+    async def maintain(self, session: Session, log: str) -> None:
+        if crons := self._queues[log]._setup.crons:
+            await session.run(recreate_crons(log, crons))
 
     def handler_for(self, session: Session, keeper: LeaseKeeper, lease: Lease) -> Handler:
         job, loop = lease.job, asyncio.get_running_loop()
@@ -9439,6 +9687,16 @@ class TaskDispatcher(Dispatcher):
         origin = JobOrigin(
             uid_of_pin(lease.pin), loop, open_journal, lambda: lease.is_overdue(time.monotonic())
         )
+        cron = marked_cron_of(job.record)
+        if cron is not None and cron not in owner._setup.crons:
+            retired_runs = self._retired_runs[job.log]
+
+            def handle_undeclared(name: str, job: Job) -> Any:
+                has_task = owner.find_task(header_text(job.record, "task") or "") is not None
+                run_on_loop(loop, session.run(retired_runs.admit(name, job, has_task)))
+                return self.handle(origin, job)
+
+            return functools.partial(handle_undeclared, cron)
         task = owner._tasks.get(header_text(job.record, "task") or "")
         if task is not None and task._signature.is_async:
             return functools.partial(task._run, origin)  # needs no thread
@@ -9773,7 +10031,7 @@ def find_losses(value: object, dumped: object) -> ValueLosses:
             if not _is_excluded(fields.get(part_name), part):
                 pending.append((part_name, part))
             elif not _is_default(fields[part_name], part):
-                omissions[f"the excluded field {part_name}, which is not stored and gets its default"] = None
+                omissions[f"the excluded field {part_name}, which is not stored"] = None
     return ValueLosses(_first_masked(secrets, dumped) if secrets else None, list(omissions))
 
 
@@ -9904,12 +10162,26 @@ class TaskSignature:
         except ValueError:
             return value
         try:
-            if dumped is not value:
-                for omission in _omissions_of(value, dumped):
-                    self._warn(f"the result of the task {self._name} contains {omission}")
+            omissions = [] if dumped is value else _omissions_of(value, dumped)
         except (TypeError, ValueError) as error:
             return missing_result(f"the result is not JSON: {error}")
+        if adapter is None:  # the reader gets plain data, to which nothing adds a default
+            for omission in omissions:
+                self._warn(f"the result of the task {self._name} contains {omission}")
+        elif omissions and (paths := self._replaced_paths(value, dumped)):
+            name = ".".join(map(str, paths[0]))
+            return missing_result(
+                f"JSON does not keep the field {name!r} of the result, so a reader would get another value; "
+                "store the field, or return a model without it"
+            )
         return dumped
+
+    def _replaced_paths(self, value: Any, dumped: Any) -> list[LossPath]:
+        """Locates the parts of a result that `decode_result` would replace without an error."""
+        try:
+            return omitted_paths(value, self.decode_result(dumped))
+        except Exception:  # the reader gets this error too
+            return []
 
     def decode_result(self, value: Any) -> Any:
         return (

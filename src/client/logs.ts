@@ -67,6 +67,7 @@ export class LogAdmin {
   /**
    * Creates the log, or applies the given settings to it if it exists. Every process can call this at startup.
    * `durability`, `intervalMs` and `segmentBytes` apply only at creation, and cause a warning if the log has other values.
+   * The call fails instead if it asks for the durability `fsync`, and the log has a weaker one.
    */
   async ensure(log: string, settings: LogSettings = {}): Promise<{ created: boolean }> {
     try {
@@ -75,17 +76,21 @@ export class LogAdmin {
     } catch (error) {
       if (!(error instanceof ProtocolError && error.status === ErrorCode.LOG_EXISTS)) throw error;
     }
+    await this.#checkFixedSettings(log, settings);
     const { retainBytes, retainMs, replication, keyIndex, compact, idempotencyWindowMs, budgetBytes, dropRead } = settings;
     const compressions = settings.compressions ?? (keyIndex === true || compact === true ? ['none' as const] : undefined);
     await this.alter(log, { retainBytes, retainMs, replication, compressions, keyIndex, compact, idempotencyWindowMs, budgetBytes, dropRead });
-    await this.#warnOfFixedSettings(log, settings);
     return { created: false };
   }
 
-  async #warnOfFixedSettings(log: string, settings: LogSettings): Promise<void> {
+  async #checkFixedSettings(log: string, settings: LogSettings): Promise<void> {
     const given = (['durability', 'intervalMs', 'segmentBytes'] as const).filter((name) => settings[name]);
     if (given.length === 0) return;
     const current = await this.#describe(log);
+    if (settings.durability === 'fsync' && current.durability !== 'fsync') {
+      const message = `the log ${log} exists with the durability ${current.durability}, which cannot be changed to fsync: use another log`;
+      throw new ProtocolError(ErrorCode.LOG_EXISTS, { field: 'durability', message });
+    }
     for (const name of given.filter((name) => settings[name] !== current[name])) {
       this.#context.warnOnce?.(`${name} is ignored because the log ${log} exists with the value ${current[name]}, which cannot be changed`);
     }

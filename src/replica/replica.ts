@@ -40,6 +40,7 @@ import { admitsBatch } from './tombstone-room.ts';
 import { answerWrite, expireWrite, LogWrites, PendingKind } from './writes.ts';
 import { activeFence } from './modules/lifted-fence.ts';
 import { KEYLESS_REFUSAL, lacksRequiredKey } from './modules/compaction/keyless.ts';
+import { keyStatsOf } from './idempotency.ts';
 
 /**
  * The PRODUCEs of one connection to this log. Their deadlines never go down, so that none expires before an earlier
@@ -292,6 +293,12 @@ export class LogReplica implements GroupEvents, PendingVisitor<Session> {
   propose(control: Control): number {
     const batch = buildControlBatch(encodeControl(control));
     return this.append(batch, 0, batch.length, this.nextAppendTime, 0);
+  }
+
+  /** The share of its limit of idempotency keys that the log uses. */
+  get idempotencyShare(): number {
+    const stats = keyStatsOf(this);
+    return stats === null ? 0 : stats.keys / stats.limit;
   }
 
   /** Whether the log_uid at source[at] is this log's. */

@@ -88,6 +88,7 @@ test('whatever is printed arrives, however slow the reader is', async () => {
   const records = Array.from({ length: 740 }, () => ({ value: Buffer.alloc(101, 'x') }));
   await Promise.all(records.map((record) => client.produce('slow', record)));
   await Promise.all(records.map((_, i) => client.positions.put('slow', `${'p'.repeat(100)}${i}`, i)));
+  await client.positions.put('slow', 'place', 0);
   const { logUid } = await client.logs.describe('slow');
   const folder = join(server.dataDir, 'logs', logUid);
   const [generation] = readdirSync(folder).filter((name) => /^\d+$/.test(name));
@@ -98,7 +99,7 @@ test('whatever is printed arrives, however slow the reader is', async () => {
   assert.is(await client.positions.get('slow', 'place'), 0, 'the pipe has not taken the first write');
   await Promise.all(all.map(read));
   assert.equal(await Promise.all(all.map(ended)), [0, 0, 0], all.map(({ stderr }) => stderr).join());
-  assert.equal([lines(all[0]!.text), lines(all[1]!.text)], [740, 740]);
+  assert.equal([lines(all[0]!.text), lines(all[1]!.text)], [740, 741]);
   assert.is(await client.positions.get('slow', 'place'), 740);
   assert.ok(lines(all[2]!.text) > 740 && all[2]!.text.endsWith('}\n'));
 });

@@ -25,6 +25,8 @@ test('the settings of one log create an equal log, and an invalid budget creates
 test('ensure warns of a setting that differs and cannot be changed', async () => {
   await withClient((await serve()).address, async ({ logs }) => {
     await logs.create('a', { durability: 'memory' });
+    const refusal = await logs.ensure('a', { durability: 'fsync' }).catch((error) => error);
+    assert.match(refusal.message, 'exists with the durability memory');
     const warned = once(process, 'warning');
     await logs.ensure('a', { durability: 'memory' });
     await logs.ensure('a', { segmentBytes: 2 ** 21 });

@@ -16,6 +16,7 @@ test('a single node reports a stalled disk everywhere, stays ready, and then ack
   writeFileSync(`${dataDir}.hang`, '');
   const append = fetch(`http://${address}/v1/logs/default/records`, {
     method: 'POST',
+    headers: { 'content-type': 'application/json' },
     body: '[{"value":"a"}]',
   });
   await until(() => output.stderr.includes('disk stalled'), 25_000);

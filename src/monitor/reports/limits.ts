@@ -1,5 +1,4 @@
 // The report of the limits that ordinary use fills slowly, and of lost audit lines.
-import { keyStatsOf } from '../../replica/idempotency.ts';
 import { PENDING_MAX } from '../../wire/schedules/schedules.ts';
 import { metricsOf } from '../metrics/table.ts';
 import type { Report, Warning } from '../report.ts';
@@ -31,10 +30,11 @@ type Usage = Partial<Record<Limit, number>> & { readonly subject: string };
 function limitsOf({ node, work, listener }: SidecarFacts): { limit: Limit; users: Usage[] }[] {
   const usages: Usage[] = [
     { subject: 'this node', connections: listener.usedShare, replicas: node.cluster?.replicaShare ?? 0 },
-    ...Array.from(node.replicas.slots(), ({ name, usage, replica }) => {
-      const stats = replica && keyStatsOf(replica);
-      return { subject: `log ${name}`, ...usage?.shares, idempotency: stats ? stats.keys / stats.limit : 0 };
-    }),
+    ...Array.from(node.replicas.slots(), ({ name, usage, replica }) => ({
+      subject: `log ${name}`,
+      ...usage?.shares,
+      idempotency: replica?.idempotencyShare ?? 0,
+    })),
     ...work.schedules
       .stats()
       .map((row) => ({ subject: `log ${row.log}`, scheduled: row.pending / PENDING_MAX })),

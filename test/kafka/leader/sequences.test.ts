@@ -95,7 +95,7 @@ test('a snapshot keeps every field, and an incomplete last batch', () => {
     { ...producer, sequence: 0, count: 6, storedCount: 2, offset: 2 ** 40 },
   ];
   const restored = statesWith([{}, ...batches])
-    .copy()
+    .fork()
     .of(KAFKA_PRODUCERS);
   assert.equal(restored.batchesOf(producer.producerId), batches.map(batch));
   assert.equal(restored.batchesOf(7), [batch({})]);
