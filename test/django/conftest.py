@@ -38,7 +38,8 @@ def pytest_configure(config):
     )
     sys.path.insert(0, str(project))
     django.setup()
-    call_command("migrate", run_syncdb=True, verbosity=0)
+    for alias in ("default", "sqlite"):
+        call_command("migrate", database=alias, run_syncdb=True, verbosity=0)
 
 
 @pytest.fixture
@@ -49,6 +50,13 @@ def server(pytestconfig):
 @pytest.fixture
 def postgres(pytestconfig):
     return pytestconfig.postgres
+
+
+@pytest.fixture(params=["default", "sqlite"], ids=["postgresql", "sqlite"])
+def database(request):
+    """Returns the alias of an empty database."""
+    call_command("flush", database="sqlite", interactive=False)
+    return request.param
 
 
 @pytest.fixture(autouse=True)

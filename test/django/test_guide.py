@@ -23,7 +23,7 @@ def test_the_examples_without_the_outbox(manage, monkeypatch):
     script = (
         guide_code("Enqueue a task, and read its result in any process.")
         + "print(greet.get_backend().queue().result(result.job_id))\n"
-        + guide_code("Enqueue after the commit.")
+        + guide_code("Enqueue inside a transaction.")
         + guide_code("Enqueue for a tenant, and follow the output.")
     )
     assert "Hello, world\nvalue {'percent': 50}\n" in manage("shell", "--no-imports", "-c", script).exits()
@@ -33,12 +33,12 @@ def test_the_examples_without_the_outbox(manage, monkeypatch):
 def test_the_outbox_example(manage, monkeypatch):
     monkeypatch.setenv("DJANGO_SETTINGS_MODULE", "guide_outbox")
     manage(*guide_command("migrate")).exits()
-    imports = guide_code("Enqueue after the commit.").split("\n\n")[0]
+    imports = guide_code("Enqueue inside a transaction.").split("\n\n")[0]
     manage("shell", "-c", f"{imports}\n{guide_code('Enqueue in the transaction.')}").exits()
     manage(*guide_command("sidelog_relay"))
     manage(*guide_command("sidelog_worker"))
     until(lambda: items() == ["shipped paid tea", "tea"])
-    script = guide_code("Enqueue after the commit.") + guide_code(
+    script = guide_code("Enqueue inside a transaction.") + guide_code(
         "Enqueue for a tenant, and follow the output."
     )
     assert "value {'percent': 50}\nend None\n" in manage("shell", "--no-imports", "-c", script).exits()

@@ -5,6 +5,7 @@ from datetime import timedelta
 
 import jobs
 import pytest
+from django.db import transaction
 from django.tasks import default_task_backend as backend
 
 from support import ROOT, Sidelog, finished
@@ -27,6 +28,12 @@ def test_produce_and_consume_are_enough_after_the_setup(own_server, tmp_path, co
         (tmp_path / "policy.csv").write_text("p, local, shop*, produce\np, local, shop*, consume\n")
     manage("sidelog_worker")
     assert finished(jobs.flaky.enqueue(1)).status == "SUCCESSFUL"
+    with transaction.atomic():
+        committed = jobs.echo.enqueue()
+        with transaction.atomic():
+            canceled = jobs.echo.enqueue()
+            transaction.set_rollback(True)
+    assert [finished(result).status for result in (committed, canceled)] == ["SUCCESSFUL", "FAILED"]
     configure("sidelog.django.outbox.OutboxBackend", namespace="shop")
     result = jobs.echo.enqueue()
     manage("sidelog_relay").expect("may enqueue a task twice")

@@ -17,18 +17,20 @@ from django.tasks.signals import task_enqueued
 
 from .. import Queue, UnknownJob
 from .._tasks.format import check_name as check_task_name
-from ._call import Call, encode_arguments, is_result_id, new_result_id
+from ._call import Call, encode_arguments, is_result_id
 from ._checks import check_backend
 from ._context import current_key
+from ._held import send_held
 from ._history import History
 from ._options import check_name, parse_options
 from ._registry import PlaceholderTask, find_task, import_tasks, register
 from ._results import UNFINISHED_STATES, Result, django_time, result_of, result_with_status
 from ._store import Store, store_for
+from ._transactions import open_transactions
 
 
 class Backend(BaseTaskBackend):
-    """Enqueues a task immediately, regardless of any database transaction."""
+    """Stores a task immediately. Inside a transaction, the task waits for the commit."""
 
     supports_defer = True
     supports_async_task = True
@@ -68,8 +70,7 @@ class Backend(BaseTaskBackend):
         now = datetime.now(timezone.utc)
         run_after = now + task.run_after if isinstance(task.run_after, timedelta) else task.run_after
         call = Call(
-            # A delayed job gets a second id when it is due, but Django needs one id throughout.
-            id=new_result_id() if run_after else None,
+            id=None,
             task=task.module_path,
             queue=task.queue_name,
             **encode_arguments(args, kwargs),
@@ -92,7 +93,9 @@ class Backend(BaseTaskBackend):
         return list(check_backend(self))
 
     def _submit(self, call: Call) -> History:
-        return self.store.send(call)
+        if transactions := open_transactions():
+            return send_held(self.store, call.with_own_id(), transactions)
+        return self.store.send(call.with_own_id() if call.run_after else call)
 
     def _look_up(self, result_id: str) -> Result:
         history = self.store.history.read(result_id)

@@ -6,15 +6,25 @@ from __future__ import annotations
 import json
 import re
 import secrets
-from dataclasses import dataclass
-from datetime import datetime, timezone
-from typing import Any
+from dataclasses import dataclass, replace
+from datetime import datetime, timedelta, timezone
+from typing import Any, NamedTuple
 
 from django.utils.json import normalize_json
 
 from .._core.records import Record, encode_json
+from .._core.wire import unix_ms_of
 from .._tasks.format import decode_json, header_text
 from .._tasks.guards import describe_losses, with_original_keys
+
+HOLD = timedelta(hours=1)  # how long a job waits for the end of its transaction
+
+
+class ResultTimes(NamedTuple):
+    """The Unix times in a result's id, which locate its job without the history. 0 means none."""
+
+    enqueued_ms: int
+    due_ms: int
 
 
 @dataclass(frozen=True)
@@ -33,6 +43,16 @@ class Call:
     def result_id(self) -> str:
         assert self.id is not None, "a submitted call has an id"
         return self.id
+
+    @property
+    def is_deferred(self) -> bool:
+        return self.run_after is not None and self.run_after > self.enqueued_at
+
+    def with_own_id(self) -> Call:
+        """A job that is not yet in its log has no permanent id, but Django needs one id throughout."""
+        due_ms = unix_ms_of("run_after", self.run_after) if self.run_after and self.is_deferred else 0
+        times = f"{unix_ms_of('enqueued_at', self.enqueued_at):x}_{due_ms:x}"
+        return replace(self, id=self.id or f"task_{times}_{secrets.token_hex(16)}")
 
     def to_input(self) -> dict[str, Any]:
         return {"args": self.args, "kwargs": self.kwargs, **({"id": self.id} if self.id else {})}
@@ -58,6 +78,7 @@ class Call:
             arguments = parse_input(decode_json(record.value))
         except (ValueError, RecursionError):
             arguments = parse_input(None)
+        times = times_in(arguments["id"] or "") or ResultTimes(0, 0)
         return cls(
             id=arguments["id"] or job_id,
             task=header_text(record, "task") or "",
@@ -65,7 +86,8 @@ class Call:
             args=arguments["args"],
             kwargs=arguments["kwargs"],
             key=None if record.key is None else record.key.decode(errors="replace"),
-            enqueued_at=time_of(record.append_time),
+            enqueued_at=time_of(times.enqueued_ms or record.append_time),
+            run_after=time_of(times.due_ms) if times.due_ms else None,
         )
 
 
@@ -86,8 +108,10 @@ def encode_arguments(args: Any, kwargs: Any) -> dict[str, Any]:
     return {**json.loads(data), "lost": lost and lost.decode()}
 
 
-def new_result_id() -> str:
-    return f"task_{secrets.token_hex(16)}"
+def times_in(result_id: str) -> ResultTimes | None:
+    """Returns None unless `with_own_id` has created the id. The ids of release 0.10 have no times."""
+    found = re.fullmatch(r"task_(?:([0-9a-f]{1,11})_([0-9a-f]{1,11})_)?[0-9a-f]{32}", result_id)
+    return ResultTimes(int(found[1] or "0", 16), int(found[2] or "0", 16)) if found else None
 
 
 def is_result_id(value: object) -> bool:

@@ -8,6 +8,7 @@ connection per process.
 from __future__ import annotations
 
 from dataclasses import replace
+from datetime import timedelta
 from typing import Any
 
 from .. import connect
@@ -48,13 +49,14 @@ class Store:
             **self.options.queue_settings,
         }
 
-    def send(self, call: Call, idempotency_key: str | None = None) -> History:
+    def send(self, call: Call, idempotency_key: str | None = None, hold: timedelta | None = None) -> History:
         job = self.queue(call.queue).enqueue(
             call.task,
             call.to_input(),
             key=call.key,
             headers={LOST_HEADER: call.lost} if call.lost else None,
-            at=call.run_after,
+            at=None if hold else call.run_after,
+            after=hold,
             idempotency_key=idempotency_key,
             timeout=self.options.timeout,
         )

@@ -5,5 +5,9 @@ class Order(models.Model):
     item = models.TextField()
 
 
-def items():
-    return sorted(Order.objects.values_list("item", flat=True))
+class Line(models.Model):
+    order = models.ForeignKey(Order, models.CASCADE)
+
+
+def items(database="default"):
+    return sorted(Order.objects.using(database).values_list("item", flat=True))

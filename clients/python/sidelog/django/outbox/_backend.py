@@ -4,7 +4,6 @@
 from __future__ import annotations
 
 import json
-from dataclasses import replace
 from datetime import timedelta
 from typing import TYPE_CHECKING, Any
 
@@ -14,7 +13,7 @@ from django.db import DEFAULT_DB_ALIAS, connections
 from django.db.models import QuerySet
 
 from .._backend import Backend
-from .._call import Call, new_result_id
+from .._call import Call
 from .._history import History
 from .._results import Result, failed, job_error, result_of
 
@@ -46,7 +45,7 @@ class OutboxBackend(Backend):
         return messages
 
     def _submit(self, call: Call) -> History:
-        call = replace(call, id=call.id or new_result_id())
+        call = call.with_own_id()
         text = json.dumps(call.to_json())
         self.entries().create(result_id=call.id, backend=self.alias, queue=call.queue, call=text)
         return History(call)
