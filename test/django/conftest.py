@@ -64,7 +64,7 @@ def configure(monkeypatch):
     """Gives each test empty tables and its own namespace. Call it to change the backend or its options."""
     defaults = {
         "namespace": uuid.uuid4().hex,
-        "imports": ["jobs", "threaded", "stepped"],
+        "imports": ["jobs", "threaded", "stepped", "atomic"],
         "max_attempts": 2,
         "delay": 0.01,
         "timeout": 60,

@@ -1,5 +1,6 @@
 """The rules of steps hold for sync and async Django tasks."""
 
+import atomic
 import jobs
 import pytest
 import stepped
@@ -79,3 +80,22 @@ def test_a_value_that_is_not_json_fails_the_task_on_every_backend(manage):
         assert result.status == "FAILED" and "type set" in error.traceback
     with pytest.raises(TypeError):
         jobs.echo.enqueue({"a"})
+
+
+def test_a_rollback_undoes_only_the_steps_that_wrote_in_its_transaction(database, manage):
+    tasks = [atomic.rollback, atomic.commit, atomic.own_transaction, atomic.loop]
+    results = [task.enqueue(database) for task in tasks]
+    for task in (atomic.rollback_async, atomic.savepoint, atomic.follow_up):
+        task.enqueue(database)
+    manage("sidelog_worker", "--until-empty").exits()
+    assert items(database) == sorted(
+        ["rollback", "commit", "own", "loop", "async", "kept", "undone", "enqueued", "callback"]
+    )
+    assert [finished(result).return_value for result in results] == [[2, 1], 1, 1, [1, 2]]
+
+
+def test_a_rollback_undoes_a_step_that_wrote_with_raw_sql(manage):
+    for kind in ("copy", "with"):
+        atomic.raw_write.enqueue(kind)
+    manage("sidelog_worker", "--until-empty").exits()
+    assert items() == ["copy", "with"]

@@ -249,7 +249,9 @@ class BaseTaskJob:
         data = self._encode(f"the value of the step {step.name!r}", value, step.enclosing)
         stored = StepValue(step.name, data, names_of(step.enclosing), describe_losses(value, data))
         with self._steps.lock:
-            self._open_journal().add(stored)
+            step.is_deferred = self._steps.deferral is not None and self._steps.deferral.defer(stored)
+            if not step.is_deferred:
+                self._open_journal().add(stored)
             self._steps.note_stored(step, stored)
         await self._use_journal(lambda journal: journal.flush())
         return stored

@@ -25,6 +25,7 @@ from .._tasks.guards import with_original_keys
 from .._tasks.job import run_inline
 from ._backend import Backend
 from ._call import Call, as_stored
+from ._checkpoints import DeferredCheckpoints
 from ._context import running
 from ._database import managed_connections, refuse_open_transactions
 from ._history import Attempt, History
@@ -66,6 +67,7 @@ class TaskAttempt:
 
     def run(self, job: TaskJob) -> Any:
         result, self._job = self._start(), job
+        job._steps.deferral = DeferredCheckpoints(job)
         with managed_connections(), running(job):
             task_started.send_robust(type(self._backend), task_result=result)
             try:

@@ -15,6 +15,7 @@ from threading import Thread
 
 from .. import Error
 from ._call import HOLD, Call
+from ._checkpoints import note_write
 from ._history import History, logger
 from ._queue import BackendQueue
 from ._store import Store
@@ -45,6 +46,7 @@ def send_held(store: Store, call: Call, transactions: list[TransactionObserver])
     job = _HeldJob(queue, history.job_id, is_due_at_commit, len(transactions))
     for transaction in transactions:
         transaction.on_end(_settle, job)
+        note_write(transaction)
     return history
 
 

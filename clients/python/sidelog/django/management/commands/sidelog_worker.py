@@ -9,11 +9,13 @@ from typing import Any
 
 from django.core.management import BaseCommand, CommandError, CommandParser
 from django.db import connections
+from django.db.backends.signals import connection_created
 
 from sidelog import Error
 from sidelog._io.process import stop_on_signal
 from sidelog.django._attempt import WorkerProcess
 from sidelog.django._backend import Backend
+from sidelog.django._checkpoints import watch_writes
 from sidelog.django._command import backend_named
 from sidelog.django._context import refusing_unknown_callers
 from sidelog.django._runner import WorkerQueue
@@ -71,6 +73,7 @@ class Command(BaseCommand):
             if not connection.in_atomic_block:  # the main thread makes no more queries
                 connection.close()
         pass_jobs_to_threads()
+        connection_created.connect(watch_writes)
         with stop_on_signal(supervisor.stop), refusing_unknown_callers(), process.watcher:
             self.stdout.write(f"Worker {process.id} started for the queues: {', '.join(queues)}")
             self.stdout.flush()
