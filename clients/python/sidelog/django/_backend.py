@@ -25,6 +25,7 @@ from ._history import History
 from ._options import check_name, parse_options
 from ._registry import PlaceholderTask, find_task, import_tasks, register
 from ._results import UNFINISHED_STATES, Result, django_time, result_of, result_with_status
+from ._search import find_unfinished
 from ._store import Store, store_for
 from ._transactions import open_transactions
 
@@ -98,16 +99,26 @@ class Backend(BaseTaskBackend):
         return self.store.send(call.with_own_id() if call.run_after else call)
 
     def _look_up(self, result_id: str) -> Result:
-        history = self.store.history.read(result_id)
-        if history is None or history.job_id is None:
+        result = self._result_from(self.store.history.read(result_id))
+        if result is None:
+            result = self._result_from(find_unfinished(self.store, self.queues, result_id))
+            if result is None or result.is_finished:
+                # The result has expired, unless a worker has run the task during the search.
+                result = self._result_from(self.store.history.read(result_id))
+        if result is None:
             raise TaskResultDoesNotExist(result_id)
+        return result
+
+    def _result_from(self, history: History | None) -> Result | None:
+        if history is None or history.job_id is None:
+            return None
         task = self._task_of(history.call)
         try:
             status = self.queue(task.queue_name).status(history.job_id, timeout=self.store.options.timeout)
-        except UnknownJob as error:
-            raise TaskResultDoesNotExist(result_id) from error
+        except UnknownJob:
+            return None
         if status.state not in UNFINISHED_STATES:  # the last attempt may have ended after the first read
-            history = self.store.history.read(result_id) or history
+            history = self.store.history.read(history.call.result_id) or history
         return result_with_status(task, history, status)
 
     def _task_of(self, call: Call) -> Task[..., Any]:

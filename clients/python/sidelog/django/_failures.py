@@ -24,6 +24,7 @@ def report_failure(backend: Backend, queue_name: str, job_id: str, record: Recor
     store = backend.store
     call = None if record is None else Call.from_record(record, job_id, queue_name)
     history = store.history.read(job_id if call is None else call.result_id)
+    has_expired = history is None
     if history is None and call is not None:
         history = History(call)
     if history is None or history.is_reported:
@@ -35,4 +36,6 @@ def report_failure(backend: Backend, queue_name: str, job_id: str, record: Recor
     if status.state in FAILED_STATES:
         result = result_with_status(backend._task_or_placeholder(history.call), history, status)
         if store.history.claim_report(result.id, status.state):
+            if has_expired:  # `get_result` finds only unfinished jobs without the history
+                store.history.write(result.id, "enqueued", job=status.id, call=history.call.to_json())
             task_finished.send_robust(type(backend), task_result=result)
