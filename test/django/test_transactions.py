@@ -233,8 +233,8 @@ def test_a_task_runs_within_an_hour_after_its_process_is_killed(manage):
 
 
 @pytest.mark.parametrize("commits", [True, False])
-def test_the_end_of_a_transaction_outlasts_an_outage(configure, server, commits):
-    configure(timeout=2)
+def test_the_end_of_a_transaction_outlasts_an_outage(monkeypatch, server, commits):
+    monkeypatch.setattr(backend.queue(), "_timeout", 0.5)  # shortens only the release and the cancellation
     with transaction.atomic():
         jobs.echo.enqueue("task")
         transaction.set_rollback(not commits)

@@ -28,6 +28,8 @@ NOT_APPLICABLE = {
     "test_immediate_backend.ImmediateBackendTestCase.test_throws_keyboard_interrupt": (
         "it expects the task to run in the caller's thread"
     ),
+    "test_immediate_backend.ImmediateBackendTransactionTestCase"
+    ".test_doesnt_wait_until_transaction_commit_by_default": "it expects the task to run before the commit",
     "test_tasks.TaskTestCase.test_chained_using": PRIORITIES,
     "test_tasks.TaskTestCase.test_invalid_priority": PRIORITIES,
     "test_tasks.TaskTestCase.test_using_priority": PRIORITIES,
