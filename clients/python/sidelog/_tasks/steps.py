@@ -5,8 +5,9 @@ from __future__ import annotations
 import asyncio
 import contextlib
 import threading
+import typing
 from contextvars import ContextVar
-from typing import Any, Iterator, Protocol, Tuple
+from typing import Any, Iterator, Tuple
 
 from .._core.job import aborted
 from .failures import FailureTracker
@@ -34,7 +35,7 @@ StepScope = Tuple[RunningStep, ...]  # the steps that enclose the running code, 
 _current_scope: ContextVar[tuple[StepTracker, StepScope]] = ContextVar("sidelog_steps")
 
 
-class StepDeferral(Protocol):
+class StepDeferral(typing.Protocol):
     def defer(self, value: StepValue) -> bool:
         """Returns True if it takes over the storing of a step's value. The caller holds `lock`."""
 
