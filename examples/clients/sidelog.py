@@ -9129,6 +9129,7 @@ class RunningStep:
         self.is_exposed = False  # this step or a nested one has read it
         self.refusal: BaseException | None = None  # a call inside the step was refused, so it is incomplete
         self.has_ended = self.has_failed = False  # as its caller sees it
+        self.is_deferred = False  # a `StepDeferral` stores the value later, or undoes the step
         self.data: StepValue | None = None  # the stored value, as long as a repeated call may need it
         self.nested: list[RunningStep] = []  # only a top-level step lists them
 
@@ -9139,6 +9140,15 @@ class RunningStep:
 
 StepScope = Tuple[RunningStep, ...]  # the steps that enclose the running code, the outermost first
 _current_scope: ContextVar[tuple[StepTracker, StepScope]] = ContextVar("sidelog_steps")
+
+
+class StepDeferral(typing.Protocol):
+    def defer(self, value: StepValue) -> bool:
+        """Returns True if it takes over the storing of a step's value. The caller holds `lock`."""
+
+
+def current_scope() -> tuple[StepTracker | None, StepScope]:
+    return _current_scope.get((None, ()))
 
 
 def names_of(scope: StepScope) -> StepNames:
@@ -9158,6 +9168,7 @@ class StepTracker:
         self.running: dict[RunningStep, None] = {}  # an ordered set
         self.failure: Exception | None = None  # fails the attempt even if the function catches it
         self.failures = FailureTracker()
+        self.deferral: StepDeferral | None = None
         self.has_function_ended = self.has_returned = self.is_closed = False
         self._lost = lost
         self._is_lost_read_outside = self._is_return_judged = False
@@ -9221,7 +9232,7 @@ class StepTracker:
     def end(self, step: RunningStep, has_failed: bool) -> None:
         with self.lock:
             step.has_ended, step.has_failed = True, has_failed
-            if not step.enclosing:
+            if not step.enclosing and not step.is_deferred:
                 for each in (step, *step.nested):
                     each.data = each.data if each.may_repeat else None
 
@@ -9266,6 +9277,11 @@ class StepTracker:
     def note_stored(self, step: RunningStep, value: StepValue) -> None:
         step.data = value
         self.failures.note_success(step.name)
+
+    def undo(self, name: str) -> None:
+        """Lets a deferred step run again. The caller must hold `lock`."""
+        step = self._by_name[name]
+        step.data, step.has_failed = None, True
 
     def _abort(self, scope: StepScope) -> BaseException:
         if self.has_function_ended:
@@ -9507,7 +9523,9 @@ class BaseTaskJob:
         data = self._encode(f"the value of the step {step.name!r}", value, step.enclosing)
         stored = StepValue(step.name, data, names_of(step.enclosing), describe_losses(value, data))
         with self._steps.lock:
-            self._open_journal().add(stored)
+            step.is_deferred = self._steps.deferral is not None and self._steps.deferral.defer(stored)
+            if not step.is_deferred:
+                self._open_journal().add(stored)
             self._steps.note_stored(step, stored)
         await self._use_journal(lambda journal: journal.flush())
         return stored
