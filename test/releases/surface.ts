@@ -113,7 +113,11 @@ class Probe {
 
   async request(line, body) {
     const [method, path] = line.split(' ');
-    const response = await fetch(`http://${this.address}${path}`, { method, body });
+    const response = await fetch(`http://${this.address}${path}`, {
+      method,
+      headers: { 'content-type': 'text/plain' },
+      body,
+    });
     const type = response.headers.get('content-type')?.split(';')[0];
     const text = type === 'text/event-stream' ? await firstEvent(response) : await response.text();
     if (!response.ok) return;

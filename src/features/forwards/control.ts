@@ -22,6 +22,8 @@ import type { ForwardSettings } from './settings.ts';
 export interface LetterChoice {
   readonly letters?: readonly number[] | undefined;
   readonly limit?: number | undefined;
+  /** Without `letters`, the records from this offset on keep their dead letters. */
+  readonly before?: number | undefined;
 }
 
 export interface ForwardWait {

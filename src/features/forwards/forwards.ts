@@ -235,9 +235,10 @@ export class Forwards implements ForwardControl {
   retryDead(
     identity: Identity,
     name: string,
-    { letters, limit }: LetterChoice,
+    { letters, limit, before }: LetterChoice,
   ): Promise<ForwardLetterResult> {
-    if (letters === undefined) return this.#changeLetters(identity, name, LetterChange.RETRY_ALL, [], limit);
+    if (letters === undefined)
+      return this.#changeLetters(identity, name, LetterChange.RETRY_ALL, [], limit, before);
     return this.#changeLetters(identity, name, LetterChange.RETRY_NAMED, letters, limit);
   }
 
@@ -247,7 +248,8 @@ export class Forwards implements ForwardControl {
     letters: readonly number[] | 'all',
     before?: number,
   ): Promise<ForwardLetterResult> {
-    if (letters === 'all') return this.#changeLetters(identity, name, LetterChange.DISCARD_ALL, [], before);
+    if (letters === 'all')
+      return this.#changeLetters(identity, name, LetterChange.DISCARD_ALL, [], NONE, before);
     return this.#changeLetters(identity, name, LetterChange.DISCARD_NAMED, letters);
   }
 
@@ -257,6 +259,7 @@ export class Forwards implements ForwardControl {
     change: LetterChange,
     letters: readonly number[],
     limit = NONE,
+    before?: number,
   ): Promise<ForwardLetterResult> {
     const { node, service } = this.#options;
     const permissions = this.#permissions;
@@ -266,7 +269,7 @@ export class Forwards implements ForwardControl {
     const mayRaise = permissions.mayRaiseVersion(identity);
     if (mayRaise && lacksVersion(service, JOBS_VERSION)) await this.#checkBeforeRaise(log, forward);
     await node.directory.activeVersion.require({ version: JOBS_VERSION, what, mayRaise });
-    const request = { log, forward, change, limit, letters: [...letters] };
+    const request = { log, forward, change, limit, letters: [...letters], before };
     const { forwards, counts } = await askLeader(service, identity, CHANGE_FORWARD_LETTERS, request);
     return { ...permissions.shown(identity, named(forwards, forward)), ...counts! };
   }

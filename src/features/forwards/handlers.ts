@@ -117,16 +117,16 @@ async function changeLetters(
 
 function carryOut(
   requests: LetterRequests,
-  { change, limit, letters }: ChangeLettersRequest,
+  { change, limit, letters, before }: ChangeLettersRequest,
 ): Promise<LetterCounts> {
   const most = limit === NONE ? Infinity : limit;
   switch (change) {
     case LetterChange.RETRY_ALL:
-      return requests.retryAll(most);
+      return requests.retryAll(most, before);
     case LetterChange.RETRY_NAMED:
       return requests.changeNamed(letters, rules.queueLetters, most);
     case LetterChange.DISCARD_ALL:
-      return requests.discardAll(most);
+      return requests.discardAll(before);
     case LetterChange.DISCARD_NAMED:
       return requests.changeNamed(letters, rules.settleLetters, most);
     default:

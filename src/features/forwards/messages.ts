@@ -1,7 +1,19 @@
 // The requests that a node sends to a log's leader about its forwards. These ops are private and never arrive
 // on a client connection. They require active version 2, or 3 for the dead-letter ops. Every response is a
 // LeaderReport.
-import { answer, bytes, layout, listOf, name, oneOf, str, u32, u64, u64OrNone } from '../../wire/layout.ts';
+import {
+  answer,
+  bytes,
+  layout,
+  listOf,
+  name,
+  oneOf,
+  str,
+  u32,
+  tlv,
+  u64,
+  u64OrNone,
+} from '../../wire/layout.ts';
 import type { Field, Values } from '../../wire/layout.ts';
 import { splitQuote } from '../../wire/older-sentences.ts';
 import type {
@@ -49,17 +61,20 @@ export const LetterChange = {
 } as const;
 export type LetterChange = (typeof LetterChange)[keyof typeof LetterChange];
 
-/**
- * `limit` is the maximum number of dead letters to retry, oldest first. For DISCARD_ALL, it is the offset from which
- * records keep their dead letters. NONE means all.
- */
-export const changeLettersRequest = layout({
-  log: name,
-  forward: name,
-  change: oneOf<LetterChange>(...Object.values(LetterChange)),
-  limit: u64OrNone,
-  letters: listOf(u64),
-});
+/** `limit` is the maximum number of dead letters to retry, oldest first. NONE means all. */
+export const changeLettersRequest = layout(
+  {
+    log: name,
+    forward: name,
+    change: oneOf<LetterChange>(...Object.values(LetterChange)),
+    limit: u64OrNone,
+    letters: listOf(u64),
+  },
+  {
+    /** RETRY_ALL and DISCARD_ALL leave the dead letters of the records from this offset on. */
+    before: tlv(1, false, u64),
+  },
+);
 export type ChangeLettersRequest = Values<typeof changeLettersRequest>;
 
 export interface LeaderReport {

@@ -69,7 +69,7 @@ function retryDead(request: RequestOf<typeof ops.RETRY_DEAD>): void {
   change(request, async ({ dispatcher }, { leader }) => {
     const { maxRecords, deathsSeen } = request.fields;
     const moved = hasRedrivePolicy(leader, dispatcher)
-      ? await withRedrive(leader, dispatcher, (redrive) => redrive.moveOldest(maxRecords))
+      ? await withRedrive(leader, dispatcher, (redrive) => redrive.moveOldest(maxRecords, deathsSeen))
       : null;
     return moved ?? (await dispatcher.waitingLetters.handleOldest('retry', maxRecords, deathsSeen));
   });

@@ -50,6 +50,7 @@ const LETTERS: Field<number[]> = {
 export const RETRY_FIELDS = {
   letters: LETTERS,
   limit: whole('Maximum number of dead letters, oldest first.', 1),
+  before: whole('Without letters: the position of an earlier status. Later records keep their dead letters.'),
 };
 
 const LETTERS_OR_ALL: Field<number[] | 'all'> = {

@@ -134,7 +134,7 @@ function buttonsFor({ name, deadWaiting, position, compactedTarget }: Forward, o
       effect: compactedTarget === undefined ? order : revival,
       verb: `Retry ${noun}`,
       path: `${pathOf(name)}/retry-dead`,
-      body: one ? { letters: [one.letter] } : { limit: deadWaiting },
+      body: one ? { letters: [one.letter] } : { before: position },
       done: 'Done',
       counts: { letters: 'queued', skipped, partlyAccepted: 'skipped as partly accepted' },
     }),

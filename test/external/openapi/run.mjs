@@ -43,7 +43,11 @@ const records = [
 ];
 const headers = { 'content-type': 'application/json' };
 await fetch(`${base}/v1/logs/default/records`, { method: 'POST', headers, body: JSON.stringify(records) });
-await fetch(`${base}/v1/logs/default/records?after=1h`, { method: 'POST', headers, body: JSON.stringify(records) });
+await fetch(`${base}/v1/logs/default/records?after=1h`, {
+  method: 'POST',
+  headers,
+  body: JSON.stringify(records),
+});
 await fetch(`${base}/v1/logs/default/positions/reader`, { method: 'PUT', body: '{"offset":1}' });
 await fetch(`${base}/v1/logs/default/groups/workers`, { method: 'PUT' });
 

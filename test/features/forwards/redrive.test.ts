@@ -41,6 +41,16 @@ async function undelete(edge, log) {
   await edge.advance(1000);
 }
 
+test('retrying all keeps a dead letter that arrived after the count', async () => {
+  const { edge, endpoint } = await withLetters(['a', 'b']);
+  const { position } = await edge.status();
+  endpoint.answer = ([value]) => (value === 'new' ? 400 : 200);
+  await edge.produce(['new']);
+  assert.equal(await retry(edge, { before: position }), [2, 0, 0]);
+  await edge.advance(1_000);
+  assert.equal(endpoint.requests.flat(), ['new', 'a', 'b']);
+});
+
 test('discarding all keeps a dead letter that arrived after the count', async () => {
   const { edge, endpoint } = await withLetters(['a', 'b']);
   const { position } = await edge.status();

@@ -27,7 +27,8 @@ export function letterExpiryOf(
     const owner = { ...position.owner, state: log.adopt(position.redrive) };
     const handledAt: HandledLetters['handledAt'] = async (offset) => {
       const letter = await log.letterAt(offset, owner);
-      if (letter === null || !isClosed(owner.state, letter)) return null;
+      if (letter === null) return log.stubAt(offset, name);
+      if (!isClosed(owner.state, letter)) return null;
       return { offset: letter.record.offset, diedAt: letter.deadAt };
     };
     const ref = { log: deadLetterLog, logUid: Buffer.from(log.logUid, 'hex') };

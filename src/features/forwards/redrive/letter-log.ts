@@ -12,6 +12,7 @@ import type { LogRef, Logs, LogState } from '../../../wire/session/logs.ts';
 import { type LetterOwner, type OwnLetter, readLetter } from '../dead-letters/letter-format.ts';
 import { RecordView } from '../source.ts';
 import { closeBelow, forgetOffsets, forgetOffsetsFrom } from './state.ts';
+import { splitDeadHeaders } from '../../../wire/dead-letter.ts';
 
 const READ_SIZE = 64 * 1024;
 const GONE = 'the dead letter is gone';
@@ -72,6 +73,15 @@ export class LetterLog {
   async letterAt(offset: number, owner: LetterOwner): Promise<OwnLetter | null> {
     const stored = (await this.#chunkAt(offset)).at(offset);
     return stored.fault === '' ? readLetter(new RecordView(offset, stored), owner) : null;
+  }
+
+  /** Returns null unless the record is this forward's stub, which has no record to resend. */
+  async stubAt(offset: number, forward: string): Promise<{ offset: number; diedAt: number } | null> {
+    const stored = (await this.#chunkAt(offset)).at(offset);
+    if (stored.fault !== '') return null;
+    const { facts } = splitDeadHeaders(new RecordView(offset, stored).headers);
+    const isStub = facts.forward === forward && facts.record === 'lost';
+    return isStub ? { offset: Number(facts.offset), diedAt: stored.appendTime } : null;
   }
 
   async isDamaged(offset: number): Promise<boolean> {

@@ -57,10 +57,18 @@ export class LetterRequests {
   }
 
   /** Queues the oldest `limit` waiting dead letters, except those that were partly accepted. */
-  async retryAll(limit: number): Promise<LetterCounts> {
+  async retryAll(limit: number, positionSeen = Infinity): Promise<LetterCounts> {
     const { row } = this.#position;
     const log = await this.#open();
     if (log === null) return NO_COUNTS;
+    const counted = await this.#countedAt(log, positionSeen);
+    if (counted !== null) {
+      const { state } = this.#ownerIn(log);
+      const waiting = counted.filter(
+        (letter) => letter.kind === 'ordinary' && !rules.isQueued(state, letter),
+      );
+      return this.#change(log, waiting, rules.queueLetters, limit);
+    }
     const owner = this.#ownerIn(log);
     const counts = { ...NO_COUNTS };
     let open = 0;
@@ -88,16 +96,8 @@ export class LetterRequests {
   async discardAll(positionSeen = Infinity): Promise<LetterCounts> {
     const { dead } = this.#position.row;
     const log = await this.#open();
-    if (log !== null && positionSeen < this.#position.row.position) {
-      const counted: rules.LetterRef[] = [];
-      let hasLater = false;
-      const scanned = await scan(log, this.#ownerIn(log), 0, (letter) => {
-        if (letter !== null && letter.record.offset >= positionSeen) hasLater = true;
-        else if (letter !== null) counted.push({ letter: letter.letter, kind: letter.kind });
-        return true;
-      });
-      if (hasLater || scanned < log.end) return this.#change(log, counted, rules.settleLetters, Infinity);
-    }
+    const counted = log && (await this.#countedAt(log, positionSeen));
+    if (counted !== null) return this.#change(log!, counted, rules.settleLetters, Infinity);
     const state = log === null ? rules.clearQueue(this.#position.redrive) : this.#ownerIn(log).state;
     const settled = Math.max(dead, state.settled);
     await this.#commit({ ...rules.closeBelow(state, log?.end ?? 0), settled });
@@ -121,6 +121,19 @@ export class LetterRequests {
     }
     const counts = await this.#change(log, found, change, limit);
     return { ...counts, skipped: counts.skipped + named.length - found.length };
+  }
+
+  /** Resolves with open dead letters of the records below `positionSeen`, or with null if there are no others. */
+  async #countedAt(log: LetterLog, positionSeen: number): Promise<rules.LetterRef[] | null> {
+    if (positionSeen === Infinity) return null;
+    const counted: rules.LetterRef[] = [];
+    let hasLater = false;
+    const scanned = await scan(log, this.#ownerIn(log), 0, (letter) => {
+      if (letter !== null && letter.record.offset >= positionSeen) hasLater = true;
+      else if (letter !== null) counted.push({ letter: letter.letter, kind: letter.kind });
+      return true;
+    });
+    return hasLater || scanned < log.end ? counted : null;
   }
 
   async #change(

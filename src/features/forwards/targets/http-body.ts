@@ -29,7 +29,7 @@ const PER_REQUEST = new RegExp(
   [
     '^(traceparent|tracestate|baggage|b3|x-b3-.*|x-datadog-.*|x-ot-span-context|newrelic|sw8|request-context)$',
     '(^|-)(trace|traceparent|trace-context|(trace|span|request|correlation|invocation)-?id|request-start)$',
-    '^(date|user-agent|retry-attempt|.*-retry-count)$',
+    '^(cf-ray|x-amz-cf-id|x-azure-ref|x-vercel-id|date|user-agent|retry-attempt|.*-retry-count)$',
   ].join('|'),
 );
 /** These headers are wrong once the body has changed. */

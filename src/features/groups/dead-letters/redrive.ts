@@ -83,13 +83,14 @@ class Redrive {
   }
 
   /** Moves the oldest `count` messages, or all if `count` is 0. Messages in flight are skipped and stay dead. */
-  async moveOldest(count: number): Promise<RetryDeadResponse> {
+  async moveOldest(count: number, deathsSeen?: number): Promise<RetryDeadResponse> {
+    const endNumber = this.#dispatcher.waitingLetters.writtenAsOf(deathsSeen);
     const { nextOffset: end } = await this.#logs.confirmedState(this.#deadQueue);
     const untilMs = this.#leader.nowMs + MOVE_MS_MAX;
     const result = { retried: 0, skipped: 0, left: 0 };
     for await (const letter of this.#waitingLetters()) {
       // Stop at the initial end of the log. Later dead letters may be moved messages that have failed again.
-      if (letter.letterOffset >= end) break;
+      if (letter.letterOffset >= end || letter.number >= endNumber) break;
       if (result.retried === (count || Infinity) || this.#leader.nowMs >= untilMs) {
         result.left = end - letter.letterOffset;
         break;

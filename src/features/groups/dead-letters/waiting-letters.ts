@@ -117,7 +117,7 @@ export class WaitingLetters {
    */
   handleOldest(handling: Handling, count: number, deathsSeen?: number): Promise<RetryDeadResponse> {
     return this.#handleInTurn(handling, async (untilMs) => {
-      const endNumber = deathsSeen === undefined ? Infinity : this.#writtenAsOf(deathsSeen);
+      const endNumber = this.writtenAsOf(deathsSeen);
       const tally = { handling, wanted: count || Infinity, endNumber, handled: 0, skipped: 0 };
       const left = await this.#handleInOrder(tally, untilMs);
       const { handled, skipped } = tally;
@@ -129,8 +129,12 @@ export class WaitingLetters {
     });
   }
 
-  /** A job that was lost without a dead letter makes the result too low, which is the safe side. */
-  #writtenAsOf(deathsSeen: number): number {
+  /**
+   * Returns how many dead letters were written when `dead` plus `lost` had this sum. A job that was lost without a dead
+   * letter makes the result too low, which is the safe side.
+   */
+  writtenAsOf(deathsSeen: number | undefined): number {
+    if (deathsSeen === undefined) return Infinity;
     const { letters, totals } = this.#group;
     const since = totals.dead + totals.lost - deathsSeen;
     // The sum falls only if the group was replaced or restored.

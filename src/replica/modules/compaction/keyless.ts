@@ -19,7 +19,7 @@ const reader = new RecordReader();
 
 /**
  * Whether the log must refuse the valid batch at `buffer[start]`. The committed state decides, so the refusal need not
- * wait for an entry.
+ * wait for an entry. A compacted log refuses compressed batches before this check.
  */
 export function lacksRequiredKey({ modules }: ReplicaState, buffer: Buffer, start: number): boolean {
   if (!modules.has(COMPACTION) || batchCompression(buffer, start) !== Compression.NONE) return false;

@@ -67,7 +67,7 @@ test("a spooled request keeps its headers, except credentials and a proxy's, and
     x-honeycomb-dataset user-agent x-shopify-hmac-sha256 webhook-signature x-author`.split(/\s+/);
   const omitted =
     `x-api-key dd-api-key x-honeycomb-team x-gitlab-token signoz-ingestion-key uptrace-dsn x-auth-user
-    x-forwarded-user x-real-ip remote-user x-ms-client-principal-id x_tenant x-hop accept-encoding`.split(
+    x-forwarded-user x-real-ip remote-user x-ms-client-principal-id x-userinfo referer x_tenant x-hop accept-encoding`.split(
       /\s+/,
     );
   const headers = Object.fromEntries([...kept, ...omitted].map((name) => [name, 'v']));
