@@ -115,7 +115,7 @@ class Probe {
     const [method, path] = line.split(' ');
     const response = await fetch(`http://${this.address}${path}`, {
       method,
-      headers: { 'content-type': 'text/plain' },
+      headers: body === undefined ? {} : { 'content-type': 'text/plain' },
       body,
     });
     const type = response.headers.get('content-type')?.split(';')[0];
