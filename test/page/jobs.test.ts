@@ -256,7 +256,7 @@ inBrowser('lists the dead letters of a forward, and sends or discards each', asy
   await confirm('Send record 1 ', /1 queued/);
   await confirm('Discard record 0 ', /1 discarded/);
   await browser.sees('#job-tabs', /^Dead letters 1 /);
-  await confirm('Send all dead letters (now 1)', /1 queued/);
+  await confirm('Send 1 dead letter ', /1 queued/);
   await browser.sees('#job-list', /There are no dead letters/);
   assert.equal(accepted, ['b', 'c']);
   assert.equal(browser.faults, []);
