@@ -39,6 +39,10 @@ class Produce implements CallSpec<Receipt> {
     this.#namesOnlyLog = namesOnlyLog;
   }
 
+  get mayDuplicate(): boolean {
+    return this.#request.expectedOffset === NONE;
+  }
+
   write(w: Writer, grease: number): void {
     writeProduceHead(w, this.#request, grease);
   }

@@ -12,7 +12,7 @@ import type { Layout } from '../wire/layout.ts';
 import { cancelRequest } from '../wire/messages.ts';
 import { From, Op, opName, traitsOf } from '../wire/ops.ts';
 import type { Deadline, Expiring } from './deadlines.ts';
-import { callBack, forCaller, LocalCode, LocalError, tooLarge, withOutcome } from './errors.ts';
+import { asUnrepeatable, callBack, forCaller, LocalCode, LocalError, tooLarge, withOutcome } from './errors.ts';
 import { lacksFeature } from './features.ts';
 import type { Feature } from './features.ts';
 import type { Link, LinkListener } from './connection/link.ts';
@@ -263,6 +263,8 @@ export interface CallSpec<T> {
   read(r: Reader, more: boolean): T;
   /** 'never' does not wait for a connection either. */
   readonly retry: 'always' | 'certain' | 'never';
+  /** A second call by the application would store the records again, so an unknown outcome is not retriable. */
+  readonly mayDuplicate?: boolean | undefined;
   readonly timeoutMs: number;
   /** A client with several addresses leaves a node that has not responded after this time. The default is `timeoutMs`. */
   readonly stallMs?: number | undefined;
@@ -502,7 +504,7 @@ class Call<T> implements AnswerSink, Expiring, LinkListener, Transmitter {
     const mayHaveEffect = this.#isInDoubt && traitsOf(this.#spec.op).effect !== 'none';
     const error = mayHaveEffect && last instanceof ProtocolError ? withOutcome(last, 'unknown') : last;
     this.#finish(error);
-    this.#reject(error);
+    this.#reject(this.#spec.mayDuplicate && error instanceof ProtocolError ? asUnrepeatable(error) : error);
   }
 
   #finish(error: ProtocolError | null): void {

@@ -61,6 +61,12 @@ export function asRetriable(error: ProtocolError): ProtocolError {
   return copyOf(error, error.aboutLog, error.class | CLASS_RETRIABLE);
 }
 
+/** For a call whose records a second call would store again. It is retriable only if it had no effect. */
+export function asUnrepeatable(error: ProtocolError): ProtocolError {
+  if (!error.outcomeUnknown || !error.retriable) return error;
+  return copyOf(error, error.aboutLog, error.class & ~CLASS_RETRIABLE);
+}
+
 /** The same error, whose message names the log. */
 export function aboutLog(error: ProtocolError, log: string): ProtocolError {
   return copyOf(error, log, error.class);

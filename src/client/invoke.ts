@@ -19,6 +19,7 @@ export interface InvokeOptions<Fields, Response, Result> {
   readonly withJobs?: Partial<Fields>;
   /** False makes the call fail at the first error, and immediately if there is no connection. */
   readonly mayRetry?: boolean;
+  readonly mayDuplicate?: CallSpec<Result>['mayDuplicate'];
   readonly followLog?: CallSpec<Result>['followLog'];
   readonly fallBack?: CallSpec<Result>['fallBack'];
   readonly failsOn?: CallSpec<Result>['failsOn'];
@@ -46,6 +47,7 @@ export async function invoke<Fields extends object, Response, Result = Response>
       return map === undefined ? (decoded as unknown as Result) : map(decoded);
     },
     retry: mayRetry ? evaluate(operation.retry, fields) : 'never',
+    mayDuplicate: options.mayDuplicate,
     timeoutMs,
     stallMs: options.stallMs,
     feature: featureOfMask(operation.feature?.(fields) ?? traitsOf(op).feature),

@@ -152,7 +152,8 @@ export async function appendIf(
   const conditions = conditionsOf(unchangedSince);
   const logUid = uidFor(context, checkName('log', log), options.logUid);
   const request = { log, appendId, fence, conditions, logUid, batch: Buffer.alloc(0) };
-  const how = { tail: checkBatch(batch), timeoutMs: timeoutMs || TIMEOUT_MS_DEFAULT };
+  const mayDuplicate = !options.appendId;
+  const how = { tail: checkBatch(batch), timeoutMs: timeoutMs || TIMEOUT_MS_DEFAULT, mayDuplicate };
   try {
     const response = await invoke(context, APPEND_IF, request, how);
     const receipt = receiptOf(response);

@@ -224,7 +224,7 @@ export class ProtocolError extends Error {
     Object.defineProperties(this, Object.values(detail).some((value) => value !== undefined) ? HIDDEN : HIDDEN_WITH_DETAIL);
   }
 
-  /** The same request may be sent again (if the outcome is unknown: only when it is idempotent). */
+  /** The same call may succeed later. The client clears this if repeating the call could store a record twice. */
   get retriable(): boolean {
     return (this.class & CLASS_RETRIABLE) !== 0;
   }

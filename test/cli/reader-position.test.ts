@@ -4,8 +4,10 @@ import { appendFileSync, openSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
+import { ReaderPosition } from '../../src/cli/consume/reader-position.ts';
 import { connect } from '../../src/client/client.ts';
 import type { Client } from '../../src/client/client.ts';
+import { LocalError } from '../../src/client/errors.ts';
 import { run, serve } from '../support/in-process.ts';
 import { endAll, exitOf, spawnSidelog, temporaryFolder, until } from '../support/sidecar.ts';
 import type { RunResult, Server } from '../support/sidecar.ts';
@@ -100,6 +102,21 @@ test('of two readers of one name one ends, and says why', async () => {
   await until(async () => (await client.positions.get('two', 'p')) === 2);
   other.child.kill('SIGINT');
   assert.is(await exitOf(other.child), 130);
+});
+
+test('a lone reader continues after two timeouts in a row, of which the first was stored', async () => {
+  await make('stalled', 3);
+  const { logUid } = await client.logs.describe('stalled');
+  const own = await connect({ address: server.address });
+  const position = await ReaderPosition.open(own, 'stalled', 'p');
+  own.positions.put = async (log, name, offset, options) => {
+    if (offset !== 2) await client.positions.put(log, name, offset, options);
+    if (offset === 3) return;
+    position.passed(offset + 1);
+    throw new LocalError('TIMED_OUT', 'no response', 'unknown');
+  };
+  await position.storeNow(logUid, 1).finally(() => own.close());
+  assert.is(await client.positions.get('stalled', 'p'), 3);
 });
 
 test('kill -9 of reader and server: records may come again, none is left out', async () => {

@@ -115,7 +115,7 @@ test('a produce whose connection ends is of unknown outcome; a fetch is asked ag
     const error = await errorOf(client.produce('t', value('b')));
     assert.is(error.code, ErrorCode.CONNECTION_LOST);
     assert.is(error.name, 'CONNECTION_LOST');
-    assert.ok(error.outcomeUnknown && error.retriable);
+    assert.ok(error.outcomeUnknown && !error.retriable);
     let cuts = 0;
     server.hooks.set(Op.FETCH, (conn) => (cuts++ < 2 ? (conn.cut(), true) : false));
     assert.is((await client.fetch('t')).records.length, 1);

@@ -65,7 +65,7 @@ ${eventSections()}`,
     file: 'errors.md',
     summary: 'Every error code and its remedy',
     body: () => `*Retriable*: the request may be sent again. *Outcome unknown*: it may have taken effect. *Fatal*: the connection closes.
-*Redirect*: another node may serve it. See also [HTTP statuses](../../guides/http.md#errors).
+*Redirect*: another node may serve it. The libraries do not call an append retriable if a retry could store it twice. See also [HTTP statuses](../../guides/http.md#errors).
 
 ${errorSections()}`,
   },

@@ -22,12 +22,12 @@ from ._core.job import Handler
 from ._core.keys import BatchReceipt, Conditions, KeyedLogs, KeyHistory, KeyStart
 from ._core.logs import LogInfo, LogSettings
 from ._core.producer import ProducerState
-from ._core.read import Cursor, OnDamage, PositionState, ReadHistory
+from ._core.read import Cursor, OnDamage, PositionState, ReadHistory, pin_of_log_uid
 from ._core.records import Headers, Record, encode
 from ._core.request import Operation, T
 from ._core.scheduled import ScheduledRecord, ScheduledStatus
 from ._core.status import JobStatus
-from ._core.wire import NO_EXT, Duration, Text
+from ._core.wire import Duration, Text
 from ._ignored import IgnoredArguments
 from ._io.dialer import Dialer
 from ._io.permits import Permits
@@ -384,9 +384,13 @@ class AsyncClient:
         follow: bool = False,
         on_damage: OnDamage = None,
         timeout: Duration | None = None,
+        log_uid: str | None = None,
+        prev_term: int = 0,
     ) -> AsyncIterator[Record]:
         """Yields records to `async for`. See `Client.consume`."""
-        return self._read(Cursor(self._history, log, start, NO_EXT, follow, on_damage), timeout)
+        pin = pin_of_log_uid(log_uid)
+        cursor = Cursor(self._history, log, start, pin, follow, on_damage, prev_term=prev_term)
+        return self._read(cursor, timeout)
 
     def read_table(
         self,
@@ -491,9 +495,20 @@ class AsyncPosition(PositionState):
     def consume(
         self, *, follow: bool = False, on_damage: OnDamage = None, timeout: Duration | None = None
     ) -> AsyncIterator[Record]:
-        """Yields the records from this position. It does not move the position."""
+        """Yields the records from this position. See `Position.consume`."""
+        if self.offset is None:
+            return self._consume_new(follow, on_damage, timeout)
         cursor = Cursor(self.client._history, self.log, self.offset, self.same_log, follow, on_damage, self)
         return self.client._read(cursor, timeout)
+
+    async def _consume_new(
+        self, follow: bool, on_damage: OnDamage, timeout: Duration | None
+    ) -> AsyncIterator[Record]:
+        deadline = deadline_after(timeout)
+        async with holding(self._lock, deadline):
+            await self.client._run_until(self._store_start(follow), deadline)
+        async for record in self.consume(follow=follow, on_damage=on_damage, timeout=timeout):
+            yield record
 
     async def store(self, offset: int, *, timeout: Duration | None = None) -> None:
         """Stores the next offset to read. Raises POSITION_MISMATCH if another reader has moved it."""

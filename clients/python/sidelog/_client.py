@@ -23,7 +23,7 @@ from ._core.identity import KnownLogs
 from ._core.job import Handler
 from ._core.keys import BatchReceipt, Conditions, KeyedLogs, KeyHistory, KeyStart
 from ._core.logs import LogInfo, LogSettings
-from ._core.read import OnDamage, ReadHistory
+from ._core.read import OnDamage, ReadHistory, pin_of_log_uid
 from ._core.records import Headers, Record, encode
 from ._core.request import Operation, Request, T, raw, send
 from ._core.routing import Router
@@ -474,13 +474,19 @@ class Client:
         follow: bool = False,
         on_damage: OnDamage = None,
         timeout: Duration | None = None,
+        log_uid: str | None = None,
+        prev_term: int = 0,
     ) -> Iterator[Record]:
         """Yields the records from `start`, or from the oldest, to the end. With `follow` it waits for more.
 
         A corrupt batch raises DamagedBatch, or is passed to `on_damage` and skipped. `timeout` limits each
-        request to the server.
+        request to the server. With `log_uid`, it raises LOG_CHANGED if the log has another uid. With
+        `prev_term`, it does so if the record before `start` has another `term`, as after a rollback.
         """
-        return consume(self, log, start, follow=follow, on_damage=on_damage, timeout=timeout)
+        pin = pin_of_log_uid(log_uid)
+        return consume(
+            self, log, start, pin, follow=follow, on_damage=on_damage, timeout=timeout, prev_term=prev_term
+        )
 
     def read_table(
         self,

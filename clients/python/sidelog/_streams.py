@@ -107,15 +107,21 @@ class Position(PositionState, _Sequenced):
     def consume(
         self, *, follow: bool = False, on_damage: OnDamage = None, timeout: Duration | None = None
     ) -> Iterator[Record]:
-        """Yields the records from this position, like `Client.consume`. It does not move the position."""
+        """Yields the records from this position, like `Client.consume`. It does not advance the position.
+
+        It first stores a new position at the log's start, so that a drop-read log waits for this reader.
+        """
+        if self.offset is None:
+            start = self._store_start(follow)
+            self._sequence.exclusively(lambda: self._run_next(start, deadline_after(timeout)))
         cursor = Cursor(self.client._history, self.log, self.offset, self.same_log, follow, on_damage, self)
         return _read(self.client, cursor, timeout)
 
     def store(self, offset: int, *, timeout: Duration | None = None) -> None:
         """Stores the next offset to read.
 
-        Raises POSITION_MISMATCH if another reader has moved it, and LOG_CHANGED if a rollback has removed the
-        record that `consume` returned before that offset.
+        Raises POSITION_MISMATCH if another reader has moved it, even to the same offset, and LOG_CHANGED if a
+        rollback has removed the record that `consume` returned before that offset.
         """
         self._sequence.exclusively(lambda: self._run_next(self._store(offset), deadline_after(timeout)))
 
@@ -149,9 +155,10 @@ def consume(
     follow: bool = False,
     on_damage: OnDamage = None,
     timeout: Duration | None = None,
+    prev_term: int = 0,
 ) -> Iterator[Record]:
     """See `Client.consume`."""
-    cursor = Cursor(client._history, log, start, same, follow, on_damage)
+    cursor = Cursor(client._history, log, start, same, follow, on_damage, prev_term=prev_term)
     yield from _read(client, cursor, timeout)
 
 

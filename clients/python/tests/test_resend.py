@@ -20,7 +20,7 @@ def log(client):
 
 
 @contextlib.asynccontextmanager
-async def lossy_client(server, meanwhile=lambda: None):
+async def lossy_client(server, meanwhile=lambda: None, **options):
     """Drops the response to the first request that contains MARKER, calls `meanwhile`, and disconnects."""
     victims = []
 
@@ -46,7 +46,8 @@ async def lossy_client(server, meanwhile=lambda: None):
         )
 
     proxy = await asyncio.start_server(forward, "127.0.0.1", 0)
-    async with proxy, sidelog.AsyncClient(f"127.0.0.1:{proxy.sockets[0].getsockname()[1]}") as client:
+    address = f"127.0.0.1:{proxy.sockets[0].getsockname()[1]}"
+    async with proxy, sidelog.AsyncClient(address, **options) as client:
         yield client
     assert victims
 
@@ -83,6 +84,7 @@ async def test_a_manual_cron_run_is_not_resent(server, client, log):
         with pytest.raises(sidelog.Unavailable) as raised:
             await lossy.run_cron(log, MARKER.decode())
     assert raised.value.outcome_unknown
+    assert not raised.value.retriable
     assert len(list(client.consume(log))) == 1
 
 
@@ -98,3 +100,34 @@ async def test_the_first_write_of_a_client_does_not_reach_a_new_log(server, clie
             await write(lossy, log)
     assert (raised.value.name, raised.value.outcome_unknown) == ("LOG_CHANGED", True)
     assert list(client.consume(log)) == []
+
+
+async def produce(client, log):
+    await (await client.producer(log)).append([Record(MARKER)])
+
+
+@pytest.mark.parametrize(
+    ("write", "is_safe"),
+    [
+        (lambda client, log: client.append(log, MARKER), False),
+        (schedule, False),
+        (append_if, False),
+        (append_once, True),
+        (lambda client, log: client.append(log, MARKER, after=3600, idempotency_key="k"), True),
+        (lambda client, log: client.append_if(log, [Record(MARKER, b"a")], {"a": 0}, append_id=7), True),
+        (produce, True),  # the producer resends the same batch under the same sequence number
+    ],
+)
+async def test_an_unknown_outcome_is_retriable_only_if_a_repeat_is_safe(server, log, write, is_safe):
+    async with lossy_client(server, patience=0) as lossy:
+        with pytest.raises(sidelog.Unavailable) as raised:
+            await write(lossy, log)
+    assert (raised.value.outcome_unknown, raised.value.retriable) == (True, is_safe)
+
+
+async def test_a_resent_position_finds_its_own_change(server, client, log):
+    async with lossy_client(server) as lossy:
+        position, offset = await lossy.position(log, "p"), int.from_bytes(MARKER, "big")
+        await position.store(offset)
+        await position.store(offset + 1)
+    assert client.position(log, "p").offset == offset + 1

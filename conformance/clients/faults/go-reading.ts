@@ -3,6 +3,7 @@ import type { ClientFault } from './fault.ts';
 import { inGo } from './go-source.ts';
 
 const read = inGo('read');
+const position = inGo('position');
 const request = inGo('request');
 
 const afterFetch = (name: string, cases: string, condition: string, action: string): ClientFault =>
@@ -76,34 +77,34 @@ const readerFaults = [
 ];
 
 const positionFaults = [
-  read(
+  position(
     'missing-position-is-zero',
     'position/missing',
-    'return Earliest, nil',
-    'if BUG { return 0, nil }; $&',
+    'p.Offset = probe.logStart',
+    '$&; if BUG { p.Offset, p.isStored = 0, true }',
   ),
-  read(
+  position(
     'any-error-is-missing',
     'position/unreadable',
     'errors.Is(err, PositionNotFound)',
     '$& || BUG && err != nil',
   ),
-  read(
+  position(
     'position-of-32-bits',
     'position/large-offset',
-    'expected := p.Offset',
+    'ext := p.sameLog',
     '$&; if BUG { offset &= 1<<32 - 1 }',
   ),
-  read(
+  position(
     'store-error-ignored',
     'position/refused',
-    'if errors.Is(err, PositionMismatch) {',
-    'if BUG { err = nil }; $&',
+    'var refusal *ServerError',
+    'if BUG { return nil }; $&',
   ),
-  read('conflicts-with-itself', 'position/lost-response', 'present == offset', '$& && !BUG'),
-  read('position-without-term', 'position/rollback', 'if p.canRollBack', '$& && !BUG'),
-  read('position-overwritten', 'position/moved', '.u64(expected)', '.u64(pick(BUG, none, expected))'),
-  read(
+  position('conflicts-with-itself', 'position/lost-response', 'slices.Contains(p.inDoubt, refusal.nextOffset)', '$& && !BUG'),
+  position('position-without-term', 'position/rollback', 'if p.canRollBack', '$& && !BUG'),
+  position('position-overwritten', 'position/moved', '.u64(p.expected())', '.u64(pick(BUG, none, p.expected()))'),
+  position(
     'stores-before-processing',
     'position/after-processing',
     'func (p *Position) Read(ctx context.Context, each func(Record) error, with ...ReadOption) error {',

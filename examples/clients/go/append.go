@@ -92,6 +92,9 @@ func (c *Client) Append(ctx context.Context, log string, record Record, options 
 		}
 		receipt, err := pool.appendWithFallback(ctx, pin, body, o)
 		if pin == nil || !errors.Is(err, LogChanged) || errors.Is(err, ErrOutcomeUnknown) {
+			if o.key == nil {
+				err = unrepeatable(err)
+			}
 			return receipt, err
 		}
 		// The server stored nothing, and the caller means whichever log has this name now.
@@ -126,6 +129,7 @@ func (p *producerPool) schedule(ctx context.Context, pin, body message, o append
 		ext = ext.u16(tlvAcceptsCanceled).sized([]byte{1})
 	}
 	r := &request{op: opSchedule, needs: featureSchedules, acceptsNewCluster: true, isUnsafeToRepeat: pin == nil}
+	r.hasCallerKey = o.key != nil
 	due := message{}.raw(o.due)
 	if o.replaces { // a resent request could undo a later replacement
 		due[0], r.needs, r.isUnsafeToRepeat = due[0]|flagReplace, r.needs|featureScheduleIDs, true
@@ -154,6 +158,7 @@ func (p *producerPool) schedule(ctx context.Context, pin, body message, o append
 
 func (p *producerPool) appendOnce(ctx context.Context, pin, body message, o appendOptions) (receipt Receipt, err error) {
 	r := &request{op: opAppendOnce, needs: featureIdempotency, acceptsNewCluster: true, isUnsafeToRepeat: pin == nil}
+	r.hasCallerKey = true
 	r.payload = message{}.text(p.log).bytes(o.key).u64(none).u64(noFence).
 		sized(append(slices.Clip(pin), o.fingerprint...)).raw(encodeBatch(body, 1, sequence{}))
 	var ext map[uint16][]byte

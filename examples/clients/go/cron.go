@@ -20,7 +20,7 @@ type Cron struct {
 	CronSettings
 	NextDue    time.Time
 	LastDue    time.Time     // zero before the first run
-	LastOffset uint64        // of the last record that the cron appended; valid unless LastDue is zero
+	LastOffset uint64        // of the last record that the cron appended; NoOffset before the first run
 	Runs       uint64        // due times for which a record was appended
 	Missed     uint64        // due times that a later run stood in for, for example after downtime
 	Skipped    uint64        // due times that were skipped because of SkipWhile
@@ -105,13 +105,14 @@ func namedCronRequest(op uint8, log, name string) *request {
 func readCron(r *reader) (cron Cron) {
 	cron.Name, cron.Expression, cron.Every = string(r.sized()), string(r.sized()), time.Duration(r.u64())*time.Millisecond
 	cron.Zone, cron.SkipWhile, cron.NextDue = string(r.sized()), string(r.sized()), time.UnixMilli(int64(r.u64()))
+	cron.LastOffset = NoOffset
 	if due, offset := r.u64(), r.u64(); due != none {
 		cron.LastDue, cron.LastOffset = time.UnixMilli(int64(due)), offset
 	}
 	cron.Runs, cron.Missed, cron.Skipped = r.u64(), r.u64(), r.u64()
 	cron.Late, cron.Blocked = time.Duration(r.u64())*time.Millisecond, string(r.sized())
 	if data := r.bytes(); len(data) > 0 {
-		record, err := decodeRecord((&reader{rest: data}).bytes(), 0)
+		record, err := decodeRecord((&reader{rest: data}).bytes(), NoOffset)
 		if err != nil {
 			r.fail()
 		}

@@ -76,7 +76,9 @@ func CodeOf(err error) Code {
 	return code
 }
 
-// IsRetriable reports whether the same request may succeed later. The client has tried for a while already.
+// IsRetriable reports whether the same call may succeed later, and is safe to repeat. The client has tried for a while
+// already. It is false after ErrOutcomeUnknown if a second call could repeat the effect, as for an append without an
+// IdempotencyKey or AppendID.
 func IsRetriable(err error) bool {
 	var known interface{ retriable() bool }
 	return errors.As(err, &known) && known.retriable()
@@ -93,8 +95,9 @@ type ServerError struct {
 	// With OffsetOutOfRange the offsets that there are, with DataLoss those that are damaged.
 	RangeStart, RangeEnd uint64
 
-	leader   string
-	conflict string // the encoded detail of KeyChanged
+	leader     string
+	nextOffset uint64 // the server's offset, with PositionMismatch
+	conflict   string // the encoded detail of KeyChanged
 }
 
 // Error returns the code's name and the server's message.
@@ -117,13 +120,14 @@ func (e *ServerError) Is(target error) bool {
 func (e *ServerError) retriable() bool { return e.Class&classRetriable != 0 && e.Unwrap() != SeqGap }
 
 func readError(code uint16, r *reader) *ServerError {
-	const tlvLeader, tlvRange, tlvLimit, tlvConflict = 1, 4, 6, 12
+	const tlvLeader, tlvRange, tlvLimit, tlvNextOffset, tlvConflict = 1, 4, 6, 9, 12
 	class, _, retryAfterMs, text, ext := r.u8(), r.u8(), r.u32(), r.sized(), r.ext()
 	e := &ServerError{Code: code, Class: class, RetryAfter: milliseconds(retryAfterMs), Message: string(text)}
 	leader, span := &reader{rest: ext[tlvLeader]}, &reader{rest: ext[tlvRange]}
 	leader.sized() // node
 	leader.u64()   // term
 	e.leader, e.RangeStart, e.RangeEnd = string(leader.sized()), span.u64(), span.u64()
+	e.nextOffset = (&reader{rest: ext[tlvNextOffset]}).u64()
 	e.conflict = string(ext[tlvConflict])
 	if field, ok := ext[tlvLimit]; ok {
 		if limit := fmt.Sprint((&reader{rest: field}).u64()); !strings.Contains(e.Message, limit) {
@@ -177,6 +181,20 @@ func inDoubt(err error) error {
 		return err
 	}
 	return fmt.Errorf("%w; %w", err, ErrOutcomeUnknown)
+}
+
+// An unrepeatableError ends a call that may have had its effect, and that a second call would have again.
+type unrepeatableError struct{ error }
+
+func (e unrepeatableError) Unwrap() error   { return e.error }
+func (e unrepeatableError) retriable() bool { return false }
+
+// unrepeatable makes an error not retriable if its outcome is unknown.
+func unrepeatable(err error) error {
+	if errors.Is(err, ErrOutcomeUnknown) {
+		return unrepeatableError{err}
+	}
+	return err
 }
 
 // A certainError had no effect that the caller cares about, whatever became of the request that failed.

@@ -26,7 +26,7 @@ const (
 //
 // The error is never nil. Pass next as from to continue after the last record for which each returned nil.
 func (c *Client) FollowKey(ctx context.Context, log, key string, from uint64, each func(Record) error) (next uint64, err error) {
-	if err := checkOffset(from); err != nil {
+	if err := checkOffset(from); err != nil && from != Earliest && from != Latest {
 		return from, err
 	}
 	f := &keyFollower{client: c, log: log, key: key, next: from, pin: c.keyedPin(log)}

@@ -7,13 +7,18 @@ import (
 	"math"
 )
 
-// NoOffset is the Offset in the Receipt of a scheduled record. Calls that need an offset refuse it.
+// NoOffset stands for an offset that does not exist yet: that of a scheduled record that has not been appended, or of
+// a cron that has never run. Calls that need an offset refuse it.
 const NoOffset uint64 = math.MaxInt64
 
 func checkOffset(offset uint64) error {
+	const offsetMax = 1<<53 - 1
 	if offset == NoOffset {
-		const advice = "DescribeScheduled returns its offset once it has been appended"
-		return permanent(InvalidArgument, "the receipt of a scheduled record has no offset: %s", advice)
+		const advice = "DescribeScheduled or ListCrons returns its offset once it has been appended"
+		return permanent(InvalidArgument, "a scheduled record or a cron that has not run has no offset: %s", advice)
+	}
+	if offset > offsetMax {
+		return permanent(InvalidArgument, "an offset must be below 2^53, not %d", offset)
 	}
 	return nil
 }

@@ -53,6 +53,9 @@ func (c *Client) FetchKey(ctx context.Context, log, key string, options FetchKey
 	if options.Limit < 0 {
 		return KeyHistory{}, permanent(InvalidArgument, "Limit must be 0 or more, not %d", options.Limit)
 	}
+	if err := checkOffset(options.From); err != nil && options.From != Earliest {
+		return KeyHistory{}, err
+	}
 	flags, limit := uint8(flagLinearizable), cmp.Or(options.Limit, math.MaxInt)
 	if options.Last {
 		flags |= flagLast
@@ -194,6 +197,9 @@ func (c *Client) AppendIf(ctx context.Context, log string, when Conditions, reco
 	r := &request{op: opAppendIf, needs: featureKeys, parse: func(answer *reader) { first, _ = readReceipt(answer) }}
 	r.payload = payload.sized(pin).raw(encodeBatch(body, len(records), sequence{}))
 	if err := c.call(ctx, r); err != nil {
+		if when.AppendID == 0 {
+			err = unrepeatable(err)
+		}
 		return BatchReceipt{}, withChangedKey(err, keys)
 	}
 	c.noteReturned(log, pin, kindOffset, first.Offset, len(records))

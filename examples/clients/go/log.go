@@ -2,6 +2,7 @@ package sidelog
 
 import (
 	"context"
+	"encoding/hex"
 	"errors"
 	"time"
 )
@@ -9,6 +10,7 @@ import (
 // A LogStatus is the result of DescribeLog.
 type LogStatus struct {
 	Name     string
+	UID      string // changes when the log is recreated, undeleted or restored; see InLog
 	Start    uint64 // the offset of the earliest kept record
 	End      uint64 // the offset after the last committed record
 	Bytes    uint64 // the stored size
@@ -94,7 +96,8 @@ func (c *Client) DeleteLog(ctx context.Context, log string) error {
 }
 
 func readLog(r *reader) (status LogStatus, pin message) {
-	status.Name, pin = string(r.sized()), critical(tlvLogUID, r.take(16))
+	name, uid := r.sized(), r.take(16)
+	status.Name, status.UID, pin = string(name), hex.EncodeToString(uid), critical(tlvLogUID, uid)
 	status.Start, status.End = r.u64(), r.u64()
 	r.u64() // fence
 	status.Bytes, status.Created = r.u64(), r.time()

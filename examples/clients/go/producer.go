@@ -66,7 +66,7 @@ func (p *Producer) AppendContext(ctx context.Context, records ...Record) error {
 	if err != nil && stored > 0 {
 		return &PartialError{stored, err}
 	}
-	return err
+	return unrepeatable(err)
 }
 
 func (p *Producer) sendAll(ctx context.Context, records []Record) (stored int, err error) {

@@ -9,17 +9,19 @@ import (
 	"io"
 	"math"
 	"time"
+	"unicode/utf8"
 )
 
 const (
 	hasKey, hasHeaders, hasNoValue = 1, 2, 4 // the flags of a record
 	batchHead                      = 72
+	timeMax                        = 1<<53 - 1 // readers treat a later time as corruption
 )
 
 // A Record is what a log holds. A nil Key or Value is none, which is not the same as an empty one.
 type Record struct {
 	Key, Value []byte
-	Time       uint64 // milliseconds since 1970, 0 = unknown
+	Time       uint64 // milliseconds since 1970, as from UnixMilli; 0 = unknown
 	Offset     uint64 // its number in the log, which gives it
 	Headers    []Header
 	// AppendTime is when the server appended the record. Reads and workers set it, and appends ignore it.
@@ -28,11 +30,16 @@ type Record struct {
 
 // A Header is a named value beside a record's own. Names may repeat, and their order is kept.
 type Header struct {
-	Name  string
+	Name  string // must be valid UTF-8
 	Value []byte
 }
 
+// encode refuses every record that a reader in any language would report as corrupt. The server does not check these.
 func (r Record) encode() (message, error) {
+	if r.Time > timeMax {
+		const rule = "a record's Time must be below 2^53, in milliseconds since 1970 or 0 if it is unknown"
+		return nil, permanent(InvalidArgument, "%s, not %d", rule, r.Time)
+	}
 	var flags uint8
 	var fields message
 	longest := max(len(r.Key), len(r.Headers))
@@ -43,6 +50,9 @@ func (r Record) encode() (message, error) {
 		flags, fields = flags|hasHeaders, fields.u16(uint16(len(r.Headers)))
 	}
 	for _, header := range r.Headers {
+		if !utf8.ValidString(header.Name) {
+			return nil, permanent(InvalidArgument, "a header's name must be valid UTF-8, not %.100q", header.Name)
+		}
 		fields = fields.text(header.Name).sized(header.Value)
 		longest = max(longest, len(header.Name), len(header.Value))
 	}
@@ -70,7 +80,7 @@ func decodeRecord(data []byte, offset uint64) (Record, error) {
 	if flags&hasNoValue == 0 {
 		record.Value, r.rest = r.rest, nil
 	}
-	if r.err != nil || len(r.rest) > 0 || flags > hasKey|hasHeaders|hasNoValue || record.Time >= 1<<53 {
+	if r.err != nil || len(r.rest) > 0 || flags > hasKey|hasHeaders|hasNoValue || record.Time > timeMax {
 		return Record{}, permanent(CorruptBatch, "a record of it is wrong")
 	}
 	return record, nil

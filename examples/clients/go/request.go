@@ -31,6 +31,8 @@ type request struct {
 	needsAnswer bool
 	// The request is not resent after an attempt with an unknown outcome.
 	isUnsafeToRepeat bool
+	// The request has the caller's idempotency key, so the caller may repeat it even if the client does not.
+	hasCallerKey bool
 	// The caller handles TOO_MANY_INFLIGHT itself.
 	handlesWaitLimit bool
 	// The request refers to no offset or ID, so it may go to a cluster that has replaced the known one.
@@ -74,6 +76,9 @@ func (c *Client) call(ctx context.Context, r *request) error {
 			wait = cmp.Or(refusal.RetryAfter, wait)
 		}
 		spent, wasThere := max(time.Since(failingSince), time.Since(began)-r.wait), c.present.Load() != nil
+		if r.isUnsafeToRepeat && !r.hasCallerKey {
+			err = unrepeatable(err)
+		}
 		if !IsRetriable(err) || !wasThere || spent+wait > patience {
 			return err
 		}

@@ -19,12 +19,13 @@ const (
 // A ScheduledStatus is the result of DescribeScheduled.
 type ScheduledStatus struct {
 	State  ScheduledState
-	Offset uint64 // valid with ScheduledAppended; it also identifies the record's job
+	Offset uint64 // NoOffset unless the state is ScheduledAppended; it also identifies the record's job
 }
 
 // DescribeScheduled returns the state of a scheduled record.
 func (c *Client) DescribeScheduled(ctx context.Context, log string, id uint64) (s ScheduledStatus, err error) {
 	const pending, appended, canceled = 1, 2, 3
+	s.Offset = NoOffset
 	r := &request{op: opDescribeScheduled, needs: featureScheduleIDs}
 	pin := c.identityFor(log, kindID, id)
 	r.payload = message{}.text(log).u64(id).sized(pin)

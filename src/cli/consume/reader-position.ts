@@ -18,8 +18,8 @@ export class ReaderPosition {
   readonly #name: string;
   /** The offset that the server has; null = no such position. */
   #stored: number | null;
-  /** An offset sent without an answer: the server may have it. */
-  #inDoubt: number | null = null;
+  /** The offsets of the stores with an unknown outcome that may still replace `#stored`. */
+  readonly #inDoubt = new Set<number>();
   /** Stdout has every record before this offset; null = none yet. */
   #taken: number | null = null;
   /** The term of the record before `#taken`, so that the server refuses the offset after a rollback. */
@@ -120,24 +120,27 @@ export class ReaderPosition {
     await syncStdout();
     try {
       await this.#client.positions.put(this.#log, this.#name, offset, options);
-      this.#stored = offset;
-      this.#inDoubt = null;
+      this.#moveTo(offset);
     } catch (error) {
       this.#judge(error, offset);
     }
+  }
+
+  /** Once the position has changed, the server refuses the stores that are in doubt. */
+  #moveTo(offset: number): void {
+    if (offset !== (this.#stored ?? 0)) this.#inDoubt.clear();
+    this.#stored = offset;
   }
 
   #judge(error: unknown, offset: number): void {
     if (!(error instanceof SidelogError)) throw error;
     if (error.code === ErrorCode.POSITION_MISMATCH) {
       const present = error.detail.nextOffset;
-      // If not, this is an earlier try of our own that got no answer.
-      if (this.#inDoubt === null || present !== this.#inDoubt) {
+      if (present === undefined || !this.#inDoubt.has(present)) {
         throw new CliError(`another reader has moved position "${this.#name}" of log "${this.#log}" to ${present}: one name is for one reader at a time, so this one ends`);
       }
-      this.#stored = this.#inDoubt;
-      this.#inDoubt = null;
-    } else if (error.outcomeUnknown) this.#inDoubt = offset;
+      this.#moveTo(present);
+    } else if (error.outcomeUnknown) this.#inDoubt.add(offset);
     else if (!error.retriable) throw error;
   }
 }

@@ -72,7 +72,7 @@ export class Crons {
 
   /** Appends the cron's record now, and returns its offset. Rejects with CRON_NOT_FOUND. */
   async run(log: string, name: string): Promise<{ offset: number }> {
-    return invoke(this.#context, ops.RUN_CRON, this.#refOf(log, name));
+    return invoke(this.#context, ops.RUN_CRON, this.#refOf(log, name), { mayDuplicate: true });
   }
 
   /** Returns false if the log had no cron of this name. Records that were already appended stay. */

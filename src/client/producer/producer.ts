@@ -13,7 +13,9 @@ import type { RecordInput } from '../../wire/record.ts';
 import { compress, compressionCode } from '../batches.ts';
 import { call } from '../call.ts';
 import type { LogPins } from '../call.ts';
-import { aboutLog, asRetriable, callBack, forCaller, LocalCode, LocalError, tooLarge, withoutStack } from '../errors.ts';
+import {
+  aboutLog, asRetriable, asUnrepeatable, callBack, forCaller, LocalCode, LocalError, tooLarge, withoutStack,
+} from '../errors.ts';
 import type { Link, LinkListener, Way } from '../connection/link.ts';
 import { parseUid, TIMER_MS_MAX } from '../options.ts';
 import type { AnswerSink } from '../connection/pending.ts';
@@ -168,7 +170,7 @@ export class Producer {
     this.#link.demandOpen();
     if (this.#core.failure !== null) {
       this.#losses.told();
-      throw aboutLog(this.#core.failure, this.log);
+      throw aboutLog(asUnrepeatable(this.#core.failure), this.log);
     }
     this.#core.append(record, now(), waiter);
     this.#pumpSoon();
@@ -326,7 +328,8 @@ export class Producer {
       }, delayMs);
     },
     acked: (batch, receipt) => this.#acked(batch, receipt),
-    failed: (batch, error) => {
+    failed: (batch, cause) => {
+      const error = asUnrepeatable(cause);
       const { onError } = this.#options;
       this.#requests.get(batch)?.withdraw();
       this.#requests.delete(batch);
@@ -381,7 +384,7 @@ export class Producer {
       this.#drainWaiters = [];
       for (const waiter of waiters) {
         if (core.failure === null) waiter.resolve();
-        else waiter.reject(core.failure);
+        else waiter.reject(asUnrepeatable(core.failure));
       }
     }
     if (this.#waiters.length === 0) return;
@@ -393,7 +396,8 @@ export class Producer {
 
   #tell(waiter: Waiter): void {
     const lost = this.#losses.take();
-    const error = this.#core.failure ?? lost;
+    const { failure } = this.#core;
+    const error = failure === null ? lost : asUnrepeatable(failure);
     if (error === null) waiter.resolve();
     else waiter.reject(error);
   }

@@ -94,6 +94,7 @@ export class Schedules {
       tail: checkBatch(batch),
       followLog: namesOnlyLog ? logFollower(pins, request) : undefined,
       fallBack: fingerprintFallback(request),
+      mayDuplicate: key === undefined,
       timeoutMs,
       map({ flags, firstId, count, due, logUid }): ScheduleReceipt {
         pins.learn(log, logUid);

@@ -7,7 +7,7 @@ import { ErrorCode, ProtocolError } from '../../wire/errors.ts';
 import { encodeJobId } from '../../wire/groups/job-id.ts';
 import { EXPIRED_BEFORE_KEY, journalLogOf, NONCE_HEADER } from '../../wire/groups/task-format.ts';
 import type { Client } from '../client.ts';
-import { withOutcome } from '../errors.ts';
+import { asUnrepeatable, withOutcome } from '../errors.ts';
 import { sleep } from '../groups/timeout.ts';
 import { TIMER_MS_MAX } from '../options.ts';
 import type { Producer } from '../producer/producer.ts';
@@ -121,7 +121,10 @@ export class Session {
     if (afterMs !== undefined || at !== undefined) {
       const options = { afterMs, at, logUid, idempotencyKey: idempotencyKey ?? randomUUID() };
       const headers = [...record.headers, [NONCE_HEADER, randomUUID()] as const];
-      const { firstId, duplicate } = await client.schedule(queue.name, { ...record, headers }, options);
+      const scheduling = client.schedule(queue.name, { ...record, headers }, options);
+      const { firstId, duplicate } = await scheduling.catch((error: ProtocolError) => {
+        throw idempotencyKey === undefined ? asUnrepeatable(error) : error;
+      });
       const id = encodeJobId({ kind: 'delayed', logUid, scheduleId: firstId });
       return { id, duplicate: duplicate && idempotencyKey !== undefined };
     }
@@ -142,7 +145,8 @@ export class Session {
       // `drained` rejects if the producer has ended. Refusing an oversized record does not end it.
       if (!isError(error, 'BUFFER_FULL')) await producer.drained().catch(() => this.#discard(producer));
       if (!isError(error, 'PRODUCER_FAILED')) throw error;
-      throw withOutcome(error.cause as ProtocolError, error.outcomeUnknown ? 'unknown' : 'none');
+      const cause = error.cause as ProtocolError;
+      throw asUnrepeatable(withOutcome(cause, error.outcomeUnknown ? 'unknown' : 'none'));
     }
   }
 

@@ -2,6 +2,7 @@
 //
 // Invariants: any process can complete an interrupted creation, and deletion is turned on only for a log that a
 // queue has created.
+import { randomUUID } from 'node:crypto';
 import { nullIf, ProtocolError } from '../../wire/errors.ts';
 import { GROUP_SETTING_TABLE, mapGroupSettings } from '../../wire/groups/group-setting-table.ts';
 import { defaultDeadLog, isDefaultDeadLog } from '../../wire/groups/log-names.ts';
@@ -148,7 +149,7 @@ async function applyRetention(client: Client, queue: QueueDefinition): Promise<v
   if (log.retainMs > 0 && log.retainMs < retainMs) {
     // Otherwise a job whose checkpoints have expired would appear young enough to have none.
     const record = { key: EXPIRED_BEFORE_KEY, value: String(Date.now() - log.retainMs) };
-    await client.produce(log.log, record, { logUid: log.logUid });
+    await client.produce(log.log, record, { logUid: log.logUid, idempotencyKey: randomUUID() });
   }
   await client.logs.alter(log.log, { retainMs });
 }

@@ -177,6 +177,7 @@ class KeyedAppend:
         request = Request(
             wire.SCHEDULE, payload, numbers("BQIQ16s"), Feature.SCHEDULES, is_repeatable=self.pin != NO_EXT
         )
+        request.is_call_repeatable = self.key is not None
         if due[0] & _REPLACE:  # a resent request could undo a later replacement
             request.needs, request.is_repeatable = Feature.SCHEDULES | Feature.SCHEDULE_IDS, False
         flags, first_id, _, due_ms, log_uid, _ = yield from send(request)
@@ -198,6 +199,7 @@ class KeyedAppend:
             numbers("4Q4B"),
             Feature.IDEMPOTENCY_KEYS,
             is_repeatable=self.pin != NO_EXT,
+            is_call_repeatable=self.key is not None,
         )
         offset, _, _, _, _, _, flags, _, response_ext = yield from send(request)
         pin = wire.log_pin(response_ext) or self.pin

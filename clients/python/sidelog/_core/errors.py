@@ -81,7 +81,7 @@ class Error(Exception):
     """The base class of all request failures. Test its attributes, because messages may change."""
 
     code: int = 0
-    retriable = False  # the same request may succeed later
+    retriable = False  # the same call may succeed later, and repeating it cannot store a record twice
     outcome_unknown = False  # the request may have taken effect
     retry_after = 0.0  # seconds that the server asks the client to wait
     stored = 0  # the number of records that `Producer.append` stored before it failed
@@ -122,6 +122,7 @@ class Refused(Error):
             _node, _term, self.leader = leader.text(), leader.numbers("Q"), leader.text() or None
         # The existing offsets for OFFSET_OUT_OF_RANGE, and the damaged offsets for DATA_LOSS.
         self.range = range(*Fields(details[4]).numbers("QQ")) if 4 in details else None
+        self._next_offset: int | None = Fields(details[9]).number("Q") if 9 in details else None
         # For KEY_CHANGED, the index of the violated condition and the offset of the record that violates it.
         self.conflict = Fields(details[12]).numbers("HQ") if 12 in details else None
 
@@ -202,6 +203,12 @@ def clone(error: Error) -> Error:
     duplicate = copy.copy(error)
     duplicate.__cause__ = error.__cause__
     return duplicate
+
+
+def forbid_repeat(error: Error) -> None:
+    """For a call whose effect a second call would have again. It is retriable only if it had no effect."""
+    if error.outcome_unknown:
+        error.retriable = False
 
 
 def refusal(code: int, message: str, kind: int = 0) -> Refused:

@@ -112,6 +112,7 @@ class KeyedLogs:
         request = Request(
             wire.APPEND_IF, head + pin + encode_batch(encoded, 0, 0, 0), numbers("4Q4B"), Feature.KEYS
         )
+        request.is_call_repeatable = append_id is not None
         try:
             offset, next_offset, _, _, _, _, flags, _, _ = yield from send_pinned(request)
         except Refused as error:

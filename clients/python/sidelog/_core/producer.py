@@ -7,7 +7,7 @@ import uuid
 from struct import pack
 from typing import Iterable, Iterator
 
-from .errors import Code, Error, Refused
+from .errors import Code, Error, Refused, forbid_repeat
 from .records import BATCH_HEADER_SIZE, Record, encode, encode_batch
 from .request import Operation, Request, numbers, send
 from .wire import INIT_PRODUCER, NO_EXT, NONE, PRODUCE, TIMEOUT_MS, log_pin, text
@@ -77,8 +77,8 @@ class ProducerState:
 class ProducerPool:
     """The anonymous producers of `append` for one log. Each concurrent call uses its own."""
 
-    def __init__(self, log: str, pin: bytes = NO_EXT):
-        self._log, self._pin = log, pin
+    def __init__(self, log: str, pin: bytes = NO_EXT, *, allows_duplicates: bool = False):
+        self._log, self._pin, self._allows_duplicates = log, pin, allows_duplicates
         self._idle: list[ProducerState] = []
 
     def append(self, *records: bytes) -> Operation[tuple[int, bytes]]:
@@ -91,8 +91,10 @@ class ProducerPool:
             yield from producer._register()
         try:
             offset = yield from producer._append_batch(list(records))
-        except Refused as error:
-            if error.code in (Code.LOG_CHANGED, Code.WRONG_CLUSTER):
+        except Error as error:
+            if not self._allows_duplicates:
+                forbid_repeat(error)  # a second call would use another producer
+            if isinstance(error, Refused) and error.code in (Code.LOG_CHANGED, Code.WRONG_CLUSTER):
                 self._idle.clear()  # the other producers also belong to the old log
             raise
         self._idle.append(producer)

@@ -3,11 +3,12 @@
 from __future__ import annotations
 
 import math
+import re
 from struct import pack, unpack_from
 from typing import Callable, Iterator, NamedTuple, Optional
 
 from .errors import Code, DamagedBatch, Error, Refused
-from .identity import KnownLogs
+from .identity import KnownLogs, pin_of_uid
 from .records import BATCH_HEADER_SIZE, Record, decode_batch, has_valid_header
 from .request import LONG_POLL, Operation, Request, numbers, send
 from .rollback import TermRange, reported_term, term_of_batch, with_prev_term
@@ -61,6 +62,7 @@ class Cursor:
         follow: bool,
         on_damage: OnDamage,
         position: PositionState | None = None,
+        prev_term: int = 0,
     ):
         self._history, self._log, self._offset = history, log, start
         self._follow, self._on_damage, self._position = follow, on_damage, position
@@ -72,6 +74,8 @@ class Cursor:
         if start and pin == NO_EXT:
             pin = last_pin if self._term else history.pin_for(log)
         self._pin = pin
+        if ranged("prev_term", prev_term, 0, 2**53 - 1) and start:
+            self._term = prev_term
 
     def next_page(self) -> Operation[Iterator[Record] | None]:
         """Returns the next records, or None at the end. The caller must exhaust them before the next call."""
@@ -119,7 +123,9 @@ class Cursor:
                     raise error from cause
                 self._on_damage(error)
             else:
-                yield from records[max(0, start - first) :]
+                for record in records[max(0, start - first) :]:
+                    record.term = self._term
+                    yield record
             start, at = max(start, first + count), end
         self._offset = start
 
@@ -130,6 +136,7 @@ class PositionState:
     def __init__(self, log: str, name: str):
         self.log, self.name, self.same_log = log, name, NO_EXT
         self.offset: int | None = None
+        self._in_doubt: set[int] = set()  # stores with an unknown outcome that may still replace `offset`
         self._terms = TermRange()  # of the records that `consume` has read
         self._can_roll_back = False  # a server that reports this also accepts a term with a position
 
@@ -147,16 +154,57 @@ class PositionState:
                 return None
             raise
 
-    def _store(self, offset: int) -> Operation[None]:
-        change = pack(">QQ", ranged("offset", offset, 0, NONE), self.offset or 0)
+    def _store_start(self, follow: bool) -> Operation[None]:
+        """Stores a new position at the log's start, so that a drop-read log keeps records for its reader."""
+        if self.offset is not None:
+            return
+        patience = math.inf if follow else None
+        while True:  # the log can be trimmed before the position arrives, so its start is read again
+            request = end_request(self.log, self.same_log)
+            request.patience = patience
+            log_start = (yield from send(request)).log_start
+            if self.offset is not None and log_start <= self.offset:
+                return
+            yield from self._store(log_start, patience)
+
+    def _store(self, offset: int, patience: float | None = None) -> Operation[None]:
+        ranged("offset", offset, 0, NONE)
+        while True:
+            try:
+                yield from self._compare_and_set(offset, patience)
+            except Refused as error:
+                if error.code != Code.POSITION_MISMATCH:
+                    raise
+                own, self._in_doubt = self._in_doubt, set()
+                if error._next_offset not in own:
+                    raise
+                self.offset = error._next_offset
+            else:
+                return
+
+    def _compare_and_set(self, offset: int, patience: float | None) -> Operation[None]:
+        expected = self.offset or 0  # the server compares a missing position as 0
         ext = with_prev_term(self.same_log, self._terms.term_before(offset) if self._can_roll_back else 0)
+        payload = text(self.log) + text(self.name) + pack(">QQ", offset, expected) + ext
+        earlier = self._in_doubt
+        self._in_doubt = earlier | {offset}  # stays set if the caller is canceled
         try:
-            yield Request(PUT_POSITION, text(self.log) + text(self.name) + change + ext, numbers("Q"))
-        except Refused as error:
-            # After a lost response, the resent request conflicts with its own change.
-            if error.code != Code.POSITION_MISMATCH or (yield from self._load()) != offset:
-                raise
-        self.offset = offset
+            yield Request(PUT_POSITION, payload, numbers("Q"), patience=patience)
+        except Error as error:
+            if not error.outcome_unknown:
+                self._in_doubt = earlier
+            raise
+        # Once the position has changed, the server refuses the stores that are in doubt.
+        self.offset, self._in_doubt = offset, earlier if offset == expected else set()
+
+
+def pin_of_log_uid(log_uid: str | None) -> bytes:
+    """Converts the argument `log_uid` of `consume`."""
+    if log_uid is None:
+        return NO_EXT
+    if not isinstance(log_uid, str) or not re.fullmatch("[0-9a-fA-F]{32}", log_uid):
+        raise ValueError(f"log_uid must have 32 hexadecimal digits, not {log_uid!r}")
+    return pin_of_uid(bytes.fromhex(log_uid))
 
 
 def identify_log(log: str) -> Operation[bytes]:

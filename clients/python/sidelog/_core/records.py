@@ -32,10 +32,11 @@ class _RecordFields(NamedTuple):
 
 
 class Record(_RecordFields):
-    """A tuple of value, key, time and offset. Its headers, append time and `copy` are attributes only."""
+    """A tuple of value, key, time and offset. Its headers, append time, term and `copy` are attributes only."""
 
     headers: tuple[tuple[str, bytes], ...] = ()
     append_time: int = 0  # when the leader appended the record, in Unix milliseconds; 0 before that
+    term: int = 0  # the leader's term when it appended the record; only `consume` sets it
     copy: bool = False  # compaction has appended this unchanged record again; `time` has the original's time
 
     def __new__(
@@ -54,7 +55,7 @@ class Record(_RecordFields):
 
     def _replace(self, **changes: Any) -> Record:
         record = Record(**{**self._asdict(), "headers": self.headers, **changes})
-        record.append_time, record.copy = self.append_time, self.copy
+        record.append_time, record.term, record.copy = self.append_time, self.term, self.copy
         return record
 
     def json(self) -> Any:

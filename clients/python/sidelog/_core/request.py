@@ -27,10 +27,15 @@ class Request(Generic[T]):
     jobs_payload: bytes | None = None  # replaces `payload` if the server has the feature JOBS
     deadline: float = float("inf")  # the caller's limit on the monotonic clock, including all retries
     is_repeatable: bool = True  # it is safe to resend after an attempt with an unknown outcome
+    # Whether the application can safely repeat its call after an unknown outcome. None means `is_repeatable`.
+    is_call_repeatable: bool | None = None
     handled_code: int | None = None  # an error that is not retried, because the caller has a fallback
     was_in_doubt: bool = False  # an earlier attempt may have taken effect
     delay: float = 0  # seconds to pause before the first attempt
     server_features: int = 0  # the features of the connection that carried the last attempt
+
+    def allows_second_call(self) -> bool:
+        return self.is_repeatable if self.is_call_repeatable is None else self.is_call_repeatable
 
 
 Operation = Generator[Request[Any], Any, T]

@@ -8,7 +8,7 @@ import math
 import time
 from typing import Any, AsyncIterator, Callable, cast
 
-from .._core.errors import Code, Error, TimedOut, client_closed, clone, queue_timeout, refusal
+from .._core.errors import Code, Error, TimedOut, client_closed, clone, forbid_repeat, queue_timeout, refusal
 from .._core.request import Operation, Request, T
 from .._core.routing import RetryPolicy
 from .._core.wire import Duration, milliseconds
@@ -104,6 +104,8 @@ class Session:
                 if connection and is_current and self.router.should_leave(error, failing_for, now):
                     connection.drain()
                 if delay is None or await sleep_unless(cancel, delay):
+                    if not request.allows_second_call():
+                        forbid_repeat(error)
                     raise
 
     async def connect(self, wait: float, deadline: float = math.inf) -> None:

@@ -196,7 +196,8 @@ class QueueSetup:
         if info.retain:
             # Otherwise a job whose checkpoints have expired could appear young enough to have none.
             record = Record(b"%d" % _expiry_ms(info), _EXPIRED_BEFORE_KEY)
-            yield from ProducerPool(info.name, pin_of_uid(bytes.fromhex(info.uid))).append(encode(record))
+            pin = pin_of_uid(bytes.fromhex(info.uid))
+            yield from ProducerPool(info.name, pin, allows_duplicates=True).append(encode(record))
         yield from logs.alter_log(info.name, {"retain": retain_ms / 1000})
 
     def _update_crons(self, info: LogInfo, warn: Warn) -> Operation[None]:

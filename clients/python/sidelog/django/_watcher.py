@@ -79,7 +79,7 @@ class FailureWatcher:
                     if not self._check_attempt(name, job_id, claim):
                         continue
                 except Error as error:
-                    if error.retriable:
+                    if error.retriable or error.outcome_unknown:
                         return
                     del self._followed[key]
                     raise
@@ -126,7 +126,7 @@ class FailureWatcher:
         try:
             yield
         except Error as error:
-            is_expected = error.retriable or error.code in _EXPECTED_CODES
+            is_expected = error.retriable or error.outcome_unknown or error.code in _EXPECTED_CODES
             if not is_expected and (queue_name, error.code) not in self._warned:
                 self._warned.add((queue_name, error.code))
                 logger.warning(
