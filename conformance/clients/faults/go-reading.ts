@@ -101,9 +101,19 @@ const positionFaults = [
     'var refusal *ServerError',
     'if BUG { return nil }; $&',
   ),
-  position('conflicts-with-itself', 'position/lost-response', 'slices.Contains(p.inDoubt, refusal.nextOffset)', '$& && !BUG'),
+  position(
+    'conflicts-with-itself',
+    'position/lost-response',
+    'slices.Contains(p.inDoubt, refusal.nextOffset)',
+    '$& && !BUG',
+  ),
   position('position-without-term', 'position/rollback', 'if p.canRollBack', '$& && !BUG'),
-  position('position-overwritten', 'position/moved', '.u64(p.expected())', '.u64(pick(BUG, none, p.expected()))'),
+  position(
+    'position-overwritten',
+    'position/moved',
+    '.u64(p.expected())',
+    '.u64(pick(BUG, none, p.expected()))',
+  ),
   position(
     'stores-before-processing',
     'position/after-processing',

@@ -36,7 +36,7 @@ export const goFaults: readonly ClientFault[] = [
   ),
   at('record')('header-unchecked', 'read/header-crc', '|| headCRC !=', '|| !BUG && headCRC !='),
   at('record')('count-unchecked', 'read/wrong-sizes', 'len(records) != int(count)', '$& && !BUG'),
-  at('record')('time-unchecked', 'read/bad-records', 'record.Time >= 1<<53', '$& && !BUG'),
+  at('record')('time-unchecked', 'read/bad-records', 'record.Time > timeMax', '$& && !BUG'),
   at('job')(
     'failure-released',
     'work/failure work/expired',

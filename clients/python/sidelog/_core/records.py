@@ -32,7 +32,7 @@ class _RecordFields(NamedTuple):
 
 
 class Record(_RecordFields):
-    """A tuple of value, key, time and offset. Its headers, append time, term and `copy` are attributes only."""
+    """A tuple of value, key, time and offset. Its other fields, such as `headers`, are attributes only."""
 
     headers: tuple[tuple[str, bytes], ...] = ()
     append_time: int = 0  # when the leader appended the record, in Unix milliseconds; 0 before that
