@@ -59,9 +59,10 @@ func fillTable(t *testing.T, client *sidelog.Client, records ...sidelog.Record) 
 
 func TestATableResumesAfterEveryEvent(t *testing.T) {
 	client := newClient(t)
-	must(t, client.EnsureCompactedLog(ctx, "table", hourly))
-	readTable(t, client, "", []string{"reset", "caught_up"}, nil)
+	// Only a log that is not compacted yet accepts the records without a key.
+	must(t, client.CreateLogWithKeyIndex(ctx, "table"))
 	fillTable(t, client, keyed("a", "1"), job, keyed("", ""), sidelog.Record{Key: []byte("a")}, job)
+	must(t, client.EnsureCompactedLog(ctx, "table", hourly))
 	want := []string{"reset", "a=1", "=", "-a", "caught_up"}
 	events := readTable(t, client, "", want, nil)
 	uid := events[0].Checkpoint[:32]

@@ -387,7 +387,7 @@ class Error(Exception):
     """The base class of all request failures. Test its attributes, because messages may change."""
 
     code: int = 0
-    retriable = False  # the same request may succeed later
+    retriable = False  # the same call may succeed later, and repeating it cannot store a record twice
     outcome_unknown = False  # the request may have taken effect
     retry_after = 0.0  # seconds that the server asks the client to wait
     stored = 0  # the number of records that `Producer.append` stored before it failed
@@ -428,6 +428,7 @@ class Refused(Error):
             _node, _term, self.leader = leader.text(), leader.numbers("Q"), leader.text() or None
         # The existing offsets for OFFSET_OUT_OF_RANGE, and the damaged offsets for DATA_LOSS.
         self.range = range(*Fields(details[4]).numbers("QQ")) if 4 in details else None
+        self._next_offset: int | None = Fields(details[9]).number("Q") if 9 in details else None
         # For KEY_CHANGED, the index of the violated condition and the offset of the record that violates it.
         self.conflict = Fields(details[12]).numbers("HQ") if 12 in details else None
 
@@ -510,6 +511,12 @@ def clone(error: Error) -> Error:
     return duplicate
 
 
+def forbid_repeat(error: Error) -> None:
+    """For a call whose effect a second call would have again. It is retriable only if it had no effect."""
+    if error.outcome_unknown:
+        error.retriable = False
+
+
 def refusal(code: int, message: str, kind: int = 0) -> Refused:
     """Builds the error that the server would have sent."""
     return Refused(code, _error_body(message, kind))
@@ -552,10 +559,15 @@ class Request(Generic[T]):
     jobs_payload: bytes | None = None  # replaces `payload` if the server has the feature JOBS
     deadline: float = float("inf")  # the caller's limit on the monotonic clock, including all retries
     is_repeatable: bool = True  # it is safe to resend after an attempt with an unknown outcome
+    # Whether the application can safely repeat its call after an unknown outcome. None means `is_repeatable`.
+    is_call_repeatable: bool | None = None
     handled_code: int | None = None  # an error that is not retried, because the caller has a fallback
     was_in_doubt: bool = False  # an earlier attempt may have taken effect
     delay: float = 0  # seconds to pause before the first attempt
     server_features: int = 0  # the features of the connection that carried the last attempt
+
+    def allows_second_call(self) -> bool:
+        return self.is_repeatable if self.is_call_repeatable is None else self.is_call_repeatable
 
 
 Operation = Generator[Request[Any], Any, T]
@@ -1950,10 +1962,11 @@ class _RecordFields(NamedTuple):
 
 
 class Record(_RecordFields):
-    """A tuple of value, key, time and offset. Its headers, append time and `copy` are attributes only."""
+    """A tuple of value, key, time and offset. Its other fields, such as `headers`, are attributes only."""
 
     headers: tuple[tuple[str, bytes], ...] = ()
     append_time: int = 0  # when the leader appended the record, in Unix milliseconds; 0 before that
+    term: int = 0  # the leader's term when it appended the record; only `consume` sets it
     copy: bool = False  # compaction has appended this unchanged record again; `time` has the original's time
 
     def __new__(
@@ -1972,7 +1985,7 @@ class Record(_RecordFields):
 
     def _replace(self, **changes: Any) -> Record:
         record = Record(**{**self._asdict(), "headers": self.headers, **changes})
-        record.append_time, record.copy = self.append_time, self.copy
+        record.append_time, record.term, record.copy = self.append_time, self.term, self.copy
         return record
 
     def json(self) -> Any:
@@ -2569,6 +2582,8 @@ class Session:
                 if connection and is_current and self.router.should_leave(error, failing_for, now):
                     connection.drain()
                 if delay is None or await sleep_unless(cancel, delay):
+                    if not request.allows_second_call():
+                        forbid_repeat(error)
                     raise
 
     async def connect(self, wait: float, deadline: float = math.inf) -> None:
@@ -4743,8 +4758,8 @@ class ProducerState:
 class ProducerPool:
     """The anonymous producers of `append` for one log. Each concurrent call uses its own."""
 
-    def __init__(self, log: str, pin: bytes = NO_EXT):
-        self._log, self._pin = log, pin
+    def __init__(self, log: str, pin: bytes = NO_EXT, *, allows_duplicates: bool = False):
+        self._log, self._pin, self._allows_duplicates = log, pin, allows_duplicates
         self._idle: list[ProducerState] = []
 
     def append(self, *records: bytes) -> Operation[tuple[int, bytes]]:
@@ -4757,8 +4772,10 @@ class ProducerPool:
             yield from producer._register()
         try:
             offset = yield from producer._append_batch(list(records))
-        except Refused as error:
-            if error.code in (Code.LOG_CHANGED, Code.WRONG_CLUSTER):
+        except Error as error:
+            if not self._allows_duplicates:
+                forbid_repeat(error)  # a second call would use another producer
+            if isinstance(error, Refused) and error.code in (Code.LOG_CHANGED, Code.WRONG_CLUSTER):
                 self._idle.clear()  # the other producers also belong to the old log
             raise
         self._idle.append(producer)
@@ -4944,6 +4961,7 @@ class KeyedAppend:
         request = Request(
             SCHEDULE, payload, numbers("BQIQ16s"), Feature.SCHEDULES, is_repeatable=self.pin != NO_EXT
         )
+        request.is_call_repeatable = self.key is not None
         if due[0] & _REPLACE:  # a resent request could undo a later replacement
             request.needs, request.is_repeatable = Feature.SCHEDULES | Feature.SCHEDULE_IDS, False
         flags, first_id, _, due_ms, log_uid, _ = yield from send(request)
@@ -4965,6 +4983,7 @@ class KeyedAppend:
             numbers("4Q4B"),
             Feature.IDEMPOTENCY_KEYS,
             is_repeatable=self.pin != NO_EXT,
+            is_call_repeatable=self.key is not None,
         )
         offset, _, _, _, _, _, flags, _, response_ext = yield from send(request)
         pin = log_pin(response_ext) or self.pin
@@ -5020,6 +5039,7 @@ class Cursor:
         follow: bool,
         on_damage: OnDamage,
         position: PositionState | None = None,
+        prev_term: int = 0,
     ):
         self._history, self._log, self._offset = history, log, start
         self._follow, self._on_damage, self._position = follow, on_damage, position
@@ -5031,6 +5051,8 @@ class Cursor:
         if start and pin == NO_EXT:
             pin = last_pin if self._term else history.pin_for(log)
         self._pin = pin
+        if ranged("prev_term", prev_term, 0, 2**53 - 1) and start:
+            self._term = prev_term
 
     def next_page(self) -> Operation[Iterator[Record] | None]:
         """Returns the next records, or None at the end. The caller must exhaust them before the next call."""
@@ -5078,7 +5100,9 @@ class Cursor:
                     raise error from cause
                 self._on_damage(error)
             else:
-                yield from records[max(0, start - first) :]
+                for record in records[max(0, start - first) :]:
+                    record.term = self._term
+                    yield record
             start, at = max(start, first + count), end
         self._offset = start
 
@@ -5089,6 +5113,7 @@ class PositionState:
     def __init__(self, log: str, name: str):
         self.log, self.name, self.same_log = log, name, NO_EXT
         self.offset: int | None = None
+        self._in_doubt: set[int] = set()  # stores with an unknown outcome that may still replace `offset`
         self._terms = TermRange()  # of the records that `consume` has read
         self._can_roll_back = False  # a server that reports this also accepts a term with a position
 
@@ -5106,16 +5131,57 @@ class PositionState:
                 return None
             raise
 
-    def _store(self, offset: int) -> Operation[None]:
-        change = pack(">QQ", ranged("offset", offset, 0, NONE), self.offset or 0)
+    def _store_start(self, follow: bool) -> Operation[None]:
+        """Stores a new position at the log's start, so that a drop-read log keeps records for its reader."""
+        if self.offset is not None:
+            return
+        patience = math.inf if follow else None
+        while True:  # the log can be trimmed before the position arrives, so its start is read again
+            request = end_request(self.log, self.same_log)
+            request.patience = patience
+            log_start = (yield from send(request)).log_start
+            if self.offset is not None and log_start <= self.offset:
+                return
+            yield from self._store(log_start, patience)
+
+    def _store(self, offset: int, patience: float | None = None) -> Operation[None]:
+        ranged("offset", offset, 0, NONE)
+        while True:
+            try:
+                yield from self._compare_and_set(offset, patience)
+            except Refused as error:
+                if error.code != Code.POSITION_MISMATCH:
+                    raise
+                own, self._in_doubt = self._in_doubt, set()
+                if error._next_offset not in own:
+                    raise
+                self.offset = error._next_offset
+            else:
+                return
+
+    def _compare_and_set(self, offset: int, patience: float | None) -> Operation[None]:
+        expected = self.offset or 0  # the server compares a missing position as 0
         ext = with_prev_term(self.same_log, self._terms.term_before(offset) if self._can_roll_back else 0)
+        payload = text(self.log) + text(self.name) + pack(">QQ", offset, expected) + ext
+        earlier = self._in_doubt
+        self._in_doubt = earlier | {offset}  # stays set if the caller is canceled
         try:
-            yield Request(PUT_POSITION, text(self.log) + text(self.name) + change + ext, numbers("Q"))
-        except Refused as error:
-            # After a lost response, the resent request conflicts with its own change.
-            if error.code != Code.POSITION_MISMATCH or (yield from self._load()) != offset:
-                raise
-        self.offset = offset
+            yield Request(PUT_POSITION, payload, numbers("Q"), patience=patience)
+        except Error as error:
+            if not error.outcome_unknown:
+                self._in_doubt = earlier
+            raise
+        # Once the position has changed, the server refuses the stores that are in doubt.
+        self.offset, self._in_doubt = offset, earlier if offset == expected else set()
+
+
+def pin_of_log_uid(log_uid: str | None) -> bytes:
+    """Converts the argument `log_uid` of `consume`."""
+    if log_uid is None:
+        return NO_EXT
+    if not isinstance(log_uid, str) or not re.fullmatch("[0-9a-fA-F]{32}", log_uid):
+        raise ValueError(f"log_uid must have 32 hexadecimal digits, not {log_uid!r}")
+    return pin_of_uid(bytes.fromhex(log_uid))
 
 
 def identify_log(log: str) -> Operation[bytes]:
@@ -5245,6 +5311,7 @@ class KeyedLogs:
         request = Request(
             APPEND_IF, head + pin + encode_batch(encoded, 0, 0, 0), numbers("4Q4B"), Feature.KEYS
         )
+        request.is_call_repeatable = append_id is not None
         try:
             offset, next_offset, _, _, _, _, flags, _, _ = yield from send_pinned(request)
         except Refused as error:
@@ -6027,9 +6094,13 @@ class AsyncClient:
         follow: bool = False,
         on_damage: OnDamage = None,
         timeout: Duration | None = None,
+        log_uid: str | None = None,
+        prev_term: int = 0,
     ) -> AsyncIterator[Record]:
         """Yields records to `async for`. See `Client.consume`."""
-        return self._read(Cursor(self._history, log, start, NO_EXT, follow, on_damage), timeout)
+        pin = pin_of_log_uid(log_uid)
+        cursor = Cursor(self._history, log, start, pin, follow, on_damage, prev_term=prev_term)
+        return self._read(cursor, timeout)
 
     def read_table(
         self,
@@ -6134,9 +6205,20 @@ class AsyncPosition(PositionState):
     def consume(
         self, *, follow: bool = False, on_damage: OnDamage = None, timeout: Duration | None = None
     ) -> AsyncIterator[Record]:
-        """Yields the records from this position. It does not move the position."""
+        """Yields the records from this position. See `Position.consume`."""
+        if self.offset is None:
+            return self._consume_new(follow, on_damage, timeout)
         cursor = Cursor(self.client._history, self.log, self.offset, self.same_log, follow, on_damage, self)
         return self.client._read(cursor, timeout)
+
+    async def _consume_new(
+        self, follow: bool, on_damage: OnDamage, timeout: Duration | None
+    ) -> AsyncIterator[Record]:
+        deadline = deadline_after(timeout)
+        async with holding(self._lock, deadline):
+            await self.client._run_until(self._store_start(follow), deadline)
+        async for record in self.consume(follow=follow, on_damage=on_damage, timeout=timeout):
+            yield record
 
     async def store(self, offset: int, *, timeout: Duration | None = None) -> None:
         """Stores the next offset to read. Raises POSITION_MISMATCH if another reader has moved it."""
@@ -6524,15 +6606,21 @@ class Position(PositionState, _Sequenced):
     def consume(
         self, *, follow: bool = False, on_damage: OnDamage = None, timeout: Duration | None = None
     ) -> Iterator[Record]:
-        """Yields the records from this position, like `Client.consume`. It does not move the position."""
+        """Yields the records from this position, like `Client.consume`. It does not advance the position.
+
+        It first stores a new position at the log's start, so that a drop-read log waits for this reader.
+        """
+        if self.offset is None:
+            start = self._store_start(follow)
+            self._sequence.exclusively(lambda: self._run_next(start, deadline_after(timeout)))
         cursor = Cursor(self.client._history, self.log, self.offset, self.same_log, follow, on_damage, self)
         return _read(self.client, cursor, timeout)
 
     def store(self, offset: int, *, timeout: Duration | None = None) -> None:
         """Stores the next offset to read.
 
-        Raises POSITION_MISMATCH if another reader has moved it, and LOG_CHANGED if a rollback has removed the
-        record that `consume` returned before that offset.
+        Raises POSITION_MISMATCH if another reader has moved it, even to the same offset, and LOG_CHANGED if a
+        rollback has removed the record that `consume` returned before that offset.
         """
         self._sequence.exclusively(lambda: self._run_next(self._store(offset), deadline_after(timeout)))
 
@@ -6566,9 +6654,10 @@ def consume(
     follow: bool = False,
     on_damage: OnDamage = None,
     timeout: Duration | None = None,
+    prev_term: int = 0,
 ) -> Iterator[Record]:
     """See `Client.consume`."""
-    cursor = Cursor(client._history, log, start, same, follow, on_damage)
+    cursor = Cursor(client._history, log, start, same, follow, on_damage, prev_term=prev_term)
     yield from _read(client, cursor, timeout)
 
 
@@ -7120,13 +7209,19 @@ class Client:
         follow: bool = False,
         on_damage: OnDamage = None,
         timeout: Duration | None = None,
+        log_uid: str | None = None,
+        prev_term: int = 0,
     ) -> Iterator[Record]:
         """Yields the records from `start`, or from the oldest, to the end. With `follow` it waits for more.
 
         A corrupt batch raises DamagedBatch, or is passed to `on_damage` and skipped. `timeout` limits each
-        request to the server.
+        request to the server. With `log_uid`, it raises LOG_CHANGED if the log has another uid. With
+        `prev_term`, it does so if the record before `start` has another `term`, as after a rollback.
         """
-        return consume(self, log, start, follow=follow, on_damage=on_damage, timeout=timeout)
+        pin = pin_of_log_uid(log_uid)
+        return consume(
+            self, log, start, pin, follow=follow, on_damage=on_damage, timeout=timeout, prev_term=prev_term
+        )
 
     def read_table(
         self,
@@ -8736,7 +8831,8 @@ class QueueSetup:
         if info.retain:
             # Otherwise a job whose checkpoints have expired could appear young enough to have none.
             record = Record(b"%d" % _expiry_ms(info), _EXPIRED_BEFORE_KEY)
-            yield from ProducerPool(info.name, pin_of_uid(bytes.fromhex(info.uid))).append(encode(record))
+            pin = pin_of_uid(bytes.fromhex(info.uid))
+            yield from ProducerPool(info.name, pin, allows_duplicates=True).append(encode(record))
         yield from alter_log(info.name, {"retain": retain_ms / 1000})
 
     def _update_crons(self, info: LogInfo, warn: Warn) -> Operation[None]:

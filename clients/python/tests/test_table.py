@@ -42,7 +42,7 @@ def summaries(reader):
 
 
 def test_every_checkpoint_resumes_after_its_event(client, log):
-    with pytest.raises(sidelog.SidelogError, match="must have a key"):
+    with pytest.raises(sidelog.Error, match="must have a key"):
         sidelog.Producer(client, log).append([Record(b"keyless")])
     assert summaries(client.read_table(log, timeout=PATIENT)) == ["reset", "caught_up"]
     batch = [Record(b"1", b"a"), Record(b"keyless"), Record(b"", b""), Record(None, b"a"), Record(b"keyless")]

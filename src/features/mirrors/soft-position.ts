@@ -11,8 +11,10 @@ import type { Copy } from './copy.ts';
 import type { SourceLog } from './source.ts';
 import type { Mirror } from './task.ts';
 
-/** How often an idle mirror shows that it is present, or asks a source again that had no soft position for it. */
+/** How often an idle mirror shows that it is present. */
 const RENEW_EVERY_MS = 600_000;
+/** How soon it asks a source again that had no soft position for it, as before `upgrade finalize`. */
+const RETRY_MS = 5_000;
 /** The number of hex digits in a mirror's id. */
 const ID_LENGTH = 16;
 
@@ -51,7 +53,7 @@ export class SourceHold {
     if (!isRenewalDue && !this.isBehind(next)) return;
     const exists = await this.#source.changeSoftPosition(this.#name, SoftAction.MOVE, next);
     this.#reported = exists ? next : NONE;
-    this.#renewAtMs = clockMs + RENEW_EVERY_MS;
+    this.#renewAtMs = clockMs + (exists ? RENEW_EVERY_MS : RETRY_MS);
   }
 
   /** Deletes the soft position of a mirror that has been given a `position` since. */
