@@ -103,11 +103,12 @@ async function growBesideKafkaGroup(): Promise<string[]> {
   await node.advance(10_000, 500);
   assert.is((await node.finish(logs.state(second))).logStart, 1);
   assert.is(await grow(3, false, topic), 'ok');
-  return (await node.finish(logs.positions({ log: `${topic}.p2` }))).map((position) => position.name);
+  const positions = await node.finish(logs.positions({ log: `${topic}.p2` }, { withSoft: true }));
+  return positions.map(({ name, softReader }) => (softReader === undefined ? name : `${name} (soft)`));
 }
 
 test("a new partition gets a Kafka group's position, but not a native reader's in the same partition", async () => {
-  assert.equal(await growBesideKafkaGroup(), ['group', 'shard-1']);
+  assert.equal(await growBesideKafkaGroup(), ['group', 'shard-1 (soft)']);
 });
 
 test("below active version 8, a new partition gets every position that may be a Kafka group's", async () => {
