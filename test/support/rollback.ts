@@ -27,11 +27,12 @@ export class RollingLog {
     this.server = server;
   }
 
-  /** The log has the record `kept` at offset 0, and then the records of LOST. */
-  static async start(): Promise<RollingLog> {
+  /** The log has the record `kept` at offset 0, and then the records of LOST. `reader` gets a position at 0. */
+  static async start({ reader }: { reader?: string } = {}): Promise<RollingLog> {
     const log = new RollingLog(await serve({ listen: await freeAddress() }));
     await withClient(log.address, async (client) => {
       await client.logs.create('clicks', { durability: 'interval', intervalMs: 60_000 });
+      if (reader !== undefined) await client.positions.put('clicks', reader, 0);
       await append(client, ['kept']);
       log.server.child.kill('SIGSTOP');
       copyDirectory(log.server.dataDir, log.#synced);

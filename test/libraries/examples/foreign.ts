@@ -132,9 +132,9 @@ function addPositionTests(test: Test, built: ReturnType<Foreign['build']>): void
     const breaker = new Breaker();
     await withProxy(breaker, async (ours, env) => {
       const read = async () => String(await succeed(await reader('default'), { env }));
-      assert.is(await read(), '');
       await ours.produce('default', { value: 'trimmed' });
       await ours.logs.trim('default', 1);
+      assert.is(await read(), '');
       for (const value of ['a', 'b', 'c']) {
         const { nextOffset } = await ours.produce('default', { value });
         assert.is(await read(), `${value}\n`);
@@ -179,7 +179,7 @@ function addRollbackTests(test: Test, built: ReturnType<Foreign['build']>): void
   for (const [what, heldOp, passes] of [['next read', FETCH, 2], ['position', PUT_POSITION, 0]] as const) {
     test(`after a rollback, the reader's ${what} is refused`, async () => {
       const { client } = await built;
-      const log = await RollingLog.start();
+      const log = await RollingLog.start({ reader: 'reader' });
       let [count, isRolledBack] = [0, false];
       const request: Mutation['request'] = ({ op }, link) => {
         if (op !== heldOp || ++count <= passes || isRolledBack) return null;
@@ -194,7 +194,7 @@ function addRollbackTests(test: Test, built: ReturnType<Foreign['build']>): void
         await log.rollBack();
         isRolledBack = true;
         assert.match((await ended).stderr, /^sidelog: error 210: /);
-        assert.is(await log.position('reader'), null);
+        assert.is(await log.position('reader'), 0);
       } finally {
         await proxy.close();
         await log.server.end();
