@@ -58,7 +58,14 @@ export const COMPACTION_CHECKS: Checks = {
     await t.refuses('read_key', { key: 'k', from: 1 }, 'OFFSET_OUT_OF_RANGE');
     await t.refuses('follow_key', { key: 'k', from: 1, count: 1 }, 'OFFSET_OUT_OF_RANGE');
     await t.call('describe_compaction', {}, { live_keys: 1, table_start: 3 });
+    await t.refuses('enqueue', { value: 'keyless' }, 'INVALID_ARGUMENT');
+
+    // A log keeps the records without a key that it had before it was compacted.
+    await t.admin.logs.delete(t.log);
+    await t.call('forget_log');
+    await t.admin.logs.create(t.log, { compressions: ['none'] });
     await t.call('enqueue', { value: 'keyless' });
+    await t.admin.logs.alter(t.log, { compact: true, retainMs: HOUR_MS });
     await until(async () => (await t.admin.logs.compaction(t.log)).keylessRetained === 1);
     await t.call('describe_compaction', {}, { keyless_retained: 1 });
   },
