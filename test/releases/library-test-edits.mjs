@@ -40,6 +40,8 @@ const CHANGED_BY_A_RELEASE = [
   ]),
   // Since 0.11, an append that may have been stored is retriable only if it has an idempotency key.
   ['test/client/client.test.ts', 'outcomeUnknown && error.retriable', 'outcomeUnknown && !error.retriable'],
+  // Since 0.11, a worker retires a cron that its code lacks, instead of warning about it.
+  ['clients/python/tests/long/test_task_setup.py', `'the cron "echo"' in caplog.text and `, ''],
   // Since 0.11, a guard replaces the warning about a field that an input has lost.
   ...['an_excluded_field_causes_one_warning', 'nan_in_a_model_is_refused_or_reported'].map((name) => [
     'clients/python/tests/long/test_task_values.py',
