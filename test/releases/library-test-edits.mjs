@@ -42,6 +42,23 @@ const CHANGED_BY_A_RELEASE = [
   ['test/client/client.test.ts', 'outcomeUnknown && error.retriable', 'outcomeUnknown && !error.retriable'],
   // Since 0.11, a worker retires a cron that its code lacks, instead of warning about it.
   ['clients/python/tests/long/test_task_setup.py', `'the cron "echo"' in caplog.text and `, ''],
+  // Since 0.11, a Python reader stores its start before its first read.
+  ...['clients', 'libraries/examples'].map((folder) => [
+    `test/${folder}/foreign.ts`,
+    "assert.is(await read(), '');\n      await ours.produce('default', { value: 'trimmed' });",
+    "await ours.produce('default', { value: 'trimmed' });",
+  ]),
+  [
+    'test/support/rollback.ts',
+    "await append(client, ['kept']);",
+    "await client.positions.put('clicks', 'stored', 0); await append(client, ['kept']);",
+  ],
+  [
+    'test/libraries/examples/foreign.ts',
+    "'clicks', '--position', 'reader'",
+    "'clicks', '--position', 'stored'",
+  ],
+  ['test/libraries/examples/foreign.ts', "log.position('reader'), null", "log.position('stored'), 0"],
   // Since 0.11, a guard replaces the warning about a field that an input has lost.
   ...['an_excluded_field_causes_one_warning', 'nan_in_a_model_is_refused_or_reported'].map((name) => [
     'clients/python/tests/long/test_task_values.py',
@@ -69,11 +86,19 @@ const USES_INTERNALS = ['workers', 'client/groups'].map((folder) => [
   "void ('a caller awaits what the",
 ]);
 
+// This test loses a response by patching a private method, which a producer has not called since 0.11.
+const PATCHES_INTERNALS = [
+  ['self.log), self.client._call', 'self.log), sidelog.Producer._run_next'],
+  ['lose_answer(request):\n            call(request)', 'lose_answer(*args):\n            call(*args)'],
+  ['(self.client, "_call", lose_answer)', '(sidelog.Producer, "_run_next", lose_answer)'],
+].map((edit) => ['test/libraries/habits.py', ...edit]);
+
 export function editsOf(version) {
   return [
     ...ERROR_TEXTS,
     ...CHANGED_BY_A_RELEASE,
     ...USES_INTERNALS,
+    ...PATCHES_INTERNALS,
     ...(version === '0.7.0' ? ONLY_IN_0_7 : []),
   ];
 }
