@@ -605,7 +605,9 @@ function sayClock(context: NodeContext, movedMs: number, starting: boolean): voi
 }
 
 /** What a replica may do at the active version. */
-function versionGates(activeVersion: () => number): Pick<NodeContext, 'flagsSuccessors' | 'hasHttpTerms' | 'namesEvictedProducers'> {
+function versionGates(
+  activeVersion: () => number,
+): Pick<NodeContext, 'flagsSuccessors' | 'hasHttpTerms' | 'namesEvictedProducers'> {
   return {
     flagsSuccessors: () => activeVersion() >= SUCCESSOR_FLAG_VERSION,
     hasHttpTerms: () => activeVersion() >= HTTP_TERMS_VERSION,

@@ -6,7 +6,7 @@ import { RoomFor } from './context.ts';
 import { FORWARDS } from './modules/forwards/forwards.ts';
 import { SKIPPED_RANGES } from './modules/skipped-ranges.ts';
 import type { LogReplica } from './replica.ts';
-import { bytesKeptForSoftPositions, limitBySoftPositions } from './soft-positions/holding.ts';
+import { bytesKeptForSoftPositions, limitBySoftPositions, startOfNewest } from './soft-positions/holding.ts';
 
 /** Room comes back by whole segments, so a budget is cut into at least so many. */
 export const BUDGET_SEGMENTS = 8;
@@ -71,13 +71,9 @@ const RETAINED_SHARE = 0.75;
 export function droppableOffset(replica: LogReplica): number {
   const { context, descriptor, overlay, log, logStart } = replica;
   const { retainMs, retainBytes } = descriptor.settings;
-  if ((retainMs === 0 && retainBytes === 0) || !overlay.modules.has(FORWARDS) || context.space.isLow === true) return Infinity;
+  const hasRetention = retainMs !== 0 || retainBytes !== 0;
+  if (!hasRetention || !overlay.modules.has(FORWARDS) || context.space.isLow === true) return Infinity;
   const bytesMax = RETAINED_SHARE * (overlay.stream.rules.budgetBytes || Infinity);
-  let bytes = 0;
-  for (const segment of log.segmentSummaries().toReversed()) {
-    if (segment.nextOffset <= logStart) break;
-    bytes += segment.bytes;
-    if (bytes >= bytesMax) return segment.nextOffset;
-  }
-  return 0;
+  const retained = log.segmentSummaries().filter(({ nextOffset }) => nextOffset > logStart);
+  return startOfNewest(retained, bytesMax);
 }

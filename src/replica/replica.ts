@@ -235,7 +235,9 @@ export class LogReplica implements GroupEvents, PendingVisitor<Session> {
       else this.refuse(session, id, Op.PRODUCE, deadlineMs, code);
       return;
     }
-    if (lacksRequiredKey(this.state, buffer, start)) return this.keepPlace(session, id, deadlineMs, ErrorCode.INVALID_ARGUMENT, 0, KEYLESS_REFUSAL.field);
+    if (lacksRequiredKey(this.state, buffer, start)) {
+      return this.keepPlace(session, id, deadlineMs, ErrorCode.INVALID_ARGUMENT, 0, KEYLESS_REFUSAL.field);
+    }
     const appendTime = this.nextAppendTime;
     const baseOffset = overlay.nextOffset;
     const index = this.appendRecords(buffer, start, end, appendTime);

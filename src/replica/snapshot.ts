@@ -85,7 +85,9 @@ export class SnapshotEncoder {
         this.#positionsDone += 1;
       }
     }
-    const isLast = this.#parts.length === 0 && this.#producersDone === this.#producers.length && this.#positionsDone === this.#positions.length;
+    const areTablesDone =
+      this.#producersDone === this.#producers.length && this.#positionsDone === this.#positions.length;
+    const isLast = this.#parts.length === 0 && areTablesDone;
     if (isLast && this.#image !== null) w.bytes(this.#image);
     this.#hash.update(w.view());
     if (isLast) {

@@ -101,7 +101,8 @@ export class LogWrites {
       code = judgeInitProducer(overlay, verdict, producerId, hasRoom);
     }
     if (code !== Judgment.ACCEPT) return replica.refuse(session, id, Op.INIT_PRODUCER, deadlineMs, code);
-    const evictedId = replica.context.namesEvictedProducers?.() === true ? overlay.producers.preferredEviction(name) : undefined;
+    const namesEvicted = replica.context.namesEvictedProducers?.() === true;
+    const evictedId = namesEvicted ? overlay.producers.preferredEviction(name) : undefined;
     const index = replica.propose({ type: ControlType.INIT_PRODUCER, name, producerId, evictedId });
     const made = overlay.initialized!;
     const { pending } = replica;
@@ -128,7 +129,9 @@ export class LogWrites {
       this.#fillStream(slot, outcome, producer);
       return replica.releaseReady();
     }
-    if (hasRecords && lacksRequiredKey(replica.state, batch, 0)) return this.#answer(session, id, Op.APPEND_STREAM, ErrorCode.INVALID_ARGUMENT, 0, KEYLESS_REFUSAL.field);
+    if (hasRecords && lacksRequiredKey(replica.state, batch, 0)) {
+      return this.#answer(session, id, Op.APPEND_STREAM, ErrorCode.INVALID_ARGUMENT, 0, KEYLESS_REFUSAL.field);
+    }
     const hasRoom = hasRecords ? admitsBatch(replica, batch, 0, batch.length) : context.space.admits(RoomFor.SMALL_STATE, SMALL_ENTRY_SIZE);
     if (!hasRoom) return this.#answer(session, id, Op.APPEND_STREAM, ErrorCode.STORAGE_FULL);
     const index = hasRecords ? replica.appendRecords(batch, 0, batch.length, replica.nextAppendTime) : replica.propose({ type: ControlType.STREAM, note });

@@ -136,20 +136,14 @@ async function append(
   }
   const outcome = fresh.size === 0 ? Outcome.APPENDED : judge(replica, conditions);
   const isStored = fresh.size > 0 && outcome === Outcome.APPENDED;
-  const size = batches.reduce((sum, { batch }) => sum + batch.length + KEY_ENTRY_SIZE, 0);
-  if (isStored) for (const { batch } of fresh) requireKeys(replica.state, batch);
-  if (isStored)
-    requireRoom(
-      replica,
-      size,
-      Array.from(fresh, ({ batch }) => batch),
-    );
-  if (isStored) requireRoomForKeys(replica, fresh.size);
-  if (isStored && isRedrive)
-    noteReturnedSources(
-      replica,
-      Array.from(fresh, ({ batch }) => batch),
-    );
+  if (isStored) {
+    const size = batches.reduce((sum, { batch }) => sum + batch.length + KEY_ENTRY_SIZE, 0);
+    const freshBatches = Array.from(fresh, ({ batch }) => batch);
+    for (const batch of freshBatches) requireKeys(replica.state, batch);
+    requireRoom(replica, size, freshBatches);
+    requireRoomForKeys(replica, fresh.size);
+    if (isRedrive) noteReturnedSources(replica, freshBatches);
+  }
   const receipts = outcome === Outcome.APPENDED ? store(replica, candidates, fresh) : [];
   const { nextOffset, stream } = overlay;
   const answer = { outcome, closed: Number(stream.closed), nextOffset, logUid: replica.uid, receipts };

@@ -59,6 +59,6 @@ function withCauses(thrown: unknown, seen: Set<unknown>): string {
  * Both checks are needed: an error from another realm fails `instanceof Error`, and a DOMException is not a
  * native error.
  */
-function isError(thrown: unknown): thrown is Error {
+export function isError(thrown: unknown): thrown is Error {
   return thrown instanceof Error || types.isNativeError(thrown);
 }

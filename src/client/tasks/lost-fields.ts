@@ -1,6 +1,7 @@
 // Describes what JSON removes from a step's value or an input, and guards the decoded value against its use.
 // docs/reference/tasks.md has the format of the description, which the Python library shares.
 import { inspect, types } from 'node:util';
+import { isError } from '../groups/error-text.ts';
 import { guardedObjects, type Replacer } from '../json-loss.ts';
 
 /** A longer description uses wildcards, so that it fits into a header. */
@@ -107,10 +108,6 @@ export class LossCollector {
     this.#paths ??= new Map();
     if (!this.#paths.get(text)?.push(path)) this.#paths.set(text, [path]);
   }
-}
-
-function isError(part: object): boolean {
-  return part instanceof Error || types.isNativeError(part);
 }
 
 /** Returns the names that the object has and its JSON lacks, or null. It calls no getter. */

@@ -2,9 +2,8 @@
 //
 // Invariant: a failure is stored before any step of another name that was called after it, and is voided if the
 // attempt that stored it throws it.
-import { types } from 'node:util';
 import { tryOr } from '../../wire/errors.ts';
-import { errorText } from '../groups/error-text.ts';
+import { errorText, isError } from '../groups/error-text.ts';
 import { JobError } from '../groups/job-error.ts';
 import type { StoredError } from './history.ts';
 import type { StepRun } from './step-run.ts';
@@ -109,7 +108,6 @@ function describe(error: unknown): StoredError {
   const short = (text: unknown): string => String(text).slice(0, TEXT_LENGTH_MAX);
   const ofObject = (): StoredError => {
     const { name = 'Error', message = '', code } = error as Error & { code?: unknown };
-    const isError = error instanceof Error || types.isNativeError(error);
     const fields = Object.entries({ code, ...(error as object) })
       .filter(([key]) => key !== 'name' && key !== 'message' && key !== 'stack')
       .filter(
@@ -118,7 +116,7 @@ function describe(error: unknown): StoredError {
       .slice(0, FIELDS_MAX)
       .map(([key, value]) => [short(key), typeof value === 'string' ? short(value) : value]);
     return {
-      name: short(isError && name === 'Error' ? error.constructor.name : name),
+      name: short(isError(error) && name === 'Error' ? error.constructor.name : name),
       message: short(message),
       ...(fields.length > 0 && { fields: Object.fromEntries(fields) }),
     };

@@ -36,7 +36,10 @@ interface ExpiryPorts {
   /** Must have been opened as SERVER_IDENTITY. */
   readonly logs: Logs;
   readonly replica: LogReplica;
-  /** Changes whenever a dead letter may have become unneeded. Null if none is handled, or if its log is not a default one. */
+  /**
+   * Changes whenever a dead letter may have become unneeded. Null if none is handled, or if its log is not a default
+   * one.
+   */
   revision(): string | null;
   /** Resolves with null if the dead-letter log does not exist. */
   open(): Promise<HandledLetters | null>;

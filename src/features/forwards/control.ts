@@ -110,7 +110,10 @@ export interface ForwardControl {
   ): Promise<ForwardDeadLetterPage>;
   /** Queues dead letters, each of which is then sent once more. */
   retryDead(identity: Identity, name: string, choice: LetterChoice): Promise<ForwardLetterResult>;
-  /** Marks dead letters as no longer waiting. They remain in the dead-letter log. `before` limits 'all' by record offset. */
+  /**
+   * Marks dead letters as no longer waiting. They remain in the dead-letter log. `before` limits 'all' by record
+   * offset.
+   */
   discardDead(
     identity: Identity,
     name: string,

@@ -45,7 +45,6 @@ export const DUE_HEADER_PARAMETERS = Object.entries(DUE_HEADERS).map(([name, fie
   return { name, in: 'header', description, schema };
 });
 
-/** `name` must be lowercase. */
 export function hasDueHeader(headers: IncomingHttpHeaders): boolean {
   return (headers['sidelog-at'] ?? headers['sidelog-after']) !== undefined;
 }

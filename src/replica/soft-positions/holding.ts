@@ -38,8 +38,13 @@ export function limitBySoftPositions(replica: LogReplica, readOffset: number): n
 /** Returns the offset below which soft positions keep no record. They give up the oldest segments first. */
 export function yieldOffset(segments: Segments, readOffset: number, budgetBytes: number): number {
   const counted = budgetBytes > 0 ? segments : segments.filter(({ firstOffset }) => firstOffset < readOffset);
-  let roomBytes = budgetBytes > 0 ? budgetBytes * BUDGET_SHARE : HELD_BYTES_MAX;
-  for (const { bytes, nextOffset } of counted.toReversed()) {
+  return startOfNewest(counted, budgetBytes > 0 ? budgetBytes * BUDGET_SHARE : HELD_BYTES_MAX);
+}
+
+/** Returns the offset at which the newest segments begin that together have less than `bytesMax`, or 0 if all do. */
+export function startOfNewest(segments: Segments, bytesMax: number): number {
+  let roomBytes = bytesMax;
+  for (const { bytes, nextOffset } of segments.toReversed()) {
     roomBytes -= bytes;
     if (roomBytes <= 0) return nextOffset;
   }
