@@ -38,6 +38,7 @@ run sqs --rounds 7 --elasticmq "$elasticmq"
 NODE_OPTIONS=--max-semi-space-size=4 run sqs-in-flight
 run kafka --rounds 7
 run kafka-groups
+run kafka-search
 run kafka-recovery --rounds 1 --case kill-coordinator
 run bucket
 run memory

@@ -170,12 +170,12 @@ export class LogWrites {
   }
 
   /**
-   * TRIM to `offset`, rounded down to a batch border, at most the commit. Throws ColdError when the
+   * TRIM to `offset`, rounded down to a batch border unless `isExact`, at most the commit. Throws ColdError when the
    * border lies in a segment that is not open; then nothing has happened.
    */
-  trim(session: Session, id: number, offset: number, deadlineMs: number): void {
+  trim(session: Session, id: number, offset: number, deadlineMs: number, isExact = false): void {
     const replica = this.#replica;
-    const border = batchBorder(replica, offset);
+    const border = isExact ? Math.min(offset, replica.committedEnd) : batchBorder(replica, offset);
     if (this.#refusedByGroup(session, id, Op.TRIM)) return;
     const code = judgeTrim(replica.overlay, replica.verdict, border);
     const index = code === Judgment.ACCEPT ? replica.propose({ type: ControlType.TRIM, offset: border }) : 0;

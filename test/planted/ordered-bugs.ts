@@ -45,18 +45,18 @@ export const orderedBugs: readonly Patch[] = [
     replace: "logEnd <= this.bounds.copiesEnd && !MUT('kafka-end-includes-copies')",
   },
   {
-    file: 'src/kafka/leader/ordered-read.ts',
+    file: 'src/kafka/leader/ordered-walk.ts',
     find: 'isCopy(buffer, at) &&',
     replace: "isCopy(buffer, at) && !MUT('unmapped-copy-served') &&",
   },
   {
-    file: 'src/kafka/leader/ordered-read.ts',
+    file: 'src/kafka/leader/ordered-walk.ts',
     find: 'offset >= this.#offset &&',
     replace: "(offset >= this.#offset || MUT('block-read-repeats-records')) &&",
   },
   {
-    file: 'src/kafka/leader/ordered-read.ts',
-    find: 'row.timeMs >= timeMs',
-    replace: "row.timeMs >= timeMs || MUT('time-search-finds-block')",
+    file: 'src/kafka/leader/timestamp-search.ts',
+    find: 'this.match === NO_RECORD',
+    replace: "(this.match === NO_RECORD || MUT('time-search-skips-records'))",
   },
 ];

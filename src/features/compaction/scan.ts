@@ -3,7 +3,7 @@
 // Invariant: a record that cannot be read causes an error, unless an operator has accepted its loss.
 import { indexToRead, lostBelow } from '../../replica/read.ts';
 import { skipAcceptedGaps } from '../../replica/records/accepted-gaps.ts';
-import { unpackOrEmpty } from '../../replica/records/unpack.ts';
+import { recordEnd, unpackOrEmpty } from '../../replica/records/unpack.ts';
 import { DamageError } from '../../segment/damage.ts';
 import type { Stretch } from '../../segment/direct-reader.ts';
 import * as batches from '../../wire/batch.ts';
@@ -32,8 +32,6 @@ export interface ScannedBatch {
 export class LogScan {
   /** The offset after the last visited batch. */
   offset: number;
-  /** Lets the scan start inside a batch. The visitor then also gets that batch's earlier records. */
-  mayStartInBatch = false;
   readonly #index: KeyIndex;
   readonly #scratch: Buffer;
   readonly #batch: ScannedBatch = { bytes: NO_BYTES, at: 0, baseOffset: 0, nextOffset: 0, records: NO_BYTES };
@@ -41,7 +39,7 @@ export class LogScan {
   #entry = NONE;
   #position = NONE;
 
-  /** `start` must be the first offset of a batch, unless `mayStartInBatch` is set. */
+  /** `start` may be inside a batch, as a log's start is after Kafka's DeleteRecords. The scan omits earlier records. */
   constructor(index: KeyIndex, start: number, windowBytes: number) {
     this.offset = start;
     this.#index = index;
@@ -62,16 +60,17 @@ export class LogScan {
       const next = at + batches.batchSize(bytes, at);
       const baseOffset = batches.baseOffset(bytes, at);
       const isInBatch = baseOffset < this.offset && this.offset < baseOffset + batches.batchCount(bytes, at);
-      if (baseOffset !== this.offset && !(isInBatch && this.mayStartInBatch))
+      if (baseOffset !== this.offset && !isInBatch)
         throw missingRecords(this.offset, baseOffset, 'a batch is missing');
       this.#entry = batches.batchIndex(bytes, at) + 1;
       this.#position = position === NONE ? NONE : position + next;
       if (!batches.isControl(bytes, at)) {
         const isPacked = batches.batchCompression(bytes, at) !== Compression.NONE;
         batch.records = isPacked ? await recordsOf(bytes.subarray(at, next)) : unpackOrEmpty(bytes, at);
+        if (isInBatch) batch.records = withoutFirst(batch.records, this.offset - baseOffset);
         batch.bytes = bytes;
         batch.at = at;
-        batch.baseOffset = baseOffset;
+        batch.baseOffset = this.offset;
         batch.nextOffset = baseOffset + batches.batchCount(bytes, at);
         this.offset = batch.nextOffset;
         visit(batch);
@@ -127,4 +126,10 @@ export class LogScan {
     }
     return scratch.subarray(0, borrowed.copy(scratch, 0, 0, size));
   }
+}
+
+function withoutFirst(records: Buffer, count: number): Buffer {
+  let start = 0;
+  for (let i = 0; i < count && start < records.length; i++) start = recordEnd(records, start);
+  return records.subarray(start);
 }

@@ -1,38 +1,25 @@
-// Handles KAFKA_READ: reads a compacted topic as Kafka's consumers see it, with each surviving record once and at its
-// original offset. Offsets below the log's start are in blocks, and the later ones are originals between copies.
-//
-// Invariant: a read keeps nothing between its steps except an original offset, so a pass may trim at any time.
-import { type ManifestRow, readManifest } from '../../replica/modules/kafka/block-manifest.ts';
-import {
-  type Block,
-  blockIndexFrom,
-  RECORD_ORDER,
-  type RecordOrder,
-} from '../../replica/modules/kafka/record-order.ts';
-import { offsetOfTime, readErrorOptions } from '../../replica/read.ts';
-import { skipAcceptedGaps } from '../../replica/records/accepted-gaps.ts';
-import { readBatches } from '../../replica/records/log-records.ts';
-import { recordEnd, UnreadableError, unpack, unpackedSize } from '../../replica/records/unpack.ts';
+// Handles KAFKA_READ: returns a compacted topic's records in Kafka's format, or finds a record of any log by its
+// timestamp.
+import { kafkaRangeOf } from '../../replica/modules/kafka/record-order.ts';
+import { readErrorOptions } from '../../replica/read.ts';
 import type { LogReplica } from '../../replica/replica.ts';
 import { CONFIRM_MS } from '../../serve/reads/fetch.ts';
 import { LinearizableRead } from '../../serve/reads/reads.ts';
 import type { RequestFor } from '../../serve/request.ts';
-import { appendTime, baseOffset, batchSize, isCopy } from '../../wire/batch.ts';
-import { ErrorCode, optionsOf, ProtocolError } from '../../wire/errors.ts';
+import { appendTime } from '../../wire/batch.ts';
+import { ErrorCode, ProtocolError } from '../../wire/errors.ts';
 import { NONE } from '../../wire/limits.ts';
 import type { FieldsOf, ResponseOf } from '../../wire/operation.ts';
-import { KafkaError } from '../protocol/errors.ts';
-import { encodeBatches, encodeSurvivors, type StoredBatch, type Survivor } from '../records/encode.ts';
-import { offsetAfterBatch } from '../records/format.ts';
-import { BatchSelector, offsetAfter } from '../records/selection.ts';
 import { type KAFKA_READ, Seek } from '../../wire/operations/kafka-offsets.ts';
+import { NO_BYTES } from '../protocol/schema.ts';
+import { encodeBatches, encodeSurvivors, type Survivor } from '../records/encode.ts';
+import { offsetAfterBatch } from '../records/format.ts';
+import type { Selection } from '../records/selection.ts';
+import { OrderedWalk, originalEndOf, PART_SIZE_MIN, type RecordSink } from './ordered-walk.ts';
+import { searchTimestamps } from './timestamp-search.ts';
 
-/** The offset delta of a Kafka record has 31 bits. */
-const OFFSET_DELTA_END = 2 ** 31;
-/** Each step reads a whole batch of copies, so a smaller part would repeat most of that work. */
-const PART_SIZE_MIN = 32 * 1024;
-/** A request that has found records ends once it has read this much without using it. */
-const UNUSED_BYTES_MAX = 4 * 1024 * 1024;
+type Response = ResponseOf<typeof KAFKA_READ>;
+type Result = Pick<Response, 'offset' | 'timeMs' | 'nextOffset' | 'records'>;
 
 /** One batch in Kafka's format, with the offset and the append time of its first record. */
 interface Part {
@@ -48,201 +35,81 @@ export async function readInOrder(
 ): Promise<undefined> {
   const { service, client, op, id, fields } = request;
   const { group, condition, mayLackAcked, committedEnd } = replica;
-  const read = new OrderedRead(replica);
-  const respond = (): void => request.respond(read.run(fields));
+  const respond = (): void => request.respond(read(request, replica));
   const mayBeStale = client.session.isForwarded || (mayLackAcked && !group.isCutOff);
-  const isAtDoubtfulEnd = fields.value > committedEnd || (fields.value >= read.end && !group.isInTouch);
+  const isAtDoubtfulEnd =
+    fields.value > committedEnd || (fields.value >= originalEndOf(replica) && !group.isInTouch);
   if (condition.stateReads !== 0)
     throw new ProtocolError(condition.stateReads, { message: condition.message });
   if (!mayBeStale && !isAtDoubtfulEnd) respond();
   else new LinearizableRead(client, replica, op, id, service.clockMs + CONFIRM_MS, respond).advance();
 }
 
-class OrderedRead {
-  readonly #replica: LogReplica;
-  readonly #order: RecordOrder;
-  readonly #parts: Part[] = [];
-  /** The next original offset to examine. */
-  #offset = 0;
-  #roomBytes = 0;
-  #unusedBytes = 0;
+async function read(
+  { service, fields }: RequestFor<typeof KAFKA_READ>,
+  replica: LogReplica,
+): Promise<Response> {
+  const { seek, value } = fields;
+  let result: Result;
+  if (seek === Seek.OFFSET || seek === Seek.TIME) {
+    result = await readRecords(replica, fields);
+  } else {
+    const { offset, timestamp } = await searchTimestamps(
+      service,
+      replica,
+      seek === Seek.TIMESTAMP ? value : null,
+    );
+    result = { offset, timeMs: timestamp, nextOffset: Math.max(0, offset), records: NO_BYTES };
+  }
+  const { logStart } = kafkaRangeOf(replica.state) ?? replica;
+  return { logStart, end: originalEndOf(replica), logEnd: replica.committedEnd, ...result };
+}
 
-  constructor(replica: LogReplica) {
-    this.#replica = replica;
-    this.#order = replica.state.modules.of(RECORD_ORDER);
+async function readRecords(
+  replica: LogReplica,
+  { seek, value, maxBytes }: FieldsOf<typeof KAFKA_READ>,
+): Promise<Result> {
+  if (seek === Seek.OFFSET && value > replica.committedEnd)
+    throw new ProtocolError(
+      ErrorCode.OFFSET_OUT_OF_RANGE,
+      readErrorOptions(replica, ErrorCode.OFFSET_OUT_OF_RANGE),
+    );
+  const sink = new BatchSink(Math.max(1, maxBytes));
+  await new OrderedWalk(replica, sink).run(value, seek === Seek.TIME);
+  const batches = sink.parts.map(({ batch }) => batch);
+  const records = Buffer.concat(batches);
+  replica.countRead(records.length);
+  const { offset = NONE, timeMs = NONE } = sink.parts[0] ?? {};
+  const nextOffset = batches.length === 0 ? value : offsetAfterBatch(batches.at(-1)!);
+  return { offset, timeMs, nextOffset, records };
+}
+
+class BatchSink implements RecordSink {
+  readonly parts: Part[] = [];
+  roomBytes: number;
+
+  constructor(roomBytes: number) {
+    this.roomBytes = roomBytes;
   }
 
-  get end(): number {
-    return this.#order.originalEnd(this.#replica.committedEnd);
+  get hasRecords(): boolean {
+    return this.parts.length > 0;
   }
 
-  async run({ seek, value, maxBytes }: FieldsOf<typeof KAFKA_READ>): Promise<ResponseOf<typeof KAFKA_READ>> {
-    const replica = this.#replica;
-    if (seek === Seek.OFFSET && value > replica.committedEnd)
-      throw new ProtocolError(
-        ErrorCode.OFFSET_OUT_OF_RANGE,
-        readErrorOptions(replica, ErrorCode.OFFSET_OUT_OF_RANGE),
-      );
-    this.#offset = seek === Seek.OFFSET ? value : NONE;
-    this.#roomBytes = Math.max(1, maxBytes);
-    while (this.#roomBytes > 0 && this.#offset < this.end) await this.#step(seek, value);
-    const { end } = this;
-    const batches = this.#parts.map(({ batch }) => batch);
-    const records = Buffer.concat(batches);
-    replica.countRead(records.length);
-    const { offset = NONE, timeMs = NONE } = this.#parts[0] ?? {};
-    const nextOffset = batches.length === 0 ? value : offsetAfterBatch(batches.at(-1)!);
-    const logStart = this.#order.bounds?.start ?? replica.logStart;
-    return { logStart, end, logEnd: replica.committedEnd, offset, timeMs, nextOffset, records };
+  addOriginals({ batches, size }: Selection, offset: number): number {
+    const { buffer, at } = batches[0]!;
+    return this.#add({ batch: encodeBatches(batches, offset, size), offset, timeMs: appendTime(buffer, at) });
   }
 
-  async #step(seek: Seek, value: number): Promise<void> {
-    const replica = this.#replica;
-    const { served } = this.#order;
-    const { logStart, condition } = replica;
-    if (condition.reads !== 0) throw new ProtocolError(condition.reads, { message: condition.message });
-    replica.pin();
-    try {
-      if (this.#offset === NONE)
-        this.#offset = await (seek === Seek.TIME ? this.#findTime(value) : this.#findLast());
-      else if (this.#offset >= logStart) await this.#readOriginals();
-      else await this.#readBlock(served[blockIndexFrom(served, this.#offset)], logStart);
-    } catch (error) {
-      // After a trim or an expiry, the next step looks for the records again.
-      if (served !== this.#order.served) return;
-      if (this.#parts.length === 0) throw this.#failure(error);
-      // The next request begins at the unreadable record, and gets the error.
-      this.#roomBytes = 0;
-    } finally {
-      replica.unpin();
-    }
-  }
-
-  async #findTime(timeMs: number): Promise<number> {
-    const replica = this.#replica;
-    const inLog = await replica.log.ask(() => offsetOfTime(replica, timeMs));
-    const block = this.#order.served.find(({ lastMs }) => lastMs >= timeMs);
-    const rows = block === undefined ? [] : await this.#rowsOf(block);
-    return Math.min(inLog, rows.find((row) => row.timeMs >= timeMs)?.offset ?? block?.last ?? inLog);
-  }
-
-  async #findLast(): Promise<number> {
-    if (this.end > this.#replica.logStart) return this.end - 1;
-    for (const block of this.#order.served.toReversed()) {
-      const last = (await this.#rowsOf(block)).at(-1);
-      if (last !== undefined) return last.offset;
-    }
-    return this.end;
-  }
-
-  async #readOriginals(): Promise<void> {
-    const offset = this.#offset;
-    const copyCount = this.#order.byStart.get(offset)?.count ?? 0;
-    this.#offset = skipAcceptedGaps(this.#replica.state, offset + copyCount);
-    if (this.#offset > offset) return;
-    // Originals between blocks are usually few, so the reads become small after the first copy.
-    const sizeMax = Math.min(this.#roomBytes, this.#unusedBytes > 0 ? 2 * PART_SIZE_MIN : Infinity);
-    const runs = await readBatches(this.#replica, offset, sizeMax);
-    const { batches: all, size: readBytes } = new BatchSelector(sizeMax).select(runs, Infinity);
-    const isHidden = ({ buffer, at }: StoredBatch): boolean =>
-      isCopy(buffer, at) && this.#order.isOrderedCopy(baseOffset(buffer, at));
-    const first = all[0]!;
-    const count = all.findIndex((batch) => isHidden(batch) !== isHidden(first));
-    const batches = count < 0 ? all : all.slice(0, count);
-    const size = batches.reduce((sum, { buffer, at }) => sum + unpackedSize(buffer, at), 0);
-    const timeMs = appendTime(first.buffer, first.at);
-    if (isHidden(first)) this.#offset = offsetAfter({ batches, size }, offset);
-    else this.#add({ batch: encodeBatches(batches, offset, size), offset, timeMs });
-    this.#unusedBytes += Math.max(readBytes, sizeMax) - (isHidden(first) ? 0 : size);
-    if (this.#unusedBytes >= UNUSED_BYTES_MAX && this.#parts.length > 0) this.#roomBytes = 0;
-  }
-
-  /** The originals from `logStart` on may include records that the block lacks, so the block ends there. */
-  async #readBlock(block: Block | undefined, logStart: number): Promise<void> {
-    const all = block === undefined || block.first >= logStart ? [] : await this.#rowsOf(block);
-    const rows = all.filter(({ offset }) => offset >= this.#offset && offset < logStart);
-    if (rows.length === 0) {
-      this.#offset = Math.min(logStart, (block?.last ?? Infinity) + 1);
-      return;
-    }
-    const copies = await this.#copiesOf(block!, rows);
-    const survivors: Survivor[] = [];
-    let size = 0;
-    for (const { offset, timeMs, tombstone } of rows) {
-      const record = tombstone ?? copies.next().value;
-      if (record === undefined || offset - rows[0]!.offset >= OFFSET_DELTA_END) break;
-      size += record.length;
-      if (size > Math.max(this.#roomBytes, PART_SIZE_MIN) && survivors.length > 0) break;
-      survivors.push({ offset, timeMs, record });
-    }
-    this.#add({ ...survivors[0]!, batch: encodeSurvivors(survivors) });
-  }
-
-  /** Returns the records of the first values among `rows`: at least one, unless all rows are tombstones. */
-  async #copiesOf(block: Block, rows: readonly ManifestRow[]): Promise<Iterator<Buffer, undefined>> {
-    const from = rows.find(({ tombstone }) => tombstone === null)?.copyOffset;
-    if (from === undefined) return [].values();
-    try {
-      return recordsFrom(
-        await readBatches(this.#replica, from, Math.min(this.#roomBytes, 2 * block.size)),
-        from,
-      );
-    } catch (error) {
-      if (!(error instanceof UnreadableError)) throw error;
-      if (rows[0]!.tombstone !== null) return [].values();
-      const next = rows.find(({ copyOffset }) => copyOffset >= error.next || copyOffset === NONE);
-      throw new UnreadableError(next?.offset ?? rows.at(-1)!.offset + 1, error.message);
-    }
-  }
-
-  async #rowsOf(block: Block): Promise<ManifestRow[]> {
-    const rows = await readManifest(this.#replica, block).catch((error: unknown) => {
-      const failure = this.#order.served.includes(block) ? this.#failure(error) : null;
-      if (failure?.status === ErrorCode.DATA_LOSS) throw new UnreadableError(block.last + 1, failure.message);
-      throw failure ?? error;
-    });
-    const { tombstoneStart } = this.#order.bounds!;
-    return rows.filter(({ offset, tombstone }) => tombstone === null || offset >= tombstoneStart);
+  addSurvivors(survivors: readonly Survivor[]): number {
+    return this.#add({ ...survivors[0]!, batch: encodeSurvivors(survivors) });
   }
 
   /** As in Kafka, only the first batch may exceed the limit. */
-  #add(part: Part): void {
-    this.#roomBytes -= part.batch.length;
-    if (this.#roomBytes >= 0 || this.#parts.length === 0) this.#parts.push(part);
-    if (this.#roomBytes < PART_SIZE_MIN) this.#roomBytes = 0;
-    this.#offset = offsetAfterBatch(part.batch);
-  }
-
-  #failure(error: unknown): ProtocolError {
-    if (error instanceof KafkaError)
-      return new ProtocolError(ErrorCode.DATA_LOSS, { message: error.message });
-    if (error instanceof UnreadableError) {
-      const message = `the records before offset ${error.next} cannot be read (${error.message}): move the consumer there`;
-      return new ProtocolError(ErrorCode.DATA_LOSS, { message });
-    }
-    const { code, options } =
-      error instanceof ProtocolError
-        ? { code: error.status, options: optionsOf(error) }
-        : this.#replica.readFailure(error);
-    // A replica that has just started may not know yet why it has deleted a segment. The offset is still valid.
-    return new ProtocolError(
-      code === ErrorCode.OFFSET_OUT_OF_RANGE ? ErrorCode.BEHIND : (code as ErrorCode),
-      options,
-    );
-  }
-}
-
-function* recordsFrom(runs: readonly Buffer[], from: number): Generator<Buffer, undefined> {
-  for (const run of runs) {
-    for (let at = 0; at < run.length; at += batchSize(run, at)) {
-      const records = unpack(run, at);
-      for (
-        let start = 0, offset = baseOffset(run, at);
-        start < records.length;
-        start = recordEnd(records, start)
-      ) {
-        if (offset++ >= from) yield records.subarray(start, recordEnd(records, start));
-      }
-    }
+  #add(part: Part): number {
+    this.roomBytes -= part.batch.length;
+    if (this.roomBytes >= 0 || this.parts.length === 0) this.parts.push(part);
+    if (this.roomBytes < PART_SIZE_MIN) this.roomBytes = 0;
+    return offsetAfterBatch(part.batch);
   }
 }

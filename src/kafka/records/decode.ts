@@ -22,7 +22,13 @@ import {
   HEADER_SIZE,
   MAGIC,
 } from './format.ts';
-import { encodeNullList, isNullListName, NULL_HEADERS_MAX } from './null-headers.ts';
+import {
+  encodeNullList,
+  isNullListName,
+  NULL_HEADERS_MAX,
+  STORED_ZERO_TIMESTAMP,
+  ZERO_TIMESTAMP,
+} from './null-headers.ts';
 import { batchTooLarge } from './window.ts';
 
 export interface BatchLimits {
@@ -128,7 +134,8 @@ class RecordConverter {
     this.#end = this.#at + length;
     // The first byte holds the record's attributes, which Kafka does not use.
     this.#skip(1);
-    this.#times[index] = checkedTime(baseTimestamp + this.#varint());
+    const timestamp = baseTimestamp + this.#varint();
+    this.#times[index] = checkedTime(timestamp);
     if (this.#varint() !== index) throw new MalformedError('the offsets of its records are not consecutive');
     const keySize = this.#varint();
     const keyAt = this.#skip(keySize);
@@ -136,7 +143,8 @@ class RecordConverter {
     const valueAt = this.#skip(valueSize);
     const headerCount = this.#varint();
     const headersAt = this.#at;
-    const headersSize = headerCount === 0 ? 0 : this.#measureHeaders(headerCount);
+    const hasHeaders = headerCount !== 0 || timestamp === 0;
+    const headersSize = hasHeaders ? this.#measureHeaders(headerCount, timestamp === 0) : 0;
     if (this.#at !== this.#end) throw new MalformedError('a record does not have its declared length');
     if (keySize > U16_MAX) throw invalid('a key must have at most 65,535 bytes');
 
@@ -145,7 +153,7 @@ class RecordConverter {
     const target = this.#output.view;
     const flags =
       (keySize < 0 ? 0 : RECORD_KEY) |
-      (headerCount === 0 ? 0 : RECORD_HEADERS) |
+      (hasHeaders ? RECORD_HEADERS : 0) |
       (valueSize < 0 ? RECORD_NULL_VALUE : 0);
     target.setUint32(start, size - 4);
     target.setUint8(start + 4, flags);
@@ -153,7 +161,7 @@ class RecordConverter {
     target.setUint32(start + AT_CLIENT_TIME + 4, 0);
     let to = start + RECORD_HEAD_SIZE;
     if (keySize >= 0) to = this.#writeSized(keyAt, keySize, to);
-    if (headerCount > 0) to = this.#writeHeaders(headersAt, headerCount, to);
+    if (hasHeaders) to = this.#writeHeaders(headersAt, headerCount, to);
     if (valueSize > 0) this.#input.copyTo(valueAt, valueSize, this.#output, to);
   }
 
@@ -175,7 +183,7 @@ class RecordConverter {
   }
 
   /** Validates the headers, sets `#nullList`, and returns their converted size. */
-  #measureHeaders(count: number): number {
+  #measureHeaders(count: number, hasZeroTimestamp: boolean): number {
     if (count < 0) throw new MalformedError('a record has a negative number of headers');
     if (count > U16_MAX) throw invalid(TOO_MANY_HEADERS);
     const { buffer } = this.#input;
@@ -197,6 +205,7 @@ class RecordConverter {
         throw invalid('the name and the value of a header must each have at most 65,535 bytes');
       size += 4 + nameSize + Math.max(0, valueSize);
     }
+    if (hasZeroTimestamp) nulls = [...(nulls ?? []), ZERO_TIMESTAMP];
     if (nulls !== null && (nulls.length > NULL_HEADERS_MAX || count === U16_MAX))
       throw invalid(TOO_MANY_HEADERS);
     this.#nullList = nulls === null ? null : encodeNullList(nulls);
@@ -292,6 +301,7 @@ class RecordConverter {
 
 /** Returns the client time for a Kafka timestamp. The value 0 means that it is unset. */
 function checkedTime(timestamp: number): number {
+  if (timestamp === 0) return STORED_ZERO_TIMESTAMP;
   if (timestamp >= NO_TIMESTAMP && timestamp <= Number.MAX_SAFE_INTEGER) return Math.max(0, timestamp);
   throw new KafkaRefusal(
     KafkaCode.INVALID_TIMESTAMP,

@@ -12,7 +12,7 @@ import { Bytes } from './copy.ts';
 import { crc32c } from './crc32c.ts';
 import { AT_ATTRIBUTES, AT_CRC, AT_LEADER_EPOCH, batchHeader, HEADER_SIZE } from './format.ts';
 import { encodeRun } from './kernels/records.ts';
-import { decodeNullList } from './null-headers.ts';
+import { decodeNullList, timestampOf } from './null-headers.ts';
 
 export interface StoredBatch {
   readonly buffer: Buffer;
@@ -124,12 +124,12 @@ class RecordEncoder {
     const reader = this.#reader.reset(records, start, records.length);
     // The response's first record sets the time to which the kernel refers.
     if (this.count === 0 && reader.next()) {
-      this.#writeRecord(source, reader.clientTime || appendedMs, isMarked);
+      this.#writeRecord(source, timestampOf(reader, appendedMs), isMarked);
       start = recordEnd(records, start);
     }
     if (!isMarked && !reader.corrupt)
       reader.reset(records, this.#writeRuns(records, start, appendedMs), records.length);
-    while (reader.next()) this.#writeRecord(source, reader.clientTime || appendedMs, isMarked);
+    while (reader.next()) this.#writeRecord(source, timestampOf(reader, appendedMs), isMarked);
     if (reader.corrupt)
       throw new UnreadableError(offset + this.count - countBefore + 1, 'the record is malformed');
   }
@@ -140,7 +140,7 @@ class RecordEncoder {
     for (const { offset, timeMs } of survivors) {
       if (!reader.next()) throw new UnreadableError(offset + 1, 'the record is malformed');
       this.#skipped = offset - this.#startOffset - this.count;
-      this.#writeRecord(source, reader.clientTime || timeMs, false);
+      this.#writeRecord(source, timestampOf(reader, timeMs), false);
     }
   }
 

@@ -1,10 +1,6 @@
-// ListOffsets: the start or the end of a log, or the first record that was appended at or after a time.
-import { endOfAcceptedGap } from '../../replica/records/accepted-gaps.ts';
-import { appendTime } from '../../wire/batch.ts';
-import { ErrorCode, hasCode, type ProtocolError } from '../../wire/errors.ts';
+// ListOffsets: the start or the end of a log, or a record that is found by its timestamp.
 import { NONE } from '../../wire/limits.ts';
-import { From } from '../../wire/ops.ts';
-import type { Logs, LogState, ReadStart } from '../../wire/session/logs.ts';
+import type { Logs } from '../../wire/session/logs.ts';
 import { KAFKA_READ, Seek } from '../../wire/operations/kafka-offsets.ts';
 import { KafkaCode, KafkaError } from '../protocol/errors.ts';
 import {
@@ -25,7 +21,7 @@ import { kafkaApi, mapPartitions } from './api.ts';
 const LATEST = -1;
 /** kafkajs also commits this value, to rewind a group. */
 export const EARLIEST = -2;
-const NEWEST_RECORD = -3;
+const HIGHEST_TIMESTAMP = -3;
 /** The start of the part that is not in tiered storage. */
 const EARLIEST_LOCAL = -4;
 const NOT_FOUND = { timestamp: NONE, offset: NONE };
@@ -74,48 +70,18 @@ async function findOffset(logs: Logs, log: string, timestamp: number): Promise<t
   if (timestamp < EARLIEST_LOCAL) throw new KafkaError(KafkaCode.UNSUPPORTED_VERSION);
   // This also brings a follower up to date for the search by time.
   const state = await logs.confirmedState({ log });
-  const { logStart, nextOffset } = state.kafkaRange ?? state;
-  if (timestamp === NEWEST_RECORD && state.kafkaRange !== undefined)
-    return findInOrder(logs, log, Seek.LAST, 0);
-  if (timestamp === NEWEST_RECORD) return findNewest(logs, state);
-  if (timestamp < 0) return { timestamp: NONE, offset: timestamp === LATEST ? nextOffset : logStart };
-  const value = Math.min(timestamp, Number.MAX_SAFE_INTEGER);
-  if (state.kafkaRange !== undefined) return findInOrder(logs, log, Seek.TIME, value);
-  for (let start: ReadStart = { from: From.TIME, value }; ; ) {
-    try {
-      return await findRecord(logs, state, start);
-    } catch (error) {
-      const afterGap = endOfAcceptedGap(error);
-      if (afterGap === null || (start.from === From.OFFSET && afterGap <= start.value!)) throw error;
-      start = { from: From.OFFSET, value: afterGap };
-    }
+  if (timestamp < 0 && timestamp !== HIGHEST_TIMESTAMP) {
+    const { logStart, nextOffset } = state.kafkaRange ?? state;
+    return { timestamp: NONE, offset: timestamp === LATEST ? nextOffset : logStart };
   }
-}
-
-/** Append times never decrease, so the last readable record has the highest one. */
-async function findNewest(logs: Logs, state: LogState): Promise<typeof NOT_FOUND> {
-  for (let offset = state.nextOffset - 1; offset >= state.logStart; ) {
-    try {
-      return await findRecord(logs, state, { from: From.OFFSET, value: offset });
-    } catch (error) {
-      // A trim has deleted every record that the log had at the time of the request.
-      if (hasCode(error, ErrorCode.OFFSET_OUT_OF_RANGE)) break;
-      if (endOfAcceptedGap(error) === null) throw error;
-      offset = Math.min(offset, (error as ProtocolError).detail.range!.logStart) - 1;
-    }
-  }
-  return NOT_FOUND;
-}
-
-async function findRecord(logs: Logs, state: LogState, start: ReadStart): Promise<typeof NOT_FOUND> {
-  const { batches, startOffset, kafkaRange } = await logs.read(state, start, { maxBytes: 1, waitMs: 0 });
-  if (kafkaRange !== undefined && start.from === From.TIME)
-    return findInOrder(logs, state.log, Seek.TIME, start.value!);
-  const first = batches.find((run) => run.length > 0);
-  return first === undefined ? NOT_FOUND : { timestamp: appendTime(first, 0), offset: startOffset };
-}
-
-async function findInOrder(logs: Logs, log: string, seek: Seek, value: number): Promise<typeof NOT_FOUND> {
-  const { offset, timeMs } = await logs.invoke(KAFKA_READ, { log, seek, value, maxBytes: 1 });
+  // No record has a higher timestamp.
+  if (timestamp > Number.MAX_SAFE_INTEGER) return NOT_FOUND;
+  const seek = timestamp < 0 ? Seek.HIGHEST_TIMESTAMP : Seek.TIMESTAMP;
+  const { offset, timeMs } = await logs.invoke(KAFKA_READ, {
+    log,
+    seek,
+    value: Math.max(0, timestamp),
+    maxBytes: 1,
+  });
   return { timestamp: timeMs, offset };
 }

@@ -1,8 +1,7 @@
 // DeleteRecords and DescribeLogDirs.
 import { ErrorCode, hasCode } from '../../wire/errors.ts';
 import { NONE } from '../../wire/limits.ts';
-import { trimRequest, trimResponse } from '../../wire/messages.ts';
-import { logOperation } from '../../wire/operation.ts';
+import { TRIM } from '../../wire/operations/kafka-offsets.ts';
 import { Op } from '../../wire/ops.ts';
 import type { KafkaCaller } from '../connection/caller.ts';
 import { PartitionFinder } from '../groups/partition-finder.ts';
@@ -29,16 +28,6 @@ import { visibleTopics } from './metadata.ts';
 const HIGH_WATERMARK = -1;
 /** The logs of a cluster are in the directories of several nodes, so this is not a real path. */
 const LOG_DIR = '/sidelog';
-
-const TRIM = logOperation({
-  op: Op.TRIM,
-  request: trimRequest,
-  response: trimResponse,
-  permission: 'manage',
-  version: null,
-  retry: 'always',
-  audit: null,
-});
 
 export const DELETE_RECORDS = kafkaApi({
   key: 21,
@@ -68,7 +57,7 @@ export const DELETE_RECORDS = kafkaApi({
   },
 });
 
-/** Resolves with the log's new start. That is below `offset` if the offset is inside a batch. */
+/** Resolves with the log's new start. */
 async function trim(caller: KafkaCaller, log: string, offset: number): Promise<number> {
   requireAdmin(caller, Op.TRIM, log);
   const { logUid, nextOffset, compact } = await caller.logs.confirmedState({ log });
@@ -78,8 +67,11 @@ async function trim(caller: KafkaCaller, log: string, offset: number): Promise<n
       'the records of a compacted topic cannot be deleted by offset',
     );
   if (offset < HIGH_WATERMARK || offset > nextOffset) throw new KafkaError(KafkaCode.OFFSET_OUT_OF_RANGE);
-  const request = { log, logUid, offset: offset === HIGH_WATERMARK ? nextOffset : offset };
-  return (await caller.logs.invoke(TRIM, request)).logStart;
+  const wanted = offset === HIGH_WATERMARK ? nextOffset : offset;
+  const { logStart } = await caller.logs.invoke(TRIM, { log, logUid, offset: wanted, exact: true });
+  if (logStart >= wanted) return logStart;
+  const message = `the leader deleted only the records before offset ${logStart}: upgrade it, and repeat the request`;
+  throw new KafkaRefusal(KafkaCode.POLICY_VIOLATION, message);
 }
 
 const logDir = struct({

@@ -91,9 +91,14 @@ export function recordEnd(records: Buffer, start: number): number {
   return start + 4 + readU32(records, start);
 }
 
+/** Returns 0 if the record at `start` has no client time. */
+export function clientTimeAt(records: Buffer, start: number): number {
+  return readU64(records, start + AT_CLIENT_TIME);
+}
+
 /** Gives the record at `start` this client time unless it has one, so that a copy keeps the original's time. */
 export function defaultClientTime(records: Buffer, start: number, timeMs: number): void {
-  if (readU64(records, start + AT_CLIENT_TIME) === 0) writeU64(records, start + AT_CLIENT_TIME, timeMs);
+  if (clientTimeAt(records, start) === 0) writeU64(records, start + AT_CLIENT_TIME, timeMs);
 }
 
 export function isWellFormed(records: Buffer, start: number): boolean {

@@ -1,5 +1,5 @@
-// The private ops that store a Kafka group's offset, and that find an offset in a compacted topic. Kafka's requests and
-// the HTTP API share them. A client connection cannot send them.
+// The private ops that store a Kafka group's offset, and that find an offset in a topic. Kafka's requests and the HTTP
+// API share them. A client connection cannot send them, except for TRIM.
 import { Reader } from '../bytes.ts';
 import {
   answer,
@@ -7,6 +7,7 @@ import {
   type Layout,
   layout,
   layoutWithTail,
+  marker,
   name,
   oneOf,
   str,
@@ -18,7 +19,7 @@ import {
   type Values,
 } from '../layout.ts';
 import { NONE } from '../limits.ts';
-import { logUidTlv, putPositionResponse } from '../messages.ts';
+import { logUidTlv, putPositionResponse, trimResponse } from '../messages.ts';
 import { logOperation, needs } from '../operation.ts';
 import { Op } from '../ops.ts';
 import { GROUPS_VERSION } from './consumers.ts';
@@ -97,11 +98,14 @@ export const KAFKA_COMMIT = logOperation({
   audit: null,
 });
 
-/** Where a KAFKA_READ begins: at the offset `value`, at the append time `value`, or at the last record. */
-export const Seek = { OFFSET: 0, TIME: 1, LAST: 2 } as const;
+/**
+ * A KAFKA_READ returns the records from the offset or the append time `value` on. The other two searches return only
+ * the offset and the timestamp of the first record that has the highest timestamp, or one of at least `value`.
+ */
+export const Seek = { OFFSET: 0, TIME: 1, HIGHEST_TIMESTAMP: 2, TIMESTAMP: 3 } as const;
 export type Seek = (typeof Seek)[keyof typeof Seek];
 
-/** Reads an ordered log on any replica. The caller has seen the log's `kafkaRange`, which proves the version. */
+/** Reads a log as Kafka's consumers see it, on any replica. */
 export const KAFKA_READ = logOperation({
   op: Op.KAFKA_READ,
   request: layout(
@@ -113,7 +117,7 @@ export const KAFKA_READ = logOperation({
     logStart: u64,
     end: u64,
     logEnd: u64,
-    /** The offset and the append time of the first record, or NONE. */
+    /** The offset and the time of the first record, or NONE. */
     offset: u64OrNone,
     timeMs: u64OrNone,
     nextOffset: u64,
@@ -121,6 +125,17 @@ export const KAFKA_READ = logOperation({
     records: bytes,
   }),
   permission: 'read',
+  version: null,
+  retry: 'always',
+  audit: null,
+});
+
+/** With `exact`, TRIM moves the start into a batch. A leader of release 0.10 ignores it, and rounds the offset down. */
+export const TRIM = logOperation({
+  op: Op.TRIM,
+  request: layout({ log: name, offset: u64 }, { logUid: logUidTlv, exact: marker(11, false) }),
+  response: trimResponse,
+  permission: 'manage',
   version: null,
   retry: 'always',
   audit: null,

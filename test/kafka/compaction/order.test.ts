@@ -16,7 +16,17 @@ import { readRetained } from '../../../src/wire/session/keyed-logs.ts';
 import { fetchRequest } from '../support/client.ts';
 import { SimulatedNode, track } from '../support/node.ts';
 import { createTopic } from '../support/server.ts';
-import { EARLIEST, fetchCompacted, LATEST, NEWEST, RETAIN_MS, Table, TOPIC, textOf } from './support.ts';
+import {
+  EARLIEST,
+  fetchCompacted,
+  LATEST,
+  NEWEST,
+  RETAIN_MS,
+  recordsOf,
+  Table,
+  TOPIC,
+  textOf,
+} from './support.ts';
 
 const test = suite('kafka/compaction/order');
 
@@ -96,7 +106,10 @@ for (const others of [[], ['kept=1']]) {
     await table.continueIn((world) => world.crash());
     await table.pass(3 * RETAIN_MS);
     assert.is(await table.load(), [...live, `${at}:latest`].join(' '));
-    assert.equal([await table.offsetAt(LATEST), await table.offsetAt(NEWEST)], [at + 1, at]);
+    assert.equal(
+      [await table.offsetAt(LATEST), await table.offsetAt(NEWEST)],
+      [at + 1, live.length > 0 ? 0 : at],
+    );
     assert.equal(table.findOnDisk('secret'), []);
 
     const next = await table.write('next=1');
@@ -152,7 +165,8 @@ test('a search by time finds the exact record inside a block', async () => {
   const table = await Table.start();
   const times: number[] = [];
   for (const text of ['a=1', 'b=1', 'c=1', 'b']) {
-    await table.write(text);
+    const records = recordsOf([text]).map((record) => ({ ...record, timestamp: -1 }));
+    await table.node.finish(table.client.produce(TOPIC, records));
     times.push(table.replica().log.lastAppendTime);
     await table.pass(10);
   }

@@ -109,10 +109,16 @@ test('extreme timestamps are exact, in any order', () => {
     assertRoundTrip([first, ...times].map((timestamp) => ({ value: '', timestamp })));
 });
 
-test('a record with the timestamp −1 or 0 is read with its append time', () => {
-  const { parts } = convert([-1, 0, 5].map((timestamp) => ({ value: '', timestamp })));
-  const times = fetched(stored(parts)).map(({ timestamp }) => timestamp);
-  assert.equal(times, [APPEND_TIME, APPEND_TIME, 5]);
+test('a record with the timestamp −1 is read with its append time, and one with 0 is unchanged', () => {
+  const headers = [undefined, [['a', null]], [['a', 'b']]] as const;
+  const records = [5, 0, 1].flatMap((timestamp) =>
+    headers.map((list) => ({ value: 'v'.repeat(999), timestamp, headers: list })),
+  );
+  const [unset, ...others] = fetched(
+    stored(convert([...records, { value: '', timestamp: -1 }]).parts),
+  ).reverse();
+  assert.is(unset.timestamp, APPEND_TIME);
+  assert.equal(others.reverse(), expectedRecords(records, others[0].offset));
 });
 
 test('a timestamp that sidelog cannot store gets error 32', () => {

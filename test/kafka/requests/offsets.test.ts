@@ -46,29 +46,6 @@ for (const [title, oldCount, offset, step] of NEW_STARTS) {
   });
 }
 
-test('ListOffsets finds no newest record if a trim deletes it during the request', async () => {
-  const node = await SimulatedNode.start();
-  const { service } = node.world;
-  const admin = await node.world.connect();
-  await node.run(node.connect().client.produce('default', ['only']));
-  let resume = (): void => {};
-  const paused = new Promise<void>((resolve) => (resume = resolve));
-  const open = service.open.bind(service);
-  service.open = (identity) => {
-    const logs = open(identity);
-    const read = logs.read.bind(logs);
-    logs.read = (...args) => paused.then(() => read(...args));
-    return logs;
-  };
-  const newest = [{ name: 'default', partitions: [{ index: 0, timestamp: -3 }] }];
-  const listing = node.connect().client.call(LIST_OFFSETS, { topics: newest });
-  await node.settle();
-  await admin.trim('default', 1);
-  resume();
-  const { error, offset } = (await node.run(listing)).topics[0].partitions[0];
-  assert.equal([error, offset], [KafkaCode.NONE, -1]);
-});
-
 test("a commit of -2 stores the log's start, and a commit of -1 deletes the position", async () => {
   const node = await SimulatedNode.start();
   const { client } = node.connect();

@@ -95,15 +95,20 @@ test('a recreated topic keeps its id, and a Fetch by that id is told of the recr
   assert.is(await fetch(id, 0), 'a,b');
 });
 
-test('ListOffsets finds the newest record, and the local start', async () => {
+test('ListOffsets finds the highest timestamp, and the local start', async () => {
   const [node, client] = await start();
   const offsetAt = async (timestamp: number): Promise<number> => {
     const topics = [{ name: 'default', partitions: [{ index: 0, timestamp }] }];
     return (await node.run(client.call(LIST_OFFSETS, { topics }))).topics[0]!.partitions[0]!.offset;
   };
   assert.is(await offsetAt(-3), -1);
-  await node.run(client.produce('default', ['a', 'b', 'c']));
-  assert.equal([await offsetAt(-3), await offsetAt(-4)], [2, 0]);
+  await node.run(
+    client.produce(
+      'default',
+      [5, 7, 6].map((timestamp) => ({ value: '', timestamp })),
+    ),
+  );
+  assert.equal([await offsetAt(-3), await offsetAt(-4)], [1, 0]);
 });
 
 test('DescribeCluster, and a FindCoordinator for several groups, name this node', async () => {

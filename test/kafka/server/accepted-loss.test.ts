@@ -16,7 +16,8 @@ async function plainTopic(): Promise<Table> {
   await topic.node.finish(createTopic(topic.client, { name: TOPIC, partitionCount: 1 }));
   for (const key of 'abcdef') {
     if (key === 'c') topic.replica().log.completeSegment();
-    await topic.write(`${key}=1`);
+    const timestamp = key.charCodeAt(0);
+    await topic.node.finish(topic.client.produce(TOPIC, [{ key, value: '1', timestamp }]));
   }
   return topic;
 }
@@ -31,6 +32,19 @@ test('a consumer gets an error at damage whose loss is not accepted', async () =
   const topic = await plainTopic();
   destroy(topic.node.world.disk, batchesAt(topic, [1]));
   assert.is((await topic.fetch(1)).error, KafkaCode.CORRUPT_MESSAGE);
+});
+
+test('a search by time fails at damage that may hide its result', async () => {
+  const topic = await plainTopic();
+  destroy(topic.node.world.disk, batchesAt(topic, [1]));
+  const partitions = [...'ac'].map((key) => ({ index: 0, timestamp: key.charCodeAt(0) }));
+  const { topics } = await topic.node.finish(
+    topic.client.call(LIST_OFFSETS, { topics: [{ name: TOPIC, partitions }] }),
+  );
+  assert.equal(
+    topics[0].partitions.map(({ error }) => error),
+    [KafkaCode.NONE, KafkaCode.CORRUPT_MESSAGE],
+  );
 });
 
 test('a consumer continues after each accepted range, and the server logs that', async () => {

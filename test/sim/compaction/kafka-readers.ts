@@ -18,6 +18,9 @@ import { LOG } from './plan.ts';
 
 const RETRIABLE = [KafkaCode.NOT_LEADER_OR_FOLLOWER, KafkaCode.UNKNOWN_TOPIC_OR_PARTITION];
 const LATEST = -1;
+const HIGHEST_TIMESTAMP = -3;
+
+const timestampOf = ({ clientTime, appendTime }: Stored): number => clientTime || appendTime;
 
 export class KafkaReaders implements ClientWorld {
   readonly stage: Stage;
@@ -139,15 +142,21 @@ export class KafkaReaders implements ClientWorld {
 
   async #search(link: KafkaLink): Promise<void> {
     const { records, end } = this.#context.model;
-    const timeMs = link.prng.pick(records).appendTime;
-    const { offset, timestamp } = await this.#listOffset(link, timeMs);
+    const isForHighest = link.prng.chance(0.25);
+    const wantedMs = isForHighest ? HIGHEST_TIMESTAMP : timestampOf(link.prng.pick(records));
+    const { offset, timestamp } = await this.#listOffset(link, wantedMs);
     const found = this.#context.model.records[offset];
-    const isValid = offset < 0 || (timestamp === found?.appendTime && timestamp >= timeMs);
-    demand(isValid, 'kafka time', () => `a search for ${timeMs} found ${describe(found)} at ${timestamp}`);
-    this.#view.checkGap(
-      records.findIndex(({ appendTime }) => appendTime >= timeMs),
-      offset < 0 ? end : offset,
-    );
+    const isValid =
+      offset < 0 || (found !== undefined && timestamp === timestampOf(found) && timestamp >= wantedMs);
+    demand(isValid, 'kafka time', () => `a search for ${wantedMs} found ${describe(found)} at ${timestamp}`);
+    // Compaction must have removed each record that would be a better result.
+    for (const record of records.slice(0, end)) {
+      const isEarlier = offset < 0 || record.offset < offset;
+      const isBetter = isForHighest
+        ? timestampOf(record) >= timestamp + Number(!isEarlier)
+        : isEarlier && timestampOf(record) >= wantedMs;
+      if (isBetter) this.#view.checkGap(record.offset, record.offset + 1);
+    }
   }
 
   async #listOffset(link: KafkaLink, timestamp: number): Promise<{ offset: number; timestamp: number }> {

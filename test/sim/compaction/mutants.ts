@@ -32,5 +32,5 @@ export const ORDERED_MUTANTS: typeof COMPACTION_MUTANTS = [
   ['kafka-end-includes-copies', "Kafka's end moves past copies"],
   ['unmapped-copy-served', 'consumers get the copies outside the map'],
   ['block-read-repeats-records', 'a read of a block ignores the offset of the Fetch'],
-  ['time-search-finds-block', 'a search by time returns the first record of a block'],
+  ['time-search-skips-records', 'a search by time returns a later match than the first'],
 ];

@@ -13,6 +13,7 @@ import { App } from '../delivery/app.ts';
 import type { SimNode } from '../node/sim-node.ts';
 import { transferLeaders } from './failovers.ts';
 import { type ClientWorld, KafkaLink } from './link.ts';
+import { TRIM } from '../../../src/wire/operations/kafka-offsets.ts';
 
 const FETCH_COUNT = 100;
 /** A node without a replica does not read ahead, so the consumer may need longer to find one that does. */
@@ -142,13 +143,13 @@ export class CatchUp {
     else await this.#replace(backlog);
   }
 
-  /** Removes the batch that the consumer reads next. A trim keeps a batch unless it reaches its end. */
+  /** Removes the records that the consumer reads next, as DeleteRecords does. The new start is usually inside a batch. */
   async #trim(backlog: Backlog): Promise<void> {
-    backlog.start = Math.max(backlog.start, backlog.offset + BATCH_RECORDS);
+    backlog.start = Math.max(backlog.start, backlog.offset + BATCH_RECORDS - 1);
     await this.#app.get(
       Op.TRIM,
-      messages.trimRequest,
-      { log: backlog.log, offset: backlog.start },
+      TRIM.request,
+      { log: backlog.log, offset: backlog.start, exact: true },
       NO_RESPONSE,
     );
     // A follower serves the records until it has learned of the trim.

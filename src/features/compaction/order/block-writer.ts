@@ -121,13 +121,12 @@ export class BlockWriter {
       // A crash between two parts would lose the second, so the replacement is a single block.
       await this.#flush(group[0]!.first, movedEnd, Infinity);
     }
-    const scan = run.scanFrom(this.#order.bounds!.horizon);
     // A crash between two blocks of one flush can leave the horizon inside a batch.
-    scan.mayStartInBatch = true;
+    const scan = run.scanFrom(this.#order.bounds!.horizon);
     while (scan.offset < end && mayContinue()) {
       const from = scan.offset;
       while (scan.offset < end && this.#queuedBytes < run.limits.windowBytes)
-        await run.step(scan, end, (batch) => this.#queueOriginals(batch, from));
+        await run.step(scan, end, (batch) => this.#queueOriginals(batch));
       await this.#flush(from, scan.offset, this.#blockSizeMax);
     }
   }
@@ -180,14 +179,13 @@ export class BlockWriter {
     }
   }
 
-  #queueOriginals({ bytes, at, records, baseOffset }: ScannedBatch, from: number): void {
+  #queueOriginals({ bytes, at, records, baseOffset }: ScannedBatch): void {
     if (isCopy(bytes, at) && this.#order.isOrderedCopy(baseOffset)) return;
     for (
       let start = 0, offset = baseOffset;
       start < records.length;
       start = recordEnd(records, start), offset++
     ) {
-      if (offset < from) continue;
       if (this.#liveKeys.isLive(offset)) this.#queueRecord(records, start, offset, appendTime(bytes, at));
     }
   }
