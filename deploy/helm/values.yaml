@@ -48,7 +48,7 @@ external:
   annotations: {}
   loadBalancerSourceRanges: []
 
-# Serves Kafka's clients on port 8400 with --kafka-defaults, so that every pod is a broker (docs/guides/kafka.md).
+# Serves Kafka's clients on port 8400 with --kafka, so that every pod is a broker (docs/guides/kafka.md).
 kafka:
   enabled: false
   # HOST:PORT at which these clients reach a pod, where $(POD) is its name. Default: its DNS name inside Kubernetes.

@@ -35,9 +35,9 @@ export interface KafkaOptions {
   readonly defaultPartitions?: number;
   /** Whether CreateTopics creates one partition when a client asks for more. */
   readonly ignoresPartitions: boolean;
-  /** Whether CreatePartitions makes a plain log a partitioned topic. */
-  readonly growsTopics?: boolean;
-  /** The assignor of a member under KIP-848 that names none. The default is `range`. */
+  /** Whether CreatePartitions makes a plain log a topic. By default it does if Kafka's protocol created the log. */
+  readonly growsTopics?: boolean | null;
+  /** The assignor of a member under KIP-848 that names none. The default is `uniform`. */
   readonly assignor?: 'range' | 'uniform';
   /** Shared with the binary protocol. Each log at whose end a connection waits counts once. */
   readonly waitingReads: WaitingReads;

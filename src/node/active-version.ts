@@ -54,6 +54,8 @@ export const GROUP_HISTORY_VERSION = 10;
 export const FIRST_FETCH_VERSION = 9;
 /** From this version on, an entry that registers a producer can name the producer that it evicts. */
 export const EVICTED_PRODUCER_VERSION = 10;
+/** From this version on, a Kafka group's offset records whether the group has continued from it. */
+export const RESUMED_GROUP_VERSION = 10;
 
 export interface ActiveVersion {
   /**

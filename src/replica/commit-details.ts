@@ -3,6 +3,8 @@
 //
 //   u8 has_details, then with 1:  u64 committed  u64 unused_since | NONE  str metadata
 //                   or with 2:  the same, and u64 safe_tombstone_start (from active version 9)
+//
+// From active version 10, has_details also has the bit 4 if the group is resumed.
 import type { Reader, Writer } from '../wire/bytes.ts';
 import { str, struct, u64, u64OrNone, type Values } from '../wire/layout.ts';
 
@@ -12,6 +14,7 @@ export const LOG_METADATA_SIZE_MAX = 1024 * 1024;
 /** The encoded size of details without their metadata. */
 const DETAILS_FIXED_SIZE = 8 + 8 + 2;
 const WITH_TOMBSTONE_START = 2;
+const RESUMED = 4;
 
 const detailsCodec = struct({
   /** Unix milliseconds. */
@@ -23,6 +26,8 @@ const detailsCodec = struct({
 export interface CommitDetails extends Readonly<Values<typeof detailsCodec>> {
   /** In an ordered log, the group has missed no tombstone below this offset (modules/kafka/missed-records.ts). */
   readonly safeTombstoneStart?: number;
+  /** The group has continued from a stored offset, so it has run more than once. */
+  readonly isResumed?: true;
 }
 
 export function metadataSizeOf(details: CommitDetails | undefined): number {
@@ -39,7 +44,8 @@ export function detailsSizeOf(details: CommitDetails | undefined): number {
 
 export function writeDetails(w: Writer, details: CommitDetails | undefined): void {
   const safeTombstoneStart = details?.safeTombstoneStart;
-  w.u8(safeTombstoneStart === undefined ? Number(details !== undefined) : WITH_TOMBSTONE_START);
+  const format = safeTombstoneStart === undefined ? Number(details !== undefined) : WITH_TOMBSTONE_START;
+  w.u8(details?.isResumed ? format | RESUMED : format);
   if (details !== undefined) detailsCodec.write(w, details);
   if (safeTombstoneStart !== undefined) w.u64(safeTombstoneStart);
 }
@@ -48,7 +54,8 @@ export function writeDetails(w: Writer, details: CommitDetails | undefined): voi
 export function readWithDetails<T extends object>(r: Reader, position: T): T & { details?: CommitDetails } {
   const format = r.u8('has_details');
   if (format === 0) return position;
-  const details = detailsCodec.read(r);
-  if (format !== WITH_TOMBSTONE_START) return { ...position, details };
+  const fixed = detailsCodec.read(r);
+  const details: CommitDetails = (format & RESUMED) === 0 ? fixed : { ...fixed, isResumed: true };
+  if ((format & WITH_TOMBSTONE_START) === 0) return { ...position, details };
   return { ...position, details: { ...details, safeTombstoneStart: r.u64('safe_tombstone_start') } };
 }

@@ -19,8 +19,8 @@ test("Kafka's protocol is off by default, and the documented values turn it on",
   assert.equal([{}, { kafka: null }, ...blocks.flatMap((text) => parseManifests(text))].map(kafkaFlags), [
     [],
     [],
-    ['--kafka-defaults'],
-    ['--kafka-defaults', '--kafka-advertise=$(POD).logs.example:8400'],
+    ['--kafka'],
+    ['--kafka', '--kafka-advertise=$(POD).logs.example:8400'],
   ]);
 });
 

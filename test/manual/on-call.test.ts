@@ -20,7 +20,7 @@ const jsonLines = (text: string) => text.match(/^\{.*/gm)!.map((line) => JSON.pa
 
 test('the page finds the backlog of a consumer, and replays its last ten minutes', async () => {
   if (!skipUnless(hasProgram('kcat'), 'the on-call page: there is no kcat')) return;
-  const { addresses } = await TestCluster.start(3, { args: () => ['--kafka-defaults'] });
+  const { addresses } = await TestCluster.start(3, { args: () => ['--kafka'] });
   const folder = readersFolder();
   const sh = async (script: string): Promise<string> => {
     const { code, stdout, stderr } = await runScript(script, folder, { SIDELOG_TO: addresses.join() });

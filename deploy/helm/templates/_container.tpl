@@ -34,7 +34,7 @@
     {{- end }}
     {{- if (.Values.kafka).enabled }}
     {{- if (.Values.bucket).pool }}{{ fail "kafka.enabled: a pool cannot serve Kafka's clients" }}{{ end }}
-    - --kafka-defaults
+    - --kafka
     {{- with .Values.kafka.advertise }}
     - {{ print "--kafka-advertise=" . | quote }}
     {{- end }}

@@ -1,5 +1,5 @@
 // How a leader sets the details of a committed offset (replica/commit-details.ts).
-import { MISSED_TOMBSTONES_VERSION } from '../../node/active-version.ts';
+import { MISSED_TOMBSTONES_VERSION, RESUMED_GROUP_VERSION } from '../../node/active-version.ts';
 import { type CommitDetails, LOG_METADATA_SIZE_MAX, metadataSizeOf } from '../../replica/commit-details.ts';
 import { missedAt } from '../../replica/modules/kafka/missed-records.ts';
 import { orderOf } from '../../replica/modules/kafka/record-order.ts';
@@ -9,22 +9,36 @@ import { lacksVersion } from '../../serve/version.ts';
 import { NONE } from '../../wire/limits.ts';
 import { OVERTAKEN_EVERY_MS, ReportLimit } from '../notices.ts';
 
-/** The replicas that have warned of their limit. */
-const WARNED = new WeakSet<LogReplica>();
 const MISSED_REPORTS = new WeakMap<LogReplica, ReportLimit>();
 
-/** Returns the details of a new commit. They have no metadata if the log has no room for it. */
-export function newDetails(replica: LogReplica, group: string, metadata: string): CommitDetails {
+/** Returns the details of a new commit, or null if the log has no room for its metadata. */
+export function newDetails(
+  service: NodeService,
+  replica: LogReplica,
+  group: string,
+  metadata: string,
+): CommitDetails | null {
   const { positions } = replica.overlay;
+  const former = positions.detailsOf(group);
   const details = { committedMs: replica.nextAppendTime, unusedSinceMs: NONE, metadata };
-  const growth = metadataSizeOf(details) - metadataSizeOf(positions.detailsOf(group));
-  if (positions.metadataBytes + growth <= LOG_METADATA_SIZE_MAX) return details;
-  if (!WARNED.has(replica)) {
-    const reason = `the commit metadata of a partition's groups must fit ${LOG_METADATA_SIZE_MAX} bytes: delete unused groups`;
-    replica.context.logEvent('warn', 'kafka commit metadata dropped', { reason, log: replica.name });
-    WARNED.add(replica);
-  }
-  return { ...details, metadata: '' };
+  const growth = metadataSizeOf(details) - metadataSizeOf(former);
+  if (positions.metadataBytes + growth > LOG_METADATA_SIZE_MAX) return null;
+  // A client that assigns its own partitions is never a member, so only its commit shows that it has returned.
+  const isResumed = former !== undefined && (former.isResumed || former.unusedSinceMs !== NONE);
+  return isResumed ? asResumed(service, details) : details;
+}
+
+/** Called when a member continues from its group's offset. The replica must accept writes. */
+export function noteResumption(service: NodeService, { overlay, writes }: LogReplica, group: string): void {
+  const former = overlay.positions.detailsOf(group);
+  if (former === undefined) return;
+  const details = asResumed(service, { ...former, unusedSinceMs: NONE });
+  if (former.unusedSinceMs !== NONE || details.isResumed !== former.isResumed)
+    writes.maintainPosition(group, overlay.positions.get(group), details);
+}
+
+function asResumed(service: NodeService, details: CommitDetails): CommitDetails {
+  return lacksVersion(service, RESUMED_GROUP_VERSION) ? details : { ...details, isResumed: true };
 }
 
 /**

@@ -1,5 +1,6 @@
 // Registers the handlers of the Kafka ops, which run on a log's leader, except for KAFKA_READ.
 import { requireWritable } from '../../replica/admission.ts';
+import { LOG_METADATA_SIZE_MAX } from '../../replica/commit-details.ts';
 import { COMPACTION_LAG, lagOf, NOT_PREPARED } from '../../replica/modules/kafka/compaction-lag.ts';
 import { KAFKA_TOPIC_MARK } from '../../replica/modules/kafka/kafka-topic.ts';
 import type { LogReplica } from '../../replica/replica.ts';
@@ -17,7 +18,7 @@ import { NEEDS_SOFT_POSITIONS, SoftReader } from '../../wire/operations/soft-pos
 import { CoordinatorService } from '../coordinator/service.ts';
 import { randomId } from '../random-id.ts';
 import { appendBatches } from './append.ts';
-import { checkExpiredTombstones, newDetails, setUnusedSince } from './details.ts';
+import { checkExpiredTombstones, newDetails, noteResumption } from './details.ts';
 import { LeaseTable } from '../leases/leases.ts';
 import { COORDINATOR_VERSION, KAFKA_COMMIT, KAFKA_READ } from '../../wire/operations/kafka-offsets.ts';
 import { type AppendRequest, KAFKA_APPEND, KAFKA_LEASE, KAFKA_VERSION, LeaseAction } from './operations.ts';
@@ -98,7 +99,7 @@ async function changeLease(
   if (fields.stamp !== undefined) {
     stamps.advance(fields.group, fields.stamp, nowMs);
     // A read has a stamp only if a member subscribes to the topic.
-    setUnusedSince(replica, fields.group, NONE);
+    noteResumption(service, replica, fields.group);
     // The coordinator's own request may not have reached this log, and the member is about to read it.
     if (!lacksVersion(service, NEEDS_SOFT_POSITIONS.version))
       putSoftPosition(replica, fields.group, SoftReader.KAFKA_GROUP);
@@ -133,20 +134,20 @@ async function commit(
     throw new ProtocolError(ErrorCode.INVALID_ARGUMENT, { message });
   }
   const { limit } = replica.state.positions;
-  if (position === NONE && offset !== NONE && replica.overlay.positions.size >= limit) {
+  const isFull = position === NONE && offset !== NONE && replica.overlay.positions.size >= limit;
+  const added =
+    metadata === undefined || offset === NONE ? undefined : newDetails(service, replica, group, metadata);
+  if (isFull || added === null) {
     // The refusal depends on positions that may not be committed yet.
     replica.writes.flushPositions();
     await replica.modules.confirmed(deadlineMs);
-    const message = `a partition must have offsets of at most ${limit} groups: delete unused groups, or set --kafka-offsets-retention`;
+    const most = isFull
+      ? `offsets of at most ${limit} groups`
+      : `at most ${LOG_METADATA_SIZE_MAX} bytes of commit metadata`;
+    const message = `a partition must have ${most}: delete unused groups, or shorten --kafka-offsets-retention`;
     throw new ProtocolError(ErrorCode.INVALID_ARGUMENT, { message });
   }
-  const details =
-    metadata === undefined || offset === NONE
-      ? undefined
-      : {
-          ...newDetails(replica, group, metadata),
-          ...checkExpiredTombstones(service, replica, group, offset),
-        };
+  const details = added && { ...added, ...checkExpiredTombstones(service, replica, group, offset) };
   replica.writes.putPosition(client.session, id, group, offset, NONE, deadlineMs, details);
 }
 

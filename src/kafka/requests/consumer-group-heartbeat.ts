@@ -117,7 +117,7 @@ async function heartbeat(
     ...{ memberId, instanceId, clientId, clientHost, generation, rebalanceMs, topics },
     owned: named === undefined ? null : partitionsIn(named),
     assignor: fields.assignor ?? null,
-    defaultAssignor: front.options.assignor ?? 'range',
+    defaultAssignor: front.options.assignor ?? 'uniform',
     subscriptionsMax: subscriptionsMaxOf(caller),
   });
   const assigned = result.assigned && byTopic(result.assigned);

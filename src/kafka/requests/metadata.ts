@@ -30,7 +30,7 @@ import {
 } from '../protocol/schema.ts';
 import { createAutomatically } from '../topics/automatic-creation.ts';
 import { type Broker, BrokerView } from '../topics/brokers.ts';
-import { isAbandoned } from '../topics/creation.ts';
+import { isAbandoned, mayGrowPlainLog } from '../topics/creation.ts';
 import {
   listTopics,
   logsOfTopic,
@@ -199,7 +199,7 @@ function countConfirmer(caller: KafkaCaller): (topic: string) => Promise<void> |
   let attempted: Promise<void> | null = null;
   return (topic) => {
     const isHead = directory.find(topic)?.log.settings.partitionCount !== undefined;
-    const mayHaveGrown = front.options.growsTopics && directory.cluster !== null && !front.isCutOff;
+    const mayHaveGrown = directory.cluster !== null && !front.isCutOff && mayGrowPlainLog(caller, topic);
     if (!(isHead || mayHaveGrown) || !caller.may('describe', topic)) return null;
     refreshed ??= directory.refresh();
     if (isHead) return refreshed;
@@ -242,7 +242,13 @@ function partitionsOf(
   return logs.map((log, index) => {
     if (log !== null && !isCutOff && !isUnreadable(directory, log)) {
       const replicas = view.replicasOf(log, count);
-      return { index, leader: replicas[0]!, replicas, inSyncReplicas: replicas };
+      const living = count > 1 ? directory.cluster?.survivingVoters(directory.find(log)!.log.uid) : undefined;
+      return {
+        index,
+        leader: replicas[0]!,
+        replicas,
+        inSyncReplicas: replicas.slice(0, Math.max(1, living ?? count)),
+      };
     }
     const hasError = log === null || version >= PARTITION_ERROR_VERSION;
     const error = hasError ? KafkaCode.LEADER_NOT_AVAILABLE : KafkaCode.NONE;

@@ -13,7 +13,7 @@ import { positionNameOf } from '../groups/names.ts';
 import { PartitionFinder } from '../groups/partition-finder.ts';
 import { NON_MEMBER } from '../groups/stamped-commits.ts';
 import { NO_CLAIM, KAFKA_COMMIT } from '../../wire/operations/kafka-offsets.ts';
-import { KafkaCode, KafkaError } from '../protocol/errors.ts';
+import { KafkaCode, KafkaError, KafkaRefusal } from '../protocol/errors.ts';
 import {
   int16,
   int32,
@@ -128,7 +128,7 @@ async function resolve(
   return { ...commit, offset: Math.max(NONE, offset) };
 }
 
-/** Returns undefined if the active version stores no metadata. Some clients always send some, so it is never refused. */
+/** Returns undefined if the active version stores no metadata. @throws KafkaError if it is too large */
 function storableMetadata(caller: KafkaCaller, log: string, text: string): string | undefined {
   const { service, notices } = caller.front;
   if (lacksVersion(service, KAFKA_CLUSTER_VERSION)) {
@@ -137,8 +137,8 @@ function storableMetadata(caller: KafkaCaller, log: string, text: string): strin
     return undefined;
   }
   if (Buffer.byteLength(text) <= METADATA_SIZE_MAX) return text;
-  notices.droppedMetadata(`commit metadata must have at most ${METADATA_SIZE_MAX} bytes`, caller, log);
-  return '';
+  const message = `commit metadata must have at most ${METADATA_SIZE_MAX} bytes`;
+  throw new KafkaRefusal(KafkaCode.OFFSET_METADATA_TOO_LARGE, message);
 }
 
 /** A client that has no lease on the log may commit while nobody else has one. */

@@ -7,6 +7,7 @@ import {
   ADD_PARTITIONS,
   CHECK_GROWTH,
   CREATE_TOPIC,
+  CREATOR_CONFIG,
   GrowthStep,
   NEEDS_DECLARATIONS,
   type NewDeclaration,
@@ -22,6 +23,7 @@ import { requireAdmin } from '../requests/api.ts';
 import { compactTopic } from './compacted.ts';
 import type { TopicSettings } from './configs.ts';
 import { requireTopic } from './partitions.ts';
+import { type DeclaredTopic, UNDECLARED } from '../../replica/declared-topic.ts';
 
 /** Asks for the broker's default number of partitions or replicas. */
 export const BY_DEFAULT = -1;
@@ -29,6 +31,7 @@ export const BY_DEFAULT = -1;
 export const REPLICATIONS = [3, 5] as const;
 /** A topic that has no partitions after this time is reported as unknown, so that its clients create it again. */
 const ABANDONED_AFTER_MS = 10_000;
+const CREATOR = 'kafka';
 
 export interface NewTopic {
   readonly name: string;
@@ -91,8 +94,11 @@ export function replicationOf({ front }: KafkaCaller, factor: number): NewSettin
 }
 
 /** Also finishes a partitioned topic whose creation was interrupted. */
-export async function createLogs({ logs }: KafkaCaller, topic: NewTopic): Promise<void> {
-  const { name: log, partitions, replication, declared } = topic;
+export async function createLogs(caller: KafkaCaller, topic: NewTopic): Promise<void> {
+  const { logs } = caller;
+  const { name: log, partitions, replication } = topic;
+  const isMarked = partitions === 1 && (await storesDeclarations(caller));
+  const declared = isMarked ? withCreator(topic.declared ?? UNDECLARED) : topic.declared;
   const { isCompacted, retainMs, retainBytes, segmentBytes } = topic.settings;
   // The retention would delete current values if it took effect before compaction.
   const limits = isCompacted ? { compressions: UNCOMPRESSED_ONLY } : { retainMs, retainBytes };
@@ -106,6 +112,15 @@ export async function createLogs({ logs }: KafkaCaller, topic: NewTopic): Promis
     await logs.invoke(ADD_PARTITIONS, { log, logUid, action: PartitionAction.FINISH, value: partitions });
 }
 
+function withCreator({ replicas, configs }: Pick<DeclaredTopic, 'replicas' | 'configs'>): NewDeclaration {
+  return { replicas, configs: [...configs, { name: CREATOR_CONFIG, value: CREATOR }] };
+}
+
+/** Growth makes a plain log refuse the appends of other interfaces, so by default it is limited to Kafka's own logs. */
+export function mayGrowPlainLog({ front, logs }: KafkaCaller, log: string): boolean {
+  return front.options.growsTopics ?? logs.creatorOf({ log }) === CREATOR;
+}
+
 /** Frameworks send this at startup if a topic has fewer partitions than they declare. */
 export async function growTopic(
   caller: KafkaCaller,
@@ -117,10 +132,13 @@ export async function growTopic(
   requireTopic(caller, log);
   const { logUid } = await logs.state({ log });
   const current = front.service.find(log, null)?.log.settings.partitionCount;
-  if (current === undefined && (!front.options.growsTopics || front.options.ignoresPartitions)) {
-    if (count === 1 || count === BY_DEFAULT || (count > 1 && front.options.ignoresPartitions)) return;
-    const ways = `run "sidelog log alter ${log} --partitions N", or start sidelog with --kafka-grow-topics`;
-    throw invalidCount(`${log} is a plain log with 1 partition: ${ways} or --kafka-ignore-partitions`);
+  if (current === undefined && count > 1) {
+    if (front.options.ignoresPartitions) return;
+    if (!mayGrowPlainLog(caller, log)) {
+      const problem = `${log} is a plain log with 1 partition, and other clients may append to it`;
+      const growth = `if none does, run "sidelog log alter ${log} --partitions ${count}"`;
+      throw invalidCount(`${problem}: ${growth}; or start sidelog with --kafka-ignore-partitions`);
+    }
   }
   requireAdmin(caller, Op.ADD_PARTITIONS, log);
   if (count <= (current ?? 1))

@@ -7,8 +7,8 @@ import type { SidecarFacts } from '../status.ts';
 /** What each limit counts, and how to make room. */
 const LIMITS = {
   budget: 'size (its budget): check its consumers, or raise the budget with "sidelog log buffer"',
-  positions: 'positions: run "sidelog position put LOG NAME none", or set --kafka-offsets-retention',
-  metadata: 'Kafka commit metadata: delete unused Kafka groups, or set --kafka-offsets-retention',
+  positions: 'positions: run "sidelog position put LOG NAME none", or shorten --kafka-offsets-retention',
+  metadata: 'Kafka commit metadata: delete unused Kafka groups, or shorten --kafka-offsets-retention',
   groups: 'groups: delete unused ones with "sidelog group delete"',
   jobs: 'open jobs: fix or cancel the retrying jobs that "sidelog group show" reports',
   dead: 'dead letters that were handled out of order: retry or discard the oldest dead jobs',

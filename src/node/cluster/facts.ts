@@ -135,6 +135,13 @@ export class ClusterFacts {
     return this.#lacksMajority(uid, (nodeId) => (this.#isApart(nodeId) || isRemoved(nodeId)) && !this.#isAlive(nodeId));
   }
 
+  /** The number of the log's voters that are alive, or Infinity if all of them are. */
+  survivingVoters(uid: Id): number {
+    const voters = votingNodes(this.#own.catalog.logs.get(uid));
+    const count = voters.filter((nodeId) => this.#isAlive(nodeId)).length;
+    return count < voters.length ? count : Infinity;
+  }
+
   #lacksMajority(uid: Id, isMissing: (nodeId: Id) => boolean): boolean {
     const voters = votingNodes(this.#own.catalog.logs.get(uid));
     return voters.length > 0 && voters.filter(isMissing).length * 2 >= voters.length;

@@ -9,6 +9,7 @@ export const KAFKA_OFFSET_EVENTS: EventTable = {
     remedy: 'follow the reason',
   },
   'kafka offsets expired': {
-    message: 'The server deleted the offsets of Kafka groups that were unused for --kafka-offsets-retention.',
+    message:
+      'The server deleted the offsets of unused Kafka groups, because of --kafka-offsets-retention or a nearly full table.',
   },
 };

@@ -20,7 +20,7 @@ export const KAFKA_EVENTS: EventTable = {
     message:
       'A Kafka client has connected from another host, and this cluster node lists only itself as a broker.',
     effect: 'writes continue, but such a client may stall when this node fails; this is logged only once',
-    remedy: 'if the clients can reach every node, start all nodes with --kafka-brokers cluster',
+    remedy: 'if the clients can reach every node, remove --kafka-brokers self on all nodes',
   },
   'kafka config ignored': {
     message: 'A Kafka client has set a topic config that has no effect here.',

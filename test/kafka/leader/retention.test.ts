@@ -1,6 +1,7 @@
 // The expiry of committed offsets, on simulated time.
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
+import { setUnusedSince } from '../../../src/kafka/leader/details.ts';
 import { OffsetRetention } from '../../../src/kafka/leader/retention.ts';
 import { HEARTBEAT, LEAVE_GROUP } from '../../../src/kafka/requests/membership.ts';
 import { ControlType } from '../../../src/replica/control.ts';
@@ -127,6 +128,52 @@ test('a commit that arrives while the coordinator is being asked is kept', async
   release();
   await node.settle();
   assert.equal(await groupsOf(node), ['g']);
+});
+
+const WEEK_MS = 7 * 86_400_000;
+
+/** Returns a node with the default retention, on which these groups have been unused for this many weeks. */
+async function withUnusedGroups(
+  weeks: Record<string, number>,
+  returning: string[] = [],
+): Promise<SimulatedNode> {
+  let node = await SimulatedNode.start();
+  for (const group of Object.keys(weeks)) await store(node, group);
+  for (const group of returning) {
+    const { client } = node.connect();
+    const member = await node.run(joinGroup(client, group, [LOG]));
+    await node.run(committed(client, group, LOG));
+    await node.run(commit(client, member, LOG, 0));
+    await node.run(client.call(LEAVE_GROUP, member));
+  }
+  const nowMs = node.world.node.context.clock.stampMs();
+  for (const [group, count] of Object.entries(weeks))
+    setUnusedSince(replicaOf(node), group, nowMs - count * WEEK_MS);
+  await node.settle();
+  node = await restart(node);
+  node.world.node.leaderWork.add(new OffsetRetention(node.world.service, null));
+  await groupsOf(node);
+  await node.world.advance(2 * 3_600_000);
+  await groupsOf(node);
+  return node;
+}
+
+/** Adds native positions up to this size, and returns the Kafka groups that remain after the next check. */
+async function groupsAtSize(node: SimulatedNode, size: number): Promise<string[]> {
+  const replica = replicaOf(node);
+  const { positions } = replica.state;
+  const names = Array.from({ length: size - positions.size }, (_, i) => `native-${replica.commitIndex}-${i}`);
+  replica.propose({ type: ControlType.POSITIONS, updates: names.map((name) => ({ name, offset: 0 })) });
+  await node.world.advance(15_000);
+  return (await groupsOf(node)).filter((name) => !name.startsWith('native'));
+}
+
+test('by default, offsets expire only to make room, beginning with groups that ran once', async () => {
+  const node = await withUnusedGroups({ monthly: 9, old: 5, once: 2, recent: 0.9 }, ['monthly']);
+  assert.equal(await groupsAtSize(node, 0.7 * POSITIONS_MAX), ['monthly', 'old', 'once', 'recent']);
+  assert.equal(await groupsAtSize(node, 0.75 * POSITIONS_MAX + 1), ['monthly', 'once', 'recent']);
+  assert.equal(await groupsAtSize(node, POSITIONS_MAX), ['recent']);
+  assert.is(await store(node, 'new'), 0);
 });
 
 test('the refusal at a full table names the setting', async () => {

@@ -16,13 +16,21 @@ const test = suite('kafka/requests/commit-metadata');
 const LOG = 'default';
 const LARGEST = 'é'.repeat(2048);
 
-async function store(node: SimulatedNode, groups: string[], offset: number, metadata: string): Promise<void> {
+async function codesOf(
+  node: SimulatedNode,
+  groups: string[],
+  offset: number,
+  metadata: string,
+): Promise<number[]> {
   const topics = [{ name: LOG, partitions: [{ index: 0, offset, metadata }] }];
   const calls = groups.map((group) =>
     node.connect().client.call(OFFSET_COMMIT, { ...nonMember(group), topics }),
   );
-  for (const response of await node.run(Promise.all(calls)))
-    assert.is(response.topics[0]!.partitions[0]!.error, 0);
+  return (await node.run(Promise.all(calls))).map((response) => response.topics[0]!.partitions[0]!.error);
+}
+
+async function store(...args: Parameters<typeof codesOf>): Promise<void> {
+  for (const code of await codesOf(...args)) assert.is(code, 0);
 }
 
 async function read(node: SimulatedNode, group: string, isNamed = true): Promise<unknown[]> {
@@ -53,18 +61,14 @@ test('metadata survives a power cut, a snapshot and an undelete', async () => {
 
 test('metadata and a client id that are not UTF-8 get replacement characters', async () => {
   const node = await SimulatedNode.start();
-  for (const [offset, size, expected] of [
-    [1, 1, 'a\ufffd'],
-    [2, 1, 'a\ufffd'],
-    [3, 30_000, ''],
-  ] as const) {
+  for (const offset of [1, 2]) {
     const { client } = node.connect();
-    const topics = [{ name: LOG, partitions: [{ index: 0, offset, metadata: `a${'~'.repeat(size)}` }] }];
+    const topics = [{ name: LOG, partitions: [{ index: 0, offset, metadata: 'a~' }] }];
     const header = { version: offset === 1 ? 2 : 8, clientId: 'c~' };
     const request = encodeRequest(OFFSET_COMMIT, { ...nonMember('g'), topics }, header);
     client.socket.write(withInvalidUtf8(request, /(?<=[ac])~+/g));
     const response = decodeResponse(OFFSET_COMMIT, await node.run(client.nextFrame()), header);
-    deepEqual([response.topics[0]!.partitions[0]!.error, await read(node, 'g')], [0, [offset, expected]]);
+    deepEqual([response.topics[0]!.partitions[0]!.error, await read(node, 'g')], [0, [offset, 'a\ufffd']]);
   }
 });
 
@@ -77,23 +81,23 @@ test('a native write of the same offset clears the metadata and the commit time'
   deepEqual([stateOf(node).positions.detailsCount, stateOf(node).positions.metadataBytes], [0, 0]);
 });
 
-test('an offset with too much metadata is stored without any, with one warning', async () => {
+test('a commit with too much metadata is refused', async () => {
   const node = await SimulatedNode.start();
   await store(node, ['g'], 1, 'note');
-  await store(node, ['g', 'h'], 2, `${LARGEST}x`);
-  deepEqual([await read(node, 'g'), warningCount(node)], [[2, ''], 1]);
+  deepEqual(await codesOf(node, ['g'], 2, `${LARGEST}x`), [KafkaCode.OFFSET_METADATA_TOO_LARGE]);
+  deepEqual(await read(node, 'g'), [1, 'note']);
 });
 
 test("concurrent commits stay within the log's limit, at which a group can still replace its metadata", async () => {
   let node = await SimulatedNode.start({ maxBatchBytes: 64 * 1024 });
   await store(node, ['first'], 1, LARGEST);
   const groups = Array.from({ length: 270 }, (_, i) => `g${i}`);
-  await store(node, groups, 1, LARGEST);
-  deepEqual([stateOf(node).positions.metadataBytes, warningCount(node)], [1024 * 1024, 1]);
+  const storedCount = (await codesOf(node, groups, 1, LARGEST)).filter((code) => code === 0).length;
+  deepEqual([stateOf(node).positions.metadataBytes, storedCount], [1024 * 1024, 255]);
   node = new SimulatedNode(await node.world.restart());
-  await store(node, ['first', 'late'], 2, LARGEST);
+  deepEqual(await codesOf(node, ['first', 'late'], 2, LARGEST), [0, KafkaCode.INVALID_REQUEST]);
   deepEqual(await read(node, 'first'), [2, LARGEST]);
-  deepEqual(await read(node, 'late'), [2, '']);
+  deepEqual(await read(node, 'late'), [-1, '']);
   await store(node, ['first'], -1, 'deleted');
   await store(node, ['late'], 3, LARGEST);
   deepEqual(await read(node, 'late'), [3, LARGEST]);

@@ -2,12 +2,14 @@
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { KafkaCode } from '../../../src/kafka/protocol/errors.ts';
+import { ALTER_CONFIGS } from '../../../src/kafka/requests/configs.ts';
 import { PRODUCE } from '../../../src/kafka/requests/produce.ts';
 import { CREATE_PARTITIONS } from '../../../src/kafka/requests/topics.ts';
 import { isCompactedTopic } from '../../../src/kafka/topics/compacted.ts';
 import { notUpgraded } from '../../../src/node/active-version.ts';
 import { SERVER_IDENTITY } from '../../../src/serve/permissions/policy.ts';
 import { NONE } from '../../../src/wire/limits.ts';
+import { DEFAULT_SETTINGS } from '../../../src/wire/session/logs.ts';
 import { encodeBatch } from '../support/batches.ts';
 import type { KafkaClient } from '../support/client.ts';
 import { commit, nonMember } from '../support/groups.ts';
@@ -23,7 +25,6 @@ let client: KafkaClient;
 test.before.each(async () => {
   node = await SimulatedNode.start();
   client = node.connect().client;
-  Object.assign(node.front.options, { growsTopics: true });
   await node.finish(client.createTopics(name));
 });
 
@@ -74,9 +75,21 @@ test('a validation changes nothing, and reports an invalid count or an obstacle'
   assert.ok(isPlain());
 });
 
-test('the log stays plain without --kafka-grow-topics, and with --kafka-ignore-partitions', async () => {
+test("only a log that Kafka's protocol has created grows, unless --kafka-grow-topics is set", async () => {
+  await node.finish(client.metadata(['automatic'], true));
+  await node.finish(node.logs.create('native', DEFAULT_SETTINGS));
+  const resources = [{ type: 2, name: 'automatic', configs: [] }];
+  await node.finish(client.call(ALTER_CONFIGS, { resources, validateOnly: false }));
+  assert.is(await grow(2, false, 'automatic'), 'ok');
+  assert.match(await grow(2, false, 'native'), 'sidelog log alter native --partitions 2');
+  for (const count of [1, -1]) assert.match(await grow(count, false, 'native'), 'already has 1');
+  Object.assign(node.front.options, { growsTopics: true });
+  assert.is(await grow(2, false, 'native'), 'ok');
+});
+
+test('the log stays plain if --kafka-grow-topics is turned off, and with --kafka-ignore-partitions', async () => {
   Object.assign(node.front.options, { growsTopics: false });
-  assert.match(await grow(2), /sidelog log alter orders --partitions.*--kafka-grow-topics/);
+  assert.match(await grow(2), 'sidelog log alter orders --partitions');
   Object.assign(node.front.options, { growsTopics: true, ignoresPartitions: true });
   assert.is(await grow(2), 'ok');
   assert.ok(isPlain());

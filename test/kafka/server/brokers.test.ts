@@ -31,7 +31,7 @@ test("a TLS client that dials an advertised name sees every node, and a sidecar'
   pki.issue('ca', 'ca', AUTHORITY);
   pki.issue('server', 'ca', `${SERVER},DNS:n1.example`);
   const addressOf = (number: number): string => `n${number}.example:9092`;
-  const common = [...pki.showing('server'), '--kafka-defaults'];
+  const common = [...pki.showing('server'), '--kafka'];
   const { nodes } = await TestCluster.start(3, {
     args: (number) => [...common, '--kafka-advertise', addressOf(number)],
   });
@@ -41,7 +41,7 @@ test("a TLS client that dials an advertised name sees every node, and a sidecar'
 });
 
 test('a draining node keeps sending records to a client that knows other brokers', async () => {
-  const cluster = await TestCluster.start(3, { args: () => ['--kafka-defaults', '--drain', '10m'] });
+  const cluster = await TestCluster.start(3, { args: () => ['--kafka', '--drain', '10m'] });
   const [node] = cluster.nodes;
   const unixSocket = join(temporaryFolder(), 'socket');
   await node.end();
@@ -67,7 +67,7 @@ test('a draining node keeps sending records to a client that knows other brokers
 });
 
 test('a node that is recovered alone forgets the other brokers', async () => {
-  const cluster = await TestCluster.start(3, { args: () => ['--kafka-defaults'] });
+  const cluster = await TestCluster.start(3, { args: () => ['--kafka'] });
   const [{ server, dataDir }] = cluster.nodes;
   await untilListed(
     await connectTo(server),
@@ -81,10 +81,10 @@ test('a node that is recovered alone forgets the other brokers', async () => {
 });
 
 test('a single node lists itself, and an address that no client can use is refused', async () => {
-  const server = await serveKafka(['--kafka-defaults']);
+  const server = await serveKafka();
   assert.equal(await brokersOf(await connectTo(server)), [server.address]);
   const place = ['--listen', '127.0.0.1:0', '--data-dir', temporaryFolder()];
-  const { stderr } = await run(['serve', ...place, '--kafka-defaults', '--kafka-advertise', 'a b:1']);
+  const { stderr } = await run(['serve', ...place, '--kafka', '--kafka-advertise', 'a b:1']);
   assert.match(stderr, '--kafka-advertise a b:1');
 });
 
@@ -127,7 +127,7 @@ testEachRelease(
       await untilHealthy(cluster);
       await node.end();
       node.options = { program: current.program };
-      const server = await node.start(['--kafka-defaults']);
+      const server = await node.start(['--kafka']);
       await untilLogged(server, 'setting needs a higher active version', /showing the other nodes/);
       assert.equal(await brokersOf(await connectTo(server)), [node.address]);
     }

@@ -54,16 +54,26 @@ test('settings that cannot work are refused with the reason', () => {
   for (const [flags, text] of cases) assert.throws(() => loadSettings(flags, {}), text);
 });
 
-test('--kafka-defaults changes four defaults, and a given setting overrides it', () => {
+test('--kafka and --kafka-defaults give the same settings, and a given setting overrides a default', () => {
   const load = (flags: Record<string, unknown>, env = {}): unknown[] => {
-    const { kafka, kafkaBrokers, kafkaAssignor, kafkaOffsetsRetention } = loadSettings(flags, env);
-    return [kafka, kafkaBrokers, kafkaAssignor, kafkaOffsetsRetention];
+    const { kafka, kafkaBrokers, kafkaAssignor, kafkaOffsetsRetention, kafkaGrowTopics } = loadSettings(
+      flags,
+      env,
+    );
+    return [kafka, kafkaBrokers, kafkaAssignor, kafkaOffsetsRetention, kafkaGrowTopics];
   };
-  assert.equal(load({ kafka: true }), [true, 'self', 'range', 0]);
-  assert.equal(load({ 'kafka-defaults': true }), [true, 'cluster', 'uniform', 7 * 86_400_000]);
-  assert.equal(load({}, { SIDELOG_KAFKA_DEFAULTS: 'false' }), [false, 'self', 'range', 0]);
-  const flags = { 'kafka-defaults': true, 'kafka-offsets-retention': '0s' };
-  assert.equal(load(flags, { SIDELOG_KAFKA_BROKERS: 'self' }), [true, 'self', 'uniform', 0]);
+  for (const flag of ['kafka', 'kafka-defaults']) {
+    assert.equal(load({ [flag]: true }), [true, 'cluster', 'uniform', null, null]);
+    const env = { SIDELOG_KAFKA_BROKERS: 'self', SIDELOG_KAFKA_GROW_TOPICS: 'false' };
+    assert.equal(load({ [flag]: true, 'kafka-offsets-retention': '0s' }, env), [
+      true,
+      'self',
+      'uniform',
+      0,
+      false,
+    ]);
+  }
+  assert.is(load({}, { SIDELOG_KAFKA_DEFAULTS: 'false' })[0], false);
 });
 
 test('--kafka-advertise is the address in Metadata, also on the Unix socket', async () => {

@@ -54,6 +54,23 @@ async function send(connection: KafkaConnection, sequence: number): Promise<numb
     .error;
 }
 
+test('a replica on a failed node is not in sync', async () => {
+  const [node, failing] = story.nodes;
+  const topics = [{ name: 'orders', partitionCount: 1, replicationFactor: 3, configs: [] }];
+  await story.ask(node, CREATE_TOPICS, { topics, timeoutMs: 30_000, validateOnly: false });
+  const countsAfter = async (seconds: number): Promise<number[]> => {
+    await story.pass(seconds);
+    const response = await story.ask(node, METADATA, { topics: ['orders'], allowsCreation: false });
+    const { replicas, inSyncReplicas } = response.topics[0].partitions[0];
+    return [replicas.length, inSyncReplicas.length];
+  };
+  assert.equal(await countsAfter(5), [3, 3]);
+  kill(failing);
+  assert.equal(await countsAfter(15), [3, 2]);
+  await story.start();
+  assert.equal(await countsAfter(5), [3, 3]);
+});
+
 test('all nodes show the same brokers, the same controller and the real leader', async () => {
   const { ids } = await viewFrom(story.nodes[0]);
   assert.equal(Object.values(ids).sort(), [1, 2, 3]);
