@@ -6,7 +6,7 @@ import { assert } from '../../wire/assert.ts';
 import { NONE } from '../../wire/limits.ts';
 import type { TopicPartition } from '../../wire/partitions.ts';
 import { KafkaCode, KafkaError, KafkaRefusal } from '../protocol/errors.ts';
-import { type CallResponse, type DescribedGroup, IGNORED_COMMIT, type Sender } from './messages.ts';
+import { type CallResponse, type DescribedGroup, OTHERS_PARTITION, type Sender } from './messages.ts';
 import { type Holding, HoldingState, type MemberRecord } from './records.ts';
 
 /** The sizes of a member, a string and a partition in a group's record, without their texts. */
@@ -132,8 +132,8 @@ export abstract class Group<M extends Member = Member> {
       this.revision++;
     }
     if (isAllowed) return { code: KafkaCode.NONE, logUid: holding?.logUid ?? '' };
-    const isIgnored = holding === undefined && generation === current;
-    return { code: this.staleCommitCode(generation === current), logUid: isIgnored ? IGNORED_COMMIT : '' };
+    const isOthers = holding === undefined && generation === current;
+    return { code: this.staleCommitCode(generation === current), logUid: isOthers ? OTHERS_PARTITION : '' };
   }
 
   /** Returns the sender's member, and extends its session. @throws KafkaError */

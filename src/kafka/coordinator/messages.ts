@@ -87,10 +87,10 @@ const reconcileResponse = struct({
 });
 
 /**
- * The `logUid` of a verdict whose commit succeeds without being stored. The verdict still has an error code, so a node
- * of release 0.8 refuses the commit.
+ * The `logUid` of a verdict on a commit in another member's partition. Such a commit is never stored. It succeeds if the
+ * group has reached its offset, and otherwise gets the verdict's error.
  */
-export const IGNORED_COMMIT = 'ignored';
+export const OTHERS_PARTITION = 'ignored';
 
 const stampResponse = struct({
   stamp: int64,

@@ -3,10 +3,11 @@
 import { ErrorCode, hasCode, ProtocolError } from '../../wire/errors.ts';
 import type { TopicPartition } from '../../wire/partitions.ts';
 import type { KafkaCaller } from '../connection/caller.ts';
-import { type CallResponse, IGNORED_COMMIT, type Sender } from '../coordinator/messages.ts';
+import { type CallResponse, OTHERS_PARTITION, type Sender } from '../coordinator/messages.ts';
 import { KAFKA_COMMIT, NO_CLAIM } from '../../wire/operations/kafka-offsets.ts';
 import { type KafkaCode, KafkaError } from '../protocol/errors.ts';
 import { callCoordinator } from './coordinator-calls.ts';
+import { NONE } from '../../wire/limits.ts';
 
 export interface OffsetCommit extends TopicPartition {
   readonly log: string;
@@ -62,7 +63,13 @@ export class CommitRun {
     const { stamp, stampedAt, sessionMs, verdicts } = await this.#nextCall.response;
     if (sessionMs > 0) commits.noteMember(caller, sessionMs);
     const { code, logUid } = verdicts[index]!;
-    if (logUid === IGNORED_COMMIT) return;
+    // Many applications keep committing the offsets of partitions that they have lost, and Java throws at an error.
+    if (
+      logUid === OTHERS_PARTITION &&
+      offset !== NONE &&
+      offset <= (await commits.read(caller, group, log)).offset
+    )
+      return;
     if (code !== 0) throw new KafkaError(code as KafkaCode);
     this.#requireAwaited();
     await caller.logs.invoke(KAFKA_COMMIT, {

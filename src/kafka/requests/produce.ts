@@ -33,6 +33,7 @@ import { randomId } from '../random-id.ts';
 import { convertBatch, isCompressed, NO_TRANSACTIONS, sequenceOf } from '../records/decode.ts';
 import { logOfPartition } from '../topics/partitions.ts';
 import { arrangeLike, type KafkaCall, kafkaApi, UNPACED_ITEMS } from './api.ts';
+import { batchSizeMaxOf } from '../topics/configs.ts';
 
 /** A request with more partitions runs alone and stays charged, because each partition needs memory until the end. */
 const OVERLAP_PARTITIONS_MAX = 64;
@@ -197,6 +198,12 @@ function submit(
       return refuseForbidden(caller, topic);
     }
     logOfPartition(caller, topic, index);
+    const sizeMax = batchSizeMaxOf(front.service.find(topic, null)?.log.settings.declared?.configs);
+    if (records.length > sizeMax)
+      throw new KafkaRefusal(
+        KafkaCode.MESSAGE_TOO_LARGE,
+        `a batch must fit the topic's max.message.bytes of ${sizeMax}`,
+      );
     // A batch that fails to convert may have expanded to the limit first.
     const worstSize = isCompressed(records) ? front.batchLimits.rawSizeMax : records.length;
     front.pace.add(caller, worstSize);

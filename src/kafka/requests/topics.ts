@@ -1,4 +1,5 @@
 // CreateTopics, CreatePartitions and DeleteTopics.
+import { sharesIdWithPredecessor } from '../../serve/topics/declaration.ts';
 import { ErrorCode, hasCode } from '../../wire/errors.ts';
 import { UNCOMPRESSED_ONLY } from '../../wire/keys.ts';
 import { Op } from '../../wire/ops.ts';
@@ -125,6 +126,7 @@ export const DELETE_TOPICS = kafkaApi({
       try {
         const name = topicNameOf(caller, ref);
         requireTopic(caller, name);
+        if (typeof ref !== 'string') requireOwnId(caller, name);
         await caller.logs.delete({ log: name });
         return { ...asGiven(ref), name, error: KafkaCode.NONE, message: null };
       } catch (error) {
@@ -135,6 +137,13 @@ export const DELETE_TOPICS = kafkaApi({
     return { topics };
   },
 });
+
+/** A recreated topic usually inherits its id, so a request with that id may mean the earlier topic. */
+function requireOwnId({ front }: KafkaCaller, topic: string): void {
+  if (!sharesIdWithPredecessor(front.service.parts.directory, topic)) return;
+  const message = `a recently deleted topic had the same id as ${topic}: delete the topic by its name`;
+  throw new KafkaRefusal(KafkaCode.POLICY_VIOLATION, message);
+}
 
 type TopicResult = ValueOf<typeof createdTopic>;
 

@@ -19,36 +19,40 @@ const LIMIT_PATTERN = /^\s*(-1|\d{1,19})\s*$/;
 /** Every node keeps the stored values in memory. Only a list of throttled replicas can be valid and longer. */
 const STORED_PATTERN = /^[ -~]{0,256}$/;
 
-/** The configs that tune Kafka's storage and replication. They do not change what a client reads. */
-const STORAGE_CONFIGS: ReadonlySet<string> = new Set([
-  'compression.gzip.level',
-  'compression.lz4.level',
-  'compression.type',
-  'compression.zstd.level',
-  'file.delete.delay.ms',
-  'flush.messages',
-  'flush.ms',
-  'follower.replication.throttled.replicas',
-  'index.interval.bytes',
-  'leader.replication.throttled.replicas',
-  'local.retention.bytes',
-  'local.retention.ms',
-  'message.downconversion.enable',
-  'message.format.version',
-  'min.cleanable.dirty.ratio',
-  'min.insync.replicas',
-  'preallocate',
-  'remote.log.copy.disable',
-  'remote.log.delete.on.disable',
-  'remote.storage.enable',
-  'segment.index.bytes',
-  'segment.jitter.ms',
-  'segment.ms',
-  'unclean.leader.election.enable',
+const NUMBER = /^\s*-?\d{1,19}\s*$/;
+const BOOLEAN = /^\s*(true|false)\s*$/i;
+const ANY = /^/;
+/** The configs that tune Kafka's storage and replication, with their syntax. They do not change what a client reads. */
+const STORAGE_CONFIGS: ReadonlyMap<string, RegExp> = new Map([
+  ['compression.gzip.level', NUMBER],
+  ['compression.lz4.level', NUMBER],
+  ['compression.type', /^\s*(uncompressed|producer|gzip|snappy|lz4|zstd)\s*$/],
+  ['compression.zstd.level', NUMBER],
+  ['file.delete.delay.ms', NUMBER],
+  ['flush.messages', NUMBER],
+  ['flush.ms', NUMBER],
+  ['follower.replication.throttled.replicas', ANY],
+  ['index.interval.bytes', NUMBER],
+  ['leader.replication.throttled.replicas', ANY],
+  ['local.retention.bytes', NUMBER],
+  ['local.retention.ms', NUMBER],
+  ['message.downconversion.enable', BOOLEAN],
+  ['message.format.version', ANY],
+  ['min.cleanable.dirty.ratio', /^\s*(\d+\.?\d*|\.\d+)(e-?\d+)?\s*$/i],
+  ['min.insync.replicas', NUMBER],
+  ['preallocate', BOOLEAN],
+  ['remote.log.copy.disable', BOOLEAN],
+  ['remote.log.delete.on.disable', BOOLEAN],
+  ['remote.storage.enable', BOOLEAN],
+  ['segment.index.bytes', NUMBER],
+  ['segment.jitter.ms', NUMBER],
+  ['segment.ms', NUMBER],
+  ['unclean.leader.election.enable', BOOLEAN],
 ]);
 /** Each cleanup policy has its own configs. Kafka ignores those of the other policy too. */
 const PLAIN_CONFIGS = ['retention.ms', 'retention.bytes'];
-const COMPACTION_CONFIGS = ['delete.retention.ms', 'min.compaction.lag.ms', 'max.compaction.lag.ms'];
+const MAX_LAG = 'max.compaction.lag.ms';
+const COMPACTION_CONFIGS = ['delete.retention.ms', 'min.compaction.lag.ms', MAX_LAG];
 
 /** As in a log's settings, 0 means no limit or the default. */
 export interface TopicSettings {
@@ -119,13 +123,28 @@ export function applyConfigs(
   const segmentBytes = current?.segmentBytes ?? (faultOfSegmentBytes(askedBytes) === null ? askedBytes : 0);
   const retainMs = isCompacted ? compactedRetentionOf(values) : limitOf(values.get('retention.ms'));
   const retainBytes = isCompacted ? 0 : limitOf(values.get('retention.bytes'));
-  if (isCompacted && (limitOf(values.get('max.compaction.lag.ms')) || Infinity) < 2 * retainMs) {
-    const rule = `must be at least twice the larger of delete.retention.ms and min.compaction.lag.ms, which is ${retainMs}`;
-    if (changes.has('max.compaction.lag.ms') && !unchanged.has('max.compaction.lag.ms'))
-      throw invalidConfig(`max.compaction.lag.ms ${rule}`);
-    ignored.set('max.compaction.lag.ms', `it ${rule}`);
-  }
+  const fault = faultOfErasure(values, retainMs);
+  if (fault !== null) throw invalidConfig(fault);
+  // With `compact,delete`, the retention meets the deadline.
+  if (promisesErasure(values)) ignored.delete(MAX_LAG);
   return { settings: { isCompacted, retainMs, retainBytes, segmentBytes }, values, ignored };
+}
+
+function promisesErasure(values: ReadonlyMap<string, string>): boolean {
+  return values.get('cleanup.policy')?.includes('compact') === true && limitOf(values.get(MAX_LAG)) > 0;
+}
+
+/** A log erases a replaced value within twice its retention time. Returns why that is too late, or null. */
+function faultOfErasure(values: ReadonlyMap<string, string>, retainMs: number): string | null {
+  if (!promisesErasure(values) || limitOf(values.get(MAX_LAG)) >= 2 * (retainMs || Infinity)) return null;
+  return isCompactOnly(values.get('cleanup.policy')!)
+    ? `${MAX_LAG} must be at least twice the larger of delete.retention.ms and min.compaction.lag.ms, which is ${retainMs}`
+    : `${MAX_LAG} must be at least twice retention.ms, because compact,delete only deletes by retention: or use cleanup.policy=compact`;
+}
+
+/** Returns the size above which a producer's batch is refused. */
+export function batchSizeMaxOf(declared: readonly ConfigValue[] | undefined): number {
+  return limitOf(declared?.find(({ name }) => name === 'max.message.bytes')?.value) || Infinity;
 }
 
 /** Returns the configs that are set: the declared ones, corrected where the log's settings contradict them. */
@@ -149,6 +168,7 @@ export function valuesOf({
     correct('delete.retention.ms', retainMs, DAY_MS);
     if (limitOf(values.get('min.compaction.lag.ms')) > retainMs) values.delete('min.compaction.lag.ms');
   }
+  if (faultOfErasure(values, retainMs) !== null) values.delete(MAX_LAG);
   return values;
 }
 
@@ -171,19 +191,21 @@ function whyIgnored(
   value: string,
   { isCompacted, isNew, maxBatch }: { isCompacted: boolean; isNew: boolean; maxBatch: number },
 ): string | null {
-  if (STORAGE_CONFIGS.has(name)) return "it only tunes Kafka's storage";
-  if ((isCompacted ? COMPACTION_CONFIGS : PLAIN_CONFIGS).includes(name)) {
+  const syntax = STORAGE_CONFIGS.get(name);
+  if (syntax?.test(value) === false) throw invalidConfig(`${excerpt(value)} is not a valid value of ${name}`);
+  if (syntax !== undefined) return "it only tunes Kafka's storage";
+  if (PLAIN_CONFIGS.includes(name) || COMPACTION_CONFIGS.includes(name)) {
     checkedLimitOf(name, value);
-    return null;
+    if (PLAIN_CONFIGS.includes(name)) return isCompacted ? 'it does not apply to a compacted topic' : null;
+    return isCompacted ? null : 'it applies only to cleanup.policy=compact';
   }
-  if (PLAIN_CONFIGS.includes(name)) return 'it does not apply to a compacted topic';
-  if (COMPACTION_CONFIGS.includes(name)) return 'it applies only to cleanup.policy=compact';
   switch (name) {
     case 'cleanup.policy':
       return value.includes('compact') && !isCompacted ? 'compact,delete only deletes by retention' : null;
     case 'segment.bytes':
+      checkedLimitOf(name, value);
       if (!isNew) return 'a log keeps the segment size with which it was created';
-      return faultOfSegmentBytes(checkedLimitOf(name, value))?.message ?? null;
+      return faultOfSegmentBytes(limitOf(value))?.message ?? null;
     case 'message.timestamp.type':
       if (value === 'CreateTime') return null;
       throw invalidConfig(`${name} must be CreateTime: a record keeps its producer's timestamp`);
@@ -193,8 +215,8 @@ function whyIgnored(
       if (checkedLimitOf(name, value) === 0) return null;
       throw invalidConfig(`${name} must be unset or unlimited: sidelog stores a record with any timestamp`);
     case 'max.message.bytes':
-      if (Number(value) === maxBatch) return null;
-      return `every topic has the limit of --max-batch, which is ${maxBatch} bytes`;
+      if ((checkedLimitOf(name, value) || Infinity) <= maxBatch) return null;
+      return `a record must also fit --max-batch, which is ${maxBatch} bytes`;
     default:
       throw invalidConfig(`sidelog does not support the topic config ${excerpt(name)}`);
   }
@@ -210,7 +232,7 @@ function compactedRetentionOf(values: ReadonlyMap<string, string>): number {
 export function lagLimitsOf(values: ConfigChanges): LagLimits {
   const minLagMs = Math.min(CENTURY_MS, limitOf(values.get('min.compaction.lag.ms') ?? undefined));
   if (minLagMs <= 1) return { minLagMs: 0, maxLagMs: 0 };
-  return { minLagMs, maxLagMs: limitOf(values.get('max.compaction.lag.ms') ?? undefined) };
+  return { minLagMs, maxLagMs: limitOf(values.get(MAX_LAG) ?? undefined) };
 }
 
 /**

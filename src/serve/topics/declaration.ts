@@ -29,6 +29,12 @@ export function predecessorOf(directory: Directory, topic: string): LogFacts | n
   return deleted.find(({ name, settings }) => name === topic && settings.partitionCount !== 0) ?? null;
 }
 
+export function sharesIdWithPredecessor(directory: Directory, topic: string): boolean {
+  const predecessor = predecessorOf(directory, topic) ?? deletedHeads.get(directory)?.get(topic);
+  const saltOf = (log: LogFacts | undefined): number => (log?.settings.declared ?? UNDECLARED).idSalt;
+  return predecessor !== undefined && saltOf(predecessor) === saltOf(directory.find(topic)?.log);
+}
+
 /** Returns no field if there is nothing to store, as for nearly every log that Kafka's clients do not use. */
 export function newDeclaration(
   directory: Directory,

@@ -27,11 +27,10 @@ function valueAfter({ given, topic }, name) {
 
 export const DIFFERENCES = [
   {
-    subject: 'Adding partitions to a topic that has one',
+    subject: "Adding partitions to a plain log that Kafka's protocol did not create",
     kafka: 'Done',
-    sidelog: 'Error 37 without `--kafka-grow-topics`; ignored with `--kafka-ignore-partitions`',
-    reason: 'Native clients of the log would stop working.',
-    scenarios: { 'kafka-topics adds a partition': /is a plain log with 1 partition/ },
+    sidelog: 'Error 37 without `--kafka-grow-topics`',
+    reason: 'Other clients of the log would stop working.',
   },
   {
     subject: '`message.timestamp.type=LogAppendTime`',
@@ -49,14 +48,24 @@ export const DIFFERENCES = [
     matches: refuses('message.timestamp.after.max.ms', '3600000'),
   },
   {
-    subject: '`max.compaction.lag.ms` below twice `delete.retention.ms`',
+    subject:
+      '`max.compaction.lag.ms` below twice `delete.retention.ms`, or with `compact,delete` twice `retention.ms`',
     kafka: 'Accepted',
-    sidelog: 'Error 40 for a compacted topic',
-    reason: 'Compaction cannot meet that deadline.',
-    matches: (seen) =>
-      refuses('max.compaction.lag.ms', '60000')(seen) &&
-      valueAfter(seen, 'cleanup.policy') === 'compact' &&
-      (valueAfter(seen, 'delete.retention.ms') ?? Infinity) > 30_000,
+    sidelog: 'Error 40',
+    reason: 'The log cannot erase a value by that deadline.',
+    matches(seen) {
+      const policy = valueAfter(seen, 'cleanup.policy') ?? 'delete';
+      const retainMs = Number(
+        valueAfter(seen, policy === 'compact' ? 'delete.retention.ms' : 'retention.ms') ?? -1,
+      );
+      const lagMs = Number(valueAfter(seen, 'max.compaction.lag.ms') ?? Infinity);
+      return (
+        isRefused(seen) &&
+        policy.includes('compact') &&
+        lagMs < 2 ** 53 &&
+        (retainMs < 0 || lagMs < 2 * retainMs)
+      );
+    },
   },
   {
     subject: 'Changing `cleanup.policy=compact` to another policy',
@@ -92,13 +101,6 @@ export const DIFFERENCES = [
       sidelog.error === 0,
   },
   {
-    subject: 'An invalid value of a config that has no effect',
-    kafka: 'Error 40',
-    sidelog: 'Accepted',
-    reason: 'Earlier releases accepted it.',
-    matches: (seen) => seen.kafka === 40 && seen.sidelog === 0 && valueAfter(seen, 'segment.ms') === 'soon',
-  },
-  {
     subject: 'An invalid config for a missing topic',
     kafka: 'Error 40',
     sidelog: 'Error 3',
@@ -106,12 +108,6 @@ export const DIFFERENCES = [
     matches: ({ step, topic, kafka, sidelog }) =>
       step === 'alter' && topic.partitions.length === 0 && kafka === 40 && sidelog === 3,
     keepsState: true,
-  },
-  {
-    subject: 'CreatePartitions with the count 1 or −1 for a plain log',
-    kafka: 'Error 37',
-    sidelog: 'Without `--kafka-grow-topics`, succeeds and changes nothing',
-    reason: 'Earlier releases accepted it.',
   },
   {
     subject: 'A reassignment that moves replicas, or changes the factor of only some partitions',
@@ -152,12 +148,6 @@ export const DIFFERENCES = [
       'a transactional producer': (client) =>
         client === 'kafkajs' ? /Failed to find group coordinator/ : 53,
     },
-  },
-  {
-    subject: 'The default assignor under KIP-848',
-    kafka: '`uniform`',
-    sidelog: '`range`, unless `--kafka-assignor uniform` or `--kafka-defaults` is set',
-    reason: 'Existing groups keep their assignments.',
   },
   {
     subject: 'A pattern that the broker must match, under KIP-848',
@@ -211,11 +201,16 @@ export const DIFFERENCES = [
     reason: 'The log would delete unread records.',
   },
   {
-    subject: 'A search by time, or for the highest timestamp',
-    kafka: "Uses the records' timestamps",
-    sidelog: 'Uses append times',
-    reason: 'Only append times are indexed.',
-    scenarios: { 'a search by time among records with old timestamps': 0 },
+    subject: 'A search for the highest timestamp after DeleteRecords',
+    kafka: 'Can return a deleted record',
+    sidelog: 'Returns a record that the topic has',
+    reason: 'A consumer cannot read from the offset of a deleted record.',
+    matches: ({ step, given, kafka, sidelog }) =>
+      step === 'search' &&
+      given.timestamp === -3 &&
+      kafka.offset < given.start &&
+      sidelog.offset >= given.start,
+    keepsState: true,
   },
   {
     subject: 'A timestamp a day in the future',
@@ -246,7 +241,8 @@ export const DIFFERENCES = [
   {
     subject: 'The id of a recreated topic',
     kafka: 'New',
-    sidelog: 'Unchanged unless it has fewer partitions, so DeleteTopics by id can delete a later topic',
+    sidelog:
+      'Unchanged unless it has fewer partitions; DeleteTopics by that id gets error 44 while the earlier topic is in the trash',
     reason: 'A new id stops franz-go permanently.',
     matches: ({ step, given, topic, sidelog }) =>
       step === 'new id' && given.isRecreated && given.count >= topic.formerCount && sidelog === false,
@@ -263,9 +259,9 @@ export const DIFFERENCES = [
   {
     subject: "A member's commit in another member's partition",
     kafka: 'Stored',
-    sidelog: 'Succeeds, and stores nothing',
+    sidelog: 'Error 27 or 113; succeeds without effect if the group has already reached that offset',
     reason: "The commit could skip or repeat the other member's records.",
-    scenarios: { "a commit for another member's partition": { error: 0, position: 0, heartbeat: 0 } },
+    scenarios: { "a commit for another member's partition": { error: 27, position: 0, heartbeat: 0 } },
   },
   {
     subject: 'A commit from outside a group that has members',
@@ -302,18 +298,10 @@ export const DIFFERENCES = [
     scenarios: { 'a commit of -2, read back': 0 },
   },
   {
-    subject: 'Commit metadata above a limit',
-    kafka: 'Error 12',
-    sidelog: 'The offset is stored without it, and the server logs a warning',
-    reason: 'A refused commit would repeat records.',
-    scenarios: { 'commit metadata of 4,097 bytes': { error: 0, offset: 1, metadata: '' } },
-  },
-  {
-    subject: 'DeleteRecords at an offset inside a batch',
-    kafka: 'Deletes up to that offset',
-    sidelog: 'Keeps that batch, and returns its offset as the low watermark',
-    reason: 'A log is trimmed by whole batches.',
-    scenarios: { 'kafka-delete-records inside a batch': 2 },
+    subject: 'More than 1 MiB of commit metadata in a partition',
+    kafka: 'Stored',
+    sidelog: 'Error 42',
+    reason: 'Every replica keeps the metadata in memory.',
   },
   {
     subject: 'A group of a client that may only produce',

@@ -80,7 +80,7 @@ test('a commit stores its healthy partition while another one does not respond',
   }
 });
 
-test("a commit for another member's partition succeeds and stores nothing, and its holder can rewind", async () => {
+test("a commit for another member's partition succeeds only if the group has reached its offset", async () => {
   const node = await SimulatedNode.start();
   const { client } = node.connect();
   await node.run(client.createTopics('a', 'b'));
@@ -102,6 +102,8 @@ test("a commit for another member's partition succeeds and stores nothing, and i
     return (await node.run(committed(client, 'g', 'a'))).offset;
   };
   assert.equal([await after(holder, 9), await after(other, 5), await after(holder, 2)], [9, 9, 2]);
+  assert.is(await node.run(commit(client, other, 'a', 5)), KafkaCode.STALE_MEMBER_EPOCH);
+  assert.is(await after(other, 2), 2);
 });
 
 test('a partition whose leader never responds does not delay the next one', async () => {

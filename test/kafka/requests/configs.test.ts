@@ -7,6 +7,7 @@ import { DELETE_RECORDS, DESCRIBE_LOG_DIRS } from '../../../src/kafka/requests/s
 import { ErrorCode, ProtocolError } from '../../../src/wire/errors.ts';
 import { UNCOMPRESSED_ONLY } from '../../../src/wire/keys.ts';
 import { DEFAULT_SETTINGS } from '../../../src/wire/session/logs.ts';
+import { encodeBatch } from '../support/batches.ts';
 import type { KafkaClient } from '../support/client.ts';
 import { SimulatedNode } from '../support/node.ts';
 import { createTopic } from '../support/server.ts';
@@ -72,13 +73,49 @@ test('the cleanup policy decides which configs set the retention', async () => {
     [{ ...COMPACT, 'delete.retention.ms': '1', 'min.compaction.lag.ms': '70000' }, 'compact 70000 -1 -1'],
     [{ ...COMPACT, 'delete.retention.ms': '9223372036854775807' }, 'compact 3153600000000 -1 -1'],
     [{ 'cleanup.policy': 'compact, delete', 'retention.ms': '60000' }, 'delete 86400000 -1 60000'],
-    [{ 'delete.retention.ms': 'unchecked', 'max.compaction.lag.ms': '1' }, PLAIN],
+    [{ 'delete.retention.ms': '5', 'max.compaction.lag.ms': '1' }, PLAIN],
   ];
   for (const [i, [values, expected]] of cases.entries()) {
     assert.is(await create(values, `topic-${i}`), 0);
     assert.is(await limits(`topic-${i}`), expected);
   }
   assert.is(await create({ ...COMPACT, 'max.compaction.lag.ms': '1000' }), KafkaCode.INVALID_CONFIG);
+});
+
+test('max.compaction.lag.ms is refused with compact,delete, unless the retention erases in time', async () => {
+  const promise = { 'cleanup.policy': 'compact,delete', 'max.compaction.lag.ms': '60000' };
+  assert.is(await create(promise), KafkaCode.INVALID_CONFIG);
+  assert.is(await create({ ...promise, 'retention.ms': '30001' }), KafkaCode.INVALID_CONFIG);
+  assert.is(await create({ ...promise, 'retention.ms': '5000' }), 0);
+  await node.run(client.produce(TOPIC, [{ key: 'customer', value: 'secret' }]));
+  await node.run(client.produce(TOPIC, [{ key: 'customer', value: null }]));
+  await node.advance(60_000, 1_000);
+  const { disk } = node.world;
+  assert.not.ok([...disk.media.files()].some(([path]) => disk.contents(path).includes('secret')));
+});
+
+test('a change of another config cannot break the promise of max.compaction.lag.ms', async () => {
+  await create({ 'max.compaction.lag.ms': '60000' });
+  for (const policy of ['compact', 'compact,delete'])
+    assert.is(await alter({ 'cleanup.policy': policy }), KafkaCode.INVALID_CONFIG);
+  assert.is(await alter({ 'cleanup.policy': 'compact,delete', 'retention.ms': '30000' }), 0);
+  assert.is(await alter({ 'retention.ms': null }), KafkaCode.INVALID_CONFIG);
+  assert.is(await alter({ ...COMPACT, 'delete.retention.ms': '30000' }), 0);
+  assert.is(await alter({ 'delete.retention.ms': '30001' }), KafkaCode.INVALID_CONFIG);
+  assert.is(await limits(), 'compact 30000 -1 -1');
+});
+
+test('an invalid value is refused also for a config that has no effect', async () => {
+  await create({});
+  const names = ['segment.ms', 'segment.bytes', 'preallocate', 'compression.type', 'delete.retention.ms'];
+  for (const name of [...names, 'min.cleanable.dirty.ratio', 'max.message.bytes'])
+    assert.is(await alter({ [name]: 'soon' }), KafkaCode.INVALID_CONFIG, name);
+});
+
+test('a batch above max.message.bytes is refused', async () => {
+  await create({ 'max.message.bytes': `${encodeBatch(['fits']).length}` });
+  const errorOf = async (value: string) => (await node.run(client.produce(TOPIC, [value]))).error;
+  assert.equal([await errorOf('large'), await errorOf('fits')], [KafkaCode.MESSAGE_TOO_LARGE, 0]);
 });
 
 test('an ignored config is logged once, and max.message.bytes once for each topic', async () => {
@@ -201,7 +238,7 @@ test('a compacted topic refuses a record without a key, also after a restart', a
   assert.equal([await send(TOPIC, null), await send(TOPIC, ''), await send('native', null)], [87, 0, 87]);
 });
 
-test('DeleteRecords trims whole batches, and DescribeLogDirs reports the size', async () => {
+test('DeleteRecords trims inside a batch, and DescribeLogDirs reports the size', async () => {
   await create({});
   for (const batch of [
     ['a', 'b'],
@@ -213,7 +250,7 @@ test('DeleteRecords trims whole batches, and DescribeLogDirs reports the size', 
   assert.is(dirs[0]!.topics.find(({ name }) => name === TOPIC)!.partitions[0]!.size, bytes);
   const results: string[] = [];
   for (const offset of [5, -2, 3, 0, -1]) results.push(await deleteRecords(offset));
-  assert.equal(results, ['1:-1', '1:-1', '0:2', '0:2', '0:4']);
+  assert.equal(results, ['1:-1', '1:-1', '0:3', '0:3', '0:4']);
 });
 
 test('below active version 7, a compacted topic is refused and leaves no log', async () => {

@@ -95,7 +95,12 @@ test('concurrent changes keep each other, and AlterConfigs replaces all configs'
   await create(1, { 'segment.bytes': '2000000' });
   await node.finish(Promise.all([alter({ 'segment.ms': '1' }), alter({ 'flush.ms': '2' })]));
   assert.equal(await configs(), { 'segment.bytes': '2000000', 'segment.ms': '1', 'flush.ms': '2' });
-  await node.finish(alter({ preallocate: 'true', 'flush.ms': '1'.repeat(257) }, ALTER_CONFIGS));
+  await node.finish(
+    alter(
+      { preallocate: 'true', 'leader.replication.throttled.replicas': `${'0:1,'.repeat(64)}0:2` },
+      ALTER_CONFIGS,
+    ),
+  );
   assert.equal(await configs(), { preallocate: 'true' });
 });
 
@@ -112,21 +117,31 @@ for (const [policy, name] of [
   });
 }
 
-test('the described configs can be written back, although one of them would be refused as a change', async () => {
+test('a deadline that another interface has broken does not read back, so the configs can be written back', async () => {
   const DAY_MS = 86_400_000;
+  const deadline = { 'max.compaction.lag.ms': `${2 * DAY_MS}` };
   const writeBack = async (changes: Values): Promise<number> => {
     const values = listOf({ ...(await configs()), ...changes });
     const request = { resources: [{ type: 2, name: log, configs: values }], validateOnly: false };
     return (await node.finish(client.call(ALTER_CONFIGS, request))).results[0]!.error;
   };
-  // The second value is accepted only because it has no effect on a plain log.
-  await create(1, { 'max.compaction.lag.ms': `${2 * DAY_MS}`, 'min.compaction.lag.ms': 'soon' });
-  await node.finish(alter({ 'cleanup.policy': 'compact', 'delete.retention.ms': `${7 * DAY_MS}` }));
-  const before = await configs();
+  await create(1, { 'cleanup.policy': 'compact', ...deadline });
+  await node.finish(node.logs.alter({ log }, { retainMs: 7 * DAY_MS }));
+  const actual = { 'cleanup.policy': 'compact', 'delete.retention.ms': `${7 * DAY_MS}` };
+  assert.equal(await configs(), actual);
+  assert.is(await writeBack(deadline), KafkaCode.INVALID_CONFIG);
   assert.is(await writeBack({ 'segment.ms': '5' }), KafkaCode.NONE);
-  assert.equal(await configs(), { ...before, 'segment.ms': '5' });
-  assert.is(await writeBack({ 'max.compaction.lag.ms': `${3 * DAY_MS}` }), KafkaCode.INVALID_CONFIG);
-  assert.is(await writeBack({ 'min.compaction.lag.ms': 'later' }), KafkaCode.INVALID_CONFIG);
+  assert.equal(await configs(), { ...actual, 'segment.ms': '5' });
+});
+
+test("a deleted topic's id does not delete the recreated topic", async () => {
+  await create(1);
+  const request = { names: [{ name: null, id: await id() }], timeoutMs: 0 };
+  const deleteById = async () => (await node.finish(client.call(DELETE_TOPICS, request))).topics[0]!.error;
+  assert.is(await deleteById(), KafkaCode.NONE);
+  await create(1);
+  assert.is(await deleteById(), KafkaCode.POLICY_VIOLATION);
+  assert.is(await partitions(false), 1);
 });
 
 test('the id changes only when a topic returns with fewer partitions, and the old id is then unknown', async () => {

@@ -43,7 +43,7 @@ async function writeConfigsBack(both: Comparison): Promise<void> {
     assert.is(await both.compare(topic, 'alter', given, send), 0);
     await both.inspect(topic);
   };
-  await alter({ 'delete.retention.ms': `${7 * DAY_MS}` }, false);
+  await alter({ 'delete.retention.ms': `${DAY_MS / 2}` }, false);
   await alter({ ...topic.configs, 'segment.ms': `${DAY_MS}` }, true);
 }
 

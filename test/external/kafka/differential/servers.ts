@@ -10,10 +10,11 @@ import { freePorts, newClusterId, startBroker } from '../broker.mjs';
 import { JARS } from '../programs.mjs';
 import { compareAdministration } from './administration.ts';
 import { Comparison } from './comparison.ts';
+import { compareSearches } from './searches.ts';
 import { Sequence } from './sequence.ts';
 import { Target } from './target.ts';
 
-const ARGS = ['--kafka-defaults'];
+const ARGS = ['--kafka'];
 const MARKER = 'marker';
 const QUICK_CLEANER = {
   'log.roll.ms': 1_000,
@@ -102,6 +103,7 @@ export async function compareWithKafka(nodeCount: 1 | 3): Promise<void> {
     await (nodeCount === 1 ? startNode() : startCluster()),
   );
   await compareAdministration(both, nodeCount);
+  await compareSearches(both, prng);
   await new Sequence(both, prng, 'topic-', factors).run();
   console.log([`# ${both.count} comparisons; listed differences:`, ...both.listed].join('\n#   '));
   assert.is(both.failureCount, 0, 'fix these differences, or add them to differences.mjs');

@@ -16,6 +16,7 @@ import { FIND_COORDINATOR } from '../../../../src/kafka/requests/membership.ts';
 import { OFFSET_COMMIT } from '../../../../src/kafka/requests/offset-commit.ts';
 import { OFFSET_FETCH } from '../../../../src/kafka/requests/offset-fetch.ts';
 import { PRODUCE } from '../../../../src/kafka/requests/produce.ts';
+import { DELETE_RECORDS } from '../../../../src/kafka/requests/storage.ts';
 import { CREATE_PARTITIONS, DELETE_TOPICS } from '../../../../src/kafka/requests/topics.ts';
 import { withSize, KafkaClient } from '../../../kafka/support/client.ts';
 import { createTopic } from '../../../kafka/support/server.ts';
@@ -190,6 +191,23 @@ export class Target {
     };
     const { error, offset } = await onlyPartition(() => this.client.call(PRODUCE, request));
     return { error, offset };
+  }
+
+  async listOffset(
+    name: string,
+    timestamp: number,
+  ): Promise<{ error: number; offset: number; timestamp: number }> {
+    const topics = [{ name, partitions: [{ index: 0, timestamp }] }];
+    const found = await onlyPartition(() => this.client.call(LIST_OFFSETS, { topics }));
+    return { error: found.error, offset: found.offset, timestamp: found.timestamp };
+  }
+
+  async deleteRecords(name: string, offset: number): Promise<{ error: number; logStart: number }> {
+    const topics = [{ name, partitions: [{ index: 0, offset }] }];
+    const { error, logStart } = await onlyPartition(() =>
+      this.client.call(DELETE_RECORDS, { topics, timeoutMs }),
+    );
+    return { error, logStart };
   }
 
   /** Reads like a restoring stream processor: it fetches the end first, and stops there. */

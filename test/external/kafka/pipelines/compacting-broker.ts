@@ -39,7 +39,7 @@ export class CompactingBroker {
   /** Creates the topics with one partition and `cleanup.policy=compact`. */
   static async start(kind: 'sidelog' | 'Apache Kafka', topics: readonly string[]): Promise<CompactingBroker> {
     const ports = await freePorts(2);
-    const node = new ClusterNode('n1', `127.0.0.1:${ports[0]}`, ['--kafka-defaults']);
+    const node = new ClusterNode('n1', `127.0.0.1:${ports[0]}`, ['--kafka']);
     const properties = { 'log.cleaner.backoff.ms': 200 };
     const options = { folder: temporaryFolder(), ports, clusterId: newClusterId(), properties };
     const broker = new CompactingBroker(ports[0], async () => {

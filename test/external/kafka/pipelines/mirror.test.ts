@@ -97,7 +97,7 @@ test('every partition arrives complete and in order, and later partitions and co
   if (!skipUnless(existsSync(JARS), 'MirrorMaker 2 is missing; .ci/long fetches it')) return;
   const broker = await startBroker({ folder: temporaryFolder(), ports: undefined });
   cleanups.push(broker.stop);
-  const cluster = await KafkaNodes.start({ args: ['--kafka-defaults'] });
+  const cluster = await KafkaNodes.start({ args: ['--kafka'] });
   cleanups.push(() => cluster.close());
   const source = await new Target({}).connect(broker.address);
   const copy = await new Target({}).connect(cluster.brokers[0]);

@@ -89,7 +89,7 @@ test('both replicas get their replies, after a killed leader too, and one surviv
 
 test('with --kafka-partitions 2, two replicas work without any prepared topic', async () => {
   if (!skipUnless(existsSync(PACKAGES), 'NestJS is missing; .ci/long fetches it')) return;
-  cluster = await KafkaNodes.start({ args: ['--kafka-defaults', '--kafka-partitions', '2'] });
+  cluster = await KafkaNodes.start({ args: ['--kafka', '--kafka-partitions', '2'] });
   const replicas = [new Replica(), new Replica()];
   await waitForAll(replicas, 'start', ({ driver }) => driver.isReady);
   await expectService('startup', replicas);
