@@ -72,6 +72,9 @@ export class Host {
         this.#call(() => {
           if (objects.delete(key)) site.onChange(key);
         }),
+      findExpiry: async () => null,
+      listOldVersions: async () => [],
+      deleteVersion: async () => {},
       dateMs: () => EPOCH_MS + site.nowMs,
     };
   }

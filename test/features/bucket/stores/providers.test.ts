@@ -1,71 +1,33 @@
 // Tokens, proxies and error messages of the providers. Every service is a mock on loopback, and no store reads the
 // environment of this process.
 import { generateKeyPairSync, verify } from 'node:crypto';
-import { once } from 'node:events';
-import { readFileSync, writeFileSync } from 'node:fs';
-import { createServer, type IncomingMessage, type Server } from 'node:http';
-import { type AddressInfo, connect } from 'node:net';
-import { join } from 'node:path';
-import { text } from 'node:stream/consumers';
+import { readFileSync } from 'node:fs';
+import { connect } from 'node:net';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { openStore } from '../../../../src/features/bucket/stores/open.ts';
 import { AUTHORITY, Pki, SERVER } from '../../../support/authority.ts';
 import { S3Mock } from '../../../support/s3-mock.ts';
-import { hasProgram, skipUnless, temporaryFolder } from '../../../support/sidecar.ts';
+import { hasProgram, skipUnless } from '../../../support/sidecar.ts';
 import { failureOf } from './contract.ts';
+import {
+  closeAll,
+  closers,
+  EMPTY_AZURE,
+  EMPTY_GCS,
+  EMPTY_S3,
+  fileWith,
+  KEYS,
+  mock,
+  open,
+  openAzure,
+  openGcs,
+  TOKEN,
+} from './scripted.ts';
 
 const test = suite('features/bucket/stores/providers');
-const closers: (() => void)[] = [];
 
-test.after.each(() => {
-  for (const close of closers.splice(0)) close();
-});
-
-type Response = readonly [status: number, body: string | object];
-
-interface Received extends Pick<IncomingMessage, 'method' | 'headers'> {
-  readonly url: string;
-  readonly form: Record<string, string>;
-}
-
-const EMPTY_GCS: Response = [200, { kind: 'storage#objects' }];
-const EMPTY_AZURE: Response = [200, '<EnumerationResults><Blobs/><NextMarker/></EnumerationResults>'];
-const EMPTY_S3: Response = [200, '<ListBucketResult><IsTruncated>false</IsTruncated></ListBucketResult>'];
-const TOKEN: Response = [200, { access_token: 'issued-token', expires_in: 3599 }];
-const KEYS = { AWS_ACCESS_KEY_ID: 'dummy-id', AWS_SECRET_ACCESS_KEY: 'dummy-secret' };
-
-async function mock(respond: Response | ((request: Received) => Response)) {
-  const requests: Received[] = [];
-  const server: Server = createServer(async (request, response) => {
-    const form = Object.fromEntries(new URLSearchParams(await text(request)));
-    requests.push({ method: request.method, url: request.url!, headers: request.headers, form });
-    const [status, body] = typeof respond === 'function' ? respond(requests.at(-1)!) : respond;
-    response.writeHead(status).end(typeof body === 'string' ? body : JSON.stringify(body));
-  });
-  await once(server.listen(0, '127.0.0.1'), 'listening');
-  closers.push(() => server.close().closeAllConnections());
-  return { server, requests, url: `http://127.0.0.1:${(server.address() as AddressInfo).port}` };
-}
-
-/** Every host name resolves to loopback. */
-async function open(url: string, env: Record<string, string>) {
-  const files = { AWS_CONFIG_FILE: '/dev/null', AWS_SHARED_CREDENTIALS_FILE: '/dev/null' };
-  const store = await openStore(url, { ...files, ...env }, { lookUp: async () => ['127.0.0.1'] });
-  closers.push(store.close);
-  return store;
-}
-
-const openGcs = (endpoint: string, env = {}) =>
-  open('gs://acme/x', { STORAGE_EMULATOR_HOST: endpoint, ...env });
-const openAzure = (endpoint: string, env = {}) =>
-  open('az://acme/x', { AZURE_STORAGE_ACCOUNT: 'account', AZURE_STORAGE_SERVICE_ENDPOINT: endpoint, ...env });
-
-function fileWith(contents: string): string {
-  const path = join(temporaryFolder(), 'credentials');
-  writeFileSync(path, contents);
-  return path;
-}
+test.after.each(closeAll);
 
 test("Google: a service account's signed assertion is exchanged once for a token", async () => {
   const [store, tokens] = [await mock(EMPTY_GCS), await mock(TOKEN)];

@@ -93,7 +93,7 @@ test("a 200 that is not the store's, or that breaks off, is no answer", async ()
 test('a listing that never ends is given up', async () => {
   const more = '<IsTruncated>true</IsTruncated><NextContinuationToken>x</NextContinuationToken>';
   mock.fault = () => ({ status: 200, body: `<ListBucketResult>${more}</ListBucketResult>` });
-  assert.match((await failureOf(store.list(''))).message, 'more than 1000 pages');
+  assert.match((await failureOf(store.list(''))).message, 'repeats a continuation token');
 });
 
 test('a store that hangs meets the timeout, and closing ends what is under way', async () => {

@@ -1,14 +1,18 @@
-// The four calls of an object store as requests to Azure Blob Storage. Every object is a block blob.
-import { ArchivedError, type CreateOutcome, StoreError } from '../../store.ts';
+// The calls of an object store as requests to Azure Blob Storage. Every object is a block blob.
+import { ArchivedError, type CreateOutcome, type StoredObject, StoreError } from '../../store.ts';
 import { type Call, type Client, digestOf, type StoreResponse } from '../http/client.ts';
 import { parseError } from '../http/errors.ts';
-import type { Page, PageRequest, StoreApi } from '../http/store.ts';
+import type { ExpiryRule } from '../http/expiry.ts';
+import type { Page, PageRequest } from '../http/pages.ts';
+import type { StoreApi } from '../http/store.ts';
+import type { ListedVersion } from '../http/versions.ts';
 import { encodePath } from '../http/url.ts';
 import { elementsOf, textOf } from '../http/xml.ts';
 
 export class AzureApi implements StoreApi {
   readonly name = 'Azure Blob Storage';
   readonly client: Client;
+  readonly versionListings = [this.#listVersions.bind(this)];
   readonly #containerPath: string;
 
   constructor(client: Client, containerPath: string) {
@@ -40,22 +44,45 @@ export class AzureApi implements StoreApi {
     throw response.error();
   }
 
-  async delete(call: Call, key: string): Promise<void> {
-    const response = await this.client.send(call, { method: 'DELETE', path: this.#pathOf(key) });
+  async delete(call: Call, key: string, versionid?: string): Promise<void> {
+    const version = versionid === undefined ? {} : { query: { versionid } };
+    const response = await this.client.send(call, { method: 'DELETE', path: this.#pathOf(key), ...version });
     // Unlike other conflicts, a retention policy or a legal hold does not end before a retry.
     if (parseError(response).code.startsWith('BlobImmutable'))
       throw new StoreError('refused', response.error().message);
     if (response.status !== 202 && !isError(response, 404, 'BlobNotFound')) throw response.error();
   }
 
-  /** A listing cannot start at a key, so the caller filters by `after`. */
-  async listPage(call: Call, { prefix, token }: PageRequest): Promise<Page | null> {
-    const query: Record<string, string> = { restype: 'container', comp: 'list', maxresults: '1000' };
+  async listPage(call: Call, request: PageRequest): Promise<Page | null> {
+    return pageOf(await this.#list(call, request), objectOf);
+  }
+
+  /** Only Azure's management API shows a lifecycle policy, and sidelog has no credentials for that API. */
+  async expiryRules(): Promise<ExpiryRule[]> {
+    return [];
+  }
+
+  async #listVersions(call: Call, request: PageRequest): Promise<Page<ListedVersion> | null> {
+    const response = await this.#list(call, request, { include: 'deleted,versions' });
+    if (response.status !== 400) return pageOf(response, versionOf);
+    // An account with a hierarchical namespace has soft delete, but no versions.
+    return pageOf(await this.#list(call, request, { include: 'deleted' }), versionOf);
+  }
+
+  #list(
+    call: Call,
+    { prefix, token }: PageRequest,
+    parameters: Readonly<Record<string, string>> = {},
+  ): Promise<StoreResponse> {
+    const query: Record<string, string> = {
+      restype: 'container',
+      comp: 'list',
+      maxresults: '1000',
+      ...parameters,
+    };
     if (prefix !== '') query.prefix = prefix;
     if (token !== null) query.marker = token;
-    const response = await this.client.send(call, { method: 'GET', path: this.#containerPath, query });
-    if (response.status !== 200) throw response.error();
-    return parsePage(response.body.toString());
+    return this.client.send(call, { method: 'GET', path: this.#containerPath, query });
   }
 
   #pathOf(key: string): string {
@@ -71,16 +98,26 @@ function isArchived(response: StoreResponse): boolean {
   return isError(response, 409, 'BlobArchived') || isError(response, 409, 'BlobBeingRehydrated');
 }
 
-function parsePage(xml: string): Page | null {
-  const [result] = elementsOf(xml, 'EnumerationResults');
+function pageOf<Item>(response: StoreResponse, itemOf: (blob: string) => Item): Page<Item> | null {
+  if (response.status !== 200) throw response.error();
+  const [result] = elementsOf(response.body.toString(), 'EnumerationResults');
   if (result === undefined) return null;
   // An account with a hierarchical namespace also lists its directories.
   const blobs = elementsOf(result, 'Blob').filter((blob) => textOf(blob, 'ResourceType') !== 'directory');
-  const objects = blobs.map((blob) => ({
+  return { objects: blobs.map(itemOf), token: textOf(result, 'NextMarker') || null };
+}
+
+function objectOf(blob: string): StoredObject {
+  return {
     key: textOf(blob, 'Name') ?? '',
     size: Number(textOf(blob, 'Content-Length')),
     modifiedMs: Date.parse(textOf(blob, 'Last-Modified') ?? ''),
     ...(textOf(blob, 'AccessTier') === 'Archive' && { isArchived: true as const }),
-  }));
-  return { objects, token: textOf(result, 'NextMarker') || null };
+  };
+}
+
+function versionOf(blob: string): ListedVersion {
+  const [key, id] = [textOf(blob, 'Name') ?? '', textOf(blob, 'VersionId') ?? ''];
+  if (textOf(blob, 'Deleted') === 'true') return { key, id, state: 'soft-deleted' };
+  return { key, id, state: id === '' || textOf(blob, 'IsCurrentVersion') === 'true' ? 'current' : 'old' };
 }

@@ -17,6 +17,8 @@ const DATA_ACTIONS: Record<Operation, string> = {
   get: 'read',
   list: 'read',
   delete: 'delete',
+  listVersions: 'read',
+  deleteVersion: 'deleteBlobVersion/action',
 };
 
 const REMEDIES = new Map([
@@ -62,7 +64,8 @@ function remedyFor(operation: Operation, response: HttpResponse): string | undef
   const { code } = parseError(response);
   if (code === 'AuthorizationPermissionMismatch') {
     const action = `blobs/${DATA_ACTIONS[operation]}`;
-    return `the identity needs ${action} on the container, which the role Storage Blob Data Contributor grants`;
+    const role = `Storage Blob Data ${operation === 'deleteVersion' ? 'Owner' : 'Contributor'}`;
+    return `the identity needs ${action} on the container, which the role ${role} grants`;
   }
   if (code.startsWith('KeyVault')) {
     return (

@@ -1,17 +1,31 @@
-// The four calls of an object store as requests to the JSON API of Google Cloud Storage.
+// The calls of an object store as requests to the JSON API of Google Cloud Storage.
 import { randomUUID } from 'node:crypto';
-import type { CreateOutcome } from '../../store.ts';
-import { type Call, type Client, digestOf, type StoreRequest, type StoreResponse } from '../http/client.ts';
-import { asObject, parseError, parseJson } from '../http/errors.ts';
-import { PAGE_SIZE_MAX, type Page, type PageRequest, type StoreApi } from '../http/store.ts';
+import type { CreateOutcome, StoredObject } from '../../store.ts';
+import {
+  type Call,
+  type Client,
+  digestOf,
+  readConfiguration,
+  type StoreRequest,
+  type StoreResponse,
+} from '../http/client.ts';
+import { asObject, type JsonObject, parseError, parseJson } from '../http/errors.ts';
+import type { ExpiryRule } from '../http/expiry.ts';
+import type { Page, PageRequest } from '../http/pages.ts';
+import { PAGE_SIZE_MAX, type StoreApi } from '../http/store.ts';
 import { encodeComponent } from '../http/url.ts';
+import type { ListedVersion } from '../http/versions.ts';
+import { parseRules } from './lifecycle.ts';
 
 /** The storage class is not needed: objects of every class, including ARCHIVE, can be read immediately. */
 const LISTED_FIELDS = 'kind,nextPageToken,items(name,size,timeCreated)';
+const VERSION_FIELDS = 'kind,nextPageToken,items(name,generation,timeDeleted,softDeleteTime)';
 
 export class GcsApi implements StoreApi {
   readonly name = 'Google Cloud Storage';
   readonly client: Client;
+  readonly versionListings = [this.#listVersions.bind(this), this.#listSoftDeleted.bind(this)];
+  readonly #bucketPath: string;
   readonly #objectsPath: string;
   readonly #uploadPath: string;
   /** True after the first successful listing. */
@@ -19,7 +33,8 @@ export class GcsApi implements StoreApi {
 
   constructor(client: Client, basePath: string, bucket: string) {
     this.client = client;
-    this.#objectsPath = `${basePath}/storage/v1/b/${bucket}/o`;
+    this.#bucketPath = `${basePath}/storage/v1/b/${bucket}`;
+    this.#objectsPath = `${this.#bucketPath}/o`;
     this.#uploadPath = `${basePath}/upload/storage/v1/b/${bucket}/o`;
   }
 
@@ -49,22 +64,55 @@ export class GcsApi implements StoreApi {
     throw response.error();
   }
 
-  async delete(call: Call, key: string): Promise<void> {
-    const response = await this.client.send(call, { method: 'DELETE', path: this.#pathOf(key) });
+  async delete(call: Call, key: string, generation?: string): Promise<void> {
+    const version = generation === undefined ? {} : { query: { generation } };
+    const response = await this.client.send(call, { method: 'DELETE', path: this.#pathOf(key), ...version });
     if (response.status === 204 || response.status === 200) return;
     if (response.status !== 404 || !(await this.#isAbsent(call, key, response))) throw response.error();
   }
 
-  async listPage(call: Call, { prefix, after, token }: PageRequest): Promise<Page | null> {
-    const query: Record<string, string> = { prefix, fields: LISTED_FIELDS };
+  async listPage(call: Call, request: PageRequest): Promise<Page | null> {
+    return this.#pageOf(await this.#list(call, request, { fields: LISTED_FIELDS }), objectOf);
+  }
+
+  async expiryRules(call: Call): Promise<ExpiryRule[]> {
+    const request = { path: this.#bucketPath, query: { fields: 'lifecycle' } };
+    const metadata = await readConfiguration(this.client, call, request);
+    return parseRules(metadata ?? '', this.client.dateMs() ?? Date.now());
+  }
+
+  async #listVersions(call: Call, request: PageRequest): Promise<Page<ListedVersion> | null> {
+    return this.#pageOf(
+      await this.#list(call, request, { fields: VERSION_FIELDS, versions: 'true' }),
+      versionOf,
+    );
+  }
+
+  async #listSoftDeleted(call: Call, request: PageRequest): Promise<Page<ListedVersion> | null> {
+    const response = await this.#list(call, request, { fields: VERSION_FIELDS, softDeleted: 'true' });
+    // Google rejects this listing if the bucket has no soft delete policy.
+    if (response.status === 400 && request.token === null) return { objects: [], token: null };
+    return this.#pageOf(response, versionOf);
+  }
+
+  #list(
+    call: Call,
+    { prefix, after, token }: PageRequest,
+    parameters: Readonly<Record<string, string>>,
+  ): Promise<StoreResponse> {
+    const query: Record<string, string> = { prefix, ...parameters };
     // startOffset is inclusive. The caller drops that key.
     if (after !== undefined) query.startOffset = after;
     if (token !== null) query.pageToken = token;
-    const response = await this.client.send(call, { method: 'GET', path: this.#objectsPath, query });
+    return this.client.send(call, { method: 'GET', path: this.#objectsPath, query });
+  }
+
+  #pageOf<Item>(response: StoreResponse, itemOf: (item: JsonObject) => Item): Page<Item> | null {
     if (response.status !== 200) throw response.error();
-    const page = parsePage(response.body.toString());
-    if (page !== null) this.#bucketExists = true;
-    return page;
+    const { kind, items = [], nextPageToken = '' } = parseJson(response.body.toString()) ?? {};
+    if (kind !== 'storage#objects' || !Array.isArray(items) || typeof nextPageToken !== 'string') return null;
+    this.#bucketExists = true;
+    return { objects: items.map(asObject).map(itemOf), token: nextPageToken || null };
   }
 
   /**
@@ -98,13 +146,17 @@ async function multipartOf(name: string, data: Buffer): Promise<Pick<StoreReques
   };
 }
 
-function parsePage(text: string): Page | null {
-  const { kind, items = [], nextPageToken = '' } = parseJson(text) ?? {};
-  if (kind !== 'storage#objects' || !Array.isArray(items) || typeof nextPageToken !== 'string') return null;
-  const objects = items.map(asObject).map(({ name, size, timeCreated }) => ({
-    key: typeof name === 'string' ? name : '',
-    size: Number(size),
-    modifiedMs: Date.parse(String(timeCreated)),
-  }));
-  return { objects, token: nextPageToken || null };
+function objectOf({ name, size, timeCreated }: JsonObject): StoredObject {
+  return { key: stringOf(name), size: Number(size), modifiedMs: Date.parse(String(timeCreated)) };
+}
+
+function versionOf({ name, generation, timeDeleted, softDeleteTime }: JsonObject): ListedVersion {
+  // An emulator writes the year 1 instead of omitting a time.
+  const isSet = (time: unknown): boolean => Date.parse(stringOf(time)) > 0;
+  const state = isSet(softDeleteTime) ? 'soft-deleted' : isSet(timeDeleted) ? 'old' : 'current';
+  return { key: stringOf(name), id: stringOf(generation), state };
+}
+
+function stringOf(value: unknown): string {
+  return typeof value === 'string' ? value : '';
 }

@@ -52,5 +52,6 @@ function remedyFor(operation: Operation, response: HttpResponse): string | undef
   if (code === 'insufficientPermissions') return "the VM's access scopes must include devstorage.read_write";
   // Other codes, such as accountDisabled, are not about permissions. A download's error has no code.
   if (code !== '' && code !== 'forbidden') return undefined;
-  return `the credentials need storage.objects.${operation} on the bucket, which roles/storage.objectUser grants`;
+  const permission = operation.replace(/Versions?$/, '');
+  return `the credentials need storage.objects.${permission} on the bucket, which roles/storage.objectUser grants`;
 }

@@ -22,7 +22,7 @@ const SLICE_SIZE = 1024 * 1024;
 /** One retry corrects the clock, and one replaces the credentials. */
 const AUTH_RETRIES_MAX = 2;
 
-export type Operation = 'create' | 'get' | 'list' | 'delete';
+export type Operation = 'create' | 'get' | 'list' | 'delete' | 'listVersions' | 'deleteVersion';
 
 /** Describes one call of the store, for error messages and size limits. */
 export interface Call {
@@ -138,6 +138,22 @@ export class StoreClient<Credentials extends Expiring> implements Client {
     await sleep(this.#backoffMs, undefined, { signal: this.#network.closed }).catch(() => undefined);
     this.#pause = null;
   }
+}
+
+/**
+ * Requests a part of the bucket's configuration, which sidelog's credentials need not be allowed to read. Returns
+ * null if the store refuses the request or does not support it. Rejects with StoreError after a transient failure.
+ */
+export async function readConfiguration(
+  client: Client,
+  call: Call,
+  request: Pick<StoreRequest, 'path' | 'query'>,
+): Promise<string | null> {
+  const response = await client.send(call, { method: 'GET', ...request });
+  if (response.status < 300) return response.body.toString();
+  const error = response.error();
+  if (error.failure === 'refused') return null;
+  throw error;
 }
 
 /** Hashes in slices, so that a large object does not block the event loop. */

@@ -4,23 +4,34 @@
 // Invariant: only the provider's own response format proves that a key is absent or a listing is complete. A
 // bare 404 or 200 may come from a proxy.
 import { printable } from '../../../../text/printable.ts';
-import { type CreateOutcome, type ObjectStore, type StoredObject, StoreError } from '../../store.ts';
+import { assert } from '../../../../wire/assert.ts';
+import {
+  type CreateOutcome,
+  type Expiry,
+  type ObjectStore,
+  type OldVersion,
+  type StoredObject,
+  StoreError,
+} from '../../store.ts';
 import { type Bookmark, Bookmarks } from './bookmarks.ts';
 import type { Call, Client, Operation } from './client.ts';
+import { type ExpiryRule, shortestExpiry } from './expiry.ts';
+import { type Page, type PageRequest, pagesFrom } from './pages.ts';
 import type { BucketUrl } from './url.ts';
+import { type ListedVersion, oldVersionsOf } from './versions.ts';
 
 const MIB = 1024 * 1024;
 export const OBJECT_SIZE_MAX = 256 * 1024 * 1024;
 /** A page has up to 1,000 keys of up to 1,024 bytes. */
 export const PAGE_SIZE_MAX = 8 * MIB;
-/** A listing fails after this many consecutive pages without a new key, because it may never end. */
-export const PAGES_MAX = 1000;
 
 const OPERATIONS = {
   create: { verb: 'PUT', responseSizeMax: MIB },
   get: { verb: 'GET', responseSizeMax: OBJECT_SIZE_MAX },
   list: { verb: 'LIST', responseSizeMax: PAGE_SIZE_MAX },
   delete: { verb: 'DELETE', responseSizeMax: MIB },
+  listVersions: { verb: 'LIST versions of', responseSizeMax: PAGE_SIZE_MAX },
+  deleteVersion: { verb: 'DELETE a version of', responseSizeMax: MIB },
 } as const;
 
 export interface ClosableStore extends ObjectStore {
@@ -30,19 +41,10 @@ export interface ClosableStore extends ObjectStore {
   loadCredentials(): Promise<void>;
 }
 
-export interface PageRequest {
-  readonly prefix: string;
-  /** A hint. The page may also contain keys up to and including this one. */
-  readonly after: string | undefined;
-  /** Null for the first page. */
-  readonly token: string | null;
-}
+type Range = Omit<PageRequest, 'token'>;
 
-export interface Page {
-  readonly objects: readonly StoredObject[];
-  /** Requests the next page. Null on the last page. */
-  readonly token: string | null;
-}
+/** Requests one page. Resolves with null if the response is not a complete page. */
+export type ListPage<Item> = (call: Call, request: PageRequest) => Promise<Page<Item> | null>;
 
 /** One provider's requests. Keys include the prefix. Every method rejects with StoreError. */
 export interface StoreApi {
@@ -51,9 +53,13 @@ export interface StoreApi {
   readonly client: Client;
   create(call: Call, key: string, body: Buffer): Promise<CreateOutcome>;
   get(call: Call, key: string): Promise<Uint8Array | null>;
-  delete(call: Call, key: string): Promise<void>;
-  /** Resolves with null if the response is not a complete page. */
-  listPage(call: Call, request: PageRequest): Promise<Page | null>;
+  /** Deletes the current object, or the version with this id. */
+  delete(call: Call, key: string, versionId?: string): Promise<void>;
+  readonly listPage: ListPage<StoredObject>;
+  /** The listings that together show all versions, including the current ones. */
+  readonly versionListings: readonly ListPage<ListedVersion>[];
+  /** The rules that are known to delete current objects, anywhere in the bucket. */
+  expiryRules(call: Call): Promise<ExpiryRule[]>;
 }
 
 export class HttpStore implements ClosableStore {
@@ -89,12 +95,8 @@ export class HttpStore implements ClosableStore {
 
   async list(prefix: string, after?: string, enough = Infinity): Promise<StoredObject[]> {
     const call = this.#call('list', prefix);
-    const range = {
-      prefix: this.#prefix + prefix,
-      after: after === undefined ? after : this.#prefix + after,
-    };
     const found = new Map<string, StoredObject>();
-    for await (const page of this.#pages(call, range)) {
+    for await (const page of this.#objectPages(call, this.#rangeOf(prefix, after))) {
       for (const object of page.objects) {
         const key = object.key.slice(this.#prefix.length);
         // Some stores list their folders.
@@ -106,40 +108,73 @@ export class HttpStore implements ClosableStore {
     return [...found.values()].sort((a, b) => (a.key < b.key ? -1 : 1));
   }
 
-  async *#pages(call: Call, range: Omit<PageRequest, 'token'>): AsyncGenerator<Page> {
-    const { prefix, after = '' } = range;
-    let token = this.#bookmarks.take(prefix, after)?.token ?? null;
-    let isResuming = token !== null;
-    let bookmark: Bookmark | null = null;
-    try {
-      for (let stalledPages = 0, highestKey = ''; stalledPages < PAGES_MAX; isResuming = false) {
-        const page: Page = await this.#page(call, { ...range, token });
-        const firstKey = page.objects[0]?.key;
-        if (token !== null && firstKey !== undefined && firstKey <= after) {
-          bookmark = { prefix, firstKey, token };
-        } else if (isResuming) {
-          // Tokens are opaque, so only a key up to `after` proves that the old token skipped no wanted key.
-          token = null;
-          continue;
-        }
-        yield page;
-        token = page.token;
-        if (token === null) return;
-        const lastKey = page.objects.at(-1)?.key ?? '';
-        if (lastKey > highestKey) [highestKey, stalledPages] = [lastKey, 0];
-        else stalledPages++;
-      }
-    } finally {
-      if (bookmark !== null) this.#bookmarks.add(bookmark);
-    }
-    throw new StoreError(
-      'refused',
-      `${call.what}: the listing has more than ${PAGES_MAX} pages without a new key`,
+  async findExpiry(folders: readonly string[]): Promise<Expiry | null> {
+    const rules = await this.#api.expiryRules(this.#configurationCall('lifecycle rules'));
+    return shortestExpiry(
+      rules,
+      folders.map((folder) => this.#prefix + folder),
     );
+  }
+
+  async listOldVersions(prefix: string, after?: string, enough = Infinity): Promise<OldVersion[]> {
+    const call = this.#call('listVersions', prefix);
+    const range = this.#rangeOf(prefix, after);
+    const listings = this.#api.versionListings.map((listPage) => this.#versionPages(call, range, listPage));
+    const versions = await oldVersionsOf(listings, range.after ?? '', enough);
+    return versions.map((version) => ({ ...version, key: version.key.slice(this.#prefix.length) }));
+  }
+
+  deleteVersion(key: string, id: string): Promise<void> {
+    // A store may read an empty id as no id, and delete the current object.
+    assert(id !== '', 'a version that can be deleted has an id');
+    return this.#api.delete(this.#call('deleteVersion', key), this.#prefix + key, id);
   }
 
   dateMs(): number | null {
     return this.#api.client.dateMs();
+  }
+
+  async *#objectPages(call: Call, range: Range): AsyncGenerator<Page> {
+    const { prefix, after = '' } = range;
+    let bookmark: Bookmark | null = null;
+    const read = async (token: string | null): Promise<Page> => {
+      const listed = await this.#api.listPage(call, { ...range, token });
+      const page = this.#checked(
+        call,
+        range,
+        listed,
+        ({ size, modifiedMs }) => !Number.isNaN(size + modifiedMs),
+      );
+      const firstKey = page.objects[0]?.key;
+      if (token !== null && firstKey !== undefined && firstKey <= after)
+        bookmark = { prefix, firstKey, token };
+      return page;
+    };
+    try {
+      const oldToken = this.#bookmarks.take(prefix, after)?.token ?? null;
+      let first = await read(oldToken);
+      // Tokens are opaque, so only a key up to `after` proves that the old token skipped no wanted key.
+      if (oldToken !== null && bookmark === null) first = await read(null);
+      yield* pagesFrom(call, first, read);
+    } finally {
+      if (bookmark !== null) this.#bookmarks.add(bookmark);
+    }
+  }
+
+  async *#versionPages(
+    call: Call,
+    range: Range,
+    listPage: ListPage<ListedVersion>,
+  ): AsyncGenerator<Page<ListedVersion>> {
+    const hasId = ({ id, state }: ListedVersion): boolean =>
+      id !== '' || state === 'current' || state === 'soft-deleted';
+    const read = async (token: string | null): Promise<Page<ListedVersion>> =>
+      this.#checked(call, range, await listPage(call, { ...range, token }), hasId);
+    yield* pagesFrom(call, await read(null), read);
+  }
+
+  #rangeOf(prefix: string, after: string | undefined): Range {
+    return { prefix: this.#prefix + prefix, after: after === undefined ? after : this.#prefix + after };
   }
 
   #call(operation: Operation, key: string): Call {
@@ -147,11 +182,22 @@ export class HttpStore implements ClosableStore {
     return { operation, what: `${verb} ${printable(`${this.url}/${key}`)}`, responseSizeMax };
   }
 
-  async #page(call: Call, request: PageRequest): Promise<Page> {
-    const page = await this.#api.listPage(call, request);
-    const isValid = ({ key, size, modifiedMs }: StoredObject): boolean =>
-      key !== '' && key.startsWith(request.prefix) && !Number.isNaN(size + modifiedMs);
-    if (page?.objects.every(isValid)) return page;
+  #configurationCall(part: string): Call {
+    return {
+      operation: 'get',
+      what: `GET the ${part} of ${printable(this.url)}`,
+      responseSizeMax: PAGE_SIZE_MAX,
+    };
+  }
+
+  #checked<Item extends { readonly key: string }>(
+    call: Call,
+    { prefix }: Range,
+    page: Page<Item> | null,
+    isValid: (item: Item) => boolean,
+  ): Page<Item> {
+    if (page?.objects.every((item) => item.key !== '' && item.key.startsWith(prefix) && isValid(item)))
+      return page;
     const problem = `the response is not the requested listing; is the endpoint that of ${this.#api.name}?`;
     throw new StoreError('unknown', `${call.what}: ${problem}`);
   }

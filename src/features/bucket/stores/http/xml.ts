@@ -18,7 +18,13 @@ export function elementsOf(xml: string, name: string): string[] {
 
 /** The text of the first element of that name. */
 export function textOf(xml: string, name: string): string | undefined {
-  return elementsOf(xml, name)[0]?.replace(/&(?:(amp|lt|gt|quot|apos)|#(\d+|x[\da-fA-F]+));/g, resolved);
+  const [markup] = elementsOf(xml, name);
+  return markup === undefined ? undefined : unescaped(markup);
+}
+
+/** Replaces entities and character references. */
+export function unescaped(markup: string): string {
+  return markup.replace(/&(?:(amp|lt|gt|quot|apos)|#(\d+|x[\da-fA-F]+));/g, resolved);
 }
 
 function resolved(whole: string, entity: string | undefined, number: string | undefined): string {

@@ -10,6 +10,8 @@ const PERMISSIONS: Record<Operation, string> = {
   get: 's3:GetObject on the prefix, and for a missing object s3:ListBucket on the whole bucket',
   list: 's3:ListBucket on the bucket',
   delete: 's3:DeleteObject on the prefix',
+  listVersions: 's3:ListBucketVersions on the bucket',
+  deleteVersion: 's3:DeleteObjectVersion on the prefix',
 };
 
 const REMEDIES = new Map([
