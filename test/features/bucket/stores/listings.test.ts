@@ -13,7 +13,7 @@ import { failureOf, keysOf } from './contract.ts';
 const test = suite('features/bucket/stores/listings');
 const DATE = '2026-01-01T00:00:00Z';
 
-/** Like Azure, this store cannot start a listing at a key. Its tokens are positions, which deletions shift. */
+/** Like OneLake, this store cannot start a listing at a key. Its tokens are positions, which deletions shift. */
 function pagedStore(count) {
   const state = { pages: 0, keys: Array.from({ length: count }, (_, i) => `packs/${10_000 + i}`) };
   const listPage = async (_call, { token }) => {

@@ -2,6 +2,7 @@
 import { createHash } from 'node:crypto';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
+import { sharedKeyAuthorization } from '../../../../src/features/bucket/stores/azure/signature.ts';
 import { signedHeaders } from '../../../../src/features/bucket/stores/s3/signature.ts';
 import { encodePath, encodeQuery } from '../../../../src/features/bucket/stores/http/url.ts';
 
@@ -54,6 +55,13 @@ test('a parameter without a value, and a listing, are signed as Amazon shows', (
 test('all but the unreserved characters are encoded, and a slash only in the query', () => {
   assert.is(encodePath("/a b/ü+!'()*~-_.%"), '/a%20b/%C3%BC%2B%21%27%28%29%2A~-_.%25');
   assert.is(encodeQuery({ prefix: 'a/b c=' }), 'prefix=a%2Fb%20c%3D');
+});
+
+test('Azure: the names of parameters are signed in lower case', () => {
+  const signatureOf = (query: Record<string, string>): string =>
+    sharedKeyAuthorization({ method: 'GET', path: '/acme', query }, 'account', 'ZHVtbXk=');
+  assert.is(signatureOf({ startFrom: 'A', comp: 'list' }), signatureOf({ startfrom: 'A', comp: 'list' }));
+  assert.is.not(signatureOf({ startFrom: 'A' }), signatureOf({ startFrom: 'a' }));
 });
 
 test.run();

@@ -9,11 +9,17 @@ import type { ListedVersion } from '../http/versions.ts';
 import { encodePath } from '../http/url.ts';
 import { elementsOf, textOf } from '../http/xml.ts';
 
+/** A test of `startFrom` can also fail because its blob was deleted meanwhile, so it is repeated. */
+const START_FROM_TESTS_MAX = 3;
+
 export class AzureApi implements StoreApi {
   readonly name = 'Azure Blob Storage';
   readonly client: Client;
   readonly versionListings = [this.#listVersions.bind(this)];
   readonly #containerPath: string;
+  /** OneLake returns an empty listing for `startFrom`, so the parameter is used only after it has passed a test. */
+  #supportsStartFrom = false;
+  #startFromTests = 0;
 
   constructor(client: Client, containerPath: string) {
     this.client = client;
@@ -54,7 +60,12 @@ export class AzureApi implements StoreApi {
   }
 
   async listPage(call: Call, request: PageRequest): Promise<Page | null> {
-    return pageOf(await this.#list(call, request), objectOf);
+    const page = pageOf(await this.#list(call, request), objectOf);
+    const key = page?.objects[0]?.key;
+    if (key !== undefined && !this.#supportsStartFrom && this.#startFromTests < START_FROM_TESTS_MAX) {
+      await this.#testStartFrom(call, key);
+    }
+    return page;
   }
 
   /** Only Azure's management API shows a lifecycle policy, and sidelog has no credentials for that API. */
@@ -69,9 +80,18 @@ export class AzureApi implements StoreApi {
     return pageOf(await this.#list(call, request, { include: 'deleted' }), versionOf);
   }
 
+  /** Lists the folder of a blob that exists, starting just before its key. */
+  async #testStartFrom(call: Call, key: string): Promise<void> {
+    this.#startFromTests++;
+    const request = { prefix: key.slice(0, key.lastIndexOf('/') + 1), after: undefined, token: null };
+    const response = await this.#list(call, request, { startFrom: key.replace(/.$/su, '') });
+    const page = response.status === 200 ? pageOf(response, objectOf) : null;
+    if (page?.objects.some((object) => object.key === key)) this.#supportsStartFrom = true;
+  }
+
   #list(
     call: Call,
-    { prefix, token }: PageRequest,
+    { prefix, after, token }: PageRequest,
     parameters: Readonly<Record<string, string>> = {},
   ): Promise<StoreResponse> {
     const query: Record<string, string> = {
@@ -82,6 +102,8 @@ export class AzureApi implements StoreApi {
     };
     if (prefix !== '') query.prefix = prefix;
     if (token !== null) query.marker = token;
+    // startFrom is inclusive, and an emulator ignores it. The caller drops the keys up to `after`.
+    else if (after && this.#supportsStartFrom) query.startFrom = after;
     return this.client.send(call, { method: 'GET', path: this.#containerPath, query });
   }
 

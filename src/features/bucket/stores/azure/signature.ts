@@ -25,14 +25,14 @@ function stringToSign(request: StoreRequest, account: string): string {
     'content-length': String(body?.length || ''),
   };
   const azureHeaders = Object.keys(headers).filter((name) => name.startsWith('x-ms-'));
-  const parameters = Object.keys(query).sort();
+  const parameters = new Map(Object.entries(query).map(([name, value]) => [name.toLowerCase(), value]));
   return [
     method,
     ...STANDARD_HEADERS.map((name) => headers[name] ?? ''),
     ...azureHeaders.sort().map((name) => `${name}:${headers[name]}`),
-    // The path is signed as it is sent, but the parameters are signed decoded.
+    // The path is signed as it is sent, but the parameters are signed decoded, with their names in lower case.
     `/${account}${path}`,
-    ...parameters.map((name) => `${name}:${query[name]}`),
+    ...[...parameters.keys()].sort().map((name) => `${name}:${parameters.get(name)}`),
   ].join('\n');
 }
 

@@ -1,4 +1,4 @@
-// Remembers continuation tokens for stores whose listings cannot start at a key, such as Azure. Without the
+// Remembers continuation tokens for stores whose listings cannot start at a key, such as OneLake. Without the
 // tokens, every poll would page through all old objects again.
 
 const BOOKMARKS_MAX = 16;
