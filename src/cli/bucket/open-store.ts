@@ -6,7 +6,8 @@ import { SettingError } from '../../start/config.ts';
 import { type ClosableStore, storeAt } from '../../wiring/bucket.ts';
 import { CliError, Exit } from '../command.ts';
 
-const CREDENTIALS_WAIT_MS = 60_000;
+/** An update of Azure's metadata service takes up to 70 s. */
+const CREDENTIALS_WAIT_MS = 75_000;
 const RETRY_MS = 1_000;
 
 function warn(message: string): void {

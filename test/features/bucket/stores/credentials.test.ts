@@ -110,7 +110,7 @@ test('a web identity is exchanged, and a refusal of it does not show the token',
   const store = storeWith(env);
   writeFileSync(tokenFile, 'eyJ.stale');
   const { failure, message } = await failureOf(store.get('a'));
-  assert.is(failure, 'refused');
+  assert.is(failure, 'unknown', 'STS also says this when it cannot reach the identity provider');
   assert.match(message, /400 InvalidIdentityToken: \[hidden\]$/);
   writeFileSync(tokenFile, 'eyJ.good+\n');
   assert.is(await store.get('a'), null);

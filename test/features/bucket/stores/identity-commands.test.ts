@@ -50,7 +50,7 @@ test('servers and every command wait for the identity service', async () => {
   const results = await Promise.all(commands.map(async (args) => run(args, { env: await withAgent() })));
   for (const { code, stderr } of results) {
     assert.is(code, 0, stderr);
-    assert.is(stderr.match(/waiting up to 60 s for credentials/g).length, 1);
+    assert.is(stderr.match(/waiting up to 75 s for credentials/g).length, 1);
   }
 });
 

@@ -2,7 +2,9 @@
 // principal, in that order. Only the first source that is configured is used.
 //
 // Invariant: no host is contacted unless a variable leads to it. The managed identity service has no default address.
+import { StoreError } from '../../store.ts';
 import type { CredentialSource, Expiring } from '../http/credentials.ts';
+import { errorOf } from '../http/errors.ts';
 import {
   type Environment,
   parseEndpoint,
@@ -31,6 +33,8 @@ export type Credentials = AccountKey | AccessToken;
 const RESOURCE = 'https://storage.azure.com/';
 const PUBLIC_AUTHORITY = 'login.microsoftonline.com';
 const ASSERTION_TYPE = 'urn:ietf:params:oauth:client-assertion-type:jwt-bearer';
+/** The metadata service of a VM responds with these while it is being updated. */
+const UPDATING_STATUSES = [404, 410];
 
 /** Throws StoreSettingError. */
 export function chooseSource(
@@ -40,12 +44,20 @@ export function chooseSource(
 ): CredentialSource<Credentials> {
   if (key !== undefined) return async () => ({ key });
   if (env.AZURE_FEDERATED_TOKEN_FILE) return workloadIdentity(env, routes.remote);
-  if (env.IDENTITY_ENDPOINT) return managedIdentity(env, routes.local);
+  // Azure Arc sets IDENTITY_ENDPOINT for all processes, but its agent has a protocol of its own.
+  const isArc = Boolean(env.IDENTITY_ENDPOINT && env.IMDS_ENDPOINT && !env.IDENTITY_HEADER);
+  if (env.IDENTITY_ENDPOINT && !isArc) return managedIdentity(env, routes.local);
   // Azure's SDKs try this first, but the secret may be the app's, and must not change a node's existing identity.
   if (env.AZURE_CLIENT_SECRET) return servicePrincipal(env, routes.remote);
   if (env.AZURE_CLIENT_CERTIFICATE_PATH) {
     throw new StoreSettingError(
       'sidelog does not support AZURE_CLIENT_CERTIFICATE_PATH; set AZURE_CLIENT_SECRET instead',
+    );
+  }
+  if (isArc) {
+    throw new StoreSettingError(
+      'sidelog does not support the managed identity of Azure Arc, which IMDS_ENDPOINT indicates; set ' +
+        'AZURE_CLIENT_SECRET for a service principal, or AZURE_STORAGE_KEY',
     );
   }
   throw new StoreSettingError(
@@ -118,6 +130,11 @@ function managedIdentity(env: Environment, send: Send): CredentialSource<AccessT
     secret === '' ? { metadata: 'true' } : { 'x-identity-header': secret };
   const request = getRequest(`${endpoint.pathname}?${query}`, headers);
   const what = 'requesting a token for the managed identity';
-  return async (nowMs) =>
-    accessTokenOf(what, jsonOf(what, await send(what, endpoint, request), [secret]), nowMs);
+  return async (nowMs) => {
+    const response = await send(what, endpoint, request);
+    if (UPDATING_STATUSES.includes(response.status)) {
+      throw new StoreError('unknown', errorOf(what, response, [secret]).message);
+    }
+    return accessTokenOf(what, jsonOf(what, response, [secret]), nowMs);
+  };
 }

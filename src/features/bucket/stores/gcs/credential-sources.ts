@@ -2,6 +2,7 @@
 //
 // Invariant: the metadata server has no default address. It is contacted only if GCE_METADATA_HOST names it.
 import { createPrivateKey, type KeyObject, sign } from 'node:crypto';
+import { SKEW_MS } from '../http/client.ts';
 import type { CredentialSource } from '../http/credentials.ts';
 import { type JsonObject, parseJson } from '../http/errors.ts';
 import {
@@ -41,7 +42,7 @@ export function chooseSource(
   if (env[FILE_VARIABLE]) {
     // An invalid file fails at startup. Each refresh reads the file again, so a rotated key takes effect.
     readGrant(env, Date.now());
-    return (nowMs) => exchange(readGrant(env, nowMs), routes.remote, nowMs);
+    return (nowMs) => exchange(env, routes.remote, nowMs);
   }
   const host = env.GCE_METADATA_HOST;
   if (host) {
@@ -61,9 +62,17 @@ async function fromMetadataServer(server: URL, send: Send, nowMs: number): Promi
   return accessTokenOf(what, jsonOf(what, response, []), nowMs);
 }
 
-async function exchange({ endpoint, form, secrets }: Grant, send: Send, nowMs: number): Promise<AccessToken> {
+/**
+ * Before the store's first response, `nowMs` is the host's time, which may be wrong. A rejected assertion is then
+ * signed again with the time of the token service.
+ */
+async function exchange(env: Environment, send: Send, nowMs: number, mayRetry = true): Promise<AccessToken> {
   const what = `exchanging ${FILE_VARIABLE} for a token`;
+  const { endpoint, form, secrets } = readGrant(env, nowMs);
   const response = await send(what, endpoint, formRequest(endpoint.pathname, form));
+  const serviceMs = Date.parse(response.headers.date ?? '');
+  const wasSkewed = 'assertion' in form && Math.abs(serviceMs - nowMs) > SKEW_MS;
+  if (response.status !== 200 && wasSkewed && mayRetry) return exchange(env, send, serviceMs, false);
   return accessTokenOf(what, jsonOf(what, response, secrets), nowMs);
 }
 

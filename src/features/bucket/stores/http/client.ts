@@ -12,7 +12,7 @@ import type { HttpRequest, HttpResponse, Network, Transport } from './transport.
 import { encodeQuery } from './url.ts';
 
 /** Stores reject a skew of 5 or 15 minutes. `Date` has whole seconds, and is stale when it is read. */
-const SKEW_MS = 60_000;
+export const SKEW_MS = 60_000;
 const BACKOFF_MS_MIN = 50;
 const BACKOFF_MS_MAX = 5_000;
 /** A throttled request is retried for this long before its caller sees an error. */
@@ -21,6 +21,8 @@ const THROTTLE_RETRY_MS = 8_000;
 const SLICE_SIZE = 1024 * 1024;
 /** One retry corrects the clock, and one replaces the credentials. */
 const AUTH_RETRIES_MAX = 2;
+/** The statuses with which stores reject credentials or the time of a signature. */
+const AUTH_STATUSES = [400, 401, 403];
 
 export type Operation = 'create' | 'get' | 'list' | 'delete' | 'listVersions' | 'deleteVersion';
 
@@ -112,13 +114,19 @@ export class StoreClient<Credentials extends Expiring> implements Client {
       const headers = provider.authorize(request, credentials, signedMs);
       const response = await this.#transport.send(what, { method, path, headers, body, responseSizeMax });
       this.#learnFrom(response);
-      const mayRetry = retries < AUTH_RETRIES_MAX && [400, 401, 403].includes(response.status);
+      const mayRetry = retries < AUTH_RETRIES_MAX && AUTH_STATUSES.includes(response.status);
       const wasSkewed = Math.abs(this.#nowMs() - signedMs) > SKEW_MS;
       if (mayRetry && (wasSkewed || (await this.#credentials.replace(credentials)))) continue;
       const error = (): StoreError =>
-        errorOf(what, response, provider.secretsOf(credentials), provider.remedyFor(operation, response));
+        errorOf(what, response, provider.secretsOf(credentials), this.#remedyFor(operation, response));
       return { ...response, error };
     }
+  }
+
+  #remedyFor(operation: Operation, response: HttpResponse): string | undefined {
+    const reason = AUTH_STATUSES.includes(response.status) ? this.#credentials.expiredReason : null;
+    if (reason === null) return this.#provider.remedyFor(operation, response);
+    return `the credentials have expired, and their renewal fails: ${reason}`;
   }
 
   #nowMs(): number {

@@ -6,6 +6,8 @@ import { StoreSettingError } from './settings.ts';
 export interface Expiring {
   /** Unix ms. Missing if the credentials do not expire. */
   readonly expiresMs?: number | undefined;
+  /** The store accepts these credentials after their expiry if their source has an outage. */
+  readonly outlivesExpiry?: boolean;
 }
 
 /** Gets fresh credentials. `nowMs` is the store's time. Fails with StoreError or StoreSettingError. */
@@ -24,6 +26,7 @@ export class CredentialCache<Credentials extends Expiring> {
   #current: Credentials | null = null;
   #loading: Promise<Credentials> | null = null;
   #renewedMs = -Infinity;
+  #renewalError: StoreError | null = null;
 
   constructor(source: CredentialSource<Credentials>, nowMs: () => number) {
     this.#source = source;
@@ -34,9 +37,15 @@ export class CredentialCache<Credentials extends Expiring> {
   async get(): Promise<Credentials> {
     const current = this.#current;
     const leftMs = (current?.expiresMs ?? Infinity) - this.#nowMs();
-    if (current === null || leftMs < EXPIRED_AHEAD_MS) return this.#load();
+    if (current === null || (leftMs < EXPIRED_AHEAD_MS && !current.outlivesExpiry)) return this.#load();
     if (leftMs < RENEW_AHEAD_MS) void this.#renew();
     return current;
+  }
+
+  /** Why the credentials are in use although they have expired. Null unless they are. */
+  get expiredReason(): string | null {
+    const hasExpired = (this.#current?.expiresMs ?? Infinity) <= this.#nowMs();
+    return hasExpired ? (this.#renewalError?.message ?? null) : null;
   }
 
   /**
@@ -59,6 +68,7 @@ export class CredentialCache<Credentials extends Expiring> {
     }
     await this.#load().catch((error: unknown) => {
       if (!(error instanceof StoreError)) throw error;
+      this.#renewalError = error;
     });
   }
 
@@ -72,6 +82,7 @@ export class CredentialCache<Credentials extends Expiring> {
   async #ask(): Promise<Credentials> {
     try {
       this.#current = await this.#source(this.#nowMs());
+      this.#renewalError = null;
       return this.#current;
     } catch (error) {
       throw error instanceof StoreSettingError ? new StoreError('refused', error.message) : error;

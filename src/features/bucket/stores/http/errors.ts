@@ -20,12 +20,14 @@ const THROTTLING_CODES = [
   'ServerBusy',
   'rateLimitExceeded',
 ];
-/** These come with status 400, but are caused by the network and are transient. */
+/** These come with status 400, but can be caused by the network, so they count as transient. */
 const TRANSIENT_CODES = [
   'RequestTimeout',
   'BadDigest',
   'IncompleteBody',
   'IDPCommunicationError',
+  // STS also says this about a valid token if it fails to get the identity provider's keys.
+  'InvalidIdentityToken',
   'Md5Mismatch',
 ];
 

@@ -148,7 +148,7 @@ async function fromInstanceRole(service: URL, send: Send): Promise<Credentials> 
   if (typeof json.Code === 'string' && json.Code !== 'Success') {
     throw new StoreError('refused', `${what}: ${quoteOf(errorDocumentOf(json), [session])}`);
   }
-  return fromJson('the response of the EC2 metadata service', json);
+  return { ...fromJson('the response of the EC2 metadata service', json), outlivesExpiry: true };
 }
 
 async function openMetadataSession(what: string, service: URL, path: string, send: Send): Promise<string> {

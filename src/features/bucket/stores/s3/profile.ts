@@ -9,14 +9,15 @@ export type Profile = ReadonlyMap<string, string>;
 
 /** Reads both files on every call. Throws StoreSettingError. */
 export function readProfile(env: Environment): Profile {
-  const name = env.AWS_PROFILE || 'default';
+  const variable = env.AWS_PROFILE ? 'AWS_PROFILE' : 'AWS_DEFAULT_PROFILE';
+  const name = env[variable] || 'default';
   const config = readSections(env, 'AWS_CONFIG_FILE', 'config');
   const credentials = readSections(env, 'AWS_SHARED_CREDENTIALS_FILE', 'credentials');
   const own = config.get(`profile ${name}`) ?? (name === 'default' ? config.get(name) : undefined);
   const keys = credentials.get(name);
   if (own === undefined && keys === undefined && name !== 'default') {
     throw new StoreSettingError(
-      `AWS_PROFILE names ${printable(name)}, which is in neither the config nor the credentials file`,
+      `${variable} names ${printable(name)}, which is in neither the config nor the credentials file`,
     );
   }
   const services = config.get(`services ${own?.get('services')}`);

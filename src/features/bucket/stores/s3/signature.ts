@@ -1,13 +1,12 @@
 // AWS Signature Version 4, in the variant that S3 requires: the path is encoded once and never normalized.
 // This module does no I/O.
 import { createHash, createHmac } from 'node:crypto';
+import type { Expiring } from '../http/credentials.ts';
 
-export interface Credentials {
+export interface Credentials extends Expiring {
   readonly accessKeyId: string;
   readonly secretAccessKey: string;
   readonly sessionToken?: string | undefined;
-  /** The expiry time in Unix ms. Absent if the credentials do not expire. */
-  readonly expiresMs?: number | undefined;
 }
 
 interface UnsignedRequest {
