@@ -22,6 +22,7 @@ import {
   open,
   openAzure,
   openGcs,
+  openS3,
   TOKEN,
 } from './scripted.ts';
 
@@ -317,6 +318,48 @@ test('HTTPS passes through a tunnel of the proxy, and a refused tunnel names the
   assert.is(await store.create('a', Buffer.of(1)), 'created');
   const other = await open(s3.url('x'), { ...env, AWS_ENDPOINT_URL: 'https://other.test' });
   assert.match((await failureOf(other.list(''))).message, /403.*connects through the proxy 127.0.0.1/);
+});
+
+test("a 412 for an absent key is an error with the store's message, and otherwise means that the key exists", async () => {
+  const message = 'the request violates a constraint';
+  const timeCreated = '2027-01-01T00:00:00Z';
+  const s3Object = `<Contents><Key>x/a</Key><Size>1</Size><LastModified>${timeCreated}</LastModified></Contents>`;
+  for (const [openAt, rejection, empty, listed] of [
+    [
+      openGcs,
+      { error: { message, errors: [{ reason: 'conditionNotMet' }] } },
+      EMPTY_GCS,
+      { kind: 'storage#objects', items: [{ name: 'x/a', size: '1', timeCreated }] },
+    ],
+    [
+      openS3,
+      message,
+      EMPTY_S3,
+      `<ListBucketResult>${s3Object}<IsTruncated>false</IsTruncated></ListBucketResult>`,
+    ],
+  ] as const) {
+    let listing: Response = empty;
+    const store = await openAt(
+      (await mock(({ method }) => (method === 'GET' ? listing : [412, rejection]))).url,
+    );
+    const error = await failureOf(store.create('a', Buffer.of(1)));
+    assert.is(error.failure, 'refused');
+    assert.match(error.message, message);
+    listing = [200, listed];
+    assert.is(await store.create('a', Buffer.of(1)), 'exists');
+  }
+});
+
+test('Google: a create succeeds if the object that caused its 412 has been deleted since', async () => {
+  const responses: Response[] = [[412, ''], EMPTY_GCS, [200, { name: 'x/a' }]];
+  const store = await openGcs((await mock(() => responses.shift()!)).url);
+  assert.is(await store.create('a', Buffer.of(1)), 'created');
+});
+
+test('Amazon: a directory bucket is refused by its name', async () => {
+  const env = { ...KEYS, AWS_ENDPOINT_URL: (await mock(EMPTY_S3)).url };
+  const error = await open('s3://acme--euw1-az1--x-s3/x', env).catch((thrown) => thrown);
+  assert.match(String(error.message), 'acme--euw1-az1--x-s3 is a directory bucket');
 });
 
 test.run();

@@ -1,6 +1,6 @@
 // The calls of an object store as requests to the JSON API of Google Cloud Storage.
 import { randomUUID } from 'node:crypto';
-import type { CreateOutcome, StoredObject } from '../../store.ts';
+import type { CreateOutcome, StoredObject, StoreError } from '../../store.ts';
 import {
   type Call,
   type Client,
@@ -38,7 +38,7 @@ export class GcsApi implements StoreApi {
     this.#uploadPath = `${basePath}/upload/storage/v1/b/${bucket}/o`;
   }
 
-  async create(call: Call, key: string, body: Buffer): Promise<CreateOutcome> {
+  async create(call: Call, key: string, body: Buffer): Promise<CreateOutcome | StoreError> {
     const query = { uploadType: 'multipart', ifGenerationMatch: '0' };
     const upload = await multipartOf(key, body);
     const response = await this.client.send(call, {
@@ -47,7 +47,8 @@ export class GcsApi implements StoreApi {
       query,
       ...upload,
     });
-    if (response.status === 412) return 'exists';
+    // A violation of an organization's policy has the same status, and can have the same reason.
+    if (response.status === 412) return response.error();
     if (response.status === 200 && parseJson(response.body.toString())?.name === key) return 'created';
     throw response.error();
   }

@@ -24,6 +24,8 @@ const MIB = 1024 * 1024;
 export const OBJECT_SIZE_MAX = 256 * 1024 * 1024;
 /** A page has up to 1,000 keys of up to 1,024 bytes. */
 export const PAGE_SIZE_MAX = 8 * MIB;
+/** A create that was rejected for an absent key is repeated, because the object may have been deleted since. */
+const AMBIGUOUS_CREATES_MAX = 2;
 
 const OPERATIONS = {
   create: { verb: 'PUT', responseSizeMax: MIB },
@@ -51,7 +53,8 @@ export interface StoreApi {
   /** The name of the storage service, for the error hint "is the endpoint that of …?". */
   readonly name: string;
   readonly client: Client;
-  create(call: Call, key: string, body: Buffer): Promise<CreateOutcome>;
+  /** Resolves with the response's error if that can mean either that the key exists, or that a policy forbids it. */
+  create(call: Call, key: string, body: Buffer): Promise<CreateOutcome | StoreError>;
   get(call: Call, key: string): Promise<Uint8Array | null>;
   /** Deletes the current object, or the version with this id. */
   delete(call: Call, key: string, versionId?: string): Promise<void>;
@@ -80,9 +83,14 @@ export class HttpStore implements ClosableStore {
     return this.#api.client.loadCredentials();
   }
 
-  create(key: string, bytes: Uint8Array): Promise<CreateOutcome> {
+  async create(key: string, bytes: Uint8Array): Promise<CreateOutcome> {
     const body = Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length);
-    return this.#api.create(this.#call('create', key), this.#prefix + key, body);
+    for (let attempts = 1; ; attempts++) {
+      const outcome = await this.#api.create(this.#call('create', key), this.#prefix + key, body);
+      if (!(outcome instanceof StoreError)) return outcome;
+      if ((await this.list(key, undefined, 1))[0]?.key === key) return 'exists';
+      if (attempts === AMBIGUOUS_CREATES_MAX) throw outcome;
+    }
   }
 
   get(key: string): Promise<Uint8Array | null> {

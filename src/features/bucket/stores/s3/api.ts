@@ -1,5 +1,5 @@
 // The calls of an object store as S3 requests.
-import { ArchivedError, type CreateOutcome } from '../../store.ts';
+import { ArchivedError, type CreateOutcome, type StoreError } from '../../store.ts';
 import { type Call, type Client, digestOf, readConfiguration, type StoreResponse } from '../http/client.ts';
 import { parseError } from '../http/errors.ts';
 import type { ExpiryRule } from '../http/expiry.ts';
@@ -27,7 +27,7 @@ export class S3Api implements StoreApi {
     this.#bucketPath = bucketPath;
   }
 
-  async create(call: Call, key: string, body: Buffer): Promise<CreateOutcome> {
+  async create(call: Call, key: string, body: Buffer): Promise<CreateOutcome | StoreError> {
     const headers = {
       'content-type': 'application/octet-stream',
       'content-md5': (await digestOf('md5', body)).toString('base64'),
@@ -35,7 +35,8 @@ export class S3Api implements StoreApi {
       'x-amz-content-sha256': (await digestOf('sha256', body)).toString('hex'),
     };
     const response = await this.client.send(call, { method: 'PUT', path: this.#pathOf(key), headers, body });
-    if (response.status === 412) return 'exists';
+    if (response.status === 412)
+      return parseError(response).code === 'PreconditionFailed' ? 'exists' : response.error();
     this.#acceptObject(key, response);
     return 'created';
   }

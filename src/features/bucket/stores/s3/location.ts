@@ -19,9 +19,17 @@ export interface Location extends BucketUrl {
 
 /** The region that stores without regions expect in a signature. */
 const USUAL_REGION = 'us-east-1';
+/** Amazon reserves these endings for directory buckets and their access points. */
+const DIRECTORY_BUCKET = /--xa?-s3$/;
 
 /** Throws StoreSettingError. */
 export function locate(url: BucketUrl, env: Environment, profile: Profile): Location {
+  if (DIRECTORY_BUCKET.test(url.bucket)) {
+    throw new StoreSettingError(
+      `${url.bucket} is a directory bucket (S3 Express One Zone), which sidelog does not support; ` +
+        'use a general purpose bucket',
+    );
+  }
   const own = ownEndpoint('s3', env, profile);
   const endpoint = own ?? amazonEndpoint('s3', env, profile);
   const region = regionOf(env, profile) ?? USUAL_REGION;
