@@ -1,6 +1,10 @@
 // Checks that a node could serve its logs before it fences the owner. A node that fails after its fence leaves
 // nobody serving.
 import type { Preflight } from '../features/bucket/ports.ts';
+import type { Requests } from '../features/bucket/requests.ts';
+import { findHazard } from '../features/bucket/start/hazards.ts';
+import { openStore } from '../features/bucket/stores/open.ts';
+import { findHazardOfNewPool } from '../features/pool/hazards.ts';
 import type { Forward } from '../features/forwards/upstream.ts';
 import type { Disk } from '../index/disk.ts';
 import { defaultReserve } from '../node/disk/space.ts';
@@ -9,14 +13,27 @@ import { SettingError, type Settings } from '../start/config.ts';
 import { StartError } from '../start/start-checks.ts';
 import { formatSize } from '../text/units.ts';
 
-/** The check rejects with SettingError, StartError or DiskError. */
+/** The check rejects with SettingError, StartError, DiskError or the error of a request. */
 export function preflightOf(settings: Settings, forwards: readonly Forward[], disk: Disk): Preflight {
-  return async (logs, wasDownloaded) => {
+  return async (logs, wasDownloaded, emptyPrefix) => {
     if (forwards.length > 0) await checkForwards(forwards, logs);
     // Check the free space only after a download. A node that already has its data must be able to start on a
     // full disk, because only a running node can trim its logs.
     if (wasDownloaded && logs.length > 0) await checkSpace(settings, disk);
+    if (emptyPrefix !== undefined) await refuseHazard(settings, emptyPrefix);
   };
+}
+
+async function refuseHazard(settings: Settings, requests: Requests): Promise<void> {
+  if (settings.bucketPool === null) {
+    const hazard = await findHazard(requests, settings);
+    if (hazard !== null) throw new StartError(`--bucket ${requests.traffic.ports.store.url}: ${hazard}`);
+    return;
+  }
+  // The store of an instance cannot reach the rest of the pool.
+  const pool = await openStore(settings.bucketPool, process.env);
+  const hazard = await findHazardOfNewPool(requests, settings, pool).finally(pool.close);
+  if (hazard !== null) throw new StartError(`--bucket-pool ${pool.url}: ${hazard}`);
 }
 
 /** Rejects with SettingError if one of the logs cannot be used by its forward. */

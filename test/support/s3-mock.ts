@@ -71,6 +71,10 @@ export class S3Mock {
   clockAheadMs = 0;
   /** As rclone does: a create overwrites. */
   ignoresConditions = false;
+  /** The bucket's configuration by the parameter that requests it, such as `lifecycle`. Another part is denied. */
+  readonly configuration = new Map<string, string>();
+  /** Returns further headers for a successful response about this key. */
+  headersFor: (key: string) => Record<string, string> = () => ({});
   /** Asked for each request with a good signature. It may wait, and so hold the request back. */
   fault: (request: MockRequest) => Fault | undefined | Promise<Fault | undefined> = () => undefined;
   readonly #events = new EventEmitter().setMaxListeners(0);
@@ -146,13 +150,20 @@ export class S3Mock {
     if (method === 'PUT' && this.writeLatencyMs > 0) await sleep(this.writeLatencyMs);
     const answer = this.#carryOut(request, query, body);
     if (fault === 'lose-answer') response.destroy();
-    else this.#send(response, answer, fault === 'cut');
+    else {
+      const more = answer.status === 200 ? this.headersFor(key) : {};
+      this.#send(response, { ...answer, headers: { ...answer.headers, ...more } }, fault === 'cut');
+    }
     this.#events.emit('change');
   }
 
   #carryOut({ method, key, headers }: MockRequest, query: URLSearchParams, body: Buffer): MockAnswer {
     const stored = this.objects.get(key);
     if (method === 'LIST') return { status: 200, body: this.#page(key, query) };
+    if (method === 'GET' && key === '') {
+      const part = [...this.configuration].find(([name]) => query.has(name));
+      return part === undefined ? { status: 403, code: 'AccessDenied' } : { status: 200, body: part[1] };
+    }
     if (method === 'GET') {
       if (stored === undefined) return { status: 404, code: 'NoSuchKey' };
       return { status: 200, body: stored.bytes, headers: etagOf(stored.bytes) };

@@ -15,6 +15,7 @@ import { dataDirOf } from '../offline/data-directory.ts';
 import { counted, printResult, tableOf, wantsJson } from '../output/output.ts';
 import { printJson, writeStdout } from '../output/stdout.ts';
 import { formatTable } from '../output/terminal.ts';
+import { checkHazards } from './hazards.ts';
 import { openCommandStore } from './open-store.ts';
 
 type Instance = Pick<InstanceView, 'instance' | 'state'>;
@@ -36,6 +37,7 @@ export async function check({ values, operands: [url] }: CommandInput): Promise<
         `objects cannot be deleted there, so it would only grow: allow ${deletePermissionOf(store.url)}`,
       );
     }
+    await checkHazards(requests, values);
     const sentence = `${store.url} keeps a second writer out, and may be read, listed, written and deleted.`;
     printResult(values, { bucket: store.url, ok: true }, sentence);
     return Exit.ok;

@@ -12,7 +12,17 @@ export const bucketCommands: readonly Command[] = [
     ...COMMON,
     name: 'bucket check',
     summary: 'test whether a store supports the conditional writes that sidelog needs',
-    details: `The command creates one small object under checks/ and deletes it, and does not disturb a running node.\n${SETTINGS}`,
+    options: {
+      ...JSON_OPTION,
+      'bucket-allow-expiry': { type: 'boolean', help: 'pass even if a lifecycle rule deletes objects there' },
+      'bucket-same-region': {
+        type: 'boolean',
+        help: 'pass even if the store is consistent only within a region',
+      },
+    },
+    details: `The command creates one small object under checks/ and deletes it, and does not disturb a running node.
+It exits 1 if the store fails the test, or if a lifecycle rule deletes sidelog's objects under the prefix.
+${SETTINGS}`,
     run: async (input) => (await import('./actions.ts')).check(input),
   },
   {

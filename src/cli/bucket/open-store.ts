@@ -10,7 +10,7 @@ import { CliError, Exit } from '../command.ts';
 const CREDENTIALS_WAIT_MS = 75_000;
 const RETRY_MS = 1_000;
 
-function warn(message: string): void {
+export function warn(message: string): void {
   process.stderr.write(`sidelog: ${message}\n`);
 }
 

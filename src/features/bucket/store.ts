@@ -69,6 +69,11 @@ export interface ObjectStore {
    */
   findExpiry(folders: readonly string[]): Promise<Expiry | null>;
   /**
+   * Whether the store checks a create only against the objects in the caller's region, so that two regions can
+   * both create one key. It relies on an earlier response to recognize the store.
+   */
+  isConsistentOnlyPerRegion(): Promise<boolean>;
+  /**
    * Lists old versions with the same parameters as `list`. A key is listed with all its old versions, and its
    * delete markers come last. If the store refuses the listing, the call rejects only if a response has shown
    * that the bucket may keep versions. An unversioned bucket therefore needs no further permission.
@@ -132,6 +137,7 @@ export function subStore(store: ObjectStore, name: string): ObjectStore {
     list: async (prefix, after, enough) => relative(await store.list(folder + prefix, inside(after), enough)),
     delete: (key) => store.delete(folder + key),
     findExpiry: (folders) => store.findExpiry(folders.map((one) => folder + one)),
+    isConsistentOnlyPerRegion: () => store.isConsistentOnlyPerRegion(),
     listOldVersions: async (prefix, after, enough) =>
       relative(await store.listOldVersions(folder + prefix, inside(after), enough)),
     deleteVersion: (key, id) => store.deleteVersion(folder + key, id),

@@ -73,6 +73,7 @@ export class Host {
           if (objects.delete(key)) site.onChange(key);
         }),
       findExpiry: async () => null,
+      isConsistentOnlyPerRegion: async () => false,
       listOldVersions: async () => [],
       deleteVersion: async () => {},
       dateMs: () => EPOCH_MS + site.nowMs,

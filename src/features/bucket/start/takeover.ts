@@ -101,6 +101,7 @@ function fenceAsLastWriter(
     await options.preflight?.(
       logs().map(({ descriptor }) => descriptor),
       false,
+      ifEmpty(takeover, ledger),
     );
     const own = (note.current?.authors ?? []).slice(-AUTHORS_KEPT);
     const authors = [...new Set([...(ledger.node === null ? [] : [ledger.node.author]), ...own, writer])];
@@ -133,6 +134,7 @@ export async function fillAndFence(takeover: Takeover): Promise<Chain> {
     await options.preflight?.(
       [...ledger.logs.values()].map(({ descriptor }) => descriptor),
       true,
+      ifEmpty(takeover, ledger),
     );
     return true;
   };
@@ -178,6 +180,10 @@ function logProgress({ setTimer, logEvent, store }: BucketPorts, size: () => num
   };
   let cancel = setTimer(PROGRESS_MS, log);
   return () => cancel();
+}
+
+function ifEmpty({ requests }: Takeover, { number }: Ledger): Requests | undefined {
+  return number === 0 ? requests : undefined;
 }
 
 function refuseActiveOwner({ afterPack }: Takeover, { number }: Ledger): void {

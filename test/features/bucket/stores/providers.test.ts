@@ -362,4 +362,29 @@ test('Amazon: a directory bucket is refused by its name', async () => {
   assert.match(String(error.message), 'acme--euw1-az1--x-s3 is a directory bucket');
 });
 
+test('Tigris: a bucket counts as consistent only if its location proves that', async () => {
+  const location = (name: string): Response => [
+    200,
+    `<LocationConstraint xmlns="s3">${name}</LocationConstraint>`,
+  ];
+  for (const [server, [status, body], expected] of [
+    ['Tigris OS', location('global'), true],
+    ['Tigris OS', location('auto'), true],
+    ['Tigris OS', location('fra,ams'), true],
+    ['Tigris OS', [200, '<LocationConstraint/>'], true],
+    ['Tigris OS', [403, ''], true],
+    ['Tigris OS', location('iad'), false],
+    ['Tigris OS', location('eur'), false],
+    ['MinIO', location('global'), false],
+  ] as const) {
+    const { url, requests } = await mock(({ query }) =>
+      'location' in query ? [status, body, { server }] : [200, EMPTY_S3[1], { server }],
+    );
+    const store = await openS3(url);
+    await store.list('');
+    assert.is(await store.isConsistentOnlyPerRegion(), expected, `${server} ${body}`);
+    assert.ok(requests.every(({ headers }) => headers['x-tigris-consistent'] === 'true'));
+  }
+});
+
 test.run();

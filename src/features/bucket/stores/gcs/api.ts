@@ -79,7 +79,7 @@ export class GcsApi implements StoreApi {
   async expiryRules(call: Call): Promise<ExpiryRule[]> {
     const request = { path: this.#bucketPath, query: { fields: 'lifecycle' } };
     const metadata = await readConfiguration(this.client, call, request);
-    return parseRules(metadata ?? '', this.client.dateMs() ?? Date.now());
+    return parseRules(metadata, this.client.dateMs() ?? Date.now());
   }
 
   async #listVersions(call: Call, request: PageRequest): Promise<Page<ListedVersion> | null> {

@@ -61,10 +61,13 @@ export interface Client {
   send(call: Call, request: StoreRequest): Promise<StoreResponse>;
   loadCredentials(): Promise<void>;
   dateMs(): number | null;
+  /** The last `Server` header, or '' if no response had one. */
+  readonly server: string;
   close(): void;
 }
 
 export class StoreClient<Credentials extends Expiring> implements Client {
+  server = '';
   readonly #provider: Provider<Credentials>;
   readonly #network: Network;
   readonly #transport: Transport;
@@ -134,6 +137,7 @@ export class StoreClient<Credentials extends Expiring> implements Client {
   }
 
   #learnFrom(response: HttpResponse): void {
+    this.server = String(response.headers.server ?? this.server);
     const dateMs = Date.parse(response.headers.date ?? '');
     if (!Number.isNaN(dateMs)) this.#dateOffsetMs = dateMs - performance.now();
     if (response.status !== 503 && !isThrottled(response)) this.#backoffMs = 0;
@@ -150,17 +154,17 @@ export class StoreClient<Credentials extends Expiring> implements Client {
 
 /**
  * Requests a part of the bucket's configuration, which sidelog's credentials need not be allowed to read. Returns
- * null if the store refuses the request or does not support it. Rejects with StoreError after a transient failure.
+ * '' if the store refuses the request or does not support it. Rejects with StoreError after a transient failure.
  */
 export async function readConfiguration(
   client: Client,
   call: Call,
   request: Pick<StoreRequest, 'path' | 'query'>,
-): Promise<string | null> {
+): Promise<string> {
   const response = await client.send(call, { method: 'GET', ...request });
   if (response.status < 300) return response.body.toString();
   const error = response.error();
-  if (error.failure === 'refused') return null;
+  if (error.failure === 'refused') return '';
   throw error;
 }
 

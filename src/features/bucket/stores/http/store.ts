@@ -4,7 +4,6 @@
 // Invariant: only the provider's own response format proves that a key is absent or a listing is complete. A
 // bare 404 or 200 may come from a proxy.
 import { printable } from '../../../../text/printable.ts';
-import { assert } from '../../../../wire/assert.ts';
 import {
   type CreateOutcome,
   type Expiry,
@@ -63,6 +62,8 @@ export interface StoreApi {
   readonly versionListings: readonly ListPage<ListedVersion>[];
   /** The rules that are known to delete current objects, anywhere in the bucket. */
   expiryRules(call: Call): Promise<ExpiryRule[]>;
+  /** Absent if the provider is consistent across all regions. */
+  isConsistentOnlyPerRegion?(call: Call): Promise<boolean>;
 }
 
 export class HttpStore implements ClosableStore {
@@ -124,6 +125,10 @@ export class HttpStore implements ClosableStore {
     );
   }
 
+  async isConsistentOnlyPerRegion(): Promise<boolean> {
+    return (await this.#api.isConsistentOnlyPerRegion?.(this.#configurationCall('location'))) ?? false;
+  }
+
   async listOldVersions(prefix: string, after?: string, enough = Infinity): Promise<OldVersion[]> {
     const call = this.#call('listVersions', prefix);
     const range = this.#rangeOf(prefix, after);
@@ -134,7 +139,7 @@ export class HttpStore implements ClosableStore {
 
   deleteVersion(key: string, id: string): Promise<void> {
     // A store may read an empty id as no id, and delete the current object.
-    assert(id !== '', 'a version that can be deleted has an id');
+    if (id === '') throw new RangeError('the id of a version must not be empty');
     return this.#api.delete(this.#call('deleteVersion', key), this.#prefix + key, id);
   }
 

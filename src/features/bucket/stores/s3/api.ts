@@ -9,6 +9,8 @@ import type { ListedVersion } from '../http/versions.ts';
 import { encodePath } from '../http/url.ts';
 import { elementsOf, textOf } from '../http/xml.ts';
 import { Lifecycle } from './lifecycle.ts';
+import type { Location } from './location.ts';
+import { isConsistentLocation, isTigris } from './tigris.ts';
 
 /** GLACIER_IR is not listed, because its objects can be read immediately. */
 const OFFLINE_CLASSES = ['GLACIER', 'DEEP_ARCHIVE'];
@@ -17,14 +19,16 @@ export class S3Api implements StoreApi {
   readonly name = 'an S3 store';
   readonly client: Client;
   readonly versionListings = [this.#listVersions.bind(this)];
+  readonly #host: string;
   readonly #bucketPath: string;
   readonly #lifecycle = new Lifecycle();
   /** True once a response has named the version of an object. */
   #isVersioned = false;
 
-  constructor(client: Client, bucketPath: string) {
+  constructor(client: Client, { origin, path }: Location) {
     this.client = client;
-    this.#bucketPath = bucketPath;
+    this.#host = origin.hostname;
+    this.#bucketPath = path;
   }
 
   async create(call: Call, key: string, body: Buffer): Promise<CreateOutcome | StoreError> {
@@ -65,8 +69,16 @@ export class S3Api implements StoreApi {
   }
 
   async expiryRules(call: Call): Promise<ExpiryRule[]> {
-    const request = { path: this.#bucketPath || '/', query: { lifecycle: '' } };
-    return this.#lifecycle.rules((await readConfiguration(this.client, call, request)) ?? '', this.#nowMs());
+    return this.#lifecycle.rules(await this.#configuration(call, 'lifecycle'), this.#nowMs());
+  }
+
+  async isConsistentOnlyPerRegion(call: Call): Promise<boolean> {
+    if (!isTigris(this.#host, this.client.server)) return false;
+    return !isConsistentLocation(await this.#configuration(call, 'location'));
+  }
+
+  #configuration(call: Call, part: 'lifecycle' | 'location'): Promise<string> {
+    return readConfiguration(this.client, call, { path: this.#bucketPath || '/', query: { [part]: '' } });
   }
 
   async #listVersions(

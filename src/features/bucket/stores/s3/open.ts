@@ -15,6 +15,7 @@ import { type Location, locate } from './location.ts';
 import { readProfile } from './profile.ts';
 import { remedyFor } from './remedies.ts';
 import { type Credentials, signedHeaders } from './signature.ts';
+import { CONSISTENCY_HEADER } from './tigris.ts';
 
 const EMPTY_BODY_HASH = createHash('sha256').digest('hex');
 
@@ -33,19 +34,24 @@ export function openStore(url: string, env: Environment, options: StoreOptions =
   const tls = bundle === undefined ? {} : { ca: readNamedFile('AWS_CA_BUNDLE', bundle, FILE_SIZE_MAX.pem) };
   const network = new Network(env, { ...options, tls, advice: ADVICE });
   const client = new StoreClient(providerOf(location, chooseSource(env, profile, network)), network);
-  return new HttpStore(bucket, new S3Api(client, location.path));
+  return new HttpStore(bucket, new S3Api(client, location));
 }
 
 function providerOf(
   { origin, region }: Location,
   source: CredentialSource<Credentials>,
 ): Provider<Credentials> {
+  // Tigris can be behind any host name, and the first request must already have its header.
+  const common = {
+    host: origin.host,
+    ...(!/\.amazonaws\.com(\.cn)?$/.test(origin.hostname) && CONSISTENCY_HEADER),
+  };
   return {
     origin,
     credentials: source,
     authorize({ method, path, query = {}, headers = {} }, credentials, nowMs) {
       const bodyHash = headers['x-amz-content-sha256'] ?? EMPTY_BODY_HASH;
-      const all = { ...headers, host: origin.host };
+      const all = { ...headers, ...common };
       const unsigned = { method, path, query: encodeQuery(query), headers: all, bodyHash };
       return signedHeaders(unsigned, credentials, region, nowMs);
     },
