@@ -1,4 +1,5 @@
-// Starts the emulators of Google Cloud Storage and Azure Blob Storage on loopback, each with one empty bucket.
+// Starts the emulators of Google Cloud Storage and Azure Blob Storage on loopback, each with the empty bucket
+// `acme`. Google's also has `versioned`.
 // `fetch_emulators` in .ci/fetch/common.sh installs them. Every provider variable of the caller is overridden.
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
@@ -18,7 +19,12 @@ const EMULATORS = {
     scheme: 'gs',
     command: [FAKE_GCS, '-scheme=http', '-host=127.0.0.1', `-port=${port}`, '-backend=memory'],
     env: { STORAGE_EMULATOR_HOST: origin, GOOGLE_APPLICATION_CREDENTIALS: '', GCE_METADATA_HOST: '' },
-    createBucket: () => fetch(`${origin}/storage/v1/b`, { method: 'POST', body: '{"name":"acme"}' }),
+    async createBucket() {
+      const create = (bucket: object) =>
+        fetch(`${origin}/storage/v1/b`, { method: 'POST', body: JSON.stringify(bucket) });
+      await create({ name: 'versioned', versioning: { enabled: true } });
+      return create({ name: 'acme' });
+    },
   }),
   azurite: (port: number, origin: string) => ({
     scheme: 'az',

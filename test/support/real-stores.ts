@@ -101,14 +101,23 @@ export async function startRealStore(name: StoreName): Promise<RealStore> {
 
 /** SeaweedFS may take a first write, and then none for a quarter of a minute. */
 async function warmUp(host: string, probe: ObjectStore): Promise<boolean> {
-  await createBucket(host);
+  await putBucket(host);
   for (let count = 0; count < 4; count++) await probe.create(randomUUID(), Buffer.alloc(1024));
   return true;
 }
 
-async function createBucket(host: string): Promise<void> {
-  const bodyHash = createHash('sha256').digest('hex');
-  const request = { method: 'PUT', path: `/${BUCKET}`, query: '', headers: { host }, bodyHash };
+/** Sets a part of the bucket's configuration, such as `versioning`. */
+export async function configureBucket({ env }: RealStore, part: string, xml: string): Promise<void> {
+  const status = await putBucket(new URL(env.AWS_ENDPOINT_URL!).host, `${part}=`, xml);
+  if (status !== 200) throw new Error(`PUT ?${part} has failed with ${status}`);
+}
+
+async function putBucket(host: string, query = '', body = ''): Promise<number> {
+  const bodyHash = createHash('sha256').update(body).digest('hex');
+  const unsigned = { host, 'content-md5': createHash('md5').update(body).digest('base64') };
+  const request = { method: 'PUT', path: `/${BUCKET}`, query, headers: unsigned, bodyHash };
   const headers = signedHeaders(request, KEYS, 'us-east-1', Date.now());
-  await (await fetch(`http://${host}/${BUCKET}`, { method: 'PUT', headers })).arrayBuffer();
+  const response = await fetch(`http://${host}/${BUCKET}?${query}`, { method: 'PUT', headers, body });
+  await response.arrayBuffer();
+  return response.status;
 }

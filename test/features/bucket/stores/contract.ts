@@ -37,4 +37,27 @@ export async function checkContract(store: ObjectStore): Promise<void> {
   for (const absentToo of ['packs/1', 'packs/1', 'packs/2', 'runs/1']) await store.delete(absentToo);
   assert.equal(await store.list(''), []);
   assert.is(await store.create('packs/1', Buffer.from('a freed key')), 'created');
+  assert.equal(await store.listOldVersions(''), []);
+  assert.equal([await store.findExpiry(['packs/']), await store.isConsistentOnlyPerRegion()], [null, false]);
+}
+
+/** `store` is empty, and its bucket keeps versions. */
+export async function checkVersions(store: ObjectStore): Promise<void> {
+  for (const key of ['packs/1', 'packs/2', 'packs/3']) await store.create(key, Buffer.from('first'));
+  for (const key of ['packs/1', 'packs/2']) await store.delete(key);
+  assert.is(await store.create('packs/2', Buffer.from('second')), 'created');
+  const versions = await store.listOldVersions('packs/');
+  const withData = versions.filter(({ isDeleteMarker }) => !isDeleteMarker);
+  assert.equal(
+    withData.map(({ key, hasCurrent }) => `${key} ${hasCurrent}`),
+    ['packs/1 false', 'packs/2 true'],
+  );
+  assert.equal(
+    await store.listOldVersions('packs/', 'packs/1'),
+    versions.filter(({ key }) => key !== 'packs/1'),
+  );
+  for (const { key, id } of [...versions, versions[0]!]) await store.deleteVersion(key, id);
+  assert.equal(await store.listOldVersions(''), []);
+  assert.equal(await keysOf(store, ''), ['packs/2', 'packs/3']);
+  assert.is(String(await store.get('packs/2')), 'second');
 }

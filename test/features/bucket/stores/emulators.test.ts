@@ -4,7 +4,7 @@ import * as assert from 'uvu/assert';
 import { openStore } from '../../../../src/features/bucket/stores/open.ts';
 import { EMULATOR_NAMES, hasEmulators, startEmulator } from '../../../support/emulators.ts';
 import { endAll, skipUnless } from '../../../support/sidecar.ts';
-import { checkContract, failureOf, ODD_PREFIX } from './contract.ts';
+import { checkContract, checkVersions, failureOf, ODD_PREFIX } from './contract.ts';
 
 const test = suite('features/bucket/stores/emulators');
 
@@ -15,6 +15,8 @@ for (const name of EMULATOR_NAMES) {
     if (!skipUnless(hasEmulators(), 'it needs the emulators that .ci/long fetches')) return;
     const { env, url, close } = await startEmulator(name);
     await checkContract(await openStore(url(ODD_PREFIX), env));
+    // Azurite has neither versions nor soft delete.
+    if (name === 'fake-gcs-server') await checkVersions(await openStore('gs://versioned/x', env));
     const missing = await openStore(url('x').replace('acme', 'absent'), env);
     const errors = await Promise.all(
       [missing.get('a'), missing.list(''), missing.delete('a')].map(failureOf),

@@ -2,9 +2,9 @@
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { openStore } from '../../../../src/features/bucket/stores/s3/open.ts';
-import { hasRealStores, startRealStore } from '../../../support/real-stores.ts';
+import { configureBucket, hasRealStores, startRealStore } from '../../../support/real-stores.ts';
 import { endAll, skipUnless } from '../../../support/sidecar.ts';
-import { checkContract, failureOf, keysOf, ODD_PREFIX } from './contract.ts';
+import { checkContract, checkVersions, failureOf, keysOf, ODD_PREFIX } from './contract.ts';
 
 const test = suite('features/bucket/stores/real-stores');
 const BYTES = Buffer.from('some bytes');
@@ -38,6 +38,25 @@ for (const name of ['minio', 'seaweedfs'] as const) {
       for (const { failure, message } of errors) assert.is(failure, 'refused', message);
     }
     await close();
+  });
+
+  test(`${name} shows its lifecycle rules and old versions`, async () => {
+    if (!skipUnless(hasRealStores(), 'it needs the stores that .ci/long fetches')) return;
+    const real = await startRealStore(name);
+    const action = '<Status>Enabled</Status><Expiration><Days>30</Days></Expiration>';
+    const rule = `<Rule><ID>tidy</ID><Filter><Prefix>a&amp;b/runs/</Prefix></Filter>${action}</Rule>`;
+    await configureBucket(real, 'lifecycle', `<LifecycleConfiguration>${rule}</LifecycleConfiguration>`);
+    const store = openStore(real.url('a&b'), real.env);
+    await store.create('runs/1', BYTES);
+    assert.is((await store.findExpiry(['packs/', 'runs/']))?.lifetimeMs, 30 * 86_400_000);
+    assert.is(await store.findExpiry(['packs/']), null);
+    await configureBucket(
+      real,
+      'versioning',
+      '<VersioningConfiguration><Status>Enabled</Status></VersioningConfiguration>',
+    );
+    await checkVersions(openStore(real.url(ODD_PREFIX), real.env));
+    await real.close();
   });
 }
 
