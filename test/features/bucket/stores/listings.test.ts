@@ -3,6 +3,7 @@ import { once } from 'node:events';
 import { createServer } from 'node:http';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
+import { packKey } from '../../../../src/features/bucket/format/objects.ts';
 import { ArchivedError, StoreError } from '../../../../src/features/bucket/store.ts';
 import { HttpStore } from '../../../../src/features/bucket/stores/http/store.ts';
 import { openStore } from '../../../../src/features/bucket/stores/open.ts';
@@ -43,16 +44,16 @@ test('an outdated continuation token skips no key', async () => {
 });
 
 test("a protected object does not stop the deletion of a pool instance's other objects", async () => {
-  const keys = new Set(Array.from({ length: 100 }, (_, i) => `runs/${i}`));
+  const keys = new Set(Array.from({ length: 100 }, (_, i) => packKey(i + 1)));
   const store = {
     list: async () => [...keys].map((key) => ({ key, size: 1 })),
     async delete(key) {
-      if (key === 'runs/0') throw new StoreError('refused', 'legal hold');
+      if (key === packKey(1)) throw new StoreError('refused', 'legal hold');
       keys.delete(key);
     },
   };
   assert.is((await failureOf(eraseData(store))).message, 'legal hold');
-  assert.equal([...keys], ['runs/0']);
+  assert.equal([...keys], [packKey(1)]);
 });
 
 const s3Object = (tier) =>
