@@ -158,7 +158,6 @@ const CONSTANTS = [
   ['Prefix of a bucket', 'features/bucket/stores/http/url.ts', 'PREFIX_SIZE_MAX'],
   ['Request to the store', 'features/bucket/stores/http/transport.ts', 'TIMEOUT_MS'],
   ['Object that is read', 'features/bucket/stores/http/store.ts', 'OBJECT_SIZE_MAX'],
-  ['Pages of one listing', 'features/bucket/stores/http/store.ts', 'PAGES_MAX'],
   ["Silence of a pool's", 'features/pool/markers.ts', 'STALE_MS'],
   ['Adopted instance that', 'features/pool/adopter.ts', 'TURN_MS'],
 ];

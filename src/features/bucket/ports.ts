@@ -3,6 +3,7 @@ import type { Disk } from '../../index/disk.ts';
 import type { Clock } from '../../node/time/clock.ts';
 import type { LogEvent } from '../../replica/context.ts';
 import type { LogDescriptor } from '../../replica/settings.ts';
+import type { Requests } from './requests.ts';
 import type { ObjectStore } from './store.ts';
 
 export interface StorePorts {
@@ -77,7 +78,12 @@ export interface BucketOptions {
   readonly preflight?: Preflight | undefined;
 }
 
-export type Preflight = (logs: readonly LogDescriptor[], wasDownloaded: boolean) => Promise<void>;
+/** `emptyPrefix` is given only if the prefix has no data yet, so that the check can ask the store about it. */
+export type Preflight = (
+  logs: readonly LogDescriptor[],
+  wasDownloaded: boolean,
+  emptyPrefix?: Requests,
+) => Promise<void>;
 
 /** Returns a random id of 32 hex digits. */
 export function newId({ randomBytes }: Pick<StorePorts, 'randomBytes'>): string {

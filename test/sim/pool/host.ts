@@ -72,6 +72,10 @@ export class Host {
         this.#call(() => {
           if (objects.delete(key)) site.onChange(key);
         }),
+      findExpiry: async () => null,
+      isConsistentOnlyPerRegion: async () => false,
+      listOldVersions: async () => [],
+      deleteVersion: async () => {},
       dateMs: () => EPOCH_MS + site.nowMs,
     };
   }

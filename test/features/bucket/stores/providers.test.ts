@@ -1,71 +1,34 @@
 // Tokens, proxies and error messages of the providers. Every service is a mock on loopback, and no store reads the
 // environment of this process.
 import { generateKeyPairSync, verify } from 'node:crypto';
-import { once } from 'node:events';
-import { readFileSync, writeFileSync } from 'node:fs';
-import { createServer, type IncomingMessage, type Server } from 'node:http';
-import { type AddressInfo, connect } from 'node:net';
-import { join } from 'node:path';
-import { text } from 'node:stream/consumers';
+import { readFileSync } from 'node:fs';
+import { connect } from 'node:net';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { openStore } from '../../../../src/features/bucket/stores/open.ts';
 import { AUTHORITY, Pki, SERVER } from '../../../support/authority.ts';
 import { S3Mock } from '../../../support/s3-mock.ts';
-import { hasProgram, skipUnless, temporaryFolder } from '../../../support/sidecar.ts';
+import { hasProgram, skipUnless } from '../../../support/sidecar.ts';
 import { failureOf } from './contract.ts';
+import {
+  closeAll,
+  closers,
+  EMPTY_AZURE,
+  EMPTY_GCS,
+  EMPTY_S3,
+  fileWith,
+  KEYS,
+  mock,
+  open,
+  openAzure,
+  openGcs,
+  openS3,
+  TOKEN,
+} from './scripted.ts';
 
 const test = suite('features/bucket/stores/providers');
-const closers: (() => void)[] = [];
 
-test.after.each(() => {
-  for (const close of closers.splice(0)) close();
-});
-
-type Response = readonly [status: number, body: string | object];
-
-interface Received extends Pick<IncomingMessage, 'method' | 'headers'> {
-  readonly url: string;
-  readonly form: Record<string, string>;
-}
-
-const EMPTY_GCS: Response = [200, { kind: 'storage#objects' }];
-const EMPTY_AZURE: Response = [200, '<EnumerationResults><Blobs/><NextMarker/></EnumerationResults>'];
-const EMPTY_S3: Response = [200, '<ListBucketResult><IsTruncated>false</IsTruncated></ListBucketResult>'];
-const TOKEN: Response = [200, { access_token: 'issued-token', expires_in: 3599 }];
-const KEYS = { AWS_ACCESS_KEY_ID: 'dummy-id', AWS_SECRET_ACCESS_KEY: 'dummy-secret' };
-
-async function mock(respond: Response | ((request: Received) => Response)) {
-  const requests: Received[] = [];
-  const server: Server = createServer(async (request, response) => {
-    const form = Object.fromEntries(new URLSearchParams(await text(request)));
-    requests.push({ method: request.method, url: request.url!, headers: request.headers, form });
-    const [status, body] = typeof respond === 'function' ? respond(requests.at(-1)!) : respond;
-    response.writeHead(status).end(typeof body === 'string' ? body : JSON.stringify(body));
-  });
-  await once(server.listen(0, '127.0.0.1'), 'listening');
-  closers.push(() => server.close().closeAllConnections());
-  return { server, requests, url: `http://127.0.0.1:${(server.address() as AddressInfo).port}` };
-}
-
-/** Every host name resolves to loopback. */
-async function open(url: string, env: Record<string, string>) {
-  const files = { AWS_CONFIG_FILE: '/dev/null', AWS_SHARED_CREDENTIALS_FILE: '/dev/null' };
-  const store = await openStore(url, { ...files, ...env }, { lookUp: async () => ['127.0.0.1'] });
-  closers.push(store.close);
-  return store;
-}
-
-const openGcs = (endpoint: string, env = {}) =>
-  open('gs://acme/x', { STORAGE_EMULATOR_HOST: endpoint, ...env });
-const openAzure = (endpoint: string, env = {}) =>
-  open('az://acme/x', { AZURE_STORAGE_ACCOUNT: 'account', AZURE_STORAGE_SERVICE_ENDPOINT: endpoint, ...env });
-
-function fileWith(contents: string): string {
-  const path = join(temporaryFolder(), 'credentials');
-  writeFileSync(path, contents);
-  return path;
-}
+test.after.each(closeAll);
 
 test("Google: a service account's signed assertion is exchanged once for a token", async () => {
   const [store, tokens] = [await mock(EMPTY_GCS), await mock(TOKEN)];
@@ -355,6 +318,73 @@ test('HTTPS passes through a tunnel of the proxy, and a refused tunnel names the
   assert.is(await store.create('a', Buffer.of(1)), 'created');
   const other = await open(s3.url('x'), { ...env, AWS_ENDPOINT_URL: 'https://other.test' });
   assert.match((await failureOf(other.list(''))).message, /403.*connects through the proxy 127.0.0.1/);
+});
+
+test("a 412 for an absent key is an error with the store's message, and otherwise means that the key exists", async () => {
+  const message = 'the request violates a constraint';
+  const timeCreated = '2027-01-01T00:00:00Z';
+  const s3Object = `<Contents><Key>x/a</Key><Size>1</Size><LastModified>${timeCreated}</LastModified></Contents>`;
+  for (const [openAt, rejection, empty, listed] of [
+    [
+      openGcs,
+      { error: { message, errors: [{ reason: 'conditionNotMet' }] } },
+      EMPTY_GCS,
+      { kind: 'storage#objects', items: [{ name: 'x/a', size: '1', timeCreated }] },
+    ],
+    [
+      openS3,
+      message,
+      EMPTY_S3,
+      `<ListBucketResult>${s3Object}<IsTruncated>false</IsTruncated></ListBucketResult>`,
+    ],
+  ] as const) {
+    let listing: Response = empty;
+    const store = await openAt(
+      (await mock(({ method }) => (method === 'GET' ? listing : [412, rejection]))).url,
+    );
+    const error = await failureOf(store.create('a', Buffer.of(1)));
+    assert.is(error.failure, 'refused');
+    assert.match(error.message, message);
+    listing = [200, listed];
+    assert.is(await store.create('a', Buffer.of(1)), 'exists');
+  }
+});
+
+test('Google: a create succeeds if the object that caused its 412 has been deleted since', async () => {
+  const responses: Response[] = [[412, ''], EMPTY_GCS, [200, { name: 'x/a' }]];
+  const store = await openGcs((await mock(() => responses.shift()!)).url);
+  assert.is(await store.create('a', Buffer.of(1)), 'created');
+});
+
+test('Amazon: a directory bucket is refused by its name', async () => {
+  const env = { ...KEYS, AWS_ENDPOINT_URL: (await mock(EMPTY_S3)).url };
+  const error = await open('s3://acme--euw1-az1--x-s3/x', env).catch((thrown) => thrown);
+  assert.match(String(error.message), 'acme--euw1-az1--x-s3 is a directory bucket');
+});
+
+test('Tigris: a bucket counts as consistent only if its location proves that', async () => {
+  const location = (name: string): Response => [
+    200,
+    `<LocationConstraint xmlns="s3">${name}</LocationConstraint>`,
+  ];
+  for (const [server, [status, body], expected] of [
+    ['Tigris OS', location('global'), true],
+    ['Tigris OS', location('auto'), true],
+    ['Tigris OS', location('fra,ams'), true],
+    ['Tigris OS', [200, '<LocationConstraint/>'], true],
+    ['Tigris OS', [403, ''], true],
+    ['Tigris OS', location('iad'), false],
+    ['Tigris OS', location('eur'), false],
+    ['MinIO', location('global'), false],
+  ] as const) {
+    const { url, requests } = await mock(({ query }) =>
+      'location' in query ? [status, body, { server }] : [200, EMPTY_S3[1], { server }],
+    );
+    const store = await openS3(url);
+    await store.list('');
+    assert.is(await store.isConsistentOnlyPerRegion(), expected, `${server} ${body}`);
+    assert.ok(requests.every(({ headers }) => headers['x-tigris-consistent'] === 'true'));
+  }
 });
 
 test.run();

@@ -12,7 +12,7 @@ import type { HttpRequest, HttpResponse, Network, Transport } from './transport.
 import { encodeQuery } from './url.ts';
 
 /** Stores reject a skew of 5 or 15 minutes. `Date` has whole seconds, and is stale when it is read. */
-const SKEW_MS = 60_000;
+export const SKEW_MS = 60_000;
 const BACKOFF_MS_MIN = 50;
 const BACKOFF_MS_MAX = 5_000;
 /** A throttled request is retried for this long before its caller sees an error. */
@@ -21,8 +21,10 @@ const THROTTLE_RETRY_MS = 8_000;
 const SLICE_SIZE = 1024 * 1024;
 /** One retry corrects the clock, and one replaces the credentials. */
 const AUTH_RETRIES_MAX = 2;
+/** The statuses with which stores reject credentials or the time of a signature. */
+const AUTH_STATUSES = [400, 401, 403];
 
-export type Operation = 'create' | 'get' | 'list' | 'delete';
+export type Operation = 'create' | 'get' | 'list' | 'delete' | 'listVersions' | 'deleteVersion';
 
 /** Describes one call of the store, for error messages and size limits. */
 export interface Call {
@@ -59,10 +61,13 @@ export interface Client {
   send(call: Call, request: StoreRequest): Promise<StoreResponse>;
   loadCredentials(): Promise<void>;
   dateMs(): number | null;
+  /** The last `Server` header, or '' if no response had one. */
+  readonly server: string;
   close(): void;
 }
 
 export class StoreClient<Credentials extends Expiring> implements Client {
+  server = '';
   readonly #provider: Provider<Credentials>;
   readonly #network: Network;
   readonly #transport: Transport;
@@ -112,13 +117,19 @@ export class StoreClient<Credentials extends Expiring> implements Client {
       const headers = provider.authorize(request, credentials, signedMs);
       const response = await this.#transport.send(what, { method, path, headers, body, responseSizeMax });
       this.#learnFrom(response);
-      const mayRetry = retries < AUTH_RETRIES_MAX && [400, 401, 403].includes(response.status);
+      const mayRetry = retries < AUTH_RETRIES_MAX && AUTH_STATUSES.includes(response.status);
       const wasSkewed = Math.abs(this.#nowMs() - signedMs) > SKEW_MS;
       if (mayRetry && (wasSkewed || (await this.#credentials.replace(credentials)))) continue;
       const error = (): StoreError =>
-        errorOf(what, response, provider.secretsOf(credentials), provider.remedyFor(operation, response));
+        errorOf(what, response, provider.secretsOf(credentials), this.#remedyFor(operation, response));
       return { ...response, error };
     }
+  }
+
+  #remedyFor(operation: Operation, response: HttpResponse): string | undefined {
+    const reason = AUTH_STATUSES.includes(response.status) ? this.#credentials.expiredReason : null;
+    if (reason === null) return this.#provider.remedyFor(operation, response);
+    return `the credentials have expired, and their renewal fails: ${reason}`;
   }
 
   #nowMs(): number {
@@ -126,6 +137,7 @@ export class StoreClient<Credentials extends Expiring> implements Client {
   }
 
   #learnFrom(response: HttpResponse): void {
+    this.server = String(response.headers.server ?? this.server);
     const dateMs = Date.parse(response.headers.date ?? '');
     if (!Number.isNaN(dateMs)) this.#dateOffsetMs = dateMs - performance.now();
     if (response.status !== 503 && !isThrottled(response)) this.#backoffMs = 0;
@@ -138,6 +150,22 @@ export class StoreClient<Credentials extends Expiring> implements Client {
     await sleep(this.#backoffMs, undefined, { signal: this.#network.closed }).catch(() => undefined);
     this.#pause = null;
   }
+}
+
+/**
+ * Requests a part of the bucket's configuration, which sidelog's credentials need not be allowed to read. Returns
+ * '' if the store refuses the request or does not support it. Rejects with StoreError after a transient failure.
+ */
+export async function readConfiguration(
+  client: Client,
+  call: Call,
+  request: Pick<StoreRequest, 'path' | 'query'>,
+): Promise<string> {
+  const response = await client.send(call, { method: 'GET', ...request });
+  if (response.status < 300) return response.body.toString();
+  const error = response.error();
+  if (error.failure === 'refused') return '';
+  throw error;
 }
 
 /** Hashes in slices, so that a large object does not block the event loop. */
