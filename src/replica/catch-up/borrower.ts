@@ -8,8 +8,8 @@ import type { SegmentedLog } from '../../segment/log.ts';
 import { TrimmedError } from '../../segment/reader.ts';
 import type { SpanEntries } from '../../segment/recovery/range-repair.ts';
 import { batchEnd, batchIndex, batchTerm } from '../../wire/batch.ts';
-import { ignoreError } from '../../wire/errors.ts';
 import { type Borrow, encodeCatchUp, NO_SESSION, type Part, Piece } from './messages.ts';
+import type { EntrySource } from './patch.ts';
 import { Pull } from './pull.ts';
 
 export interface BorrowPorts {
@@ -42,7 +42,7 @@ interface Request {
   olderPeer: Member | null;
 }
 
-export class Borrower {
+export class Borrower implements EntrySource {
   readonly #ports: BorrowPorts;
   readonly #pull = new Pull();
   /** The lenders of this round, without those that have not responded. The last one that has helped comes first. */
@@ -119,21 +119,10 @@ export class Borrower {
     return Buffer.alloc(0);
   }
 
-  /**
-   * Returns the first of the entries directly before `range` that are valid here but differ from a lender's, or else
-   * the range's first index. It looks no further back than `fromIndex`. Rejects with DiskError.
-   */
-  async firstDifferingIndex(range: DamageRange, fromIndex: Index): Promise<Index> {
+  /** Rejects with DiskError. */
+  async entriesBefore(range: DamageRange): Promise<(index: Index) => Promise<Buffer>> {
     const proof = await this.#proofFor(range.lastIndex);
-    for (let index = range.firstIndex - 1; index >= fromIndex; index--) {
-      const { bytes } = await this.#fetchRun(index, index, proof, 1);
-      if (bytes.length === 0 || this.#isEnded) return index + 1;
-      const own = await this.#ports.log
-        .read(index, 1, index)
-        .catch(ignoreError([DamageError, TrimmedError], null));
-      if (own?.buffers[0]?.equals(bytes) !== false) return index + 1;
-    }
-    return Math.min(fromIndex, range.firstIndex);
+    return async (index) => (await this.#fetchRun(index, index, proof, 1)).bytes;
   }
 
   receive(part: Part): void {

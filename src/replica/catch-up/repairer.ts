@@ -1,32 +1,23 @@
 // Repairs a replica whose disk has lost bytes, in a group of several: fetches the entries of a damaged range from any
-// peers (borrower.ts) and writes them to their place, or to new files if segments are missing. If that is not possible,
-// it asks the leader for a whole new copy (pull.ts).
+// peers (borrower.ts) and writes them to their place, or to new files if segments are missing (patch.ts). If that is
+// not possible, it asks the leader for a whole new copy (pull.ts).
 //
 // Invariants: only the entries that were there before are fetched (lending.ts); only the damaged range is written;
 // entries are checked before that, and the whole log again when it is opened.
-import { DiskError } from '../../index/disk.ts';
 import { CatchUpKind } from '../../raft/codec.ts';
 import type { Member } from '../../raft/config.ts';
-import { messageOf } from '../../segment/damage.ts';
 import type { DamageRange } from '../../segment/damage.ts';
-import type { SegmentedLog } from '../../segment/log.ts';
-import type { DamageSpan } from '../../segment/lookup.ts';
-import type { SpanEntries } from '../../segment/recovery/range-repair.ts';
-import { blockStart } from '../../segment/unreadable.ts';
-import { baseOffset, batchCount, batchIndex, batchSize } from '../../wire/batch.ts';
 import { Borrower } from './borrower.ts';
 import type { BorrowPorts } from './borrower.ts';
 import { encodeCatchUp } from './messages.ts';
 import type { Part } from './messages.ts';
+import { canPatch, PatchFetcher } from './patch.ts';
 import type { Replacement } from './staging.ts';
 
 /** How often damage is looked for. */
 const LOOK_EVERY_MS = 1_000;
 
-/** For a larger range the replica asks for a whole new copy, if there is a leader. */
-const RANGE_SIZE_MAX = 16 * 1024 * 1024;
-
-/** So it does after this many failed attempts. */
+/** After this many failed attempts the replica asks for a whole new copy, if there is a leader. */
 const ATTEMPTS_MAX = 3;
 
 /** A leader that finds no successor in this many attempts fetches its ranges, and steps down to write them. */
@@ -34,8 +25,6 @@ const HAND_OVERS_MAX = 3;
 
 /** A replica that wants a whole copy repairs its ranges after this many looks without a leader. */
 const LOOKS_FOR_LEADER_MAX = 3;
-
-const NOTHING = Buffer.alloc(0);
 
 export interface RepairPorts extends BorrowPorts {
   appliedIndex(): number;
@@ -62,6 +51,7 @@ export class Repairer {
   oldestAttempts = 0;
   readonly #ports: RepairPorts;
   readonly #borrower: Borrower;
+  readonly #fetcher: PatchFetcher;
   #lookAtMs = 0;
   /** The last look found damage and no leader, as the first one after a start does. The next is taken as soon as there is one. */
   #awaitsLeader = false;
@@ -69,13 +59,12 @@ export class Repairer {
   #attempts = 0;
   #handOvers = 0;
   #looksForLeader = 0;
-  /** The last disk error that was reported. */
-  #reported = '';
 
   /** `wantsAll`: even the undamaged entries here cannot be used. */
   constructor(ports: RepairPorts, wantsAll: boolean) {
     this.#ports = ports;
     this.#borrower = new Borrower(ports);
+    this.#fetcher = new PatchFetcher({ log: ports.log, report: ports.report, canCopyAll: () => ports.leader() !== null });
     this.wantsAll = wantsAll;
     this.damaged = wantsAll || ports.log.damage.length > 0;
   }
@@ -140,141 +129,23 @@ export class Repairer {
   get #repairable(): DamageRange[] {
     const { log } = this.#ports;
     const ranges = this.oldestRange === null ? log.damage : [this.oldestRange, ...log.damage];
-    return ranges.filter((range) => log.canRepair(range) || log.missingSegments.covers(range));
+    return ranges.filter((range) => canPatch(log, range));
   }
 
   async #repair(ranges: readonly DamageRange[]): Promise<void> {
-    const { log, leads, leader, resign, install, report } = this.#ports;
-    const { generation } = log;
+    const { leads, leader, resign, install } = this.#ports;
     this.#busy = true;
     const seeksOldest = this.oldestRange !== null;
     this.oldestRange = null;
-    const fetched = await this.#fetch(ranges);
-    if (seeksOldest && fetched.length === 0) this.oldestAttempts++;
-    if (fetched.length > 0) {
+    this.#borrower.begin();
+    const patch = await this.#fetcher.fetch(this.#borrower, ranges);
+    if (seeksOldest && patch === null) this.oldestAttempts++;
+    if (patch !== null) {
       if (leads()) resign();
       // The install closes this replica, and this object with it.
-      await install(new Patch(fetched, generation, report));
+      await install(patch);
     } else if (this.damaged && leader() !== null) this.#attempts++;
     this.idleRounds++;
     this.#busy = false;
-  }
-
-  /** Fetches about RANGE_SIZE_MAX bytes at most. The other ranges are repaired next time. */
-  async #fetch(known: readonly DamageRange[]): Promise<FetchedSpan[]> {
-    const ranges = new Set(known);
-    const { log, report } = this.#ports;
-    const fetched: FetchedSpan[] = [];
-    let room = RANGE_SIZE_MAX;
-    this.#borrower.begin();
-    for (const range of ranges) {
-      if (room <= 0 || this.#borrower.isOver) break;
-      if (fetched.some(({ span }) => span.firstIndex <= range.firstIndex && range.lastIndex <= span.lastIndex)) continue;
-      try {
-        const isMissing = log.missingSegments.covers(range);
-        const repair = await (isMissing ? this.#fetchMissing(range, room) : this.#fetchDamaged(range, room));
-        // The reads of a fetch may find more damage.
-        for (const found of this.#repairable) if (found !== this.oldestRange) ranges.add(found);
-        if (repair === null) continue;
-        fetched.push(repair);
-        room -= repair.entries.prefix.length + repair.entries.suffix.length;
-      } catch (error) {
-        if (!(error instanceof DiskError)) throw error;
-        if (!this.#borrower.isOver && error.message !== this.#reported) report(messageOf(error));
-        this.#reported = error.message;
-      }
-    }
-    return fetched;
-  }
-
-  async #fetchMissing(span: DamageRange, room: number): Promise<FetchedSpan | null> {
-    const { missingSegments, firstIndex } = this.#ports.log;
-    // A lagging lender may have only entries that are trimmed here.
-    const hasTrimmed = span.lastIndex < firstIndex && span.firstOffset > 0;
-    const isWanted = (run: Buffer): boolean => !hasTrimmed || endOffsetOf(run) > span.firstOffset;
-    const { prefix, suffix } = await this.#borrower.fetch(span, room);
-    let entries: SpanEntries = { prefix: isWanted(prefix) ? prefix : NOTHING, suffix };
-    if (entries.prefix.length + suffix.length === 0) {
-      entries = { prefix: NOTHING, suffix: await this.#borrower.fetchInner(span, room, isWanted) };
-    }
-    if (!(await missingSegments.wouldWrite(span, entries))) return null;
-    return { span, entries, write: (log) => log.missingSegments.write(span, entries) };
-  }
-
-  async #fetchDamaged(range: DamageRange, room: number): Promise<FetchedSpan | null> {
-    const { log, leader } = this.#ports;
-    const found = await log.spanToRepair(range);
-    if (found === null || (found.endPosition - found.position > RANGE_SIZE_MAX && leader() !== null)) return null;
-    const first = await this.#borrower.fetch(found, room);
-    const mayBeWider = first.prefix.length > 0 && !(await log.explainsDamage(found, first));
-    const span = mayBeWider ? await this.#widen(found) : found;
-    if (span === null) return null;
-    const entries = span === found ? first : await this.#borrower.fetch(span, room);
-    // If the lender's entries do not lead into the damaged range, the misdirected block may be on its disk.
-    if (span !== found && !includesEntry(entries.prefix, found.firstIndex)) return null;
-    if (!(await log.wouldRepair(span, entries))) return null;
-    return { span, entries, write: (old) => old.repair(span, entries) };
-  }
-
-  /**
-   * A misdirected write can leave valid entries of another log before the damage, so that the span begins at a wrong
-   * position. This adds those entries to the span. Resolves with null if the entries differ for another reason.
-   */
-  async #widen(span: DamageSpan): Promise<DamageSpan | null> {
-    const { log } = this.#ports;
-    const segment = log.parts.list.withIndex(span.firstIndex);
-    const firstIndex = await this.#borrower.firstDifferingIndex(span, segment.firstIndex);
-    if (firstIndex === span.firstIndex) return span;
-    const wider = await log.spanToRepair({ ...span, firstIndex });
-    return wider !== null && wider.position === blockStart(wider.position) ? wider : null;
-  }
-}
-
-function endOffsetOf(entries: Buffer): number {
-  let end = 0;
-  for (let at = 0; at < entries.length; at += batchSize(entries, at)) {
-    end = baseOffset(entries, at) + batchCount(entries, at);
-  }
-  return end;
-}
-
-function includesEntry(entries: Buffer, index: number): boolean {
-  for (let at = 0; at < entries.length; at += batchSize(entries, at)) {
-    if (batchIndex(entries, at) === index) return true;
-  }
-  return false;
-}
-
-interface FetchedSpan {
-  readonly span: DamageRange;
-  readonly entries: SpanEntries;
-  /** Resolves with false if the entries do not fit. */
-  write(log: SegmentedLog): Promise<boolean>;
-}
-
-/** Entries that replace damaged ones. */
-class Patch implements Replacement {
-  readonly kind = 'repair';
-  readonly #fetched: readonly FetchedSpan[];
-  /** That of the log before the entries were requested. After a truncation, other entries may belong in their place. */
-  readonly #generation: number;
-  readonly #report: (what: string) => void;
-
-  constructor(fetched: readonly FetchedSpan[], generation: number, report: (what: string) => void) {
-    this.#fetched = fetched;
-    this.#generation = generation;
-    this.#report = report;
-  }
-
-  async replace(old: SegmentedLog): Promise<void> {
-    for (const { write } of this.#fetched) {
-      await old.whenIdle();
-      if (old.generation !== this.#generation) return;
-      if (!(await write(old))) this.#report('entries came that do not fit the damaged place');
-    }
-  }
-
-  discard(): Promise<void> {
-    return Promise.resolve();
   }
 }
