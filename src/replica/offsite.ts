@@ -25,6 +25,21 @@ export interface Offsite {
    * reject.
    */
   open(uid: string, log: LocalEntries): Promise<OffsiteLog>;
+  /** Returns a view of the copy for one repair. The view may lack entries that are uploaded after its first read. */
+  readCopy(): OffsiteCopy;
+}
+
+export interface OffsiteCopy {
+  /**
+   * Resolves with the first consecutive entries that the copy has in an inclusive range of indexes, or with no bytes.
+   * They end after about `bytesMax`, but include at least one entry. Rejects with OffsiteUnavailableError.
+   */
+  read(uid: string, firstIndex: number, lastIndex: number, bytesMax: number): Promise<Buffer>;
+}
+
+/** The copy cannot be read, or was not written by this node. It may still have the requested entries. */
+export class OffsiteUnavailableError extends Error {
+  override name = 'OffsiteUnavailableError';
 }
 
 export interface LocalEntries {
