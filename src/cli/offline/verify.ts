@@ -2,9 +2,10 @@
 // finding is one line with file, position and offsets; the exit code tells whether there was any.
 import { setImmediate as yieldTurn } from 'node:timers/promises';
 import { DiskError } from '../../index/disk.ts';
+import { BUCKET_NOTE } from '../../node/bucket-note.ts';
 import { IdentityError, readIdentity } from '../../node/identity.ts';
 import { checkLog, excuseUnbegun, findLogs, findMissing, giveUpMissing, tryAcceptLossOf } from '../../node/offline.ts';
-import type { LogCheck } from '../../node/offline.ts';
+import type { LogCheck, OfflineOptions } from '../../node/offline.ts';
 import { LogListing } from '../../node/remedy/listing.ts';
 import { readJournal } from '../../node/logs/unbegun.ts';
 import { replayWriteJournal } from '../../node/write-journal/startup-replay.ts';
@@ -18,6 +19,7 @@ import type { Command, ExitCode, OptionValues } from '../command.ts';
 import { DATA_DIR_OPTION, withDataDirectory } from './data-directory.ts';
 import { isStdoutGone, printJson, writeStdout } from '../output/stdout.ts';
 import { Progress } from '../output/terminal.ts';
+import type { DirectoryBucket } from './verify-bucket.ts';
 
 export const verifyCommand: Command = {
   name: 'verify',
@@ -31,9 +33,17 @@ export const verifyCommand: Command = {
   details: `Stop the server first. Exits 0 if everything is valid, was repaired, or had its loss
 accepted, and 1 otherwise. Each finding names the file, the position in it and the offsets concerned.
 The command never truncates a log: damaged records stay unreadable, and later ones stay readable.
-Without --accept-loss, lines that begin with EFFECT say what accepting would lose or repeat.`,
-  run: ({ values }) => withDataDirectory(values, (disk) => verify(disk, values)),
+Without --accept-loss, lines that begin with EFFECT say what accepting would lose or repeat.
+If the directory has a bucket, --accept-loss first fetches the damaged records from there. It needs the
+node's credentials for that, and accepts only the loss of records that the bucket lacks too.`,
+  run: ({ values }) => withDataDirectory(values, async (disk) => {
+    const needsBucket = values['accept-loss'] === true && (await disk.exists(BUCKET_NOTE));
+    const bucket = needsBucket ? new (await import('./verify-bucket.ts')).DirectoryBucket(disk) : null;
+    return verify(disk, values, bucket).finally(() => bucket?.close());
+  }),
 };
+
+const FETCHED = 'damaged entries were replaced with those of the bucket';
 
 interface Finding {
   readonly log: string;
@@ -49,7 +59,7 @@ interface Finding {
   readonly repaired?: boolean;
 }
 
-async function verify(disk: NodeDisk, values: OptionValues): Promise<ExitCode> {
+async function verify(disk: NodeDisk, values: OptionValues, bucket: DirectoryBucket | null): Promise<ExitCode> {
   const acceptsLoss = values['accept-loss'] === true;
   const mends = acceptsLoss || values['repair-index'] === true;
   const say = (line: string): Promise<void> | null => (values['json'] === true ? null : writeStdout(`${line}\n`));
@@ -63,14 +73,20 @@ async function verify(disk: NodeDisk, values: OptionValues): Promise<ExitCode> {
   for (const found of await findLogs(disk)) {
     // Nobody reads the rest, and without it the result is unknown. Repairs are still done.
     if (isStdoutGone() && !mends) return Exit.failed;
-    const given = acceptsLoss ? await tryAcceptLossOf(found, disk, yieldTurn, false, undefined, listing) : [];
-    const checked = await checkLog(found, {
+    const options: OfflineOptions = {
       disk: replayed, yieldTurn, listing, repairIndex: values['repair-index'] === true,
       progress: (log, done, total) => progress.update(`bytes of ${log} checked`, done, done, total === 0 ? 1 : done / total),
-    });
+    };
+    const { isRepaired = false, refusal = null } = (await bucket?.repair(found, { ...options, disk })) ?? {};
+    const accepts = acceptsLoss && refusal === null;
+    const given = accepts ? await tryAcceptLossOf(found, disk, yieldTurn, false, undefined, listing) : [];
+    const checked = await checkLog(found, options);
     progress.end();
     const check = await excuseUnbegun(checked, found, disk);
-    const ofLog = findingsOf(check, acceptsLoss);
+    const ofLog = findingsOf(check, accepts);
+    const log = check.name || check.uid;
+    if (isRepaired) ofLog.unshift({ log, kind: 'file', message: FETCHED, settled: true, repaired: true });
+    if (refusal !== null) ofLog.push({ log, kind: 'file', message: `the loss is not accepted, because ${refusal}`, settled: false });
     await say(`${title(check).padEnd(24)} ${figures(check)}`);
     for (const line of given) await say(`  ACCEPTED ${line}`);
     for (const finding of ofLog) await say(`  ${label(finding)} ${finding.message}`);
@@ -138,8 +154,8 @@ function effectsOf({ hasPeers, effects }: LogCheck): readonly string[] {
 }
 
 function label({ kind, settled, repaired }: Finding): string {
-  if (kind !== 'index') return 'DAMAGE';
-  return repaired === true ? 'REPAIRED' : settled ? 'NOTE' : 'INDEX';
+  if (repaired === true) return 'REPAIRED';
+  return kind !== 'index' ? 'DAMAGE' : settled ? 'NOTE' : 'INDEX';
 }
 
 function title({ name, uid, deleted }: LogCheck): string {

@@ -119,8 +119,8 @@ export async function planSalvage(log: CheckedLog): Promise<SalvagePlan | null> 
 const SALVAGE_LOST_EFFECT =
   'the groups, crons, positions and fence that an earlier remedy kept from lost entries are forgotten; set them again';
 const BUCKET_EFFECT =
-  'the bucket may still have the lost entries, and can drop them after this remedy; to download them instead, move the ' +
-  "log's folder out of logs/ before you start the node";
+  'the node and "verify --accept-loss" first fetch the damaged entries from the bucket, so only those that it lacks ' +
+  'are lost';
 const CATALOG_EFFECT =
   "definitions: each change of the cluster's nodes and logs that only a lost entry made is forgotten";
 
