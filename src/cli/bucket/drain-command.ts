@@ -30,6 +30,7 @@ export const drainCommand: Command = {
   details: `URL is s3://BUCKET/PREFIX, gs://BUCKET/PREFIX or az://CONTAINER/PREFIX.
 Give the pool's forwards as to sidelog serve: with --config, --forward or SIDELOG_ variables.
 The command adopts each instance that has stopped, was silent for five minutes, or is parked, and prints a line for it.
-Exits 1 if one of these remains. To read a parked one: sidelog restore URL/instances/INSTANCE`,
+It waits until every other instance has renewed its marker, which takes up to a minute, or counts as silent.
+Exits 0 only if no stopped instance has a backlog. To read a parked one: sidelog restore URL/instances/INSTANCE`,
   run: async (input) => (await import('./drain.ts')).drain(input),
 };

@@ -36,7 +36,7 @@ export async function drain({ values, operands: [url] }: CommandInput): Promise<
   for (const signal of ['SIGINT', 'SIGTERM']) process.once(signal, () => stopped.abort());
   try {
     const results = await drainAll(store, settings, options, values);
-    const open = results.filter(({ outcome }) => outcome === 'left' || outcome === 'parked');
+    const open = results.filter(({ outcome }) => outcome !== 'drained');
     if (stopped.signal.aborted) return Exit.interrupted;
     if (open.length === 0) return Exit.ok;
     throw new CliError(
@@ -80,14 +80,14 @@ async function drainAll(
       `--discard ${printable(unknown)}: the pool has no such instance, or another node owns it`,
     );
   }
-  if (all.length > views.length) process.stderr.write(passedOver(all.length - views.length));
+  if (all.length > views.length) process.stderr.write(waitingFor(all.length - views.length));
   if (all.length === 0 && !wantsJson(values))
     void writeStdout(`No instance of ${store.url} needs draining.\n`);
   const folder = await makeFolder(values['data-dir'] === undefined ? tmpdir() : settings.dataDir);
   const results: AdoptionResult[] = [];
   try {
     const ports = poolPorts(store, settings, folder, warningsToStderr());
-    for await (const result of drainInstances(ports, views, options)) {
+    for await (const result of drainInstances(ports, all, options)) {
       results.push(result);
       printResult(values, result, printable(describe(result)));
     }
@@ -105,9 +105,9 @@ async function refuseUnusedPrefix(store: ClosableStore): Promise<void> {
   );
 }
 
-function passedOver(count: number): string {
+function waitingFor(count: number): string {
   const held = `${counted(count, 'instance')} in use`;
-  return `sidelog: passed over ${held}; one that was killed counts as in use for five minutes\n`;
+  return `sidelog: waiting for ${held}: up to a minute if it runs, and five minutes if it was killed\n`;
 }
 
 function makeFolder(parent: string): Promise<string> {
@@ -123,7 +123,7 @@ function warningsToStderr(): LogEvent {
 }
 
 function describe({ instance, outcome, reason }: AdoptionResult): string {
-  if (outcome === 'taken') return `${instance}: another has adopted it.`;
+  if (outcome === 'taken') return `${instance}: another process has adopted it, and has not finished.`;
   if (outcome === 'drained') return `${instance}: drained${reason && `, and discarded although ${reason}`}.`;
   return `${instance}: ${outcome}, because ${reason}.`;
 }

@@ -51,6 +51,10 @@ export function markerKey(instance: string, number: number, release?: Release): 
   return release === undefined ? key : `${key}.${release}`;
 }
 
+export function isRelease(key: string): boolean {
+  return MARKER_KEY.exec(key)?.[3] !== undefined;
+}
+
 /**
  * Encodes a marker's contents. They serve only to let a holder recognize its own marker, and to show an
  * operator the reason for a release.

@@ -5,6 +5,7 @@ import { request } from 'node:http';
 import { join } from 'node:path';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
+import { FENCE_SIZE, packKey } from '../../../src/features/bucket/format/objects.ts';
 import { STALE_MS } from '../../../src/features/pool/markers.ts';
 import { ask, drained } from '../forwards/http/support.ts';
 import { S3Mock } from '../../support/s3-mock.ts';
@@ -104,16 +105,18 @@ test('the next instance delivers what one has left, in order, and deletes it', a
   assert.equal(await pool.leftOver(), []);
 });
 
-test('drain takes a killed instance once its marker is stale, and not before', async () => {
+test('drain waits until the marker of a killed instance is stale, and then adopts it', async () => {
   pool.statusFor = () => 503;
   const server = await pool.start();
   await pool.post(server, 'a');
   await server.end('SIGKILL');
-  const early = await pool.drain();
-  assert.equal([early.code, early.stdout], [0, '']);
-  assert.match(early.stderr, /passed over 1 instance .* five minutes/);
+  const requestCount = mock.requests.length;
+  const draining = pool.drain('--timeout', '100ms');
+  await until(() => mock.requests.length >= requestCount + 2, 30_000);
+  assert.equal(new Set(mock.requests.slice(requestCount).map(({ method }) => method)), new Set(['LIST']));
   mock.clockAheadMs = STALE_MS + 2000;
-  const stuck = await pool.drain('--timeout', '100ms');
+  const stuck = await draining;
+  assert.match(stuck.stderr, /waiting for 1 instance .* five minutes/);
   assert.equal([stuck.code, JSON.parse(stuck.stdout).reason], [1, '1 record is unsent']);
   pool.statusFor = () => 200;
   const { code, stdout, stderr } = await pool.drain();
@@ -133,19 +136,23 @@ test('bucket show and restore tell a pool with a backlog from an empty prefix', 
   assert.match(restored.stderr, `it is a pool: name one instance, as ${pool.url}/instances/${instance}`);
 });
 
-test('drain passes over an instance that another has adopted since its listing', async () => {
+test('drain fails while another process delivers an instance that it has adopted since the listing', async () => {
   pool.statusFor = () => 503;
   const instance = await stoppedWith('a');
   const markers = `spools/markers/${instance}/`;
   let requests = 0;
   mock.fault = () => {
     // The adopter has renewed twice, and has deleted the number that drain would try.
-    if (++requests !== 2) return undefined;
+    if (++requests < 2) return undefined;
     for (const key of mock.keysUnder(markers)) mock.objects.delete(key);
-    mock.objects.set(`${markers}000000000004`, { bytes: Buffer.alloc(1), modifiedMs: mock.nowMs });
+    const number = String(2 + requests).padStart(12, '0');
+    mock.objects.set(markers + number, { bytes: Buffer.alloc(1), modifiedMs: mock.nowMs });
+    const fence = { bytes: Buffer.alloc(FENCE_SIZE), modifiedMs: mock.nowMs };
+    mock.objects.set(`spools/instances/${instance}/${packKey(99)}`, fence);
     return undefined;
   };
-  assert.is(JSON.parse((await pool.drain('--timeout', '100ms')).stdout).outcome, 'taken');
+  const { code, stdout } = await pool.drain('--timeout', '100ms');
+  assert.equal([code, JSON.parse(stdout).outcome], [1, 'taken']);
 });
 
 test('an instance that only slept meets the fence, and goes on under a new prefix', async () => {
