@@ -166,7 +166,13 @@ export class MainPort {
     const gates = this.sessionGates;
     const requestLog = new RequestLog(logger);
     const waitingReads = { count: 0, max: settings.maxWaitingReads };
-    const interfaces = { http: this.#http, isClientRequest, service: parts.service, waitingReads };
+    const interfaces = {
+      http: this.#http,
+      isClientRequest,
+      service: parts.service,
+      waitingReads,
+      links: parts.links,
+    };
     const service = parts.bucket?.watchClients(interfaces) ?? parts.service;
     const onRequest = (): void => parts.bucket?.owner.noteClient();
     const kafkaParts = { settings, access, service: parts.service, waitingReads, onRequest };

@@ -11,12 +11,13 @@ export interface ClientInterfaces {
   readonly service: Service;
   /** Counts the subscriptions, waiting reads and waiting claims of the binary protocol. */
   readonly waitingReads: WaitingReads;
+  readonly links: { readonly hasReaders: boolean } | null;
 }
 
 /** Returns the service that connections of the binary protocol must use. */
 export function watchClients(
   owner: Pick<BucketOwner, 'noteClient' | 'hasOpenRequests'>,
-  { http, isClientRequest, service, waitingReads }: ClientInterfaces,
+  { http, isClientRequest, service, waitingReads, links }: ClientInterfaces,
 ): Service {
   let openResponses = 0;
   const onClose = (): void => void openResponses--;
@@ -28,7 +29,7 @@ export function watchClients(
     openResponses++;
     response.on('close', onClose);
   });
-  owner.hasOpenRequests = () => openResponses > 0 || waitingReads.count > 0;
+  owner.hasOpenRequests = () => openResponses > 0 || waitingReads.count > 0 || links?.hasReaders === true;
   return {
     produce(session, id, buffer, start, end) {
       owner.noteClient();

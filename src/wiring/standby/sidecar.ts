@@ -111,6 +111,7 @@ class StandbySidecar implements Sidecar {
     const listen = this.#current === undefined ? this.#settings.listen : parseAddress(this.ready.address);
     const onCreated = (bucket: SidecarBucket): void => {
       this.#bucket = bucket;
+      if (this.#state.links !== null) this.#state.links.onRead = () => bucket.owner.noteClient();
       bucket.owner.onStandby = () => {
         this.#state.isStandby = true;
         this.#onStandby(this);

@@ -71,6 +71,11 @@ export class WaitingRoom {
           const config = sessionConfig(settings, node, transport, ErrorCode.OVERLOADED);
           return new Session(config, NO_SERVICE, host, ANONYMOUS, sinceMs);
         },
+        // Kafka's clients retry after a closed connection.
+        createKafkaSession: () => {
+          if (settings.kafka) onClient();
+          return null;
+        },
         acceptsSource: sourceFilter(settings, logger),
         acceptFailed: (error) => logger.log('warn', 'connection not accepted', { reason: error.message }),
       },

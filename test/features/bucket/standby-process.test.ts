@@ -1,6 +1,7 @@
 // The health check, signals and exit settings of a standby, whether it was fenced or started as one.
 import { execFile, spawn } from 'node:child_process';
-import { existsSync, readFileSync } from 'node:fs';
+import { existsSync, readFileSync, writeFileSync } from 'node:fs';
+import { connect } from 'node:net';
 import { dirname, join } from 'node:path';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
@@ -11,6 +12,7 @@ import {
   endAll,
   exitOf,
   run,
+  type Server,
   spawnSidelog,
   temporaryFolder,
   until,
@@ -55,8 +57,8 @@ function logOf(child) {
   return { shows: (part: string) => until(() => text.includes(part), WAIT_MS) };
 }
 
-async function fencedNode() {
-  const node = await bucket.serve();
+async function fencedNode(args: readonly string[] = []) {
+  const node = await bucket.serve(args);
   await bucket.serve();
   await post(node, 'default', 'rejected').catch(() => {});
   await until(() => node.output.stderr.includes('"standing by"'), WAIT_MS);
@@ -116,6 +118,41 @@ test('a restarted standby exits with its parent, or when it is idle', async () =
   const idle = await bucket.run('serve', ...flags, '--exit-when-idle-after', '1s');
   assert.equal([idle.code, idle.stdout], [0, '']);
 });
+
+/** Each of these sends one request to a standby, and checks that it is rejected. */
+const CLIENTS: Record<string, (standby: Server) => Promise<void>> = {
+  async Kafka({ address }) {
+    const apiVersions = Buffer.from('0000000a00120000000000010000', 'hex');
+    const socket = connect(Number(address.split(':')[1]), '127.0.0.1').on('error', () => {});
+    socket.resume().write(apiVersions);
+    await new Promise((resolve) => socket.on('close', resolve));
+    assert.is(socket.bytesRead, 0);
+  },
+  async SQS({ address }) {
+    const headers = { 'x-amz-target': 'AmazonSQS.ListQueues', 'content-type': 'application/x-amz-json-1.0' };
+    assert.is((await fetch(`http://${address}/`, { method: 'POST', headers, body: '{}' })).status, 503);
+  },
+  async 'a link'({ output }) {
+    assert.is((await fetch(`http://${JSON.parse(output.stdout).linkAddress}/v1/link/token`)).status, 503);
+  },
+};
+
+for (const [name, sendRequest] of Object.entries(CLIENTS)) {
+  test(`a standby asks for the prefix after it has rejected a client of ${name}`, async () => {
+    const secretFile = join(temporaryFolder(), 'secret');
+    writeFileSync(secretFile, `${'a'.repeat(64)} *\n`, { mode: 0o600 });
+    const standby = await fencedNode([
+      '--kafka',
+      '--link-listen',
+      '127.0.0.1:0',
+      '--link-secret-file',
+      secretFile,
+    ]);
+    assert.equal(mock.keysUnder('shop/handovers/'), []);
+    await sendRequest(standby);
+    await until(() => mock.keysUnder('shop/handovers/').length > 0, WAIT_MS);
+  });
+}
 
 test('sidelog run does not report success for an app that a standby never started', async () => {
   const standby = spawnSidelog(['run', ...flagsFor(await standbyDirectory()), '--', 'true'], {
