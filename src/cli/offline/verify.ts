@@ -43,6 +43,7 @@ node's credentials for that, and accepts only the loss of records that the bucke
   }),
 };
 
+const NOT_ACCEPTED = 'the loss is not accepted, because';
 const FETCHED = 'damaged entries were replaced with those of the bucket';
 
 interface Finding {
@@ -86,7 +87,7 @@ async function verify(disk: NodeDisk, values: OptionValues, bucket: DirectoryBuc
     const ofLog = findingsOf(check, accepts);
     const log = check.name || check.uid;
     if (isRepaired) ofLog.unshift({ log, kind: 'file', message: FETCHED, settled: true, repaired: true });
-    if (refusal !== null) ofLog.push({ log, kind: 'file', message: `the loss is not accepted, because ${refusal}`, settled: false });
+    if (refusal !== null) ofLog.push({ log, kind: 'file', message: `${NOT_ACCEPTED} ${refusal}`, settled: false });
     await say(`${title(check).padEnd(24)} ${figures(check)}`);
     for (const line of given) await say(`  ACCEPTED ${line}`);
     for (const finding of ofLog) await say(`  ${label(finding)} ${finding.message}`);

@@ -1,6 +1,6 @@
 // Fetches the entries of a log's damaged ranges from another copy, and writes them to their place.
 //
-// Invariant: a patch is written only into the log that it was fetched for, and only if that log was not truncated since.
+// Invariant: a patch is not written if its log was truncated after the fetch began.
 import { DiskError } from '../../index/disk.ts';
 import { DamageError, type DamageRange, messageOf } from '../../segment/damage.ts';
 import type { SegmentedLog } from '../../segment/log.ts';

@@ -64,7 +64,8 @@ export class Repairer {
   constructor(ports: RepairPorts, wantsAll: boolean) {
     this.#ports = ports;
     this.#borrower = new Borrower(ports);
-    this.#fetcher = new PatchFetcher({ log: ports.log, report: ports.report, canCopyAll: () => ports.leader() !== null });
+    const { log, report, leader } = ports;
+    this.#fetcher = new PatchFetcher({ log, report, canCopyAll: () => leader() !== null });
     this.wantsAll = wantsAll;
     this.damaged = wantsAll || ports.log.damage.length > 0;
   }
