@@ -19,7 +19,7 @@ function portsOf(host: Host, endpoint: Endpoint): PoolPorts {
     store: host.store,
     clockMs: () => host.site.nowMs,
     sleep: (ms, signal) => host.sleep(ms, signal),
-    newId: () => host.site.prng.bytes(6).toString('hex'),
+    newId: () => host.site.prng.bytes(8).toString('hex'),
     logEvent: () => {},
     async adopt(_, store, signal) {
       const node = new ModelNode(host, store);
