@@ -587,6 +587,7 @@ export const AREAS = {
       'test/features/bucket/serve',
       'test/features/bucket/standby-process',
       'test/features/bucket/unknown-end',
+      'test/features/bucket/verify',
       'test/features/bucket/version',
     ],
     long: [
@@ -928,8 +929,8 @@ export const AREAS = {
       'test/deploy/kafka-values',
       'test/deploy/private-network',
     ],
-    long: ['test/deploy/containers', 'test/deploy/helm', 'test/deploy/install'],
-    needs: ['helm', 'containers'],
+    long: ['test/deploy/containers', 'test/deploy/helm', 'test/deploy/install', 'test/deploy/serverless'],
+    needs: ['helm', 'containers', 'serverless'],
     steps: ['release', 'platforms', 'stranger'],
   },
   docs: {

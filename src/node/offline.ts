@@ -9,6 +9,7 @@ import { CLUSTER_LOG } from '../catalog/types.ts';
 import { DiskError, isUnreadable, readWholeFile, withOpen } from '../index/disk.ts';
 import type { Disk } from '../index/disk.ts';
 import { decodeConfiguration, isSoleVoter } from '../raft/config.ts';
+import { lostStartOf } from '../replica/catch-up/offsite-patch.ts';
 import { isManifest } from '../replica/modules/kafka/block-manifest.ts';
 import { describeBlock, orderOf } from '../replica/modules/kafka/record-order.ts';
 import { acceptedDamage, isEndUnknown } from '../replica/salvage/losses.ts';
@@ -370,6 +371,8 @@ export interface Rebuilt {
   readonly aheadOfLog: boolean;
   /** Acknowledged entries may have followed `lastIndex`. */
   readonly isEndUnknown: boolean;
+  /** Opening the log has revealed damage or missing segments, whose loss has not been accepted. */
+  readonly isDamaged: boolean;
 }
 
 /** Returns the newest valid snapshot, and renames the corrupt ones after it. */
@@ -396,9 +399,10 @@ export async function stateAt(disk: Disk, directory: string, uid: Buffer, name: 
   rebuild.reach(log);
   const { fault } = rebuild;
   if (fault !== '') state.logStart = Math.max(state.logStart, log.firstOffset);
-  const { isEndUnknown } = log;
+  const { isEndUnknown, damage } = log;
+  const isDamaged = damage.length > acceptedDamage(damage, state).length || lostStartOf(log, state) !== null;
   await log.close();
-  return { state, lastIndex, nextOffset, fault, aheadOfLog, isEndUnknown };
+  return { state, lastIndex, nextOffset, fault, aheadOfLog, isEndUnknown, isDamaged };
 }
 
 /** Creates the empty first segment of a log, as the server does when it opens a new log. */

@@ -11,6 +11,9 @@ const FORGOTTEN_AFTER_MS = 3_600_000;
 export const STILL_TRYING =
   'the disk cannot read these records (EIO): try again; they are reported as lost if that lasts for a minute';
 
+export const AWAITS_BUCKET =
+  'these records are damaged on disk, and the node is fetching them from its bucket';
+
 interface Failing {
   readonly sinceMs: number;
   readonly lastMs: number;

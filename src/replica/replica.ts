@@ -33,7 +33,7 @@ import { acceptedGapError } from './records/accepted-gaps.ts';
 import { PendingRing } from './pending.ts';
 import type { PendingVisitor } from './pending.ts';
 import { LogReaders } from './read.ts';
-import { mayBecomeReadable, STILL_TRYING } from './read-errors.ts';
+import { AWAITS_BUCKET, mayBecomeReadable, STILL_TRYING } from './read-errors.ts';
 import type { LogDescriptor, LogFigures } from './settings.ts';
 import type { ReplicaState } from './state.ts';
 import { admitsBatch } from './tombstone-room.ts';
@@ -190,7 +190,8 @@ export class LogReplica implements GroupEvents, PendingVisitor<Session> {
 
   /** Whether the log may be closed: no request waits, nothing is under way, and no peer needs it. */
   get idle(): boolean {
-    const { core } = this.group;
+    const { core, offsiteRepairer } = this.group;
+    if (offsiteRepairer?.isBusy === true) return false;
     return (core.isAlone || core.followsAsleep) && !this.isWriting && this.readers.count === 0 && this.#pins === 0;
   }
 
@@ -549,6 +550,9 @@ export class LogReplica implements GroupEvents, PendingVisitor<Session> {
       // Other replicas have them, and DATA_LOSS would tell a reader to go on without.
       const message = `offsets ${range.logStart} to ${committedEnd - 1} are damaged on this node, which asks another one for them`;
       if (!this.group.core.isSoleVoter) return { code: ErrorCode.OVERLOADED, options: { retryAfterMs: 500, message } };
+      if (this.group.offsiteRepairer?.willRepair(error) === true) {
+        return { code: ErrorCode.OVERLOADED, options: { retryAfterMs: 500, message: AWAITS_BUCKET } };
+      }
       if (mayBecomeReadable(this, error)) return { code: ErrorCode.INTERNAL, options: { message: STILL_TRYING } };
       return { code: ErrorCode.DATA_LOSS, options: { range, message: 'these records are damaged on disk: "sidelog verify" says where, with the server stopped' } };
     }

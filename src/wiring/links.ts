@@ -71,6 +71,10 @@ export class Links {
     return { connections: this.connectionCount, connectionsRefused: this.#port.droppedCount, requests };
   }
 
+  set onRead(listener: () => void) {
+    this.#port.onRead = listener;
+  }
+
   /** Starts to serve links from a node. */
   serve(ports: ApiPorts, connectionsMax: number): void {
     this.#readers = new LinkReaders({

@@ -233,7 +233,7 @@ const TESTS_OF_ROWS = [
   ['`log.json`', 'faults/remedies', 'log.json is corrupt'],
   ['`node.json`', 'faults/remedies', 'node.json is corrupt'],
   ['An unknown end', 'features/bucket/unknown-end', 'the remedy keeps the local records'],
-  ['Records that the bucket has', 'features/bucket/unknown-end', 'after its folder is moved away'],
+  ['Records that the bucket has', 'features/bucket/repair', 'and its readers only retry'],
 ];
 
 test('every row of the table has a test', () => {

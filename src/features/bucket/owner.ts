@@ -13,6 +13,7 @@ import type { NoteFile } from './local/note.ts';
 import type { BucketOptions, BucketPorts } from './ports.ts';
 import type { Chain } from './read/chain.ts';
 import { INCOMING } from './read/fill.ts';
+import { repairAtStartup } from './repair/startup.ts';
 import { RETRY_BRIEFLY, RETRY_FOREVER, type RetryPolicy, Requests, Traffic } from './requests.ts';
 import {
   type LastOwned,
@@ -266,7 +267,8 @@ export class BucketOwner {
     }
   }
 
-  async #takeOver(local: LocalDirectory, retryPolicy: RetryPolicy, afterPack: number | null): Promise<void> {
+  async #takeOver(found: LocalDirectory, retryPolicy: RetryPolicy, afterPack: number | null): Promise<void> {
+    const local = await repairAtStartup(this.#takeover(found, retryPolicy, afterPack));
     const takeover = this.#takeover(local, retryPolicy, afterPack);
     const kept = await this.#resume(takeover, () => local.inventory.logs);
     const isFilled = kept === null;

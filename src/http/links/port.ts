@@ -33,6 +33,8 @@ export class LinkPort {
   /** The number of connections that were closed because of the limit. */
   droppedCount = 0;
   address = '';
+  /** Called for each request to read a link, also while no node serves them. */
+  onRead: () => void = () => {};
   readonly #server: Server;
   #handler: LinkHandler | null = null;
   #timer: NodeJS.Timeout | undefined;
@@ -100,10 +102,10 @@ export class LinkPort {
       answer(response, 204, { ...PREFLIGHT, Connection: 'close' });
     } else if (method !== 'GET' && method !== 'HEAD') {
       refuseAndClose(response, new HttpError(405, 'a link can only be read: use GET', { Allow: METHODS }));
-    } else if (this.#handler === null) {
-      refuseAndClose(response, notNow(UNAVAILABLE));
     } else {
-      void this.#handler.handle(request, response, path);
+      this.onRead();
+      if (this.#handler === null) refuseAndClose(response, notNow(UNAVAILABLE));
+      else void this.#handler.handle(request, response, path);
     }
   }
 }

@@ -181,6 +181,9 @@ const REPLAYED_SIZE_MAX = 64 * 1024;
 /** After so many failed repairs a replica asks for a full copy, whose new files avoid the bad place. */
 const FAILED_REPAIRS_MAX = 3;
 
+/** How long a repair waits for the writes in flight. After that their outcome is unknown. */
+const SETTLE_MS_MAX = 2_000;
+
 /** How long a log waits for another to be closed when all open ones are in use. */
 const ROOM_PATIENCE_MS = 1_000;
 
@@ -432,14 +435,17 @@ export class LogOpener {
   /** Replaces the files of an open replica, and opens it again. Never rejects. */
   async reinstall(slot: LogSlot, replica: LogReplica, replacement: Replacement): Promise<void> {
     while (slot.changing !== null) await slot.changing;
+    // Only a repair from a bucket interrupts a replica that accepts writes.
+    const mustKeepWriting = replica.condition.writes === 0 && replica.group.offsiteRepairer === undefined;
     // The new files were made for the files of `replica`. A replica that was opened since may have others.
-    if (this.#stopping || slot.replica !== replica || replica.condition.writes === 0) return replacement.discard();
+    if (this.#stopping || slot.replica !== replica || mustKeepWriting) return replacement.discard();
     await this.#exclusively(slot, () => this.#reinstall(slot, replica, replacement));
     await this.open(slot);
   }
 
   async #reinstall(slot: LogSlot, replica: LogReplica, replacement: Replacement): Promise<void> {
     slot.withdraw();
+    if (replica.condition.writes === 0) await this.#settleBriefly(replica);
     void replica.group.close();
     try {
       await slot.upkeep!.finish();
@@ -458,6 +464,16 @@ export class LogOpener {
       await replacement.discard();
     }
     await this.release(slot, replica);
+  }
+
+  /** The writes in flight may wait for an upload that cannot pass the damage, so the wait has a limit. */
+  async #settleBriefly({ group }: LogReplica): Promise<void> {
+    const { clock } = this.#context;
+    const untilMs = clock.monotonicMs() + SETTLE_MS_MAX;
+    const settled = group.settled().then(() => true);
+    while (clock.monotonicMs() < untilMs && !this.#stopping) {
+      if (await Promise.race([settled, this.#lookAgain.wait()])) return;
+    }
   }
 
   /** Closes the files of a log that takes no requests any more. Never rejects. */

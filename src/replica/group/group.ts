@@ -33,6 +33,7 @@ import type { LogEvents } from '../../segment/log-options.ts';
 import { assert } from '../../wire/assert.ts';
 import { ErrorCode } from '../../wire/errors.ts';
 import { CatchUpPeer } from '../catch-up/catch-up.ts';
+import { OffsiteRepairer } from '../catch-up/offsite-repairer.ts';
 import { catchUpPeer } from './catching-up.ts';
 import { condition, stopReason } from './condition.ts';
 import type { Condition, Office } from './condition.ts';
@@ -54,6 +55,7 @@ export class RaftGroup implements LoopSink, LogEvents, WatchedGroup {
   /** Voters known to hold all that is committed, for the receipt in an ack. Counted at each commit, not for each ack. */
   copies = 1;
   readonly core: RaftNode;
+  readonly offsiteRepairer: OffsiteRepairer | undefined;
 
   readonly #options: RaftGroupOptions;
   readonly #log: SegmentedLog;
@@ -122,6 +124,7 @@ export class RaftGroup implements LoopSink, LogEvents, WatchedGroup {
         this.#fail(reason);
       },
     });
+    this.offsiteRepairer = options.offsite && new OffsiteRepairer(options.offsite, options);
     log.events = this;
     options.watch.join(raft.identity.logUid, this);
     this.condition = this.#judged();
@@ -171,6 +174,7 @@ export class RaftGroup implements LoopSink, LogEvents, WatchedGroup {
     this.#feed.ended = true;
     this.#catchUp.close();
     this.#offsite?.close();
+    this.offsiteRepairer?.end();
     this.#options.watch.forget(this.#options.raft.identity.logUid);
     this.#loop.close();
     this.#judge();
@@ -225,7 +229,7 @@ export class RaftGroup implements LoopSink, LogEvents, WatchedGroup {
 
   /** Its oldest records are missing, and another replica may have them. */
   get awaitsLostStart(): boolean {
-    return !this.core.isSoleVoter && this.#catchUp.awaitsLostStart;
+    return this.offsiteRepairer?.awaitsLostStart ?? (!this.core.isSoleVoter && this.#catchUp.awaitsLostStart);
   }
 
   /** Entries from here on may still be sent to other replicas, so they are not deleted. */
@@ -288,6 +292,7 @@ export class RaftGroup implements LoopSink, LogEvents, WatchedGroup {
     const elapsedMs = this.#lastTickMs < 0 ? 0 : nowMs - this.#lastTickMs;
     this.#lastTickMs = nowMs;
     this.#offsite?.tick();
+    this.offsiteRepairer?.tick(nowMs);
     if (core.isAlone) return;
     core.setWaitingReaders(waitingReaders);
     this.#catchUp.tick(nowMs);

@@ -130,7 +130,7 @@ export const CLUSTER_EVENTS: EventTable = {
   'repair has failed': {
     message: 'An attempt to replace damaged entries failed.',
     effect: 'the replica stays damaged; writes continue while the log has a majority',
-    remedy: 'if this repeats, check the disk',
+    remedy: 'if this repeats, check the disk, and the bucket if the node has one',
   },
   'catching up has failed': {
     message: 'An attempt to copy a log between nodes failed.',

@@ -174,7 +174,7 @@ export const STORAGE_EVENTS: EventTable = {
     remedy: 'other replicas repair it; without them, stop the node and run "sidelog verify"',
   },
   'damage repaired': {
-    message: 'A damaged range was replaced with the copy of another replica.',
+    message: 'A damaged range was replaced with the copy of another replica, or of the bucket.',
   },
   'snapshot damaged': {
     message: 'A snapshot is corrupt or unreadable.',

@@ -1,6 +1,7 @@
 // A pool on simulated time: instances start, stop, sleep and die while the store and the endpoint fail. The
 // rules are those that ship; the nodes are models.
-import { drainInstances, isAbandoned } from '../../../src/features/pool/drain.ts';
+import { unlessStoreError } from '../../../src/features/bucket/errors.ts';
+import { drainInstances } from '../../../src/features/pool/drain.ts';
 import { listInstances } from '../../../src/features/pool/markers.ts';
 import { PoolMember } from '../../../src/features/pool/member.ts';
 import type { MemberPorts, OwnNode, OwnStart, PoolPorts } from '../../../src/features/pool/ports.ts';
@@ -177,9 +178,12 @@ class World {
 
   async #drain(retriesDead: boolean): Promise<void> {
     const ports = this.#portsOf(this.#newHost());
-    const views = (await listInstances(ports.store).catch(() => [])).filter(isAbandoned);
     const options = { signal: new AbortController().signal, timeoutMs: MINUTE_MS, retriesDead, discard: [] };
-    for await (const _ of drainInstances(ports, views, options));
+    try {
+      for await (const _ of drainInstances(ports, await listInstances(ports.store), options));
+    } catch (error) {
+      unlessStoreError(error);
+    }
   }
 
   /** Only one member is left, which must deliver all that can be delivered. */

@@ -26,6 +26,8 @@ export interface EntryRange {
   readonly readableEnd?: number;
   /** If a remedy has salvaged the state, every copy needs a snapshot at or after this index. */
   readonly replayStart?: number;
+  /** Set if opening the log reveals damage whose loss has not been accepted. */
+  readonly isDamaged?: boolean;
 }
 
 export interface Inventory {
@@ -69,7 +71,7 @@ export async function findRange(
     const directory = await new LogFiles(disk).generationFolder(folder);
     const [firstIndex] = listSegments(await disk.list(directory));
     if (firstIndex === undefined) return { firstIndex: 1, endIndex: 0 };
-    const { state, lastIndex, nextOffset, fault, aheadOfLog, isEndUnknown } = await stateAt(
+    const { state, lastIndex, nextOffset, fault, aheadOfLog, isEndUnknown, isDamaged } = await stateAt(
       disk,
       directory,
       Buffer.from(uid, 'hex'),
@@ -78,7 +80,7 @@ export async function findRange(
     );
     if (isEndUnknown) return { firstIndex, endIndex: lastIndex, readableEnd: nextOffset };
     if (aheadOfLog) return 'entries below a snapshot are missing';
-    return fault || { firstIndex, endIndex: lastIndex, replayStart: replayStartOf(state.modules) };
+    return fault || { firstIndex, endIndex: lastIndex, replayStart: replayStartOf(state.modules), isDamaged };
   } catch (error) {
     const isUnreadable = error instanceof DiskError && ['EIO', 'ENOENT'].includes(error.code);
     if (!(error instanceof DamageError || error instanceof RestoreError || isUnreadable)) throw error;

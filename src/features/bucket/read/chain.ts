@@ -55,6 +55,8 @@ export interface ChainOptions {
    * fails the read.
    */
   readonly onLoss?: (error: BadObjectError) => void;
+  /** Called for each part of a complete consistent cut after the base, with the key of its pack. */
+  readonly onPart?: (key: string, part: Part) => void;
 }
 
 /** Each method rejects with BadObjectError, or with any error from its requests or its `Fill`. */
@@ -249,6 +251,7 @@ export class Chain {
     else if (!this.ledger.logs.has(loaded.part.uid)) await this.recoverLog(loaded.part.uid);
     await this.#options.fill?.addFromPack(key, loaded);
     this.ledger.addPart(loaded.part);
+    this.#options.onPart?.(key, loaded.part);
   }
 
   /** A change of settings repeats the log's name, so it can identify a log whose creation is lost. */

@@ -4,7 +4,13 @@
 //
 // Invariant: every log that differs from the bucket is either dirty or in the cut that is being uploaded, unless
 // its end is unknown. The bucket's copy of such a log never changes, except that it can be deleted.
-import type { LocalEntries, Offsite, OffsiteLog, OffsiteWatcher } from '../../../replica/offsite.ts';
+import type {
+  LocalEntries,
+  Offsite,
+  OffsiteCopy,
+  OffsiteLog,
+  OffsiteWatcher,
+} from '../../../replica/offsite.ts';
 import type { LogDescriptor } from '../../../replica/settings.ts';
 import { assert } from '../../../wire/assert.ts';
 import { ErrorCode, ProtocolError } from '../../../wire/errors.ts';
@@ -12,6 +18,7 @@ import { needsErasure } from '../compaction/base-plan.ts';
 import { hasUnknownEnd, type LocalLog } from '../local/inventory.ts';
 import { LogReader } from '../local/log-reader.ts';
 import type { BucketOptions, BucketPorts } from '../ports.ts';
+import { BucketCopy } from '../repair/bucket-copy.ts';
 import type { Traffic } from '../requests.ts';
 
 const UNREACHABLE_MESSAGE =
@@ -76,6 +83,10 @@ export class Tracker implements Offsite {
 
   dateMs(): number | null {
     return this.#ports.store.dateMs();
+  }
+
+  readCopy(): OffsiteCopy {
+    return new BucketCopy(this.#traffic, this.#ports.disk);
   }
 
   /** Registers the logs that are on disk at startup. */
@@ -276,7 +287,8 @@ class TrackedLog implements OffsiteLog {
   opened(entries: LocalEntries): void {
     this.#entries = entries;
     this.#term = this.#storedTerm = 0;
-    this.firstIndex = entries.firstIndex;
+    // Files that have vanished are not trimmed: the bucket must keep their entries for the repair.
+    if (this.endIndex === null || entries.firstIndex < this.firstIndex) this.firstIndex = entries.firstIndex;
     if (entries.durableIndex !== this.endIndex) this.written(entries.durableIndex, 0);
   }
 
