@@ -1,9 +1,10 @@
 // Sends requests to the store, with retries and counters.
 //
-// Invariant: a create is always retried with the same bytes, and only those bytes prove that this node wrote
-// an object.
+// Invariants: a create is always retried with the same bytes, and only those bytes prove that this node wrote
+// an object. A key that sidelog could not have written is never listed or deleted.
 import { Alarm } from './alarm.ts';
 import { BadObjectError, EndedError } from './errors.ts';
+import { isOwnKey } from './format/objects.ts';
 import { HEDGE_AFTER_MS, HEDGE_SIZE_MAX, hedged } from './hedge.ts';
 import { DOWNLOADS_MAX, type StorePorts } from './ports.ts';
 import {
@@ -13,6 +14,7 @@ import {
   type StoredObject,
   StoreError,
 } from './store.ts';
+import { assert } from '../../wire/assert.ts';
 import { exponentialDelayMs, withJitter } from '../../wire/backoff.ts';
 
 const PAUSE_MS_MIN = 50;
@@ -223,7 +225,7 @@ export class Requests {
   async *scan(prefix: string, after?: string): AsyncGenerator<StoredObject[]> {
     for (let cursor = after; ; ) {
       const objects = await this.#send('list', (store) => store.list(prefix, cursor, SCAN_OBJECTS));
-      yield objects;
+      yield ownObjects(objects);
       if (objects.length < SCAN_OBJECTS) return;
       cursor = objects.at(-1)!.key;
     }
@@ -239,17 +241,22 @@ export class Requests {
     return [...unreadable];
   }
 
-  list(prefix: string, after?: string): Promise<StoredObject[]> {
-    return this.#send('list', (store) => store.list(prefix, after));
+  async list(prefix: string, after?: string): Promise<StoredObject[]> {
+    return ownObjects(await this.#send('list', (store) => store.list(prefix, after)));
   }
 
   delete(key: string): Promise<void> {
+    assert(isOwnKey(key), 'a node deletes only its own objects');
     return this.#send('delete', (store) => store.delete(key));
   }
 
   #send<T>(kind: RequestKind, call: (store: ObjectStore) => Promise<T>): Promise<T> {
     return this.traffic.repeat(this.retryPolicy, () => this.traffic.once(kind, call));
   }
+}
+
+function ownObjects(objects: readonly StoredObject[]): StoredObject[] {
+  return objects.filter(({ key }) => isOwnKey(key));
 }
 
 function unlessArchived(error: unknown): 'archived' {

@@ -1,12 +1,11 @@
 // Deletes a drained prefix. This needs no node and reads no objects, so any process can resume it after a
 // crash.
 //
-// Invariant: fences are never deleted. An instance that was only paused must still run into its fence when it
-// resumes.
-import { FENCE_SIZE, PACKS } from '../bucket/format/objects.ts';
+// Invariant: fences and foreign objects are never deleted. An instance that was only paused must still run into
+// its fence when it resumes.
+import { FENCE_SIZE, isOwnKey, PACKS } from '../bucket/format/objects.ts';
 import { forEachAtOnce } from '../bucket/requests.ts';
 import { type ObjectStore, StoreError } from '../bucket/store.ts';
-import { DRAINED_KEY } from './markers.ts';
 
 const DELETES_AT_ONCE = 16;
 const TRIES_MAX = 5;
@@ -16,7 +15,7 @@ export async function eraseData(store: ObjectStore): Promise<void> {
   const objects = await store.list('');
   const data = objects.filter(({ key, size }) => {
     const isFence = key.startsWith(PACKS) && size === FENCE_SIZE;
-    return !isFence && key !== DRAINED_KEY;
+    return !isFence && isOwnKey(key);
   });
   let failure: StoreError | null = null;
   const deleteOrSkip = (key: string): Promise<void> =>

@@ -12,6 +12,7 @@ import { ROLLOUT_OPENINGS } from '../../sim/bucket/rollouts/openings.ts';
 import { OWNERSHIP_SCENARIOS } from '../../sim/bucket/rollouts/ownership-scenarios.ts';
 import { STORAGE_SCENARIOS } from '../../sim/bucket/rollouts/storage-scenarios.ts';
 import { AWAY, LOG, Story } from '../../sim/bucket/story.ts';
+import { UPKEEP_SCENARIOS } from '../../sim/bucket/upkeep-scenarios.ts';
 import { testSeed } from '../../support/prng.ts';
 
 const test = suite('bucket stories');
@@ -22,6 +23,7 @@ for (const [title, opening] of Object.entries({
   ...ROLLOUT_OPENINGS,
   ...OWNERSHIP_SCENARIOS,
   ...STORAGE_SCENARIOS,
+  ...UPKEEP_SCENARIOS,
 }))
   test(title, () => opening(new Story(SEED)));
 

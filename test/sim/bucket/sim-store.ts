@@ -11,6 +11,8 @@ export interface StoreRequest {
   readonly key: string;
   readonly size: number;
   readonly sender: string;
+  /** A listing begins after this key. */
+  readonly after?: string;
 }
 
 /**
@@ -79,7 +81,7 @@ export class SimStore {
       get: (key) => send(request('get', key), () => this.#get(key)),
       delete: (key) => send(request('delete', key), (sent) => this.#delete(sent)),
       list: (prefix, after = '', enough = Infinity) =>
-        send(request('list', prefix), () =>
+        send({ ...request('list', prefix), after }, () =>
           this.keys(prefix)
             .filter((key) => key > after)
             .slice(0, enough)

@@ -1,6 +1,6 @@
 // A node on a prefix, reduced to what a pool sees of it: numbered packs that are created once, a fence for each
 // start, an ack after its pack, and a forward. The bucket's own rules have worlds of their own.
-import { FENCE_SIZE } from '../../../src/features/bucket/format/objects.ts';
+import { FENCE_SIZE, packKey } from '../../../src/features/bucket/format/objects.ts';
 import { type ObjectStore, StoreError } from '../../../src/features/bucket/store.ts';
 import { AdoptionError, type Backlog } from '../../../src/features/pool/ports.ts';
 import type { Host } from './host.ts';
@@ -70,7 +70,7 @@ export class ModelNode {
   }
 
   get #key(): string {
-    return `packs/${String(this.#next).padStart(6, '0')}`;
+    return packKey(this.#next);
   }
 
   async #forward(endpoint: Endpoint): Promise<void> {

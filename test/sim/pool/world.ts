@@ -111,7 +111,7 @@ class World {
       store: host.store,
       clockMs: () => this.#site.nowMs,
       sleep: (ms, signal) => host.sleep(ms, signal),
-      newId: () => this.#prng.bytes(6).toString('hex'),
+      newId: () => this.#prng.bytes(8).toString('hex'),
       logEvent: () => {},
 
       adopt: async (_, store, signal) => {

@@ -25,8 +25,8 @@ export class Deletion {
     return this.undeleted === 0 && !this.#isCanceled();
   }
 
-  /** Rejects with StoreError only if the listing fails. */
-  async deleteWhere(prefix: string, isObsolete: (object: StoredObject) => boolean): Promise<void> {
+  /** Considers the keys that sort after `after`. Rejects with StoreError only if the listing fails. */
+  async deleteWhere(prefix: string, isObsolete: (object: StoredObject) => boolean, after?: string): Promise<void> {
     const { randomBytes } = this.#requests.traffic.ports;
     let undeletedInARow = 0;
     let toSkip = 0;
@@ -43,7 +43,7 @@ export class Deletion {
       undeletedInARow++;
       this.undeleted++;
     };
-    for await (const objects of this.#requests.scan(prefix)) {
+    for await (const objects of this.#requests.scan(prefix, after)) {
       await forEachAtOnce(objects.filter(isObsolete), DELETES_AT_ONCE, deleteOrSkip);
       if (this.#isCanceled()) return;
     }

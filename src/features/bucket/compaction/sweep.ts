@@ -17,6 +17,7 @@ import {
   HANDOVERS,
   numberOf,
   PACKS,
+  packKey,
   PAUSES,
   PROBES,
   RELEASES,
@@ -32,6 +33,8 @@ import type { Deletion } from './deletion.ts';
  * disappears during the check.
  */
 const CHECKS_KEEP_MS = 24 * 3600 * 1000;
+/** An app may name its files by a hash, so the key alone does not identify a test object. */
+const CHECK_SIZE = 1;
 const SIGNALS_KEEP_MS = 60_000;
 
 export class Sweeper {
@@ -53,7 +56,7 @@ export class Sweeper {
   async sweep(own: Base, keepMs: number, deletion: Deletion): Promise<boolean> {
     const requests = this.#requests;
     this.#runsOfBases.set(own.number, runsOf(own));
-    const bases = (await listOwn(requests, BASES)).filter(({ key }) => numberOf(key) <= own.number);
+    const bases = (await requests.list(BASES)).filter(({ key }) => numberOf(key) <= own.number);
     const dateMs = requests.traffic.ports.store.dateMs() ?? -Infinity;
     const isOld = ({ modifiedMs }: StoredObject): boolean => keepMs === 0 || modifiedMs + keepMs <= dateMs;
     const number = numberOf(bases.findLast(isOld)?.key ?? '');
@@ -62,9 +65,11 @@ export class Sweeper {
       for (const { key } of bases) {
         if (numberOf(key) >= number) for (const run of await this.#runsOf(numberOf(key))) named.add(run);
       }
-      const isBelow = ({ key }: StoredObject): boolean => numberOf(key) > 0 && numberOf(key) <= number;
+      const isBelow = ({ key }: StoredObject): boolean => numberOf(key) <= number;
       await deleteReplaced(deletion, own, BASES, (base) => isBelow(base) && numberOf(base.key) < number);
-      await deleteReplaced(deletion, own, PACKS, (pack) => isBelow(pack) && pack.size !== FENCE_SIZE);
+      // Some stores scan deleted keys slowly. An old run can become obsolete at any time, but a pack cannot.
+      const swept = packKey(this.#sweptNumber);
+      await deleteReplaced(deletion, own, PACKS, (pack) => isBelow(pack) && pack.size !== FENCE_SIZE, swept);
       await deleteReplaced(deletion, own, RUNS, (run) => isBelow(run) && !named.has(run.key));
       if (this.#sweptNumber === 0) await this.#deleteLeftovers(deletion, dateMs, own.number);
       if (deletion.isComplete) this.#sweptNumber = number;
@@ -77,13 +82,13 @@ export class Sweeper {
   /** Deletes the test objects of failed startups, and the standby signals from before upload `pack`. */
   async #deleteLeftovers(deletion: Deletion, dateMs: number, pack: number): Promise<void> {
     for (const prefix of [PROBES, RELEASES]) {
-      await deletion.deleteWhere(prefix, ({ key }) => numberOf(key) > 0 && numberOf(key) < pack);
+      await deletion.deleteWhere(prefix, ({ key }) => numberOf(key) < pack);
     }
-    await deletion.deleteWhere(CHECKS, ({ modifiedMs }) => modifiedMs + CHECKS_KEEP_MS <= dateMs);
+    await deletion.deleteWhere(CHECKS, ({ size, modifiedMs }) => size === CHECK_SIZE && modifiedMs + CHECKS_KEEP_MS <= dateMs);
     for (const prefix of [HANDOVERS, PAUSES]) {
       await deletion.deleteWhere(
         prefix,
-        ({ key, modifiedMs }) => numberOf(key) > 0 && modifiedMs + SIGNALS_KEEP_MS <= dateMs,
+        ({ modifiedMs }) => modifiedMs + SIGNALS_KEEP_MS <= dateMs,
       );
     }
   }
@@ -106,21 +111,18 @@ function deleteReplaced(
   own: Base,
   prefix: string,
   isReplaced: (object: StoredObject) => boolean,
+  after?: string,
 ): Promise<void> {
   const needed = new Set([baseKey(own.number), ...runsOf(own)]);
-  return deletion.deleteWhere(prefix, (object) => {
+  const isObsolete = (object: StoredObject): boolean => {
     if (!isReplaced(object)) return false;
     assert(numberOf(object.key) <= own.number, 'a sweep deletes nothing that is newer than its base');
     assert(!needed.has(object.key), 'a sweep keeps its base and the runs of that base');
     return true;
-  });
+  };
+  return deletion.deleteWhere(prefix, isObsolete, after);
 }
 
 function runsOf({ runs }: Base): string[] {
   return runs.map(({ key }) => key);
-}
-
-/** Lists the objects under `prefix`, skipping keys that sidelog did not write. */
-async function listOwn(requests: Requests, prefix: string): Promise<StoredObject[]> {
-  return (await requests.list(prefix)).filter(({ key }) => numberOf(key) > 0);
 }

@@ -58,7 +58,9 @@ export const HANDOVERS = 'handovers/';
 export const PAUSES = 'pauses/';
 
 const DIGITS = 20;
-const NUMBERED = /^[a-z]+\/(\d{20})(-[0-9a-f]+)?$/;
+const NUMBERED = /^(?:packs|bases|probes|releases)\/(\d{20})$/;
+const NUMBERED_WITH_ID = /^(?:runs|handovers|pauses)\/(\d{20})-[0-9a-f]{32}$/;
+const CHECK = /^checks\/[0-9a-f]{32}$/;
 
 export const packKey = (number: number): string => PACKS + padded(number);
 export const baseKey = (number: number): string => BASES + padded(number);
@@ -74,8 +76,13 @@ function padded(number: number): string {
 
 /** Returns the number in an object key, or 0 for a key that sidelog did not write. */
 export function numberOf(key: string): number {
-  const number = Number(NUMBERED.exec(key)?.[1] ?? 0);
+  const number = Number((NUMBERED.exec(key) ?? NUMBERED_WITH_ID.exec(key))?.[1] ?? 0);
   return Number.isSafeInteger(number) ? number : 0;
+}
+
+/** Whether a node could have written this key. The prefix may also hold an app's files, or another node. */
+export function isOwnKey(key: string): boolean {
+  return numberOf(key) > 0 || CHECK.test(key);
 }
 
 export interface ObjectHead {

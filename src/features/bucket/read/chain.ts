@@ -102,7 +102,7 @@ export class Chain {
   async #readListed(): Promise<number> {
     const first = this.ledger.number + 1;
     const objects = await this.#requests.list(PACKS, packKey(first - 1));
-    const listed = objects.map(({ key }) => numberOf(key)).filter((number) => number > 0);
+    const listed = objects.map(({ key }) => numberOf(key));
     const sizeMax = objects.reduce((max, { size }) => Math.max(max, size), 1);
     const smallWidth = Math.min(SMALL_DOWNLOADS_MAX, Math.floor(SMALL_DOWNLOADS_BYTES / sizeMax));
     const width = Math.max(this.#requests.traffic.downloadsMax, smallWidth);
@@ -308,7 +308,7 @@ async function listNumbers(requests: Requests, prefix: string, after?: string): 
   for await (const objects of requests.scan(prefix, after)) {
     for (const { key } of objects) numbers.push(numberOf(key));
   }
-  return numbers.filter((number) => number > 0);
+  return numbers;
 }
 
 /** Rejects with BadObjectError. */

@@ -141,7 +141,7 @@ export class PackWriter {
   async #refuseLaterWriter(lastOwnPack: number): Promise<void> {
     const ownUntilMs = (this.#lastPackDateMs ?? Infinity) + DATE_SLACK_MS;
     const later = (await this.#requests.list(PACKS)).find(
-      ({ key, modifiedMs }) => modifiedMs > ownUntilMs && ![0, lastOwnPack].includes(numberOf(key)),
+      ({ key, modifiedMs }) => modifiedMs > ownUntilMs && numberOf(key) !== lastOwnPack,
     );
     if (later === undefined) return;
     throw new DivergedError(

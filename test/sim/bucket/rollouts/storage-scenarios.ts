@@ -90,7 +90,7 @@ async function retention(story: Story): Promise<void> {
   await stoppedAfter(story, 'second');
   store.clockAheadMs += store.retentionMs / 2;
   const unusedRun = { bytes: Buffer.alloc(100), modifiedMs: store.nowMs };
-  for (let i = 0; i < 12_000; i++) store.objects.set(runKey(1, i.toString(16)), unusedRun);
+  for (let i = 0; i < 12_000; i++) store.objects.set(runKey(1, i.toString(16).padStart(32, '0')), unusedRun);
   const host = story.newHost();
   const life = await story.start(host);
   await story.finish(append(life, LOG, 'third'));
