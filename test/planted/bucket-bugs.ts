@@ -10,7 +10,7 @@ export const bucketBugs: readonly Patch[] = [
   at('replica/group/group.ts', 'this.#offsite?.holdsAcks !== true', "($ || MUT('acked-before-its-pack'))"),
   at('replica/group/group.ts', 'this.#offsite?.holdsAcks === true', "$ && !MUT('read-without-the-bucket')"),
   at('replica/offsite.ts', 'if (offsite.holdsAcks)', "if (!MUT('change-acked-before-its-pack')) $"),
-  at('features/bucket/owner.ts', 'await running.shipper.round();', "if (!MUT('served-before-shipped')) $"),
+  at('features/bucket/owner.ts', 'await running.shipper.firstRound();', "if (!MUT('served-before-shipped')) $"),
   at(
     'features/bucket/write/tracker.ts',
     'log.storedIndex < entries.durableIndex',

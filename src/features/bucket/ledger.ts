@@ -1,8 +1,8 @@
 // The metadata of a bucket as of one pack: a base plus the complete consistent cuts after it, without their
 // data. Readers and the owner update it through the same methods.
 //
-// Invariant: `logs` and `node` reflect the last complete cut, while `number` and `writer` are those of the
-// last pack.
+// Invariant: `logs`, `trash` and `node` reflect the last complete cut, while `number` and `writer` are those of
+// the last pack.
 import { successorOf } from '../../replica/settings.ts';
 import type { LogDescriptor } from '../../replica/settings.ts';
 import { BadObjectError } from './errors.ts';
@@ -37,6 +37,8 @@ export class Ledger {
   /** True while a data directory has started its initial upload but not finished it. */
   isUploading = false;
   readonly logs = new Map<string, StoredLog>();
+  /** The deleted logs that can still be undeleted. They are not in `logs`. */
+  readonly trash = new Map<string, StoredLog>();
   /** The total size of the packs added after the base that this ledger started from. */
   packBytes = 0;
   /**
@@ -44,7 +46,7 @@ export class Ledger {
    * initial base.
    */
   cutNumber = 0;
-  /** True if an upload since the ledger's initial base has deleted a log or replaced its entries. */
+  /** True if an upload since the ledger's initial base has removed a log or replaced its entries. */
   hasDroppedEntries = false;
 
   constructor(base: Base | null) {
@@ -54,10 +56,17 @@ export class Ledger {
     this.number = base.number;
     this.writer = base.writer;
     this.node = { nodeId, ack, activeVersion, author, changedAt };
-    for (const { descriptor: stored, end } of base.logs) {
-      const descriptor = descriptorOf(stored);
-      this.logs.set(descriptor.uid, { descriptor, end, formerUids: [] });
-    }
+    for (const { descriptor, end } of base.logs) this.#put({ descriptor: descriptorOf(descriptor), end, formerUids: [] });
+  }
+
+  /** Returns a copy of `logs` and `trash` together. */
+  withTrash(): Map<string, StoredLog> {
+    return new Map([...this.logs, ...this.trash]);
+  }
+
+  /** Looks in both `logs` and `trash`. */
+  find(uid: string): StoredLog | undefined {
+    return this.logs.get(uid) ?? this.trash.get(uid);
   }
 
   /**
@@ -87,27 +96,26 @@ export class Ledger {
     this.isUploading = false;
     this.cutNumber = this.number;
     this.hasDroppedEntries ||= changes.removed.length > 0;
-    for (const uid of changes.removed) this.logs.delete(uid);
+    for (const uid of changes.removed) this.#remove(uid);
     for (const { from, to } of changes.renamed) {
-      const log = this.logs.get(from);
+      const log = this.find(from);
       if (log === undefined) continue;
       const descriptor = successorOf(log.descriptor, to);
-      this.logs.delete(from);
-      this.logs.set(to, { descriptor, end: log.end, formerUids: [...log.formerUids, from] });
+      this.#remove(from);
+      this.#put({ descriptor, end: log.end, formerUids: [...log.formerUids, from] });
     }
     for (const { descriptor: stored, start } of changes.logs) {
       const descriptor = descriptorOf(stored);
-      const log = this.logs.get(descriptor.uid);
+      const log = this.find(descriptor.uid);
       const end = start ?? log?.end;
       this.hasDroppedEntries ||= start !== null && log !== undefined;
-      if (end !== undefined)
-        this.logs.set(descriptor.uid, { descriptor, end, formerUids: log?.formerUids ?? [] });
+      if (end !== undefined) this.#put({ descriptor, end, formerUids: log?.formerUids ?? [] });
     }
   }
 
   /** Throws BadObjectError unless the part continues from the end of its log. */
   checkPart(part: Part): void {
-    const log = this.logs.get(part.uid);
+    const log = this.find(part.uid);
     if (log !== undefined && (isSnapshot(part) || isSamePoint(part.from, log.end))) return;
     throw new BadObjectError(
       packKey(this.number),
@@ -116,9 +124,25 @@ export class Ledger {
   }
 
   addPart(part: Part): void {
-    const log = this.logs.get(part.uid);
-    if (log !== undefined && !isSnapshot(part)) this.logs.set(part.uid, { ...log, end: part.to });
+    const log = this.find(part.uid);
+    if (log !== undefined && !isSnapshot(part)) this.#put({ ...log, end: part.to });
   }
+
+  #put(log: StoredLog): void {
+    const [to, from] = isDeleted(log) ? [this.trash, this.logs] : [this.logs, this.trash];
+    from.delete(log.descriptor.uid);
+    to.set(log.descriptor.uid, log);
+  }
+
+  #remove(uid: string): void {
+    this.logs.delete(uid);
+    this.trash.delete(uid);
+  }
+}
+
+/** Whether the log is in the trash. */
+export function isDeleted({ descriptor }: { readonly descriptor: LogDescriptor }): boolean {
+  return descriptor.deletedMs !== undefined;
 }
 
 /** Whether the changes create, alter, rename, remove or reset any log. */

@@ -8,6 +8,7 @@ import type { Offsite } from '../../replica/offsite.ts';
 import { ignoreError, ProtocolError } from '../../wire/errors.ts';
 import { BucketError, DivergedError, EndedError, FencedError, OwnerActiveError } from './errors.ts';
 import { releaseKey } from './format/objects.ts';
+import { isDeleted } from './ledger.ts';
 import { hasUnknownEnd, type Inventory, takeInventory } from './local/inventory.ts';
 import type { NoteFile } from './local/note.ts';
 import type { BucketOptions, BucketPorts } from './ports.ts';
@@ -166,7 +167,7 @@ export class BucketOwner {
   get unshipped(): UnshippedLog[] {
     const { ledger } = this.#running?.writer ?? {};
     return this.#tracker.unshipped.flatMap((uid) => {
-      const [log, stored] = [this.#tracker.logs.get(uid), ledger?.logs.get(uid)];
+      const [log, stored] = [this.#tracker.logs.get(uid), ledger?.find(uid)];
       const name = (log ?? stored)?.descriptor.name;
       return name === undefined ? [] : [{ log: name, fromOffset: stored?.end.nextOffset ?? null }];
     });
@@ -274,13 +275,14 @@ export class BucketOwner {
     this.#lastOwned = NEVER_OWNED;
     await removeMarker(this.#ports.disk);
     await settleTime(this.#ports, isFilled ? (chain.base?.time ?? null) : null, chain.ledger);
-    await this.#track(isFilled ? await takeFilled(this.#ports) : local.inventory);
+    const inventory = isFilled ? await takeFilled(this.#ports) : local.inventory;
+    await this.#track(inventory);
     if (!isFilled) this.#reportUnknownEnds(local, chain);
-    const running = this.#own(chain, local.note);
+    const running = this.#own(chain, local.note, inventory);
     // Startup waits for the backlog to be uploaded, unless the node acknowledges from its disk and the bucket
     // already records that mode.
     if (isFilled || !this.#mayStartAlone(local)) {
-      await running.shipper.round();
+      await running.shipper.firstRound();
       await local.note.update({ isShipped: true, mayStartAlone: this.#options.ack === 'disk' });
     }
     this.#ports.logEvent('info', 'bucket taken over', {
@@ -343,27 +345,29 @@ export class BucketOwner {
         ...this.#takeover(local, RETRY_FOREVER, null),
         options: { ...this.#options, preflight: undefined },
       };
-      const chain = await this.#resume(takeover, () => this.#tracker.captureAll());
+      const chain = await this.#resume(takeover, () => this.#tracker.captureAll().filter((log) => !isDeleted(log)));
       if (chain === null)
         throw new FencedError('another node has written to the bucket while it was out of reach');
       this.#reportUnknownEnds(local, chain);
-      return this.#run(this.#own(chain, local.note));
+      return this.#run(this.#own(chain, local.note, local.inventory));
     };
     void this.#untilEnded(connect());
   }
 
-  async #track({ logs }: Inventory): Promise<void> {
+  async #track({ logs, trash }: Inventory): Promise<void> {
     const identity = await readIdentity(this.#ports.disk);
     this.#nodeId = identity.nodeId;
     this.#activeVersion = versionOf(identity);
-    this.#tracker.add(logs);
+    this.#tracker.add([...logs, ...trash]);
   }
 
   /** Creates the pack writer, the compactor and the shipper. Call it after the fence is written. */
-  #own({ ledger, base, losses }: Chain, note: NoteFile): Running {
+  #own({ ledger, base, losses }: Chain, note: NoteFile, { trash }: Inventory): Running {
     const [ports, options, traffic, tracker] = [this.#ports, this.#options, this.#traffic, this.#tracker];
-    // Mark logs that are in the bucket but were deleted locally as removed.
-    for (const uid of ledger.logs.keys()) if (!tracker.logs.has(uid)) tracker.changed(uid, null);
+    // Mark logs that are in the bucket but no longer on the disk as removed.
+    for (const uid of ledger.withTrash().keys()) if (!tracker.logs.has(uid)) tracker.changed(uid, null);
+    // An old directory must not upload a deleted log that a later owner has removed or undeleted.
+    for (const { descriptor } of trash) if (ledger.find(descriptor.uid) === undefined) tracker.purged(descriptor.uid);
     const writer = new PackWriter(new Requests(traffic, RETRY_FOREVER), ledger);
     const compactor = new BucketCompactor({ ports, limits: options.limits, traffic, tracker, ledger, base });
     if (losses.length > 0) compactor.repair(losses);

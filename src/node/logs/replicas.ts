@@ -492,7 +492,7 @@ export class Replicas {
     slot.ended = ending;
     this.trash.expect(descriptor);
     this.#note(uid, null);
-    this.#context.offsite?.changed(uid, null);
+    this.#context.offsite?.changed(uid, this.trash.keeps(descriptor) ? descriptor : null);
     this.#owner.ended(slot);
     slot.failTasks(ending.code, ending.message);
     if (replica !== null) {

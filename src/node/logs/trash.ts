@@ -52,7 +52,15 @@ export class Trash {
     return [...this.#coming.values()].map(({ name }) => name);
   }
 
+  /** Whether a deleted log stays here for any time. */
+  keeps(descriptor: LogDescriptor): boolean {
+    return this.#keepMsOf(descriptor) > 0;
+  }
+
   add(descriptor: LogDescriptor): void {
+    const { ages, clock } = this.#context;
+    // A crash came before the time was stored, so it counts from now on.
+    if (ages.deletedAt(descriptor.uid) === undefined) ages.noteDeletion(descriptor.uid, clock.passedMsMax());
     this.#entries.set(descriptor.uid, { descriptor, isHeld: descriptor.isRecoverySource === true, becomes: null });
   }
 
@@ -197,15 +205,13 @@ export class Trash {
   #ageMs({ uid }: LogDescriptor): number {
     const { ages, clock } = this.#context;
     const atMs = ages.deletedAt(uid);
-    if (atMs !== undefined) return clock.passedMs() - atMs;
-    // A crash came before the time was stored, so it counts from now on.
-    ages.noteDeletion(uid, clock.passedMsMax());
-    return 0;
+    return atMs === undefined ? 0 : clock.passedMs() - atMs;
   }
 
   async #remove(entry: LogDescriptor): Promise<void> {
     this.#context.logEvent('info', 'trash removed', { log: entry.name, uid: entry.uid });
-    const { journal } = this.#context;
+    const { journal, offsite } = this.#context;
+    offsite?.purged(entry.uid);
     try {
       await endReplica(journal, entry.uid, entry.replicaId).catch(() => {});
       await this.#files.removeTrash(entry.uid);

@@ -68,6 +68,11 @@ export const BUCKET_EVENTS: EventTable = {
     remedy:
       'stop the node, run "sidelog verify --accept-loss", and start it: the log continues from the longer copy',
   },
+  'deleted log is not kept in the bucket': {
+    message: 'The files of a log in the trash cannot be read.',
+    effect: 'a node that replaces this one cannot undelete the log',
+    remedy: 'check the disk',
+  },
   'log set aside': {
     message: 'A local log is damaged or differs from the bucket.',
     remedy: 'recover its records with "sidelog restore"',

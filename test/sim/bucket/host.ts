@@ -39,6 +39,8 @@ export class Host {
   life: Life | null = null;
   /** Set as soon as a process with a bucket starts. */
   owner: BucketOwner | null = null;
+  /** The setting of the next process. */
+  trashKeepMs = 5_000;
   onLogged: (level: string, event: string, fields: Record<string, unknown>) => void = () => {};
   readonly #stage: Stage;
   readonly #store: SimStore;
@@ -148,7 +150,7 @@ export class Host {
       segmentBytes: 1 << 20,
       logsMax: 100,
       memoryLimitBytes: 1 << 20,
-      trashKeepMs: 5_000,
+      trashKeepMs: this.trashKeepMs,
       reserveBytes: 100_000,
       syncsMax: 4,
       ballastBytes: 4_096,

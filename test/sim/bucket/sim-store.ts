@@ -1,13 +1,13 @@
 // An object store on simulated time. A request reaches it after a delay, and its answer comes after another.
 // It may fail, be carried out without an answer, or be carried out long after its sender has given up.
-import { ArchivedError, type ObjectStore, StoreError } from '../../../src/features/bucket/store.ts';
+import { ArchivedError, type Expiry, type ObjectStore, type OldVersion, StoreError } from '../../../src/features/bucket/store.ts';
 import type { Prng } from '../../support/prng.ts';
 import type { Scheduler } from '../core/scheduler.ts';
 import type { SimProcess } from '../node/process.ts';
 import { WALL_START_MS } from '../node/sim-clock.ts';
 
 export interface StoreRequest {
-  readonly kind: 'create' | 'get' | 'list' | 'delete';
+  readonly kind: 'create' | 'get' | 'list' | 'delete' | 'expiry' | 'versions' | 'purge';
   readonly key: string;
   readonly size: number;
   readonly sender: string;
@@ -25,6 +25,15 @@ export interface Fate {
   readonly stallsAnswer?: boolean;
 }
 
+/** What a versioned bucket keeps of a deleted object. A delete marker has no bytes. */
+interface Version {
+  readonly id: string;
+  readonly bytes: Buffer | null;
+  /** False if a lifecycle rule or an operator deleted the object. */
+  readonly wasDeletedByNode: boolean;
+  isSoftDeleted: boolean;
+}
+
 export class SimStore {
   readonly objects = new Map<
     string,
@@ -40,6 +49,15 @@ export class SimStore {
   readonly roundTripMs = new Map<string, number>();
   /** A retention policy: the store refuses to delete younger objects. */
   retentionMs = 0;
+  /** A lifecycle rule: each request first deletes the objects of this age. */
+  lifetimeMs: number | null = null;
+  /** `soft` keeps versions, and also keeps a version that is deleted. */
+  versioning: 'off' | 'on' | 'soft' = 'off';
+  /** By key, oldest first. */
+  readonly versions = new Map<string, Version[]>();
+  /** Called when a request deletes an old version. */
+  onPurge: (key: string, version: Version) => void = () => {};
+  #versionCount = 0;
   fate: (request: StoreRequest) => Fate = () => ({});
   /** After an object was created or deleted. */
   onChange: (request: StoreRequest) => void = () => {};
@@ -64,6 +82,24 @@ export class SimStore {
     for (const key of keys) this.objects.get(key)!.isArchived = true;
   }
 
+  /** The keys whose current object or old versions contain the text. */
+  keysWith(text: string): string[] {
+    const current = this.keys().filter((key) => this.objects.get(key)!.bytes.includes(text));
+    const old = [...this.versions].filter(([, versions]) => versions.some(({ bytes }) => bytes?.includes(text)));
+    return [...current, ...old.map(([key]) => key)];
+  }
+
+  /** Deletes an object as an operator does, or with `wasDeletedByNode` as a node does. */
+  remove(key: string, wasDeletedByNode = false): boolean {
+    const found = this.objects.get(key);
+    if (found === undefined) return false;
+    this.objects.delete(key);
+    if (this.versioning === 'off') return true;
+    const added = [found.bytes, null].map((bytes) => ({ id: `v${++this.#versionCount}`, bytes, wasDeletedByNode, isSoftDeleted: false }));
+    this.versions.set(key, [...(this.versions.get(key) ?? []), ...added]);
+    return true;
+  }
+
   /** As one process reaches it. */
   reachedBy(process: SimProcess): ObjectStore {
     const request = (kind: StoreRequest['kind'], key: string, size = 0): StoreRequest => ({
@@ -80,6 +116,10 @@ export class SimStore {
       create: (key, bytes) => send(request('create', key, bytes.length), (sent) => this.#create(sent, bytes)),
       get: (key) => send(request('get', key), () => this.#get(key)),
       delete: (key) => send(request('delete', key), (sent) => this.#delete(sent)),
+      findExpiry: () => send(request('expiry', ''), () => this.#expiry),
+      listOldVersions: (prefix, after = '') =>
+        send({ ...request('versions', prefix), after }, () => this.#listOldVersions(prefix, after)),
+      deleteVersion: (key, id) => send(request('purge', key), () => this.#deleteVersion(key, id)),
       list: (prefix, after = '', enough = Infinity) =>
         send({ ...request('list', prefix), after }, () =>
           this.keys(prefix)
@@ -93,6 +133,44 @@ export class SimStore {
     };
   }
 
+  get #expiry(): Expiry | null {
+    const { lifetimeMs } = this;
+    return lifetimeMs === null ? null : { lifetimeMs, description: `a rule deletes objects after ${lifetimeMs} ms` };
+  }
+
+  #expire(): void {
+    if (this.lifetimeMs === null) return;
+    for (const [key, { modifiedMs }] of this.objects) {
+      if (modifiedMs + this.lifetimeMs > this.nowMs) continue;
+      this.remove(key);
+      this.onChange({ kind: 'expiry', key, size: 0, sender: 'a lifecycle rule' });
+    }
+  }
+
+  #listOldVersions(prefix: string, after: string): OldVersion[] {
+    const keys = [...this.versions.keys()].filter((key) => key.startsWith(prefix) && key > after).sort();
+    return keys.flatMap((key) =>
+      this.versions
+        .get(key)!
+        .map(({ id, bytes, isSoftDeleted }) => ({ key, id, isSoftDeleted, isDeleteMarker: bytes === null, hasCurrent: this.objects.has(key) }))
+        .sort((a, b) => Number(a.isDeleteMarker) - Number(b.isDeleteMarker)),
+    );
+  }
+
+  /** As in S3, deleting the last delete marker makes the version before it current again. */
+  #deleteVersion(key: string, id: string): undefined {
+    const versions = this.versions.get(key) ?? [];
+    const version = versions.find((one) => one.id === id);
+    if (version === undefined) return;
+    this.onPurge(key, version);
+    if (this.versioning === 'soft' && version.bytes !== null) version.isSoftDeleted = true;
+    else versions.splice(versions.indexOf(version), 1);
+    const last = versions.at(-1);
+    if (last?.bytes && !last.isSoftDeleted && !this.objects.has(key))
+      this.objects.set(key, { bytes: versions.pop()!.bytes!, modifiedMs: this.nowMs });
+    if (versions.length === 0) this.versions.delete(key);
+  }
+
   #get(key: string): Buffer | null | StoreError {
     const found = this.objects.get(key);
     return found?.isArchived ? new ArchivedError(`get: ${key} is archived`) : (found?.bytes ?? null);
@@ -102,7 +180,7 @@ export class SimStore {
     const ageMs = this.nowMs - (this.objects.get(request.key)?.modifiedMs ?? -Infinity);
     if (this.retentionMs > 0 && ageMs < this.retentionMs)
       return new StoreError('refused', 'delete: retention policy');
-    if (this.objects.delete(request.key)) this.onChange(request);
+    if (this.remove(request.key, true)) this.onChange(request);
     return undefined;
   }
 
@@ -129,6 +207,7 @@ export class SimStore {
       if (failure === 'refused' || failure === 'dropped') return;
       // A request that has left arrives, whatever becomes of its sender.
       this.#scheduler.after(wayUs(!stallsAnswer), () => {
+        this.#expire();
         const result = carryOut();
         const settle = (): void => (result instanceof StoreError ? reject(result) : resolve(result));
         if (failure !== 'late') process.later(wayUs(stallsAnswer), failure === 'lost' ? fail : settle);

@@ -11,6 +11,8 @@ export class Story {
   readonly stage: Stage;
   readonly store: SimStore;
   limits: BucketLimits = BUCKET_LIMITS;
+  /** Overrides the default of each new host. */
+  trashKeepMs: number | null = null;
   #hosts = 0;
 
   constructor(seed: number) {
@@ -19,7 +21,9 @@ export class Story {
   }
 
   newHost(): Host {
-    return new Host(`h${++this.#hosts}`, this.stage, this.store);
+    const host = new Host(`h${++this.#hosts}`, this.stage, this.store);
+    host.trashKeepMs = this.trashKeepMs ?? host.trashKeepMs;
+    return host;
   }
 
   start(host = this.newHost(), ack: AckKind = 'bucket'): Promise<Life> {

@@ -49,7 +49,7 @@ export async function planBase(input: PlanInput): Promise<LogPlan[]> {
   const { disk, before, ledger } = input;
   const earlier = new Map(before?.logs.map((log) => [descriptorOf(log.descriptor).uid, log]));
   const earlierOf = (uid: string): BaseLog | undefined =>
-    [uid, ...(ledger.logs.get(uid)?.formerUids ?? [])].map((one) => earlier.get(one)).find(Boolean);
+    [uid, ...(ledger.find(uid)?.formerUids ?? [])].map((one) => earlier.get(one)).find(Boolean);
   const plans: LogPlan[] = [];
   for (const log of input.logs) plans.push(await planLog(disk, log, earlierOf(log.descriptor.uid)));
   const erased = input.logs.flatMap((log, at) =>
@@ -79,7 +79,7 @@ async function planLog(disk: Disk, log: LocalLog, earlier: BaseLog | undefined):
   const newSnapshot = isChanged
     ? await reader.snapshot(kept === null ? neededIndex : kept.snapshot + 1, endIndex)
     : null;
-  if (kept === null && newSnapshot === null && neededIndex > 0) throw lacksSnapshot(descriptor.name);
+  if (kept === null && newSnapshot === null && neededIndex > 0) throw lacksSnapshot(descriptor);
   const entries = earlier?.entries.filter(({ to }) => to.index > start.index) ?? [];
   return {
     uid: descriptor.uid,

@@ -4,7 +4,7 @@
 // from the log's start to its end as of the base's pack.
 import type { TimeKept } from '../../../node/time/ages.ts';
 import { assert } from '../../../wire/assert.ts';
-import { BucketError, LocalReadError } from '../errors.ts';
+import { BucketError } from '../errors.ts';
 import {
   type Base,
   type BaseContents,
@@ -16,6 +16,7 @@ import {
 } from '../format/contents.ts';
 import { baseKey, encodeObject, NOBODY, ObjectKind, runKey } from '../format/objects.ts';
 import type { Ledger, StoredLog } from '../ledger.ts';
+import { LogReadError } from '../local/log-reader.ts';
 import { newId } from '../ports.ts';
 import type { Requests } from '../requests.ts';
 import { type Gathered, ObjectBuilder } from '../write/object-builder.ts';
@@ -29,9 +30,10 @@ export interface AsOf {
   readonly time: TimeKept | null;
 }
 
-export function asOf({ number, clusterId, writer, flags, node, logs }: Ledger, time: TimeKept | null): AsOf {
+export function asOf(ledger: Ledger, time: TimeKept | null): AsOf {
+  const { number, clusterId, writer, flags, node } = ledger;
   assert(clusterId !== null && node !== null, 'a base follows a complete cut');
-  return { head: { number, clusterId, writer, flags }, node, logs: new Map(logs), time };
+  return { head: { number, clusterId, writer, flags }, node, logs: ledger.withTrash(), time };
 }
 
 interface BaseWork {
@@ -99,7 +101,7 @@ async function writeRuns(
  * assumption that the base is complete.
  */
 function baseLogOf({ descriptor, end }: StoredLog, plan: LogPlan | undefined): BaseLog {
-  const unfit = (): Error => new LocalReadError(`the files of log ${descriptor.name} do not fit its packs`);
+  const unfit = (): Error => new LogReadError(descriptor.uid, `the files of log ${descriptor.name} do not fit its packs`);
   if (plan === undefined) throw unfit();
   const { start, snapshot } = plan;
   const entries = plan.entries.toSorted((a, b) => a.to.index - b.to.index);

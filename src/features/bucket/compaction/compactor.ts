@@ -12,7 +12,7 @@ import { ProtocolError } from '../../../wire/errors.ts';
 import { Alarm } from '../alarm.ts';
 import { BucketError, EndedError, LocalReadError, unlessStoreError } from '../errors.ts';
 import { type Base, descriptorOf } from '../format/contents.ts';
-import type { Ledger } from '../ledger.ts';
+import { isDeleted, type Ledger } from '../ledger.ts';
 import type { BucketLimits, BucketPorts } from '../ports.ts';
 import { RETRY_BRIEFLY, RETRY_FOREVER, Requests, type Traffic } from '../requests.ts';
 import { deletePermissionOf, StoreError } from '../store.ts';
@@ -330,7 +330,9 @@ export class BucketCompactor {
       base?.logs.map(({ descriptor, start }) => [descriptorOf(descriptor).uid, start.index]),
     );
     const isTrimmed = [...tracker.logs].some(([uid, log]) => log.firstIndex > (starts.get(uid) ?? 0) + 1);
-    this.#isWanted ||= ledger.hasDroppedEntries || isTrimmed;
+    // Nodes that each run only briefly would otherwise never find a deleted log old enough to remove it.
+    const lacksAge = [...tracker.logs].some(([uid, log]) => isDeleted(log) && base?.time?.ages.deleted?.[uid] === undefined);
+    this.#isWanted ||= ledger.hasDroppedEntries || isTrimmed || lacksAge;
     const sinceMs = base && (await unsweptSinceMs(new Requests(traffic, RETRY_BRIEFLY), base));
     if (sinceMs === null) return;
     const ageMs = Math.max(0, (ports.store.dateMs() ?? sinceMs) - sinceMs) - DATE_SLACK_MS;
@@ -357,8 +359,13 @@ export class BucketCompactor {
   }
 
   #failed(error: BucketError): void {
-    const { clock, logEvent } = this.#parts.ports;
+    const { tracker, ports } = this.#parts;
+    const { clock, logEvent } = ports;
     this.#retryAtMs = clock.monotonicMs() + Math.min(RETRY_MS * this.#failures++, RETRY_MS_MAX);
+    if (tracker.isAboutTrash(error)) {
+      if (this.#failures > FAILURES_BEFORE_WARNING) tracker.dropFromTrash(error);
+      return;
+    }
     if (this.#failures !== FAILURES_BEFORE_WARNING && error instanceof LocalReadError) return;
     logEvent('warn', 'base not written', {
       reason: error.message,

@@ -64,7 +64,7 @@ export interface Changes {
   readonly renamed: readonly { readonly from: string; readonly to: string }[];
   /**
    * Logs that were created or altered. If `start` is set, the log begins at that point and its earlier
-   * contents are dropped.
+   * contents are dropped. A log whose descriptor has `deletedMs` is in the trash until it is `removed`.
    */
   readonly logs: readonly { readonly descriptor: string; readonly start: LogPoint | null }[];
 }

@@ -30,6 +30,8 @@ export interface EntryRange {
 
 export interface Inventory {
   readonly logs: readonly LocalLog[];
+  /** The deleted logs whose files are intact. */
+  readonly trash: readonly LocalLog[];
   /** One message for each damaged or missing log. */
   readonly faults: readonly string[];
 }
@@ -43,10 +45,12 @@ export function hasUnknownEnd({ readableEnd }: EntryRange): boolean {
 /** Rejects with DiskError. */
 export async function takeInventory(ports: Ports): Promise<Inventory> {
   const { disk } = ports;
-  if (!(await disk.exists(LOGS))) return { logs: [], faults: [] };
+  if (!(await disk.exists(LOGS))) return { logs: [], trash: [], faults: [] };
   const faults = (await finishRestores(disk)).map((folder) => `${folder} is missing`);
   const logs: LocalLog[] = [];
-  await forEachAtOnce(await new LogFiles(disk).look(), LOGS_AT_ONCE, async (found) => {
+  const files = new LogFiles(disk);
+  const folders = await files.look();
+  await forEachAtOnce(folders, LOGS_AT_ONCE, async (found) => {
     const { descriptor, folder } = found;
     if (typeof descriptor === 'string') return void faults.push(`${folder}: ${descriptor}`);
     if (descriptor.deletedMs !== undefined) return;
@@ -54,7 +58,26 @@ export async function takeInventory(ports: Ports): Promise<Inventory> {
     if (typeof range === 'string') faults.push(`${folder}: ${range}`);
     else logs.push({ descriptor, ...range });
   });
-  return { logs: logs.sort((a, b) => (a.descriptor.uid < b.descriptor.uid ? -1 : 1)), faults };
+  // An operator may have put a log back from a backup while the trash still has it.
+  const uids = new Set(folders.map(({ uid }) => uid));
+  const inTrash = (await files.findTrash()).filter(({ uid }) => !uids.has(uid));
+  const trash = await findDeleted(ports, [...folders, ...inTrash]);
+  return { logs: logs.sort(byUid), trash: trash.sort(byUid), faults };
+}
+
+async function findDeleted(ports: Ports, folders: readonly FoundLog[]): Promise<LocalLog[]> {
+  const deleted: LocalLog[] = [];
+  await forEachAtOnce(folders, LOGS_AT_ONCE, async (found) => {
+    const { descriptor } = found;
+    if (typeof descriptor === 'string' || descriptor.deletedMs === undefined) return;
+    const range = await findRange(ports, found);
+    if (typeof range !== 'string' && !hasUnknownEnd(range)) deleted.push({ descriptor, ...range });
+  });
+  return deleted;
+}
+
+function byUid(a: LocalLog, b: LocalLog): number {
+  return a.descriptor.uid < b.descriptor.uid ? -1 : 1;
 }
 
 /**
@@ -92,6 +115,9 @@ export async function findRange(
 async function finishRestores(disk: Disk): Promise<string[]> {
   const files = new LogFiles(disk);
   await files.prepare();
+  for (const { uid, descriptor } of await files.findTrash()) {
+    if (typeof descriptor !== 'string' && descriptor.uid !== uid) await files.beginRestore(uid, descriptor);
+  }
   return withOpen(RaftStateJournal.open(disk), async (journal) => {
     for (const { folder, uid, descriptor } of (await files.findLogs()).restoring) {
       if (typeof descriptor === 'string' || descriptor.formerUid === undefined) continue;

@@ -13,6 +13,7 @@ import {
 } from '../../../index/disk.ts';
 import { LogFiles, LOGS, TRASH } from '../../../node/logs/files.ts';
 import { RestoreError } from '../../../node/logs/restore.ts';
+import type { LogDescriptor } from '../../../replica/settings.ts';
 import { SNAPSHOT_BYTES_MAX, snapshotIndex, snapshotName } from '../../../replica/snapshot-store.ts';
 import { DamageError } from '../../../segment/damage.ts';
 import { decodeHead, SEGMENT_HEAD_SIZE, segmentName } from '../../../segment/head.ts';
@@ -34,6 +35,16 @@ import { type ReadCursor, skipAcceptedGap } from './accepted-gap.ts';
 
 const SEEK_SIZE = 1024 * 1024;
 const DIGEST_SIZE = 32;
+
+/** A LocalReadError that names its log. */
+export class LogReadError extends LocalReadError {
+  readonly uid: string;
+
+  constructor(uid: string, message: string, options?: ErrorOptions) {
+    super(message, options);
+    this.uid = uid;
+  }
+}
 
 /** The point after the batch at buffer[at]. */
 export function pointAfter(buffer: Buffer, at: number): LogPoint {
@@ -212,8 +223,9 @@ export class LogReader {
         return this.#guarded(work);
       }
       this.#place = null;
+      if (error instanceof LocalReadError) throw new LogReadError(this.#uid, error.message, { cause: error.cause });
       if (!(error instanceof DiskError || error instanceof RestoreError)) throw error;
-      throw new LocalReadError(error.message, { cause: error });
+      throw new LogReadError(this.#uid, error.message, { cause: error });
     }
   }
 }
@@ -246,6 +258,6 @@ export async function holdsPoint(reader: LogReader, point: LogPoint): Promise<bo
  * The error for a trimmed log that has no usable snapshot. Such a log cannot be rebuilt from its entries
  * alone.
  */
-export function lacksSnapshot(name: string): LocalReadError {
-  return new LocalReadError(`log ${name} has no snapshot that fits its entries`);
+export function lacksSnapshot({ uid, name }: LogDescriptor): LogReadError {
+  return new LogReadError(uid, `log ${name} has no snapshot that fits its entries`);
 }

@@ -33,7 +33,7 @@ import {
   packKey,
   RUNS,
 } from '../format/objects.ts';
-import { Ledger } from '../ledger.ts';
+import { isDeleted, Ledger } from '../ledger.ts';
 import { forEachAtOnce, type Requests } from '../requests.ts';
 import type { Fill } from './fill.ts';
 import type { LocalRuns, WantedPart } from './local-runs.ts';
@@ -66,7 +66,7 @@ export class Chain {
   readonly losses: string[] = [];
   /** The packs of consistent cuts that were incomplete when an object was skipped. */
   readonly orphanedPacks = new Set<number>();
-  /** The logs that were deleted after the base. Recorded only with `onLoss`. */
+  /** The logs that were deleted after the base, or are in its trash. Complete only with `onLoss`. */
   readonly removedUids = new Set<string>();
   readonly #requests: Requests;
   readonly #options: ChainOptions;
@@ -93,6 +93,7 @@ export class Chain {
       if (this.base !== null) break;
     }
     this.ledger = new Ledger(this.base);
+    for (const uid of this.ledger.trash.keys()) this.removedUids.add(uid);
     if (this.base !== null && this.#options.fill !== null)
       await this.#readRuns(this.base, this.#options.fill);
     await this.#readListed();
@@ -246,7 +247,7 @@ export class Chain {
   async #addPart(key: string, loaded: LoadedPart): Promise<void> {
     // When losses are accepted, a log may continue after a gap. The loss has already been reported.
     if (this.#options.onLoss === undefined) this.ledger.checkPart(loaded.part);
-    else if (!this.ledger.logs.has(loaded.part.uid)) await this.recoverLog(loaded.part.uid);
+    else if (this.ledger.find(loaded.part.uid) === undefined) await this.recoverLog(loaded.part.uid);
     await this.#options.fill?.addFromPack(key, loaded);
     this.ledger.addPart(loaded.part);
   }
@@ -254,9 +255,12 @@ export class Chain {
   /** A change of settings repeats the log's name, so it can identify a log whose creation is lost. */
   async #recoverChanged({ removed, renamed, logs }: Changes): Promise<void> {
     for (const uid of removed) this.removedUids.add(uid);
+    for (const descriptor of logs.map((log) => descriptorOf(log.descriptor))) {
+      if (isDeleted({ descriptor })) this.removedUids.add(descriptor.uid);
+    }
     const altered = logs.filter(({ start }) => start === null).map((log) => descriptorOf(log.descriptor).uid);
     for (const uid of [...renamed.map(({ from }) => from), ...altered]) {
-      if (!this.ledger.logs.has(uid)) await this.recoverLog(uid);
+      if (this.ledger.find(uid) === undefined) await this.recoverLog(uid);
     }
   }
 

@@ -3,7 +3,7 @@
 // Invariants: entries that the bucket lacks are set aside, never removed. Until the last step the
 // note names no author, so after a crash the directory is filled again.
 import { type Disk, isShortage, unlinkIfThere } from '../../../index/disk.ts';
-import { type FoundLog, LogFiles, LOGS } from '../../../node/logs/files.ts';
+import { type FoundLog, LogFiles, LOGS, TRASH } from '../../../node/logs/files.ts';
 import { findIdentity, keepIdentity, versionField } from '../../../node/identity.ts';
 import { keepIfNoted, SET_ASIDE, setAsideLog, writeNote } from '../../../replica/catch-up/set-aside.ts';
 import { JOURNAL_PATHS } from '../../../segment/raft-state/journal.ts';
@@ -40,19 +40,21 @@ export async function install(
   };
   await keepIdentity(disk, { ...ids, startCount, starts: [], fresh: (ledger.node?.changedAt ?? 0) === 0 });
   await files.prepare();
-  // Undo local deletions that never reached the bucket.
-  const undeleted = (await files.findTrash()).filter(({ uid }) => ledger.logs.has(uid));
-  for (const { folder, uid } of undeleted) await disk.rename(folder, `${LOGS}/${uid}`);
+  // The bucket's copy of a log also replaces one in the local trash, whether or not the deletion reached the bucket.
+  const replaced = (await files.findTrash()).filter(({ uid }) => ledger.find(uid) !== undefined);
+  for (const { folder, uid } of replaced) await disk.rename(folder, `${LOGS}/${uid}`);
   await files.syncRestoring();
   const uploaded = new Map(lastOwned.logs.map(({ uid, index }) => [uid, index]));
   for (const found of await files.look())
     await removeOrSetAside(ports, found, ledger, uploaded.get(found.uid) ?? 0, fill);
   for (const path of JOURNAL_PATHS) await unlinkIfThere(disk, path);
   await disk.syncDirectory('');
+  for (const uid of ledger.trash.keys()) await disk.rename(incomingFolder(uid), `${TRASH}/${uid}`);
+  await disk.syncDirectory(TRASH);
   await moveIn(disk, ledger);
 }
 
-/** Moves the downloaded logs to `logs/`. */
+/** Moves the downloaded logs to `logs/`, except for deleted ones. */
 export async function moveIn(disk: Disk, ledger: Ledger): Promise<void> {
   for (const uid of ledger.logs.keys()) await disk.rename(incomingFolder(uid), `${LOGS}/${uid}`);
   await disk.syncDirectory(LOGS);
@@ -75,7 +77,7 @@ async function removeOrSetAside(
   const uploadedIndex = Math.max(lastOwnedIndex, reused?.commonIndex ?? 0);
   const discard = (): Promise<void> =>
     reused !== null ? fill.takeReused(uid, 'move') : remove(disk, folder);
-  const stored = [...ledger.logs].find(([now, log]) =>
+  const stored = [...ledger.withTrash()].find(([now, log]) =>
     [now, log.descriptor.formerUid, ...log.formerUids].includes(uid),
   );
   const filled = stored && new LogReader(disk, stored[0], incomingFolder(stored[0]));

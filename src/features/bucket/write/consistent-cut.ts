@@ -1,7 +1,6 @@
 // Uploads a consistent cut of all logs as packs. The packs contain whatever differs from the ledger, read
 // from the log files.
 import { Durability } from '../../../wire/ops.ts';
-import { LocalReadError } from '../errors.ts';
 import {
   type Changes,
   descriptorText,
@@ -10,7 +9,7 @@ import {
   type LogPoint,
 } from '../format/contents.ts';
 import { changesLogs, type Ledger } from '../ledger.ts';
-import { lacksSnapshot } from '../local/log-reader.ts';
+import { LogReadError, lacksSnapshot } from '../local/log-reader.ts';
 import type { AckKind } from '../ports.ts';
 import { ObjectBuilder } from './object-builder.ts';
 import type { PackWriter } from './pack-writer.ts';
@@ -45,7 +44,7 @@ interface Difference {
  * were already trimmed locally.
  */
 export function startsOver(ledger: Ledger, { descriptor, firstIndex }: CapturedLog): boolean {
-  const stored = ledger.logs.get(descriptor.uid);
+  const stored = ledger.find(descriptor.uid);
   return stored === undefined || stored.end.index + 1 < firstIndex;
 }
 
@@ -58,12 +57,12 @@ export async function shipCut(writer: PackWriter, cut: ConsistentCut, options: C
   const differences: Difference[] = [];
   // Read all snapshots before uploading anything, because an active log replaces its snapshots.
   for (const captured of cut.logs) differences.push(await differenceOf(ledger, captured));
-  const living = new Set(cut.logs.map(({ descriptor }) => descriptor.uid));
+  const kept = new Set(cut.logs.map(({ descriptor }) => descriptor.uid));
   const changes: Changes = {
     nodeId,
     ack,
     activeVersion,
-    removed: [...cut.uids].filter((uid) => ledger.logs.has(uid) && !living.has(uid)),
+    removed: [...cut.uids].filter((uid) => ledger.find(uid) !== undefined && !kept.has(uid)),
     renamed: [],
     logs: differences
       .filter(({ startsOver, isAltered }) => startsOver || isAltered)
@@ -95,12 +94,13 @@ async function differenceOf(ledger: Ledger, captured: CapturedLog): Promise<Diff
     const snapshot = await snapshotFrom(Math.max(from.index, replayStart), captured);
     return { captured, from, startsOver: true, isAltered: false, snapshot };
   }
-  const { end: from, descriptor: stored } = ledger.logs.get(descriptor.uid)!;
+  const { end: from, descriptor: stored } = ledger.find(descriptor.uid)!;
   if (
     endIndex < from.index ||
     (endIndex > from.index && !isSamePoint(await log.reader.seek(from.index), from))
   ) {
-    throw new LocalReadError(`log ${descriptor.name} does not have entry ${from.index} as the bucket has it`);
+    const message = `log ${descriptor.name} does not have entry ${from.index} as the bucket has it`;
+    throw new LogReadError(descriptor.uid, message);
   }
   const isAltered = descriptorText(stored) !== descriptorText(descriptor);
   // The bucket's copy must not get past a remedy without the salvaged state.
@@ -115,6 +115,6 @@ async function snapshotFrom(
   { descriptor, endIndex, log }: CapturedLog,
 ): Promise<LoadedPart | null> {
   const snapshot = await log.reader.snapshot(index, endIndex);
-  if (snapshot === null && index > 0) throw lacksSnapshot(descriptor.name);
+  if (snapshot === null && index > 0) throw lacksSnapshot(descriptor);
   return snapshot;
 }

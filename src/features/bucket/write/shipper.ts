@@ -27,6 +27,8 @@ const GAP_MS_MAX = 2_000;
  * trimmed do not count, because no file is held while the bucket's requests fail.
  */
 const READ_FAILURES_BEFORE_WARNING = 4;
+/** The retries take a few seconds, because an undelete also makes a deleted log unreadable for a moment. */
+const TRASH_READ_FAILURES_MAX = 9;
 
 interface ShipperParts {
   readonly ports: BucketPorts;
@@ -82,7 +84,7 @@ export class Shipper {
       this.#sleepsUntilMs = this.#dueAtMs();
       const waitMs = this.#sleepsUntilMs - ports.clock.monotonicMs();
       if (waitMs > 0) await this.#alarm.sleep(waitMs);
-      else await this.round().catch((error: unknown) => this.#readFailed(error));
+      else await this.#round().catch((error: unknown) => this.#readFailed(error));
     }
   }
 
@@ -104,8 +106,21 @@ export class Shipper {
     this.#wakeIfSooner();
   }
 
+  /** Uploads the backlog before the node starts. Rejects like `#round`, but not because of a deleted log. */
+  async firstRound(): Promise<void> {
+    const { tracker } = this.#parts;
+    for (;;) {
+      try {
+        return await this.#round();
+      } catch (error) {
+        if (!tracker.isAboutTrash(error)) throw error;
+        tracker.dropFromTrash(error);
+      }
+    }
+  }
+
   /** Rejects with LocalReadError, FencedError or EndedError. */
-  async round(): Promise<void> {
+  async #round(): Promise<void> {
     const { ports, options, tracker, writer, compactor, activeVersion } = this.#parts;
     const startedMs = ports.clock.monotonicMs();
     const cut = tracker.capture();
@@ -133,7 +148,7 @@ export class Shipper {
       tracker.holds.delete(hold);
     }
     for (const { descriptor, endIndex } of cut.logs) {
-      const stored = writer.ledger.logs.get(descriptor.uid);
+      const stored = writer.ledger.find(descriptor.uid);
       assert(
         stored !== undefined && stored.end.index >= endIndex,
         'the bucket has every entry of a reported cut',
@@ -209,8 +224,11 @@ export class Shipper {
 
   async #readFailed(error: unknown): Promise<void> {
     if (!(error instanceof LocalReadError)) throw error;
+    const { tracker } = this.#parts;
     this.#readFailures++;
-    if (!this.#wasCutTrimmed && ++this.#suspectFailures === READ_FAILURES_BEFORE_WARNING) {
+    if (tracker.isAboutTrash(error)) {
+      if (this.#readFailures >= TRASH_READ_FAILURES_MAX) return tracker.dropFromTrash(error);
+    } else if (!this.#wasCutTrimmed && ++this.#suspectFailures === READ_FAILURES_BEFORE_WARNING) {
       this.readError = error.message;
       this.#parts.ports.logEvent('error', 'logs cannot be shipped', {
         reason: error.message,

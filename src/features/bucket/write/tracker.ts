@@ -9,8 +9,9 @@ import type { LogDescriptor } from '../../../replica/settings.ts';
 import { assert } from '../../../wire/assert.ts';
 import { ErrorCode, ProtocolError } from '../../../wire/errors.ts';
 import { needsErasure } from '../compaction/base-plan.ts';
+import { isDeleted } from '../ledger.ts';
 import { hasUnknownEnd, type LocalLog } from '../local/inventory.ts';
-import { LogReader } from '../local/log-reader.ts';
+import { LogReadError, LogReader } from '../local/log-reader.ts';
 import type { BucketOptions, BucketPorts } from '../ports.ts';
 import type { Traffic } from '../requests.ts';
 
@@ -50,6 +51,7 @@ export class Tracker implements Offsite {
    * holds none.
    */
   garbageSinceMs: number | null = null;
+  /** Includes the logs in the trash. */
   readonly logs = new Map<string, TrackedLog>();
   readonly holds = new Set<Hold>();
   readonly #ports: BucketPorts;
@@ -82,8 +84,8 @@ export class Tracker implements Offsite {
   add(logs: readonly LocalLog[]): void {
     for (const { descriptor } of logs.filter(hasUnknownEnd)) this.#withheld.set(descriptor.uid, true);
     for (const { descriptor, firstIndex, endIndex, replayStart = 0 } of logs) {
-      this.changed(descriptor.uid, descriptor);
-      Object.assign(this.logs.get(descriptor.uid)!, { firstIndex, endIndex, replayStart });
+      Object.assign(this.#track(descriptor), { firstIndex, endIndex, replayStart });
+      this.markDirty(descriptor.uid);
     }
   }
 
@@ -130,16 +132,35 @@ export class Tracker implements Offsite {
 
   changed(uid: string, descriptor: LogDescriptor | null): void {
     const log = this.logs.get(uid);
-    if (descriptor === null) {
+    const goesToTrash = descriptor !== null && isDeleted({ descriptor });
+    if (descriptor === null || (goesToTrash && (log === undefined || this.#withheld.has(uid)))) {
       this.logs.delete(uid);
       this.#withheld.delete(uid);
       this.noteGarbage();
     } else if (log === undefined) {
-      this.logs.set(uid, new TrackedLog(this, descriptor, new LogReader(this.#ports.disk, uid)));
+      this.#track(descriptor);
     } else {
       log.descriptor = descriptor;
+      // Only a base has the age of a deleted log.
+      if (goesToTrash) this.noteGarbage();
     }
     this.markDirty(uid);
+  }
+
+  purged(uid: string): void {
+    if (this.#isInTrash(uid)) this.changed(uid, null);
+  }
+
+  /** Whether the error comes from the files of a log in the trash. */
+  isAboutTrash(error: unknown): error is LogReadError {
+    return error instanceof LogReadError && this.#isInTrash(error.uid);
+  }
+
+  /** Removes an unreadable deleted log from the bucket, so that it does not hold up the other logs. */
+  dropFromTrash({ uid, message }: LogReadError): void {
+    const log = this.logs.get(uid)!.descriptor.name;
+    this.#ports.logEvent('warn', 'deleted log is not kept in the bucket', { log, uid, reason: message });
+    this.purged(uid);
   }
 
   confirm(): Promise<void> {
@@ -157,6 +178,8 @@ export class Tracker implements Offsite {
       this.#dirty.delete(uid);
     } else if (this.#withheld.delete(uid)) this.markDirty(uid);
     log.opened(entries);
+    // An undeleted log replaces its copy in the trash in one cut, so that the bucket always has one of them.
+    if (log.descriptor.formerUid !== undefined) this.purged(log.descriptor.formerUid);
     // Everything on disk counts as committed once the log is open, so it must be in the bucket first.
     if (this.holdsAcks && log.storedIndex < entries.durableIndex) await this.confirm();
     return log;
@@ -229,6 +252,17 @@ export class Tracker implements Offsite {
     this.#endReason = reason;
     for (const waiters of [this.#underWay?.cut.waiters, this.#waiters]) waiters?.reject(this.#endError());
     for (const log of this.logs.values()) log.watcher?.ended();
+  }
+
+  #isInTrash(uid: string): boolean {
+    const log = this.logs.get(uid);
+    return log !== undefined && isDeleted(log);
+  }
+
+  #track(descriptor: LogDescriptor): TrackedLog {
+    const log = new TrackedLog(this, descriptor, new LogReader(this.#ports.disk, descriptor.uid));
+    this.logs.set(descriptor.uid, log);
+    return log;
   }
 
   #noteWork(): void {

@@ -1,0 +1,197 @@
+// Deleted logs in a bucket, on simulated time and with the limits that ship.
+import { suite } from 'uvu';
+import * as assert from 'uvu/assert';
+import type { AckKind } from '../../../src/features/bucket/ports.ts';
+import { restoreBucket } from '../../../src/features/bucket/read/restore.ts';
+import { RETRY_BRIEFLY, Requests, Traffic } from '../../../src/features/bucket/requests.ts';
+import { DEFAULT_SETTINGS } from '../../../src/wire/session/logs.ts';
+import { append, valuesOf } from '../../sim/bucket/calls.ts';
+import type { Host, Life } from '../../sim/bucket/host.ts';
+import { AWAY, LOG, Story } from '../../sim/bucket/story.ts';
+import { SimProcess } from '../../sim/node/process.ts';
+import { testSeed } from '../../support/prng.ts';
+
+const test = suite('bucket/trash');
+const SEED = testSeed('bucket/trash');
+const HOUR_SECONDS = 3_600;
+/** Ten minutes until the base, and ten until the sweep. */
+const CLEANUP_SECONDS = 1_230;
+const VALUE = 'first order';
+
+class Shop {
+  readonly story = new Story(SEED);
+  readonly #ack: AckKind;
+  readonly events: string[] = [];
+  host!: Host;
+  life!: Life;
+
+  constructor(ack: AckKind = 'bucket') {
+    this.#ack = ack;
+    this.story.trashKeepMs = HOUR_SECONDS * 1_000;
+  }
+
+  async start(host = this.story.newHost()): Promise<void> {
+    this.host = host;
+    host.onLogged = (_level, event) => this.events.push(event);
+    this.life = await this.story.start(host, this.#ack);
+  }
+
+  async deploy(): Promise<void> {
+    await this.story.finish(this.host.stop(10_000));
+    await this.start();
+  }
+
+  async fill(value = VALUE): Promise<string> {
+    await this.story.finish(this.life.logs.create('orders', DEFAULT_SETTINGS));
+    return (await this.story.finish(append(this.life, 'orders', value))).uid;
+  }
+
+  async fillAndDelete(value = VALUE): Promise<string> {
+    const uid = await this.fill(value);
+    await this.story.finish(this.life.logs.delete({ log: 'orders' }));
+    return uid;
+  }
+
+  async undelete(uid: string, name = 'orders'): Promise<string[]> {
+    await this.story.finish(this.life.node.directory.undelete(name, uid));
+    return this.values(name);
+  }
+
+  values(log: string): Promise<string[]> {
+    return this.story.finish(valuesOf(this.life, log));
+  }
+
+  get trash(): string[] {
+    return this.life.node.directory.listDeleted('').map(({ uid }) => uid);
+  }
+
+  damage(uid: string, text: string): void {
+    const { disk } = this.host;
+    const [path] = disk.media.files().find(([name]) => name.includes(uid) && name.endsWith('.seg'))!;
+    disk.corrupt(path, disk.contents(path).indexOf(text));
+  }
+}
+
+for (const ack of ['bucket', 'disk'] as const) {
+  test(`with ${ack}, deleted logs of one name keep their uids and records through two deploys`, async () => {
+    const shop = new Shop(ack);
+    await shop.start();
+    const uids = [await shop.fillAndDelete('one'), await shop.fillAndDelete('two')];
+    await shop.fill('three');
+    await shop.deploy();
+    await shop.deploy();
+    assert.equal([await shop.undelete(uids[0], 'a'), await shop.undelete(uids[1], 'b')], [['one'], ['two']]);
+    await shop.deploy();
+    const values = [await shop.values('a'), await shop.values('b'), await shop.values('orders')];
+    assert.equal([values, shop.trash], [[['one'], ['two'], ['three']], []]);
+  });
+}
+
+test('a deleted log expires on time, although each node is killed after five minutes', async () => {
+  const shop = new Shop();
+  await shop.start();
+  const uid = await shop.fillAndDelete();
+  for (let minutes = 0; minutes < 100; minutes += 5) {
+    if (minutes <= 55) assert.equal(shop.trash, [uid], `after ${minutes} minutes`);
+    await shop.story.stage.pass(300);
+    shop.host.kill();
+    await shop.start();
+  }
+  assert.equal([shop.trash, shop.story.store.keysWith(VALUE)], [[], []]);
+});
+
+test('time without a node counts toward the age of a deleted log', async () => {
+  const shop = new Shop();
+  await shop.start();
+  await shop.fillAndDelete();
+  await shop.story.finish(shop.host.stop(10_000));
+  await shop.story.stage.pass(HOUR_SECONDS + 60);
+  await shop.start();
+  await shop.story.stage.pass(10);
+  assert.equal(shop.trash, []);
+});
+
+test('a directory that returns does not upload a log that has left the trash', async () => {
+  const shop = new Shop();
+  await shop.start();
+  await shop.fillAndDelete();
+  const first = shop.host;
+  await shop.deploy();
+  await shop.story.stage.pass(HOUR_SECONDS + CLEANUP_SECONDS);
+  for (let starts = 0; starts < 2; starts++) {
+    await shop.story.finish(shop.host.stop(10_000));
+    await shop.start(first);
+  }
+  assert.equal(shop.story.store.keysWith(VALUE), []);
+});
+
+test('a directory that returns moves a log that was deleted meanwhile to its trash', async () => {
+  const shop = new Shop();
+  await shop.start();
+  const [first, uid] = [shop.host, await shop.fill()];
+  await shop.deploy();
+  await shop.story.finish(shop.life.logs.delete({ log: 'orders' }));
+  shop.host.kill();
+  await shop.start(first);
+  assert.equal(await shop.undelete(uid), [VALUE]);
+  assert.not(shop.events.includes('log set aside'));
+});
+
+test('the bucket has a log at every instant of its undeletion', async () => {
+  for (let delayMs = 0; delayMs < 150; delayMs += 10) {
+    const shop = new Shop();
+    await shop.start();
+    const uid = await shop.fillAndDelete();
+    await shop.story.stage.pass(1);
+    void shop.life.node.directory.undelete('orders', uid);
+    await shop.story.stage.pass(delayMs / 1_000);
+    shop.host.kill();
+    await shop.start();
+    assert.equal(await (shop.trash.length > 0 ? shop.undelete(uid) : shop.values('orders')), [VALUE]);
+  }
+});
+
+test('a deleted log with damaged files does not hold up the uploads of other logs', async () => {
+  const shop = new Shop('disk');
+  await shop.start();
+  shop.story.store.fate = AWAY;
+  await shop.story.finish(append(shop.life, LOG, 'kept'));
+  await shop.story.stage.pass(2);
+  shop.damage(await shop.fillAndDelete(), VALUE);
+  await shop.story.finish(append(shop.life, LOG, 'later'));
+  shop.story.store.fate = () => ({});
+  await shop.story.stage.pass(20);
+  shop.host.kill();
+  await shop.start();
+  assert.equal(await shop.values(LOG), ['kept', 'later']);
+  assert.ok(shop.events.includes('deleted log is not kept in the bucket'));
+});
+
+test('a deleted log with damaged files does not prevent a base', async () => {
+  const shop = new Shop();
+  await shop.start();
+  shop.damage(await shop.fillAndDelete(), VALUE);
+  await shop.story.stage.pass(620);
+  assert.ok(shop.life.owner!.status.lastBase > 0);
+});
+
+for (const losesFence of [false, true]) {
+  test(`a restore ${losesFence ? 'that accepts a loss ' : ''}leaves the trash out`, async () => {
+    const shop = new Shop();
+    const { story } = shop;
+    await shop.start();
+    await shop.fillAndDelete();
+    await shop.deploy();
+    const fence = story.store.keys('packs/').at(-1)!;
+    await shop.fillAndDelete();
+    if (losesFence) story.store.remove(fence);
+    const host = story.newHost();
+    host.process = new SimProcess('restore', story.stage.scheduler, (error) => story.stage.failed(error));
+    const ports = host.ports(host.process);
+    const requests = new Requests(new Traffic(ports), RETRY_BRIEFLY);
+    const { logs, faults } = await story.finish(restoreBucket(ports, requests, losesFence));
+    assert.equal([logs.map(({ log }) => log), faults.length], [[LOG], Number(losesFence)]);
+  });
+}
+
+test.run();
