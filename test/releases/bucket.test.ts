@@ -3,12 +3,12 @@ import { join } from 'node:path';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { Pool } from '../features/pool/processes.ts';
-import { post } from '../features/bucket/processes.ts';
+import { post, uidOf } from '../features/bucket/processes.ts';
 import { readValues } from '../support/clients.ts';
 import { S3Mock } from '../support/s3-mock.ts';
 import { endAll, serve, temporaryFolder, until } from '../support/sidecar.ts';
 import { checkContents, writeContents } from './contents.ts';
-import { current, hasVersion3, testEachRelease, withClient } from './release.ts';
+import { current, hasVersion3, isLatest, testEachRelease, withClient } from './release.ts';
 
 const test = suite('releases/bucket');
 const testWithBuckets = (name, body) => testEachRelease(test, name, body, hasVersion3);
@@ -76,6 +76,32 @@ testWithBuckets(
     assert.equal(values, ['before', 'upgraded', 'rolled back']);
   },
 );
+
+for (const signal of ['SIGTERM', 'SIGKILL']) {
+  const title = `a rollback after ${signal} finds a deleted log in the trash, beside a new log of its name`;
+  testEachRelease(test, title, (release) => rollBackWithTrash(release, signal), isLatest);
+}
+
+async function rollBackWithTrash(release, signal: string) {
+  await (await serveBucket(release)).end();
+  const server = await serveBucket(current);
+  await post(server, 'default', 'deleted');
+  const uid = await uidOf(server, 'default');
+  await withClient(current, server.address, async ({ logs }) => {
+    await logs.delete('default');
+    await logs.create('default');
+  });
+  await post(server, 'default', 'recreated');
+  await server.end(signal);
+
+  const rolledBack = await serveBucket(release);
+  await withClient(release, rolledBack.address, ({ logs }) => logs.restore('undeleted', uid));
+  assert.is(await rolledBack.end(), 0);
+  await withClient(current, (await serveBucket(current)).address, async (client) => {
+    const values = [await readValues(client, 'default'), await readValues(client, 'undeleted')];
+    assert.equal([values, await client.logs.list({ trash: true })], [[['recreated'], ['deleted']], []]);
+  });
+}
 
 testWithBuckets('this build restores a directory from its bucket', async (release) => {
   const old = await serveBucket(release);

@@ -56,7 +56,8 @@ export class Ledger {
     this.number = base.number;
     this.writer = base.writer;
     this.node = { nodeId, ack, activeVersion, author, changedAt };
-    for (const { descriptor, end } of base.logs) this.#put({ descriptor: descriptorOf(descriptor), end, formerUids: [] });
+    for (const { descriptor, end } of base.logs)
+      this.#put({ descriptor: descriptorOf(descriptor), end, formerUids: [] });
   }
 
   /** Returns a copy of `logs` and `trash` together. */

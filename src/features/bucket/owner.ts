@@ -345,7 +345,9 @@ export class BucketOwner {
         ...this.#takeover(local, RETRY_FOREVER, null),
         options: { ...this.#options, preflight: undefined },
       };
-      const chain = await this.#resume(takeover, () => this.#tracker.captureAll().filter((log) => !isDeleted(log)));
+      const chain = await this.#resume(takeover, () =>
+        this.#tracker.captureAll().filter((log) => !isDeleted(log)),
+      );
       if (chain === null)
         throw new FencedError('another node has written to the bucket while it was out of reach');
       this.#reportUnknownEnds(local, chain);
@@ -367,7 +369,8 @@ export class BucketOwner {
     // Mark logs that are in the bucket but no longer on the disk as removed.
     for (const uid of ledger.withTrash().keys()) if (!tracker.logs.has(uid)) tracker.changed(uid, null);
     // An old directory must not upload a deleted log that a later owner has removed or undeleted.
-    for (const { descriptor } of trash) if (ledger.find(descriptor.uid) === undefined) tracker.purged(descriptor.uid);
+    for (const { descriptor } of trash)
+      if (ledger.find(descriptor.uid) === undefined) tracker.purged(descriptor.uid);
     const writer = new PackWriter(new Requests(traffic, RETRY_FOREVER), ledger);
     const compactor = new BucketCompactor({ ports, limits: options.limits, traffic, tracker, ledger, base });
     if (losses.length > 0) compactor.repair(losses);

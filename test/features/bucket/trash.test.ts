@@ -1,4 +1,4 @@
-// Deleted logs in a bucket, on simulated time and with the limits that ship.
+// Deleted logs in a bucket, with the limits that ship. Most tests run on simulated time.
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import type { AckKind } from '../../../src/features/bucket/ports.ts';
@@ -10,6 +10,9 @@ import type { Host, Life } from '../../sim/bucket/host.ts';
 import { AWAY, LOG, Story } from '../../sim/bucket/story.ts';
 import { SimProcess } from '../../sim/node/process.ts';
 import { testSeed } from '../../support/prng.ts';
+import { S3Mock } from '../../support/s3-mock.ts';
+import { endAll } from '../../support/sidecar.ts';
+import { Prefix, post, valuesOf as consume } from './processes.ts';
 
 const test = suite('bucket/trash');
 const SEED = testSeed('bucket/trash');
@@ -86,6 +89,31 @@ for (const ack of ['bucket', 'disk'] as const) {
     assert.equal([values, shop.trash], [[['one'], ['two'], ['three']], []]);
   });
 }
+
+test('a deleted topic comes back with its partitions after a deploy', async () => {
+  const mock = await S3Mock.start();
+  try {
+    const bucket = new Prefix(mock, 'shop');
+    const old = await bucket.serve();
+    await bucket.run('log', 'create', 'orders', '--partitions', '2', '--to', old.address);
+    for (const log of ['orders.p0', 'orders.p1']) assert.ok((await post(old, log, log)).ok);
+    const deleted = await bucket.run('log', 'delete', 'orders', '--json', '--to', old.address);
+    await old.end('SIGKILL');
+    const next = await bucket.serve();
+    const { stderr, code } = await bucket.run(
+      'log',
+      'undelete',
+      JSON.parse(deleted.stdout).logUid,
+      '--to',
+      next.address,
+    );
+    assert.is(code, 0, stderr);
+    assert.equal((await consume(next, 'orders')).sort(), ['orders.p0', 'orders.p1']);
+  } finally {
+    await endAll();
+    mock.close();
+  }
+});
 
 test('a deleted log expires on time, although each node is killed after five minutes', async () => {
   const shop = new Shop();

@@ -223,7 +223,8 @@ export class LogReader {
         return this.#guarded(work);
       }
       this.#place = null;
-      if (error instanceof LocalReadError) throw new LogReadError(this.#uid, error.message, { cause: error.cause });
+      if (error instanceof LocalReadError)
+        throw new LogReadError(this.#uid, error.message, { cause: error.cause });
       if (!(error instanceof DiskError || error instanceof RestoreError)) throw error;
       throw new LogReadError(this.#uid, error.message, { cause: error });
     }

@@ -76,7 +76,7 @@ export async function isLastWriter(
   if (!note.current.authors.includes(node.author) || note.current.changedAt < node.changedAt) return false;
   if (node.ack === 'bucket' && inventory.logs.some(hasUnknownEnd)) return false;
   for (const { descriptor, firstIndex, endIndex } of logs.filter((log) => !hasUnknownEnd(log))) {
-    const end = ledger.logs.get(descriptor.uid)?.end;
+    const end = ledger.find(descriptor.uid)?.end;
     if (end === undefined || end.index + 1 < firstIndex) continue;
     if (endIndex < end.index || !(await holdsPoint(new LogReader(disk, descriptor.uid), end))) return false;
   }
