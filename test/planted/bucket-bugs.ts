@@ -10,7 +10,11 @@ export const bucketBugs: readonly Patch[] = [
   at('replica/group/group.ts', 'this.#offsite?.holdsAcks !== true', "($ || MUT('acked-before-its-pack'))"),
   at('replica/group/group.ts', 'this.#offsite?.holdsAcks === true', "$ && !MUT('read-without-the-bucket')"),
   at('replica/offsite.ts', 'if (offsite.holdsAcks)', "if (!MUT('change-acked-before-its-pack')) $"),
-  at('features/bucket/owner.ts', 'await running.shipper.firstRound();', "if (!MUT('served-before-shipped')) $"),
+  at(
+    'features/bucket/owner.ts',
+    'await running.shipper.firstRound();',
+    "if (!MUT('served-before-shipped')) $",
+  ),
   at(
     'features/bucket/write/tracker.ts',
     'log.storedIndex < entries.durableIndex',
@@ -67,6 +71,34 @@ export const bucketBugs: readonly Patch[] = [
     '!named.has(run.key)',
     "(MUT('named-runs-deleted') ? numberOf(run.key) < number : $)",
   ),
+  at(
+    'features/bucket/format/objects.ts',
+    'CHECK.test(key)',
+    "$ || (MUT('foreign-checks-deleted') && key.startsWith(CHECKS))",
+  ),
+  at('node/logs/replicas.ts', 'this.trash.keeps(descriptor)', "$ && !MUT('trash-not-kept')"),
+  at('node/logs/trash.ts', 'offsite?.purged(entry.uid);', "if (!MUT('purged-log-kept')) $"),
+  at(
+    'features/bucket/compaction/base-plan.ts',
+    '!continued.has(log)',
+    "$ && !MUT('run-of-purged-log-reused')",
+  ),
+  at(
+    'features/bucket/compaction/base-plan.ts',
+    '...input.agingRuns]',
+    "...(MUT('aging-runs-reused') ? [] : input.agingRuns)]",
+  ),
+  at(
+    'features/bucket/compaction/erasure.ts',
+    'numberOf(key) <= trimmedAt',
+    "$ && !(MUT('old-versions-kept') && key.startsWith(PACKS))",
+  ),
+  at(
+    'features/bucket/compaction/compactor.ts',
+    '!this.#parts.tracker.hasErased',
+    "($ && !MUT('versions-deleted-without-erasure'))",
+  ),
+  at('features/bucket/compaction/erasure.ts', '!named.has(key)', "($ || MUT('needed-versions-deleted'))"),
   at('features/bucket/start/takeover.ts', 'await renewUids(takeover', "if (!MUT('uids-kept-after-disk')) $"),
   at(
     'features/bucket/write/shipper.ts',

@@ -10,7 +10,9 @@ import { DOWNLOADS_MAX, type StorePorts } from './ports.ts';
 import {
   ArchivedError,
   type CreateOutcome,
+  type Expiry,
   type ObjectStore,
+  type OldVersion,
   type StoredObject,
   StoreError,
 } from './store.ts';
@@ -28,6 +30,8 @@ const SAY_EVERY_MS = 60_000;
 const FAILURES_BEFORE_WARNING = 1;
 /** The approximate number of objects that a scan holds in memory. */
 const SCAN_OBJECTS = 10_000;
+
+type Keyed = Pick<StoredObject, 'key'>;
 
 export type RequestKind = 'create' | 'get' | 'list' | 'delete';
 
@@ -222,9 +226,20 @@ export class Requests {
   }
 
   /** Lists in chunks, for prefixes that can hold any number of old objects. */
-  async *scan(prefix: string, after?: string): AsyncGenerator<StoredObject[]> {
+  scan(prefix: string, after?: string): AsyncGenerator<StoredObject[]> {
+    return this.#scan(after, (store, cursor) => store.list(prefix, cursor, SCAN_OBJECTS));
+  }
+
+  scanOldVersions(prefix: string, after?: string): AsyncGenerator<OldVersion[]> {
+    return this.#scan(after, (store, cursor) => store.listOldVersions(prefix, cursor, SCAN_OBJECTS));
+  }
+
+  async *#scan<Item extends Keyed>(
+    after: string | undefined,
+    list: (store: ObjectStore, cursor: string | undefined) => Promise<Item[]>,
+  ): AsyncGenerator<Item[]> {
     for (let cursor = after; ; ) {
-      const objects = await this.#send('list', (store) => store.list(prefix, cursor, SCAN_OBJECTS));
+      const objects = await this.#send('list', (store) => list(store, cursor));
       yield ownObjects(objects);
       if (objects.length < SCAN_OBJECTS) return;
       cursor = objects.at(-1)!.key;
@@ -250,12 +265,21 @@ export class Requests {
     return this.#send('delete', (store) => store.delete(key));
   }
 
+  deleteVersion(key: string, id: string): Promise<void> {
+    assert(isOwnKey(key), 'a node deletes only the versions of its own objects');
+    return this.#send('delete', (store) => store.deleteVersion(key, id));
+  }
+
+  findExpiry(folders: readonly string[]): Promise<Expiry | null> {
+    return this.#send('get', (store) => store.findExpiry(folders));
+  }
+
   #send<T>(kind: RequestKind, call: (store: ObjectStore) => Promise<T>): Promise<T> {
     return this.traffic.repeat(this.retryPolicy, () => this.traffic.once(kind, call));
   }
 }
 
-function ownObjects(objects: readonly StoredObject[]): StoredObject[] {
+function ownObjects<Item extends Keyed>(objects: readonly Item[]): Item[] {
   return objects.filter(({ key }) => isOwnKey(key));
 }
 

@@ -44,6 +44,7 @@ export class ReplicaWatch {
   #pending: { readonly tombstoneEnd: number; readonly deadlineMs: number } | null = null;
   /** The last known state of an ordered log, whose tombstones expire while it is closed. */
   #ordered: { readonly bounds: Bounds; readonly state: Compaction; readonly end: number } | null = null;
+  #hasErased = false;
   #wasOverdue = false;
   #setAside: readonly string[] = [];
   #listed: { readonly directory: string; readonly atMs: number } | null = null;
@@ -56,6 +57,7 @@ export class ReplicaWatch {
   /** Whether the log must be open, because its leader has unfinished work. */
   hasWork(activeVersion: number): boolean {
     if (this.#hasWork || activeVersion !== this.#activeVersion || this.#hasDueTombstones()) return true;
+    if (this.#hasErased && this.#context.offsite?.keepsErasedValues) return true;
     return this.#awaitedRetainMs > 0 && this.ages.isStoreDue(this.#awaitedRetainMs);
   }
 
@@ -66,7 +68,9 @@ export class ReplicaWatch {
     const counts = { countedMs, liveKeys, liveBytes, garbageBytes, keylessExpired };
     const { retainMs, retainBytes } = replica.descriptor.settings;
     this.ages.observe(replica);
-    const otherCopies = this.#otherCopies(replica, state, facts);
+    this.#hasErased = state.tombstoneEnd > 0;
+    if (this.#hasErased) this.#context.offsite?.noteErasure();
+    const otherCopies = this.#otherCopies(replica, facts);
     const keepsFiles = this.#keepsFilesTooLong(replica, state);
     const isOverdue = keepsFiles || otherCopies.length > 0 || this.#waitsTooLong(replica, state, tail);
     const own = isOverdue ? [this.#context.nodeName] : [];
@@ -125,12 +129,13 @@ export class ReplicaWatch {
   }
 
   /** Such copies matter once a pass has erased something in the log itself. */
-  #otherCopies(replica: LogReplica, state: Compaction, { lateScheduleLog }: OutsideFacts): string[] {
-    if (state.tombstoneEnd === 0) return [];
+  #otherCopies(replica: LogReplica, { lateScheduleLog }: OutsideFacts): string[] {
+    if (!this.#hasErased) return [];
     this.#listSetAside(replica);
     const copies = [...this.#setAside];
     if (lateScheduleLog !== null) copies.push(lateScheduleLog);
     if (this.#context.writeJournal.oldestCopyMs > JOURNAL_COPY_MS_MAX) copies.push('the write journal');
+    if (this.#context.offsite?.keepsErasedValues) copies.push('old versions in the bucket');
     return copies;
   }
 

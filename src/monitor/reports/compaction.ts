@@ -141,12 +141,14 @@ const WARNINGS: readonly Warning[] = [
     explanation:
       'Another copy on this node may have erased values of a compacted log. Delete a folder in set-aside/ ' +
       'after you have saved the records that you need. A schedule log is erased once its due records are delivered. ' +
-      'A write journal that a disk error has stopped is removed at the next restart.',
+      'A write journal that a disk error has stopped is removed at the next restart. ' +
+      'For old versions in the bucket, the log event "old versions not deleted" gives the reason.',
     ...shownAs(
       ({ otherCopies = [] }) =>
         otherCopies.length > 0 &&
         `erasure has not reached ${otherCopies.join(', ')} → delete what is in set-aside/, and make room for ` +
-          'scheduled records that are due; for the write journal, restart the node',
+          'scheduled records that are due; for the write journal, restart the node; for the bucket, allow listing ' +
+          'and deleting versions, and turn soft delete off',
     ),
   },
   {

@@ -7,6 +7,7 @@ export const BUCKET_EVENTS: EventTable = {
   'bucket taken over': { message: 'This node now owns the prefix.' },
   'bucket answers again': { message: 'The store is responding again.' },
   'bucket repaired': { message: 'The bucket has a complete copy again.' },
+  'rewriting objects before they expire': { message: 'A lifecycle rule would delete required objects.' },
   'standing by': { message: 'This node is waiting for the prefix.' },
   'standby takes over': { message: 'This standby is claiming the prefix.' },
   'serving again': { message: 'The former standby accepts clients.' },
@@ -53,6 +54,11 @@ export const BUCKET_EVENTS: EventTable = {
   'old objects not deleted': {
     message: 'Deleting obsolete objects failed.',
     remedy: 'check the delete permission and the retention policy',
+  },
+  'old versions not deleted': {
+    message: 'The bucket keeps old versions that may have erased values.',
+    effect: 'the erasure is overdue; writes continue',
+    remedy: 'allow listing and deleting versions under the prefix, and turn soft delete off',
   },
   'bucket objects missing': {
     message: 'Required objects were deleted or archived.',

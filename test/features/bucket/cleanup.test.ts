@@ -6,6 +6,7 @@ import { BUCKET_LIMITS } from '../../../src/features/bucket/ports.ts';
 import { summarize } from '../../../src/features/bucket/read/summary.ts';
 import { RETRY_BRIEFLY, Requests, Traffic } from '../../../src/features/bucket/requests.ts';
 import { eraseData } from '../../../src/features/pool/erase.ts';
+import { instanceId, listInstances, markerKey } from '../../../src/features/pool/markers.ts';
 import { append } from '../../sim/bucket/calls.ts';
 import { addForeignObjects } from '../../sim/bucket/foreign.ts';
 import { LOG, Story } from '../../sim/bucket/story.ts';
@@ -21,6 +22,19 @@ test('erasing a pool instance leaves its fence and foreign objects', async () =>
   await story.finish(append(life, LOG, 'delivered'));
   await story.finish(eraseData(story.store.reachedBy(life.process)));
   assert.equal(story.store.keys(), [...foreign, packKey(1)].sort());
+});
+
+test('a foreign object under markers/ is not an instance, so no adopter deletes it', async () => {
+  const story = new Story(SEED);
+  const instance = instanceId('web', '0123456789abcdef');
+  for (const key of [markerKey(instance, 1), markerKey('customers', 1)])
+    story.store.objects.set(key, { bytes: Buffer.alloc(1), modifiedMs: 0 });
+  const { process } = await story.start();
+  const views = await story.finish(listInstances(story.store.reachedBy(process)));
+  assert.equal(
+    views.map((view) => view.instance),
+    [instance],
+  );
 });
 
 test('the summary of a prefix does not count foreign objects', async () => {

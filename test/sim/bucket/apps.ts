@@ -8,13 +8,15 @@ import { DEFAULT_SETTINGS } from '../../../src/wire/session/logs.ts';
 import type { Prng } from '../../support/prng.ts';
 import { demand } from '../core/failure.ts';
 import type { Stage } from '../delivery/stage.ts';
-import { append, type Contents, type Placed, read, roll, trim } from './calls.ts';
-import type { Life } from './host.ts';
+import { append, type Contents, createTable, type Placed, put, read, roll, trim } from './calls.ts';
+import { type Life, TRASH_KEEP_MS } from './host.ts';
 import { checkCauses, checkRecords, type Due, Histories, PromisedLog } from './promises.ts';
 
 const POSITION = 'reader';
 const RETAIN_BYTES_MIN = 2 ** 30;
 const SIDE_LOGS_MAX = 12;
+const TABLE = 'table';
+const TABLE_RETAIN_MS = 1_000;
 /** Answers that a fault of the bucket, a full disk, a successor or a stop explain, or a log that is gone. */
 const EXPECTED: readonly number[] = [
   ErrorCode.TIMEOUT,
@@ -43,6 +45,10 @@ export class Model {
   readonly isStrict: boolean;
   /** Values that were refused with a certain outcome. */
   readonly refused = new Set<string>();
+  /** The apps also write values to a compacted log, and erase them. */
+  erases = false;
+  /** Values whose tombstones were acked from the bucket. */
+  readonly erased: string[] = [];
   serial = 0;
 
   constructor(isStrict: boolean) {
@@ -94,6 +100,7 @@ export class Apps {
         'logs',
         () => `${log.name} was ${one.exists ? 'made, and is gone' : 'deleted, and is back'}`,
       );
+      if (isKnown && place === null) this.#checkTrash(log);
       if (place === null) continue;
       const { retainBytes } = place.log.settings;
       demand(retainBytes >= one.retainBytes, 'logs', () => `${log.name} has lost a change of its settings`);
@@ -109,6 +116,7 @@ export class Apps {
   async run(pauseMsMax: number): Promise<void> {
     for (const log of this.#model.main) await this.#unlessRefused(() => this.#create(log));
     const steps = [() => this.#write(), () => this.#write(), () => this.#read(), () => this.#administer()];
+    if (this.#model.erases) steps.push(() => this.erase());
     await Promise.all(
       steps.map(async (step) => {
         while (!this.#life.isStopping) {
@@ -118,6 +126,26 @@ export class Apps {
         }
       }),
     );
+  }
+
+  /** Writes a value to the compacted log, and then its tombstone. */
+  async erase(): Promise<void> {
+    const { logs, node } = this.#life;
+    if (node.directory.find(TABLE) === null) await createTable(this.#life, TABLE, TABLE_RETAIN_MS);
+    // An earlier process may have ended between the two steps of the creation.
+    else if (!node.directory.find(TABLE)!.here!.descriptor.isCompacted)
+      await logs.alter({ log: TABLE }, { compact: true, retainMs: TABLE_RETAIN_MS });
+    const key = `key-${++this.#model.serial}`;
+    const value = `secret of ${key}.`;
+    await put(this.#life, TABLE, key, value);
+    await put(this.#life, TABLE, key, null);
+    if (this.#isPromised) this.#model.erased.push(value);
+  }
+
+  #checkTrash({ name, changedAtMs }: PromisedLog): void {
+    if (this.#stage.nowMs >= changedAtMs + TRASH_KEEP_MS) return;
+    const isListed = this.#life.node.directory.listDeleted(name).some((log) => log.name === name);
+    demand(isListed, 'trash', () => `${name} has left the trash too early`);
   }
 
   async #checkLog(due: Due): Promise<Contents> {
@@ -231,6 +259,7 @@ export class Apps {
   async #change(log: PromisedLog, exists: boolean, request: () => Promise<unknown>): Promise<void> {
     const changes = ++log.changes;
     log.exists = null;
+    log.changedAtMs = this.#stage.nowMs;
     await request();
     if (this.#isPromised && changes === log.changes) log.exists = exists;
   }

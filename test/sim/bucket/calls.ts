@@ -2,6 +2,8 @@
 import { baseOffset, batchSize, buildBatch } from '../../../src/wire/batch.ts';
 import { BATCH_HEADER_SIZE, NONE, RECORD_FIXED_SIZE } from '../../../src/wire/limits.ts';
 import { From } from '../../../src/wire/ops.ts';
+import { UNCOMPRESSED_ONLY } from '../../../src/wire/session/keyed-logs.ts';
+import { DEFAULT_SETTINGS } from '../../../src/wire/session/logs.ts';
 import { NO_NOTE } from '../../../src/wire/streams/stream.ts';
 import type { Life } from './host.ts';
 
@@ -27,6 +29,17 @@ export async function append({ logs }: Life, log: string, value: string): Promis
   const batch = buildBatch([{ value }]);
   const { nextOffset, logUid } = await logs.append({ log }, { batch, note: NO_NOTE, expectedOffset: NONE });
   return { log, uid: logUid.toString('hex'), offset: nextOffset - 1, value };
+}
+
+/** Creates a compacted log. */
+export async function createTable({ logs }: Life, log: string, retainMs: number): Promise<void> {
+  await logs.create(log, { ...DEFAULT_SETTINGS, compressions: UNCOMPRESSED_ONLY });
+  await logs.alter({ log }, { compact: true, retainMs });
+}
+
+/** A value of null is a tombstone. */
+export async function put({ logs }: Life, log: string, key: string, value: string | null): Promise<void> {
+  await logs.append({ log }, { batch: buildBatch([{ key, value }]), note: NO_NOTE, expectedOffset: NONE });
 }
 
 /** The last `count` records, or all. */

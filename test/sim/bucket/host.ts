@@ -18,6 +18,7 @@ import { SimClock } from '../node/sim-clock.ts';
 import type { SimStore } from './sim-store.ts';
 
 const TICK_US = 50_000;
+export const TRASH_KEEP_MS = 5_000;
 
 /** A process that serves. */
 export interface Life {
@@ -40,7 +41,7 @@ export class Host {
   /** Set as soon as a process with a bucket starts. */
   owner: BucketOwner | null = null;
   /** The setting of the next process. */
-  trashKeepMs = 5_000;
+  trashKeepMs = TRASH_KEEP_MS;
   onLogged: (level: string, event: string, fields: Record<string, unknown>) => void = () => {};
   readonly #stage: Stage;
   readonly #store: SimStore;

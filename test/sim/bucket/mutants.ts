@@ -24,4 +24,12 @@ export const BUCKET_MUTANTS: readonly (readonly [name: string, what: string])[] 
   ['unshipped-entries-removed', 'a directory that is filled anew loses the entries that the bucket lacks'],
   ['unfinished-upload-taken-over', 'a prefix is taken over before its first upload has finished'],
   ['trimmed-log-without-snapshot', 'a log that was trimmed past the bucket is sent without its snapshot'],
+  ['foreign-checks-deleted', 'any key under checks/ counts as a test object'],
+  ['trash-not-kept', 'a deleted log leaves the bucket at once'],
+  ['purged-log-kept', 'a log stays in the bucket after it has left the trash'],
+  ['run-of-purged-log-reused', 'a base reuses a run with a log that has left the trash'],
+  ['aging-runs-reused', 'a base reuses runs that a lifecycle rule will soon delete'],
+  ['old-versions-kept', 'an erasure leaves the old versions of packs'],
+  ['versions-deleted-without-erasure', 'old versions are deleted although no tombstone has erased a value'],
+  ['needed-versions-deleted', 'an erasure deletes the old version of a run that the base references'],
 ];

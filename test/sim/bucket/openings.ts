@@ -8,7 +8,7 @@ import { NONE } from '../../../src/wire/limits.ts';
 import { DEFAULT_SETTINGS } from '../../../src/wire/session/logs.ts';
 import { demand, Violation } from '../core/failure.ts';
 import { append, roll, trim, valuesOf } from './calls.ts';
-import type { Life } from './host.ts';
+import type { Host, Life } from './host.ts';
 import { AWAY, LOG, type Story } from './story.ts';
 
 export const OPENINGS: Readonly<Record<string, (story: Story) => Promise<void>>> = {
@@ -107,8 +107,8 @@ async function trimmedPastTheBucket(story: Story): Promise<void> {
 }
 
 /** Starts a node on an empty disk, and checks its records. */
-export async function expectValues(story: Story, expected: readonly string[]): Promise<Life> {
-  const life = await story.start().catch((error: Error) => {
+export async function expectValues(story: Story, expected: readonly string[], host?: Host): Promise<Life> {
+  const life = await story.start(host).catch((error: Error) => {
     throw new Violation('restorable', error.message);
   });
   const found = await story.finish(valuesOf(life, LOG));

@@ -4,14 +4,16 @@ import {
   BASES,
   decodeObject,
   FENCE_SIZE,
+  isOwnKey,
   numberOf,
   ObjectKind,
   PACKS,
   packKey,
 } from '../../../src/features/bucket/format/objects.ts';
-import { demand } from '../core/failure.ts';
+import { demand, Violation } from '../core/failure.ts';
+import type { Stage } from '../delivery/stage.ts';
 import type { Contents, Placed } from './calls.ts';
-import type { SimStore } from './sim-store.ts';
+import type { SimStore, StoreRequest } from './sim-store.ts';
 
 /** Of one name. It goes on under a new log_uid after `disk`, and after an undelete. */
 export class PromisedLog {
@@ -28,6 +30,8 @@ export class PromisedLog {
   exists: boolean | null = null;
   /** Rises with each request that may change `exists`. */
   changes = 0;
+  /** When the last of those requests began. */
+  changedAtMs = 0;
   /** By value: the record of another log that was acked before this one was sent. */
   readonly causes = new Map<string, Placed>();
 
@@ -91,18 +95,21 @@ export class Histories {
 export class StoreWatch {
   readonly #store: SimStore;
   readonly #fences = new Set<string>();
+  readonly #foreign: ReadonlySet<string>;
   #lastPack = 0;
   #base: { readonly key: string; readonly runs: readonly string[] } = { key: '', runs: [] };
 
-  constructor(store: SimStore) {
+  constructor(store: SimStore, foreign: readonly string[]) {
+    this.#foreign = new Set(foreign);
     this.#store = store;
   }
 
-  changed(key: string): void {
+  changed({ kind, key }: StoreRequest): void {
     const { objects } = this.#store;
     const bytes = objects.get(key)?.bytes;
+    demand(kind === 'expiry' || !this.#foreign.has(key), 'foreign objects', () => `${key} was deleted`);
     demand(
-      bytes !== undefined || !this.#fences.has(key),
+      bytes !== undefined || kind === 'expiry' || !this.#fences.has(key),
       'fences stay',
       () => `the fence ${key} was deleted`,
     );
@@ -122,6 +129,19 @@ export class StoreWatch {
     const missing = needed.find((one) => !objects.has(one));
     demand(missing === undefined, 'restorable', () => `${missing} is gone, and the next start needs it`);
   }
+}
+
+/** Fails the run if a node deletes the old version of an object that the newest base references. */
+export function watchVersions(store: SimStore, stage: Stage): void {
+  store.onPurge = (key) => {
+    const newest = store.keys(BASES).findLast(isOwnKey)!;
+    const { runs } = baseOf(
+      newest,
+      decodeObject(newest, store.objects.get(newest)!.bytes, [ObjectKind.BASE]),
+    );
+    const isNeeded = numberOf(key) > numberOf(newest) || runs.some((run) => run.key === key);
+    if (isNeeded) stage.failed(new Violation('old versions', `the only copy of ${key} was deleted`));
+  };
 }
 
 function short(value: string | undefined): string {

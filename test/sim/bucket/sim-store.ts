@@ -1,6 +1,12 @@
 // An object store on simulated time. A request reaches it after a delay, and its answer comes after another.
 // It may fail, be carried out without an answer, or be carried out long after its sender has given up.
-import { ArchivedError, type Expiry, type ObjectStore, type OldVersion, StoreError } from '../../../src/features/bucket/store.ts';
+import {
+  ArchivedError,
+  type Expiry,
+  type ObjectStore,
+  type OldVersion,
+  StoreError,
+} from '../../../src/features/bucket/store.ts';
 import type { Prng } from '../../support/prng.ts';
 import type { Scheduler } from '../core/scheduler.ts';
 import type { SimProcess } from '../node/process.ts';
@@ -29,8 +35,6 @@ export interface Fate {
 interface Version {
   readonly id: string;
   readonly bytes: Buffer | null;
-  /** False if a lifecycle rule or an operator deleted the object. */
-  readonly wasDeletedByNode: boolean;
   isSoftDeleted: boolean;
 }
 
@@ -51,12 +55,14 @@ export class SimStore {
   retentionMs = 0;
   /** A lifecycle rule: each request first deletes the objects of this age. */
   lifetimeMs: number | null = null;
+  /** The rule is announced, but the store has not begun to apply it. */
+  isExpiryDelayed = false;
   /** `soft` keeps versions, and also keeps a version that is deleted. */
   versioning: 'off' | 'on' | 'soft' = 'off';
   /** By key, oldest first. */
   readonly versions = new Map<string, Version[]>();
   /** Called when a request deletes an old version. */
-  onPurge: (key: string, version: Version) => void = () => {};
+  onPurge: (key: string) => void = () => {};
   #versionCount = 0;
   fate: (request: StoreRequest) => Fate = () => ({});
   /** After an object was created or deleted. */
@@ -82,20 +88,25 @@ export class SimStore {
     for (const key of keys) this.objects.get(key)!.isArchived = true;
   }
 
-  /** The keys whose current object or old versions contain the text. */
-  keysWith(text: string): string[] {
-    const current = this.keys().filter((key) => this.objects.get(key)!.bytes.includes(text));
-    const old = [...this.versions].filter(([, versions]) => versions.some(({ bytes }) => bytes?.includes(text)));
+  /** The keys whose current object or old versions contain any of the texts. */
+  keysWith(...texts: string[]): string[] {
+    const hasText = (bytes: Buffer | null): boolean => texts.some((text) => bytes?.includes(text));
+    const current = this.keys().filter((key) => hasText(this.objects.get(key)!.bytes));
+    const old = [...this.versions].filter(([, versions]) => versions.some(({ bytes }) => hasText(bytes)));
     return [...current, ...old.map(([key]) => key)];
   }
 
-  /** Deletes an object as an operator does, or with `wasDeletedByNode` as a node does. */
-  remove(key: string, wasDeletedByNode = false): boolean {
+  /** Deletes the current object. Returns false if there is none. */
+  remove(key: string): boolean {
     const found = this.objects.get(key);
     if (found === undefined) return false;
     this.objects.delete(key);
     if (this.versioning === 'off') return true;
-    const added = [found.bytes, null].map((bytes) => ({ id: `v${++this.#versionCount}`, bytes, wasDeletedByNode, isSoftDeleted: false }));
+    const added = [found.bytes, null].map((bytes) => ({
+      id: `v${++this.#versionCount}`,
+      bytes,
+      isSoftDeleted: false,
+    }));
     this.versions.set(key, [...(this.versions.get(key) ?? []), ...added]);
     return true;
   }
@@ -135,11 +146,13 @@ export class SimStore {
 
   get #expiry(): Expiry | null {
     const { lifetimeMs } = this;
-    return lifetimeMs === null ? null : { lifetimeMs, description: `a rule deletes objects after ${lifetimeMs} ms` };
+    return lifetimeMs === null
+      ? null
+      : { lifetimeMs, description: `a rule deletes objects after ${lifetimeMs} ms` };
   }
 
   #expire(): void {
-    if (this.lifetimeMs === null) return;
+    if (this.lifetimeMs === null || this.isExpiryDelayed) return;
     for (const [key, { modifiedMs }] of this.objects) {
       if (modifiedMs + this.lifetimeMs > this.nowMs) continue;
       this.remove(key);
@@ -152,7 +165,13 @@ export class SimStore {
     return keys.flatMap((key) =>
       this.versions
         .get(key)!
-        .map(({ id, bytes, isSoftDeleted }) => ({ key, id, isSoftDeleted, isDeleteMarker: bytes === null, hasCurrent: this.objects.has(key) }))
+        .map(({ id, bytes, isSoftDeleted }) => ({
+          key,
+          id,
+          isSoftDeleted,
+          isDeleteMarker: bytes === null,
+          hasCurrent: this.objects.has(key),
+        }))
         .sort((a, b) => Number(a.isDeleteMarker) - Number(b.isDeleteMarker)),
     );
   }
@@ -162,7 +181,7 @@ export class SimStore {
     const versions = this.versions.get(key) ?? [];
     const version = versions.find((one) => one.id === id);
     if (version === undefined) return;
-    this.onPurge(key, version);
+    this.onPurge(key);
     if (this.versioning === 'soft' && version.bytes !== null) version.isSoftDeleted = true;
     else versions.splice(versions.indexOf(version), 1);
     const last = versions.at(-1);
@@ -180,7 +199,7 @@ export class SimStore {
     const ageMs = this.nowMs - (this.objects.get(request.key)?.modifiedMs ?? -Infinity);
     if (this.retentionMs > 0 && ageMs < this.retentionMs)
       return new StoreError('refused', 'delete: retention policy');
-    if (this.remove(request.key, true)) this.onChange(request);
+    if (this.remove(request.key)) this.onChange(request);
     return undefined;
   }
 

@@ -1,7 +1,7 @@
 // Machines on one store, for events in an exact order. The limits are those that ship, unless a story says otherwise.
 import { type AckKind, BUCKET_LIMITS, type BucketLimits } from '../../../src/features/bucket/ports.ts';
 import { Stage } from '../delivery/stage.ts';
-import { Host, type Life } from './host.ts';
+import { Host, type Life, TRASH_KEEP_MS } from './host.ts';
 import { SimStore } from './sim-store.ts';
 
 export const LOG = 'default';
@@ -11,8 +11,7 @@ export class Story {
   readonly stage: Stage;
   readonly store: SimStore;
   limits: BucketLimits = BUCKET_LIMITS;
-  /** Overrides the default of each new host. */
-  trashKeepMs: number | null = null;
+  trashKeepMs = TRASH_KEEP_MS;
   #hosts = 0;
 
   constructor(seed: number) {
@@ -22,7 +21,7 @@ export class Story {
 
   newHost(): Host {
     const host = new Host(`h${++this.#hosts}`, this.stage, this.store);
-    host.trashKeepMs = this.trashKeepMs ?? host.trashKeepMs;
+    host.trashKeepMs = this.trashKeepMs;
     return host;
   }
 

@@ -1,8 +1,9 @@
 // A world with a bucket: three machines start, pause, stop and die on one prefix, with their disks, without
 // them, or with an old copy, while the store fails and objects are deleted. Each start must find what was
-// promised before it. Then the faults end, and a last node on an empty disk must find all of it.
+// promised before it. Then the faults end, and a last node on an empty disk must find all of it. Some stores also
+// have foreign objects, keep old versions, or have a lifecycle rule.
 import { BadObjectError, BucketError, FencedError } from '../../../src/features/bucket/errors.ts';
-import { FENCE_SIZE, PACKS } from '../../../src/features/bucket/format/objects.ts';
+import { FENCE_SIZE, isOwnKey, PACKS } from '../../../src/features/bucket/format/objects.ts';
 import type { AckKind, BucketOptions } from '../../../src/features/bucket/ports.ts';
 import { SET_ASIDE } from '../../../src/replica/catch-up/set-aside.ts';
 import { ErrorCode, type ProtocolError } from '../../../src/wire/errors.ts';
@@ -13,13 +14,17 @@ import { Stage } from '../delivery/stage.ts';
 import type { WorldResult } from '../world.ts';
 import { Apps, Model } from './apps.ts';
 import { append, type Contents, type Placed } from './calls.ts';
+import { addForeignObjects } from './foreign.ts';
 import { Host, type Life } from './host.ts';
 import { OPENINGS } from './openings.ts';
-import { StoreWatch } from './promises.ts';
+import { StoreWatch, watchVersions } from './promises.ts';
 import { type Fate, SimStore, type StoreRequest } from './sim-store.ts';
 import { Story } from './story.ts';
+import { UPKEEP_SCENARIOS } from './upkeep-scenarios.ts';
 
 const FAULT_SECONDS = 25;
+const LIFETIME_SECONDS = 6;
+const ERASURE_SECONDS_MAX = 60;
 /** No file is ever damaged here. */
 const NEVER_LOGGED = [
   'damage found',
@@ -27,6 +32,7 @@ const NEVER_LOGGED = [
   'log left out',
   'log stopped',
   'logs cannot be shipped',
+  'deleted log is not kept in the bucket',
 ];
 
 class Machine {
@@ -88,6 +94,11 @@ export class BucketWorld {
     this.#pauseMsMax = prng.pick([40, 100, 400]);
     this.#failureChance = prng.pick([0, 0.02, 0.1]);
     this.#stallChance = prng.pick([0, 0.05, 0.2]);
+    this.#model.erases = prng.chance(0.3);
+    this.#store.versioning = prng.pick(['off', 'on'] as const);
+    // The nodes rewrite their objects throughout. The rule deletes nothing while faults may keep them from that.
+    if (limits.auditMs === 1_000 && prng.chance(0.5)) this.#store.lifetimeMs = LIFETIME_SECONDS * 1_000;
+    this.#store.isExpiryDelayed = true;
   }
 
   run(): Promise<WorldResult> {
@@ -97,7 +108,7 @@ export class BucketWorld {
   async #play(): Promise<void> {
     const stage = this.#stage;
     const seed = this.#prng.next32();
-    for (const opening of Object.values(OPENINGS)) await opening(new Story(seed));
+    for (const opening of Object.values({ ...OPENINGS, ...UPKEEP_SCENARIOS })) await opening(new Story(seed));
     this.#watch();
     if (this.#prng.chance(0.2)) await this.#prepareUpload();
     this.#hasFaults = true;
@@ -110,6 +121,18 @@ export class BucketWorld {
     for (const { host } of this.#machines) host.kill();
     // Requests of the dead may still arrive.
     await stage.pass(15);
+    const life = await this.#startLast();
+    if (this.#model.erases) await this.#checkErasure(life);
+    if (this.#store.lifetimeMs === null) return;
+    await stage.pass(LIFETIME_SECONDS);
+    this.#store.isExpiryDelayed = false;
+    await stage.pass(2 * LIFETIME_SECONDS);
+    await this.#startLast();
+  }
+
+  /** Starts a node on an empty disk, which must have all that was promised. */
+  async #startLast(): Promise<Life> {
+    const stage = this.#stage;
     const { host } = this.#machines[0]!;
     host.wipe();
     const { due } = this.#model;
@@ -120,16 +143,28 @@ export class BucketWorld {
     );
     demand(found !== null, 'liveness', () => 'the last node did not serve its logs');
     if (found.has('left')) await stage.finish(append(life, 'left', 'last'), () => 'no last append');
+    return life;
+  }
+
+  async #checkErasure(life: Life): Promise<void> {
+    const [stage, model] = [this.#stage, this.#model];
+    await stage.finish(new Apps(stage, model, life, 'bucket').erase(), () => 'no last erasure');
+    const findHolder = (): string | undefined => this.#store.keysWith(...model.erased)[0];
+    for (let seconds = 0; seconds < ERASURE_SECONDS_MAX && findHolder() !== undefined; seconds += 3)
+      await stage.pass(3);
+    demand(findHolder() === undefined, 'erasure', () => `${findHolder()} has an erased value`);
   }
 
   #watch(): void {
     const stage = this.#stage;
-    const watch = new StoreWatch(this.#store);
+    const watch = new StoreWatch(this.#store, this.#prng.chance(0.3) ? addForeignObjects(this.#store) : []);
+    watchVersions(this.#store, stage);
     this.#store.fate = (request) => this.#fateOf(request);
-    this.#store.onChange = ({ kind, key, sender, size }) => {
+    this.#store.onChange = (request) => {
+      const { kind, key, sender, size } = request;
       stage.say(`${sender} ${kind}s ${key.replace(/\/0+/, '/')} ${size === FENCE_SIZE ? 'fence' : size}`);
       try {
-        watch.changed(key);
+        watch.changed(request);
       } catch (error) {
         stage.failed(error);
       }
@@ -201,7 +236,7 @@ export class BucketWorld {
     const { host } = machine;
     const isUploader = this.#isUploading && machine === this.#machines[0];
     // A node that found the prefix empty would found a cluster of its own.
-    if (this.#isUploading && !isUploader && this.#store.keys(PACKS).length === 0) return;
+    if (this.#isUploading && !isUploader && !this.#store.keys(PACKS).some(isOwnKey)) return;
     machine.onDisk.push(...(machine.apps?.unpromised ?? []));
     machine.apps = null;
     if (!isUploader && this.#prng.chance(0.5)) {

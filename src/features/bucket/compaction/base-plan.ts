@@ -3,7 +3,8 @@
 // Entries are rewritten only when their run is merged: either into a run at least 1.5 times its size, or
 // because less than half of it is still in use. So each byte is uploaded only a few times, and runs hold at
 // most twice the live data. A run with trimmed entries of a compacted log, or of a log that feeds one, is always
-// rewritten, to erase them.
+// rewritten, to erase them. So is a run with a log that has left the trash, and one that a lifecycle rule would
+// otherwise delete.
 import type { Disk } from '../../../index/disk.ts';
 import type { LogDescriptor } from '../../../replica/settings.ts';
 import {
@@ -40,8 +41,10 @@ interface PlanInput {
   readonly logs: readonly LocalLog[];
   /** The approximate number of bytes uploaded since `before`. */
   readonly newBytes: number;
-  /** A run of at least half this size is never merged for being small. Null merges only to erase. */
+  /** A run of at least half this size is never merged for being small. Null merges only to erase or renew. */
   readonly objectSize: number | null;
+  /** The runs that must be rewritten because of their age. */
+  readonly agingRuns: readonly string[];
 }
 
 /** Rejects with LocalReadError. */
@@ -55,12 +58,18 @@ export async function planBase(input: PlanInput): Promise<LogPlan[]> {
   const erased = input.logs.flatMap((log, at) =>
     runsToErase(log, plans[at]!, earlierOf(log.descriptor.uid), before),
   );
-  const merged = runsToMerge(before?.runs ?? [], plans, input, erased);
-  for (const plan of plans) {
+  const continued = new Set(input.logs.map(({ descriptor }) => earlierOf(descriptor.uid)));
+  const removed = [...earlier.values()].filter((log) => !continued.has(log)).flatMap(runsOfLog);
+  const merged = runsToMerge(before?.runs ?? [], plans, input, [...erased, ...removed, ...input.agingRuns]);
+  for (const [at, plan] of plans.entries()) {
     plan.entries = plan.entries.filter(({ run }) => !merged.has(run));
     if (plan.snapshot === null || !merged.has(plan.snapshot.run)) continue;
     plan.newSnapshot = await plan.reader.snapshot(plan.start.index, plan.endIndex);
-    if (plan.newSnapshot !== null) plan.snapshot = null;
+    if (plan.newSnapshot === null && !input.agingRuns.includes(plan.snapshot.run)) continue;
+    const { descriptor, replayStart = 0 } = input.logs[at]!;
+    if (plan.newSnapshot === null && Math.max(plan.start.index, replayStart) > 0)
+      throw lacksSnapshot(descriptor);
+    plan.snapshot = null;
   }
   return plans;
 }
@@ -92,6 +101,10 @@ async function planLog(disk: Disk, log: LocalLog, earlier: BaseLog | undefined):
   };
 }
 
+function runsOfLog({ snapshot, entries }: BaseLog): string[] {
+  return (snapshot === null ? entries : [snapshot, ...entries]).map(({ run }) => run);
+}
+
 /** True if a tombstone in a compacted log may have erased the values of this log's trimmed records. */
 export function needsErasure({ isCompacted, feedsCompacted }: LogDescriptor): boolean {
   return isCompacted === true || feedsCompacted === true;
@@ -115,9 +128,9 @@ function runsToMerge(
   runs: Base['runs'],
   plans: readonly LogPlan[],
   input: PlanInput,
-  erased: readonly string[],
+  required: readonly string[],
 ): Set<string> {
-  const merged = new Set(erased);
+  const merged = new Set(required);
   if (input.objectSize === null) return merged;
   const used = usedBytes(plans);
   let newSize = input.newBytes;

@@ -21,6 +21,7 @@ import { newId } from '../ports.ts';
 import type { Requests } from '../requests.ts';
 import { type Gathered, ObjectBuilder } from '../write/object-builder.ts';
 import { gapsOf, type LogPlan } from './base-plan.ts';
+import { nextTrimmedAt } from './erasure.ts';
 
 /** A copy of the ledger's state as of one pack. */
 export interface AsOf {
@@ -38,7 +39,9 @@ export function asOf(ledger: Ledger, time: TimeKept | null): AsOf {
 
 interface BaseWork {
   readonly requests: Requests;
+  /** The previous base. In a repair, the plans reuse none of its runs. */
   readonly before: Base | null;
+  readonly hasErased: boolean;
   readonly plans: readonly LogPlan[];
   readonly objectSize: number;
 }
@@ -47,7 +50,7 @@ interface BaseWork {
  * Uploads the new runs and the base. Rejects with LocalReadError, BucketError, or any error from `requests`.
  */
 export async function writeBase(work: BaseWork, { head, node, logs, time }: AsOf): Promise<Base> {
-  const { requests, before, plans } = work;
+  const { requests, before, hasErased, plans } = work;
   const runs = [...(before?.runs ?? []), ...(await writeRuns(work, head))];
   const planned = new Map(plans.map((plan) => [plan.uid, plan]));
   const baseLogs = [...logs].map(([uid, log]) => baseLogOf(log, planned.get(uid)));
@@ -58,6 +61,8 @@ export async function writeBase(work: BaseWork, { head, node, logs, time }: AsOf
     time,
     runs: runs.filter(({ key }) => named.has(key)),
     logs: baseLogs,
+    trimmedAt: nextTrimmedAt(before, head.number, baseLogs),
+    hasErased,
   };
   const bytes = encodeObject({ ...head, kind: ObjectKind.BASE, writerBefore: NOBODY }, contents);
   await createNew(requests, baseKey(head.number), bytes);
@@ -101,7 +106,8 @@ async function writeRuns(
  * assumption that the base is complete.
  */
 function baseLogOf({ descriptor, end }: StoredLog, plan: LogPlan | undefined): BaseLog {
-  const unfit = (): Error => new LogReadError(descriptor.uid, `the files of log ${descriptor.name} do not fit its packs`);
+  const unfit = (): Error =>
+    new LogReadError(descriptor.uid, `the files of log ${descriptor.name} do not fit its packs`);
   if (plan === undefined) throw unfit();
   const { start, snapshot } = plan;
   const entries = plan.entries.toSorted((a, b) => a.to.index - b.to.index);

@@ -21,6 +21,8 @@ import { findMissing, unsweptSinceMs } from './audit.ts';
 import { gapsOf, type LogPlan, planBase } from './base-plan.ts';
 import { type AsOf, asOf, writeBase } from './base-writer.ts';
 import { Deletion } from './deletion.ts';
+import { type ErasureWork, VersionEraser } from './erasure.ts';
+import { Renewal } from './renewal.ts';
 import { Sweeper } from './sweep.ts';
 
 /**
@@ -72,6 +74,8 @@ export class BucketCompactor {
   undeletedObjects = 0;
   readonly #parts: CompactorParts;
   readonly #sweeper: Sweeper;
+  readonly #renewal: Renewal;
+  readonly #eraser: VersionEraser;
   readonly #jobEnded = new Latch();
   #isBusy = false;
   #isWanted = false;
@@ -93,13 +97,27 @@ export class BucketCompactor {
   constructor(parts: CompactorParts) {
     this.#parts = parts;
     this.base = parts.base;
-    this.#sweeper = new Sweeper(new Requests(parts.traffic, RETRY_BRIEFLY));
+    const { traffic, limits, tracker } = parts;
+    const requests = new Requests(traffic, RETRY_BRIEFLY);
+    this.#sweeper = new Sweeper(requests);
+    this.#renewal = new Renewal(requests, limits, () => this.base);
+    this.#eraser = new VersionEraser({
+      requests,
+      retryMs: limits.keepMs + DATE_SLACK_MS,
+      work: () => this.#erasureWork,
+      onResult: (keepsErasedValues) => {
+        tracker.keepsErasedValues = keepsErasedValues;
+      },
+    });
+    tracker.hasErased ||= parts.base?.hasErased === true;
   }
 
   /** Checks the bucket, and resumes the cleanup that earlier owners did not finish. */
   begin(): void {
     void this.#jobInTurn(async () => {
       await this.#audit();
+      this.#parts.tracker.onErasure = () => this.#eraser.wake();
+      this.#eraser.wake();
       await this.#inheritGarbage().catch(unlessStoreError);
     });
   }
@@ -110,7 +128,7 @@ export class BucketCompactor {
     // A base needs the files of every log.
     if (this.#isBusy || this.time === null || tracker.withholdsLogs) return Infinity;
     const isLong = ledger.number - (this.base?.number ?? 0) >= limits.basePacks;
-    const isWanted = this.#isWanted || this.missingObjects > 0;
+    const isWanted = this.#isWanted || this.missingObjects > 0 || this.#renewal.isDue;
     if (isWanted || isLong || this.#newBytes >= limits.baseBytes) return this.#retryAtMs;
     const garbageDueAtMs = (tracker.garbageSinceMs ?? Infinity) + limits.keepMs;
     const agesDueAtMs = this.#isCovered ? Infinity : this.#agesDueAtMs;
@@ -128,6 +146,12 @@ export class BucketCompactor {
 
   get #newBytes(): number {
     return this.#parts.ledger.packBytes - this.#bytesAtBase;
+  }
+
+  get #erasureWork(): ErasureWork | null {
+    const base = this.#confirmed ?? this.#parts.base;
+    if (base === null || !this.#parts.tracker.hasErased || this.needsRepair) return null;
+    return { base, sweptNumber: this.#sweeper.sweptNumber };
   }
 
   get #reusableBase(): Base | null {
@@ -156,6 +180,7 @@ export class BucketCompactor {
       logs,
       newBytes: this.#newBytes,
       objectSize,
+      agingRuns: this.#renewal.nextRuns(),
     });
     let decide: (state: AsOf | null) => void = () => {};
     const decided = new Promise<AsOf | null>((resolve) => {
@@ -200,7 +225,7 @@ export class BucketCompactor {
   async #writeIfBehind(): Promise<void> {
     while (this.#isBusy) await this.#jobEnded.wait();
     const { tracker } = this.#parts;
-    const isCovered = this.#isCovered && this.missingObjects === 0;
+    const isCovered = this.#isCovered && this.missingObjects === 0 && !this.#renewal.isDue;
     if (isCovered || tracker.hasEnded || tracker.withholdsLogs || this.time === null) return;
     this.#isWanted = true;
     this.#retryAtMs = -Infinity;
@@ -212,6 +237,7 @@ export class BucketCompactor {
   end(): void {
     this.#cancelSweep();
     this.#cancelAudit();
+    this.#eraser.end();
     this.#jobEnded.release();
   }
 
@@ -224,19 +250,19 @@ export class BucketCompactor {
     const before = this.base;
     // A base that was planned before objects were found missing may reference them, so it is not a repair.
     const isRepair = this.missingObjects > 0;
-    const reused = this.#reusableBase;
     try {
       const plans = await planning;
       for (const plan of plans) hold.set(plan.uid, (gapsOf(plan)[0]?.[0] ?? Infinity) + 1);
       const state = await decided;
       if (state === null) return;
       const requests = new Requests(traffic, RETRY_FOREVER);
-      const work = { requests, before: reused, plans, objectSize: limits.objectSize };
+      const work = { requests, before, hasErased: tracker.hasErased, plans, objectSize: limits.objectSize };
       this.base = await writeBase(work, state);
     } finally {
       tracker.holds.delete(hold);
       if (this.base === before) tracker.garbageSinceMs = garbageSinceMs ?? tracker.garbageSinceMs;
     }
+    this.#renewal.forgetReplaced();
     this.#bytesAtBase = await bytesAtBase;
     this.#agesDueAtMs = Infinity;
     this.#scheduleAges();
@@ -272,6 +298,7 @@ export class BucketCompactor {
       });
     }
     traffic.throwIfEnded();
+    this.#eraser.wake();
     if (isDone) return;
     this.#cancelSweep = ports.setTimer(
       limits.keepMs + DATE_SLACK_MS,
@@ -288,7 +315,7 @@ export class BucketCompactor {
     const requests = new Requests(traffic, RETRY_BRIEFLY);
     const { base } = this;
     const missing = (await findMissing(requests, base, ledger.number).catch(unlessStoreError)) ?? [];
-    if (missing.length === 0) return;
+    if (missing.length === 0) return this.#renewal.check().catch(unlessStoreError);
     // At shutdown, a concurrent job may have replaced the base and deleted its objects.
     if (this.base !== base) return this.#audit();
     this.#suspectsLoss = true;
@@ -331,7 +358,9 @@ export class BucketCompactor {
     );
     const isTrimmed = [...tracker.logs].some(([uid, log]) => log.firstIndex > (starts.get(uid) ?? 0) + 1);
     // Nodes that each run only briefly would otherwise never find a deleted log old enough to remove it.
-    const lacksAge = [...tracker.logs].some(([uid, log]) => isDeleted(log) && base?.time?.ages.deleted?.[uid] === undefined);
+    const lacksAge = [...tracker.logs].some(
+      ([uid, log]) => isDeleted(log) && base?.time?.ages.deleted?.[uid] === undefined,
+    );
     this.#isWanted ||= ledger.hasDroppedEntries || isTrimmed || lacksAge;
     const sinceMs = base && (await unsweptSinceMs(new Requests(traffic, RETRY_BRIEFLY), base));
     if (sinceMs === null) return;

@@ -26,7 +26,11 @@ export class Deletion {
   }
 
   /** Considers the keys that sort after `after`. Rejects with StoreError only if the listing fails. */
-  async deleteWhere(prefix: string, isObsolete: (object: StoredObject) => boolean, after?: string): Promise<void> {
+  async deleteWhere(
+    prefix: string,
+    isObsolete: (object: StoredObject) => boolean,
+    after?: string,
+  ): Promise<void> {
     const { randomBytes } = this.#requests.traffic.ports;
     let undeletedInARow = 0;
     let toSkip = 0;

@@ -1,4 +1,4 @@
-// Deletes the objects that a base has replaced. This is the only place that deletes data.
+// Deletes the objects that a base has replaced. This is the only place that deletes current data.
 //
 // The caller must have written the base itself, and must still have owned the bucket afterwards. Every
 // successor then builds on this base or a later one, and later bases reference only this base's runs and
@@ -38,11 +38,11 @@ const CHECK_SIZE = 1;
 const SIGNALS_KEEP_MS = 60_000;
 
 export class Sweeper {
+  /** The number of the newest base whose replaced objects have all been deleted. */
+  sweptNumber = 0;
   readonly #requests: Requests;
   /** The keys of the runs that each base references, by base number. */
   readonly #runsOfBases = new Map<number, readonly string[]>();
-  /** The number of the newest base whose replaced objects have all been deleted. */
-  #sweptNumber = 0;
 
   constructor(requests: Requests) {
     this.#requests = requests;
@@ -60,7 +60,7 @@ export class Sweeper {
     const dateMs = requests.traffic.ports.store.dateMs() ?? -Infinity;
     const isOld = ({ modifiedMs }: StoredObject): boolean => keepMs === 0 || modifiedMs + keepMs <= dateMs;
     const number = numberOf(bases.findLast(isOld)?.key ?? '');
-    if (number > this.#sweptNumber) {
+    if (number > this.sweptNumber) {
       const named = new Set(runsOf(own));
       for (const { key } of bases) {
         if (numberOf(key) >= number) for (const run of await this.#runsOf(numberOf(key))) named.add(run);
@@ -68,11 +68,11 @@ export class Sweeper {
       const isBelow = ({ key }: StoredObject): boolean => numberOf(key) <= number;
       await deleteReplaced(deletion, own, BASES, (base) => isBelow(base) && numberOf(base.key) < number);
       // Some stores scan deleted keys slowly. An old run can become obsolete at any time, but a pack cannot.
-      const swept = packKey(this.#sweptNumber);
+      const swept = packKey(this.sweptNumber);
       await deleteReplaced(deletion, own, PACKS, (pack) => isBelow(pack) && pack.size !== FENCE_SIZE, swept);
       await deleteReplaced(deletion, own, RUNS, (run) => isBelow(run) && !named.has(run.key));
-      if (this.#sweptNumber === 0) await this.#deleteLeftovers(deletion, dateMs, own.number);
-      if (deletion.isComplete) this.#sweptNumber = number;
+      if (this.sweptNumber === 0) await this.#deleteLeftovers(deletion, dateMs, own.number);
+      if (deletion.isComplete) this.sweptNumber = number;
       for (const known of this.#runsOfBases.keys()) if (known < number) this.#runsOfBases.delete(known);
     }
     // This node's base is missing if a successor has already deleted it.
@@ -84,12 +84,12 @@ export class Sweeper {
     for (const prefix of [PROBES, RELEASES]) {
       await deletion.deleteWhere(prefix, ({ key }) => numberOf(key) < pack);
     }
-    await deletion.deleteWhere(CHECKS, ({ size, modifiedMs }) => size === CHECK_SIZE && modifiedMs + CHECKS_KEEP_MS <= dateMs);
+    await deletion.deleteWhere(
+      CHECKS,
+      ({ size, modifiedMs }) => size === CHECK_SIZE && modifiedMs + CHECKS_KEEP_MS <= dateMs,
+    );
     for (const prefix of [HANDOVERS, PAUSES]) {
-      await deletion.deleteWhere(
-        prefix,
-        ({ modifiedMs }) => modifiedMs + SIGNALS_KEEP_MS <= dateMs,
-      );
+      await deletion.deleteWhere(prefix, ({ modifiedMs }) => modifiedMs + SIGNALS_KEEP_MS <= dateMs);
     }
   }
 

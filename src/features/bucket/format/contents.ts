@@ -108,6 +108,13 @@ export interface BaseContents extends NodeRecord {
   /** The runs that this base references, oldest first. */
   readonly runs: readonly { readonly key: string; readonly size: number }[];
   readonly logs: readonly BaseLog[];
+  /**
+   * The number of the last base that dropped records of a log that needs erasure, or 0. Later objects hold no erased
+   * value. Absent up to release 0.10, as is `hasErased`.
+   */
+  readonly trimmedAt?: number;
+  /** Whether a tombstone has ever erased a value on this node. */
+  readonly hasErased?: boolean;
 }
 
 export interface Base extends BaseContents {
@@ -150,6 +157,8 @@ const BASE = record({
   time: orNull(record({ clock: record({ nowMs: count, passedMs: count }), ages: record({}) })),
   runs: listOf(record({ key: run, size: count })),
   logs: listOf(BASE_LOG),
+  trimmedAt: either(oneOf(undefined), count),
+  hasErased: oneOf(undefined, true, false),
 });
 
 function checked<Contents>(key: string, { contents }: DecodedObject, shape: Shape): Contents {

@@ -46,6 +46,11 @@ export class Tracker implements Offsite {
   readonly holdsAcks: boolean;
   /** Called when there is something new to ship or to confirm. */
   onWork: () => void = () => {};
+  /** Called when `hasErased` becomes true. */
+  onErasure: () => void = () => {};
+  /** Whether a tombstone has ever erased a value on this node, as far as it knows. */
+  hasErased = false;
+  keepsErasedValues = false;
   /**
    * The time since which the bucket has held entries that were trimmed or deleted locally, or null if it
    * holds none.
@@ -149,6 +154,12 @@ export class Tracker implements Offsite {
 
   purged(uid: string): void {
     if (this.#isInTrash(uid)) this.changed(uid, null);
+  }
+
+  noteErasure(): void {
+    if (this.hasErased) return;
+    this.hasErased = true;
+    this.onErasure();
   }
 
   /** Whether the error comes from the files of a log in the trash. */
