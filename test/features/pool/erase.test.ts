@@ -1,6 +1,7 @@
 // Deleting a drained prefix on a store that fails.
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
+import { packKey } from '../../../src/features/bucket/format/objects.ts';
 import { eraseData } from '../../../src/features/pool/erase.ts';
 import { openStore } from '../../../src/features/bucket/stores/s3/open.ts';
 import { failureOf } from '../bucket/stores/contract.ts';
@@ -12,7 +13,7 @@ test('single failures do not end it, and a store that is away does', async () =>
   const mock = await S3Mock.start();
   const store = openStore(mock.url('one'), mock.env);
   const object = { bytes: Buffer.alloc(100), modifiedMs: 0 };
-  for (let number = 0; number < 50; number++) mock.objects.set(`one/packs/${number}`, object);
+  for (let number = 1; number <= 50; number++) mock.objects.set(`one/${packKey(number)}`, object);
   mock.fault = ({ method }) => (method === 'DELETE' ? { status: 500 } : undefined);
   await failureOf(eraseData(store));
   const failed = new Set<string>();

@@ -132,8 +132,8 @@ export class Apps {
   async erase(): Promise<void> {
     const { logs, node } = this.#life;
     if (node.directory.find(TABLE) === null) await createTable(this.#life, TABLE, TABLE_RETAIN_MS);
-    // An earlier process may have ended between the two steps of the creation.
-    else if (!node.directory.find(TABLE)!.here!.descriptor.isCompacted)
+    // An earlier process may have ended during the creation, whose last step sets the retention time.
+    else if (node.directory.find(TABLE)!.log.settings.retainMs === 0)
       await logs.alter({ log: TABLE }, { compact: true, retainMs: TABLE_RETAIN_MS });
     const key = `key-${++this.#model.serial}`;
     const value = `secret of ${key}.`;

@@ -23,7 +23,9 @@ import { Story } from './story.ts';
 import { UPKEEP_SCENARIOS } from './upkeep-scenarios.ts';
 
 const FAULT_SECONDS = 25;
-const LIFETIME_SECONDS = 6;
+/** The lifecycle rule during the faults, and afterwards. Half of the second must suffice for the slowest bases. */
+const SHORT_LIFETIME_SECONDS = 6;
+const LIFETIME_SECONDS = 60;
 const ERASURE_SECONDS_MAX = 60;
 /** No file is ever damaged here. */
 const NEVER_LOGGED = [
@@ -85,6 +87,7 @@ export class BucketWorld {
       objectSize: prng.pick([500, 2_000, 20_000]),
       basePacks: prng.pick([3, 8, 30]),
       baseBytes: 50_000,
+      baseAfterMs: 20_000,
       keepMs: prng.pick([0, 0, 300, 2_000]),
       unreachableAfterMs: 2_000,
       pollMs: prng.pick([20, 100]),
@@ -97,7 +100,7 @@ export class BucketWorld {
     this.#model.erases = prng.chance(0.3);
     this.#store.versioning = prng.pick(['off', 'on'] as const);
     // The nodes rewrite their objects throughout. The rule deletes nothing while faults may keep them from that.
-    if (limits.auditMs === 1_000 && prng.chance(0.5)) this.#store.lifetimeMs = LIFETIME_SECONDS * 1_000;
+    if (limits.auditMs === 1_000 && prng.chance(0.5)) this.#store.lifetimeMs = SHORT_LIFETIME_SECONDS * 1_000;
     this.#store.isExpiryDelayed = true;
   }
 
@@ -124,9 +127,10 @@ export class BucketWorld {
     const life = await this.#startLast();
     if (this.#model.erases) await this.#checkErasure(life);
     if (this.#store.lifetimeMs === null) return;
-    await stage.pass(LIFETIME_SECONDS);
+    this.#store.lifetimeMs = LIFETIME_SECONDS * 1_000;
+    await stage.pass(LIFETIME_SECONDS / 2);
     this.#store.isExpiryDelayed = false;
-    await stage.pass(2 * LIFETIME_SECONDS);
+    await stage.pass(LIFETIME_SECONDS);
     await this.#startLast();
   }
 
