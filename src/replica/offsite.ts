@@ -10,10 +10,19 @@ export interface Offsite {
   readonly holdsAcks: boolean;
   /** Why writes are refused now, or '' if they are accepted. */
   readonly refusal: string;
+  /** True if the copy's store keeps old versions that may have erased values, and they cannot be deleted. */
+  readonly keepsErasedValues: boolean;
+  /** Reports that a compacted log has erased a value. May be called repeatedly. */
+  noteErasure(): void;
   /** The time on the clock of the copy's store, in Unix milliseconds, or null if it is unknown. */
   dateMs(): number | null;
-  /** Reports a log's new descriptor, or null if the log was deleted. The change is already on disk. */
+  /**
+   * Reports a log's new descriptor, which has `deletedMs` if the log is in the trash. Null means that the log
+   * cannot be undeleted. A new descriptor is already on disk.
+   */
   changed(uid: string, descriptor: LogDescriptor | null): void;
+  /** Reports that a deleted log is being removed from the trash. */
+  purged(uid: string): void;
   /**
    * Resolves once the copy has everything that is on disk now, and this node is confirmed to have owned the
    * copy after the call. Rejects with ProtocolError if replication has ended. Callers that are served by the

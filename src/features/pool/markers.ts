@@ -15,7 +15,7 @@ export const DRAINED_KEY = 'drained';
 
 const FORMAT = 1;
 const NUMBER_DIGITS = 12;
-const MARKER_KEY = /^markers\/([\w.-]+)\/(\d{12})(?:\.(left|parked))?$/;
+const MARKER_KEY = /^markers\/([\w.-]*-[0-9a-f]{16})\/(\d{12})(?:\.(left|parked))?$/;
 const NAME_SIZE_MAX = 64;
 
 export type Release = 'left' | 'parked';

@@ -7,6 +7,7 @@ export const BUCKET_EVENTS: EventTable = {
   'bucket taken over': { message: 'This node now owns the prefix.' },
   'bucket answers again': { message: 'The store is responding again.' },
   'bucket repaired': { message: 'The bucket has a complete copy again.' },
+  'rewriting objects before they expire': { message: 'A lifecycle rule would delete required objects.' },
   'standing by': { message: 'This node is waiting for the prefix.' },
   'standby takes over': { message: 'This standby is claiming the prefix.' },
   'serving again': { message: 'The former standby accepts clients.' },
@@ -54,6 +55,11 @@ export const BUCKET_EVENTS: EventTable = {
     message: 'Deleting obsolete objects failed.',
     remedy: 'check the delete permission and the retention policy',
   },
+  'old versions not deleted': {
+    message: 'The bucket keeps old versions that may have erased values.',
+    effect: 'the erasure is overdue; writes continue',
+    remedy: 'allow listing and deleting versions under the prefix, and turn soft delete off',
+  },
   'bucket objects missing': {
     message: 'Required objects were deleted or archived.',
     remedy: 'exclude the prefix from lifecycle rules',
@@ -67,6 +73,11 @@ export const BUCKET_EVENTS: EventTable = {
     effect: 'that log is read-only, and the bucket is not compacted; other logs continue',
     remedy:
       'stop the node, run "sidelog verify --accept-loss", and start it: the log continues from the longer copy',
+  },
+  'deleted log is not kept in the bucket': {
+    message: 'The files of a log in the trash cannot be read.',
+    effect: 'a node that replaces this one cannot undelete the log',
+    remedy: 'check the disk',
   },
   'log set aside': {
     message: 'A local log is damaged or differs from the bucket.',

@@ -18,6 +18,7 @@ import { SimClock } from '../node/sim-clock.ts';
 import type { SimStore } from './sim-store.ts';
 
 const TICK_US = 50_000;
+export const TRASH_KEEP_MS = 5_000;
 
 /** A process that serves. */
 export interface Life {
@@ -39,6 +40,8 @@ export class Host {
   life: Life | null = null;
   /** Set as soon as a process with a bucket starts. */
   owner: BucketOwner | null = null;
+  /** The setting of the next process. */
+  trashKeepMs = TRASH_KEEP_MS;
   onLogged: (level: string, event: string, fields: Record<string, unknown>) => void = () => {};
   readonly #stage: Stage;
   readonly #store: SimStore;
@@ -148,7 +151,7 @@ export class Host {
       segmentBytes: 1 << 20,
       logsMax: 100,
       memoryLimitBytes: 1 << 20,
-      trashKeepMs: 5_000,
+      trashKeepMs: this.trashKeepMs,
       reserveBytes: 100_000,
       syncsMax: 4,
       ballastBytes: 4_096,

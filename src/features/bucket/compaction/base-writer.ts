@@ -4,7 +4,7 @@
 // from the log's start to its end as of the base's pack.
 import type { TimeKept } from '../../../node/time/ages.ts';
 import { assert } from '../../../wire/assert.ts';
-import { BucketError, LocalReadError } from '../errors.ts';
+import { BucketError } from '../errors.ts';
 import {
   type Base,
   type BaseContents,
@@ -16,10 +16,12 @@ import {
 } from '../format/contents.ts';
 import { baseKey, encodeObject, NOBODY, ObjectKind, runKey } from '../format/objects.ts';
 import type { Ledger, StoredLog } from '../ledger.ts';
+import { LogReadError } from '../local/log-reader.ts';
 import { newId } from '../ports.ts';
 import type { Requests } from '../requests.ts';
 import { type Gathered, ObjectBuilder } from '../write/object-builder.ts';
 import { gapsOf, type LogPlan } from './base-plan.ts';
+import { nextTrimmedAt } from './erasure.ts';
 
 /** A copy of the ledger's state as of one pack. */
 export interface AsOf {
@@ -29,14 +31,17 @@ export interface AsOf {
   readonly time: TimeKept | null;
 }
 
-export function asOf({ number, clusterId, writer, flags, node, logs }: Ledger, time: TimeKept | null): AsOf {
+export function asOf(ledger: Ledger, time: TimeKept | null): AsOf {
+  const { number, clusterId, writer, flags, node } = ledger;
   assert(clusterId !== null && node !== null, 'a base follows a complete cut');
-  return { head: { number, clusterId, writer, flags }, node, logs: new Map(logs), time };
+  return { head: { number, clusterId, writer, flags }, node, logs: ledger.withTrash(), time };
 }
 
 interface BaseWork {
   readonly requests: Requests;
+  /** The previous base. In a repair, the plans reuse none of its runs. */
   readonly before: Base | null;
+  readonly hasErased: boolean;
   readonly plans: readonly LogPlan[];
   readonly objectSize: number;
 }
@@ -45,7 +50,7 @@ interface BaseWork {
  * Uploads the new runs and the base. Rejects with LocalReadError, BucketError, or any error from `requests`.
  */
 export async function writeBase(work: BaseWork, { head, node, logs, time }: AsOf): Promise<Base> {
-  const { requests, before, plans } = work;
+  const { requests, before, hasErased, plans } = work;
   const runs = [...(before?.runs ?? []), ...(await writeRuns(work, head))];
   const planned = new Map(plans.map((plan) => [plan.uid, plan]));
   const baseLogs = [...logs].map(([uid, log]) => baseLogOf(log, planned.get(uid)));
@@ -56,6 +61,8 @@ export async function writeBase(work: BaseWork, { head, node, logs, time }: AsOf
     time,
     runs: runs.filter(({ key }) => named.has(key)),
     logs: baseLogs,
+    trimmedAt: nextTrimmedAt(before, head.number, baseLogs),
+    hasErased,
   };
   const bytes = encodeObject({ ...head, kind: ObjectKind.BASE, writerBefore: NOBODY }, contents);
   await createNew(requests, baseKey(head.number), bytes);
@@ -99,7 +106,8 @@ async function writeRuns(
  * assumption that the base is complete.
  */
 function baseLogOf({ descriptor, end }: StoredLog, plan: LogPlan | undefined): BaseLog {
-  const unfit = (): Error => new LocalReadError(`the files of log ${descriptor.name} do not fit its packs`);
+  const unfit = (): Error =>
+    new LogReadError(descriptor.uid, `the files of log ${descriptor.name} do not fit its packs`);
   if (plan === undefined) throw unfit();
   const { start, snapshot } = plan;
   const entries = plan.entries.toSorted((a, b) => a.to.index - b.to.index);

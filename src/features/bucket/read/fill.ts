@@ -176,7 +176,7 @@ export class Fill {
   /** Completes and syncs the folder of each log. */
   async finish(ledger: Ledger): Promise<void> {
     const disk = this.#disk;
-    await forEachAtOnce([...ledger.logs], LOGS_AT_ONCE, async ([uid, { descriptor, end }]) => {
+    await forEachAtOnce([...ledger.withTrash()], LOGS_AT_ONCE, async ([uid, { descriptor, end }]) => {
       const { sink, reused, gapEnds } = this.#logs.get(uid)!;
       await sink.finish();
       const hasSegments = listSegments(await disk.list(generationOf(uid))).length > 0;

@@ -38,14 +38,19 @@ function afterDowntime({ clock, ages: stored }: TimeKept, downMs: number): TimeK
 
 function underPresentUids({ clock, ages }: TimeKept, ledger: Ledger): TimeKept {
   const renamed = <Value>(byUid: Readonly<Record<string, Value>> = {}): Record<string, Value> => {
-    const entries = [...ledger.logs].map(
+    const entries = [...ledger.withTrash()].map(
       ([uid, { formerUids }]) => [uid, byUid[formerUids[0] ?? uid]] as const,
     );
     return Object.fromEntries(entries.filter((entry): entry is [string, Value] => entry[1] !== undefined));
   };
-  const { logs, used, expiries } = ages;
+  const { logs, used, expiries, deleted } = ages;
   return {
     clock,
-    ages: { logs: renamed(logs), used: renamed(used), expiries: renamed(expiries), deleted: {} },
+    ages: {
+      logs: renamed(logs),
+      used: renamed(used),
+      expiries: renamed(expiries),
+      deleted: renamed(deleted),
+    },
   };
 }
