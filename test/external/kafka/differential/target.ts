@@ -89,7 +89,10 @@ async function decodePage(bytes: Buffer): Promise<{ records: StoredRecord[]; nex
     headers: Object.entries(headers).map(([name, text]) => [name, String(text)]),
   }));
   let next = 0;
-  for (let at = 0; at < bytes.length; at += 12 + bytes.readInt32BE(at + 8))
+  // Kafka cuts the last batch of a full page.
+  const endOf = (at: number): number =>
+    at + 12 > bytes.length ? Infinity : at + 12 + bytes.readInt32BE(at + 8);
+  for (let at = 0; endOf(at) <= bytes.length; at = endOf(at))
     next = Number(bytes.readBigInt64BE(at)) + bytes.readInt32BE(at + 23) + 1;
   return { records, next };
 }
