@@ -84,7 +84,7 @@ const OFFSETS_DOCUMENT = {
   parameters: [parts.LOG_NAME],
   get: {
     operationId: 'findKafkaOffsets',
-    summary: "Find the start, the end or the offset of a time, as Kafka's clients see them",
+    summary: "Find the start, the end or the offset of an append time, in Kafka's offsets",
     parameters: parts.inQuery(QUERY),
     responses: parts.responses({ 200: parts.ok('The offsets.', 'KafkaOffsets') }, parts.OF_READS),
   },

@@ -137,9 +137,10 @@ function promisesErasure(values: ReadonlyMap<string, string>): boolean {
 /** A log erases a replaced value within twice its retention time. Returns why that is too late, or null. */
 function faultOfErasure(values: ReadonlyMap<string, string>, retainMs: number): string | null {
   if (!promisesErasure(values) || limitOf(values.get(MAX_LAG)) >= 2 * (retainMs || Infinity)) return null;
+  const rule = `${MAX_LAG} must be at least`;
   return isCompactOnly(values.get('cleanup.policy')!)
-    ? `${MAX_LAG} must be at least twice the larger of delete.retention.ms and min.compaction.lag.ms, which is ${retainMs}`
-    : `${MAX_LAG} must be at least twice retention.ms, because compact,delete only deletes by retention: or use cleanup.policy=compact`;
+    ? `${rule} ${2 * retainMs}, which is twice the larger of delete.retention.ms and min.compaction.lag.ms`
+    : `${rule} twice retention.ms, because compact,delete only deletes by retention: or use cleanup.policy=compact`;
 }
 
 /** Returns the size above which a producer's batch is refused. */
