@@ -49,7 +49,9 @@ export function nodeConfig(settings: Settings, identity: NodeIdentity, threadPoo
     nodeId: Buffer.from(identity.nodeId, 'hex'),
     clusterId: Buffer.from(identity.clusterId, 'hex'),
     address: formatAddress(settings.advertise ?? settings.listen),
-    kafkaBroker: settings.kafka && settings.kafkaBrokers === 'cluster' ? { address: settings.kafkaAdvertise && formatAddress(settings.kafkaAdvertise) } : null,
+    kafkaBroker: settings.kafka && settings.kafkaBrokers === 'cluster'
+      ? { address: settings.kafkaAdvertise && formatAddress(settings.kafkaAdvertise) }
+      : null,
     zone: settings.zone ?? '',
     version: __SIDELOG_VERSION__,
     maxBatchBytes: settings.maxBatch,

@@ -87,8 +87,8 @@ const reconcileResponse = struct({
 });
 
 /**
- * The `logUid` of a verdict on a commit in another member's partition. Such a commit is never stored. It succeeds if the
- * group has reached its offset, and otherwise gets the verdict's error.
+ * The `logUid` of a verdict on a commit in another member's partition. Such a commit is never stored. It succeeds if
+ * the group has reached its offset, and otherwise gets the verdict's error.
  */
 export const OTHERS_PARTITION = 'ignored';
 

@@ -1,5 +1,6 @@
-// Passes over a log's records as Kafka's consumers see them, with each surviving record once and at its original offset.
-// In a compacted topic, offsets below the log's start are in blocks, and the later ones are originals between copies.
+// Passes over a log's records as Kafka's consumers see them, with each surviving record once and at its original
+// offset. In a compacted topic, offsets below the log's start are in blocks, and the later ones are originals between
+// copies.
 //
 // Invariant: a walk keeps nothing between its steps except an original offset, so a pass may trim at any time.
 import { type ManifestRow, readManifest } from '../../replica/modules/kafka/block-manifest.ts';

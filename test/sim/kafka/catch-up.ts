@@ -143,7 +143,7 @@ export class CatchUp {
     else await this.#replace(backlog);
   }
 
-  /** Removes the records that the consumer reads next, as DeleteRecords does. The new start is usually inside a batch. */
+  /** Removes the records that the consumer reads next, as DeleteRecords does, usually up to the inside of a batch. */
   async #trim(backlog: Backlog): Promise<void> {
     backlog.start = Math.max(backlog.start, backlog.offset + BATCH_RECORDS - 1);
     await this.#app.get(
