@@ -29,6 +29,7 @@ const Api = {
   DESCRIBE_GROUPS: [15, 0],
   SASL_HANDSHAKE: [17, 1],
   CREATE_TOPICS: [19, 2],
+  ALTER_CONFIGS: [33, 0],
   DELETE_TOPICS: [20, 1],
   SASL_AUTHENTICATE: [36, 0],
 };
@@ -220,17 +221,27 @@ export class RawDriver {
       .writeInt32(request.partitions)
       .writeInt16(request.replicas ?? 1)
       .writeInt32(0);
-    const configs = Object.entries(request.configs).map(([name, value]) =>
-      new Encoder().writeString(name).writeString(value),
-    );
     const response = await exchange(
       request,
       Api.CREATE_TOPICS,
-      body.writeArray(configs).writeInt32(30_000).writeInt8(0),
+      body.writeArray(encodeConfigs(request)).writeInt32(30_000).writeInt8(0),
     );
     response.forward(8);
     response.readString();
     return response.readInt16();
+  }
+
+  async replaceConfigs(request) {
+    const TOPIC_RESOURCE = 2;
+    const body = new Encoder().writeInt32(1).writeInt8(TOPIC_RESOURCE).writeString(request.topic);
+    const response = await exchange(
+      request,
+      Api.ALTER_CONFIGS,
+      body.writeArray(encodeConfigs(request)).writeInt8(0),
+    );
+    response.forward(8);
+    const error = response.readInt16();
+    if (error !== 0) throw new Error(`AlterConfigs got error ${error}`);
   }
 
   /** Returns the end of the log, or null after an error. */
@@ -320,4 +331,8 @@ export class RawDriver {
   async join(request) {
     return (await joinGroup(request)).error;
   }
+}
+
+function encodeConfigs({ configs }) {
+  return Object.entries(configs).map(([name, value]) => new Encoder().writeString(name).writeString(value));
 }

@@ -18,9 +18,13 @@ export const STATE_SCENARIOS = {
     expected: { values: ['a', 'b', 'new'], spins: false },
     async run(t) {
       t.useServer(await startNode());
-      await t.setup.createTopic({ configs: { 'cleanup.policy': 'compact', 'delete.retention.ms': '1000' } });
+      await t.setup.createTopic();
       const keyed = [...'aabbbb'].map((key) => ({ key, value: key }));
+      // Only a plain log accepts records without a key.
       await t.http('POST', '/records', [...keyed, { value: 'no key' }, { value: 'no key' }]);
+      await t.setup.call('replaceConfigs', {
+        configs: { 'cleanup.policy': 'compact', 'delete.retention.ms': '1000' },
+      });
       await t.until('a pass has trimmed', async () => (await logStartOf(t, t.topic)) > 0);
       const member = t.client.join();
       await member.receives('b');
