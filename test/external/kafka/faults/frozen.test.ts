@@ -30,9 +30,9 @@ test('producers move to another node, and their late requests store nothing when
   // Kafkajs keeps its connection after a timeout, and asks only the brokers that it knows for metadata.
   const libraries = availableLibraries().filter(({ name }) => name !== 'kafkajs');
   if (libraries.length === 0) return;
-  cluster = await KafkaNodes.start({ hasProxies: true });
+  cluster = await KafkaNodes.start({ hasProxies: true, args: ['--kafka-brokers', 'self'] });
   const others = cluster.proxies.slice(1);
-  // At first, the clients can reach only the first node.
+  // At first, the clients can reach only the first node, so it must not advertise the others.
   for (const proxy of others) proxy.onRequest = (_chunk, { client }) => client.destroy();
   const load = new ProducerLoad(libraries, cluster.brokers, prng, TIMEOUTS);
   await load.progress();
