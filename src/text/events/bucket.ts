@@ -7,6 +7,12 @@ export const BUCKET_EVENTS: EventTable = {
   'bucket taken over': { message: 'This node now owns the prefix.' },
   'bucket answers again': { message: 'The store is responding again.' },
   'bucket repaired': { message: 'The bucket has a complete copy again.' },
+  'lifecycle rule found': {
+    message: "A lifecycle rule deletes the objects under this node's prefix.",
+    effect:
+      'the node rewrites them at half their life; records can be lost if no node runs for the other half',
+    remedy: 'exclude the prefix from the rule',
+  },
   'rewriting objects before they expire': { message: 'A lifecycle rule would delete required objects.' },
   'standing by': { message: 'This node is waiting for the prefix.' },
   'standby takes over': { message: 'This standby is claiming the prefix.' },

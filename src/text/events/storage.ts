@@ -171,7 +171,7 @@ export const STORAGE_EVENTS: EventTable = {
   'damage found': {
     message: 'Stored data is corrupt or missing.',
     effect: 'damaged records are never served; "sidelog status" shows whether writes continue',
-    remedy: 'other replicas repair it; without them, stop the node and run "sidelog verify"',
+    remedy: 'other replicas or the bucket repair it; without them, stop the node and run "sidelog verify"',
   },
   'damage repaired': {
     message: 'A damaged range was replaced with the copy of another replica, or of the bucket.',

@@ -49,6 +49,16 @@ for (const isPooled of [false, true]) {
   });
 }
 
+test('an owner reports the rule once', async () => {
+  const story = expiringStory();
+  const host = story.newHost();
+  const events: string[] = [];
+  host.onLogged = (_level, event) => void events.push(event);
+  await story.start(host);
+  await passDays(story, 1);
+  assert.is(events.filter((event) => event === 'lifecycle rule found').length, 1);
+});
+
 test('a node that is killed during the rewriting leaves less for the next one', async () => {
   const story = expiringStory();
   const { store } = story;

@@ -16,6 +16,8 @@ export class Renewal {
   #aging: readonly StoredObject[] = [];
   /** The time of the last check, by the store's clock. */
   #checkedAtMs = -Infinity;
+  /** The description of the rule that the last check found. */
+  #rule: string | undefined;
 
   /** `base` returns the newest base. */
   constructor(requests: Requests, limits: BucketLimits, base: () => Base | null) {
@@ -48,6 +50,9 @@ export class Renewal {
     const nowMs = store.dateMs() ?? clock.wallMs();
     if (Math.abs(nowMs - this.#checkedAtMs) < this.#limits.auditMs / 2) return;
     const expiry = await requests.findExpiry([PACKS, RUNS, BASES]);
+    if (expiry !== null && expiry.description !== this.#rule)
+      logEvent('warn', 'lifecycle rule found', { reason: expiry.description });
+    this.#rule = expiry?.description;
     const lifetimeMs = expiry?.lifetimeMs ?? null;
     this.#aging = lifetimeMs === null ? [] : await this.#listWrittenBy(nowMs - lifetimeMs / 2);
     this.#checkedAtMs = nowMs;
