@@ -38,7 +38,7 @@ const VERSIONED_SETTINGS: readonly VersionedSetting[] = [
     flag: '--kafka-brokers',
     version: KAFKA_CLUSTER_VERSION,
     what: "showing the other nodes to Kafka's clients",
-    isGiven: ({ kafka, kafkaBrokers }) => kafka && kafkaBrokers === 'cluster',
+    isGiven: ({ kafka, kafkaBrokers, join }) => kafka && kafkaBrokers === 'cluster' && join.length > 0,
   },
 ];
 
