@@ -55,7 +55,8 @@ test('three boxes are set up, listed, renewed and retired', async () => {
   );
   for (const box of boxes) assert.is(await deliver(box), 0);
 
-  assert.equal(identitiesIn(await asRoot(blocks('List the senders')[0])), ['box-1', 'box-2']);
+  // The boxes connect concurrently, so either can be listed first.
+  assert.equal(identitiesIn(await asRoot(blocks('List the senders')[0])).sort(), ['box-1', 'box-2']);
   const curious = await run([
     'sender',
     'list',
