@@ -3,7 +3,6 @@ import { BucketError } from '../../features/bucket/errors.ts';
 import type { Requests } from '../../features/bucket/requests.ts';
 import {
   type AcceptedHazards,
-  ask,
   findExpiryHazard,
   findRegionHazard,
   NODE_FOLDERS,
@@ -43,10 +42,9 @@ export async function checkHazards(requests: Requests, values: OptionValues): Pr
  * not read the rules. Returns true if there was any object.
  */
 async function sampleFolders(requests: Requests): Promise<boolean> {
-  const { store } = requests.traffic.ports;
   let hasData = false;
   for (const folder of FOLDERS) {
-    const [first] = await ask(requests, 'list', () => store.list(folder, undefined, 1));
+    const [first] = await requests.send('list', (store) => store.list(folder, undefined, 1));
     if (first === undefined) continue;
     hasData = true;
     // The object may be another program's, with an encryption key that these credentials cannot use.

@@ -220,7 +220,7 @@ export class Requests {
   }
 
   async #read(key: string): Promise<Buffer | 'archived' | null> {
-    const found = await this.#send('get', (store) => store.get(key).catch(unlessArchived));
+    const found = await this.send('get', (store) => store.get(key).catch(unlessArchived));
     if (found === null || found === 'archived') return found;
     return Buffer.from(found.buffer, found.byteOffset, found.byteLength);
   }
@@ -239,7 +239,7 @@ export class Requests {
     list: (store: ObjectStore, cursor: string | undefined) => Promise<Item[]>,
   ): AsyncGenerator<Item[]> {
     for (let cursor = after; ; ) {
-      const objects = await this.#send('list', (store) => list(store, cursor));
+      const objects = await this.send('list', (store) => list(store, cursor));
       yield ownObjects(objects);
       if (objects.length < SCAN_OBJECTS) return;
       cursor = objects.at(-1)!.key;
@@ -257,24 +257,25 @@ export class Requests {
   }
 
   async list(prefix: string, after?: string): Promise<StoredObject[]> {
-    return ownObjects(await this.#send('list', (store) => store.list(prefix, after)));
+    return ownObjects(await this.send('list', (store) => store.list(prefix, after)));
   }
 
   delete(key: string): Promise<void> {
     assert(isOwnKey(key), 'a node deletes only its own objects');
-    return this.#send('delete', (store) => store.delete(key));
+    return this.send('delete', (store) => store.delete(key));
   }
 
   deleteVersion(key: string, id: string): Promise<void> {
     assert(isOwnKey(key), 'a node deletes only the versions of its own objects');
-    return this.#send('delete', (store) => store.deleteVersion(key, id));
+    return this.send('delete', (store) => store.deleteVersion(key, id));
   }
 
   findExpiry(folders: readonly string[]): Promise<Expiry | null> {
-    return this.#send('get', (store) => store.findExpiry(folders));
+    return this.send('get', (store) => store.findExpiry(folders));
   }
 
-  #send<T>(kind: RequestKind, call: (store: ObjectStore) => Promise<T>): Promise<T> {
+  /** Sends any request, with retries and counters. The other methods also hide foreign keys. */
+  send<T>(kind: RequestKind, call: (store: ObjectStore) => Promise<T>): Promise<T> {
     return this.traffic.repeat(this.retryPolicy, () => this.traffic.once(kind, call));
   }
 }

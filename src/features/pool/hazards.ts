@@ -1,7 +1,7 @@
 // Decides whether a pool is new and has a hazard (../bucket/start/hazards.ts). The prefix of a starting instance is
 // always empty, so only the whole pool shows whether it has been used.
 import type { Requests } from '../bucket/requests.ts';
-import { type AcceptedHazards, ask, findExpiryHazard, findHazard } from '../bucket/start/hazards.ts';
+import { type AcceptedHazards, findExpiryHazard, findHazard } from '../bucket/start/hazards.ts';
 import type { ObjectStore } from '../bucket/store.ts';
 
 const INSTANCES = 'instances/';
@@ -20,6 +20,6 @@ export async function findHazardOfNewPool(
     (await findHazard(requests, accepted)) ??
     (await findExpiryHazard(requests, accepted, POOL_FOLDERS, pool));
   if (hazard === null) return null;
-  const objects = await ask(requests, 'list', () => pool.list(INSTANCES, undefined, LISTED_OBJECTS));
+  const objects = await requests.send('list', () => pool.list(INSTANCES, undefined, LISTED_OBJECTS));
   return objects.some(({ key }) => INSTANCE_DATA.test(key)) ? null : hazard;
 }

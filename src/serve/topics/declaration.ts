@@ -29,8 +29,13 @@ export function predecessorOf(directory: Directory, topic: string): LogFacts | n
   return deleted.find(({ name, settings }) => name === topic && settings.partitionCount !== 0) ?? null;
 }
 
+/** Like `predecessorOf`, but also finds a partitioned topic that this node has deleted without a trash. */
+function knownPredecessorOf(directory: Directory, topic: string): LogFacts | undefined {
+  return predecessorOf(directory, topic) ?? deletedHeads.get(directory)?.get(topic);
+}
+
 export function sharesIdWithPredecessor(directory: Directory, topic: string): boolean {
-  const predecessor = predecessorOf(directory, topic) ?? deletedHeads.get(directory)?.get(topic);
+  const predecessor = knownPredecessorOf(directory, topic);
   const saltOf = (log: LogFacts | undefined): number => (log?.settings.declared ?? UNDECLARED).idSalt;
   return predecessor !== undefined && saltOf(predecessor) === saltOf(directory.find(topic)?.log);
 }
@@ -43,7 +48,7 @@ export function newDeclaration(
   asked: NewDeclaration | null = null,
 ): Pick<LogSettings, 'declared'> {
   if (directory.activeVersion.current < NEEDS_DECLARATIONS.version) return {};
-  const predecessor = predecessorOf(directory, topic) ?? deletedHeads.get(directory)?.get(topic);
+  const predecessor = knownPredecessorOf(directory, topic);
   const idSalt = idSaltAfter(predecessor, count);
   const declared = changedDeclaration(UNDECLARED, { configs: [], ...asked, idSalt, removed: [] });
   return isDeepStrictEqual(declared, UNDECLARED) ? {} : { declared };

@@ -23,7 +23,7 @@ export async function findExpiryHazard(
   store: ObjectStore = requests.traffic.ports.store,
 ): Promise<string | null> {
   if (accepted.bucketAllowExpiry) return null;
-  const expiry = await ask(requests, 'get', () => store.findExpiry(folders));
+  const expiry = await requests.send('get', () => store.findExpiry(folders));
   if (expiry === null) return null;
   return (
     `${expiry.description}, so acknowledged records can be lost: ` +
@@ -36,8 +36,10 @@ export async function findRegionHazard(
   requests: Requests,
   accepted: AcceptedHazards,
 ): Promise<string | null> {
-  const { store } = requests.traffic.ports;
-  if (accepted.bucketSameRegion || !(await ask(requests, 'get', () => store.isConsistentOnlyPerRegion())))
+  if (
+    accepted.bucketSameRegion ||
+    !(await requests.send('get', (store) => store.isConsistentOnlyPerRegion()))
+  )
     return null;
   return (
     'a global or dual-region bucket of Tigris cannot exclude a writer in another region, so acknowledged records ' +
@@ -48,13 +50,4 @@ export async function findRegionHazard(
 /** Describes the first hazard for the node that `requests` belongs to, or returns null. Rejects like a request. */
 export async function findHazard(requests: Requests, accepted: AcceptedHazards): Promise<string | null> {
   return (await findExpiryHazard(requests, accepted, NODE_FOLDERS)) ?? findRegionHazard(requests, accepted);
-}
-
-/** Sends a request that `Requests` has no method for, with its retries and counters. */
-export function ask<T>(
-  { traffic, retryPolicy }: Requests,
-  kind: 'get' | 'list',
-  call: () => Promise<T>,
-): Promise<T> {
-  return traffic.repeat(retryPolicy, () => traffic.once(kind, call));
 }
