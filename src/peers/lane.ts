@@ -14,7 +14,7 @@ export class Lane {
   /** `link` was made with a certificate that has been replaced. */
   isOld = false;
   /** The attempt under way, and when it began. */
-  dialing: { readonly sinceMs: number } | null = null;
+  dialing: { readonly sinceMs: number; isOld: boolean } | null = null;
   /** In a row that led to no connection that lasted. */
   attempts = 0;
   nextMs = 0;
@@ -55,6 +55,12 @@ export class Lane {
   beat(beat: Buffer): void {
     if (this.former?.isDone) this.former = null;
     (this.former ?? this.link)?.beat(beat);
+  }
+
+  /** One side has a new certificate. The connection, and any handshake in progress, may use the old one. */
+  renew(): void {
+    this.isOld = this.link !== null;
+    if (this.dialing !== null) this.dialing.isOld = true;
   }
 
   lost(): void {

@@ -49,6 +49,8 @@ export interface Channel {
   readonly binding: Buffer;
   /** The URI in a certificate of the cluster's authority; '' = there is none. */
   readonly certificate: string;
+  /** The serial number of the other side's certificate, if it has shown one. */
+  readonly serial?: string | undefined;
   /** The cluster that this node's own certificate is bound to, if any. */
   readonly ownCluster?: string | undefined;
 }

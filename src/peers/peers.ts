@@ -153,6 +153,8 @@ class Peer {
   forwardingNumber = 0;
   /** Of the process that counts: the id of its start; '' = none was seen yet. */
   start = '';
+  /** The serial number of the certificate with which it connected last. */
+  serial: string | undefined;
   /** Of the build that was let in last. */
   activeVersionMax = Infinity;
   heardMs = -Infinity;
@@ -179,6 +181,10 @@ class Peer {
     return this.lanes[Plane.CONTROL].link !== null && this.lanes[Plane.ENTRIES].link !== null;
   }
 
+  renew(): void {
+    for (const lane of Object.values(this.lanes)) lane.renew();
+  }
+
   links(): PeerLink[] {
     return [...this.incoming.values(), ...Object.values(this.lanes).flatMap(({ link }) => link ?? [])];
   }
@@ -197,6 +203,8 @@ export class Peers implements Transport {
   /** Counts up in the order in which the connections were made. */
   readonly #linkNumbers = new WeakMap<PeerLink, number>();
   #linkCount = 0;
+  /** The connections that were made with this node's previous certificate, until all of them have ended. */
+  #oldLinks: readonly PeerLink[] | null = null;
   readonly #said = new Map<string, { ms: number; times: number }>();
   /** Does not count stalls of this process. */
   #nowMs = 0;
@@ -256,7 +264,8 @@ export class Peers implements Transport {
 
   /** This node has another certificate: it connects anew with it, one plane after the other. */
   renew(): void {
-    for (const { lanes } of this.#peers.values()) for (const lane of Object.values(lanes)) lane.isOld = lane.link !== null;
+    for (const peer of this.#peers.values()) peer.renew();
+    this.#oldLinks = [...this.#links];
   }
 
   /** Whoever is heard here is alive; of others, the rest of the cluster may know more. */
@@ -357,7 +366,7 @@ export class Peers implements Transport {
   #dial(peer: Peer, plane: Plane): void {
     const lane = peer.lanes[plane];
     const { node } = peer;
-    const attempt = (lane.dialing = { sinceMs: this.#nowMs });
+    const attempt = (lane.dialing = { sinceMs: this.#nowMs, isOld: false });
     lane.attempts++;
     // The first attempt goes where the node says that it is, the second one where the cluster noted it.
     const address = (lane.attempts % 2 === 1 ? this.#ports.liveness?.addressOf(node.nodeId) : undefined) ?? node.address;
@@ -379,7 +388,7 @@ export class Peers implements Transport {
         peer.refusal = '';
         peer.failure = '';
         lane.former = lane.link;
-        lane.isOld = false;
+        lane.isOld = attempt.isOld;
         lane.link = link;
         openedMs = this.#nowMs;
         lane.beat(plane === Plane.CONTROL ? this.#makeBeat() : NO_BEAT);
@@ -505,6 +514,7 @@ export class Peers implements Transport {
     if (needsCertificate && name !== peer.node.name) return Verdict.OTHER_NAME;
     if (activeVersionMax < (this.#ports.activeVersion?.() ?? 1)) return Verdict.OLD_BUILD;
     peer.activeVersionMax = activeVersionMax;
+    if (link.options.role === 'acceptor') this.#followRenewal(peer, link.options.channel);
     const start = starts.at(-1)!;
     if (peer.start === start) return Verdict.OK;
     // A copy of a data directory does not know of the starts that came after it was made.
@@ -512,6 +522,12 @@ export class Peers implements Transport {
     peer.start = start;
     for (const old of peer.links()) old.close('the node was started anew');
     return Verdict.OK;
+  }
+
+  /** Both sides show a certificate, so revoking the other node's old one would also end this node's connections. */
+  #followRenewal(peer: Peer, { serial }: Channel): void {
+    if (peer.serial !== undefined && peer.serial !== serial) peer.renew();
+    peer.serial = serial;
   }
 
   // Time
@@ -553,6 +569,10 @@ export class Peers implements Transport {
       else link.tick(this.#nowMs);
     }
     for (const asking of this.#askings) asking.tick(this.#nowMs);
+    if (this.#oldLinks?.every(({ gone }) => gone)) {
+      this.#oldLinks = null;
+      this.#ports.logEvent('info', 'old certificate no longer in use', {});
+    }
   }
 
   #beatAll(): void {

@@ -35,5 +35,6 @@ export function dialer({ tls }: PeerTrust, turn: Turn, channelOf: (connection: C
 /** What another node has proved by TLS. */
 export function channelOf({ tls }: PeerTrust, connection: Connection): Channel {
   const certificate = tls?.value.trust.nodeUri(connection.shown) ?? '';
-  return { binding: connection.binding, certificate, ownCluster: tls?.value.nodeCluster };
+  const serial = connection.shown?.certificate.serialNumber;
+  return { binding: connection.binding, certificate, serial, ownCluster: tls?.value.nodeCluster };
 }

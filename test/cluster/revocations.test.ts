@@ -114,13 +114,13 @@ test('reissuing the certificates of all nodes under load fails no append', async
     const reissue = async (): Promise<void> => {
       await appendMore();
       const notes: string[] = [];
-      for (const n of [1, 2, 3]) {
-        notes.push(
-          (await run(['certs', 'issue', 'server', `n${n}`, '--force', '--dir', files.path('certs')])).stderr,
-        );
+      // Each node reconnects while the nodes after it still show their old certificates.
+      for (const node of cluster.nodes) {
+        const args = ['certs', 'issue', 'server', node.name, '--force', '--dir', files.path('certs')];
+        notes.push((await run(args)).stderr);
+        await until(() => node.log.includes('"old certificate no longer in use"'));
+        await appendMore();
       }
-      await until(() => cluster.nodes.every(({ log }) => log.includes('"certificate renewed"')));
-      await appendMore();
       for (const note of notes) await files.run(/sidelog (certs revoke \w+)/.exec(note)![1]!);
       await until(() =>
         cluster.nodes.every(({ log }) => log.includes('"authorities or revocations changed"')),

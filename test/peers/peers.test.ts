@@ -77,13 +77,14 @@ class Net {
 
   /** The URI that each member's certificate has. */
   certificates: Record<string, string> = {};
+  serials: Record<string, string> = {};
 
   dial(address: string, connected: Parameters<ConstructorParameters<typeof Peers>[1]['dial']>[2], failed: (why: string) => void): void {
     this.#dials.push(() => {
       const member = this.members.get(address);
       if (member === undefined) return failed('connect ECONNREFUSED');
       const ends: [Host, Host] = [new Host(), new Host()];
-      const channelTo = (name: string): Channel => ({ binding: Buffer.alloc(0), certificate: this.certificates[name] ?? '' });
+      const channelTo = (name: string): Channel => ({ binding: Buffer.alloc(0), certificate: this.certificates[name] ?? '', serial: this.serials[name] ?? '1' });
       ends[0].link = connected(ends[0], channelTo(address.slice(0, 2)));
       const preface = ends[0].take();
       ends[1].link = member.peers.accept(preface[4]!, ends[1], channelTo(ends[0].link.options.introduction.name));
@@ -91,6 +92,12 @@ class Net {
       this.#wires.push(ends);
       this.openCountMax = Math.max(this.openCountMax, this.openCount);
     });
+  }
+
+  /** The nodes among `names` that an open connection knows by another certificate than their current one. */
+  shownAsOld(names: readonly string[]): string[] {
+    const links = this.#wires.flat().map(({ link }) => link).filter((link) => link.open && names.includes(link.peerName));
+    return links.filter((link) => link.options.channel.serial !== this.serials[link.peerName]).map((link) => link.peerName);
   }
 
   /** Time goes on; all that was sent arrives. */
@@ -262,6 +269,25 @@ test('with another certificate each node connects anew, one plane after the othe
   assert.is(net.openCount, before);
   assert.is(second.received.length, sent);
   assert.equal([...first.resets, ...second.resets], []);
+});
+
+test('after renewals at any interval, no connection in either direction uses an old certificate', () => {
+  for (let apartMs = 0; apartMs <= 2000; apartMs += TICK_MS) {
+    const [net, first, second] = cluster();
+    const before = net.openCount;
+    for (const [name, member] of [['n1', first], ['n2', second]] as const) {
+      net.serials[name] = '2';
+      member.peers.renew();
+      net.run(apartMs);
+    }
+    net.run(5000);
+    assert.is(net.openCount, before);
+    assert.equal(net.shownAsOld(['n1', 'n2']), [], `${apartMs} ms apart`);
+    for (const { said, resets } of [first, second]) {
+      assert.is(said.filter(({ event }) => event === 'old certificate no longer in use').length, 1);
+      assert.equal(resets, []);
+    }
+  }
 });
 
 test('forwarded requests are taken in order during a renewal, also while a read waits on the old connection', async () => {

@@ -9,6 +9,9 @@ export const CLUSTER_EVENTS: EventTable = {
   'leaving the cluster': { message: 'This node is handing over its replicas.' },
   'left the cluster': { message: 'This node is no longer a member.' },
   'node connected': { message: 'Another node became reachable.' },
+  'old certificate no longer in use': {
+    message: "No connection to another node uses this node's previous certificate, so it can be revoked.",
+  },
   'member: join': { message: 'A member joined or returned.' },
   'member: leave': { message: 'A member announced its departure.' },
   'member: move': { message: "A member's address changed." },
