@@ -26,7 +26,7 @@ import {
   writeMarker,
 } from './standby/marker.ts';
 import { Responder } from './standby/responder.ts';
-import { RELEASE_BYTES } from './standby/signals.ts';
+import { SIGNAL_BYTES } from './standby/signals.ts';
 import { Standby } from './standby/standby.ts';
 import { examine } from './start/examine.ts';
 import type { LocalDirectory } from './start/standing.ts';
@@ -221,7 +221,7 @@ export class BucketOwner {
       // An unreachable bucket must not delay the shutdown. A standby then takes over after its probe.
       await new Requests(this.#traffic, (failures) => failures < RELEASE_ATTEMPTS).create(
         releaseKey(pack!),
-        RELEASE_BYTES,
+        SIGNAL_BYTES,
       );
     } catch (error) {
       if (!(error instanceof EndedError || error instanceof StoreError)) throw error;

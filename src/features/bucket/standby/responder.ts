@@ -10,7 +10,7 @@ import { Requests, type Traffic } from '../requests.ts';
 import type { PackWriter } from '../write/pack-writer.ts';
 import type { Shipper } from '../write/shipper.ts';
 import type { Tracker } from '../write/tracker.ts';
-import { decodePauseMs, decodeProbe } from './signals.ts';
+import { decodePauseMs } from './signals.ts';
 import { readSignal, TimedSignal } from './timed-signal.ts';
 
 /** In units of the standby's poll interval: a check every 10 s, and a handover after a minute without clients. */
@@ -150,7 +150,7 @@ export class Responder {
   }
 
   async #checkIdle(): Promise<void> {
-    const { tracker, writer, shipper, handOver } = this.#parts;
+    const { tracker, writer, shipper } = this.#parts;
     const { number } = writer.ledger;
     const [hasNext, probe] = await Promise.all([
       this.#requests.exists(packKey(number + 1)),
@@ -160,9 +160,6 @@ export class Responder {
     // A newer pack is either this node's own upload in flight or another node's takeover. `confirm` finds out
     // which, and fences this node after a takeover.
     if (hasNext) return tracker.confirm().catch(ignoreError(ProtocolError));
-    if (probe === null) return;
-    // A standby of release 0.5 reports its clients only in its probes.
-    if (decodeProbe(probe).hasClients && this.#mayHandOver()) await handOver();
-    else shipper.forcePack();
+    if (probe !== null) shipper.forcePack();
   }
 }

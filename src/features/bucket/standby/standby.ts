@@ -21,7 +21,7 @@ import {
 import type { BucketPorts } from '../ports.ts';
 import { RETRY_FOREVER, Requests, type Traffic } from '../requests.ts';
 import { STANDBY_FILE } from './marker.ts';
-import { encodeProbe } from './signals.ts';
+import { SIGNAL_BYTES } from './signals.ts';
 import { TimedSignal } from './timed-signal.ts';
 
 /** At 2 s per poll: a probe follows 20 s without a pack, and a takeover follows 30 s without an answer. */
@@ -149,7 +149,7 @@ export class Standby {
   async #probe(): Promise<void> {
     // Newer packs may already have been compacted into a base.
     if (await this.#advance(await this.#newest(BASES, baseKey(this.pack)))) return;
-    await this.#requests.create(probeKey(this.pack), encodeProbe({ hasClients: this.#hasClients }));
+    await this.#requests.create(probeKey(this.pack), SIGNAL_BYTES);
     this.#hasProbed = true;
   }
 

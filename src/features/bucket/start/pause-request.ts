@@ -34,8 +34,7 @@ export function requestPauses(traffic: Traffic, ledger: Ledger, pollMs: number):
       ports.logEvent('info', 'waiting for the owner to pause its uploads', {
         owner: ledger.writer,
         pauseMs: ms,
-        remedy:
-          'if this message repeats, stop the owner; it does not pause with --bucket-ack disk or before 0.6',
+        remedy: 'if this message repeats, stop the owner; it does not pause with --bucket-ack disk',
       });
       await signal.send(ledger.writer, { ms });
     }
