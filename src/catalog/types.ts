@@ -119,6 +119,8 @@ export interface CatalogLog {
 
 /** What this build understands at most, and what a new cluster begins with. */
 export const ACTIVE_VERSION_MAX = 10;
+/** The newest version of the previous release. Older data is raised to it before any log is opened. */
+export const ACTIVE_VERSION_MIN = 9;
 /** From this version on, a log has five replicas by default if there are five servers. Release 0.10 would delete two. */
 export const FIVE_REPLICAS_VERSION = 10;
 

@@ -1,18 +1,26 @@
 // The active version determines which kinds of entries a node may write. It only increases, and a build that
 // does not support it is refused. A single node stores it in `node.json`; a cluster stores it in the catalog
-// (cluster/version.ts).
+// (cluster/version.ts). Startup raises older data to ACTIVE_VERSION_MIN, so only later versions need a gate.
 //
 // Invariant: `current` is durable before it is visible, so no entry is written that an admitted build cannot
 // read.
-import { ACTIVE_VERSION_MAX } from '../catalog/types.ts';
+import { ACTIVE_VERSION_MAX, ACTIVE_VERSION_MIN } from '../catalog/types.ts';
 import { DiskError, isShortage } from '../index/disk.ts';
 import { withOffsite } from '../replica/offsite.ts';
 import { ErrorCode, nullIf, ProtocolError } from '../wire/errors.ts';
 import type { RequiredVersion } from '../wire/operation.ts';
 import type { NodeContext } from './context.ts';
-import { findIdentity, storeVersion, versionOf } from './identity.ts';
+import { findIdentity, raiseToMinimum, storeVersion, versionOf } from './identity.ts';
 
-export { ACTIVE_VERSION_MAX };
+export { ACTIVE_VERSION_MAX, ACTIVE_VERSION_MIN };
+
+/** The active versions at which a build serves logs. */
+export interface VersionRange {
+  readonly min: number;
+  readonly max: number;
+}
+
+export const BUILD_VERSIONS: VersionRange = { min: ACTIVE_VERSION_MIN, max: ACTIVE_VERSION_MAX };
 
 /** From this version on, logs have origin cursors, groups and forwards. */
 export const MODULES_VERSION = 2;
@@ -74,7 +82,7 @@ export interface ActiveVersion {
 
 /**
  * Whether the version is active. Code that falls back to older behavior must call this instead of reading
- * `current`, which is 1 on a node that is still joining. Rejects with a retriable ProtocolError if the
+ * `current`, which lags on a node that is still joining. Rejects with a retriable ProtocolError if the
  * cluster does not respond.
  */
 export async function hasVersion(active: ActiveVersion, version: number): Promise<boolean> {
@@ -97,7 +105,7 @@ export function notUpgraded(
 /** The active version of a node that accepts no peers. */
 export class LocalVersion implements ActiveVersion {
   readonly #context: NodeContext;
-  #current = 1;
+  #current = ACTIVE_VERSION_MIN;
   #storing: Promise<unknown> = Promise.resolve();
 
   constructor(context: NodeContext) {
@@ -108,25 +116,30 @@ export class LocalVersion implements ActiveVersion {
     return this.#current;
   }
 
-  /** A new directory gets the newest version, unless its bucket has chosen one. Rejects with DiskError. */
+  /**
+   * A new directory gets the newest version, unless its bucket has chosen one. An old one is raised to the minimum.
+   * Rejects with DiskError or IdentityError.
+   */
   async begin(): Promise<void> {
-    const { disk, offsite } = this.#context;
+    const { disk, offsite, versions } = this.#context;
     const identity = await findIdentity(disk);
     const isNew = identity?.fresh === true && offsite === undefined;
-    if (isNew) await storeVersion(disk, ACTIVE_VERSION_MAX);
-    this.#current = identity === null || isNew ? ACTIVE_VERSION_MAX : versionOf(identity);
+    if (isNew) await storeVersion(disk, versions.max);
+    this.#current = identity === null || isNew ? versions.max : Math.max(versionOf(identity), versions.min);
+    if (identity === null || isNew || versionOf(identity) >= versions.min) return;
+    await raiseToMinimum(disk);
+    sayRaised(this.#context, versions.min, 'startup');
   }
 
   async require(need: RequiredVersion): Promise<void> {
     if (this.#current >= need.version) return;
-    if (need.mayRaise && need.version <= JOBS_VERSION) return this.#raiseInTurn(need.version, need.what);
     await this.#storing;
     if (this.#current >= need.version) return;
     throw notUpgraded(need, this.#current, 'an administrator has to run "sidelog upgrade finalize" once');
   }
 
   async raise(version: number): Promise<void> {
-    if (version <= ACTIVE_VERSION_MAX) return this.#raiseInTurn(version, 'cluster upgrade');
+    if (version <= ACTIVE_VERSION_MAX) return this.#raiseInTurn(version);
     const message = `the build of this node is too old for active version ${version}`;
     throw new ProtocolError(ErrorCode.INVALID_ARGUMENT, {
       field: 'version',
@@ -135,14 +148,14 @@ export class LocalVersion implements ActiveVersion {
     });
   }
 
-  #raiseInTurn(version: number, cause: string): Promise<void> {
-    const store = (): Promise<void> => withOffsite(this.#context.offsite, () => this.#store(version, cause));
+  #raiseInTurn(version: number): Promise<void> {
+    const store = (): Promise<void> => withOffsite(this.#context.offsite, () => this.#store(version));
     const raised = this.#storing.then(store);
     this.#storing = raised.catch(() => {});
     return raised;
   }
 
-  async #store(version: number, cause: string): Promise<void> {
+  async #store(version: number): Promise<void> {
     if (this.#current >= version) return;
     try {
       await storeVersion(this.#context.disk, version);
@@ -150,12 +163,13 @@ export class LocalVersion implements ActiveVersion {
       throw notStored(version, error);
     }
     this.#current = version;
-    sayRaised(this.#context, version, cause);
+    sayRaised(this.#context, version, 'upgrade finalize');
   }
 }
 
 export function sayRaised({ logEvent }: NodeContext, version: number, cause: string): void {
-  const effect = 'older builds cannot use this data directory any more';
+  const refused = version === ACTIVE_VERSION_MIN ? 'releases before 0.10' : 'older builds';
+  const effect = `${refused} cannot use this data directory any more`;
   logEvent('info', 'active version raised', { version, cause, effect });
 }
 

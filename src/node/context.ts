@@ -1,5 +1,6 @@
 // What one node gives to its logs, its directory and its service: the context of a replica, with the node's own classes
 // behind some of the ports.
+import type { VersionRange } from './active-version.ts';
 import type { PeerWatch } from '../peers/watch.ts';
 import type { RaftContext, ReplicaContext } from '../replica/context.ts';
 import type { WriteJournal } from '../segment/write-journal/journal.ts';
@@ -15,6 +16,7 @@ export interface NodeContext extends ReplicaContext {
   readonly clock: TrustedClock;
   readonly dueClock: DueClock;
   readonly logsMax: number;
+  readonly versions: VersionRange;
   readonly ages: Ages;
   readonly space: Space;
   readonly diskHealth: DiskHealth;

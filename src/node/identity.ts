@@ -7,7 +7,7 @@
 import { DiskError, isShortage, readWholeFile, replaceFile, unlinkIfThere, withOpen } from '../index/disk.ts';
 import type { Disk } from '../index/disk.ts';
 import { crc32 } from '../wire/checksum.ts';
-import { ACTIVE_VERSION_MAX } from '../catalog/types.ts';
+import { ACTIVE_VERSION_MAX, ACTIVE_VERSION_MIN } from '../catalog/types.ts';
 import type { FoundingRecord } from '../catalog/founding.ts';
 import type { PeerNode } from '../peers/peers.ts';
 import { parseJson } from '../wire/json-shapes.ts';
@@ -207,7 +207,24 @@ export function versionField(version: number): Pick<NodeIdentity, 'activeVersion
 /** Raises the stored version, and never lowers it. Rejects with IdentityError or DiskError. */
 export async function storeVersion(disk: Disk, activeVersion: number): Promise<void> {
   const identity = await readIdentity(disk);
-  if (versionOf(identity) < activeVersion) await save(disk, { ...identity, activeVersion });
+  if (versionOf(identity) < activeVersion) await withBallast(disk, () => save(disk, { ...identity, activeVersion }));
+}
+
+/** Call this before anything is written to the logs of an existing directory. Rejects with IdentityError or DiskError. */
+export async function raiseToMinimum(disk: Disk): Promise<void> {
+  if (await hasRoom(() => storeVersion(disk, ACTIVE_VERSION_MIN))) return;
+  const problem = `the disk is too full to store active version ${ACTIVE_VERSION_MIN} in ${PATH}`;
+  throw new IdentityError(`${problem}: free 64 KiB, or delete records with the release that last ran here`);
+}
+
+/**
+ * Runs `write`. If the disk is full, deletes the ballast file and retries, because a node that cannot start
+ * cannot trim its logs either.
+ */
+export async function withBallast(disk: Disk, write: () => Promise<unknown>): Promise<void> {
+  if (await hasRoom(write)) return;
+  await unlinkIfThere(disk, BALLAST_PATH);
+  await write();
 }
 
 /** Stores further fields. Rejects with DiskError. */

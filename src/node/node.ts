@@ -8,7 +8,7 @@ import type { Disk } from '../index/disk.ts';
 import { PeerWatch } from '../peers/watch.ts';
 import { NO_PEERS } from '../raft/driver/ports.ts';
 import type { Transport } from '../raft/driver/ports.ts';
-import { ACTIVE_VERSION_MAX, EVICTED_PRODUCER_VERSION, HTTP_TERMS_VERSION, SUCCESSOR_FLAG_VERSION } from './active-version.ts';
+import { ACTIVE_VERSION_MIN, BUILD_VERSIONS, EVICTED_PRODUCER_VERSION, type VersionRange } from './active-version.ts';
 import type { NodeFacts, NodeRole } from '../catalog/types.ts';
 import type { PlanSettings } from '../catalog/plan.ts';
 import type { Load, PeerNode } from '../peers/peers.ts';
@@ -90,6 +90,8 @@ export interface NodeConfig {
   readonly kafkaBroker?: { readonly address: string | null } | null;
   readonly zone: string;
   readonly version: string;
+  /** Default: those of this build. The simulator passes those of earlier releases. */
+  readonly versions?: VersionRange | undefined;
   readonly maxBatchBytes: number;
   /** Segment size of logs that do not set their own. */
   readonly segmentBytes: number;
@@ -244,7 +246,7 @@ export class Node {
     const space = spaceOf(disk, config, buffers);
     const monotonicMs = (): number => ports.clock.monotonicMs();
     const activeVersion = (): number => node.directory.activeVersion.current;
-    const journalParts = { ...ports, ...buffers, disk, syncGate, space, monotonicMs, activeVersion };
+    const journalParts = { ...ports, ...buffers, disk, syncGate, space, monotonicMs };
     const context: NodeContext = {
       raft: raftContext(ports, config),
       nodeName: config.nodeName,
@@ -264,7 +266,11 @@ export class Node {
       handles: new HandleCache({ disk, yieldTurn: ports.yieldTurn, limit: handlesBeside(openLogsLimit), blocks: indexBlocks }),
       syncGate,
       writeJournal: createWriteJournal(journalParts, config.writeJournal),
-      ...versionGates(activeVersion),
+      versions: config.versions ?? BUILD_VERSIONS,
+      // The catalog also runs below the minimum, where an earlier release must still be able to open it.
+      flagsSuccessors: () => activeVersion() >= ACTIVE_VERSION_MIN,
+      hasHttpTerms: () => true,
+      namesEvictedProducers: () => activeVersion() >= EVICTED_PRODUCER_VERSION,
       idempotencyKeysMax: config.idempotencyKeysMax ?? defaultIdempotencyKeysMax(buffers.memoryBudget.plan),
       pausedLogs: new Set(),
       readGate: new SyncGate(concurrentReadsMax(buffers.memoryBudget.plan)),
@@ -411,7 +417,7 @@ export class Node {
     this.context.memoryBudget.tick(nowMs);
     this.replicas.opener.tick(nowMs);
     this.replicas.trash.tick();
-    this.scrub.tick(nowMs);
+    if (this.cluster?.directory.activeVersion.isRaised !== false) this.scrub.tick(nowMs);
   }
 
   /** A stalled disk must not pause clients whose requests can be passed on. `followedBytes` still limits these bytes. */
@@ -523,9 +529,9 @@ export class Node {
 }
 
 /** What a node says of itself in its cluster. */
-export function factsOf({ nodeId, nodeName, address, zone, version, role = 'server', openLogsLimit = Infinity }: NodeConfig): NodeFacts {
+export function factsOf({ nodeId, nodeName, address, zone, version, role = 'server', openLogsLimit = Infinity, versions = BUILD_VERSIONS }: NodeConfig): NodeFacts {
   const replicasMax = openLogsLimit === Infinity ? undefined : Math.floor(openLogsLimit * REPLICAS_SHARE);
-  return { nodeId: nodeId.toString('hex'), name: nodeName, address, zone, version, activeVersionMax: ACTIVE_VERSION_MAX, role, replicasMax };
+  return { nodeId: nodeId.toString('hex'), name: nodeName, address, zone, version, activeVersionMax: versions.max, role, replicasMax };
 }
 
 async function loadCluster(peers: ClusterPeers): Promise<Clustering> {
@@ -602,15 +608,4 @@ function sayClock(context: NodeContext, movedMs: number, starting: boolean): voi
       ? 'the age of records continues from the last shutdown until this date has lasted for 10 minutes'
       : 'no record ages by a jump; append times follow it after 10 minutes',
   });
-}
-
-/** What a replica may do at the active version. */
-function versionGates(
-  activeVersion: () => number,
-): Pick<NodeContext, 'flagsSuccessors' | 'hasHttpTerms' | 'namesEvictedProducers'> {
-  return {
-    flagsSuccessors: () => activeVersion() >= SUCCESSOR_FLAG_VERSION,
-    hasHttpTerms: () => activeVersion() >= HTTP_TERMS_VERSION,
-    namesEvictedProducers: () => activeVersion() >= EVICTED_PRODUCER_VERSION,
-  };
 }

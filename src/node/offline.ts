@@ -104,9 +104,9 @@ export async function checkLog(found: FoundLog, options: OfflineOptions): Promis
 
 /** Returns the lines that `acceptLossOf` would announce for a sole voter, and changes nothing. */
 export async function previewLossOf(
-  found: FoundLog, disk: Disk, yieldTurn: () => Promise<void>, activeVersion?: number, listing = new LogListing(disk),
+  found: FoundLog, disk: Disk, yieldTurn: () => Promise<void>, listing = new LogListing(disk),
 ): Promise<string[]> {
-  return [...(await examineLog(found, quietOptions(disk, yieldTurn, listing), activeVersion)).effects];
+  return [...(await examineLog(found, quietOptions(disk, yieldTurn, listing))).effects];
 }
 
 function quietOptions(disk: Disk, yieldTurn: () => Promise<void>, listing: LogListing): OfflineOptions {
@@ -115,7 +115,6 @@ function quietOptions(disk: Disk, yieldTurn: () => Promise<void>, listing: LogLi
 
 async function examineLog(
   found: FoundLog, { disk, yieldTurn, repairIndex, progress, listing = new LogListing(disk) }: OfflineOptions,
-  activeVersion?: number,
 ): Promise<ExaminedLog> {
   // `acceptLossOf` may have corrected the file since it was found.
   const current = found.isCorrupt === true ? await new LogFiles(disk).reread(found) : found;
@@ -150,7 +149,7 @@ async function examineLog(
     // Only the fault matters here, so term and time may be 0.
     rebuild.reach({ lastTerm: 0, lastAppendTime: 0, ...report });
     const isKnown = typeof descriptor !== 'string';
-    const checked = { ...stored, report, rebuild, snapshotIndex: appliedIndex, activeVersion, listing };
+    const checked = { ...stored, report, rebuild, snapshotIndex: appliedIndex, listing };
     const plan = isKnown ? await planSalvage({ ...checked, descriptor }) : null;
     const isAhead = appliedIndex > report.lastIndex;
     // No replica repairs a log in the trash.
@@ -237,11 +236,11 @@ function missingSegments(directory: string, report: VerifyReport, { state }: Sta
  * Makes a log take records again when damage hides its end or its state. Returns what was given up, one line each; no
  * line when there was no such damage. A damaged replica of a log with others would vote as if it had never had what it
  * gives up; so it counts no more instead, and its node gets a new one from the others. With `becomesOnlyVoter` it
- * continues instead, because it gets a new log_uid. `activeVersion` defaults to that of the data directory.
+ * continues instead, because it gets a new log_uid. The caller must have raised the active version.
  * Rejects with DiskError or DamageError.
  */
 export async function acceptLossOf(
-  found: FoundLog, disk: Disk, yieldTurn: () => Promise<void>, becomesOnlyVoter = false, activeVersion?: number,
+  found: FoundLog, disk: Disk, yieldTurn: () => Promise<void>, becomesOnlyVoter = false,
   listing = new LogListing(disk),
 ): Promise<string[]> {
   const files = new LogFiles(disk);
@@ -249,7 +248,7 @@ export async function acceptLossOf(
     const corrected = `${found.folder}/log.json: one flipped bit was corrected; no record was lost`;
     listing.forget();
     const reread = await files.reread(found);
-    return [corrected, ...(await acceptLossOf(reread, disk, yieldTurn, becomesOnlyVoter, activeVersion, listing))];
+    return [corrected, ...(await acceptLossOf(reread, disk, yieldTurn, becomesOnlyVoter, listing))];
   }
   if (typeof found.descriptor === 'string') return [];
   const directory = await files.generationFolder(found.folder);
@@ -264,7 +263,7 @@ export async function acceptLossOf(
   if (await isUnbegun(disk, found)) return given;
   const stored = { disk, directory, logUid: uid, yieldTurn };
   await loadSnapshot(stored);
-  const examine = (): ReturnType<typeof examineLog> => examineLog(found, quietOptions(disk, yieldTurn, listing), activeVersion);
+  const examine = (): ReturnType<typeof examineLog> => examineLog(found, quietOptions(disk, yieldTurn, listing));
   let check = await examine();
   if (check.hasPeers && !becomesOnlyVoter) return [...given, ...(await giveUpReplica(found, disk, check))];
   if (check.plan === null) return given;

@@ -7,7 +7,7 @@
 import { Catalog } from '../catalog/catalog.ts';
 import { NO_RECORD } from '../catalog/founding.ts';
 import { KEEP_MS_UNKNOWN } from '../catalog/log-rules.ts';
-import { ACTIVE_VERSION_MAX, CLUSTER_LOG } from '../catalog/types.ts';
+import { ACTIVE_VERSION_MAX, ACTIVE_VERSION_MIN, CLUSTER_LOG } from '../catalog/types.ts';
 import { type Disk, DiskError } from '../index/disk.ts';
 import { type LogDescriptor, successorOf } from '../replica/settings.ts';
 import { DamageError, messageOf } from '../segment/damage.ts';
@@ -17,7 +17,7 @@ import { lacksGrowth } from '../wire/partitions.ts';
 import { ownUid } from './cluster/belonging.ts';
 import { LogFiles, LOGS, TRASH } from './logs/files.ts';
 import type { FoundLog } from './logs/files.ts';
-import { IdentityError, keepIdentity, readIdentity, versionField, versionOf } from './identity.ts';
+import { IdentityError, keepIdentity, readIdentity, versionOf } from './identity.ts';
 import type { NodeIdentity } from './identity.ts';
 import { loadSnapshot, previewLossOf, stateAt, tryAcceptLossOf } from './offline.ts';
 import { raiseFences } from './remedy/fences.ts';
@@ -63,8 +63,7 @@ export async function planRecovery({ disk, newId, nowMs, yieldTurn }: RecoverOpt
   const hasCatalog = await disk.exists(`${LOGS}/${catalogUid}`);
   if (!hasCatalog && identity.isRecovering !== true) throw new IdentityError('this node is in no cluster, so nothing is lost with other nodes; for damage there is "sidelog verify --accept-loss"');
   const catalog = hasCatalog ? await readCatalog(files, disk, catalogUid, yieldTurn) : new Catalog();
-  const activeVersion = Math.max(versionOf(identity), catalog.activeVersion);
-  const version = versionField(activeVersion);
+  const version = { activeVersion: Math.max(versionOf(identity), catalog.activeVersion, ACTIVE_VERSION_MIN) };
   const found = (await files.look()).filter(({ uid }) => uid !== catalogUid);
   const isOver = (uid: string): boolean => ['deleted', 'gone'].includes(catalog.logs.get(uid)?.phase ?? '');
   const here = new Set(found.flatMap(({ uid, descriptor }) => [uid, typeof descriptor === 'string' ? '' : descriptor.formerUid]));
@@ -76,7 +75,7 @@ export async function planRecovery({ disk, newId, nowMs, yieldTurn }: RecoverOpt
   const stopped: string[] = [];
   return {
     stopped,
-    preview: () => previewLosses(live, nameOf, new JournalOverlay(disk), yieldTurn, activeVersion),
+    preview: () => previewLosses(live, nameOf, new JournalOverlay(disk), yieldTurn),
     earlier,
     others: others.map(({ name }) => name).sort(),
     kept: live.map(nameOf).sort(),
@@ -98,7 +97,7 @@ export async function planRecovery({ disk, newId, nowMs, yieldTurn }: RecoverOpt
           given.push(...effects.map((effect) => `${descriptor.name}: ${effect}`));
           const fault = await whyStopped({ uid, folder, descriptor }, disk, yieldTurn);
           if (fault !== '') stopped.push(`${descriptor.name}: ${fault}`);
-          await raiseFences({ uid, folder, descriptor }, { disk, yieldTurn, nowMs, activeVersion });
+          await raiseFences({ uid, folder, descriptor }, { disk, yieldTurn, nowMs });
           // The catalog has a growth before the replica, and the new partitions may already have records.
           const { settings } = catalog.logs.get(uid) ?? descriptor;
           const current = lacksGrowth(descriptor.settings, settings) ? { ...descriptor, settings } : descriptor;
@@ -124,12 +123,11 @@ function recoveredIdentity(identity: NodeIdentity, newId: () => string): NodeIde
 
 async function previewLosses(
   logs: readonly FoundLog[], nameOf: (log: FoundLog) => string, disk: Disk, yieldTurn: () => Promise<void>,
-  activeVersion: number,
 ): Promise<string[]> {
   const lines: string[] = [];
   const listing = new LogListing(disk);
   for (const log of logs) {
-    const effects = await previewLossOf(log, disk, yieldTurn, activeVersion, listing);
+    const effects = await previewLossOf(log, disk, yieldTurn, listing);
     lines.push(...effects.map((effect) => `${nameOf(log)}: ${effect}`));
   }
   return lines;
@@ -147,13 +145,13 @@ export async function becomeRestored(
   for (const found of await files.look()) {
     const { uid, descriptor } = found;
     if (typeof descriptor === 'string') continue;
-    await raiseFences(found, { disk, yieldTurn: async () => {}, nowMs, activeVersion });
+    await raiseFences(found, { disk, yieldTurn: async () => {}, nowMs });
     await takeOver(files, uid, descriptor, newId);
   }
   if (ofCluster) await keepStanding(disk, { state: 'restored' });
   // Last, because no server starts without it.
   const { founding, ...ids } = foundedAlone(newId);
-  const origin = { ...ids, ...(ofCluster ? { founding } : {}), ...versionField(activeVersion) };
+  const origin = { ...ids, ...(ofCluster ? { founding } : {}), activeVersion: Math.max(activeVersion, ACTIVE_VERSION_MIN) };
   await keepIdentity(disk, { ...origin, startCount: 0, fresh: false, starts: [] });
 }
 

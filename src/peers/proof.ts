@@ -54,7 +54,7 @@ const EXPLANATIONS: Readonly<Record<number, string>> = {
   [Verdict.UNKNOWN_NODE]: 'one of the two nodes does not know the other: this is temporary after a join, but a node that was removed or replaced must rejoin with another, empty --data-dir',
   [Verdict.SECOND_PROCESS]: 'another process runs as the same node, or ran later: of a copied data directory only one may be used',
   [Verdict.OLD_BUILD]:
-    'one of the two nodes runs a build from before the last "sidelog upgrade finalize": start it with a newer sidelog',
+    'one of the two nodes runs a build from before 0.10 or the last "sidelog upgrade finalize": start it with a newer sidelog',
   [Verdict.OTHER_NAME]: 'the certificate names another node than the data directory belongs to: if volumes or certificates were swapped, give each node its own',
 };
 

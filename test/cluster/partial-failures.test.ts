@@ -156,19 +156,14 @@ test('one failed sync leaves a node ready, and it serves new logs although its c
   await story.produce(second, 'y', 'a');
 });
 
-for (const activeVersion of [5, 6]) {
-  test(`with active version ${activeVersion}, a broken path ${activeVersion === 6 ? 'moves' : 'moves no'} leaders`, async () => {
-    const story = await settled();
-    const [first, second, third] = story.nodes;
-    for (const node of story.nodes) partOf(node).own.catalog.activeVersion = activeVersion;
-    story.network.blockPort(second.name, first.name);
-    await story.pass(15);
-    assert.is(story.leaderOf('default').name, (activeVersion === 6 ? third : first).name);
-    const [note] = partOf(first).notes;
-    assert.match(note, 'the network path between this node and n2 is broken');
-    assert.is(note.includes('upgrade finalize'), activeVersion === 5);
-  });
-}
+test('a broken path moves leaders', async () => {
+  const story = await settled();
+  const [first, second, third] = story.nodes;
+  story.network.blockPort(second.name, first.name);
+  await story.pass(15);
+  assert.is(story.leaderOf('default').name, third.name);
+  assert.match(partOf(first).notes[0], 'the network path between this node and n2 is broken');
+});
 
 test('a node that returns after a long pause is not mistaken for a broken path', async () => {
   const story = await settled();

@@ -80,15 +80,6 @@ test('a node that was down during the recovery stays a member, and sets its repl
   assert.equal(await setAsideCounts(story), [0, 1, 1]);
 });
 
-test('below active version 8 the recovery is refused, and changes nothing', async () => {
-  const { story, uid } = await damagedLog();
-  await start(story, story.nodes);
-  const { catalog } = partOf(story.nodes[0]!).own;
-  catalog.activeVersion = 7;
-  assert.match(String(await recover(story).catch(String)), /needs active version 8.*upgrade finalize/);
-  assert.is(catalog.named(LOG)!.uid, uid);
-});
-
 async function statusOf(story: Story) {
   const { logs } = await story.finish(partOf(story.nodes[0]!).status());
   return logs.find(({ name }) => name === LOG)!;

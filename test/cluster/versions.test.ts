@@ -7,7 +7,7 @@ import { ACTIVE_VERSION_MAX } from '../../src/node/active-version.ts';
 import type { ClusterStatus } from '../../src/node/cluster/report.ts';
 import { keepIdentity, openIdentity } from '../../src/node/identity.ts';
 import { NodeDisk } from '../../src/segment/disk/node-disk.ts';
-import { nextBuild } from '../planted/next-build.ts';
+import { nextBuild } from '../planted/other-builds.ts';
 import { TestCluster } from '../support/cluster.ts';
 import type { ClusterNode } from '../support/cluster.ts';
 import { endAll, run, until } from '../support/sidecar.ts';

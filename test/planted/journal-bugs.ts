@@ -97,8 +97,8 @@ export const journalBugs: readonly Patch[] = [
   },
   {
     file: SETUP,
-    find: 'isVersionStored: (isPatterned) =>',
-    replace: "isVersionStored: async (isPatterned) => MUT('journal-before-stored-version') ||",
+    find: 'isVersionStored: () =>',
+    replace: "isVersionStored: async () => MUT('journal-before-stored-version') ||",
   },
   {
     file: 'src/node/backup/back-up.ts',

@@ -9,8 +9,8 @@ export const partialBugs: readonly Patch[] = [
   },
   {
     file: 'src/node/cluster/evacuation.ts',
-    find: 'if (longestMs < APART_MS ||',
-    replace: "if (MUT('cut-off-leader-stays') || longestMs < APART_MS ||",
+    find: 'if (longestMs < APART_MS)',
+    replace: "if (MUT('cut-off-leader-stays') || longestMs < APART_MS)",
   },
   {
     file: 'src/node/cluster/evacuation.ts',

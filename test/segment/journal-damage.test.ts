@@ -9,12 +9,13 @@ import { LogState } from '../../src/segment/log-options.ts';
 import { RaftStateJournal } from '../../src/segment/raft-state/journal.ts';
 import { acceptLoss } from '../../src/segment/recovery/repair.ts';
 import { readWriteJournal } from '../../src/segment/write-journal/contents.ts';
+import { JournalFiles } from '../../src/segment/write-journal/files.ts';
 import { WriteJournal } from '../../src/segment/write-journal/journal.ts';
 import { journalLimits } from '../../src/segment/write-journal/limits.ts';
 import { readSegmentStart } from '../../src/segment/write-journal/replay.ts';
 import { Prng } from '../support/prng.ts';
 import { SimDisk } from '../support/sim-disk.ts';
-import { batchOf, expectHolds, LOG_UID, Model, openLog, optionsOn } from './support.ts';
+import { batchOf, LOG_UID, Model, openLog, optionsOn } from './support.ts';
 
 const test = suite('segment/journal-damage');
 const BLOCK = 4096;
@@ -23,21 +24,27 @@ const LIMITS = { ...journalLimits(1 << 20), crowdedSyncs: 0, startGroups: 1, mem
 const turn = () => new Promise((resolve) => setImmediate(resolve));
 const replay = (disk) => replayWriteJournal(disk, () => {});
 
-function journalOn(disk, clock, isPatterned) {
+function journalOn(disk, clock) {
   const prng = new Prng(1);
   const ports = { disk, syncGate: new SyncGate(4), defer: queueMicrotask, monotonicMs: () => clock.ms };
-  const permission = { obstacle: () => '', isPatterned, isVersionStored: async () => true };
+  const permission = { obstacle: () => '', isVersionStored: async () => true };
   return new WriteJournal(
     { ...ports, ...permission, randomBytes: (size) => prng.bytes(size), onStop() {} },
     LIMITS,
   );
 }
 
-/** Two logs that have joined the journal. `append` writes one frame. */
-async function begin(isPatterned = () => true) {
+const createFiles = JournalFiles.create;
+test.after.each(() => {
+  JournalFiles.create = createFiles;
+});
+
+/** Two logs that have joined the journal. `append` writes one frame. Release 0.8 wrote no pattern. */
+async function begin(isPatterned = true) {
+  JournalFiles.create = (disk, layout, size) => createFiles(disk, { ...layout, isPatterned }, size);
   const disk = new SimDisk();
   const clock = { ms: 0 };
-  const journal = journalOn(disk, clock, isPatterned);
+  const journal = journalOn(disk, clock);
   const states = await RaftStateJournal.open(disk);
   await disk.makeDirectory('logs');
   const logs = [];
@@ -59,7 +66,7 @@ async function begin(isPatterned = () => true) {
 
 /** After the power cut, frames of both logs are followed by two frames of the first log alone. */
 async function afterPowerCut(isPatterned = true) {
-  const { disk: live, logs, append } = await begin(() => isPatterned);
+  const { disk: live, logs, append } = await begin(isPatterned);
   const [busy, quiet] = logs;
   for (const one of [busy, quiet, busy, quiet, busy]) await append(one);
   await append(busy, 9000);
@@ -282,18 +289,5 @@ for (const ending of ['replaced', 'purged']) {
     assert.equal([journal.state, journal.oldestCopyMs, await disk.exists(FILE)], ['idle', 0, false]);
   });
 }
-
-test('a running journal changes its format when the active version rises', async () => {
-  let isPatterned = false;
-  const { disk, journal, logs, append } = await begin(() => isPatterned);
-  assert.is(disk.contents(FILE).toString('latin1', 0, 4), 'SLJH');
-  isPatterned = true;
-  journal.tick();
-  for (let count = 0; count < 5; count++) await append(logs[0]);
-  assert.is(disk.contents(FILE).toString('latin1', 0, 4), 'SLJP');
-  const restarted = disk.crash({ keep: 'none' });
-  assert.is(await replay(restarted), null);
-  for (const { directory, model } of logs) await expectHolds(await openLog(restarted, { directory }), model);
-});
 
 test.run();

@@ -30,7 +30,7 @@ async function begin(limits = EAGER) {
   let nowMs = 0;
   const syncGate = new SyncGate(4);
   const ports = { disk, syncGate, defer: queueMicrotask, monotonicMs: () => nowMs, onStop: () => {} };
-  const permission = { obstacle: () => '', isPatterned: () => true, isVersionStored: async () => true };
+  const permission = { obstacle: () => '', isVersionStored: async () => true };
   const journal = new WriteJournal(
     { ...ports, ...permission, randomBytes: (size) => prng.bytes(size) },
     limits,

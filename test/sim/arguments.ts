@@ -19,6 +19,7 @@ which worlds
   --seconds S        simulated seconds with faults, instead of what the seed says
   --without a,b      leave these faults out
   --links            nodes talk over the connections that ship, with a bandwidth, instead of by single messages
+  --upgrade          an old release founds the cluster, and restarts install newer ones; needs several --nodes
   --stalls           single disk operations take seconds; this combines with every kind of world below
   --operator         an operator grows, replaces, removes, restores and recovers nodes, instead of faults
   --partial          disks stall or fail, and paths between nodes break, for longer than a client waits
@@ -94,7 +95,7 @@ export interface Arguments extends WorldWishes {
 }
 
 const WITH_VALUE = new Set(['seed', 'seeds', 'minutes', 'nodes', 'seconds', 'without', 'mutant', 'focus', 'part']);
-const ALONE = new Set([...WORLD_KINDS, 'links', 'stalls', 'coverage', 'trace', 'shrink', 'quiet', 'mutants', 'renew-table', 'help']);
+const ALONE = new Set([...WORLD_KINDS, 'links', 'upgrade', 'stalls', 'coverage', 'trace', 'shrink', 'quiet', 'mutants', 'renew-table', 'help']);
 
 /** `planted` are the names of all planted bugs. Throws UsageError. */
 export function parseArguments(words: readonly string[], planted: readonly string[]): Arguments {
@@ -121,6 +122,7 @@ export function parseArguments(words: readonly string[], planted: readonly strin
     seconds: seconds === undefined ? undefined : positive('seconds', seconds),
     without,
     links: values.has('links'),
+    upgrade: values.has('upgrade'),
     stalls: values.has('stalls'),
     coverage: values.has('coverage'),
     kind: WORLD_KINDS.find((kind) => values.has(kind)),

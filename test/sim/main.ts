@@ -115,11 +115,12 @@ function report(count: number, failures: number, totals: Counters, speeds: numbe
 }
 
 function replayCommand(seed: number, wishes: Arguments): string {
-  const { seconds, without, links, stalls, mutant } = wishes;
+  const { seconds, without, links, upgrade, stalls, mutant } = wishes;
   const parts = [`npm run sim -- --seed ${seed} ${sortFlags(wishes)} --trace`];
   if (seconds !== undefined) parts.push(`--seconds ${seconds}`);
   if (without !== undefined && without.length > 0) parts.push(`--without ${without.join(',')}`);
   if (links === true) parts.push('--links');
+  if (upgrade === true) parts.push('--upgrade');
   if (stalls === true) parts.push('--stalls');
   if (mutant !== '') parts.push(`--mutant ${mutant}`);
   return parts.join(' ');

@@ -86,6 +86,8 @@ export interface SimOptions {
   readonly readsEarly: boolean;
   /** Messages between nodes travel over the connections that ship, not one by one. */
   readonly links: boolean;
+  /** An old release founds the cluster (upgrade.ts). */
+  readonly upgrade: boolean;
   /** The first node is alone when its logs are made; the others join it within `joinsLate` seconds. Else all found together. */
   readonly growsFrom1: boolean;
   readonly joinsLate: number;
@@ -104,6 +106,7 @@ export interface OptionWishes {
   /** Kinds that do not happen, whatever the seed says. */
   readonly without?: readonly FaultKind[];
   readonly links?: boolean;
+  readonly upgrade?: boolean;
   /** A world of another kind instead (worlds.ts); it takes no other wish. */
   readonly kind?: WorldKind | undefined;
 }
@@ -123,6 +126,7 @@ export function drawOptions(seed: number, wishes: OptionWishes): SimOptions {
     faults,
     network: { ...drawNetwork(prng.fork()), ...(wishes.links === true ? { bytesPerUs: new Prng(seed).pick([2, 12, 125]) } : {}) },
     links: wishes.links === true,
+    upgrade: wishes.upgrade === true && wishes.nodeCount > 1,
     ...drawGrowth(new Prng(seed ^ 0x9409), wishes.nodeCount),
     ...drawNode(prng.fork(), wishes.nodeCount),
   };

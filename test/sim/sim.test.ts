@@ -53,6 +53,12 @@ test('worlds of every size are clean', async () => {
   assert.match(output, /^5 worlds, 0 failed/m);
 });
 
+test('a cluster of an old release is raised while its nodes are replaced', async () => {
+  const { code, output } = await sim('--nodes', '3', '--seed', '3', '--seconds', '6', '--upgrade', '--quiet');
+  assert.is(code, 0, output);
+  assert.match(output, 'waiting for the raise');
+});
+
 test('nodes that talk over the connections that ship come to rest too', async () => {
   const { code, output } = await sim('--nodes', '3', '--seed', '2', '--seconds', '5', '--links', '--quiet');
   assert.is(code, 0, output);

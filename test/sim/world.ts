@@ -50,6 +50,7 @@ import { SimNode } from './node/sim-node.ts';
 import type { NodePeers, SimNodeOptions } from './node/sim-node.ts';
 import type { LogPlan, SimOptions } from './options.ts';
 import { populate } from './population.ts';
+import { Upgrade } from './upgrade.ts';
 
 const SECOND_US = 1_000_000;
 /** Simulated time that each step of phase 2 may take. */
@@ -83,6 +84,7 @@ export class World implements ClientWorld {
   readonly #figures = new Figures(this.counters);
   readonly #prng: Prng;
   readonly #nemesis: Nemesis;
+  readonly #upgrade: Upgrade | null;
   readonly #clients: SimClient[] = [];
   #violation: Violation | null = null;
   #looks = 0;
@@ -109,6 +111,7 @@ export class World implements ClientWorld {
     this.cluster = new Cluster(this, this.#prng.fork());
     this.weak = this.#prng.shuffle([...this.nodes]).slice(0, options.nodeCount === 1 ? 0 : 1);
     this.#nemesis = new Nemesis(this, this.#prng.fork());
+    this.#upgrade = options.upgrade ? new Upgrade(this, this.#prng.fork()) : null;
   }
 
   get clientNames(): readonly string[] {
@@ -188,6 +191,7 @@ export class World implements ClientWorld {
   async #live(): Promise<void> {
     this.#clients.push(...populate(this, this.options, this.#prng.fork()));
     this.#nemesis.begin();
+    this.#upgrade?.begin();
     this.#look();
     const endUs = this.scheduler.nowUs + this.options.seconds * SECOND_US;
     await this.scheduler.run(endUs, () => this.#violation !== null);
@@ -195,7 +199,10 @@ export class World implements ClientWorld {
 
   async #settle(): Promise<void> {
     this.#nemesis.heal();
+    this.#upgrade?.finish();
     for (const node of this.nodes) if (node.process === null) node.start();
+    const unraised = (): string => this.#upgrade?.unfinished() ?? '';
+    if (this.#upgrade !== null) await this.#until(() => unraised() === '', LIVENESS_BOUND_US, unraised);
     for (const client of this.#clients) client.draining = true;
     const busy = (): SimClient[] => this.#clients.filter((client) => !client.settled);
     await this.#until(() => this.#clients.every((client) => client.settled), LIVENESS_BOUND_US, () => `${busy().map(({ name }) => name).join(', ')} did not come to rest`);
@@ -274,7 +281,9 @@ export class World implements ClientWorld {
     this.scheduler.after(LOOK_US, () => {
       try {
         this.#looks++;
-        this.history.watch.node(this.nodes[this.#looks % this.nodes.length]!);
+        const node = this.nodes[this.#looks % this.nodes.length]!;
+        this.history.watch.node(node);
+        this.#upgrade?.look(node);
       } catch (error) {
         this.failed(error);
       }
@@ -358,6 +367,7 @@ export class World implements ClientWorld {
     for (const path of node.disk.pathsWithFailedPages()) {
       for (const log of this.history.logs) if (path.includes(log.uid)) log.powerCut();
     }
+    this.#upgrade?.wentDown(node);
     this.#nemesis.wentDown(node);
   }
 

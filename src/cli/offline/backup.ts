@@ -154,8 +154,8 @@ async function restore({ values, operands: folders }: CommandInput): Promise<Exi
     const listing = new LogListing(target);
     for (const found of faults.length > 0 ? await listing.logs() : []) {
       const lines = acceptsLoss
-        ? await tryAcceptLossOf(found, target, yieldTurn, true, version, listing)
-        : await previewLossOf(found, target, yieldTurn, version, listing);
+        ? await tryAcceptLossOf(found, target, yieldTurn, true, listing)
+        : await previewLossOf(found, target, yieldTurn, listing);
       effects.push(...lines.map((line) => `${nameOf(found)}: ${line}`));
     }
     if (faults.length > 0 && !acceptsLoss) {

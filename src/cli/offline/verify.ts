@@ -3,7 +3,7 @@
 import { setImmediate as yieldTurn } from 'node:timers/promises';
 import { DiskError } from '../../index/disk.ts';
 import { BUCKET_NOTE } from '../../node/bucket-note.ts';
-import { IdentityError, readIdentity } from '../../node/identity.ts';
+import { IdentityError, raiseToMinimum, readIdentity } from '../../node/identity.ts';
 import { checkLog, excuseUnbegun, findLogs, findMissing, giveUpMissing, tryAcceptLossOf } from '../../node/offline.ts';
 import type { LogCheck, OfflineOptions } from '../../node/offline.ts';
 import { LogListing } from '../../node/remedy/listing.ts';
@@ -80,7 +80,7 @@ async function verify(disk: NodeDisk, values: OptionValues, bucket: DirectoryBuc
     };
     const { isRepaired = false, refusal = null } = (await bucket?.repair(found, { ...options, disk })) ?? {};
     const accepts = acceptsLoss && refusal === null;
-    const given = accepts ? await tryAcceptLossOf(found, disk, yieldTurn, false, undefined, listing) : [];
+    const given = accepts ? await tryAcceptLossOf(found, disk, yieldTurn, false, listing) : [];
     const checked = await checkLog(found, options);
     progress.end();
     const check = await excuseUnbegun(checked, found, disk);
@@ -113,12 +113,11 @@ function verdictOf(findings: readonly Finding[]): string {
 async function checkNodeFiles(disk: NodeDisk, acceptsLoss: boolean): Promise<Finding[]> {
   const findings: Finding[] = [];
   const fault = (message: string, settled = false): void => void findings.push({ log: '', kind: 'file', message, settled });
-  try {
-    await readIdentity(disk);
-  } catch (error) {
+  const identity = await readIdentity(disk).catch((error: unknown) => {
     if (!(error instanceof IdentityError || error instanceof DiskError)) throw error;
     fault(messageOf(error));
-  }
+  });
+  if (acceptsLoss && identity !== undefined) await raiseToMinimum(disk);
   const kept = acceptsLoss ? await replayWriteJournal(disk, () => {}, { acceptsLoss }) : null;
   if (kept?.isStillNeeded === null) fault(`the write journal could not be replayed: ${kept.reason}`);
   const merged = await readJournal(disk);

@@ -2,7 +2,8 @@
 // port, and runs the shipper and the compactor. The node starts on the data directory after
 // `BucketOwner.start` has resolved.
 import { DiskError } from '../../index/disk.ts';
-import { readIdentity, versionOf } from '../../node/identity.ts';
+import { ACTIVE_VERSION_MIN } from '../../node/active-version.ts';
+import { readIdentity, versionOf, withBallast } from '../../node/identity.ts';
 import type { Node } from '../../node/node.ts';
 import type { Offsite } from '../../replica/offsite.ts';
 import { ignoreError, ProtocolError } from '../../wire/errors.ts';
@@ -31,7 +32,7 @@ import { Standby } from './standby/standby.ts';
 import { examine } from './start/examine.ts';
 import type { LocalDirectory } from './start/standing.ts';
 import { checkStore } from './start/store-check.ts';
-import { BUCKET_VERSION, fillAndFence, resume, type Takeover, withBallast } from './start/takeover.ts';
+import { fillAndFence, resume, type Takeover } from './start/takeover.ts';
 import { settleTime } from './start/time.ts';
 import type { BucketStatus, UnshippedLog } from './status.ts';
 import { StoreError } from './store.ts';
@@ -72,7 +73,7 @@ export class BucketOwner {
   #node: Node | null = null;
   /** Null until the directory's logs are tracked. */
   #nodeId: string | null = null;
-  #activeVersion = BUCKET_VERSION;
+  #activeVersion = ACTIVE_VERSION_MIN;
   #isHurried = false;
   #note: NoteFile | null = null;
   /** Null unless `start` is standing by. */

@@ -13,7 +13,7 @@ import { isScheduleLog, seriesOf, targetOf } from '../../wire/schedules/schedule
 import { type Copies, type Gap, lagging } from './copies.ts';
 import type { CopyFacts, ForwardFacts, GroupFacts } from './copy-facts.ts';
 
-const UPGRADE = `before active version ${HANDOFFS.activeVersion}; run "sidelog upgrade finalize"`;
+const UPGRADE = `before active version ${HANDOFFS.activeVersion}; start this release, and take another backup`;
 
 interface Cursor {
   readonly holder: CopyFacts;

@@ -1,9 +1,8 @@
 // Keeps this node's Kafka address in the catalog up to date. Every node runs this, because one that has been
 // restarted without `--kafka-brokers cluster` must withdraw its address.
 //
-// Invariant: nothing is proposed below the active version that has the command, which would stop an older build.
+// Invariant: the cluster ticks this only once it is raised, because the command would stop a release before 0.9.
 import { ignoreError, ProtocolError } from '../../wire/errors.ts';
-import { KAFKA_CLUSTER_VERSION } from '../active-version.ts';
 import type { ClusterParts } from './own-catalog.ts';
 
 const ASK_MS = 30_000;
@@ -21,7 +20,7 @@ export class BrokerEntry {
 
   tick(nowMs: number): void {
     const { own, context } = this.#parts;
-    if (nowMs < this.#nextAttemptMs || own.catalog.activeVersion < KAFKA_CLUSTER_VERSION) return;
+    if (nowMs < this.#nextAttemptMs) return;
     const node = own.catalog.nodes.get(context.raft.nodeId);
     if (node === undefined || node.standing === 'removed') return;
     const address = this.#address();

@@ -19,7 +19,7 @@ const BYTES_PER_MS = 1024;
 /** The catalog image must fit in a frame after it is quoted as a JSON string. */
 const IMAGE_SIZE_MAX = FRAME_SIZE_MAX / 2;
 
-/** Asks the catalog's leader for a copy of its state. An older build treats this as a plain read. */
+/** Asks the catalog's leader for a copy of its state. */
 interface LoanRequest {
   readonly ask: 'read';
   /** The requesting node already has the catalog's state up to this index. */

@@ -8,7 +8,7 @@ import { faultOfBuild } from '../../catalog/node-rules.ts';
 import { isOnlyVoter } from '../../catalog/members.ts';
 import { PLAN_DEFAULTS } from '../../catalog/plan.ts';
 import type { PlanSettings } from '../../catalog/plan.ts';
-import { CLUSTER_LOG } from '../../catalog/types.ts';
+import { ACTIVE_VERSION_MIN, CLUSTER_LOG } from '../../catalog/types.ts';
 import type { CatalogLog, Id, NodeFacts } from '../../catalog/types.ts';
 import { DiskError } from '../../index/disk.ts';
 import { faultOfAddress } from '../../peers/address.ts';
@@ -124,7 +124,12 @@ export class Cluster {
     this.#facts = new ClusterFacts(context, this.own, peers, this.leads, () => this.status(), recovery);
     this.directory = new ClusterDirectory(context, replicas, this.own, this.#facts, trashKeepMs);
     this.#leader = new CatalogLeader({ context, own: this.own, peers, logsMax, plan });
-    this.#keeper = new Keeper({ ...parts, trashKeepMs });
+    this.#keeper = new Keeper({ ...parts, trashKeepMs, isRaised: () => this.#isRaised });
+    this.directory.activeVersion.onRaised = () => {
+      this.directory.noteRefusal();
+      replicas.openReplicated();
+      this.#keeper.hurry();
+    };
     this.standing = new Standing(parts, options.self, options.past);
     this.standing.onChange = () => this.directory.noteRefusal();
     const settings = {
@@ -238,11 +243,16 @@ export class Cluster {
     return this.own.catalog.clusterId !== '' && !this.own.catalog.isAdopting;
   }
 
+  get #isRaised(): boolean {
+    return this.directory.activeVersion.isRaised;
+  }
+
   /** Why probes are told that this node is not ready; null = it is. It takes requests all the same. */
   get notReady(): string | null {
     if (this.standing.writeRefusal !== '') return this.standing.writeRefusal;
     const standing = this.own.catalog.nodes.get(this.#options.context.raft.nodeId)?.standing;
     if (standing === 'leaving') return 'it was leaving its cluster: if the others do not list it any more, start it with an empty --data-dir';
+    if (!this.#isRaised) return this.directory.activeVersion.waitReason;
     if (this.directory.isGrowing) return 'the other nodes of its new cluster have no copies yet';
     return this.#options.peers.doubt || (this.isReady ? (this.#diskReadiness.whyNot ?? this.#readiness.whyNot) : 'it does not know its cluster yet');
   }
@@ -270,14 +280,19 @@ export class Cluster {
   #withholds(log: CatalogLog): string {
     const { peers, context } = this.#options;
     if (this.standing.writeRefusal !== '') return this.standing.writeRefusal;
+    if (!this.#isRaised && log.name !== CLUSTER_LOG) return this.directory.activeVersion.waitReason;
     if (this.directory.isGrowing) return 'the other nodes of the new cluster have no replicas yet';
     return isOnlyVoter(log, context.raft.nodeId) ? peers.doubt : '';
   }
 
-  /** Resolves when `isReady` and a restored directory has listened for callers, or when the node is retired. */
+  /**
+   * Resolves when `isReady` and a restored directory has listened for callers, or when the node is retired. Either way
+   * its active version must have been raised.
+   */
   async known(): Promise<void> {
     const { standing } = this;
-    await this.own.until(() => standing.isRetired || (this.isReady && !standing.isListening), Infinity);
+    const isKnown = (): boolean => standing.isRetired || (this.isReady && !standing.isListening);
+    await this.own.until(() => this.#isRaised && isKnown(), Infinity);
   }
 
   /** Null while this node has the only vote and fewer than two other servers, so that nobody could outvote its clock. */
@@ -295,7 +310,7 @@ export class Cluster {
     this.directory.noteDoubt(this.#options.peers.doubt);
     this.standing.tick(nowMs);
     this.own.tick();
-    this.directory.activeVersion.tick(nowMs);
+    this.directory.activeVersion.tick(nowMs, this.standing.isRetired);
     // Alone, it would take its former peers for dead, and move or delete replicas.
     if (this.standing.isRetired) return;
     this.#leader.tick(nowMs);
@@ -307,12 +322,12 @@ export class Cluster {
     this.evacuation.tick();
     this.#diskReadiness.tick();
     this.#inspector.tick(nowMs);
-    this.#readiness.tick(nowMs);
+    if (this.#isRaised) this.#readiness.tick(nowMs);
     this.#settingsWatch.tick(nowMs);
     this.#majorityWatch.tick(nowMs);
     this.syncWatch.tick(nowMs);
     if (this.isReady && !this.#leaves) this.#selfEntry.tick();
-    if (this.isReady) this.#brokerEntry.tick(nowMs);
+    if (this.isReady && this.own.catalog.activeVersion >= ACTIVE_VERSION_MIN) this.#brokerEntry.tick(nowMs);
     if (this.#kept?.nodes.some(({ nodeId, start }) => start !== this.#options.peers.startOf(nodeId)) === true) this.#keep(this.#kept.index, this.#kept.nodes);
   }
 
@@ -380,7 +395,7 @@ export class Cluster {
   async status(): Promise<ClusterStatus> {
     const found = await survey(this.#parts, this.#inspector);
     const doubt = this.standing.writeRefusal || this.#parts.peers.doubt || (this.own.isLost && !this.isReady ? CATALOG_LOST : '');
-    return clusterStatus(this.#parts, this.#facts, found, doubt);
+    return clusterStatus(this.#parts, this.#facts, found, doubt, this.directory.activeVersion.waitReason);
   }
 
   /** Answers another node, or one that wants to join. Rejects with an error whose message the asker gets. */
@@ -417,7 +432,6 @@ export class Cluster {
     // It is in no cluster, so its version may be any: what nobody here can read would stop the catalog on every node.
     const node = readNodeFacts(new Fields(asked.node));
     if (node.nodeId !== nodeId || node.name !== name) throw new Error('a node can join only as the one that it has proved to be');
-    // Checked here, too, because the leader may run a build that takes any address.
     const fault = faultOfAddress(node.address);
     if (fault !== '') {
       const reason = `its address cannot be used, as ${fault}: check its --advertise`;

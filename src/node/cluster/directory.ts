@@ -98,7 +98,7 @@ export class ClusterDirectory implements Directory, ReplicaOwner {
   }
 
   #isWithheld(log: CatalogLog | null): boolean {
-    return this.isGrowing || this.#isSealed(log);
+    return this.isGrowing || !this.activeVersion.isRaised || this.#isSealed(log);
   }
 
   /** Ends `isGrowing`, and resolves, when no log has one voter that could have more. */
@@ -142,9 +142,22 @@ export class ClusterDirectory implements Directory, ReplicaOwner {
       },
       (error: unknown) => {
         if (!(error instanceof ProtocolError)) throw error;
+        if (!this.activeVersion.isRaised) return refuse(ErrorCode.NO_LEADER, this.#notRaised);
         refuse(ErrorCode.NO_LEADER, { message: 'this node does not know the log, and the cluster cannot say now whether it exists' });
       },
     );
+  }
+
+  get #notRaised(): ErrorOptions {
+    return { message: `this node is not ready: ${this.activeVersion.waitReason}`, reason: 'out-of-service' };
+  }
+
+  /** A member that still runs an old release could not read the settings of a new log. */
+  async #awaitRaise(): Promise<void> {
+    const deadlineMs = this.#context.clock.monotonicMs() + CONFIRM_MS;
+    await this.#own.until(() => this.activeVersion.isRaised, deadlineMs).catch(() => {
+      throw new ProtocolError(ErrorCode.NO_LEADER, this.#notRaised);
+    });
   }
 
   refresh(): Promise<void> {
@@ -174,6 +187,10 @@ export class ClusterDirectory implements Directory, ReplicaOwner {
   /** Two logs of one name may lie here, one of them deleted: the catalog knows which is which. */
   holder(): string {
     return '';
+  }
+
+  whyClosed({ name }: LogSlot): string {
+    return name === CLUSTER_LOG ? '' : this.activeVersion.waitReason;
   }
 
   began(): void {
@@ -216,6 +233,7 @@ export class ClusterDirectory implements Directory, ReplicaOwner {
   /** A founding may be begun anew under another uid; `askedAs` stays. */
   async #madeLog(name: string, askedAs: string, ask: (deadlineMs: number) => Promise<Outcome>): Promise<Place> {
     const deadlineMs = this.#context.clock.monotonicMs() + CHANGE_MS;
+    if (!this.activeVersion.isRaised) await this.#awaitRaise();
     await this.#askForName(ask, deadlineMs);
     let made: CatalogLog | undefined;
     await this.#own.until((catalog) => {
@@ -274,6 +292,7 @@ export class ClusterDirectory implements Directory, ReplicaOwner {
 
   async #change(name: string, command: Command & { uid: string }): Promise<number> {
     const deadlineMs = this.#context.clock.monotonicMs() + CHANGE_MS;
+    if (!this.activeVersion.isRaised) await this.#awaitRaise();
     // The client named the log, and the uid is from a catalog that may be behind.
     await this.#own.refresh(deadlineMs);
     const log = this.#own.catalog.named(name);

@@ -6,7 +6,6 @@
 import type { RaftNode } from '../../raft/node.ts';
 import type { Index, Term } from '../../raft/types.ts';
 import type { RaftGroup } from '../../replica/group/group.ts';
-import { PARTIAL_FAILURES_VERSION } from '../active-version.ts';
 import { AFTER_MS } from '../disk/disk-health.ts';
 import { Impairment } from '../impairments.ts';
 import { Heirs } from './heirs.ts';
@@ -110,7 +109,7 @@ export class Evacuation {
 
   /**
    * Whether the other voters can elect a leader without this node, whose vote would wait for its disk. A node
-   * of an older release reports nothing, so it counts only if a lag has shown that other disks are working.
+   * that is not heard reports nothing, so it counts only if a lag has shown that other disks are working.
    */
   #canOthersCommit(core: RaftNode, hasLagged: boolean): boolean {
     const { peers } = this.#parts;
@@ -124,8 +123,7 @@ export class Evacuation {
 
   #pathNeed(): Need | null {
     const { longestMs } = this.#paths;
-    // An older node does not report its paths, and would take the leads back.
-    if (longestMs < APART_MS || this.#parts.own.catalog.activeVersion < PARTIAL_FAILURES_VERSION) return null;
+    if (longestMs < APART_MS) return null;
     const recovering = longestMs >= URGENT_APART_MS ? 0 : DISK_SUSPECT | PATH_SUSPECT;
     return { cause: 'path', excluded: DISK_STUCK | PATH_BROKEN | recovering, mayResign: false };
   }

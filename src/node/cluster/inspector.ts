@@ -61,7 +61,7 @@ export interface NodeReport {
   /** The nodes in `unreached` with which a handshake was refused. */
   readonly refused?: readonly Id[];
   readonly settings?: SharedSettings;
-  /** The node responds to CHECK_SOURCE. Releases before 0.10 do not. */
+  /** Release 0.10 sends CHECK_SOURCE only to nodes that report this. */
   readonly checksSources?: boolean;
 }
 

@@ -145,12 +145,8 @@ export class Joining {
     this.#tooOld.delete(address);
     if (answer === null) return;
     if (answer.kind === 'waiting' && answer.expect > 0 && this.#options.hasLogs) {
-      const cannotJoin = (answer.activeVersionMax ?? 1) < versionOf(this.#identity);
-      // An older build does not know that the node with logs founds, and may insist on its own proposal.
-      const insists = answer.activeVersionMax === undefined && answer.own?.state === 'open';
-      if (cannotJoin || insists) this.#tooOld.add(address);
       // A cluster that was founded with it would wait for it, and take no writes.
-      if (cannotJoin) return;
+      if ((answer.activeVersionMax ?? 1) < versionOf(this.#identity)) return void this.#tooOld.add(address);
     }
     this.#founding.heard(address, answer, this.#options.monotonicMs());
   }

@@ -48,6 +48,8 @@ const ASK_MS = 10_000;
 
 export interface KeeperOptions extends ClusterParts {
   readonly trashKeepMs: number;
+  /** While this is false, only the catalog's own replicas are looked after. */
+  isRaised(): boolean;
 }
 
 export class Keeper {
@@ -95,6 +97,7 @@ export class Keeper {
   /** Those that have changed or are changing. All of them only now and then, if they are many. */
   #logsToLookAt(nowMs: number): CatalogLog[] {
     const { catalog, changedLogs } = this.#options.own;
+    if (!this.#options.isRaised()) return [catalog.own];
     const isForAll = nowMs - this.#sweptMs >= Math.min(catalog.logs.size * SWEEP_PER_LOG_MS, SWEEP_MAX_MS);
     if (isForAll) this.#sweptMs = nowMs;
     const logs = isForAll ? [...catalog.logs.values()] : [...changedLogs].flatMap((uid) => catalog.logs.get(uid) ?? []);
@@ -275,8 +278,8 @@ export class Keeper {
     const { uid } = log.source!;
     const deletion = own.catalog.logs.get(uid)?.deletion;
     // Without a seal, the log has ended without its majority, so this replica may lack its last claims.
-    const recovery = deletion?.sealedBy.length === 0 ? { activeVersion: own.catalog.activeVersion } : null;
-    return replicas.restore(uid, descriptorOf(log, replicaId, undefined), deletion?.isRecovered, recovery);
+    const isRecovery = deletion?.sealedBy.length === 0;
+    return replicas.restore(uid, descriptorOf(log, replicaId, undefined), deletion?.isRecovered, isRecovery);
   }
 
   /** Ends this node's replica of a recovered log, and keeps its files. */

@@ -5,7 +5,6 @@
 // was dead or paused does not look like a broken path when it returns.
 import type { Id } from '../../catalog/types.ts';
 import { NodeState } from '../../wire/ops.ts';
-import { PARTIAL_FAILURES_VERSION } from '../active-version.ts';
 import { Impairment, RECOVERY_MS } from '../impairments.ts';
 import type { ClusterParts } from './own-catalog.ts';
 
@@ -61,11 +60,8 @@ export class Paths {
 
   /** A note for each such path. */
   get notes(): string[] {
-    const { peers, own } = this.#parts;
-    const isUpgraded = own.catalog.activeVersion >= PARTIAL_FAILURES_VERSION;
-    const advice = isUpgraded ? '' : ', and leaders avoid it only after "sidelog upgrade finalize"';
-    const broken = peers.list().filter(({ nodeId }) => this.isBroken(nodeId));
-    return broken.map(({ node }) => `the network path between this node and ${node} is broken${advice}`);
+    const broken = this.#parts.peers.list().filter(({ nodeId }) => this.isBroken(nodeId));
+    return broken.map(({ node }) => `the network path between this node and ${node} is broken`);
   }
 
   get impairments(): number {

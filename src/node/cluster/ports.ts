@@ -96,9 +96,9 @@ export type JoinAnswer =
     readonly clusterId: Id;
     readonly replicaId: number;
     readonly nodes: readonly PeerNode[];
-    /** Of a catalog entry that lists the new node; older builds do not say it. */
+    /** Of a catalog entry that lists the new node. */
     readonly index?: number | undefined;
-    /** Of the cluster; older builds do not say it. */
+    /** Of the cluster. */
     readonly activeVersion?: number;
   }
   /** It may ask again: the reason may pass. */

@@ -4,7 +4,7 @@ import { MAKE_ROOM, NO_FINDING } from '../../catalog/diagnosis.ts';
 import type { Finding } from '../../catalog/diagnosis.ts';
 import { judgeLog, statusOf } from '../../catalog/status.ts';
 import type { LogStatus } from '../../catalog/status.ts';
-import type { CatalogNode, Id } from '../../catalog/types.ts';
+import { CLUSTER_LOG, type CatalogNode, type Id } from '../../catalog/types.ts';
 import { hasMajority } from '../../catalog/wishes.ts';
 import type { LogFigures } from '../../replica/settings.ts';
 import { tellsOfRefusedHandshake } from '../../wire/older-sentences.ts';
@@ -43,22 +43,27 @@ export interface ClusterStatus {
   /** Why the node that answers may see the cluster wrongly, as one that was removed does; '' = none. */
   readonly doubt: string;
   readonly nodes: readonly NodeStatus[];
-  /** They do not affect `isWell`, because a restart is as safe as before. Absent before release 0.8. */
+  /** They do not affect `isWell`, because a restart is as safe as before. */
   readonly overdueErasures?: readonly OverdueErasure[];
   /** `figures`: as the leader has them. */
   readonly logs: readonly (LogStatus & { readonly figures?: LogFigures | undefined })[];
 }
 
+/** `waitReason` is why this node keeps its logs closed (version.ts), or ''. */
 export function clusterStatus(
   parts: ClusterParts,
   facts: ClusterFacts,
   survey: Survey,
   doubt: string,
+  waitReason: string,
 ): ClusterStatus {
   const { catalog, sight, figures } = survey;
   const { clusterId, nodeId } = parts.context.raft;
   const byName = new Map([...figures].map(([uid, told]) => [catalog.logs.get(uid)?.name, told]));
-  const logs = statusOf(catalog, sight).map((log) => ({ ...log, figures: byName.get(log.name) }));
+  const closed = waitReason === '' ? null : { problem: 'it is closed on this node', remedy: waitReason };
+  const logs = statusOf(catalog, sight).map((log) => {
+    return { ...log, ...(!log.isServed && log.name !== CLUSTER_LOG && closed), figures: byName.get(log.name) };
+  });
   const described = facts.describe();
   const nodes = described.nodes.map((node) => nodeStatus(survey, node, nodeId));
   const isWell = doubt === '' && logs.length > 0 && [...logs, ...nodes].every(({ problem }) => !problem);

@@ -1,12 +1,16 @@
 // The active version of a cluster node. The catalog is authoritative. Each node also records the version in
 // `node.json`, where an older build finds it before it touches any log.
-import { ACTIVE_VERSION_MAX } from '../../catalog/types.ts';
+//
+// A node whose directory is below the minimum of its build proposes that minimum. The catalog accepts it once every
+// member's build supports it.
+//
+// Invariant: until the minimum is in `node.json`, the node runs only the catalog (`isRaised`).
 import type { Catalog } from '../../catalog/catalog.ts';
+import type { CatalogNode } from '../../catalog/types.ts';
 import { DiskError } from '../../index/disk.ts';
-import { ErrorCode, nullIf } from '../../wire/errors.ts';
+import { ignoreError, ProtocolError } from '../../wire/errors.ts';
 import type { RequiredVersion } from '../../wire/operation.ts';
-import { notUpgraded, sayRaised } from '../active-version.ts';
-import type { ActiveVersion } from '../active-version.ts';
+import { type ActiveVersion, notUpgraded, sayRaised } from '../active-version.ts';
 import type { NodeContext } from '../context.ts';
 import { findIdentity, IdentityError, storeVersion, versionOf } from '../identity.ts';
 import type { OwnCatalog } from './own-catalog.ts';
@@ -14,118 +18,167 @@ import type { OwnCatalog } from './own-catalog.ts';
 /** How long a request waits for the catalog's leader. */
 const CONFIRM_MS = 5_000;
 const UPGRADE_MS = 5_000;
-/** The interval between attempts to record the version in `node.json`. */
-const NOTE_EVERY_MS = 1_000;
+/** The interval between attempts to propose the minimum, and to record the version in `node.json`. */
+const RETRY_MS = 1_000;
+/** Each reason for the wait is logged once it has lasted this long. */
+const SILENT_WAIT_MS = 3_000;
 
 export class ClusterVersion implements ActiveVersion {
+  /** Called when `isRaised` becomes true after `begin`. */
+  onRaised: () => void = () => {};
   readonly #context: NodeContext;
   readonly #own: OwnCatalog;
-  /** The version that this node would found its cluster with. */
-  #founding = ACTIVE_VERSION_MAX;
-  #isCofounder = false;
+  #founding: number;
   /** The version recorded in `node.json`, or Infinity if the file does not exist. */
-  #noted = Infinity;
-  #noting: Promise<void> | null = null;
-  #nextNoteMs = -Infinity;
+  #stored = Infinity;
+  #storing: Promise<void> | null = null;
+  #storeFault = '';
+  #nextStoreMs = -Infinity;
+  #nextProposalMs = -Infinity;
+  #wait = { reason: '', logAtMs: Infinity };
+  #isStopped = false;
 
   constructor(context: NodeContext, own: OwnCatalog) {
     this.#context = context;
     this.#own = own;
+    this.#founding = context.versions.max;
   }
 
+  /** A raised node never falls below the minimum, even while it replays or replaces its catalog. */
   get current(): number {
-    return this.#own.catalog.activeVersion;
+    return Math.max(this.#own.catalog.activeVersion, this.isRaised ? this.#context.versions.min : 1);
   }
 
+  /** Whether this node may open other logs than the catalog. */
+  get isRaised(): boolean {
+    return this.#stored >= this.#context.versions.min;
+  }
+
+  /** The version that this node would found its cluster with. */
   get founding(): number {
     return this.#founding;
   }
 
+  /** Why this node runs only the catalog, with the remedy, or '' if it is raised. */
+  get waitReason(): string {
+    if (this.isRaised) return '';
+    const { min } = this.#context.versions;
+    if (this.#storeFault !== '') return `it cannot store active version ${min}: ${this.#storeFault}`;
+    const waits = `it opens no log until its cluster has active version ${min}`;
+    const [old] = this.#tooOldFor(min).filter(({ nodeId }) => nodeId !== this.#context.raft.nodeId);
+    if (old === undefined) return `${waits}, which needs a majority of the nodes`;
+    const { name, version } = old;
+    return (
+      `${waits}, and ${name} last ran ${version}: start ${name} with this release. If its disk is lost, ` +
+      `give it an empty --data-dir, or run "sidelog cluster remove ${name} --force"`
+    );
+  }
+
   /** Rejects with DiskError. */
   async begin(): Promise<void> {
-    const identity = await findIdentity(this.#context.disk);
+    const { disk, versions } = this.#context;
+    const identity = await findIdentity(disk);
     if (identity === null) return;
-    this.#noted = versionOf(identity);
-    const founded = identity.founding?.own?.state === 'founded' ? identity.founding.own.proposal : null;
-    this.#isCofounder = founded !== null && founded.nodes.length > 1;
-    // When several nodes found a cluster together, they store the version that all of them support
-    // (joining.ts).
-    if (!identity.fresh || founded !== null) this.#founding = this.#noted;
+    this.#stored = versionOf(identity);
+    // When several nodes found a cluster together, they store the version that all of them support (joining.ts).
+    if (!identity.fresh || identity.founding?.own?.state === 'founded')
+      this.#founding = Math.max(this.#stored, versions.min);
   }
 
   async require(need: RequiredVersion): Promise<void> {
     if (this.current >= need.version) return;
     await this.#own.refresh(this.#context.clock.monotonicMs() + CONFIRM_MS);
     if (this.current >= need.version) return;
-    // The upgrade is refused if a node with an older build has joined in the meantime.
-    if (need.mayRaise && this.#isAlone)
-      await this.raise(need.version).catch(nullIf(ErrorCode.INVALID_ARGUMENT));
-    if (this.current < need.version) throw notUpgraded(need, this.current, this.#steps(need.version));
+    const old = this.#tooOldFor(need.version).map(({ name }) => name);
+    const steps =
+      old.length === 0
+        ? 'an administrator has to run "sidelog upgrade finalize" once'
+        : `install this release on ${old.join(', ')}, then run "sidelog upgrade finalize"`;
+    throw notUpgraded(need, this.current, steps);
   }
 
-  /**
-   * Whether this node is the whole cluster. A cofounder is not: the other founders may run an older build and
-   * may still be joining.
-   */
-  get #isAlone(): boolean {
-    return this.#own.catalog.nodes.size === 1 && !this.#isCofounder;
-  }
-
-  #steps(version: number): string {
-    const nodes = [...this.#own.catalog.nodes.values()].filter(({ standing }) => standing !== 'removed');
-    const old = nodes.filter(({ activeVersionMax }) => activeVersionMax < version).map(({ name }) => name);
-    if (old.length === 0) return 'an administrator has to run "sidelog upgrade finalize" once';
-    return `install this release on ${old.join(', ')}, then run "sidelog upgrade finalize"`;
+  #tooOldFor(version: number): CatalogNode[] {
+    const nodes = [...this.#own.catalog.nodes.values()];
+    return nodes.filter(
+      ({ standing, activeVersionMax }) => standing !== 'removed' && activeVersionMax < version,
+    );
   }
 
   async raise(activeVersion: number): Promise<void> {
-    const deadlineMs = this.#context.clock.monotonicMs() + UPGRADE_MS;
+    const { clock, raft, versions } = this.#context;
+    const deadlineMs = clock.monotonicMs() + UPGRADE_MS;
     // Wait until the catalog lists this node's current build. Right after startup it lists the previous
     // build, which would make the upgrade fail.
-    const isListed = ({ nodes }: Catalog): boolean => {
-      return (nodes.get(this.#context.raft.nodeId)?.activeVersionMax ?? Infinity) >= ACTIVE_VERSION_MAX;
-    };
+    const isListed = ({ nodes }: Catalog): boolean =>
+      (nodes.get(raft.nodeId)?.activeVersionMax ?? Infinity) >= versions.max;
     await this.#own.until(isListed, deadlineMs);
     await this.#own.ask({ ask: 'command', command: { kind: 'upgrade', activeVersion } }, deadlineMs);
-    this.#nextNoteMs = -Infinity;
-    this.tick(this.#context.clock.monotonicMs());
-    await this.#noting;
+    this.#nextStoreMs = -Infinity;
+    this.#storeSoon(this.current, clock.monotonicMs());
+    await this.#storing;
   }
 
-  tick(nowMs: number): void {
-    if (this.current <= this.#noted || this.#noting !== null || nowMs < this.#nextNoteMs) return;
-    this.#nextNoteMs = nowMs + NOTE_EVERY_MS;
-    this.#noting = this.#note(this.current).finally(() => {
-      this.#noting = null;
+  /** A retired node has no cluster to wait for, and its logs must stay readable. */
+  tick(nowMs: number, isRetired: boolean): void {
+    const { catalog } = this.#own;
+    const { min } = this.#context.versions;
+    this.#storeSoon(Math.max(catalog.activeVersion, isRetired ? min : 1), nowMs);
+    if (!this.isRaised) this.#logWait(nowMs);
+    if (catalog.activeVersion >= min || catalog.clusterId === '' || isRetired) return;
+    if (nowMs >= this.#nextProposalMs && this.#tooOldFor(min).length === 0) void this.#propose(min);
+  }
+
+  async #propose(activeVersion: number): Promise<void> {
+    this.#nextProposalMs = Infinity;
+    await this.raise(activeVersion).catch(ignoreError(ProtocolError));
+    this.#nextProposalMs = this.#context.clock.monotonicMs() + RETRY_MS;
+  }
+
+  #logWait(nowMs: number): void {
+    const reason = this.waitReason;
+    if (reason !== this.#wait.reason) this.#wait = { reason, logAtMs: nowMs + SILENT_WAIT_MS };
+    if (nowMs < this.#wait.logAtMs) return;
+    this.#wait.logAtMs = Infinity;
+    this.#context.logEvent('warn', 'waiting for the active version', { reason });
+  }
+
+  #storeSoon(version: number, nowMs: number): void {
+    if (version <= this.#stored || this.#storing !== null || nowMs < this.#nextStoreMs || this.#isStopped)
+      return;
+    this.#nextStoreMs = nowMs + RETRY_MS;
+    this.#storing = this.#store(version).finally(() => {
+      this.#storing = null;
     });
   }
 
-  /**
-   * Records the version in `node.json`. A failed attempt is retried. Until it succeeds, the catalog and the
-   * other nodes still refuse an older build.
-   */
-  async #note(version: number): Promise<void> {
+  /** A failed attempt is retried. Until it succeeds, the catalog and the other nodes still refuse an older build. */
+  async #store(version: number): Promise<void> {
     const { disk } = this.#context;
+    const { isRaised } = this;
     try {
-      // Do nothing on a node's first startup, because the startup code is about to write `node.json` itself.
-      if ((await findIdentity(disk))?.fresh !== false) return;
+      // A node's first startup is about to write `node.json` itself, but only after the raise.
+      if (isRaised && (await findIdentity(disk))?.fresh !== false) return;
       await storeVersion(disk, version);
     } catch (error) {
-      if (error instanceof DiskError || error instanceof IdentityError) return;
-      throw error;
+      if (!(error instanceof DiskError || error instanceof IdentityError)) throw error;
+      this.#storeFault = error.message;
+      return;
     }
-    this.#noted = version;
+    this.#stored = version;
+    this.#storeFault = '';
     sayRaised(this.#context, version, 'the cluster has it');
+    if (!isRaised && this.isRaised && !this.#isStopped) this.onRaised();
   }
 
   /** Records the version of a cluster that this node has just founded. Rejects with DiskError. */
   async founded(): Promise<void> {
-    if (this.current <= this.#noted) return;
-    await storeVersion(this.#context.disk, this.current);
-    this.#noted = this.current;
+    const { activeVersion } = this.#own.catalog;
+    if (activeVersion <= this.#stored) return;
+    await storeVersion(this.#context.disk, activeVersion);
+    this.#stored = activeVersion;
   }
 
   stop(): void {
-    this.#noted = Infinity;
+    this.#isStopped = true;
   }
 }

@@ -198,6 +198,8 @@ export interface OpenerOptions {
   readonly limit: number;
   readonly unusedMs?: number | undefined;
   readonly slots: () => Iterable<LogSlot>;
+  /** Why a log must stay closed for now, or ''. */
+  readonly whyClosed: (slot: LogSlot) => string;
 }
 
 export class LogOpener {
@@ -234,6 +236,8 @@ export class LogOpener {
   async open(slot: LogSlot): Promise<void> {
     while (slot.changing !== null) await slot.changing;
     if (slot.replica !== null || slot.ended !== null || slot.failure !== '') return;
+    const refusal = this.#options.whyClosed(slot);
+    if (refusal !== '') return slot.failTasks(ErrorCode.OVERLOADED, refusal);
     if (slot.sleep !== null) this.#context.raft.watch.forget(slot.uid);
     await this.#exclusively(slot, () => this.#open(slot).finally(() => this.#endSleep(slot)));
   }

@@ -47,6 +47,8 @@ export interface ReplicaOwner {
   prepare(): Promise<void>;
   /** log_uid of the log that has this name here; '' = none. */
   holder(name: string): string;
+  /** Why a log must stay closed for now, or ''. */
+  whyClosed?(slot: LogSlot): string;
   began(slot: LogSlot): void;
   ended(slot: LogSlot): void;
 }
@@ -58,10 +60,6 @@ export interface ReplicasOptions {
   readonly openLogsLimit: number;
   readonly unusedMs?: number | undefined;
   readonly trashKeepMs: number;
-}
-
-interface Recovery {
-  readonly activeVersion: number;
 }
 
 export class Replicas {
@@ -87,7 +85,8 @@ export class Replicas {
     this.#context = context;
     this.#trashKeepMs = trashKeepMs;
     this.#files = new LogFiles(context.disk);
-    this.opener = new LogOpener(context, this.#files, { openMax, limit, unusedMs, slots: () => this.slots() });
+    const whyClosed = (slot: LogSlot): string => this.#owner.whyClosed?.(slot) ?? '';
+    this.opener = new LogOpener(context, this.#files, { openMax, limit, unusedMs, slots: () => this.slots(), whyClosed });
     this.trash = new Trash(context, this.#files, trashKeepMs);
   }
 
@@ -172,7 +171,11 @@ export class Replicas {
     // On a full disk this is done later, before the next replica is made.
     if (this.doubt === '') await this.#enterUnknown().catch(unlessFull);
     this.#context.ages.keepOnly(new Set([...this.slots(), ...this.trash.list('')].map(({ uid }) => uid)));
-    // Logs with other replicas are opened at once, because those wait for this one.
+    this.openReplicated();
+  }
+
+  /** Logs with other replicas are opened at once, because those wait for this one. */
+  openReplicated(): void {
     for (const slot of this.slots()) if (slot.descriptor.voters !== undefined) void this.opener.open(slot);
   }
 
@@ -353,7 +356,7 @@ export class Replicas {
    * nothing was changed). With `acceptsLoss`, damaged files are restored too, and the log ends after their last valid entry.
    * `recovery` is given if the files may lack acknowledged entries.
    */
-  restore(trashUid: string, wish: LogDescriptor, acceptsLoss = false, recovery: Recovery | null = null): Promise<LogSlot> {
+  restore(trashUid: string, wish: LogDescriptor, acceptsLoss = false, isRecovery = false): Promise<LogSlot> {
     return this.#add(trashUid, wish.name, async () => {
       await this.trash.finishBurying(trashUid);
       const buried = this.trash.take(trashUid);
@@ -362,9 +365,9 @@ export class Replicas {
       try {
         const again = becomes !== null;
         if (!again) await (acceptsLoss ? this.#acceptLoss(buried.descriptor) : this.#checkTrash(trashUid));
-        if (!again && recovery !== null) await this.#raiseFences(buried.descriptor, recovery);
+        if (!again && isRecovery) await this.#raiseFences(buried.descriptor);
         becomes = { ...(becomes ?? { ...wish, formerUid: trashUid, undeletedAs: wish.uid }), name: wish.name };
-        if (recovery !== null && keepsExpiry(buried.descriptor)) becomes = { ...becomes, keepsExpiry: true };
+        if (isRecovery && keepsExpiry(buried.descriptor)) becomes = { ...becomes, keepsExpiry: true };
         if (buried.descriptor.hasCrons) becomes = { ...becomes, hasCrons: true };
         if (buried.descriptor.isCompacted) becomes = { ...becomes, isCompacted: true };
         if (buried.descriptor.feedsCompacted) becomes = { ...becomes, feedsCompacted: true };
@@ -385,11 +388,11 @@ export class Replicas {
     for (const damage of losses) logEvent('error', 'damage found', { log: name, damage });
   }
 
-  async #raiseFences(descriptor: LogDescriptor, { activeVersion }: Recovery): Promise<void> {
+  async #raiseFences(descriptor: LogDescriptor): Promise<void> {
     const { uid } = descriptor;
     const { disk, yieldTurn, clock } = this.#context;
     const { raiseFences } = await import('../remedy/fences.ts');
-    await raiseFences({ folder: `${TRASH}/${uid}`, uid, descriptor }, { disk, yieldTurn, nowMs: clock.latestMs(), activeVersion });
+    await raiseFences({ folder: `${TRASH}/${uid}`, uid, descriptor }, { disk, yieldTurn, nowMs: clock.latestMs() });
   }
 
   /** Checks that the files can be relabeled, before anything is changed. */

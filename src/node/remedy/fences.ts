@@ -28,7 +28,6 @@ export interface FencePorts {
   readonly disk: Disk;
   readonly yieldTurn: () => Promise<void>;
   readonly nowMs: number;
-  readonly activeVersion: number;
 }
 
 /** `ageMs` is the age of the copy's last entry. It separates two restores of a counter that is ahead of the clock. */
@@ -46,12 +45,7 @@ export function raisedClaim(lastClaim: number, nowMs: number, ageMs = 0): number
  * Call this before the log gets its new log_uid, while it is closed. A log that cannot be opened stays as it is,
  * because it makes no claim until its loss is accepted. Rejects with DiskError if the snapshot cannot be stored.
  */
-export async function raiseFences(
-  found: FoundLog,
-  { disk, yieldTurn, nowMs, activeVersion }: FencePorts,
-): Promise<void> {
-  // Below this version, a new replica would replay the log from its first entry, and would get other fences.
-  if (activeVersion < ACCEPTED_LOSS.activeVersion) return;
+export async function raiseFences(found: FoundLog, { disk, yieldTurn, nowMs }: FencePorts): Promise<void> {
   const read = async () => {
     if (await isUnbegun(disk, found)) return null;
     const directory = await new LogFiles(disk).generationFolder(found.folder);

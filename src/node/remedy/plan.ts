@@ -1,7 +1,7 @@
 // Determines the state that a damaged log has once its loss is accepted. It reads the log's files, and changes nothing,
 // so a preview and the remedy announce the same effects.
 import { Catalog } from '../../catalog/catalog.ts';
-import { ACTIVE_VERSION_MAX, CLUSTER_LOG } from '../../catalog/types.ts';
+import { CLUSTER_LOG } from '../../catalog/types.ts';
 import { DiskError } from '../../index/disk.ts';
 import { ACCEPTED_LOSS, acceptedRangesOf } from '../../replica/modules/accepted-loss.ts';
 import {
@@ -18,7 +18,7 @@ import { SALVAGE_LOST } from '../../replica/salvage/replay-start.ts';
 import type { LogFacts, ScanRequest } from '../../replica/salvage/rule.ts';
 import { Salvage } from '../../replica/salvage/salvage.ts';
 import type { LogDescriptor } from '../../replica/settings.ts';
-import { decodeSnapshot, encodeSnapshot } from '../../replica/snapshot.ts';
+import { encodeSnapshot } from '../../replica/snapshot.ts';
 import { ReplicaState, type StateRebuild } from '../../replica/state.ts';
 import { needsJournal } from '../../segment/head.ts';
 import { listSegments, leavesNoSegment, noSegment, readHeads } from '../../segment/recovery/heads-read.ts';
@@ -26,11 +26,9 @@ import { verifyLog, type VerifyReport } from '../../segment/recovery/verify.ts';
 import { batchIndex } from '../../wire/batch.ts';
 import { ignoreError } from '../../wire/errors.ts';
 import { BUCKET_NOTE } from '../bucket-note.ts';
-import { findIdentity, IdentityError, versionOf } from '../identity.ts';
 import { type FoundLog, LogFiles, TRASH } from '../logs/files.ts';
 import { RestoreError } from '../logs/restore.ts';
 import type { LogListing } from './listing.ts';
-import { effectsOfReplay } from './replay-effects.ts';
 import { readSnapshots, type StoredLog } from './snapshots.ts';
 
 export interface CheckedLog extends StoredLog {
@@ -41,8 +39,6 @@ export interface CheckedLog extends StoredLog {
   readonly rebuild: StateRebuild;
   /** The index of that snapshot. A running log may have stored a later one since `report`, which is ignored. */
   readonly snapshotIndex: number;
-  /** Defaults to the version of the data directory. */
-  readonly activeVersion?: number | undefined;
 }
 
 export interface SalvagePlan {
@@ -104,15 +100,9 @@ export async function planSalvage(log: CheckedLog): Promise<SalvagePlan | null> 
   if (state.appliedIndex === 0 || replayed?.equals(encodeSnapshot(state))) {
     return { state, effects, needsSnapshot: false, needsSegment };
   }
-  if (facts.activeVersion >= ACCEPTED_LOSS.activeVersion) {
-    state.modules
-      .of(ACCEPTED_LOSS)
-      .apply({ index: state.appliedIndex, ranges: toAccepted([...gaps, ...destroyed]) });
-  } else if (replayed !== null && extent.firstIndex === 1) {
-    // A later replica would replay this log from its first entry, and would get a different state.
-    const unsalvaged = effectsOfReplay(salvage, decodeSnapshot(replayed, log.logUid));
-    return { state, effects: unsalvaged, needsSnapshot: false, needsSegment };
-  }
+  state.modules
+    .of(ACCEPTED_LOSS)
+    .apply({ index: state.appliedIndex, ranges: toAccepted([...gaps, ...destroyed]) });
   return { state, effects, needsSnapshot: true, needsSegment };
 }
 
@@ -154,13 +144,7 @@ async function factsOf(
 ): Promise<LogFacts> {
   const { name, createdMs, isCompacted = false } = log.descriptor;
   const siblings = found.flatMap(({ descriptor }) => (typeof descriptor === 'string' ? [] : descriptor));
-  const activeVersion = log.activeVersion ?? (await storedVersion(log));
-  return { name, createdMs, isCompacted, activeVersion, firstOffset, nextOffset, siblings };
-}
-
-async function storedVersion({ disk }: StoredLog): Promise<number> {
-  const identity = await findIdentity(disk).catch(ignoreError(IdentityError, null));
-  return identity === null ? ACTIVE_VERSION_MAX : versionOf(identity);
+  return { name, createdMs, isCompacted, activeVersion: 9, firstOffset, nextOffset, siblings };
 }
 
 async function replay(

@@ -4,7 +4,7 @@ import type { LogEvent } from '../../replica/context.ts';
 import { type JournalPorts, type KeptJournal, WriteJournal } from '../../segment/write-journal/journal.ts';
 import { type JournalLimits, journalLimits } from '../../segment/write-journal/limits.ts';
 import { ignoreError } from '../../wire/errors.ts';
-import { DAMAGE_VERSION, WRITE_JOURNAL_VERSION } from '../active-version.ts';
+import { ACTIVE_VERSION_MIN } from '../active-version.ts';
 import { findIdentity, IdentityError, versionOf } from '../identity.ts';
 import type { MemoryBudget } from '../memory-budget.ts';
 import type { Space } from '../disk/space.ts';
@@ -17,11 +17,9 @@ export interface JournalConfig {
   readonly limits?: JournalLimits;
 }
 
-export interface JournalParts
-  extends Omit<JournalPorts, 'obstacle' | 'isPatterned' | 'isVersionStored' | 'onStop'> {
+export interface JournalParts extends Omit<JournalPorts, 'obstacle' | 'isVersionStored' | 'onStop'> {
   readonly space: Pick<Space, 'freeBytes' | 'reserveBytes'>;
   readonly memoryBudget: MemoryBudget;
-  readonly activeVersion: () => number;
   readonly logEvent: LogEvent;
 }
 
@@ -36,30 +34,19 @@ export function createWriteJournal(parts: JournalParts, config: JournalConfig | 
     if (config === undefined) return 'this node has no write journal';
     // The dirty pages of a paused server could later overwrite the records of the server that has replaced it.
     if (config.isShared) return 'the data directory may be on a shared file system';
-    if (parts.activeVersion() < WRITE_JOURNAL_VERSION)
-      return `the write journal needs active version ${WRITE_JOURNAL_VERSION}: run "sidelog upgrade finalize"`;
     const hasRoom = space.freeBytes - space.reserveBytes >= FREE_FILE_SIZES_MIN * limits.fileBytes;
     return hasRoom ? '' : 'the disk is nearly full';
   };
   const onStop = (reason: string): void => logEvent('warn', 'write journal stopped', { reason });
-  const journal = new WriteJournal(
-    {
-      ...parts,
-      obstacle,
-      isPatterned: () => parts.activeVersion() >= DAMAGE_VERSION,
-      isVersionStored: (isPatterned) =>
-        isVersionStored(disk, isPatterned ? DAMAGE_VERSION : WRITE_JOURNAL_VERSION),
-      onStop,
-    },
-    limits,
-  );
+  const ports = { ...parts, obstacle, isVersionStored: () => isVersionStored(disk), onStop };
+  const journal = new WriteJournal(ports, limits);
   if (config?.kept) journal.keepEarlier(config.kept);
   memoryBudget.addHolder('journal', journal);
   return journal;
 }
 
-/** A cluster node stores its version a moment after it learns it. Creating the files syncs the directory. */
-async function isVersionStored(disk: Disk, version: number): Promise<boolean> {
+/** A cluster node runs its catalog before it has stored the version. Creating the files syncs the directory. */
+async function isVersionStored(disk: Disk): Promise<boolean> {
   const identity = await findIdentity(disk).catch(ignoreError(IdentityError, null));
-  return identity !== null && !identity.fresh && versionOf(identity) >= version;
+  return identity !== null && !identity.fresh && versionOf(identity) >= ACTIVE_VERSION_MIN;
 }

@@ -26,10 +26,8 @@ export interface JournalPorts {
   readonly monotonicMs: () => number;
   /** Why the files must not be created now, or ''. */
   readonly obstacle: () => string;
-  /** Whether the active version allows the format with the pattern. */
-  readonly isPatterned: () => boolean;
-  /** Whether a release that would ignore a journal of that format refuses the directory. Rejects with DiskError. */
-  readonly isVersionStored: (isPatterned: boolean) => Promise<boolean>;
+  /** Whether a release that would ignore the journal refuses the directory. Rejects with DiskError. */
+  readonly isVersionStored: () => Promise<boolean>;
   readonly onStop: (reason: string) => void;
 }
 
@@ -169,8 +167,6 @@ export class WriteJournal {
 
   /** Call at least once a second. */
   tick(): void {
-    // After `upgrade finalize`, new files replace those of the older format.
-    if (this.#running?.files.layout.isPatterned === false && this.#ports.isPatterned()) this.#releaseFiles();
     if (!this.#isIntervalOver) return;
     if (this.#running === null) this.#beginInterval();
     else if (!this.#running.frames.isInFlight) this.#beginCheckpoint(this.#running.files);
@@ -235,11 +231,10 @@ export class WriteJournal {
 
   async #create(): Promise<void> {
     const { disk, defer, isVersionStored, randomBytes } = this.#ports;
-    const isPatterned = this.#ports.isPatterned();
-    if (!(await isVersionStored(isPatterned))) return;
+    if (!(await isVersionStored())) return;
     // 53 random bits, and never 0.
     const journalId = Number(randomBytes(8).readBigUInt64BE() >> 11n) || 1;
-    const files = await JournalFiles.create(disk, { journalId, isPatterned }, this.limits.fileBytes);
+    const files = await JournalFiles.create(disk, { journalId, isPatterned: true }, this.limits.fileBytes);
     const store = (frame: Buffer, size: number, groupCount: number): Promise<boolean> =>
       this.#store(files, frame, size, groupCount);
     this.#running = { files, frames: new FrameQueue(this.limits.frameBytes, store, defer) };

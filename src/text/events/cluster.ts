@@ -43,6 +43,11 @@ export const CLUSTER_EVENTS: EventTable = {
     message: "A joining node's release is too old.",
     remedy: 'upgrade that node',
   },
+  'waiting for the active version': {
+    message: "This node's data is from before active version 9, and the cluster has not been raised yet.",
+    effect: 'the node opens no log and is not ready',
+    remedy: 'start or remove the node that the reason names',
+  },
   'node not heard': {
     message: 'Another node stopped responding.',
     effect: WHILE_MAJORITY,

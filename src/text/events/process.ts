@@ -27,11 +27,6 @@ export const PROCESS_EVENTS: EventTable = {
     effect: 'the log keeps its value; writes continue',
     remedy: 'change the log with "sidelog log buffer" or "sidelog log alter", or correct the setting',
   },
-  'setting needs a higher active version': {
-    message: 'The active version disables a setting that the server was given.',
-    effect: 'the setting has no effect, and requests that cannot work without it are refused',
-    remedy: 'when every node runs this release, run "sidelog upgrade finalize"',
-  },
   'check this setting': {
     message: 'A setting is ambiguous or cannot take effect.',
     effect: 'the server starts with it',

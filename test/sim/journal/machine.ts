@@ -33,8 +33,6 @@ export interface MachineOptions {
 
 export class Machine {
   disk: SimDisk;
-  /** What the node believes. `node.json` may say less. */
-  activeVersion = 6;
   /** The journals of all its processes. */
   readonly journals: WriteJournal[] = [];
   drivers: LogDriver[] = [];
@@ -104,7 +102,6 @@ export class Machine {
       randomBytes: (size: number) => prng.bytes(size),
       space: { freeBytes: Number.MAX_SAFE_INTEGER, reserveBytes: 0 },
       memoryBudget: new MemoryBudget(planMemory(null), defer),
-      activeVersion: () => this.activeVersion,
     };
     const writeJournal = createWriteJournal(parts, { isShared, kept, limits });
     this.journals.push(writeJournal);

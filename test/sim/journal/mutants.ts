@@ -20,7 +20,7 @@ export const JOURNAL_MUTANTS: readonly (readonly [name: string, what: string])[]
   ['missing-journal-file-ignored', 'a missing file of the journal counts as empty'],
   ['wiped-before-header', 'a checkpoint wipes frames before the header says that they are settled'],
   ['journal-not-wiped', 'a checkpoint leaves the copies on disk'],
-  ['journal-before-stored-version', 'the journal starts before node.json has active version 7'],
+  ['journal-before-stored-version', 'the journal starts before node.json has active version 9'],
   ['backup-ignores-journal', 'a backup after a power cut lacks the records that only the journal has'],
   ['journal-on-shared-disk', 'the journal is used on a shared file system'],
   ['torn-frame-is-damage', 'a torn frame makes the ends of all members unknown'],

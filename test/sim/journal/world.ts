@@ -1,5 +1,6 @@
 // The simulation run of `--journal`: busy logs on one machine under crashes, failed syncs, dropped pages and a full
 // disk. Copies of the disk lose their power at the steps of checkpoints and replays, and are inspected.
+import { ACTIVE_VERSION_MIN } from '../../../src/node/active-version.ts';
 import { keepIdentity } from '../../../src/node/identity.ts';
 import { Prng } from '../../support/prng.ts';
 import { type DiskCall, type DiskOperation, SimDisk } from '../../support/sim-disk.ts';
@@ -90,21 +91,13 @@ export class JournalWorld {
     };
   }
 
-  /** As in a cluster, the node learns the version before it stores it. */
+  /** As in a cluster, the node runs before it has stored the version. */
   async #upgrade(): Promise<void> {
     await this.#storeVersion(6);
     this.#machine.start();
-    await this.#pass(100_000);
-    this.#machine.activeVersion = 7;
-    await this.#pass(100_000);
-    await this.#storeVersion(7);
     await this.#pass(200_000);
-    // A third of the runs keep the format without the pattern.
-    if (this.#prng.chance(1 / 3)) return;
-    this.#machine.activeVersion = 8;
-    await this.#pass(50_000);
-    await this.#storeVersion(8);
-    await this.#pass(200_000);
+    await this.#storeVersion(ACTIVE_VERSION_MIN);
+    await this.#pass(400_000);
   }
 
   async #storeVersion(activeVersion: number): Promise<void> {
@@ -185,9 +178,7 @@ export class JournalWorld {
     for (const driver of machine.drivers) driver.isPaused = true;
     await this.#pass(10 * CHECKPOINT_MS * 1000);
     for (const path of this.#journalFiles) {
-      const frameBytes = durableBytes(machine.disk.media.file(path)!).subarray(
-        (this.#storedVersion >= 8 ? 2 : 1) * PAGE,
-      );
+      const frameBytes = durableBytes(machine.disk.media.file(path)!).subarray(2 * PAGE);
       demand(
         frameBytes.every((byte, at) => byte === frameBytes[at % 8]),
         'erasure',
@@ -206,7 +197,11 @@ export class JournalWorld {
   #observe({ call, path, position }: DiskOperation): void {
     const isOfJournal = JOURNAL_FILES.includes(path);
     if (isOfJournal && this.#journalFiles.length > 0) {
-      demand(this.#storedVersion >= 7, 'rollback', () => 'release 0.7 would ignore this journal');
+      demand(
+        this.#storedVersion >= ACTIVE_VERSION_MIN,
+        'rollback',
+        () => 'release 0.7 would ignore this journal',
+      );
       demand(!this.#isShared, 'shared disk', () => 'a paused server could overwrite records');
     }
     if (isOfJournal && call === 'write' && position === 0) checkSettled(this.#machine.disk, path);

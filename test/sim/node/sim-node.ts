@@ -6,6 +6,7 @@
 import type { Socket } from 'node:net';
 import { DiskError } from '../../../src/index/disk.ts';
 import type { Gossip } from '../../../src/membership/gossip.ts';
+import { BUILD_VERSIONS, type VersionRange } from '../../../src/node/active-version.ts';
 import { factsOf, Node } from '../../../src/node/node.ts';
 import type { NodeConfig } from '../../../src/node/node.ts';
 import { isMember } from '../../../src/node/cluster/belonging.ts';
@@ -119,6 +120,8 @@ export class SimNode {
   readonly #prng: Prng;
   /** Stands for `--kafka-brokers cluster`, from the next startup on. */
   kafkaBroker: { readonly address: string | null } | null = null;
+  /** The active versions of the release that it runs, from the next startup on. */
+  versions: VersionRange = BUILD_VERSIONS;
   readonly #options: SimNodeOptions;
   readonly #events: SimNodeEvents;
   readonly #world: NodePeers | null;
@@ -310,6 +313,7 @@ export class SimNode {
       kafkaBroker: this.kafkaBroker,
       zone: '',
       version: 'sim',
+      versions: this.versions,
       createDefault: fresh,
       joined,
       past: this.#identity,

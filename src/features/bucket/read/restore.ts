@@ -65,7 +65,7 @@ export async function restoreBucket(
   const listing = new LogListing(disk);
   if (faults.length > 0)
     for (const found of await listing.logs())
-      faults.push(...(await acceptLossOf(found, disk, yieldTurn, false, activeVersion, listing)));
+      faults.push(...(await acceptLossOf(found, disk, yieldTurn, false, listing)));
   await becomeRestored(disk, false, () => newId(ports), activeVersion, ports.clock.wallMs());
   return { ledger, logs: countRecords(ledger, fill!), faults };
 }

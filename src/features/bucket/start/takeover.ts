@@ -1,10 +1,8 @@
 // The two ways in which a data directory becomes a bucket's owner: it resumes as the bucket's last writer, or
 // it is filled from the bucket. Every step that can fail because of a bad bucket runs before the fence is
 // written, so a failed startup does not stop the current owner.
-import { type Disk, isShortage, unlinkIfThere } from '../../../index/disk.ts';
-import { ACTIVE_VERSION_MAX, JOBS_VERSION } from '../../../node/active-version.ts';
-import { findIdentity, storeVersion, versionOf } from '../../../node/identity.ts';
-import { BALLAST_PATH } from '../../../node/disk/space.ts';
+import { ACTIVE_VERSION_MAX, ACTIVE_VERSION_MIN } from '../../../node/active-version.ts';
+import { findIdentity, storeVersion, versionOf, withBallast } from '../../../node/identity.ts';
 import { formatSize } from '../../../text/units.ts';
 import { BadObjectError, OwnerActiveError } from '../errors.ts';
 import type { Changes } from '../format/contents.ts';
@@ -24,11 +22,6 @@ import { install } from './install.ts';
 import { requestPauses } from './pause-request.ts';
 import { isLastWriter, type LocalDirectory, refuseMismatch, refuseNewerVersion } from './standing.ts';
 
-/**
- * The minimum active version of a directory that has a bucket. Older builds refuse this version, which keeps
- * them from starting on the directory without its bucket.
- */
-export const BUCKET_VERSION = JOBS_VERSION;
 /**
  * How many of the directory's own writer ids `bucket.json` keeps. One is not enough, because a writer's last
  * pack may arrive after the next startup has read the bucket.
@@ -106,10 +99,9 @@ function fenceAsLastWriter(
     const own = (note.current?.authors ?? []).slice(-AUTHORS_KEPT);
     const authors = [...new Set([...(ledger.node === null ? [] : [ledger.node.author]), ...own, writer])];
     const mayStartAlone = options.ack === 'disk' && note.current?.mayStartAlone === true;
-    await withBallast(local.disk, async () => {
-      await storeVersion(local.disk, BUCKET_VERSION);
-      await note.update({ authors, mayStartAlone });
-    });
+    // Releases that know no buckets refuse this version, so they cannot start on the directory without its bucket.
+    await storeVersion(local.disk, ACTIVE_VERSION_MIN);
+    await withBallast(local.disk, () => note.update({ authors, mayStartAlone }));
     return true;
   };
   // After a change from `disk` to `bucket`, the disk may still hold acknowledged records that the bucket lacks.
@@ -156,7 +148,7 @@ export async function fillAndFence(takeover: Takeover): Promise<Chain> {
   await install(
     ports,
     ledger,
-    Math.max(BUCKET_VERSION, await versionToInstall(takeover, ledger)),
+    Math.max(ACTIVE_VERSION_MIN, await versionToInstall(takeover, ledger)),
     lastOwned,
     fill!,
   );
@@ -196,12 +188,12 @@ function flagsOf({ ack, isPooled }: BucketOptions): number {
 }
 
 /**
- * Chooses the active version for a directory that is downloaded from the bucket. Existing data keeps its
- * version, so that a deploy can be rolled back.
+ * Chooses the active version for a directory that is downloaded from the bucket. Existing data and pools do not
+ * get the newest version, so that a deploy can be rolled back.
  */
 async function versionToInstall({ ports, options }: Takeover, { node }: Ledger): Promise<number> {
   if (node !== null) return node.activeVersion;
-  if (options.isPooled) return BUCKET_VERSION;
+  if (options.isPooled) return ACTIVE_VERSION_MIN;
   const identity = await findIdentity(ports.disk);
   return identity === null ? ACTIVE_VERSION_MAX : versionOf(identity);
 }
@@ -228,18 +220,4 @@ async function renewUids(
   writer.beginCut();
   await writer.write({ parts: [], buffers: [] }, changes);
   await fill.change(changes);
-}
-
-/**
- * Runs `write`. If the disk is full, deletes the ballast file and retries, because a node that cannot start
- * cannot trim its logs either.
- */
-export async function withBallast(disk: Disk, write: () => Promise<void>): Promise<void> {
-  try {
-    await write();
-  } catch (error) {
-    if (!isShortage(error)) throw error;
-    await unlinkIfThere(disk, BALLAST_PATH);
-    await write();
-  }
 }

@@ -17,6 +17,7 @@ import { listOf, parseJson, record, text } from '../../../wire/json-shapes.ts';
 import { isScheduleLog, targetOf } from '../../../wire/schedules/schedule-log.ts';
 import type { ClusterParts } from '../own-catalog.ts';
 import { CHECKING, SourceChecks, type SourceReport } from './source-check.ts';
+import { ACTIVE_VERSION_MIN } from '../../active-version.ts';
 import type { Survey } from '../survey.ts';
 import { WritePauses } from './write-pauses.ts';
 
@@ -109,8 +110,7 @@ export class LogRecovery {
       );
     } catch (error) {
       if (!(error instanceof CallError)) throw error;
-      const message =
-        'a log that has a leader can be recovered only if all its nodes respond, and run 0.10 or later';
+      const message = 'a log that has a leader can be recovered only if all its nodes respond';
       throw new ProtocolError(ErrorCode.INVALID_ARGUMENT, { field: 'log', message });
     }
     this.pauses.begin(uid);
@@ -122,6 +122,10 @@ export class LogRecovery {
     const { clock } = context;
     const deadlineMs = clock.monotonicMs() + CHECK_MS;
     await own.refresh(deadlineMs);
+    if (own.catalog.activeVersion < ACTIVE_VERSION_MIN) {
+      const message = `the cluster has not reached active version ${ACTIVE_VERSION_MIN}: see sidelog cluster status`;
+      throw new ProtocolError(ErrorCode.NO_LEADER, { message });
+    }
     for (let completeAtMs = clock.monotonicMs(); ; ) {
       const finding = await this.#examine(name);
       const nowMs = clock.monotonicMs();
@@ -133,7 +137,7 @@ export class LogRecovery {
   }
 
   async #examine(name: string): Promise<Finding> {
-    const { catalog, sight, answers } = await this.#survey();
+    const { catalog, sight } = await this.#survey();
     const log = catalog.named(name);
     if (log === null || log === catalog.own) throw new ProtocolError(ErrorCode.LOG_NOT_FOUND);
     const judged = judgeLog(catalog, sight, log);
@@ -146,10 +150,6 @@ export class LogRecovery {
     if (source === null) {
       const lines = plan === null || plan.isDeleting ? [] : effectsOfDeletion(log.name);
       return { ...finding, report: { state: 'done', lines } };
-    }
-    if (answers.get(source.nodeId)?.checksSources !== true) {
-      const line = `${source.node} runs an older release, so its replica was not checked or repaired`;
-      return { ...finding, report: { state: 'done', lines: [line] } };
     }
     const report = await this.#poll(source.nodeId, log.uid);
     if (report.state !== 'failed') return { ...finding, report };
