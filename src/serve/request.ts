@@ -61,7 +61,7 @@ export class LogRequest<Fields extends declared.LogFields, Response> implements 
     this.fields = operation.request.read(new Reader(this.payload));
     const { permission, version, audit } = operation;
     this.permission = typeof permission === 'function' ? permission(this.fields, this) : permission;
-    const required = version === null ? null : evaluate(version, this.fields);
+    const required = evaluate(version, this.fields);
     // Raising the version rules out a downgrade, so the permission `jobs` is not enough for that.
     const mustNotRaise = required?.mayRaise && this.permission === 'jobs' && !this.isAdmin;
     this.required = mustNotRaise ? { ...required, mayRaise: false } : required;

@@ -65,7 +65,7 @@ export interface LaterTlvs {
 export interface LogOperation<Fields, Response> extends Operation<Fields, Response> {
   readonly permission: Permission | ((fields: NoInfer<Fields>, requester: Requester) => Permission);
   /** Null if the op needs no particular active version, or if its sender has checked the version. */
-  readonly version: Rule<NoInfer<Fields>, RequiredVersion> | null;
+  readonly version: Rule<NoInfer<Fields>, RequiredVersion | null>;
   /** The result must never contain record contents or claim tokens. */
   readonly audit: ((fields: NoInfer<Fields>) => AuditFields) | null;
   /** The TLVs of the response that belong to a later feature bit than the op. They are sent only if it is active. */

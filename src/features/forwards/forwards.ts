@@ -1,6 +1,5 @@
 // The entry point to a node's forwards. The composition root and the simulator construct it, and the HTTP
 // layer calls it. It has no clock or timer of its own; the node's tick drives it.
-import { FORWARDS } from '../../replica/modules/forwards/forwards.ts';
 import { JOBS_VERSION } from '../../node/active-version.ts';
 import type { Node } from '../../node/node.ts';
 import { SERVER_IDENTITY } from '../../serve/permissions/policy.ts';
@@ -296,15 +295,10 @@ export class Forwards implements ForwardControl {
     return named(await this.#statuses.list(identity), name).log;
   }
 
-  /**
-   * Returns the log of the named forward, after checking that the identity may change it and that the active
-   * version supports forwards.
-   */
+  /** Returns the log of the named forward, after checking that the identity may change it. */
   async #logToChange(identity: Identity, name: string, known?: string): Promise<string> {
     const log = known ?? (await this.#logOf(identity, name, Op.CHANGE_FORWARD));
     this.#permissions.checkChange(identity, Op.CHANGE_FORWARD, log, name);
-    const need = { version: FORWARDS.activeVersion, what: `the forward ${name}`, mayRaise: false };
-    await this.#options.node.directory.activeVersion.require(need);
     return log;
   }
 

@@ -72,7 +72,6 @@ export class ForwardService implements LeaderService<LogTask> {
   start(replica: LogReplica): LogTask | null {
     const forwards = this.#byLog.get(replica.name);
     if (forwards === undefined || this.#isFinishing) return null;
-    if (this.#node.directory.activeVersion.current < FORWARDS.activeVersion) return null;
     replica.pin();
     const { Runner } = this.#engine!;
     const runners = forwards.map((forward) => new Runner(forward, replica, this.#ports));

@@ -3,7 +3,6 @@
 // positions exist even if the log's leader does not have it. The source of a `local://` forward is never created
 // here, because its user must choose its retention.
 import { notWhileCompacted } from '../../replica/modules/compaction/compaction.ts';
-import { FORWARDS } from '../../replica/modules/forwards/forwards.ts';
 import type { LogDescriptor } from '../../replica/settings.ts';
 import { SERVER_IDENTITY } from '../../serve/permissions/policy.ts';
 import type { NodeService } from '../../serve/service.ts';
@@ -126,8 +125,8 @@ export class LogSetup {
   async #tryOnce(): Promise<void> {
     try {
       await this.#createLog();
-      // Make the log a buffer even if creating the positions fails because the cluster is not upgraded. That
-      // is safe: the leader deletes no consumed records until every forward has a position.
+      // Make the log a buffer even if creating the positions fails. That is safe: the leader deletes no
+      // consumed records until every forward has a position.
       const logUid = await this.#createPositions().finally(() => this.#makeBuffer());
       const isFirstTime = this.#lacksDeadLetterLog;
       await this.#prepareDeadLetterLogs();
@@ -173,8 +172,6 @@ export class LogSetup {
     const log = this.#log;
     const { conflict } = this;
     if (conflict !== '') throw new ProtocolError(ErrorCode.INVALID_ARGUMENT, { message: conflict });
-    const what = `the forward ${this.#forwards[0]!.name}`;
-    await directory.activeVersion.require({ version: FORWARDS.activeVersion, what, mayRaise: true });
     for (const { needs } of this.#forwards) {
       if (needs !== undefined) await directory.activeVersion.require({ ...needs, mayRaise: true });
     }

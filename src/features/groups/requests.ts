@@ -38,15 +38,15 @@ export class GroupRequest<Fields extends LogFields, Response = unknown> extends 
   }
 
   /**
-   * On a single node, skips the active version check for a request that only reads, or that will fail anyway
-   * because no group can exist yet. A missing log is reported before a version that is too low, except for
+   * On a single node, skips the active version check for a request that only reads.
+   * A missing log is reported before a version that is too low, except for
    * the version that task queues need: the libraries test for it before they create a queue's log.
    */
   override checkVersion(): boolean {
     if (!this.lacksVersion) return true;
     const { mayRaise, version } = this.required!;
     if (mayRaise) return super.checkVersion();
-    const isHarmless = version === GROUPS.activeVersion || traitsOf(this.op).effect === 'none';
+    const isHarmless = traitsOf(this.op).effect === 'none';
     if (isHarmless && this.service.parts.directory.cluster === null) return true;
     if (version >= TASKS_VERSION) return super.checkVersion();
     if (this.findLog() !== null) this.repeatWithVersion();

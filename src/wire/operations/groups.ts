@@ -15,7 +15,6 @@ import {
 } from '../operation.ts';
 import { Op } from '../ops.ts';
 
-const NEEDS_GROUPS = needs(2, 'a group');
 const NEEDS_JOBS = needs(3, 'inspecting individual jobs');
 const NEEDS_RESULTS = needs(4, 'a group with results');
 
@@ -55,7 +54,7 @@ export const CREATE_GROUP = logOperation({
   request: groups.createGroupRequest,
   response: groups.createGroupResponse,
   permission: 'manage',
-  version: raises(2, 'a group'),
+  version: null,
   retry: 'always',
   audit: groupName,
 });
@@ -88,7 +87,7 @@ export const DELETE_GROUP = logOperation({
   request: groups.deleteGroupRequest,
   response: groups.deleteGroupResponse,
   permission: 'manage',
-  version: NEEDS_GROUPS,
+  version: null,
   retry: 'certain',
   audit: groupName,
 });
@@ -108,7 +107,7 @@ export const DESCRIBE_GROUPS = logOperation({
   request: groups.describeGroupsRequest,
   response: groups.describeGroupsResponse,
   permission: 'describe',
-  version: NEEDS_GROUPS,
+  version: null,
   retry: 'always',
   audit: groupName,
 });
@@ -119,7 +118,7 @@ export const INSPECT_GROUPS = logOperation({
   request: groups.describeGroupsRequest,
   response: jobs.inspectGroupsResponse,
   permission: 'describe',
-  version: NEEDS_GROUPS,
+  version: null,
   retry: 'always',
   audit: groupName,
 });
@@ -170,7 +169,7 @@ export const RETRY_DEAD = logOperation({
   request: groups.retryDeadRequest,
   response: groups.retryDeadResponse,
   permission: 'jobs',
-  version: NEEDS_GROUPS,
+  version: null,
   retry: 'certain',
   audit: ({ group, maxRecords }) => ({ group, action: 'retry', limit: maxRecords || undefined }),
 });
@@ -191,7 +190,7 @@ export const CLAIM = logOperation({
   request: groups.claimRequest,
   response: groups.claimResponse,
   permission: 'consume',
-  version: NEEDS_GROUPS,
+  version: null,
   retry: 'always',
   audit: groupName,
 });
@@ -201,7 +200,7 @@ export const SETTLE = logOperation({
   request: groups.settleRequest,
   response: groups.outcomesResponse,
   permission: 'consume',
-  version: (fields) => (snoozes(fields) ? needs(3, 'snooze') : NEEDS_GROUPS),
+  version: (fields) => (snoozes(fields) ? needs(3, 'snooze') : null),
   retry: 'always',
   feature: (fields) => (snoozes(fields) ? FEATURE.jobs : FEATURE.groups),
   audit: groupName,
@@ -212,7 +211,7 @@ export const EXTEND = logOperation({
   request: groups.extendRequest,
   response: groups.outcomesResponse,
   permission: 'consume',
-  version: ({ leaseMs }) => (leaseMs === undefined ? NEEDS_GROUPS : needs(3, 'an extension with a length')),
+  version: ({ leaseMs }) => (leaseMs === undefined ? null : needs(3, 'an extension with a length')),
   retry: 'always',
   feature: ({ leaseMs }) => (leaseMs === undefined ? FEATURE.groups : FEATURE.jobs),
   audit: groupName,
@@ -223,7 +222,7 @@ export const WORKER_GONE = logOperation({
   request: groups.workerGoneRequest,
   response: emptyResponse,
   permission: 'consume',
-  version: NEEDS_GROUPS,
+  version: null,
   retry: 'always',
   audit: null,
 });
@@ -233,7 +232,7 @@ export const RELEASE_UNSEEN = logOperation({
   request: groups.releaseUnseenRequest,
   response: emptyResponse,
   permission: 'consume',
-  version: NEEDS_GROUPS,
+  version: null,
   retry: 'always',
   audit: groupName,
 });

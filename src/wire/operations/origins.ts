@@ -11,7 +11,7 @@ export const APPEND_ORIGIN = logOperation({
   request: appendOriginRequest,
   response: appendOriginResponse,
   permission: 'produce',
-  version: needs(2, 'an append with an origin'),
+  version: null,
   retry: ({ next }) => (next === NONE ? 'always' : 'certain'),
   audit: null,
 });

@@ -130,32 +130,22 @@ test('an upstream without the cursor gets nothing, and everything once it is upg
   assert.is(checksum(await readAll(listen)), checksum(series('a', 0, 3)));
 });
 
-test('a cluster holds its forward until it is upgraded, and names a leader that lacks it', async () => {
-  if (!skipUnless(hasHistory(), NO_HISTORY)) return;
+test('the status names a leader that lacks the forward', async () => {
   const hub = await startHub();
-  const cluster = await TestCluster.start(3, { program: released() });
+  const cluster = await TestCluster.start(3);
   const [n1, n2, n3] = cluster.nodes;
-  const install = async (node, args) => {
-    await node.end();
-    node.options = {};
-    await node.start(args);
-  };
-  await install(n1, forwardFlags(hub.address));
-  await statusWhen(
-    n1.address,
-    ({ state, lastError }) => state === 'held' && /upgrade finalize/.test(lastError),
-  );
-  await produce(n1.address, series('a', 0, 3));
-  await install(n2, []);
-  await install(n3, []);
   const lead = (node) => n1.ask((client) => transferLeader(client, LOG, node.name));
+  await n1.end();
+  await n1.start(forwardFlags(hub.address));
+  await statusWhen(n1.address, ({ state }) => state === 'idle' || state === 'unconfigured');
+  await cluster.voters(LOG, 3);
   await lead(n2);
-  await until(
-    async () => (await run(['upgrade', 'finalize', '--yes', '--to', n1.address])).code === 0,
-    30_000,
+  await produce(n1.address, series('a', 0, 3));
+  const lacking = await statusWhen(
+    n3.address,
+    ({ state, behind }) => state === 'unconfigured' && behind === 3,
   );
-  const lacking = await statusWhen(n3.address, ({ state }) => state === 'unconfigured');
-  assert.equal([lacking.behind, lacking.lastError.startsWith('n2 leads the log')], [3, true]);
+  assert.match(lacking.lastError, /^n2 leads the log/);
   await lead(n1);
   await drained(n3.address);
   assert.is(checksum(await readAll(hub.address)), checksum(series('a', 0, 3)));

@@ -1,6 +1,7 @@
 // Setting up a forward, and the position that holds its backlog.
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
+import { ForwardPosition } from '../../../src/features/forwards/position.ts';
 import { nodeLags } from '../../../src/monitor/local-logs.ts';
 import { ErrorCode, ProtocolError } from '../../../src/wire/errors.ts';
 import { NONE } from '../../../src/wire/limits.ts';
@@ -119,14 +120,17 @@ test('drop-read does not act before a new forward has its position', async () =>
   await edge.run(edge.logs.putPosition(ORDERS, 'reader', 5, NONE));
   await edge.run(edge.logs.alter(ORDERS, { dropRead: true }));
   const endpoint = new Endpoint();
-  await edge.crash([forwardTo(endpoint)], ({ node }) => {
-    // As in a cluster that is not upgraded.
-    Object.defineProperty(node.directory.activeVersion, 'current', { value: 1 });
-    node.directory.activeVersion.require = () =>
-      Promise.reject(new ProtocolError(ErrorCode.UNSUPPORTED_FEATURE));
-  });
-  await edge.advance(12_000);
-  assert.equal(await edge.figures('state', 'behind'), { state: 'held', behind: 5 });
+  const { create } = ForwardPosition.prototype;
+  ForwardPosition.prototype.create = () => {
+    throw new ProtocolError(ErrorCode.STORAGE_FULL);
+  };
+  try {
+    await edge.crash([forwardTo(endpoint)]);
+    await edge.advance(12_000);
+    assert.equal(await edge.figures('state', 'behind'), { state: 'held', behind: 5 });
+  } finally {
+    ForwardPosition.prototype.create = create;
+  }
   await edge.crash();
   assert.equal(endpoint.requests.flat(), numbered(0, 5));
 });

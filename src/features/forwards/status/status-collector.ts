@@ -40,10 +40,6 @@ export class StatusCollector {
     this.#setups = setups;
   }
 
-  get #hasPositions(): boolean {
-    return this.#service.parts.directory.activeVersion.current >= FORWARDS.activeVersion;
-  }
-
   /** Returns the statuses that this node knows without contacting other nodes. */
   local(slots: readonly LogSlot[]): QuotingStatus[] {
     const found = slots.flatMap((slot) => this.#statusesIn(slot));
@@ -60,20 +56,12 @@ export class StatusCollector {
    * Rejects with ProtocolError.
    */
   async ofLog(log: string, timeoutMs = LEADER_TIMEOUT_MS, awaited = ''): Promise<LogForwards> {
-    if (this.#hasPositions) {
-      const request = { log, awaited };
-      const { forwards, ...rest } = await describeAtLeader(
-        this.#service,
-        SERVER_IDENTITY,
-        request,
-        timeoutMs,
-      );
-      const progress = progressOf(this.#service.parts.directory.find(log));
-      const isComplete = this.#missingIn(log, forwards, progress).length === 0;
-      if (isComplete) return { ...rest, forwards: forwards.map((status) => this.#withTarget(status)) };
-      return { ...rest, ...(await this.#withMissing(log, forwards)) };
-    }
-    return this.#withMissing(log, []);
+    const request = { log, awaited };
+    const { forwards, ...rest } = await describeAtLeader(this.#service, SERVER_IDENTITY, request, timeoutMs);
+    const progress = progressOf(this.#service.parts.directory.find(log));
+    const isComplete = this.#missingIn(log, forwards, progress).length === 0;
+    if (isComplete) return { ...rest, forwards: forwards.map((status) => this.#withTarget(status)) };
+    return { ...rest, ...(await this.#withMissing(log, forwards)) };
   }
 
   /** Like `ofLog`, but reports an unreachable log in the statuses instead of rejecting. */
@@ -111,7 +99,6 @@ export class StatusCollector {
    */
   async #logsThatMayHavePositions(): Promise<string[]> {
     const { directory, opener } = this.#service.parts;
-    if (!this.#hasPositions) return [];
     const places = directory.list('').filter(({ log }) => !log.name.startsWith('$') && !log.settings.isGrown);
     await opener.makeKnown(places.flatMap(({ here }) => here ?? []));
     const mayHave = ({ here }: Place): boolean =>

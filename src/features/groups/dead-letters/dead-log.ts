@@ -6,7 +6,6 @@
 import { GROUPS } from '../../../replica/modules/groups/groups.ts';
 import type { LogReplica } from '../../../replica/replica.ts';
 import { DeadLetterWriter } from '../../dead-letters/writer.ts';
-import { lacksVersion } from '../../../serve/version.ts';
 import { SHARING_CHECK } from '../../../wire/dead-letter.ts';
 import { ErrorCode, hasCode, invalidField, optionsOf, ProtocolError } from '../../../wire/errors.ts';
 import type { GroupConfig } from '../../../wire/groups/group-settings.ts';
@@ -115,11 +114,8 @@ async function checkPermission(request: Request, logs: Logs, deadLog: string): P
   const { service, client, fields } = request;
   if (service.parts.policy.allows(client.session.identity, 'manage', deadLog)) return true;
   if (isDefaultDeadLog(deadLog, fields.log, fields.group)) {
-    // Before the active version supports groups, an existing log of this name cannot be a dead-letter log.
-    const isFree = lacksVersion(service, GROUPS.activeVersion)
-      ? service.find(deadLog, null) === null
-      : ['none', 'own'].includes(await useOf(logs, deadLog, fields.log));
-    if (isFree) return false;
+    const use = await useOf(logs, deadLog, fields.log);
+    if (use === 'none' || use === 'own') return false;
   }
   throw forbidden(request, deadLog, '');
 }
