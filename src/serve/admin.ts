@@ -318,7 +318,7 @@ function recoverLog(service: NodeService, client: Client, id: number, payload: R
     }
     const undeleted = lacksVersion(service, DAMAGE_VERSION) && (await recoverThroughTrash(service, log));
     if (undeleted) return (w) => recoverLogResponse.write(w, { logUid: undeleted.uid, effect: 'the log continues under a new log_uid' });
-    await activeVersion.require({ version: DAMAGE_VERSION, what: 'the recovery of lost replicas', mayRaise: false });
+    await activeVersion.require({ version: DAMAGE_VERSION, what: 'the recovery of lost replicas' });
     const head = grownHeadOf(service.parts.directory, log);
     const recovered = await cluster.recover(log);
     if (head !== null) await (await import('./topics/settings.ts')).restoreHeadSettings(service, head.log.name);

@@ -5,12 +5,10 @@
 // request is forwarded.
 //
 // Invariant: the direct path is used only when the handlers would do nothing but call the replica.
-import { hasVersion } from '../node/active-version.ts';
 import { topicRoleOf } from '../node/topics.ts';
 import { keyWindowOf } from '../replica/idempotency.ts';
 import { COMPACTION, notWhileCompacted } from '../replica/modules/compaction/compaction.ts';
 import { hasKeyIndex } from '../replica/modules/key-index.ts';
-import { KEYS } from '../replica/modules/idempotency/keys.ts';
 import { isMirrorLoading } from '../replica/modules/mirror.ts';
 import { kafkaRangeOf } from '../replica/modules/kafka/record-order.ts';
 import { GROUP_POSITION_PREFIX } from '../replica/modules/readers.ts';
@@ -207,7 +205,6 @@ export class Caller extends Exchange implements Logs {
       budgetBytes = NONE,
     } = change;
     const dropRead = change.dropRead === undefined ? NONE : Number(change.dropRead);
-    // The window is set first, because a cluster that has not been upgraded refuses this change.
     if (change.idempotencyWindowMs !== undefined) {
       const request = { log, logUid, windowMs: change.idempotencyWindowMs };
       await this.invoke(SET_KEY_WINDOW, request);
@@ -264,10 +261,6 @@ export class Caller extends Exchange implements Logs {
     const answer = await sent;
     // Another node responds with an encoded payload. A local replica responds through `streamAck`.
     return 'payload' in answer ? stream.appendStreamResponse.read(answer.payload) : answer;
-  }
-
-  supportsIdempotencyKeys(): Promise<boolean> {
-    return hasVersion(this.#service.parts.directory.activeVersion, KEYS.activeVersion);
   }
 
   async appendOnce(

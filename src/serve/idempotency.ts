@@ -34,7 +34,7 @@ import { requireKeys } from '../replica/modules/compaction/keyless.ts';
 export const KEY_HANDLERS: Handlers = {
   ...handler(ops.APPEND_ONCE, appendOnce),
   ...handler(ops.APPEND_EACH_ONCE, appendEachOnce),
-  ...handler(ops.SET_KEY_WINDOW, setWindow, { beforeRaise: requireRoomForWindow }),
+  ...handler(ops.SET_KEY_WINDOW, setWindow),
 };
 
 /**
@@ -93,16 +93,12 @@ async function setWindow(
   replica: LogReplica,
   deadlineMs: number,
 ): Promise<object> {
-  requireRoomForWindow(replica);
-  stageKeyWindow(replica, fields.windowMs);
-  await replica.modules.committed(deadlineMs);
-  return {};
-}
-
-function requireRoomForWindow(replica: LogReplica): void {
   requireWritable(replica);
   if (!replica.context.space.admits(RoomFor.SMALL_STATE, KEY_ENTRY_SIZE))
     throw writeError(replica, ErrorCode.STORAGE_FULL);
+  stageKeyWindow(replica, fields.windowMs);
+  await replica.modules.committed(deadlineMs);
+  return {};
 }
 
 interface Conditions {

@@ -38,7 +38,7 @@ function handleAppend(
   replica: LogReplica,
   deadlineMs: number,
 ): Promise<AppendOriginResponse> {
-  const note = (): void => noteSender(service, replica, fields.origin, client.session.identity);
+  const note = (): void => noteSender(replica, fields.origin, client.session.identity);
   if (replica.overlay.fence !== 0 && !fields.fence && fields.batch.length > 0)
     replica.fencedSender = { identity: client.session.identity.name, atMs: service.clockMs };
   // Copy `check`, because the cursor retains it and a view would keep the whole payload in memory.

@@ -1,8 +1,7 @@
 // The steps that all handlers of declared ops (wire/operation.ts) share: decode the request, check the
 // permission, check the active version, find the log or pass the request to its leader, and send the response.
 //
-// Invariant: the permission is checked before anything that depends on the log or on the active version, and a
-// request raises the active version only after it has been validated.
+// Invariant: the permission is checked before anything that depends on the log or on the active version.
 import type { Place } from '../node/directory.ts';
 import type { LogReplica } from '../replica/replica.ts';
 import { type Codec, Reader } from '../wire/bytes.ts';
@@ -61,10 +60,7 @@ export class LogRequest<Fields extends declared.LogFields, Response> implements 
     this.fields = operation.request.read(new Reader(this.payload));
     const { permission, version, audit } = operation;
     this.permission = typeof permission === 'function' ? permission(this.fields, this) : permission;
-    const required = evaluate(version, this.fields);
-    // Raising the version rules out a downgrade, so the permission `jobs` is not enough for that.
-    const mustNotRaise = required?.mayRaise && this.permission === 'jobs' && !this.isAdmin;
-    this.required = mustNotRaise ? { ...required, mayRaise: false } : required;
+    this.required = evaluate(version, this.fields);
     this.#response = operation.response;
     this.#laterTlvs = operation.laterTlvs;
     this.#audit = audit === null ? undefined : () => audit(this.fields);
@@ -89,17 +85,10 @@ export class LogRequest<Fields extends declared.LogFields, Response> implements 
   /**
    * Returns false if the request was refused or now waits for the active version. This check comes before the
    * request is forwarded, because the leader may run a build that does not know the op.
-   *
-   * A request that may raise the version of a single node passes the check. Its handler must validate it, and
-   * then call `repeatWithVersion` if `lacksVersion` is true.
    */
   checkVersion(): boolean {
     if (!this.lacksVersion) return true;
-    const { mayRaise } = this.required!;
-    if (mayRaise ? this.findLog() === null : !this.allow(this.fields.log)) return false;
-    const { cluster } = this.service.parts.directory;
-    if (mayRaise && (cluster === null || cluster.describe().nodes.length === 1)) return true;
-    this.repeatWithVersion();
+    if (this.allow(this.fields.log)) this.repeatWithVersion();
     return false;
   }
 
@@ -160,8 +149,6 @@ export class LogRequest<Fields extends declared.LogFields, Response> implements 
 export interface HandlerSteps<Fields extends declared.LogFields, Response> {
   /** Runs first, on the node that received the request. Throws ProtocolError for invalid fields. */
   readonly validate?: (request: LogRequest<Fields, Response>) => void;
-  /** Runs before the request raises the active version. Throws the ProtocolError that the work would throw. */
-  readonly beforeRaise?: (replica: LogReplica) => void;
 }
 
 /** Returns the handler of an op. `work` runs on the replica that the op's route selects. */
@@ -172,19 +159,13 @@ export function handler<Fields extends declared.LogFields, Response>(
     replica: LogReplica,
     deadlineMs: number,
   ) => Promise<Reply<NoInfer<Response>>>,
-  { validate, beforeRaise }: HandlerSteps<Fields, Response> = {},
+  { validate }: HandlerSteps<Fields, Response> = {},
 ): Handlers {
   const handle: Handlers[Op] = (service, client, id, payload) => {
     const request = new LogRequest({ service, client, id, payload }, operation);
     validate?.(request);
-    if (!request.checkVersion()) return;
-    const raise = async (replica: LogReplica): Promise<undefined> => {
-      beforeRaise?.(replica);
-      request.repeatWithVersion();
-    };
-    request.atReplica((replica, deadlineMs) =>
-      request.lacksVersion ? raise(replica) : work(request, replica, deadlineMs),
-    );
+    if (request.checkVersion())
+      request.atReplica((replica, deadlineMs) => work(request, replica, deadlineMs));
   };
   return { [operation.op]: handle };
 }

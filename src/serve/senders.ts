@@ -14,8 +14,7 @@ import type { SendersResponse } from '../wire/forwards/senders.ts';
 import { SenderAction } from '../wire/forwards/senders.ts';
 import type { Identity } from '../wire/session/ports.ts';
 import { handler, type RequestFor } from './request.ts';
-import type { Handlers, NodeService } from './service.ts';
-import { lacksVersion } from './version.ts';
+import type { Handlers } from './service.ts';
 
 export const SENDER_HANDLERS: Handlers = handler(ops.SENDERS, handleSenders);
 
@@ -32,15 +31,9 @@ const FORGET_SIZE = 1024;
 /**
  * Records the sender. Call it just before the origin's cursor is moved, so that both entries share one sync.
  */
-export function noteSender(
-  service: NodeService,
-  replica: LogReplica,
-  origin: string,
-  sender: Identity,
-): void {
+export function noteSender(replica: LogReplica, origin: string, sender: Identity): void {
   // The origin of a forward's dead letters is not tracked, because it is silent in normal operation.
-  if (isServerOrigin(origin) || isLetterOrigin(origin) || lacksVersion(service, SENDERS.activeVersion))
-    return;
+  if (isServerOrigin(origin) || isLetterOrigin(origin)) return;
   // A `local://` forward has its own status and alerts, and is silent whenever its source is.
   if (sender.isServer === true) return;
   const identity = sender.name.slice(0, IDENTITY_LENGTH_MAX).toWellFormed();

@@ -17,7 +17,7 @@ export function lacksVersion(service: NodeService, version: number): boolean {
 
 /**
  * Calls `then` immediately if the version is active. Otherwise calls it later, or refuses the request. The
- * caller must have checked the permission: `need.mayRaise` is for administrators only.
+ * caller must have checked the permission.
  */
 export function withVersion(
   service: NodeService,

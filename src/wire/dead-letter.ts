@@ -30,7 +30,7 @@ export interface DeadLetterSource {
   readonly kind: 'forward' | 'group';
   /** The name of the forward or group. */
   readonly name: string;
-  /** True if the dead-letter log may also hold the dead letters of other logs. Needs active version 3. */
+  /** True if the dead-letter log may also hold the dead letters of other logs. */
   readonly isShared?: boolean;
 }
 

@@ -42,10 +42,8 @@ export interface Requester {
 
 export interface RequiredVersion {
   readonly version: number;
-  /** The subject of the error message "... needs active version N", for example "a group". */
+  /** The subject of the error message "... needs active version N", for example "a soft position". */
   readonly what: string;
-  /** True if a setting or a valid request may raise the active version of a single node, up to `JOBS_VERSION`. */
-  readonly mayRaise: boolean;
 }
 
 /** The fields that a line of the audit log has besides the identity, the op and the log. */
@@ -91,12 +89,7 @@ export function evaluate<Fields, Value extends string | RequiredVersion | null>(
 
 /** The request is refused below this active version. */
 export function needs(version: number, what: string): RequiredVersion {
-  return { version, what, mayRaise: false };
-}
-
-/** The request raises a single node to this active version. A cluster below the version refuses it. */
-export function raises(version: number, what: string): RequiredVersion {
-  return { version, what, mayRaise: true };
+  return { version, what };
 }
 
 /** Returns the name of a code for the audit log: `MOVE_TO_END` becomes `move-to-end`. */

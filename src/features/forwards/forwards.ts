@@ -1,11 +1,8 @@
 // The entry point to a node's forwards. The composition root and the simulator construct it, and the HTTP
 // layer calls it. It has no clock or timer of its own; the node's tick drives it.
-import { JOBS_VERSION } from '../../node/active-version.ts';
 import type { Node } from '../../node/node.ts';
 import { SERVER_IDENTITY } from '../../serve/permissions/policy.ts';
 import type { NodeService } from '../../serve/service.ts';
-import { lacksVersion } from '../../serve/version.ts';
-import { ErrorCode, ProtocolError } from '../../wire/errors.ts';
 import { LETTERS_LISTED_MAX, orphanOf } from '../../wire/forwards/forward-control.ts';
 import { NONE } from '../../wire/limits.ts';
 import { Op } from '../../wire/ops.ts';
@@ -28,7 +25,7 @@ import type {
 } from './control.ts';
 import type { Engine } from './engine.ts';
 import { ForwardService } from './leader-service.ts';
-import { forwardHandlers, runningForward } from './handlers.ts';
+import { forwardHandlers } from './handlers.ts';
 import { askLeader } from './leaders.ts';
 import { Change, LetterChange } from './messages.ts';
 import {
@@ -221,11 +218,9 @@ export class Forwards implements ForwardControl {
     from = 0,
     most = LETTERS_LISTED_MAX,
   ): Promise<ForwardDeadLetterPage> {
-    const { node, service } = this.#options;
+    const { service } = this.#options;
     const log = await this.#logOf(identity, name, Op.LIST_FORWARD_LETTERS);
     this.#permissions.checkRead(identity, Op.LIST_FORWARD_LETTERS, log);
-    const need = { version: JOBS_VERSION, what: "the list of a forward's dead letters", mayRaise: false };
-    await node.directory.activeVersion.require(need);
     const limit = Math.min(most, LETTERS_LISTED_MAX);
     const request = { log, forward: name, from, limit };
     return (await askLeader(service, identity, LIST_FORWARD_LETTERS, request)).page!;
@@ -260,32 +255,13 @@ export class Forwards implements ForwardControl {
     limit = NONE,
     before?: number,
   ): Promise<ForwardLetterResult> {
-    const { node, service } = this.#options;
+    const { service } = this.#options;
     const permissions = this.#permissions;
     const log = await this.#logOf(identity, forward, Op.CHANGE_FORWARD_LETTERS);
     permissions.checkChange(identity, Op.CHANGE_FORWARD_LETTERS, log, forward);
-    const what = "retrying or discarding a forward's dead letters";
-    const mayRaise = permissions.mayRaiseVersion(identity);
-    if (mayRaise && lacksVersion(service, JOBS_VERSION)) await this.#checkBeforeRaise(log, forward);
-    await node.directory.activeVersion.require({ version: JOBS_VERSION, what, mayRaise });
     const request = { log, forward, change, limit, letters: [...letters], before };
     const { forwards, counts } = await askLeader(service, identity, CHANGE_FORWARD_LETTERS, request);
     return { ...permissions.shown(identity, named(forwards, forward)), ...counts! };
-  }
-
-  /**
-   * Rejects as the leader would reject a change of dead letters, so that a refused request does not raise the
-   * active version. Only a single node raises its version, and that node is the leader.
-   */
-  async #checkBeforeRaise(log: string, forward: string): Promise<void> {
-    const { node, service } = this.#options;
-    const { cluster } = node.directory;
-    if (cluster !== null && cluster.describe().nodes.length > 1) return;
-    // Request the status only for its side effect: it opens the log, so that `find` returns a replica.
-    await this.#statuses.ofLog(log);
-    const replica = service.find(log, null)?.here?.replica ?? null;
-    if (replica === null) throw new ProtocolError(ErrorCode.NO_LEADER);
-    await runningForward(this.#leaderService, replica, forward).letterRequests.list(0, 1);
   }
 
   /** Returns the log of the named forward, provided that the identity may see it. */

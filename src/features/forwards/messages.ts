@@ -1,6 +1,5 @@
 // The requests that a node sends to a log's leader about its forwards. These ops are private and never arrive
-// on a client connection. They require active version 2, or 3 for the dead-letter ops. Every response is a
-// LeaderReport.
+// on a client connection. Every response is a LeaderReport.
 import {
   answer,
   bytes,

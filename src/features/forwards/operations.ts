@@ -1,4 +1,4 @@
-// The private ops that a node sends to a log's leader about its forwards. The sender checks the active version.
+// The private ops that a node sends to a log's leader about its forwards.
 import { NONE } from '../../wire/limits.ts';
 import { actionName, listForAudit, logOperation } from '../../wire/operation.ts';
 import { Op } from '../../wire/ops.ts';

@@ -40,11 +40,6 @@ export class ForwardPermissions {
     throw new ProtocolError(ErrorCode.FORBIDDEN, { field: 'log', message });
   }
 
-  /** As elsewhere, only an administrator of the node may raise its active version. */
-  mayRaiseVersion(identity: Identity): boolean {
-    return this.#parts.policy.allows(identity, 'admin', '');
-  }
-
   /**
    * Includes the upstream's response text only if the identity may read the log and its sources. The
    * server's own identity never gets it, because it fetches statuses for pages that many users share.

@@ -4,7 +4,7 @@
 // record also counts as lost if its dead letter is deleted while it is queued for resending. A change
 // carries the row that it was based on, and is dropped if another change came first.
 import { isDeepStrictEqual } from 'node:util';
-import { type ActiveVersion, JOBS_VERSION } from '../../node/active-version.ts';
+import type { ActiveVersion } from '../../node/active-version.ts';
 import { ACCEPTED_LOSS, replayStartOf } from '../../replica/modules/accepted-loss.ts';
 import type { RedriveState } from '../../replica/modules/forwards/forward-redrive.ts';
 import { isCompacted, notWhileCompacted } from '../../replica/modules/compaction/compaction.ts';
@@ -20,7 +20,6 @@ import type { DyingRange, ForwardChange, ForwardRow } from '../../replica/module
 import { requireNoGrowth } from '../../replica/modules/kafka/growth.ts';
 import { holdSkipped, releaseSkipped } from '../../replica/records/missing.ts';
 import type { LogReplica } from '../../replica/replica.ts';
-import { assert } from '../../wire/assert.ts';
 import { ErrorCode, ProtocolError } from '../../wire/errors.ts';
 import { ID_SIZE, TIMEOUT_MS_DEFAULT } from '../../wire/limits.ts';
 import { dyingLetters, LOST } from './dead-letters/dying.ts';
@@ -64,11 +63,6 @@ export class ForwardPosition {
     throw new ProtocolError(ErrorCode.POSITION_NOT_FOUND, { message });
   }
 
-  /** True if every node supports redrive state and more than one dying record at a time. */
-  get knowsRedrive(): boolean {
-    return this.#version.current >= JOBS_VERSION;
-  }
-
   /**
    * The redrive state, including uncommitted changes. A restore is reflected here at once, but is stored only
    * when a dead letter depends on it.
@@ -77,7 +71,7 @@ export class ForwardPosition {
     const { row } = this;
     const { modules, descriptor } = this.#replica;
     const state = modules.view(FORWARDS).redriveOf(this.#name);
-    const isRestored = this.knowsRedrive && lacksRestore(state, row, descriptor.uid);
+    const isRestored = lacksRestore(state, row, descriptor.uid);
     return isRestored ? noteRestore(state, row, descriptor.uid) : state;
   }
 
@@ -87,7 +81,6 @@ export class ForwardPosition {
 
   /** `state` must be derived from a read of `redrive` in the same event loop turn. */
   putRedrive(state: RedriveState): void {
-    assert(this.knowsRedrive, 'the state of dead letters is staged only under its active version');
     const revision = this.redrive.revision + 1;
     this.#stage({ kind: ForwardChangeKind.REDRIVE, name: this.#name, state: { ...state, revision } });
   }

@@ -254,8 +254,8 @@ export class Runner {
     position.create();
     const row = this.#runAhead?.allows(position.row) ? position.row : await position.committed();
     if (this.#isStopped || (this.#isFinishing && (!this.#sender.isBusy || row.dying !== null))) return false;
-    if (!this.#hasBegun) await this.#begin(row);
-    // An administrator's change may have been staged during the awaits above.
+    if (!this.#hasBegun) this.#begin(row);
+    // An administrator's change may have been staged during the await above.
     if (!position.isAt(row)) return true;
     const { committedBytes } = this.#replica;
     let idle: Idle | null = null;
@@ -271,17 +271,11 @@ export class Runner {
     return true;
   }
 
-  /** Rejects with ForwardError while nothing may be sent. */
-  async #begin(row: ForwardRow): Promise<void> {
+  /** Throws ForwardError while nothing may be sent. */
+  #begin(row: ForwardRow): void {
     const { descriptor } = this.#replica;
-    const { needs } = this.forward.settings;
     if (descriptor.settings.durability !== Durability.FSYNC) {
       throw new ForwardError('held', mustSync(descriptor.name));
-    }
-    try {
-      if (needs !== undefined) await this.#ports.activeVersion.require({ ...needs, mayRaise: true });
-    } catch (error) {
-      throw error instanceof ProtocolError ? new ForwardError('held', error.message) : error;
     }
     const renameHold = holdForRename(row, this.#orphans, this.#replica.logStart);
     if (renameHold !== null) throw new ForwardError('held', renameHold);

@@ -35,11 +35,6 @@ export interface ForwardSettings {
   readonly spool?: SpoolSettings | undefined;
   /** Records are stamped with this node's name and their append time (wire/forwards/stamps.ts). */
   readonly stamps?: boolean | undefined;
-  /**
-   * The active version required, if a leader running an older build would send different data. Nothing is
-   * sent below that version.
-   */
-  readonly needs?: { readonly version: number; readonly what: string } | undefined;
 }
 
 export const REFUSAL_POLICIES = ['dead-letter', 'hold'] as const;

@@ -168,13 +168,9 @@ export class LogSetup {
 
   /** Resolves with the log's uid. */
   async #createPositions(): Promise<string> {
-    const { directory } = this.#service.parts;
     const log = this.#log;
     const { conflict } = this;
     if (conflict !== '') throw new ProtocolError(ErrorCode.INVALID_ARGUMENT, { message: conflict });
-    for (const { needs } of this.#forwards) {
-      if (needs !== undefined) await directory.activeVersion.require({ ...needs, mayRaise: true });
-    }
     const reports = await Promise.all(
       this.#forwards.map(({ name: forward }) =>
         askLeader(this.#service, SERVER_IDENTITY, CHANGE_FORWARD, {

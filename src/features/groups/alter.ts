@@ -6,7 +6,7 @@ import { ErrorCode, ProtocolError } from '../../wire/errors.ts';
 import type { AlterGroupRequest, GroupConfig } from '../../wire/groups/group-settings.ts';
 import { changedConfig } from '../../wire/groups/group-settings.ts';
 import { isDefaultDeadLog } from '../../wire/groups/log-names.ts';
-import { checkDeadLog, prepareDeadLog, prepareDefaultDeadLog } from './dead-letters/dead-log.ts';
+import { prepareDeadLog, prepareDefaultDeadLog } from './dead-letters/dead-log.ts';
 import type { LedGroup, LogGroups } from './log-groups.ts';
 import type { GroupRequest } from './requests.ts';
 import { prepareResultsLog } from './results/results-log.ts';
@@ -21,11 +21,6 @@ export function alterGroup(request: Request): void {
     let fields = keepingDefault(request.fields, group);
     const config = changedConfig(group.config, fields);
     const hasNewDeadLog = config.settings.deadLog !== group.settings.deadLog;
-    if (request.lacksVersion) {
-      if (hasNewDeadLog) await checkDeadLog(request, config.settings.deadLog);
-      request.repeatWithVersion();
-      return undefined;
-    }
     // Only changes that involve the dead-letter log or the results log are serialized. Others, such as
     // pausing the group, must not wait behind a request to a log that is not responding.
     const concernsDeadLog =

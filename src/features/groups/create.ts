@@ -17,7 +17,7 @@ import { isDefaultDeadLog } from '../../wire/groups/log-names.ts';
 import type { ResponseOf } from '../../wire/operation.ts';
 import type { CREATE_GROUP } from '../../wire/operations/groups.ts';
 import { Durability, From, Op } from '../../wire/ops.ts';
-import { checkDeadLog, prepareDeadLog, prepareDefaultDeadLog } from './dead-letters/dead-log.ts';
+import { prepareDeadLog, prepareDefaultDeadLog } from './dead-letters/dead-log.ts';
 import { refusalOf, refuseByState, stageChange } from './leader.ts';
 import { originalSettings } from './original-settings.ts';
 import type { GroupRequest } from './requests.ts';
@@ -42,12 +42,7 @@ export function createGroup(request: Request, asked: DefineGroupRequest): void {
     checkSyncs(replica);
     const obstacle = obstacleOf(creation);
     if (obstacle !== null) return answerByState(creation, obstacle);
-    if (!request.lacksVersion) return request.groups.inTurn(replica, () => create(creation));
-    // Run all checks before raising the active version, because it cannot be lowered again.
-    await checkDeadLog(request, config.settings.deadLog);
-    checkRoom(replica);
-    request.repeatWithVersion();
-    return undefined;
+    return request.groups.inTurn(replica, () => create(creation));
   });
 }
 

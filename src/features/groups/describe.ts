@@ -1,17 +1,13 @@
 // Handles DESCRIBE_GROUPS, INSPECT_GROUPS and GET_GROUP_CONFIG.
-import { hasVersion, JOBS_VERSION } from '../../node/active-version.ts';
 import type { LogSlot } from '../../node/logs/opener.ts';
 import { GROUPS } from '../../replica/modules/groups/groups.ts';
 import { GROUP_POSITION_PREFIX, moduleReaders } from '../../replica/modules/readers.ts';
 import type { LogReplica } from '../../replica/replica.ts';
-import { Errand } from '../../serve/client.ts';
-import { lacksVersion } from '../../serve/version.ts';
 import { ErrorCode, ProtocolError } from '../../wire/errors.ts';
 import { FEATURE } from '../../wire/features.ts';
-import { detailsOf, withoutFairness } from '../../wire/groups/jobs.ts';
+import { withoutFairness } from '../../wire/groups/jobs.ts';
 import type { FieldsOf, ResponseOf } from '../../wire/operation.ts';
 import * as ops from '../../wire/operations/groups.ts';
-import { Op } from '../../wire/ops.ts';
 import type { LedGroup } from './log-groups.ts';
 import { originalLabelOf } from './original-settings.ts';
 import type { GroupRequest, RequestOf } from './requests.ts';
@@ -22,13 +18,10 @@ type Request = GroupRequest<FieldsOf<typeof ops.INSPECT_GROUPS>, ResponseOf<type
 type Response = ResponseOf<typeof ops.INSPECT_GROUPS>;
 
 export function describeGroups(request: Request): void {
-  const { service, fields } = request;
-  const mayBeForOlderBuilds = request.op === Op.INSPECT_GROUPS && lacksVersion(service, JOBS_VERSION);
+  const { fields } = request;
   const closed = fields.group === '' ? closedWithoutGroups(request) : null;
   if (closed !== null) {
     request.respond(Promise.resolve({ logUid: Buffer.from(closed.uid, 'hex'), groups: [] }));
-  } else if (mayBeForOlderBuilds && request.placeElsewhere() !== null) {
-    request.respond(askLeader(request));
   } else if (request.service.find(fields.log, null)?.log.settings.isGrown) {
     // The groups of a grown log belong to its partition 0.
     request.atLeader(null, async (replica) => {
@@ -92,23 +85,4 @@ function closedWithoutGroups({ service, client, fields }: Request): LogSlot | nu
   const slot = service.find(fields.log, fields.logUid?.toString('hex') ?? null)?.here ?? null;
   if (slot === null || slot.replica !== null || !slot.isKnown || slot.failure !== '') return null;
   return slot.lags.some(({ position }) => position.startsWith(GROUP_POSITION_PREFIX)) ? null : slot;
-}
-
-/**
- * Sends DESCRIBE_GROUPS if the leader may run a build that lacks INSPECT_GROUPS. This node's catalog may lag, so
- * the active version is confirmed first.
- */
-async function askLeader(request: Request): Promise<Response> {
-  const { service, client } = request;
-  const errand = new Errand(service, client.session.identity);
-  try {
-    if (await hasVersion(service.parts.directory.activeVersion, JOBS_VERSION)) {
-      const response = await errand.invoke(ops.INSPECT_GROUPS, request.fields);
-      return { ...response, groups: forClient(request, response.groups) };
-    }
-    const { logUid, groups } = await errand.invoke(ops.DESCRIBE_GROUPS, request.fields);
-    return { logUid, groups: groups.map(detailsOf) };
-  } finally {
-    errand.end();
-  }
 }

@@ -43,12 +43,11 @@ function describeJob(request: RequestOf<typeof ops.DESCRIBE_JOB>): void {
 
 function changeJob(request: RequestOf<typeof ops.CHANGE_JOB>): void {
   const { action, offset, letterOffset } = request.fields;
-  const work = async ({ jobs }: LedGroup, log: LogGroups): Promise<Record<never, never>> => {
+  change(request, async ({ jobs }, log) => {
     log.dispatchSoon();
     await jobs.change(action, offset, letterOffset);
     return {};
-  };
-  change(request, work, ({ jobs }) => jobs.checkChange(action, offset, letterOffset));
+  });
 }
 
 const PASSED_PURGE =
@@ -86,18 +85,11 @@ function discardDead(request: RequestOf<typeof ops.DISCARD_DEAD>): void {
   });
 }
 
-/** A single node raises its active version only if the group exists and `check` passes. */
 function change<Response>(
   request: GroupRequest<{ log: string; group: string }, Response>,
   work: (group: LedGroup, log: LogGroups) => Promise<Response>,
-  check?: (group: LedGroup) => Promise<void>,
 ): void {
-  request.atGroup(request.fields.group, RoomFor.MAINTENANCE, async (group, log) => {
-    if (!request.lacksVersion) return work(group, log);
-    await check?.(group);
-    request.repeatWithVersion();
-    return undefined;
-  });
+  request.atGroup(request.fields.group, RoomFor.MAINTENANCE, work);
 }
 
 /** Removes the error text, which may quote the record. */

@@ -407,7 +407,7 @@ export class JobQueue {
     this.#stage({ type: GroupChangeType.LETTERS_WRITTEN, groupId: this.group.id, count, lost });
   }
 
-  // Operator actions. These need active version 3.
+  // Operator actions
 
   alter(config: GroupConfig): void {
     this.#stage({ type: GroupChangeType.ALTER, groupId: this.group.id, config });

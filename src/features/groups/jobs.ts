@@ -196,18 +196,6 @@ export class Jobs {
       : replica.modules.confirmed(deadlineMs);
   }
 
-  /** Rejects if `change` would reject, without changing anything. */
-  async checkChange(action: JobAction, offset: number, hint: number): Promise<void> {
-    await this.#checkExists(offset);
-    const { state } = this.byState(offset);
-    const isClosed = state === JobState.FINISHED || state === JobState.DYING;
-    const handling = action === JobAction.RETRY ? 'retry' : 'discard';
-    const isPossible = concernsDeadLetter(action)
-      ? isClosed && (await this.#dispatcher.waitingLetters.checkOne(handling, offset, hint))
-      : !isClosed && !(action === JobAction.RUN && state === JobState.HELD);
-    if (!isPossible) await this.#refuse(action, offset, hint);
-  }
-
   async #refuse(action: JobAction, offset: number, hint: number): Promise<void> {
     const { state } = concernsDeadLetter(action) ? this.byState(offset) : await this.describe(offset, hint);
     const words = JOB_STATE_NAMES[state].replace('held', 'running').replace('-', ' ');

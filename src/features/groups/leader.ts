@@ -1,10 +1,5 @@
 // State and helpers shared by all groups of a log while this node leads the log.
-import {
-  GROUP_HISTORY_VERSION,
-  JOBS_VERSION,
-  OUTCOMES_VERSION,
-  TASKS_VERSION,
-} from '../../node/active-version.ts';
+import { GROUP_HISTORY_VERSION, OUTCOMES_VERSION, TASKS_VERSION } from '../../node/active-version.ts';
 import type { NodeContext } from '../../node/context.ts';
 import { RoomFor } from '../../replica/context.ts';
 import type { GroupChange } from '../../replica/modules/groups/group-changes.ts';
@@ -77,7 +72,7 @@ function upgrade(service: NodeService, replica: LogReplica): void {
 
 function upgradeRules(service: NodeService, { modules }: LogReplica): void {
   const { isUpgraded, isV4, isV5 } = modules.view(GROUPS);
-  if (isV5 || lacksVersion(service, JOBS_VERSION)) return;
+  if (isV5) return;
   if (!isUpgraded) modules.stage(GROUPS, { type: GroupChangeType.UPGRADE });
   if (lacksVersion(service, OUTCOMES_VERSION)) return;
   if (!isV4) modules.stage(GROUPS, { type: GroupChangeType.UPGRADE_V4 });
@@ -191,7 +186,7 @@ export class Leader {
   #noteUid(groupId: number): void {
     this.upgrade();
     const logUid = this.replica.descriptor.uid;
-    if (!this.table.isUpgraded || this.table.byId(groupId)!.letters.logUid === logUid) return;
+    if (this.table.byId(groupId)!.letters.logUid === logUid) return;
     this.stage({ type: GroupChangeType.NOTE_UID, groupId, logUid });
   }
 

@@ -44,8 +44,7 @@ export class GroupRequest<Fields extends LogFields, Response = unknown> extends 
    */
   override checkVersion(): boolean {
     if (!this.lacksVersion) return true;
-    const { mayRaise, version } = this.required!;
-    if (mayRaise) return super.checkVersion();
+    const { version } = this.required!;
     const isHarmless = traitsOf(this.op).effect === 'none';
     if (isHarmless && this.service.parts.directory.cluster === null) return true;
     if (version >= TASKS_VERSION) return super.checkVersion();

@@ -6,7 +6,6 @@ import { type ClaimAnswer, type Claimed, GroupRequests } from '../../client/grou
 import type { ClaimOptions, TokenOutcome } from '../../client/groups/types.ts';
 import type { LogRecord } from '../../client/types.ts';
 import { exponentialDelayMs } from '../../wire/backoff.ts';
-import { ErrorCode, hasCode } from '../../wire/errors.ts';
 import { type KeyLimit, Settle, type Settlement } from '../../wire/groups/groups.ts';
 import type { IdSalt } from '../../wire/groups/id-salt.ts';
 import { hashOfKey } from '../../wire/groups/key-hash.ts';
@@ -203,13 +202,7 @@ export class GatedRequests extends GroupRequests {
 
   /** Never rejects. If the request still fails after its retries, the jobs return when their leases end. */
   async #giveBack(settlements: readonly Settlement[]): Promise<void> {
-    try {
-      await super.settle(settlements);
-    } catch (error) {
-      if (!hasCode(error, ErrorCode.UNSUPPORTED_FEATURE)) return;
-      // The active version is too low for a snooze.
-      await super.settle(settlements.map(({ token }) => returnOf(token, 0))).catch(() => undefined);
-    }
+    await super.settle(settlements).catch(() => undefined);
   }
 
   #finish(fence: number): void {

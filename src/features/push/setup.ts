@@ -21,7 +21,7 @@ export async function createMissing(
   if (!result?.created) return;
   // A job cannot crash this worker, so isolation would only let a job that times out hold up all others. This
   // is a second step so that an application can still create the group with default settings, as a no-op.
-  await groups.alter(log, group, { isolation: false }).catch(nullIf(ErrorCode.UNSUPPORTED_FEATURE));
+  await groups.alter(log, group, { isolation: false });
 }
 
 /** The settings of its group that a push can set. An omitted setting is left as it is. */

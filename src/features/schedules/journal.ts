@@ -2,7 +2,7 @@
 // as its append, so each request is checked against all earlier ones, committed or not.
 //
 // Invariant: a journal is used within one term, and ends as soon as an entry that it has applied may be lost.
-import { hasVersion, JOBS_VERSION, OUTCOMES_VERSION } from '../../node/active-version.ts';
+import { OUTCOMES_VERSION } from '../../node/active-version.ts';
 import type { NodeContext } from '../../node/context.ts';
 import { RoomFor } from '../../replica/context.ts';
 import { ACCEPTED_LOSS } from '../../replica/modules/accepted-loss.ts';
@@ -122,9 +122,6 @@ export class ScheduleJournal {
   async load(): Promise<void> {
     const { replica, book } = this;
     await this.committed();
-    // A schedule log needs version 3, so a node that reports less has not learned the active version yet.
-    const { activeVersion } = this.service.parts.directory;
-    if (activeVersion.current < JOBS_VERSION) await hasVersion(activeVersion, JOBS_VERSION);
     await this.scan(replica.logStart, replica.committedEnd, (entry, offset, size) => {
       book.apply(entry, offset, size, this.context.clock.monotonicMs());
     });

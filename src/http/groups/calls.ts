@@ -7,8 +7,8 @@ import { From } from '../../wire/ops.ts';
 import type { LogRef, Logs, NewGroup } from '../../wire/session/logs.ts';
 
 /**
- * Resolves with false if the group already exists with these settings. CREATE_GROUP is used where it can
- * express the settings, because it needs a lower active version than DEFINE_GROUP.
+ * Resolves with false if the group already exists with these settings. As in the libraries, CREATE_GROUP is used
+ * where it can express the settings, so the audit log and the metrics name the same op for both.
  */
 export async function createGroup(
   logs: Logs,

@@ -1,5 +1,5 @@
 // The Idempotency-Key header on HTTP appends: a request that is repeated within the log's window stores
-// nothing. If a key cannot be stored, it is ignored, as in older builds, and the response says so.
+// nothing. If a key cannot be stored, it is ignored, and the response says so.
 import type { IncomingHttpHeaders } from 'node:http';
 import { ErrorCode, hasCode } from '../../wire/errors.ts';
 import { digestOf, IDEMPOTENCY_KEY_SIZE_MAX } from '../../wire/idempotency.ts';
@@ -34,8 +34,6 @@ export const KEY_PARAMETER = {
   schema: { type: 'string' },
 };
 
-const NOT_UPGRADED =
-  'Idempotency-Key was ignored: an administrator has to run "sidelog upgrade finalize" once';
 const WITH_NOTE =
   'Idempotency-Key was ignored: it cannot be combined with Producer-Id, Stream-Seq or Stream-Closed';
 
@@ -109,10 +107,7 @@ async function appendWithKey(
 ): Promise<Appended> {
   const { batch, expectedOffset } = append;
   const hasNote = batch.length === 0 || isNoted(batch, 0);
-  if (hasNote || !(await logs.supportsIdempotencyKeys())) {
-    const warning = hasNote ? WITH_NOTE : NOT_UPGRADED;
-    return { ...(await logs.append(ref, append)), keyStatus: 'ignored', warning };
-  }
+  if (hasNote) return { ...(await logs.append(ref, append)), keyStatus: 'ignored', warning: WITH_NOTE };
   const { key: idempotencyKey, fingerprint } = idempotency;
   const batches = [{ idempotencyKey, fingerprint, batch }];
   const { receipts, ...end } = await logs.appendOnce(ref, batches, expectedOffset);

@@ -1,5 +1,5 @@
 // The settings of a group: their defaults, how a change is applied to them, and DEFINE_GROUP and ALTER_GROUP,
-// which carry all of them. CREATE_GROUP (groups.ts) carries only those that active version 2 can store.
+// which carry all of them. CREATE_GROUP (groups.ts) carries only the basic ones.
 import { ErrorCode, FieldError } from '../errors.ts';
 import { GROUP_SETTING_TABLE as TABLE } from './group-setting-table.ts';
 import type { GroupSettingValues, NumericSetting } from './group-setting-table.ts';
@@ -38,7 +38,7 @@ export const ORIGINAL_LABEL = 'sidelog.original';
 const TLV_SETTINGS = ['resultsMs', 'fair', 'maxHeldPerKey'] as const;
 type TlvSetting = (typeof TLV_SETTINGS)[number];
 
-/** The settings that need active version 3. */
+/** The settings that CREATE_GROUP cannot carry. */
 export type GroupControls = Omit<GroupSettingValues, keyof GroupSettings | TlvSetting>;
 
 export type Labels = Readonly<Record<string, string>>;

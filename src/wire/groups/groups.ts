@@ -428,7 +428,7 @@ export const Settle = {
   RELEASE: 3,
   /** The record becomes a dead letter now. */
   DEAD: 4,
-  /** The record is redelivered after a delay, and the attempt does not count. Needs active version 3. */
+  /** The record is redelivered after a delay, and the attempt does not count. */
   SNOOZE: 5,
 } as const;
 export type Settle = (typeof Settle)[keyof typeof Settle];
@@ -502,7 +502,7 @@ export const settleRequest = layout(
   { logUid: logUidTlv, isInterrupted: interruptedTlv },
 );
 
-/** A new lease length for this and later extensions. 0 ends the attempt as failed. Needs active version 3. */
+/** A new lease length for this and later extensions. 0 ends the attempt as failed. */
 const leaseLengthTlv = tlv(0x11, true, zeroOr(u32, 'a lease', 1, LEASE_MS_MAX, ' ms'));
 
 /**

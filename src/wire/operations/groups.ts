@@ -11,11 +11,9 @@ import {
   needs,
   type Permission,
   type RequiredVersion,
-  raises,
 } from '../operation.ts';
 import { Op } from '../ops.ts';
 
-const NEEDS_JOBS = needs(3, 'inspecting individual jobs');
 const NEEDS_RESULTS = needs(4, 'a group with results');
 
 /** Returns the active version that the settings need, or null if version 3 can store them. */
@@ -65,7 +63,7 @@ export const DEFINE_GROUP = logOperation({
   request: settings.defineGroupRequest,
   response: groups.createGroupResponse,
   permission: 'manage',
-  version: ({ changes }) => versionOfSettings(changes) ?? raises(3, 'a group with these settings'),
+  version: ({ changes }) => versionOfSettings(changes),
   feature: featureOfSettings,
   retry: 'always',
   audit: groupName,
@@ -76,7 +74,7 @@ export const ALTER_GROUP = logOperation({
   request: settings.alterGroupRequest,
   response: emptyResponse,
   permission: 'manage',
-  version: ({ changes }) => versionOfSettings(changes) ?? raises(3, 'changing a group'),
+  version: ({ changes }) => versionOfSettings(changes),
   feature: featureOfSettings,
   retry: 'always',
   audit: changedSettings,
@@ -97,7 +95,7 @@ export const PURGE_GROUP = logOperation({
   request: jobs.purgeGroupRequest,
   response: jobs.purgeGroupResponse,
   permission: 'manage',
-  version: raises(3, 'purging a group'),
+  version: null,
   retry: 'certain',
   audit: groupName,
 });
@@ -129,7 +127,7 @@ export const GET_GROUP_CONFIG = logOperation({
   request: settings.groupConfigRequest,
   response: settings.groupConfigResponse,
   permission: 'describe',
-  version: needs(3, 'a queue'),
+  version: null,
   retry: 'always',
   audit: groupName,
 });
@@ -139,7 +137,7 @@ export const LIST_JOBS = logOperation({
   request: jobs.listJobsRequest,
   response: jobs.listJobsResponse,
   permission: 'describe',
-  version: NEEDS_JOBS,
+  version: null,
   retry: 'always',
   audit: groupName,
 });
@@ -149,7 +147,7 @@ export const DESCRIBE_JOB = logOperation({
   request: jobs.describeJobRequest,
   response: jobs.describeJobResponse,
   permission: 'describe',
-  version: NEEDS_JOBS,
+  version: null,
   retry: 'always',
   audit: ({ group, offset }) => ({ group, job: offset }),
 });
@@ -159,7 +157,7 @@ export const CHANGE_JOB = logOperation({
   request: jobs.changeJobRequest,
   response: emptyResponse,
   permission: permissionOfJobAction,
-  version: raises(3, 'handling a single job'),
+  version: null,
   retry: 'certain',
   audit: ({ group, offset, action }) => ({ group, job: offset, action: actionName(jobs.JobAction, action) }),
 });
@@ -179,7 +177,7 @@ export const DISCARD_DEAD = logOperation({
   request: groups.retryDeadRequest,
   response: jobs.discardDeadResponse,
   permission: 'manage',
-  version: raises(3, 'discarding dead letters'),
+  version: null,
   retry: 'certain',
   audit: ({ group, maxRecords }) => ({ group, action: 'discard', limit: maxRecords || undefined }),
 });
@@ -200,7 +198,7 @@ export const SETTLE = logOperation({
   request: groups.settleRequest,
   response: groups.outcomesResponse,
   permission: 'consume',
-  version: (fields) => (snoozes(fields) ? needs(3, 'snooze') : null),
+  version: null,
   retry: 'always',
   feature: (fields) => (snoozes(fields) ? FEATURE.jobs : FEATURE.groups),
   audit: groupName,
@@ -211,7 +209,7 @@ export const EXTEND = logOperation({
   request: groups.extendRequest,
   response: groups.outcomesResponse,
   permission: 'consume',
-  version: ({ leaseMs }) => (leaseMs === undefined ? null : needs(3, 'an extension with a length')),
+  version: null,
   retry: 'always',
   feature: ({ leaseMs }) => (leaseMs === undefined ? FEATURE.groups : FEATURE.jobs),
   audit: groupName,

@@ -1,17 +1,15 @@
 // The ops about idempotency keys.
 import * as wire from '../idempotency.ts';
 import { emptyResponse, produceResponse } from '../messages.ts';
-import { logOperation, needs, raises } from '../operation.ts';
+import { logOperation } from '../operation.ts';
 import { Op } from '../ops.ts';
-
-const NEEDS_KEYS = needs(3, 'an idempotency key');
 
 export const APPEND_ONCE = logOperation({
   op: Op.APPEND_ONCE,
   request: wire.appendOnceRequest,
   response: produceResponse,
   permission: 'produce',
-  version: NEEDS_KEYS,
+  version: null,
   retry: 'always',
   audit: null,
 });
@@ -21,7 +19,7 @@ export const APPEND_EACH_ONCE = logOperation({
   request: wire.appendEachOnceRequest,
   response: wire.appendEachOnceResponse,
   permission: 'produce',
-  version: NEEDS_KEYS,
+  version: null,
   retry: 'always',
   audit: null,
 });
@@ -31,7 +29,7 @@ export const SET_KEY_WINDOW = logOperation({
   request: wire.setKeyWindowRequest,
   response: emptyResponse,
   permission: 'manage',
-  version: raises(3, 'an idempotency key'),
+  version: null,
   retry: 'always',
   audit: ({ windowMs }) => ({ windowMs }),
 });

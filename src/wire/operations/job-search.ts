@@ -3,11 +3,9 @@ import { ProtocolError } from '../errors.ts';
 import * as search from '../groups/job-search/messages.ts';
 import { SELECTION } from '../groups/job-search/tokens.ts';
 import { JobAction } from '../groups/jobs.ts';
-import { type AuditFields, actionName, listForAudit, logOperation, needs, raises } from '../operation.ts';
+import { type AuditFields, actionName, listForAudit, logOperation } from '../operation.ts';
 import { Op } from '../ops.ts';
 import { permissionOfJobAction } from './groups.ts';
-
-const NEEDS_JOBS = needs(3, 'a job search');
 
 function selectedJobs(selection: Buffer): AuditFields {
   try {
@@ -25,7 +23,7 @@ export const FIND_JOBS = logOperation({
   request: search.findJobsRequest,
   response: search.findJobsResponse,
   permission: 'read',
-  version: NEEDS_JOBS,
+  version: null,
   retry: 'always',
   audit: ({ group }) => ({ group }),
 });
@@ -35,7 +33,7 @@ export const SUMMARIZE_JOBS = logOperation({
   request: search.summarizeJobsRequest,
   response: search.summarizeJobsResponse,
   permission: 'read',
-  version: NEEDS_JOBS,
+  version: null,
   retry: 'always',
   audit: ({ group }) => ({ group }),
 });
@@ -45,7 +43,7 @@ export const CHANGE_JOBS = logOperation({
   request: search.changeJobsRequest,
   response: search.changeJobsResponse,
   permission: permissionOfJobAction,
-  version: raises(3, 'changing selected jobs'),
+  version: null,
   // A repeated RUN could end the delay that follows the job's next attempt.
   retry: ({ action }) => (action === JobAction.RUN ? 'certain' : 'always'),
   audit: ({ group, action, selection }) => ({

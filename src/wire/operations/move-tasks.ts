@@ -1,6 +1,6 @@
 // The private op behind the message move tasks of SQS.
 import { MoveAction, moveTasksRequest, moveTasksResponse } from '../groups/move-tasks.ts';
-import { actionName, logOperation, needs } from '../operation.ts';
+import { actionName, logOperation } from '../operation.ts';
 import { Op } from '../ops.ts';
 
 export const MOVE_TASKS = logOperation({
@@ -8,7 +8,7 @@ export const MOVE_TASKS = logOperation({
   request: moveTasksRequest,
   response: moveTasksResponse,
   permission: ({ action }) => (action === MoveAction.LIST ? 'describe' : 'manage'),
-  version: needs(3, 'a message move task'),
+  version: null,
   retry: 'certain',
   audit: ({ group, action, destination }) => ({
     group,

@@ -1,6 +1,6 @@
 // The ops about origin cursors and the senders that move them.
 import { NONE } from '../limits.ts';
-import { logOperation, needs } from '../operation.ts';
+import { logOperation } from '../operation.ts';
 import { Op } from '../ops.ts';
 import { appendOriginRequest, appendOriginResponse, ORIGIN_SIZE_MAX } from '../forwards/origin.ts';
 import { SenderAction, sendersRequest, sendersResponse } from '../forwards/senders.ts';
@@ -22,7 +22,7 @@ export const SENDERS = logOperation({
   request: sendersRequest,
   response: sendersResponse,
   permission: ({ action }) => (action === SenderAction.LIST ? 'read' : 'manage'),
-  version: needs(3, 'the list of senders'),
+  version: null,
   retry: ({ action }) => (action === SenderAction.LIST ? 'always' : 'certain'),
   audit: ({ action, origin }) =>
     action === SenderAction.LIST

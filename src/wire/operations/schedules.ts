@@ -4,7 +4,6 @@ import { listForAudit, logOperation, needs, type Permission, type Requester } fr
 import { Op } from '../ops.ts';
 import * as wire from '../schedules/schedules.ts';
 
-const NEEDS_SCHEDULES = needs(3, 'a scheduled record');
 const NEEDS_REPLACE = needs(4, 'replacing a scheduled record');
 
 /** With `produce` alone, the handler changes only the sender's own records. */
@@ -21,7 +20,7 @@ export const SCHEDULE = logOperation({
   request: wire.scheduleRequest,
   response: wire.scheduleResponse,
   permission: 'produce',
-  version: (fields) => (wire.isReplace(fields) ? NEEDS_REPLACE : NEEDS_SCHEDULES),
+  version: (fields) => (wire.isReplace(fields) ? NEEDS_REPLACE : null),
   retry: (fields) => (fields.idempotencyKey === undefined || wire.isReplace(fields) ? 'certain' : 'always'),
   feature: (fields) => (wire.isReplace(fields) ? FEATURE.scheduleIds : FEATURE.schedules),
   audit: null,
@@ -34,7 +33,7 @@ export const CANCEL_SCHEDULED = logOperation({
   response: wire.scheduledOutcomesResponse,
   permission: (fields, requester) =>
     fields.flags === wire.CANCEL_ALL ? 'manage' : permissionOfChange(fields, requester),
-  version: NEEDS_SCHEDULES,
+  version: null,
   retry: 'certain',
   audit: ({ flags, ids }) => ({
     action: 'cancel',
@@ -67,7 +66,7 @@ export const RUN_SCHEDULED = logOperation({
   request: wire.runScheduledRequest,
   response: wire.scheduledOutcomesResponse,
   permission: permissionOfChange,
-  version: NEEDS_SCHEDULES,
+  version: null,
   retry: 'certain',
   audit: ({ ids }) => ({ action: 'run', ids: listForAudit(ids) }),
 });
@@ -80,7 +79,7 @@ export const LIST_SCHEDULED = logOperation({
   request: wire.listScheduledRequest,
   response: wire.listScheduledResponse,
   permission: ({ maxRecords }) => (maxRecords === 0 ? 'describe' : 'read'),
-  version: NEEDS_SCHEDULES,
+  version: null,
   retry: 'always',
   audit: null,
 });

@@ -198,11 +198,6 @@ export interface Logs {
   /** Resolves once the entry is committed, or the log has refused it: see `outcome`. */
   append(ref: LogRef, append: Append): Promise<AppendStreamResponse>;
   /**
-   * Resolves with false before active version 3, where `appendOnce` rejects with UNSUPPORTED_FEATURE. Rejects
-   * with a retriable error while this node cannot determine the cluster's version.
-   */
-  supportsIdempotencyKeys(): Promise<boolean>;
-  /**
    * Appends, in order, the batches whose idempotency keys are new (wire/idempotency.ts). A refusal applies to
    * all batches: see `outcome`. After an error with an unknown outcome, the first few batches may have been
    * stored.

@@ -133,7 +133,7 @@ test('a new leader goes on with the queue, and without a leader the lag is unkno
   assert.ok(Number.isNaN(ofClient.behind));
 });
 
-test('data of release 0.3 stays readable by it until retry-dead, which sends its letters too', async () => {
+test('retry-dead also sends the dead letters that release 0.3 wrote', async () => {
   if (!skipUnless(hasHistory(), NO_HISTORY)) return;
   const { receiver, mend, args: plain } = await refusing();
   const args = [...plain, '--forward-option', 'orders.join=lines'];
@@ -142,21 +142,12 @@ test('data of release 0.3 stays readable by it until retry-dead, which sends its
   const { dataDir } = server;
   await produce(server.address, recordsOf('old'));
   await drained(server, 'orders');
-  const retry = await run(['forward', 'retry-dead', 'orders', '--to', server.address]);
-  assert.match(retry.stderr, 'upgrade it');
   await server.end();
 
   server = await serve({ dataDir, args });
   receiver.refuseWith(200, '{"errors":true}');
   await produce(server.address, recordsOf('a', 'b', 'c'));
   assert.is((await drained(server, 'orders')).dead, 4);
-  assert.match((await ask(server, 'GET', '/v1/forwards/orders/dead-letters')).text, 'upgrade finalize');
-  await server.end();
-  server = await serve({ program, dataDir, args });
-  assert.is((await drained(server, 'orders')).dead, 4);
-  await server.end();
-
-  server = await serve({ dataDir, args });
   const taken = mend();
   const { letters, partlyAccepted } = (await post(server, 'retry-dead', {})).json;
   await drained(server, 'orders');

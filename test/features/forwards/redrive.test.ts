@@ -229,17 +229,6 @@ test('drop-read keeps queued letters until they are sent', async () => {
   assert.equal(await edge.values(DEAD), []);
 });
 
-test('a retry that the leader refuses does not raise the active version', async () => {
-  const { edge } = await withLetters(numbered(0, 1));
-  await edge.crash([]);
-  const { activeVersion } = edge.world.node.directory;
-  const raises = [];
-  Object.defineProperty(activeVersion, 'current', { value: 2 });
-  Object.assign(activeVersion, { require: async (need) => need.mayRaise && raises.push(need) });
-  const refusal = await edge.refusal(edge.forwards.retryDead(ADMIN, 'out', {}));
-  assert.equal([refusal.code, raises], ['INVALID_ARGUMENT', []]);
-});
-
 test('the count of waiting letters is put right after retention has deleted some', async () => {
   const { edge, endpoint } = await withLetters(numbered(0, 5));
   await (await edge.world.connect()).trim(DEAD, 3);

@@ -2,7 +2,6 @@
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { UpstreamTimeout } from '../../../src/outbound/timeout.ts';
-import { notUpgraded } from '../../../src/node/active-version.ts';
 import { ADMIN, Edge, Endpoint, forwardTo, numbered } from './edge.ts';
 
 const test = suite('rules of sending');
@@ -148,30 +147,6 @@ test('a rate spreads requests evenly, parallel ones and dead letters too, and id
     `${gaps}`,
   );
   assert.ok(times.at(-1) - times[0] >= 5000);
-});
-
-test('settings that an older leader would ignore send nothing until the cluster is upgraded', async () => {
-  const endpoint = new Endpoint();
-  let current = 2;
-  const asInCluster = ({ world }) => {
-    world.node.directory.activeVersion.require = async (need) => {
-      if (current < need.version) throw notUpgraded(need, current, 'run "sidelog upgrade finalize"');
-    };
-  };
-  const edge = await Edge.start(
-    [forwardTo(endpoint, { needs: { version: 3, what: 'PUT' } })],
-    {},
-    asInCluster,
-  );
-  await edge.produce(['a']);
-  const { state, lastError } = await edge.status();
-  assert.equal(
-    [state, lastError.startsWith('PUT needs active version 3'), endpoint.requests],
-    ['held', true, []],
-  );
-  current = 3;
-  await edge.advance(5000);
-  assert.equal(endpoint.requests, [['a']]);
 });
 
 test.run();

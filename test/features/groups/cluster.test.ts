@@ -6,7 +6,7 @@ import { SERVER_IDENTITY } from '../../../src/serve/permissions/policy.ts';
 import * as wire from '../../../src/wire/groups/groups.ts';
 import { fenceOf } from '../../../src/wire/groups/tokens.ts';
 import { NONE } from '../../../src/wire/limits.ts';
-import { ALTER_GROUP, INSPECT_GROUPS } from '../../../src/wire/operations/groups.ts';
+import { ALTER_GROUP } from '../../../src/wire/operations/groups.ts';
 import { Op } from '../../../src/wire/ops.ts';
 import { kill, replicaOn, Story } from '../../sim/story.ts';
 import { CREATE, DEAD, DONE, EXPIRED, OK, textOf } from './support.ts';
@@ -260,18 +260,6 @@ test('a new leader waits for the commit of a job that it must read from disk, an
   const worker = await workerAt(story, elected);
   const answer = await story.finish(worker.sendClaim());
   assert.equal(answer.records?.map(textOf), ['a'], answer.message);
-});
-
-test('a node whose catalog lags still reports the settings of active version 3', async () => {
-  const { story, others } = await begin();
-  const names = { ...NAMES, changes: { paused: true } };
-  await story.call(others[0], Op.ALTER_GROUP, ALTER_GROUP.request, names, ALTER_GROUP.response);
-  const { activeVersion } = others[0].service.parts.directory;
-  Object.defineProperty(activeVersion, 'current', { value: 2, configurable: true });
-  Object.assign(activeVersion, { require: async () => void delete activeVersion.current });
-  const { request, response } = INSPECT_GROUPS;
-  const { groups } = await story.call(others[0], Op.INSPECT_GROUPS, request, NAMES, response);
-  assert.is(groups[0].paused, true);
 });
 
 test.run();

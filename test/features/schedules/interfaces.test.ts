@@ -3,13 +3,11 @@ import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import type { Client } from '../../../src/client/client.ts';
 import { connect } from '../../../src/client/client.ts';
-import { keepIdentity, readIdentity } from '../../../src/node/identity.ts';
-import { NodeDisk } from '../../../src/segment/disk/node-disk.ts';
 import { Receiver } from '../forwards/http/support.ts';
 import { send } from '../../http/support.ts';
 import type { Server } from '../../support/sidecar.ts';
 import { run, serve } from '../../support/in-process.ts';
-import { endAll, temporaryFolder, until } from '../../support/sidecar.ts';
+import { endAll, until } from '../../support/sidecar.ts';
 import { MINUTE, refusalOf, YEAR } from './support.ts';
 
 const test = suite('scheduled records: interfaces');
@@ -300,20 +298,6 @@ test('the status and the metrics tell what is pending, by the name of the target
   assert.match(text, `sidelog_scheduled_records{log="${log}"} 2\n`);
   assert.match(text, `sidelog_scheduled_next_due_timestamp_seconds{log="${log}"} ${NINE / 1000}\n`);
   assert.match(text, `sidelog_scheduled_late_seconds{log="${log}"} 0\n`);
-});
-
-test('before active version 3 it is refused in words, and nothing is written', async () => {
-  const dataDir = temporaryFolder();
-  await (await serve({ dataDir })).end();
-  const disk = new NodeDisk(dataDir, 'mirror');
-  await keepIdentity(disk, { ...(await readIdentity(disk)), activeVersion: 2 });
-  const { address } = await serve({ dataDir });
-  const post = () => send(`http://${address}/v1/logs/default/records?after=1s`, 'POST', { value: 'a' });
-  const { status, json } = await post();
-  assert.equal([status, /sidelog upgrade finalize/.test(json.message)], [409, true]);
-  assert.equal([(await readIdentity(disk)).activeVersion, (await disk.list('logs')).length], [2, 1]);
-  assert.is((await run(['upgrade', 'finalize', '--yes', '--to', address])).code, 0);
-  assert.is((await post()).status, 202);
 });
 
 test.run();

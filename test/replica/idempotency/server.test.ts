@@ -5,14 +5,12 @@ import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import type { Client } from '../../../src/client/client.ts';
 import { connect } from '../../../src/client/client.ts';
-import { keepIdentity, readIdentity } from '../../../src/node/identity.ts';
-import { NodeDisk } from '../../../src/segment/disk/node-disk.ts';
 import { proxyTo } from '../../support/proxy.ts';
 import { send } from '../../http/support.ts';
 import { blocksOf, readersFolder, runScript } from '../../support/manual.ts';
 import type { Server } from '../../support/sidecar.ts';
 import { run, serve } from '../../support/in-process.ts';
-import { endAll, temporaryFolder } from '../../support/sidecar.ts';
+import { endAll } from '../../support/sidecar.ts';
 
 const test = suite('replica/idempotency/server');
 const GUIDE = 'docs/guides/exactly-once.md';
@@ -119,23 +117,6 @@ test('the command stores all of its input or none, and refuses what does not go 
   assert.match(long.stderr, /^sidelog: line \d+: .*nothing was stored.*--resume\n$/);
   assert.match((await produce('a\nb\n')).stdout, '"records":2,"firstOffset":0,"lastOffset":1');
   assert.match((await produce('a\nc\n')).stderr, 'IDEMPOTENCY_KEY_REUSED');
-});
-
-test('before active version 3 HTTP ignores a key and says so, and the client is refused in words', async () => {
-  const dataDir = temporaryFolder();
-  await (await serve({ dataDir })).end();
-  const disk = new NodeDisk(dataDir, 'mirror');
-  await keepIdentity(disk, { ...(await readIdentity(disk)), activeVersion: 2 });
-  const old = await serve({ dataDir });
-  const append = () => post('logs/default/records', 'k', { value: 'a' }, {}, old);
-  const [first, again] = [await append(), await append()];
-  assert.equal([first.said, again.said, again.json.baseOffset], ['200 ignored', '200 ignored', 1]);
-  assert.match(again.json.warning, 'sidelog upgrade finalize');
-  const refused = await run(['produce', 'default', 'a', '--idempotency-key', 'k', '--to', old.address]);
-  assert.match(refused.stderr, /UNSUPPORTED_FEATURE.*sidelog upgrade finalize/);
-  assert.is((await readIdentity(disk)).activeVersion, 2);
-  assert.is((await run(['upgrade', 'finalize', '--yes', '--to', old.address])).code, 0);
-  assert.equal([(await append()).said, (await append()).said], ['200 stored', '200 duplicate']);
 });
 
 test.run();

@@ -131,9 +131,6 @@ export class HttpSender implements Sender {
     const rejection = request.rejection!;
     if (request.records.length === 1) this.#giveUp(row, request, rejection);
     else if (rejection.reason !== PARTLY_ACCEPTED) this.#divide(request, rejection);
-    // The cluster is not upgraded, and a leader with an older build would write one dead letter for all the
-    // records. Split off the first record instead.
-    else if (!position.knowsRedrive) this.#requests.splice(0, 1, ...request.cut(1));
     else this.#giveUp(row, request, rejection);
     return true;
   }

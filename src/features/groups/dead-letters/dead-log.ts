@@ -7,12 +7,11 @@ import { GROUPS } from '../../../replica/modules/groups/groups.ts';
 import type { LogReplica } from '../../../replica/replica.ts';
 import { DeadLetterWriter } from '../../dead-letters/writer.ts';
 import { SHARING_CHECK } from '../../../wire/dead-letter.ts';
-import { ErrorCode, hasCode, invalidField, optionsOf, ProtocolError } from '../../../wire/errors.ts';
+import { ErrorCode, hasCode, optionsOf, ProtocolError } from '../../../wire/errors.ts';
 import type { GroupConfig } from '../../../wire/groups/group-settings.ts';
 import { GROUPS_MAX } from '../../../wire/groups/groups.ts';
 import { alternateLogName, defaultDeadLog, isDefaultDeadLog } from '../../../wire/groups/log-names.ts';
 import { NAME_SIZE_MAX, NONE } from '../../../wire/limits.ts';
-import { Durability } from '../../../wire/ops.ts';
 import { SERVER_ORIGIN_PREFIX } from '../../../wire/forwards/origin.ts';
 import type { Logs } from '../../../wire/session/logs.ts';
 import type { GroupRequest } from '../requests.ts';
@@ -79,16 +78,6 @@ export function prepareDeadLog(request: Request, replica: LogReplica, config: Gr
     const { sharesDeadLog: isShared } = config.controls;
     const source = { log: fields.log, kind: 'group', name: fields.group, isShared } as const;
     await new DeadLetterWriter(logs, deadLog, source, service.parts.context.maxBatchBytes).prepare();
-  });
-}
-
-/** Runs the checks on the dead-letter log that do not modify anything. */
-export function checkDeadLog(request: Request, deadLog: string): Promise<void> {
-  return withLogs(request, deadLog, async (logs) => {
-    await checkPermission(request, logs, deadLog);
-    const existing = request.service.find(deadLog, null)?.log;
-    if (existing === undefined || existing.settings.durability === Durability.FSYNC) return;
-    throw invalidField('log', 'it acknowledges before it syncs: use a log with the durability fsync');
   });
 }
 

@@ -239,17 +239,6 @@ export class WaitingLetters {
     this.#revived();
   }
 
-  /** Resolves or rejects as `handleOne` would, without changing anything. */
-  async checkOne(handling: Handling, offset: number, hint: number): Promise<boolean> {
-    const obstacle = await this.#queue.run(async (untilMs) => {
-      const letter = await this.#find(offset, hint, untilMs);
-      if (handling === 'retry' && letter?.wasUnreadable) await this.#originals.load([letter]);
-      return letter === null ? null : this.#obstacleOf(handling, letter);
-    });
-    if (obstacle === null) return false;
-    return obstacle === '' ? true : this.#leader.refuseByState(wrongState(obstacle));
-  }
-
   /**
    * Forgets the dead letters below `offset` of the dead-letter queue with this uid, which no longer has them, and
    * those that follow them and were handled singly. Waits for the commit.

@@ -113,7 +113,6 @@ function changeJobs(request: RequestOf<typeof CHANGE_JOBS>): void {
     const { leader } = log;
     const selection = SELECTION.decode(request.fields.selection);
     if (!isCurrent(selection, leader, dispatcher)) return refuseStale(leader);
-    if (request.lacksVersion) return void request.repeatWithVersion();
     const { offsets, letterOffsets, deadLogUid } = selection;
     const isOfLetters = concernsDeadLetter(action);
     const progress = new Progress(isOfLetters ? letterOffsets : offsets);

@@ -200,7 +200,7 @@ test('files with secrets are read as editors save them', () => {
   assert.throws(() => parseHeaders('a=b%0D%0Ac'), /line 1: .*invisible/);
 });
 
-test('a list may be written in each way, and what an older leader would leave out needs version 3', () => {
+test('a list may be written in each way', () => {
   const flags = ['a.keepHeaders=X-A, X-B-*,a.deadStatuses=400,409', 'a.rate=0.5', 'a.onRefusals=hold'];
   const file = `forward:
   a:
@@ -216,18 +216,12 @@ test('a list may be written in each way, and what an older leader would leave ou
     loadSettings({ forward: [`a=${HTTPS}`], 'forward-option': flags }, {}),
     inFile(file),
   ]) {
-    const { spool, deadStatuses, rate, onRefusals, needs } = checkedForward(given.forward[0]).settings;
+    const { spool, deadStatuses, rate, onRefusals } = checkedForward(given.forward[0]).settings;
     assert.equal(
       [spool.keptHeaders, deadStatuses, rate, onRefusals],
       [['x-a', 'x-b-*'], [400, 409], 0.5, 'hold'],
     );
-    assert.equal(needs, { version: 3, what: 'keepHeaders of the forward a' });
   }
-  const versionFor = (more) =>
-    checkedForward(settingsOf({ forward: { a: { url: HTTPS, ...more } } }).forward[0]).settings.needs
-      ?.version;
-  const others = [{ allowPut: true }, { stamp: 'yes' }, { allowPut: false, spoolStatus: 204, proxy: 'env' }];
-  assert.equal(others.map(versionFor), [3, 3, undefined]);
 });
 
 test('the other variables of an app never become headers', () => {
