@@ -210,7 +210,7 @@ export class Caller extends Exchange implements Logs {
       await this.invoke(SET_KEY_WINDOW, request);
     }
     // An index excludes compression, so it is disabled before the other settings change, and enabled afterwards.
-    // DESCRIBE_KEY_INDEX fails below the required active version, before anything has changed.
+    // A pool refuses DESCRIBE_KEY_INDEX, before anything has changed.
     if (change.keyIndex === false) await this.invoke(SET_KEY_INDEX, { log, logUid, enabled: 0 });
     if (change.keyIndex === true) await this.invoke(DESCRIBE_KEY_INDEX, { log, logUid });
     if (retainBytes !== NONE || retainMs !== NONE || compressions !== 0 || replication !== 0) {

@@ -24,8 +24,6 @@ import { NONE, RECORD_KEY_SIZE_MAX } from './limits.ts';
 import { currentTlv, logUidAnswerTlv, logUidTlv } from './messages.ts';
 import { Compression } from './ops.ts';
 
-/** The active version that a key index needs. */
-export const KEY_INDEX_VERSION = 4;
 /** The compression mask of a log that has a key index. */
 export const UNCOMPRESSED_ONLY = 1 << Compression.NONE;
 export const KEY_CONDITIONS_MAX = 100;

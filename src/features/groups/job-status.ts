@@ -32,12 +32,6 @@ const FORBIDDEN_RESULT: JobResult = { ...NO_RESULT, resultKind: ResultKind.FORBI
 
 export function jobStatus(request: Request): void {
   const { group, offset, waitMs } = request.fields;
-  // Unlike other group reads, JOB_STATUS needs its active version even on a single node, because older
-  // versions record no outcomes.
-  if (request.lacksVersion) {
-    if (request.allow(request.fields.log)) request.repeatWithVersion();
-    return;
-  }
   if (request.placeElsewhere() !== null) {
     request.respond(waitElsewhere(request));
     return;

@@ -1,5 +1,5 @@
 // State and helpers shared by all groups of a log while this node leads the log.
-import { GROUP_HISTORY_VERSION, OUTCOMES_VERSION, TASKS_VERSION } from '../../node/active-version.ts';
+import { GROUP_HISTORY_VERSION, TASKS_VERSION } from '../../node/active-version.ts';
 import type { NodeContext } from '../../node/context.ts';
 import { RoomFor } from '../../replica/context.ts';
 import type { GroupChange } from '../../replica/modules/groups/group-changes.ts';
@@ -74,7 +74,6 @@ function upgradeRules(service: NodeService, { modules }: LogReplica): void {
   const { isUpgraded, isV4, isV5 } = modules.view(GROUPS);
   if (isV5) return;
   if (!isUpgraded) modules.stage(GROUPS, { type: GroupChangeType.UPGRADE });
-  if (lacksVersion(service, OUTCOMES_VERSION)) return;
   if (!isV4) modules.stage(GROUPS, { type: GroupChangeType.UPGRADE_V4 });
   if (!lacksVersion(service, TASKS_VERSION)) modules.stage(GROUPS, { type: GroupChangeType.UPGRADE_V5 });
 }

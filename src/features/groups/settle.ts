@@ -1,6 +1,6 @@
 // Handles SETTLE and COMPLETE on the log's leader. A group that keeps results stores them first, so that a job
 // is never reported as done while its result is still on the way.
-import { hasVersion, OUTCOMES_VERSION, PARTIAL_FAILURES_VERSION } from '../../node/active-version.ts';
+import { PARTIAL_FAILURES_VERSION } from '../../node/active-version.ts';
 import { RoomFor } from '../../replica/context.ts';
 import { lacksVersion } from '../../serve/version.ts';
 import { ErrorCode, ProtocolError } from '../../wire/errors.ts';
@@ -79,10 +79,9 @@ async function apply(
   const { modules } = replica;
   const deadlineMs = service.deadline();
   await (outcomes.includes(Outcome.OK) ? modules.committed(deadlineMs) : modules.confirmed(deadlineMs));
-  // Before active version 4, an SQS queue ignores a deletion with the token of an earlier receive. This node
-  // may have missed the upgrade, so confirm the version, and make the client retry if it has risen.
-  const isIgnored = hasOldRules && outcomes.includes(Outcome.TAKEN_OVER);
-  if (isIgnored && (await hasVersion(service.parts.directory.activeVersion, OUTCOMES_VERSION))) {
+  // The old rules of an SQS queue ignore a deletion with the token of an earlier receive. They still apply if the
+  // leader could not stage the upgrade of the groups, so the client must retry.
+  if (hasOldRules && outcomes.includes(Outcome.TAKEN_OVER)) {
     throw new ProtocolError(ErrorCode.OVERLOADED, { message: 'the queue is being upgraded: try again' });
   }
   return { outcomes };

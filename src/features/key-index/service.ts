@@ -79,7 +79,7 @@ export class KeyIndexService implements LeaderService {
     const request = new LogRequest(incoming, ops.APPEND_IF);
     const { service, client, id, op, fields } = request;
     const mayReadLog = (log: string): boolean => service.allow(client, op, id, log, 'read');
-    if (!request.allow(fields.log) || !mayReadLog(fields.log) || !request.checkVersion()) return;
+    if (!request.allow(fields.log) || !mayReadLog(fields.log)) return;
     request.atReplica((replica, deadlineMs) => {
       if (!sourcesOf(replica).every(mayReadLog)) return undefined;
       const append = { ...fields, checksAppendId: !client.session.lacksFeature?.(FEATURE.appendIdCheck) };
@@ -97,7 +97,6 @@ export class KeyIndexService implements LeaderService {
       client.askAgain(id, op, (w) => ops.FETCH_KEY.request.write(w, { ...fields, maxBytes }));
       return;
     }
-    if (!request.checkVersion()) return;
     if (fields.maxWaitMs && !client.session.lacksFeature?.(FEATURE.followKey)) {
       this.#followKey(request);
       return;

@@ -139,7 +139,7 @@ export class Delivery {
           uncertainBelow: runs.some(({ firstId }) => firstId < journal.uncertainBelow)
             ? journal.uncertainBelow
             : undefined,
-          runs: journal.hasVersion4 ? runs : undefined,
+          runs,
         });
       }
       this.#succeeded();

@@ -2,7 +2,6 @@
 // as its append, so each request is checked against all earlier ones, committed or not.
 //
 // Invariant: a journal is used within one term, and ends as soon as an entry that it has applied may be lost.
-import { OUTCOMES_VERSION } from '../../node/active-version.ts';
 import type { NodeContext } from '../../node/context.ts';
 import { RoomFor } from '../../replica/context.ts';
 import { ACCEPTED_LOSS } from '../../replica/modules/accepted-loss.ts';
@@ -78,10 +77,6 @@ export class ScheduleJournal {
   get leads(): boolean {
     const { group, modules } = this.replica;
     return !this.isStopped && group.office === 'leading' && modules.view(SCHEDULE) === this.#view;
-  }
-
-  get hasVersion4(): boolean {
-    return this.service.parts.directory.activeVersion.current >= OUTCOMES_VERSION;
   }
 
   /**
@@ -236,7 +231,7 @@ export class ScheduleJournal {
     const known = { ...key, isCanceled: removal === 'canceled' };
     this.finishedKeys.add(known);
     const nowMs = this.context.dueClock.nowMs() ?? 0;
-    if (key.due > nowMs && this.hasVersion4) this.finishedKeys.keepUntilDue(known, nowMs);
+    if (key.due > nowMs) this.finishedKeys.keepUntilDue(known, nowMs);
   }
 
   /** Reads ahead only when access is sequential. */

@@ -57,7 +57,7 @@ const ENTER_TLVS = {
  */
 export const enterRequest = layoutWithTail(ENTER_FIELDS, ENTER_TLVS, 'batch');
 
-/** ENTER_SCHEDULED_IDS, from active version 4: the same, with the ids of the batch for the target's history. */
+/** ENTER_SCHEDULED_IDS: the same, with the ids of the batch for the target's history. */
 export const enterIdsRequest = layoutWithTail({ ...ENTER_FIELDS, runs: list(idRun) }, ENTER_TLVS, 'batch');
 export type EnterRequest = Values<typeof enterRequest> & { readonly runs?: IdRun[] | undefined };
 

@@ -140,13 +140,13 @@ function followTarget(
  * that it cannot end early, and its length is stored, so that it cannot end late.
  */
 function timingOf(
-  { context, hasVersion4 }: ScheduleJournal,
+  { context }: ScheduleJournal,
   request: wire.ScheduleRequest,
   nowMs: number,
 ): Pick<ScheduledEntry, 'due' | 'delayMs'> {
   const due = dueOf(request, nowMs);
   const jumpMs = context.dueClock.unconfirmedJumpMs();
-  if (jumpMs === 0 || (request.flags & wire.SCHEDULE_AFTER) === 0 || !hasVersion4) return { due };
+  if (jumpMs === 0 || (request.flags & wire.SCHEDULE_AFTER) === 0) return { due };
   return { due: due + Math.max(0, jumpMs), delayMs: request.time };
 }
 
@@ -197,7 +197,7 @@ export function cancelByKey(
 
 function appendCancel(journal: ScheduleJournal, ids: number[]): void {
   journal.append([{ kind: EntryKind.CANCELED, ids }]);
-  if (journal.hasVersion4) recordCanceled(journal.replica, ids);
+  recordCanceled(journal.replica, ids);
 }
 
 /** A schedule log knows no offsets, so it reports an appended record as UNKNOWN. */

@@ -67,7 +67,6 @@ async function get(call: Call): Promise<void> {
   if (wait > 0) call.willWait(wait);
   const status = await requestStatus({
     status: (waitMs) => logs.invoke(JOB_STATUS, { ...job, waitMs }),
-    describe: () => logs.invoke(DESCRIBE_JOB, job),
     leftMs: () => (logs.draining ? 0 : untilMs - performance.now()),
   });
   if (wait > 0) call.identifyAgain();

@@ -5,7 +5,7 @@ import {
   statusOf,
   summaryOf,
 } from '../../wire/schedules/described-schedules.ts';
-import { ErrorCode, errorName, hasCode } from '../../wire/errors.ts';
+import { ErrorCode, errorName } from '../../wire/errors.ts';
 import { contentOf } from '../../wire/groups/groups.ts';
 import { U64_MAX } from '../../wire/limits.ts';
 import * as ops from '../../wire/operations/schedules.ts';
@@ -88,23 +88,13 @@ async function statusIn(call: Call, id: number): Promise<ScheduledStatus> {
   return statusOf(await call.logs.invoke(ops.DESCRIBE_SCHEDULED, { ...refIn(call), id }));
 }
 
-/** Builds the 404 for a record that is not listed. From active version 4, it says what became of the record. */
+/** Builds the 404 for a record that is not listed, which says what became of the record. */
 async function notListed(call: Call, id: number): Promise<HttpError> {
-  try {
-    const found = await statusIn(call, id);
-    const { state, offset } = found;
-    const text = state === 'pending' ? 'is in transit to the log' : describeStatus(found);
-    const details = { state, ...(offset !== null && { offset }) };
-    return new HttpError(
-      404,
-      `record ${id} ${text}`,
-      {},
-      { code: errorName(ErrorCode.WRONG_STATE), details },
-    );
-  } catch (error) {
-    if (!hasCode(error, ErrorCode.UNSUPPORTED_FEATURE)) throw error;
-    return notPending(id);
-  }
+  const found = await statusIn(call, id);
+  const { state, offset } = found;
+  const text = state === 'pending' ? 'is in transit to the log' : describeStatus(found);
+  const details = { state, ...(offset !== null && { offset }) };
+  return new HttpError(404, `record ${id} ${text}`, {}, { code: errorName(ErrorCode.WRONG_STATE), details });
 }
 
 async function cancelByKey(call: Call): Promise<void> {

@@ -64,10 +64,7 @@ async function remove(call: Call, log: string, inputs: readonly Input[]): Promis
   );
 }
 
-/**
- * Converts an outcome to the result of DeleteMessage. Before active version 4, deleting with the handle of an
- * earlier receive (TAKEN_OVER) has no effect, but is reported as a success.
- */
+/** Converts an outcome to the result of DeleteMessage. */
 function resultOfDelete({ handle }: Receipt, outcome: Outcome): Result {
   if (outcome === Outcome.EXPIRED)
     return invalidValue('ReceiptHandle', handle, 'The receipt handle has expired.');

@@ -68,15 +68,15 @@ export function valueOfResult({ resultKind, result }: JobResult): unknown {
 export interface StatusRequests {
   /** Sends JOB_STATUS. */
   status(waitMs: number): Promise<JobStatusResponse>;
-  /** Sends DESCRIBE_JOB. */
-  describe(): Promise<{ job: JobInfo }>;
+  /** Sends DESCRIBE_JOB. A client needs it for a server of release 0.10 below active version 4. */
+  describe?(): Promise<{ job: JobInfo }>;
   /** How much longer the caller wants to wait for an outcome. */
   leftMs(): number;
 }
 
 /**
- * Asks until the job has an outcome or the time is over. Before active version 4, a request that does not wait
- * falls back to DESCRIBE_JOB, and one that waits rejects with UNSUPPORTED_FEATURE.
+ * Asks until the job has an outcome or the time is over. After UNSUPPORTED_FEATURE, a request that does not wait
+ * falls back to DESCRIBE_JOB.
  */
 export async function requestStatus(requests: StatusRequests): Promise<JobStatusResponse> {
   const waits = requests.leftMs() > 0;
@@ -87,7 +87,7 @@ export async function requestStatus(requests: StatusRequests): Promise<JobStatus
       if (status.outcome !== JobOutcome.NONE || requests.leftMs() <= 0) return status;
     }
   } catch (error) {
-    if (waits || !hasCode(error, ErrorCode.UNSUPPORTED_FEATURE)) throw error;
+    if (waits || !requests.describe || !hasCode(error, ErrorCode.UNSUPPORTED_FEATURE)) throw error;
     const { job } = await requests.describe();
     return { job, outcome: outcomeOfState(job.state), ...NO_RESULT };
   }

@@ -1,10 +1,8 @@
 // The ops about crons.
 import * as wire from '../schedules/cron.ts';
 import { emptyResponse } from '../messages.ts';
-import { type AuditFields, logOperation, needs } from '../operation.ts';
+import { type AuditFields, logOperation } from '../operation.ts';
 import { Op } from '../ops.ts';
-
-const NEEDS_CRON = needs(4, 'a cron');
 
 const auditCron = ({ name }: { name: string }): AuditFields => ({ cron: name });
 
@@ -14,7 +12,7 @@ export const SET_CRON = logOperation({
   request: wire.setCronRequest,
   response: wire.setCronResponse,
   permission: 'manage',
-  version: NEEDS_CRON,
+  version: null,
   retry: 'always',
   audit: auditCron,
 });
@@ -27,7 +25,7 @@ export const DELETE_CRON = logOperation({
   request: wire.namedCronRequest,
   response: emptyResponse,
   permission: 'manage',
-  version: NEEDS_CRON,
+  version: null,
   retry: 'certain',
   audit: auditCron,
 });
@@ -38,7 +36,7 @@ export const RUN_CRON = logOperation({
   request: wire.namedCronRequest,
   response: wire.runCronResponse,
   permission: 'manage',
-  version: NEEDS_CRON,
+  version: null,
   retry: 'certain',
   audit: auditCron,
 });
@@ -48,7 +46,7 @@ export const LIST_CRONS = logOperation({
   request: wire.listCronsRequest,
   response: wire.listCronsResponse,
   permission: ({ flags }) => (flags === wire.WITH_RECORDS ? 'read' : 'describe'),
-  version: NEEDS_CRON,
+  version: null,
   retry: 'always',
   audit: null,
 });

@@ -14,13 +14,11 @@ import {
 } from '../operation.ts';
 import { Op } from '../ops.ts';
 
-const NEEDS_RESULTS = needs(4, 'a group with results');
-
 /** Returns the active version that the settings need, or null if version 3 can store them. */
 function versionOfSettings(changes: settings.GroupChanges): RequiredVersion | null {
   if (changes.fair) return needs(5, 'a fair group');
   if (changes.maxHeldPerKey) return needs(5, 'a concurrency limit per key');
-  return changes.resultsMs ? NEEDS_RESULTS : null;
+  return null;
 }
 
 function featureOfSettings({ changes }: settings.AlterGroupRequest): number {

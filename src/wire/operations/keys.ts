@@ -1,10 +1,8 @@
 // The ops of the key index.
 import * as wire from '../keys.ts';
 import { emptyResponse, produceResponse } from '../messages.ts';
-import { logOperation, needs } from '../operation.ts';
+import { logOperation } from '../operation.ts';
 import { Op } from '../ops.ts';
-
-const NEEDS_KEY_INDEX = needs(wire.KEY_INDEX_VERSION, 'a key index');
 
 /** The handler also requires `consume`, because a refusal reveals that a key exists. */
 export const APPEND_IF = logOperation({
@@ -12,7 +10,7 @@ export const APPEND_IF = logOperation({
   request: wire.appendIfRequest,
   response: produceResponse,
   permission: 'produce',
-  version: NEEDS_KEY_INDEX,
+  version: null,
   retry: ({ appendId }) => (appendId === 0 ? 'certain' : 'always'),
   audit: null,
 });
@@ -22,7 +20,7 @@ export const FETCH_KEY = logOperation({
   request: wire.fetchKeyRequest,
   response: wire.fetchKeyResponse,
   permission: 'read',
-  version: NEEDS_KEY_INDEX,
+  version: null,
   retry: 'always',
   audit: null,
 });
@@ -32,7 +30,7 @@ export const SET_KEY_INDEX = logOperation({
   request: wire.setKeyIndexRequest,
   response: emptyResponse,
   permission: 'manage',
-  version: NEEDS_KEY_INDEX,
+  version: null,
   retry: 'always',
   audit: ({ enabled }) => ({ action: enabled === 1 ? 'enable' : 'disable' }),
 });
@@ -42,7 +40,7 @@ export const DESCRIBE_KEY_INDEX = logOperation({
   request: wire.describeKeyIndexRequest,
   response: wire.describeKeyIndexResponse,
   permission: 'describe',
-  version: NEEDS_KEY_INDEX,
+  version: null,
   retry: 'always',
   audit: null,
 });

@@ -1,7 +1,7 @@
 // The ops about the outcomes and results of jobs.
 import { outcomesResponse } from '../groups/groups.ts';
 import * as wire from '../groups/job-status.ts';
-import { logOperation, needs } from '../operation.ts';
+import { logOperation } from '../operation.ts';
 import { Op } from '../ops.ts';
 
 export const JOB_STATUS = logOperation({
@@ -9,7 +9,7 @@ export const JOB_STATUS = logOperation({
   request: wire.jobStatusRequest,
   response: wire.jobStatusResponse,
   permission: 'describe',
-  version: needs(4, 'the outcome of a job'),
+  version: null,
   retry: 'always',
   audit: ({ group, offset }) => ({ group, job: offset }),
 });
@@ -19,7 +19,7 @@ export const COMPLETE = logOperation({
   request: wire.completeRequest,
   response: outcomesResponse,
   permission: 'consume',
-  version: needs(4, 'the result of a job'),
+  version: null,
   retry: 'always',
   audit: ({ group }) => ({ group }),
 });

@@ -1,10 +1,8 @@
 // The ops about scheduled records.
 import { FEATURE } from '../features.ts';
-import { listForAudit, logOperation, needs, type Permission, type Requester } from '../operation.ts';
+import { listForAudit, logOperation, type Permission, type Requester } from '../operation.ts';
 import { Op } from '../ops.ts';
 import * as wire from '../schedules/schedules.ts';
-
-const NEEDS_REPLACE = needs(4, 'replacing a scheduled record');
 
 /** With `produce` alone, the handler changes only the sender's own records. */
 function permissionOfChange(_fields: unknown, { mayChangeJobs }: Requester): Permission {
@@ -20,7 +18,7 @@ export const SCHEDULE = logOperation({
   request: wire.scheduleRequest,
   response: wire.scheduleResponse,
   permission: 'produce',
-  version: (fields) => (wire.isReplace(fields) ? NEEDS_REPLACE : null),
+  version: null,
   retry: (fields) => (fields.idempotencyKey === undefined || wire.isReplace(fields) ? 'certain' : 'always'),
   feature: (fields) => (wire.isReplace(fields) ? FEATURE.scheduleIds : FEATURE.schedules),
   audit: null,
@@ -46,7 +44,7 @@ export const CANCEL_SCHEDULED_KEY = logOperation({
   request: wire.cancelScheduledKeyRequest,
   response: wire.scheduledOutcomesResponse,
   permission: permissionOfChange,
-  version: needs(4, 'canceling a scheduled record by its key'),
+  version: null,
   retry: 'certain',
   audit: () => ({ action: 'cancel' }),
 });
@@ -56,7 +54,7 @@ export const DESCRIBE_SCHEDULED = logOperation({
   request: wire.describeScheduledRequest,
   response: wire.describeScheduledResponse,
   permission: 'describe',
-  version: needs(4, 'the status of a scheduled record'),
+  version: null,
   retry: 'always',
   audit: null,
 });

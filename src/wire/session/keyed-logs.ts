@@ -20,7 +20,7 @@ const CREATE_LOG: Operation<NewSettings & { log: string }, { logUid: Buffer }> =
   retry: 'certain',
 };
 
-/** Rejects below the active version that key indexes need. The log need not exist. */
+/** Rejects if the node has no key indexes, as in a pool. The log need not exist. */
 export async function requireKeyIndexes(logs: Invoker, log: string): Promise<void> {
   await logs.invoke(DESCRIBE_KEY_INDEX, { log }).catch(nullIf(ErrorCode.LOG_NOT_FOUND));
 }
@@ -35,7 +35,6 @@ export async function ensureKeyedLog(
   settings: Partial<NewSettings> = {},
 ): Promise<void> {
   try {
-    // This request comes first because it fails below the required active version, before a log is created.
     if ((await logs.invoke(DESCRIBE_KEY_INDEX, { log })).enabled === 1) return;
   } catch (error) {
     if (!hasCode(error, ErrorCode.LOG_NOT_FOUND)) throw error;

@@ -3,8 +3,6 @@ import { join } from 'node:path';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { type Client, connect } from '../../../src/client/client.ts';
-import { keepIdentity, readIdentity } from '../../../src/node/identity.ts';
-import { NodeDisk } from '../../../src/segment/disk/node-disk.ts';
 import { S3Mock } from '../../support/s3-mock.ts';
 import { run, serve } from '../../support/in-process.ts';
 import { endAll, type Server, temporaryFolder, until } from '../../support/sidecar.ts';
@@ -107,7 +105,7 @@ test('the command sets a cron that runs, and the status and the metrics show it'
   assert.match((await cli('cron', 'delete', 'cli', 'c')).stderr, /CRON_NOT_FOUND/);
 });
 
-test('a restored backup runs its crons before any request, and active version 3 refuses them', async () => {
+test('a restored backup runs its crons before any request', async () => {
   const folder = temporaryFolder();
   const [backup, restored] = [join(folder, 'backup'), join(folder, 'restored')];
   await client.cron.set('default', 'c', { value: 'v' }, { everyMs: 1000 });
@@ -117,15 +115,6 @@ test('a restored backup runs its crons before any request, and active version 3 
   const status = async () => (await fetch(`http://${address}/status`)).json();
   const startedMs = Date.now();
   await until(async () => (await status()).crons[0]?.nextDue > startedMs + 1000);
-
-  const old = await serve();
-  await old.end();
-  const disk = new NodeDisk(old.dataDir, 'mirror');
-  await keepIdentity(disk, { ...(await readIdentity(disk)), activeVersion: 3 });
-  const oldClient = await connect((await serve({ dataDir: old.dataDir })).address);
-  const error = await errorOf(oldClient.cron.set('default', 'c', { value: 'v' }, YEARLY));
-  await oldClient.close();
-  assert.match(error.message, /a cron needs active version 4.*upgrade finalize/);
 });
 
 test('a node that starts empty on a bucket runs its crons, and so does an undeleted log', async () => {

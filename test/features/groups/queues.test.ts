@@ -12,6 +12,7 @@ import { MOVE_TASKS } from '../../../src/wire/operations/move-tasks.ts';
 import { From } from '../../../src/wire/ops.ts';
 import { DEFAULT_SETTINGS } from '../../../src/wire/session/logs.ts';
 import { ADMIN, Edge, Endpoint, forwardTo, numbered } from '../forwards/edge.ts';
+import { writeGroupsAtVersion } from './old-tables.ts';
 
 const test = suite('groups: SQS queues');
 
@@ -152,37 +153,21 @@ test('a move task finishes although newer messages of the queue have been receiv
   assert.equal([status, moved], [MoveStatus.COMPLETED, 12]);
 });
 
-/** A queue at active version 3, and a superseded token of its only message. */
-async function startBeforeUpgrade() {
-  const version = { known: 3, actual: 3 };
+test('the first request to a queue that release 0.4 wrote follows the new rules', async () => {
+  const edge = await Edge.start([]);
+  const resumeUpgrades = writeGroupsAtVersion(3);
   let queue: Queue;
-  const edge = await Edge.start([], {}, async (starting) => {
-    const { activeVersion } = starting.world.node.directory;
-    Object.defineProperty(activeVersion, 'current', { get: () => version.known });
-    const require = async (need) => {
-      version.known = version.actual;
-      assert.ok(need.version <= version.known);
-    };
-    Object.assign(activeVersion, { require });
-    queue = await Queue.create(starting, 'orders');
-  });
-  await edge.produce(['m']);
-  const superseded = await queue.receive();
-  await queue.settle(superseded, Settle.AGAIN);
-  await queue.receive();
-  return { queue, superseded, version };
-}
-
-test('the first request after an upgrade follows the new rules', async () => {
-  const { queue, superseded, version } = await startBeforeUpgrade();
-  Object.assign(version, { known: 4, actual: 4 });
-  assert.equal(await queue.settle(superseded), [Outcome.OK]);
-});
-
-test('a leader that has not learned of the upgrade does not ignore a deletion', async () => {
-  const { queue, superseded, version } = await startBeforeUpgrade();
-  version.actual = 4;
-  assert.is((await queue.settle(superseded).catch((error) => error)).retriable, true);
+  let superseded: unknown[];
+  try {
+    queue = await Queue.create(edge, 'orders');
+    await edge.produce(['m']);
+    superseded = await queue.receive();
+    await queue.settle(superseded, Settle.AGAIN);
+    await queue.receive();
+    assert.is((await queue.settle(superseded).catch((error) => error)).retriable, true);
+  } finally {
+    resumeUpgrades();
+  }
   assert.equal(await queue.settle(superseded), [Outcome.OK]);
 });
 

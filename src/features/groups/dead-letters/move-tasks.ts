@@ -1,6 +1,6 @@
 // Runs the message move tasks of an SQS dead-letter queue on its leader. A task claims visible messages,
-// appends them to their destination, and then deletes them. From active version 4 the tasks are replicated, so
-// the next leader continues a running one. Before that, they end with their leader.
+// appends them to their destination, and then deletes them. The tasks are replicated, so the next leader
+// continues a running one.
 //
 // Invariant: a message is deleted only after its copy is committed.
 import { GroupChangeType } from '../../../replica/modules/groups/group-changes.ts';
@@ -207,8 +207,7 @@ export class MoveTasks {
     const { group } = this.#dispatcher;
     this.#dispatcher.upgrade();
     this.#tasks = withMoveTask(this.#tasks, task);
-    if (this.#leader.table.isV4)
-      this.#leader.stage({ type: GroupChangeType.MOVE_TASK, groupId: group.id, task });
+    this.#leader.stage({ type: GroupChangeType.MOVE_TASK, groupId: group.id, task });
   }
 
   /**

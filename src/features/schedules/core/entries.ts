@@ -11,7 +11,7 @@ import { NONE } from '../../../wire/limits.ts';
 import type { RequestKey } from './keys.ts';
 
 export const EntryKind = { SCHEDULED: 1, RELEASED: 2, CANCELED: 3 } as const;
-/** The stored kind of a ScheduledEntry that has `delayMs` or `replaces`. It needs active version 4. */
+/** The stored kind of a ScheduledEntry that has `delayMs` or `replaces`. */
 const SCHEDULED_V4 = 4;
 
 /** The maximum ids per entry, so that an entry fits the smallest batch limit of any replica. */
