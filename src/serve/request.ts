@@ -42,7 +42,7 @@ export class LogRequest<Fields extends declared.LogFields, Response> implements 
   readonly payload: Buffer;
   readonly fields: Fields;
   readonly permission: declared.Permission;
-  protected readonly required: declared.RequiredVersion | null;
+  readonly #required: declared.RequiredVersion | null;
   readonly #response: Codec<Response>;
   readonly #laterTlvs: declared.LaterTlvs | undefined;
   readonly #audit: Audited | undefined;
@@ -60,7 +60,7 @@ export class LogRequest<Fields extends declared.LogFields, Response> implements 
     this.fields = operation.request.read(new Reader(this.payload));
     const { permission, version, audit } = operation;
     this.permission = typeof permission === 'function' ? permission(this.fields, this) : permission;
-    this.required = evaluate(version, this.fields);
+    this.#required = evaluate(version, this.fields);
     this.#response = operation.response;
     this.#laterTlvs = operation.laterTlvs;
     this.#audit = audit === null ? undefined : () => audit(this.fields);
@@ -78,25 +78,17 @@ export class LogRequest<Fields extends declared.LogFields, Response> implements 
     return this.service.parts.policy.allows(this.client.session.identity, 'jobs', this.fields.log);
   }
 
-  get lacksVersion(): boolean {
-    return this.required !== null && lacksVersion(this.service, this.required.version);
-  }
-
   /**
-   * Returns false if the request was refused or now waits for the active version. This check comes before the
-   * request is forwarded, because the leader may run a build that does not know the op.
+   * Returns false if the request was refused or now waits for the active version and is then handled again.
+   * This check comes before the request is forwarded, because the leader may run a build that does not know the op.
    */
   checkVersion(): boolean {
-    if (!this.lacksVersion) return true;
-    if (this.allow(this.fields.log)) this.repeatWithVersion();
-    return false;
-  }
-
-  /** Handles the request again from the start once the required version is active, or refuses it. */
-  repeatWithVersion(): void {
     const { service, client, op, id, payload } = this;
+    const required = this.#required;
+    if (required === null || !lacksVersion(service, required.version)) return true;
     const repeat = (): void => service.request(client.session, op, id, new Reader(payload));
-    withVersion(service, client, op, id, this.required!, repeat);
+    if (this.allow(this.fields.log)) withVersion(service, client, op, id, required, repeat);
+    return false;
   }
 
   /** Checks the op's permission on a log. Returns false if the request was refused. */

@@ -7,17 +7,14 @@ import type { Client } from './client.ts';
 import type { NodeService } from './service.ts';
 import { ServiceTask } from './tasks.ts';
 
-/**
- * True if `withVersion` would not continue synchronously. In that case the caller must copy any views of the
- * payload.
- */
+/** Whether this node has not reached the version. In a cluster, it may not have learned of an upgrade yet. */
 export function lacksVersion(service: NodeService, version: number): boolean {
   return service.parts.directory.activeVersion.current < version;
 }
 
 /**
- * Calls `then` immediately if the version is active. Otherwise calls it later, or refuses the request. The
- * caller must have checked the permission.
+ * Calls `then` in a later turn if the version is active, and otherwise refuses the request. The caller must have
+ * checked the permission, and copied any views of the payload.
  */
 export function withVersion(
   service: NodeService,
@@ -27,10 +24,6 @@ export function withVersion(
   need: RequiredVersion,
   then: () => void,
 ): void {
-  if (!lacksVersion(service, need.version)) {
-    then();
-    return;
-  }
   const task = new ServiceTask(client, op, id, service.deadline(), null);
   client.deadlines.add(task);
   service.parts.directory.activeVersion.require(need).then(

@@ -184,7 +184,6 @@ export class CronService implements LeaderService<CronLeader> {
     return {
       replica,
       deadlineMs,
-      activeVersion: this.#node.directory.activeVersion.current,
       leader: () => {
         const leader = leaderWork.taskOf(this, slot);
         // The task is missing during shutdown. The change may still commit, so report an unknown outcome.

@@ -106,7 +106,7 @@ export class JobQueue {
     }
   }
 
-  /** Lets the group skip jobs. This needs active version 5. */
+  /** Lets the group skip jobs. The table must have UPGRADE_V5. */
   startLanes(): void {
     this.slots.setLanes(new Lanes(this.group));
   }
@@ -414,7 +414,6 @@ export class JobQueue {
     for (const slot of this.slots.all()) if (slot.isDue && mayCrashWorker(slot.row)) this.slots.makeDue(slot);
   }
 
-  /** This needs active version 5. */
   setFairness(fairness: Fairness): void {
     this.#stage({ type: GroupChangeType.SET_FAIRNESS, groupId: this.group.id, fairness, isFirst: false });
     this.updateLanes();

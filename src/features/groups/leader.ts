@@ -1,5 +1,5 @@
 // State and helpers shared by all groups of a log while this node leads the log.
-import { GROUP_HISTORY_VERSION, TASKS_VERSION } from '../../node/active-version.ts';
+import { GROUP_HISTORY_VERSION } from '../../node/active-version.ts';
 import type { NodeContext } from '../../node/context.ts';
 import { RoomFor } from '../../replica/context.ts';
 import type { GroupChange } from '../../replica/modules/groups/group-changes.ts';
@@ -51,7 +51,7 @@ export async function refuseByState(
   throw refusal;
 }
 
-/** Stages a change. The first change under a new active version also upgrades the log's groups. */
+/** Stages a change. The changes that upgrade the log's groups come first, if any are missing. */
 export function stageChange(service: NodeService, replica: LogReplica, change: GroupChange): void {
   upgrade(service, replica);
   if (change.type === GroupChangeType.DELETE) {
@@ -61,7 +61,7 @@ export function stageChange(service: NodeService, replica: LogReplica, change: G
 }
 
 function upgrade(service: NodeService, replica: LogReplica): void {
-  upgradeRules(service, replica);
+  upgradeRules(replica);
   const table = replica.modules.view(GROUPS);
   if (table.idSalt !== null || lacksVersion(service, GROUP_HISTORY_VERSION)) return;
   // The salt is the current log_uid. It is stored because a restore changes the log_uid, and must not change the ids.
@@ -70,12 +70,13 @@ function upgrade(service: NodeService, replica: LogReplica): void {
   replica.modules.stage(GROUPS, { type: GroupChangeType.SET_ID_SALT, idSalt });
 }
 
-function upgradeRules(service: NodeService, { modules }: LogReplica): void {
+/** A new table, and one that an earlier release wrote, lack some of these changes. */
+function upgradeRules({ modules }: LogReplica): void {
   const { isUpgraded, isV4, isV5 } = modules.view(GROUPS);
   if (isV5) return;
   if (!isUpgraded) modules.stage(GROUPS, { type: GroupChangeType.UPGRADE });
   if (!isV4) modules.stage(GROUPS, { type: GroupChangeType.UPGRADE_V4 });
-  if (!lacksVersion(service, TASKS_VERSION)) modules.stage(GROUPS, { type: GroupChangeType.UPGRADE_V5 });
+  modules.stage(GROUPS, { type: GroupChangeType.UPGRADE_V5 });
 }
 
 /** A limit on rows, with the counts that it applies to. */

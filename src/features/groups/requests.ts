@@ -1,6 +1,5 @@
 // The steps that requests about groups add to serve/request.ts: checking the leader and finding the group.
 import { partitionOfLog } from '../../node/topics.ts';
-import { TASKS_VERSION } from '../../node/active-version.ts';
 import type { Place } from '../../node/directory.ts';
 import type { RoomFor } from '../../replica/context.ts';
 import { GROUPS } from '../../replica/modules/groups/groups.ts';
@@ -12,7 +11,6 @@ import { ErrorCode, ProtocolError } from '../../wire/errors.ts';
 import { describeHead } from '../../wire/partitions.ts';
 import { QUEUE_GROUP } from '../../wire/groups/groups.ts';
 import type { FieldsOf, LogFields, LogOperation, ResponseOf } from '../../wire/operation.ts';
-import { traitsOf } from '../../wire/ops.ts';
 import { refusalOf, refuseByState } from './leader.ts';
 import type { LedGroup, LogGroups } from './log-groups.ts';
 import type { GroupService } from './service.ts';
@@ -35,21 +33,6 @@ export class GroupRequest<Fields extends LogFields, Response = unknown> extends 
   constructor(groups: GroupService, incoming: Incoming, operation: LogOperation<Fields, Response>) {
     super(incoming, operation);
     this.groups = groups;
-  }
-
-  /**
-   * On a single node, skips the active version check for a request that only reads.
-   * A missing log is reported before a version that is too low, except for
-   * the version that task queues need: the libraries test for it before they create a queue's log.
-   */
-  override checkVersion(): boolean {
-    if (!this.lacksVersion) return true;
-    const { version } = this.required!;
-    const isHarmless = traitsOf(this.op).effect === 'none';
-    if (isHarmless && this.service.parts.directory.cluster === null) return true;
-    if (version >= TASKS_VERSION) return super.checkVersion();
-    if (this.findLog() !== null) this.repeatWithVersion();
-    return false;
   }
 
   /** Checks a permission that the request needs in addition to its op's. Returns false if it was refused. */

@@ -1,6 +1,5 @@
 // The private ops with which the HTTP API changes and reads a stream under a key. A client connection cannot send
 // them.
-import { TASKS_VERSION } from '../../node/active-version.ts';
 import type { Values } from '../../wire/layout.ts';
 import {
   answer,
@@ -19,7 +18,7 @@ import {
   u8,
 } from '../../wire/layout.ts';
 import { logUidTlv } from '../../wire/messages.ts';
-import { logOperation, needs } from '../../wire/operation.ts';
+import { logOperation } from '../../wire/operation.ts';
 import { Op } from '../../wire/ops.ts';
 import { Outcome, streamNote, streamProperties } from '../../wire/streams/stream.ts';
 
@@ -63,8 +62,6 @@ const descriptionCodec = struct({
 });
 export type StreamDescription = Readonly<Values<typeof descriptionCodec>>;
 
-const NEEDS_VERSION = needs(TASKS_VERSION, 'a stream under a key');
-
 /** `batch` is empty, or holds records that `dataRecord` (format.ts) has prepared. */
 const changeRequest = layoutWithTail(
   {
@@ -98,7 +95,7 @@ export const CHANGE_KEY_STREAM = logOperation({
   request: changeRequest,
   response: changeResponse,
   permission: 'produce',
-  version: NEEDS_VERSION,
+  version: null,
   retry: 'certain',
   audit: null,
 });
@@ -156,7 +153,7 @@ export const READ_KEY_STREAM = logOperation({
   request: readRequest,
   response: readResponse,
   permission: 'read',
-  version: NEEDS_VERSION,
+  version: null,
   retry: 'always',
   audit: null,
 });

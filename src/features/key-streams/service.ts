@@ -19,7 +19,6 @@ export class KeyStreamService {
     this.#keyIndex = keyIndex;
     service.directHandlers.set(CHANGE_KEY_STREAM.op, {
       permission: 'produce',
-      // The code is loaded only after a request has passed the check of the active version.
       accepts: (replica) => this.streams !== null && sourcesOf(replica).length === 0,
       run: (replica, fields: ChangeRequest, deadlineMs) => this.streams!.change(replica, fields, deadlineMs),
     });

@@ -488,8 +488,8 @@ const settlement: Codec<Settlement> = {
 };
 
 /**
- * FEATURE.attempts: the attempts that are settled with AGAIN failed together, as when a push's app crashes. From
- * active version 5, each job gets one such attempt back, and its later claims have CLAIMED_ALONE.
+ * FEATURE.attempts: the attempts that are settled with AGAIN failed together, as when a push's app crashes.
+ * Each job gets one such attempt back, and its later claims have CLAIMED_ALONE.
  */
 const interruptedTlv = marker(0x70, false);
 

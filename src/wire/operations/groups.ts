@@ -4,22 +4,8 @@ import * as settings from '../groups/group-settings.ts';
 import * as groups from '../groups/groups.ts';
 import * as jobs from '../groups/jobs.ts';
 import { emptyResponse } from '../messages.ts';
-import {
-  type AuditFields,
-  actionName,
-  logOperation,
-  needs,
-  type Permission,
-  type RequiredVersion,
-} from '../operation.ts';
+import { type AuditFields, actionName, logOperation, type Permission } from '../operation.ts';
 import { Op } from '../ops.ts';
-
-/** Returns the active version that the settings need, or null if version 3 can store them. */
-function versionOfSettings(changes: settings.GroupChanges): RequiredVersion | null {
-  if (changes.fair) return needs(5, 'a fair group');
-  if (changes.maxHeldPerKey) return needs(5, 'a concurrency limit per key');
-  return null;
-}
 
 function featureOfSettings({ changes }: settings.AlterGroupRequest): number {
   return changes.fair === undefined && changes.maxHeldPerKey === undefined ? FEATURE.jobs : FEATURE.fair;
@@ -61,7 +47,7 @@ export const DEFINE_GROUP = logOperation({
   request: settings.defineGroupRequest,
   response: groups.createGroupResponse,
   permission: 'manage',
-  version: ({ changes }) => versionOfSettings(changes),
+  version: null,
   feature: featureOfSettings,
   retry: 'always',
   audit: groupName,
@@ -72,7 +58,7 @@ export const ALTER_GROUP = logOperation({
   request: settings.alterGroupRequest,
   response: emptyResponse,
   permission: 'manage',
-  version: ({ changes }) => versionOfSettings(changes),
+  version: null,
   feature: featureOfSettings,
   retry: 'always',
   audit: changedSettings,

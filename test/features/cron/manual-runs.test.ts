@@ -14,9 +14,8 @@ const test = suite('manual cron runs');
 const CRON = { everyMs: 1000, skipWhile: 'g' };
 
 /** Returns a node with a scheduled run at offset 0 and manual runs at 1 and 2, all of them claimed. */
-async function withThreeRuns(version) {
+async function withThreeRuns() {
   const node = await CronNode.start();
-  Object.defineProperty(node.world.node.directory.activeVersion, 'current', { value: version });
   await node.invoke(DEFINE_GROUP, { group: 'g', flags: 0, from: From.EARLIEST, value: 0, changes: {} });
   await node.set(CRON);
   await node.advance(1000);
@@ -39,7 +38,7 @@ for (const order of [
   [0, 1, 2],
 ]) {
   test(`runs are skipped until all earlier runs have finished, in the order ${order}`, async () => {
-    const { node, runsAfterFinishing } = await withThreeRuns(5);
+    const { node, runsAfterFinishing } = await withThreeRuns();
     assert.is((await node.get()).lastOffset, 2);
     await node.crash(0);
     assert.is(await runsAfterFinishing(order[0]), 1);
@@ -50,15 +49,8 @@ for (const order of [
   });
 }
 
-test('with active version 4, the cron waits for the older run and stores no new kind of state', async () => {
-  const { node, runsAfterFinishing } = await withThreeRuns(4);
-  assert.equal([await runsAfterFinishing(2), await runsAfterFinishing(1)], [1, 1]);
-  assert.equal(node.slot.replica.modules.view(CRONS).overlapsOf('c'), []);
-  assert.is(await runsAfterFinishing(0), 2);
-});
-
 test('a recreated cron does not wait for the runs of the deleted one', async () => {
-  const { node } = await withThreeRuns(5);
+  const { node } = await withThreeRuns();
   await node.invoke(DELETE_CRON);
   await node.set(CRON);
   await node.advance(1000);

@@ -11,6 +11,7 @@ import {
 import { FRAME_OVERHEAD_SIZE } from '../../../src/wire/limits.ts';
 import { Durability, From } from '../../../src/wire/ops.ts';
 import { World } from '../../replica/support.ts';
+import { writeGroupsAtVersion } from './old-tables.ts';
 import {
   AGAIN,
   ALREADY_SETTLED,
@@ -28,6 +29,9 @@ import {
 } from './support.ts';
 
 const test = suite('groups: managing');
+
+let resumeUpgrades = (): void => {};
+test.after.each(() => resumeUpgrades());
 
 async function alter(world, change) {
   const altering = world.service
@@ -162,10 +166,10 @@ test('a trim counts what was not done as lost, and frees its keys once they are 
   assert.equal([done, lost, backlog], [1, 2, 1]);
 });
 
-test('below version 5, a group stops at the limit on waiting records, and names what blocks', async () => {
+test('without UPGRADE_V5, a group stops at the limit on waiting records, and names what blocks', async () => {
+  resumeUpgrades = writeGroupsAtVersion(4);
   const values = [...numbered(OPEN_PER_GROUP_MAX + 1, 'a:'), 'b:1'];
   const world = await World.start();
-  Object.defineProperty(world.node.directory.activeVersion, 'current', { value: 4 });
   const worker = await Worker.of(world);
   ok(await worker.client.createLog('jobs'));
   ok(await worker.create({ flags: GROUP_BY_KEY }));

@@ -5,8 +5,6 @@ import { get } from 'node:http';
 import { join } from 'node:path';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
-import { keepIdentity, readIdentity } from '../../../src/node/identity.ts';
-import { NodeDisk } from '../../../src/segment/disk/node-disk.ts';
 import { type Headers, head, Raw, send } from '../../http/support.ts';
 import {
   endAll,
@@ -117,19 +115,6 @@ test('a group, drop-read or a forward that is added later stops the writes, but 
     args: ['--forward', `chat=http://${await freeAddress()}/`],
   });
   await checkReadOnly('a forward', 'abc');
-});
-
-test('a data directory below active version 5 refuses streams under a key until it is upgraded', async () => {
-  const { dataDir, end } = await serveChat();
-  await end();
-  const disk = new NodeDisk(dataDir, 'mirror');
-  await keepIdentity(disk, { ...(await readIdentity(disk)), activeVersion: 4 });
-  const server = await serve({ dataDir });
-  const { status, text } = await http(server, 'PUT');
-  assert.is(status, 409);
-  assert.match(text, /needs active version 5.*upgrade finalize/);
-  await sidelog('upgrade', 'finalize', '--yes', '--to', server.address);
-  assert.is((await http(server, 'PUT')).status, 201);
 });
 
 test('a large append to 500 live readers stays within the memory budget', async () => {

@@ -186,8 +186,8 @@ export class DeadLetters {
 
   /**
    * A restored log reuses offsets and dead-letter numbers, and its dead-letter log may be newer. Without the
-   * log_uid, the writer could mistake another job's dead letter for the one that it has to write. Before active
-   * version 5, only a restored log adds the log_uid, so that older nodes recognize the writes to other logs.
+   * log_uid, the writer could mistake another job's dead letter for the one that it has to write. Before
+   * UPGRADE_V5, only a restored log adds the log_uid, as in the writes of the releases that lacked that change.
    */
   #writerSeries(logUid: string): string {
     const { table, replica } = this.#leader;
