@@ -20,7 +20,6 @@ import {
   recoveryPreviewResponse, removeNodeRequest, transferLeaderRequest, transferLeaderResponse, upgradeClusterRequest,
 } from '../wire/messages.ts';
 import type { LogInfo } from '../wire/messages.ts';
-import { COMPACTION_VERSION } from '../wire/operations/compaction.ts';
 import { Compression, NodeState, Op, REMOVE_NODE_FORCE, Role } from '../wire/ops.ts';
 import { partitionName } from '../wire/partitions.ts';
 import { describeStreamRequest, describeStreamResponse } from '../wire/streams/stream.ts';
@@ -113,7 +112,7 @@ function alterLog(service: NodeService, client: Client, id: number, payload: Rea
     await changeTopicLogs(service, client.session.identity, Op.ALTER_LOG, request);
   };
   // Only a log with a key index can be compacted, so other logs are not opened for this check.
-  const mayBeCompacted = place.log.settings.compressions === 1 << Compression.NONE && !lacksVersion(service, COMPACTION_VERSION);
+  const mayBeCompacted = place.log.settings.compressions === 1 << Compression.NONE;
   const isUnfit = mayBeCompacted && (request.retainBytes > 0 || request.retainMs === 0);
   const alter = isUnfit ? (): Promise<void> => refuseIfCompacted(service, client, place, request).then(change) : change;
   const addsCompression = request.compressions > 1 << Compression.NONE;

@@ -189,7 +189,7 @@ export class Caller extends Exchange implements Logs {
         'a compacted log must have a key index and a retention time, and no dropRead or retainBytes';
       throw invalidArgument(message);
     }
-    // DESCRIBE_COMPACTION fails below the required active version, before anything has changed.
+    // A pool refuses DESCRIBE_COMPACTION, before anything has changed.
     await this.invoke(DESCRIBE_COMPACTION, { log, logUid });
     // The retention time would delete current values if it took effect before compaction.
     await this.#alter(ref, { ...change, retainMs: undefined, keyIndex: undefined });

@@ -15,7 +15,6 @@ import { Op } from '../wire/ops.ts';
 import type { LogRef, Logs } from '../wire/session/logs.ts';
 import { handler, type RequestFor } from './request.ts';
 import type { Handlers, NodeService } from './service.ts';
-import { lacksVersion } from './version.ts';
 
 /** The disk space required for the entry that stores a handoff. */
 const ENTRY_SIZE = 1024;
@@ -78,23 +77,16 @@ async function handleRecord(
   return {};
 }
 
-/** A leader that has not yet learned of the active version continues if earlier leaders recorded handoffs. */
-function recordsHandoffs(service: NodeService, source: LogReplica): boolean {
-  if (service.parts.directory.cluster === null) return false;
-  return !lacksVersion(service, HANDOFFS.activeVersion) || source.state.modules.has(HANDOFFS);
-}
-
 /**
- * Describes a target that has just committed records. Resolves with null if `source` records no handoffs, or if
- * the target has been deleted. Rejects with ProtocolError.
+ * Describes a target that has just committed records. Resolves with null on a single node, or if the
+ * target has been deleted. Rejects with ProtocolError.
  */
 export async function describeHandoff(
   service: NodeService,
-  source: LogReplica,
   logs: Logs,
   target: HandoffTarget,
 ): Promise<Handoff | null> {
-  if (!recordsHandoffs(service, source)) return null;
+  if (service.parts.directory.cluster === null) return null;
   try {
     const { logUid, end, term } = await endOf(service, logs, target);
     const uid = logUid.toString('hex');

@@ -167,7 +167,7 @@ export class Leader {
    * depends on them is staged. Rejects with ProtocolError.
    */
   async noteHandoff(logs: Logs, target: HandoffTarget): Promise<void> {
-    const handoff = await describeHandoff(this.service, this.replica, logs, target);
+    const handoff = await describeHandoff(this.service, logs, target);
     if (handoff !== null) this.#handoffs.push(handoff);
   }
 

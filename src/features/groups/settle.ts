@@ -1,8 +1,6 @@
 // Handles SETTLE and COMPLETE on the log's leader. A group that keeps results stores them first, so that a job
 // is never reported as done while its result is still on the way.
-import { PARTIAL_FAILURES_VERSION } from '../../node/active-version.ts';
 import { RoomFor } from '../../replica/context.ts';
-import { lacksVersion } from '../../serve/version.ts';
 import { ErrorCode, ProtocolError } from '../../wire/errors.ts';
 import { Outcome, QUEUE_GROUP, Settle, type Settlement } from '../../wire/groups/groups.ts';
 import { readToken } from '../../wire/groups/tokens.ts';
@@ -68,9 +66,8 @@ async function apply(
   const { replica, service, nowMs } = log.leader;
   // Request the dispatch first, so that claims unblocked by these settlements share their log entry.
   log.dispatchSoon();
-  const mayStoreReason = !lacksVersion(service, PARTIAL_FAILURES_VERSION);
   const requests = settlements.map(({ token, action, delayMs, error }) => {
-    return { token: readToken(token, replica.uid), action, delayMs, error, isInterrupted, mayStoreReason };
+    return { token: readToken(token, replica.uid), action, delayMs, error, isInterrupted };
   });
   const hasOldRules = dispatcher.group.name === QUEUE_GROUP && !dispatcher.schedule.slots.hasQueueRules;
   const outcomes = dispatcher.schedule.settle(requests, nowMs, storedClaims);

@@ -19,8 +19,6 @@ export interface SettleRequest {
   readonly error: string;
   /** With AGAIN: the attempt failed together with other jobs, so any of them may be the cause. */
   readonly isInterrupted?: boolean | undefined;
-  /** With SNOOZE: true if the active version can store `error` as the reason. */
-  readonly mayStoreReason?: boolean;
 }
 
 export interface Delay {
@@ -54,7 +52,7 @@ export class UnfinishedAttempts {
   }
 
   giveBack(slot: Slot, request: SettleRequest, nowMs: number): Outcome {
-    const { action, delayMs, error, isInterrupted, mayStoreReason } = request;
+    const { action, delayMs, error, isInterrupted } = request;
     const { id: groupId, settings } = this.#queue.group;
     const { offset, ending, isGivenBack } = slot.row;
     if (ending !== Ending.NONE) {
@@ -69,7 +67,7 @@ export class UnfinishedAttempts {
       else this.fail(slot, false, error, delayMs, nowMs);
     } else if (action === Settle.SNOOZE) {
       const delay = this.#delayOf(delayMs === NONE ? settings.delayMs : delayMs, nowMs);
-      const reason = mayStoreReason ? keptError(this.#table, error, false) : '';
+      const reason = keptError(this.#table, error, false);
       if (reason === '') this.#stage({ type: GroupChangeType.SNOOZE, groupId, offset, ...delay });
       else this.#stage({ type: GroupChangeType.SNOOZE_WITH_REASON, groupId, offset, ...delay, reason });
       this.#rest(slot, delay.delayMs, nowMs);

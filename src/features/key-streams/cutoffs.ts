@@ -14,13 +14,11 @@ import type { FormerExpiry, StreamState } from './state.ts';
 
 export class Cutoffs {
   readonly #replica: LogReplica;
-  readonly #activeVersion: () => number;
   /** The last append time under each former log_uid that `load` has read, by tag. */
   readonly #lastAppendTimes = new Map<number, number>();
 
-  constructor(replica: LogReplica, activeVersion: () => number) {
+  constructor(replica: LogReplica) {
     this.#replica = replica;
-    this.#activeVersion = activeVersion;
   }
 
   /** Makes the next log_uid store a cutoff for the current one. The leader calls this before a stream's batch. */
@@ -28,7 +26,6 @@ export class Cutoffs {
     const { modules, uid } = this.#replica;
     const logTag = tagOf(uid);
     if (modules.view(STREAM_CUTOFFS).get(logTag) !== undefined) return;
-    if (this.#activeVersion() < STREAM_CUTOFFS.activeVersion) return;
     modules.stage(STREAM_CUTOFFS, { logTag, cutoff: null });
   }
 

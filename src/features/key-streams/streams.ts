@@ -104,7 +104,7 @@ export class KeyStreams implements ReadPorts {
   #logOf(replica: LogReplica): StreamLog {
     let log = this.#logs.get(replica);
     if (log === undefined) {
-      const cutoffs = new Cutoffs(replica, () => this.#service.parts.directory.activeVersion.current);
+      const cutoffs = new Cutoffs(replica);
       log = new StreamLog(replica, this.#indexes, this.cache, this.#logCount++, cutoffs);
       this.#logs.set(replica, log);
     }

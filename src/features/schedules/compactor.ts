@@ -191,6 +191,6 @@ export class ScheduleCompactor {
   async #describeTarget({ entered }: Checkpoint): Promise<Handoff | null> {
     const { service, replica, target } = this.#journal;
     if (entered.next === replica.modules.view(SCHEDULE).entered.next) return null;
-    return service.asServer((logs) => describeHandoff(service, replica, logs, { log: target }));
+    return service.asServer((logs) => describeHandoff(service, logs, { log: target }));
   }
 }

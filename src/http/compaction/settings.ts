@@ -3,7 +3,7 @@ import { ErrorCode, nullIf, ProtocolError } from '../../wire/errors.ts';
 import { DESCRIBE_COMPACTION } from '../../wire/operations/compaction.ts';
 import type { LogRef, Logs } from '../../wire/session/logs.ts';
 
-/** Rejects below the active version that compaction needs. The log need not exist. */
+/** Rejects if the node has no compacted logs, as in a pool. The log need not exist. */
 export async function requireCompaction(logs: Logs, log: string): Promise<void> {
   await logs.invoke(DESCRIBE_COMPACTION, { log }).catch(nullIf(ErrorCode.LOG_NOT_FOUND));
 }

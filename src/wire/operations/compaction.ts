@@ -18,12 +18,8 @@ import { logUidTlv } from '../messages.ts';
 import { logOperation, needs } from '../operation.ts';
 import { Op } from '../ops.ts';
 
-/** The active version that a compacted log needs. */
-export const COMPACTION_VERSION = 6;
 /** The active version from which a compacted log has a table start, and tracks its tombstones from their append. */
 export const TABLES_VERSION = 7;
-
-const NEEDS_COMPACTION = needs(COMPACTION_VERSION, 'a compacted log');
 
 /**
  * The server applies `retainMs` after it has enabled compaction, so that no failure can leave a log whose retention
@@ -35,7 +31,7 @@ export const ENABLE_COMPACTION = logOperation({
   request: layout({ log: name, retainMs: u64 }, { logUid: logUidTlv }),
   response: answer({ positions: u32 }),
   permission: 'manage',
-  version: NEEDS_COMPACTION,
+  version: null,
   retry: 'always',
   audit: ({ retainMs }) => ({ retainMs: retainMs || undefined }),
 });
@@ -69,7 +65,7 @@ export const DESCRIBE_COMPACTION = logOperation({
   request: layout({ log: name }, { logUid: logUidTlv }),
   response: describeCompactionResponse,
   permission: 'describe',
-  version: NEEDS_COMPACTION,
+  version: null,
   retry: 'always',
   audit: null,
   laterTlvs: { feature: FEATURE.tableStart, names: ['tableStart', 'keylessRetained'] },

@@ -158,7 +158,9 @@ class Life {
     const expected = this.obstacleOf(token) ?? (isRepeated ? Outcome.ALREADY_SETTLED : Outcome.OK);
     const isInterrupted = this.prng.chance(0.4);
     const isRefunded = isInterrupted && action === Settle.AGAIN && this.table.isV5 && !record.wasInterrupted;
-    const request = { token, action, delayMs: isRefunded ? 500 : NONE, error: 'e', isInterrupted };
+    // A leader upgrades the table before it stages a snooze's reason, but this model stages changes directly.
+    const error = action === Settle.SNOOZE && !this.table.isV5 ? '' : 'e';
+    const request = { token, action, delayMs: isRefunded ? 500 : NONE, error, isInterrupted };
     const storedClaims = new Set(this.prng.chance(0.7) ? [token.claim] : []);
     assert.equal(this.schedule.settle([request], this.nowMs, storedClaims), [expected]);
     if (expected !== Outcome.OK) return;

@@ -1,4 +1,4 @@
-// The reason of a snooze is replicated state from active version 6.
+// The reason of a snooze is replicated state.
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { GROUPS, GroupTable } from '../../../src/replica/modules/groups/groups.ts';
@@ -51,13 +51,5 @@ for (const fair of [false, true]) {
     assert.equal([tableOf(world).longErrorsLength, tableOf(world).get('mail').hasSnoozeReasons], [0, false]);
   });
 }
-
-test('below active version 6, a job is snoozed without its reason', async () => {
-  const { world, worker } = await withGroup({}, ['a']);
-  Object.defineProperty(world.node.directory.activeVersion, 'current', { value: 5 });
-  await snooze(worker, 'approval');
-  assert.is((await worker.show()).delayed, 1);
-  assert.is((await statusOf(worker)).snoozeReason, undefined);
-});
 
 test.run();

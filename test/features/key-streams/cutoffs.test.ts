@@ -1,6 +1,7 @@
 // Which streams survive when their log gets a new log_uid, on simulated time.
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
+import { Cutoffs } from '../../../src/features/key-streams/cutoffs.ts';
 import { Action } from '../../../src/features/key-streams/operations.ts';
 import { STREAM_START } from '../../../src/features/key-streams/reader.ts';
 import { STREAM_CUTOFFS } from '../../../src/replica/modules/stream-cutoffs.ts';
@@ -126,16 +127,19 @@ test('a trim removes the cutoffs that no record needs', async () => {
   assert.not(hasCutoffs());
 });
 
-test('a log_uid that ended below active version 6 never gets a cutoff', async () => {
+test('a log_uid that release 0.6 left unregistered never gets a cutoff', async () => {
   const streams = await StreamNode.start();
   await deleteLog(streams);
-  const { activeVersion } = streams.world.node.directory;
-  Object.defineProperty(activeVersion, 'current', { value: 5, configurable: true });
-  await streams.node.use((logs) => ensureKeyedLog(logs, LOG));
-  await streams.change(creation(TTL));
-  assert.not(streams.node.replica().state.modules.has(STREAM_CUTOFFS));
-  await renewUid(streams, 20_000);
-  delete activeVersion.current;
+  const { registerUid } = Cutoffs.prototype;
+  Cutoffs.prototype.registerUid = () => {};
+  try {
+    await streams.node.use((logs) => ensureKeyedLog(logs, LOG));
+    await streams.change(creation(TTL));
+    assert.not(streams.node.replica().state.modules.has(STREAM_CUTOFFS));
+    await renewUid(streams, 20_000);
+  } finally {
+    Cutoffs.prototype.registerUid = registerUid;
+  }
   await streams.change(creation(TTL), 'other');
   await renewUid(streams);
   assert.is(await streams.read(), '[]');

@@ -38,10 +38,9 @@ interface LetterPorts {
 /** Describes the dead-letter log after a write. Rejects with ProtocolError. */
 export function letterHandoff(
   { service, logs }: LetterPorts,
-  replica: LogReplica,
   { deadLetterLog }: ForwardSettings,
 ): Promise<Handoff | null> {
-  return describeHandoff(service, replica, logs, { log: deadLetterLog });
+  return describeHandoff(service, logs, { log: deadLetterLog });
 }
 
 export class DeadLetters {
@@ -98,7 +97,7 @@ export class DeadLetters {
         },
         confirm: () => position.confirm(),
       });
-      stageHandoff(this.#replica, await letterHandoff(this.#ports, this.#replica, this.#settings));
+      stageHandoff(this.#replica, await letterHandoff(this.#ports, this.#settings));
       position.markDead(row, written.count, written.lost);
       if (written.lost > 0 && isReadable) this.#logTooLarge(row, dying, written.lost);
       else this.#log(row, dying, dying.reason === LOST ? dying.next - row.position : written.lost);

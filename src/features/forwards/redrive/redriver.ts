@@ -208,7 +208,7 @@ export class Redriver {
         load: () => Promise.resolve(letterWithRecord(old.record, details, old.idempotencyKey)),
         confirm: () => position.confirm(),
       });
-      stageHandoff(replica, await letterHandoff(this.#ports, replica, settings));
+      stageHandoff(replica, await letterHandoff(this.#ports, settings));
       if (lost > 0) this.#logTooLarge(old);
     }
     const kinds: readonly rules.LetterKind[] = old === null ? rules.LETTER_KINDS : [old.kind];

@@ -171,8 +171,7 @@ class Redrive {
   }
 
   async #recordHandoff(target: HandoffTarget): Promise<void> {
-    const { service, replica } = this.#leader;
-    const handoff = await describeHandoff(service, replica, this.#logs, target);
+    const handoff = await describeHandoff(this.#leader.service, this.#logs, target);
     if (handoff !== null) await this.#logs.invoke(RECORD_HANDOFF, { ...this.#deadQueue, handoff });
   }
 

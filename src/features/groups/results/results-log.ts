@@ -2,12 +2,10 @@
 // log, it is bound to its source, which restricts who may read it and orders backups.
 //
 // Invariant: the retention of a log that holds anything but this source's results is never changed.
-import { PARTIAL_FAILURES_VERSION } from '../../../node/active-version.ts';
 import { GROUPS } from '../../../replica/modules/groups/groups.ts';
 import { recordEnd, unpackOrEmpty } from '../../../replica/records/unpack.ts';
 import type { LogReplica } from '../../../replica/replica.ts';
 import { SERVER_IDENTITY } from '../../../serve/permissions/policy.ts';
-import { lacksVersion } from '../../../serve/version.ts';
 import { ErrorCode, hasCode, invalidArgument, optionsOf, ProtocolError } from '../../../wire/errors.ts';
 import { resultsLogOf, resultsLogsOf } from '../../../wire/groups/job-outcomes.ts';
 import { NAME_SIZE_MAX, NONE } from '../../../wire/limits.ts';
@@ -40,9 +38,7 @@ export async function prepareResultsLog(
   const { service, fields } = request;
   const name = await findResultsLog(service, fields.log, fields.group);
   const prepare = (chosen: string): Promise<void> => prepareLog(request, replica, plan, chosen);
-  // A leader of an earlier release would not find a results log under its alternate name.
-  const isFixed =
-    name !== resultsLogOf(fields.log, fields.group) || lacksVersion(service, PARTIAL_FAILURES_VERSION);
+  const isFixed = name !== resultsLogOf(fields.log, fields.group);
   await (isFixed ? prepare(name) : prepareFreeName(request, name, prepare));
 }
 

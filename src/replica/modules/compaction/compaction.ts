@@ -2,7 +2,6 @@
 // then delete current values.
 import { type FieldError, invalidField } from '../../../wire/errors.ts';
 import { listOf, str, struct, u64, type Values } from '../../../wire/layout.ts';
-import { COMPACTION_VERSION } from '../../../wire/operations/compaction.ts';
 import { currentOf, type ModuleViews, type WholeModule, wholeModule } from '../whole-state.ts';
 
 /** A pass needs free space for the copies of one segment before it can delete that segment. */
@@ -45,11 +44,7 @@ const compactionCodec = struct({
 
 export type Compaction = Readonly<Values<typeof compactionCodec>>;
 
-export const COMPACTION: WholeModule<Compaction> = wholeModule<Compaction>(
-  14,
-  COMPACTION_VERSION,
-  compactionCodec,
-);
+export const COMPACTION: WholeModule<Compaction> = wholeModule<Compaction>(14, 6, compactionCodec);
 
 export const NOTHING_EXPIRED = { expiredLiveBytes: 0, reclaimableBytes: 0, expiredTombstones: 0 };
 
