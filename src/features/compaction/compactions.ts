@@ -79,7 +79,6 @@ export class Compactions implements SharedResources {
     if (!slot.descriptor.isCompacted) this.#mark(slot);
     const compactor = this.#compactors.get(replica);
     return this.#watchOf(slot).update(replica, {
-      activeVersion: this.activeVersion,
       failure: compactor?.failure ?? '',
       isScanBehind: compactor?.isScanBehind ?? false,
       lateScheduleLog: this.#schedules.lateScheduleLogOf(replica),
@@ -88,7 +87,7 @@ export class Compactions implements SharedResources {
 
   /** A compacted log is opened once after startup, because a restart may have interrupted a pass. */
   needsOpen(slot: LogSlot): boolean {
-    return this.#watches.get(slot)?.hasWork(this.activeVersion) ?? true;
+    return this.#watches.get(slot)?.hasWork() ?? true;
   }
 
   stats(): CompactionStats[] {

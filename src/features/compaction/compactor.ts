@@ -22,7 +22,6 @@ import { DamageError, messageOf } from '../../segment/damage.ts';
 import type { SyncGate } from '../../segment/gates.ts';
 import { TrimmedError } from '../../segment/reader.ts';
 import { ProtocolError } from '../../wire/errors.ts';
-import { TABLES_VERSION } from '../../wire/operations/compaction.ts';
 import { KeyHasher, SALT_SIZE } from '../key-index/hash.ts';
 import type { KeyIndexes } from '../key-index/indexes.ts';
 import { copyEarly, hasRoomForCopies } from './early-copies.ts';
@@ -66,7 +65,7 @@ export class Compactor implements LeaderTask {
   readonly #erasure: ErasureWatch;
   readonly #trimDelay: TrimDelay;
   readonly #ages: InheritedAges;
-  /** Null below the active version that it needs. */
+  /** Null until the first check, and after `stop`. */
   #tail: TailKeeper | null = null;
   #run: CompactionRun | null = null;
   #newlyExpired = new NewlyExpired(0);
@@ -115,11 +114,10 @@ export class Compactor implements LeaderTask {
     this.#trimDelay.tick();
     this.#resumeErasure();
     this.#erasure.check(this.#newlyExpired.tombstoneMs > 0);
-    if (this.#shared.activeVersion >= TABLES_VERSION)
-      this.#tail ??= new TailKeeper(replica, this.#ages, this.#shared.limits);
-    this.#tail?.storeIfDue();
+    this.#tail ??= new TailKeeper(replica, this.#ages, this.#shared.limits);
+    this.#tail.storeIfDue();
     if (this.#run === null) this.#expireTombstones();
-    if (this.#run === null && nowMs >= this.#retryAtMs && this.#hasWork()) this.#start();
+    if (this.#run === null && nowMs >= this.#retryAtMs && this.#hasWork()) this.#start(this.#tail);
   }
 
   get #state(): Compaction {
@@ -207,14 +205,14 @@ export class Compactor implements LeaderTask {
     return policy.isPassDue(state, this.#lacksRoom);
   }
 
-  #start(): void {
+  #start(tail: TailKeeper): void {
     const replica = this.#replica;
     const index = this.#shared.indexes.indexOf(replica);
     if (index === null) return;
     const run = new CompactionRun(index, this.#shared.limits);
     this.#run = run;
     replica.pin();
-    void this.#perform(run)
+    void this.#perform(run, tail)
       .then(
         () => this.#succeeded(run),
         (error: unknown) => this.#failed(run, error),
@@ -225,17 +223,16 @@ export class Compactor implements LeaderTask {
       });
   }
 
-  async #perform(run: CompactionRun): Promise<void> {
+  async #perform(run: CompactionRun, tail: TailKeeper): Promise<void> {
     await run.committed();
-    const tail = this.#tail;
     const expiredEnd = await this.#batchStartAt(this.#expiredEnd);
-    await tail?.scan.read(run, this.#replica.committedEnd);
+    await tail.scan.read(run, this.#replica.committedEnd);
     run.requireLeading();
-    tail?.storeIfDue();
+    tail.storeIfDue();
     await this.#compactExpired(run, expiredEnd);
-    if (tail?.isMovePastGapsDue) return this.#movePastGaps(run, tail);
+    if (tail.isMovePastGapsDue) return this.#movePastGaps(run, tail);
     if (this.#isMoveDue) await this.#inheritMark(run);
-    if (tail === null || !this.#isMoveDue) return;
+    if (!this.#isMoveDue) return;
     await withLiveKeys(
       this.#shared,
       run,

@@ -22,7 +22,6 @@ const JOURNAL_COPY_MS_MAX = 60_000;
 
 /** What the node's other components know about the log. */
 export interface OutsideFacts {
-  readonly activeVersion: number;
   /** The failure of the leader's task, or ''. */
   readonly failure: string;
   /** True if the leader's task has not read all committed records. */
@@ -37,7 +36,6 @@ export class ReplicaWatch {
   readonly ages: InheritedAges;
   readonly #context: NodeContext;
   #hasWork = true;
-  #activeVersion = 0;
   /** The log's retention time while an erasure waits for records to expire, and otherwise 0. */
   #awaitedRetainMs = 0;
   /** The oldest erasure for which this replica still has a segment, and the time at which that is overdue. */
@@ -55,8 +53,8 @@ export class ReplicaWatch {
   }
 
   /** Whether the log must be open, because its leader has unfinished work. */
-  hasWork(activeVersion: number): boolean {
-    if (this.#hasWork || activeVersion !== this.#activeVersion || this.#hasDueTombstones()) return true;
+  hasWork(): boolean {
+    if (this.#hasWork || this.#hasDueTombstones()) return true;
     if (this.#hasErased && this.#context.offsite?.keepsErasedValues) return true;
     return this.#awaitedRetainMs > 0 && this.ages.isStoreDue(this.#awaitedRetainMs);
   }
@@ -92,9 +90,7 @@ export class ReplicaWatch {
     const keepsErasedFiles = this.#pending !== null && state.sharedEnd === 0;
     const needsPass = state.trimEnd > replica.logStart || isPassDue(state, false);
     this.#hasWork = needsPass || keepsErasedFiles || facts.isScanBehind || otherCopies.length > 0;
-    this.#activeVersion = facts.activeVersion;
-    const storesAges = facts.activeVersion >= COMPACTION_TAIL.activeVersion && awaitsExpiry(tail, state);
-    this.#awaitedRetainMs = storesAges ? state.retainMs : 0;
+    this.#awaitedRetainMs = awaitsExpiry(tail, state) ? state.retainMs : 0;
     const bounds = orderOf(replica.state.modules)?.bounds;
     this.#ordered = bounds ? { bounds, state, end: kafkaRangeOf(replica.state)!.nextOffset } : null;
     return this.stats;

@@ -18,9 +18,6 @@ import { logUidTlv } from '../messages.ts';
 import { logOperation, needs } from '../operation.ts';
 import { Op } from '../ops.ts';
 
-/** The active version from which a compacted log has a table start, and tracks its tombstones from their append. */
-export const TABLES_VERSION = 7;
-
 /**
  * The server applies `retainMs` after it has enabled compaction, so that no failure can leave a log whose retention
  * deletes current values. 0 keeps the log's retention time. `positions` counts the named positions that will now
@@ -88,7 +85,7 @@ export const KAFKA_TOPIC = logOperation({
   request: layout({ log: name, setsMark: oneOf(0, 1) }, { logUid: logUidTlv, lags: tlv(9, true, lagLimits) }),
   response: answer({ isMarked: u8 }, { lags: tlv(9, false, lagLimits) }),
   permission: ({ setsMark }) => (setsMark === 1 ? 'manage' : 'describe'),
-  version: COMPACTED_TOPICS_VERSION,
+  version: null,
   retry: 'always',
   audit: null,
 });

@@ -1,7 +1,6 @@
 // One simulated node with a compacted log, driven through the typed service.
 import type { CompactionLimits } from '../../../src/features/compaction/limits.ts';
 import { type Compaction, compactionOf } from '../../../src/replica/modules/compaction/compaction.ts';
-import { MODULES } from '../../../src/replica/modules/states.ts';
 import { recordEnd, unpack } from '../../../src/replica/records/unpack.ts';
 import { baseOffset, batchSize, buildBatch, isCopy } from '../../../src/wire/batch.ts';
 import { ProtocolError } from '../../../src/wire/errors.ts';
@@ -57,12 +56,6 @@ export class CompactedNode {
 
   get state(): Compaction {
     return compactionOf(this.keyed.replica().state.modules)!;
-  }
-
-  /** The active version that the log's state needs. */
-  get newestModuleVersion(): number {
-    const { modules } = this.keyed.replica().state;
-    return Math.max(...MODULES.filter((one) => modules.has(one)).map(({ activeVersion }) => activeVersion));
   }
 
   async continueIn(next: Promise<World>): Promise<void> {

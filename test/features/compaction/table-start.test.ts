@@ -96,18 +96,4 @@ test('copies for the table start never exceed the budget', async () => {
   await requireSameTable(node);
 });
 
-test('below active version 7 the log gets no new kind of entry, and the table start moves after the upgrade', async () => {
-  const node = await CompactedNode.startPlain(LIMITS);
-  const { activeVersion } = node.world.node.directory;
-  Object.defineProperty(activeVersion, 'current', { value: 6, configurable: true });
-  await node.enable();
-  await node.copy('gone', '=keyless', ...Array.from({ length: 200 }, (_, count) => `a=${count}`));
-  await node.pass(5_000);
-  assert.equal([await tableStartOf(node), node.newestModuleVersion], [0, 6]);
-  delete activeVersion.current;
-  await node.pass(2_000);
-  assert.equal([(await tableStartOf(node)) > 0, node.newestModuleVersion], [true, 7]);
-  await requireSameTable(node);
-});
-
 test.run();

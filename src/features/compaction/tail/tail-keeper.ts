@@ -1,4 +1,4 @@
-// The part of a leader's task that concerns the records that have not expired. It needs active version 7.
+// The part of a leader's task that concerns the records that have not expired.
 import { compactionOf } from '../../../replica/modules/compaction/compaction.ts';
 import { acceptedGapsEnd } from '../../../replica/records/accepted-gaps.ts';
 import type { LogReplica } from '../../../replica/replica.ts';

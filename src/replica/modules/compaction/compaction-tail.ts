@@ -1,6 +1,5 @@
 // The state module that describes the records of a compacted log before they expire (features/compaction/tail/).
 import { listOf, struct, u64, type Values } from '../../../wire/layout.ts';
-import { TABLES_VERSION } from '../../../wire/operations/compaction.ts';
 import { type WholeModule, wholeModule } from '../whole-state.ts';
 
 /** Consecutive tombstones: the offset after the last one, and the append time of the first one. */
@@ -23,4 +22,4 @@ const tailCodec = struct({
 });
 export type Tail = Readonly<Values<typeof tailCodec>>;
 
-export const COMPACTION_TAIL: WholeModule<Tail> = wholeModule<Tail>(17, TABLES_VERSION, tailCodec);
+export const COMPACTION_TAIL: WholeModule<Tail> = wholeModule<Tail>(17, 7, tailCodec);
