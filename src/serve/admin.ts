@@ -1,7 +1,6 @@
 // Requests about logs as a whole (CREATE_LOG, ALTER_LOG, DELETE_LOG, DESCRIBE_LOG, LIST_LOGS) and about nodes. The work
 // itself is done by the directory (node/directory.ts).
 import { DiskError, isShortage } from '../index/disk.ts';
-import { DAMAGE_VERSION } from '../node/active-version.ts';
 import type { DeletedLog, LogFacts, Place } from '../node/directory.ts';
 import type { LogSlot } from '../node/logs/opener.ts';
 import type { NodeConfig } from '../node/node.ts';
@@ -33,7 +32,6 @@ import { ServiceTask } from './tasks.ts';
 import { newDeclaration } from './topics/declaration.ts';
 import { refusalOfPartition, requireUnreservedName } from './topics/refusals.ts';
 import { allowUndelete, permissionNameOfLog, undelete } from './undelete.ts';
-import { lacksVersion } from './version.ts';
 
 export const ADMIN: Handlers = {
   [Op.DESCRIBE_CLUSTER]: describeCluster, [Op.CREATE_LOG]: createLog, [Op.ALTER_LOG]: alterLog, [Op.DELETE_LOG]: deleteLog,
@@ -305,7 +303,7 @@ function recoverLog(service: NodeService, client: Client, id: number, payload: R
   // The audit log must not show a permitted preview as a recovery.
   const isPermittedPreview = preview === true && service.parts.policy.allows(client.session.identity, 'admin', scope);
   if (!isPermittedPreview && !service.allow(client, Op.RECOVER_LOG, id, scope, 'admin')) return;
-  const { cluster, activeVersion } = service.parts.directory;
+  const { cluster } = service.parts.directory;
   if (cluster === null) {
     const message = 'a single node has no other replica to recover from: see "sidelog verify --accept-loss"';
     return client.fail(id, Op.RECOVER_LOG, ErrorCode.INVALID_ARGUMENT, { field: 'log', message });
@@ -315,28 +313,11 @@ function recoverLog(service: NodeService, client: Client, id: number, payload: R
       const found = await cluster.recovery.preview(log);
       return (w) => recoveryPreviewResponse.write(w, found);
     }
-    const undeleted = lacksVersion(service, DAMAGE_VERSION) && (await recoverThroughTrash(service, log));
-    if (undeleted) return (w) => recoverLogResponse.write(w, { logUid: undeleted.uid, effect: 'the log continues under a new log_uid' });
-    await activeVersion.require({ version: DAMAGE_VERSION, what: 'the recovery of lost replicas' });
     const head = grownHeadOf(service.parts.directory, log);
     const recovered = await cluster.recover(log);
     if (head !== null) await (await import('./topics/settings.ts')).restoreHeadSettings(service, head.log.name);
     return (w) => recoverLogResponse.write(w, recovered);
   });
-}
-
-/**
- * Deletes and undeletes a log whose majority was removed, without the other logs of its topic. The catalog keeps such a
- * log in the trash regardless of --trash-after. Resolves with null for any other log.
- */
-async function recoverThroughTrash({ parts: { directory } }: NodeService, name: string): Promise<LogFacts | null> {
-  await directory.refresh();
-  const place = directory.find(name);
-  if (place?.log.settings.series === undefined) return null;
-  const { uid } = place.log;
-  if (!directory.cluster?.hasRemovedMajority(uid) || !directory.cluster.hasLivingVoter(uid)) return null;
-  await directory.delete(place);
-  return (await directory.undelete(name, uid)).log;
 }
 
 function removeNode(service: NodeService, client: Client, id: number, payload: Reader): void {

@@ -6,7 +6,7 @@ import { ErrorCode, type ErrorOptions, ProtocolError } from './errors.ts';
 import { NAME_SIZE_MAX } from './limits.ts';
 
 export const PARTITIONS_MAX = 256;
-/** The limit below active version 8. A topic also reserves at least this many names for its partitions. */
+/** The limit of release 0.8. A topic reserves at least this many names for its partitions. */
 export const FORMER_PARTITIONS_MAX = 64;
 /** From this active version on, a plain log can become a partitioned topic. */
 export const GROWTH_VERSION = 8;

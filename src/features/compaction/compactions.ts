@@ -51,10 +51,6 @@ export class Compactions implements SharedResources {
     return this.liveKeys?.memoryBytes ?? 0;
   }
 
-  get activeVersion(): number {
-    return this.#node.directory.activeVersion.current;
-  }
-
   readonly nodeNameOf = (nodeId: string): string => {
     const nodes = this.#node.directory.cluster?.describe().nodes ?? [];
     return nodes.find((node) => node.nodeId.toString('hex') === nodeId)?.node ?? nodeId;

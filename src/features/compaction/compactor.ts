@@ -48,7 +48,6 @@ export const EXPECTED_ERRORS = [ProtocolError, DiskError, DamageError, TrimmedEr
 export interface SharedResources {
   readonly indexes: KeyIndexes;
   readonly limits: CompactionLimits;
-  readonly activeVersion: number;
   /** Only one log at a time scans its keys, because the scan's table may take all of compaction's memory. */
   readonly keyScanGate: SyncGate;
   liveKeys: LiveKeyScan | null;
@@ -124,12 +123,10 @@ export class Compactor implements LeaderTask {
     return compactionOf(this.#replica.overlay.modules)!;
   }
 
-  /** Null unless passes keep the order of the records. An existing map proves that its version is active. */
+  /** Null unless passes keep the order of the records. */
   get #order(): RecordOrder | null {
     const { modules } = this.#replica.overlay;
-    const mayBegin =
-      modules.has(KAFKA_TOPIC_MARK) && this.#shared.activeVersion >= RECORD_ORDER.activeVersion;
-    return mayBegin ? modules.of(RECORD_ORDER) : orderOf(modules);
+    return modules.has(KAFKA_TOPIC_MARK) ? modules.of(RECORD_ORDER) : orderOf(modules);
   }
 
   /** The copies of a move would be outside the map, so an ordered log's table start does not skip garbage. */

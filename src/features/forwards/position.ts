@@ -229,14 +229,14 @@ export class ForwardPosition {
     this.#change(seen, this.#newOrigins(seen));
   }
 
-  /** Stores or removes the note about missing records. Below its active version, only the runner has that note. */
+  /** Stores or removes the note about missing records. */
   async putGap(gap: Gap | null): Promise<void> {
     const { series } = this.row;
     const { modules, state, overlay, condition } = this.#replica;
     const isStored = [state, overlay].every((view) =>
       isDeepStrictEqual(storedGap(view.modules, series), gap),
     );
-    if (isStored || this.#version.current < FORWARD_GAPS.activeVersion) return;
+    if (isStored) return;
     if (condition.writes !== 0) throw this.#refusal();
     const rows = modules.view(FORWARDS).list();
     const gaps = rows.flatMap(

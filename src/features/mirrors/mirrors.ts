@@ -9,7 +9,7 @@ import type { LogDescriptor } from '../../replica/settings.ts';
 import { SyncGate } from '../../segment/gates.ts';
 import { SERVER_IDENTITY } from '../../serve/permissions/policy.ts';
 import type { NodeService } from '../../serve/service.ts';
-import { MirrorRole, NEEDS_MIRRORS } from '../../wire/operations/mirrors.ts';
+import { MirrorRole } from '../../wire/operations/mirrors.ts';
 import type { CompactionService } from '../compaction/service.ts';
 import { storedAges } from './ages.ts';
 import { PageMemory } from './page-memory.ts';
@@ -106,7 +106,6 @@ export class Mirrors implements LeaderService {
     const { directory, leaderWork } = this.#service.parts;
     if (directory.find(mirror.log) === null) await directory.refresh();
     if (directory.find(mirror.log) === null) {
-      await directory.activeVersion.require(NEEDS_MIRRORS);
       await mirror.upstream.session((send) =>
         createLog(mirror, new SourceLog(send, mirror.sourceLog, mirror)),
       );

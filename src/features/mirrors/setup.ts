@@ -6,7 +6,7 @@ import { hasKeyIndex } from '../../replica/modules/key-index.ts';
 import { existingPartitions } from '../../serve/topics/logs.ts';
 import { refOf } from '../../serve/topics/settings.ts';
 import { UNCOMPRESSED_ONLY } from '../../wire/keys.ts';
-import { MIRROR_ROLE, MirrorRole, NEEDS_MIRRORS } from '../../wire/operations/mirrors.ts';
+import { MIRROR_ROLE, MirrorRole } from '../../wire/operations/mirrors.ts';
 import { ADD_PARTITIONS, CREATE_TOPIC, PartitionAction } from '../../wire/operations/topics.ts';
 import { partitionName } from '../../wire/partitions.ts';
 import { DEFAULT_SETTINGS } from '../../wire/session/logs.ts';
@@ -33,7 +33,6 @@ export async function adopt({ log, logs, service }: Mirror, copy: Copy): Promise
     'held',
     `${log} has records of its own: delete it, or mirror to another name`,
   );
-  await directory.activeVersion.require(NEEDS_MIRRORS);
   requireFsync(copy.replica, 'lose mirrored records');
   let role: MirrorRole = MirrorRole.MIRROR;
   if (name !== log) {

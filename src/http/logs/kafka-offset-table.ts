@@ -1,6 +1,5 @@
 // /v1/logs/NAME/kafka-offsets: offsets as Kafka's clients see them. In a compacted topic they differ from the log's, and
 // a position that is stored in the usual way no longer counts as a Kafka group's.
-import { ErrorCode, hasCode } from '../../wire/errors.ts';
 import { NONE } from '../../wire/limits.ts';
 import { KAFKA_COMMIT, KAFKA_READ, NO_CLAIM, Seek } from '../../wire/operations/kafka-offsets.ts';
 import { From } from '../../wire/ops.ts';
@@ -69,14 +68,8 @@ async function commit(call: Call): Promise<void> {
     throw new HttpError(400, 'the body needs the next offset to read, as in {"offset":12}');
   const state = await stateOf(logs, { log, logUid });
   if (offset > state.nextOffset) throw beyondEndError(offset, state);
-  try {
-    const fields = { log, logUid: state.logUid, group: position, offset, metadata: '' };
-    await logs.invoke(KAFKA_COMMIT, { ...NO_CLAIM, ...fields });
-  } catch (error) {
-    // Below active version 8, a Kafka group's offset is an ordinary position.
-    if (!hasCode(error, ErrorCode.UNSUPPORTED_FEATURE)) throw error;
-    await logs.putPosition(state, position, offset, NONE);
-  }
+  const fields = { log, logUid: state.logUid, group: position, offset, metadata: '' };
+  await logs.invoke(KAFKA_COMMIT, { ...NO_CLAIM, ...fields });
   answerJson(call.response, 200, { name: position, offset });
 }
 

@@ -1,7 +1,6 @@
 // Decides whether an SQS action may change a queue's log, or only its group (docs/internals/sqs.md).
 //
 // Invariant: the mark of a log that SQS has created is stored by the request that creates the log.
-import { ErrorCode, hasCode } from '../../wire/errors.ts';
 import { GET_GROUP_CONFIG, INSPECT_GROUPS } from '../../wire/operations/groups.ts';
 import { CREATE_TOPIC, CREATOR_CONFIG } from '../../wire/operations/topics.ts';
 import { DEFAULT_SETTINGS, type LogRef, type Logs } from '../../wire/session/logs.ts';
@@ -13,15 +12,10 @@ const CREATOR = 'sqs';
 /** Marks the group of a queue that joined an existing log. The name fits the space that tags leave free. */
 export const JOINED_LABEL = `${LABEL_PREFIX}Join`;
 
-/** Resolves with the log_uid. Below active version 8, the log has no mark, like those of release 0.10. */
+/** Resolves with the log_uid. */
 export async function createOwnLog(logs: Logs, log: string): Promise<Buffer> {
   const declared = { replicas: 1, configs: [{ name: CREATOR_CONFIG, value: CREATOR }] };
-  try {
-    return (await logs.invoke(CREATE_TOPIC, { ...DEFAULT_SETTINGS, log, partitions: 1, declared })).logUid;
-  } catch (error) {
-    if (!hasCode(error, ErrorCode.UNSUPPORTED_FEATURE)) throw error;
-    return logs.create(log, DEFAULT_SETTINGS);
-  }
+  return (await logs.invoke(CREATE_TOPIC, { ...DEFAULT_SETTINGS, log, partitions: 1, declared })).logUid;
 }
 
 export function hasOwnMark(logs: Logs, ref: LogRef): boolean {

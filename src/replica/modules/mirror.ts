@@ -3,7 +3,7 @@
 import type { Reader, Writer } from '../../wire/bytes.ts';
 import { oneOf, str, struct, u8, u64, u64OrNone, type Values } from '../../wire/layout.ts';
 import { NONE } from '../../wire/limits.ts';
-import { MirrorRole, NEEDS_MIRRORS } from '../../wire/operations/mirrors.ts';
+import { MirrorRole } from '../../wire/operations/mirrors.ts';
 import { NEEDS_SOFT_POSITIONS } from '../../wire/operations/soft-positions.ts';
 import type { LogReplica } from '../replica.ts';
 import type { ModuleState, StateModule } from './module.ts';
@@ -30,7 +30,7 @@ const progressCodec = struct({
 });
 export type Progress = Readonly<Values<typeof progressCodec>>;
 
-export const MIRROR = wholeModule<Progress>(24, NEEDS_MIRRORS.version, progressCodec);
+export const MIRROR = wholeModule<Progress>(24, 8, progressCodec);
 
 /** The id under which a mirror has its soft position at the source. */
 export const MIRROR_ID = wholeModule(45, NEEDS_SOFT_POSITIONS.version, struct({ id: str }));
@@ -93,7 +93,7 @@ class CopiedPositions implements ModuleState<Ownership> {
 
 export const COPIED_POSITIONS: StateModule<CopiedPositions, Ownership> = {
   id: 25,
-  activeVersion: NEEDS_MIRRORS.version,
+  activeVersion: 8,
   codec: ownership,
   create: () => new CopiedPositions(),
 };

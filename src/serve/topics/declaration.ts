@@ -6,7 +6,7 @@ import { isDeepStrictEqual } from 'node:util';
 import type { Directory, LogFacts } from '../../node/directory.ts';
 import { changedDeclaration, UNDECLARED } from '../../replica/declared-topic.ts';
 import type { LogSettings } from '../../replica/settings.ts';
-import { NEEDS_DECLARATIONS, type NewDeclaration } from '../../wire/operations/topics.ts';
+import type { NewDeclaration } from '../../wire/operations/topics.ts';
 import { PARTITIONS_MAX } from '../../wire/partitions.ts';
 
 const DELETED_HEADS_MAX = 256;
@@ -47,7 +47,6 @@ export function newDeclaration(
   count: number,
   asked: NewDeclaration | null = null,
 ): Pick<LogSettings, 'declared'> {
-  if (directory.activeVersion.current < NEEDS_DECLARATIONS.version) return {};
   const predecessor = knownPredecessorOf(directory, topic);
   const idSalt = idSaltAfter(predecessor, count);
   const declared = changedDeclaration(UNDECLARED, { configs: [], ...asked, idSalt, removed: [] });

@@ -24,7 +24,6 @@ export const TOPIC_HANDLERS: Handlers = {
   [Op.CREATE_TOPIC](service, client, id, payload) {
     const request = new LogRequest({ service, client, id, payload }, CREATE_TOPIC);
     const { log, partitions } = request.fields;
-    if (!request.checkVersion()) return;
     // The audit log shows the creation of every plain log under one name.
     if (partitions === 1 && request.isAdmin)
       service.parts.judged(client.session.identity, Op.CREATE_LOG, log, true);
@@ -37,7 +36,7 @@ export const TOPIC_HANDLERS: Handlers = {
   },
   [Op.DECLARE_CONFIGS](service, client, id, payload) {
     const request = new LogRequest({ service, client, id, payload }, DECLARE_CONFIGS);
-    const place = request.checkVersion() ? request.findLog() : null;
+    const place = request.findLog();
     if (place === null) return;
     const { configs, removed, replicas } = request.fields;
     const declared = { configs, removed, ...(replicas !== undefined && { replicas }) };
@@ -48,7 +47,7 @@ export const TOPIC_HANDLERS: Handlers = {
   },
   [Op.ADD_PARTITIONS](service, client, id, payload) {
     const request = new LogRequest({ service, client, id, payload }, ADD_PARTITIONS);
-    const head = request.checkVersion() ? request.findLog() : null;
+    const head = request.findLog();
     if (head === null) return;
     work(service, client, request.op, id, async () => {
       requireRoomForLog(service);

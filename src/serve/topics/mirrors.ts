@@ -1,13 +1,12 @@
 // Keeps the logs of a mirrored topic in one role. The functions reject with ProtocolError.
 import type { LogFacts } from '../../node/directory.ts';
-import { MIRROR_ROLE, MirrorRole, NEEDS_MIRRORS } from '../../wire/operations/mirrors.ts';
+import { MIRROR_ROLE, MirrorRole } from '../../wire/operations/mirrors.ts';
 import type { NodeService } from '../service.ts';
 import { confirmedHead, existingPartitions } from './logs.ts';
 import { invalidTopic } from './refusals.ts';
 import { refOf } from './settings.ts';
 
 export async function mirrorRole(service: NodeService, log: LogFacts): Promise<MirrorRole> {
-  if (service.parts.directory.activeVersion.current < NEEDS_MIRRORS.version) return MirrorRole.NONE;
   return (await service.asServer((logs) => logs.invoke(MIRROR_ROLE, { ...refOf(log), promotes: 0 }))).role;
 }
 

@@ -3,10 +3,9 @@
 //
 // Invariant: a position is copied unless there is evidence that its reader reads only some partitions. From active
 // version 10, the copy is soft unless the reader is known to read all of them.
-import { hasVersion, KAFKA_CLUSTER_VERSION } from '../../node/active-version.ts';
+import { hasVersion } from '../../node/active-version.ts';
 import type { Directory, LogFacts, Place } from '../../node/directory.ts';
 import { nullIf, ProtocolError } from '../../wire/errors.ts';
-import { KAFKA_GROUPS_LOG } from '../../wire/hidden-logs.ts';
 import { KAFKA_GROUPS } from '../../wire/operations/consumers.ts';
 import type { ListedPosition } from '../../wire/operations/position-list.ts';
 import {
@@ -56,7 +55,7 @@ export async function topicPositions(
   );
   const incomplete = [...counts].flatMap(([name, count]) => (count < partitions.length ? name : []));
   const doubtful = new Set(
-    incomplete.length === 0 ? [] : await withoutKafkaGroups(logs, directory, partitions, incomplete),
+    incomplete.length === 0 ? [] : await withoutKafkaGroups(logs, partitions, incomplete),
   );
   const skipped = partialReaders(readers).filter((name) => doubtful.has(name) && !soft.has(name));
   for (const name of skipped) counts.delete(name);
@@ -90,14 +89,10 @@ function partialReaders(partitions: readonly PartitionReaders[]): string[] {
 /** A Kafka group reads every partition, whichever it has committed so far. Returns no name if that is unknown. */
 async function withoutKafkaGroups(
   logs: Logs,
-  directory: Directory,
   partitions: readonly Place[],
   names: readonly string[],
 ): Promise<string[]> {
   try {
-    // Before this version, a Kafka client's commit looks like any other position.
-    const marksCommits = await hasVersion(directory.activeVersion, KAFKA_CLUSTER_VERSION);
-    if (!marksCommits && directory.find(KAFKA_GROUPS_LOG) !== null) return [];
     const committed = await Promise.all(
       partitions.map(({ log }) => logs.invoke(KAFKA_GROUPS, { ...refOf(log), onlyCommitted: true })),
     );

@@ -5,7 +5,6 @@ import { findPartition, partitionOfLog } from '../../node/topics.ts';
 import { assert } from '../../wire/assert.ts';
 import { ErrorCode, hasCode, ProtocolError } from '../../wire/errors.ts';
 import { tooManyLogs } from '../../wire/log-rules.ts';
-import { versionForPartitions } from '../../wire/operations/topics.ts';
 import { faultOfTopic, partitionName } from '../../wire/partitions.ts';
 import { whyUndeletable } from '../relay/explain.ts';
 import type { NodeService } from '../service.ts';
@@ -90,7 +89,6 @@ export async function undeleteTopic(service: NodeService, deleted: LogFacts, nam
   const count = deleted.settings.partitionCount!;
   const fault = count === 0 ? null : faultOfTopic(name, Math.max(2, count));
   if (fault !== null) throw invalidTopic(fault);
-  if (count > 0) await directory.activeVersion.require(versionForPartitions(name, count));
   const isPartition = (log: LogFacts): boolean =>
     log.settings.series === head.settings.series && partitionOfLog(log) !== null;
   const restored = directory

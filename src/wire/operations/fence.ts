@@ -1,10 +1,8 @@
 // The private op of `sidelog log unfence`.
 import { answer, layout, name, u64 } from '../layout.ts';
 import { logUidTlv } from '../messages.ts';
-import { logOperation, needs } from '../operation.ts';
+import { logOperation } from '../operation.ts';
 import { Op } from '../ops.ts';
-
-export const NEEDS_UNFENCE = needs(8, 'removing a fence');
 
 /** A retry after an unknown outcome could remove a newer fence. */
 export const UNFENCE = logOperation({
@@ -12,7 +10,7 @@ export const UNFENCE = logOperation({
   request: layout({ log: name }, { logUid: logUidTlv }),
   response: answer({ highestToken: u64 }),
   permission: 'manage',
-  version: NEEDS_UNFENCE,
+  version: null,
   retry: 'certain',
   audit: null,
 });

@@ -17,10 +17,8 @@ import {
   type Values,
 } from '../layout.ts';
 import { logUidTlv } from '../messages.ts';
-import { logOperation, needs } from '../operation.ts';
+import { logOperation } from '../operation.ts';
 import { Op } from '../ops.ts';
-
-export const NEEDS_MIRRORS = needs(8, 'a mirror');
 
 /** These numbers are also stored. PROMOTED is permanent. */
 export const MirrorRole = { NONE: 0, MIRROR: 1, PROMOTED: 2 } as const;
@@ -59,7 +57,7 @@ export const MIRROR_ROLE = logOperation({
   request: layout({ log: name, promotes: oneOf(0, 1) }, { logUid: logUidTlv }),
   response: roleResponse,
   permission: ({ promotes }) => (promotes === 1 ? 'manage' : 'describe'),
-  version: NEEDS_MIRRORS,
+  version: null,
   retry: 'always',
   audit: () => ({ action: 'promote' }),
 });

@@ -22,7 +22,7 @@ import {
 import { emptyResponse, logUidTlv } from '../messages.ts';
 import { actionName, logOperation, needs, type RequiredVersion } from '../operation.ts';
 import { Op } from '../ops.ts';
-import { FORMER_PARTITIONS_MAX, GROWTH_VERSION } from '../partitions.ts';
+import { FORMER_PARTITIONS_MAX } from '../partitions.ts';
 
 export const NEEDS_PARTITIONS = needs(7, 'a topic with several partitions');
 export const NEEDS_DECLARATIONS = needs(8, "storing a topic's configs");
@@ -60,7 +60,7 @@ export const DECLARE_CONFIGS = logOperation({
   ),
   response: emptyResponse,
   permission: 'manage',
-  version: NEEDS_DECLARATIONS,
+  version: null,
   retry: 'always',
   audit: null,
 });
@@ -85,7 +85,7 @@ export const CREATE_TOPIC = logOperation({
   }),
   response: answer({ logUid: id16 }),
   permission: 'manage',
-  version: ({ log, partitions }) => versionForPartitions(log, partitions),
+  version: null,
   retry: 'always',
   audit: ({ partitions }) => ({ partitions }),
 });
@@ -108,7 +108,7 @@ export const ADD_PARTITIONS = logOperation({
   ),
   response: answer({}, { warning: tlv(1, false, str) }),
   permission: 'manage',
-  version: ({ log, value }) => versionForPartitions(log, value),
+  version: null,
   retry: 'always',
   audit: ({ action, value }) => ({ action: actionName(PartitionAction, action), value }),
 });
@@ -129,7 +129,7 @@ export const CHECK_GROWTH = logOperation({
   request: layout({ log: name, step: oneOf(...Object.values(GrowthStep)) }, { logUid: logUidTlv }),
   response: emptyResponse,
   permission: 'describe',
-  version: needs(GROWTH_VERSION, 'adding partitions to a plain log'),
+  version: null,
   retry: 'always',
   audit: null,
 });

@@ -1,8 +1,7 @@
-// Mirrors, forwards, fences and growing topics in a cluster, through failovers and beside an earlier release.
+// Mirrors, forwards, fences and growing topics in a cluster, through failovers.
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
-import { testEachRelease } from '../../releases/release.ts';
-import { type ClusterNode, TestCluster, transferLeader } from '../../support/cluster.ts';
+import { type ClusterNode, TestCluster } from '../../support/cluster.ts';
 import { endAll, until } from '../../support/sidecar.ts';
 import { expectLiftedFence, mirrorFlags, PATIENCE_MS, Site } from './support.ts';
 
@@ -75,46 +74,5 @@ test('a topic grows, and copies its groups, while partition 0 has no leader', as
   await siteOf(head!).user.lines(`log alter ${topic} --partitions 3`);
   assert.is((await siteOf(head!).user.json(`group show ${topic}.p2 mail`))[0]!['maxAttempts'], 7);
 });
-
-testEachRelease(
-  test,
-  'beside one of its nodes, growth and forwards work, and mirrors and unfence wait for the upgrade',
-  async ({ program }) => {
-    const hub = await Site.start([], { program, ownProcess: true });
-    await hub.user.lines('log create events');
-    await hub.append('events', 'a');
-    const args = (): string[] => [`--forward=default=sidelog://${hub.address}`];
-    const cluster = await TestCluster.start(3, { program, args });
-    const upgrade = async (node: ClusterNode): Promise<void> => {
-      await node.end();
-      node.options = {};
-      await node.start(mirrorFlags(hub.address, 'events'));
-    };
-    await cluster.voters('default', 3);
-    for (const node of cluster.nodes.slice(0, 2)) await upgrade(node);
-    const [site, , old] = cluster.nodes.map(siteOf) as [Site, Site, Site];
-    await untilClusterNote(old, 'the mirror events is retrying');
-    assert.match(await site.user.refusal('log unfence default'), 'version 8');
-    await site.user.lines('log create jobs --partitions 2 --drop-read');
-    await site.user.lines('group create jobs mail');
-    await site.user.lines('log alter jobs --partitions 3');
-    await old.user.lines('group show jobs.p2 mail');
-
-    await site.ask((client) => transferLeader(client, 'default', 'n1'));
-    for (const command of ['position put default keep 0', 'produce default a', 'forward wait default'])
-      await site.user.lines(command);
-    for (const command of ['log delete default', 'log create default']) await hub.user.lines(command);
-    for (const command of ['produce default b', 'forward wait default']) await site.user.lines(command);
-    assert.match(cluster.nodes.map(({ log }) => log).join(), 'forward move default 0');
-    await old.ask((client) => transferLeader(client, 'default', 'n3'));
-    await old.append('default', 'c');
-    await hub.expectValues('default', ['b', 'c']);
-
-    await upgrade(cluster.nodes[2]!);
-    await until(async () => (await site.user.run('upgrade finalize --yes')).code === 0, PATIENCE_MS);
-    await site.expectValues('events', ['a']);
-  },
-  ({ activeVersion }) => activeVersion === 7,
-);
 
 test.run();

@@ -1,4 +1,4 @@
-// Mirrors with permissions, an earlier release, compressed batches, and the pages that show them.
+// Mirrors with permissions, compressed batches, and the pages that show them.
 import { randomBytes } from 'node:crypto';
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -10,7 +10,6 @@ import { describeReports } from '../../../src/cli/status-reports.ts';
 import { BatchBuilder } from '../../../src/wire/batch.ts';
 import { Compression } from '../../../src/wire/ops.ts';
 import { Browser, hasBrowser } from '../../page/browser.ts';
-import { testEachRelease } from '../../releases/release.ts';
 import { TopicUser } from '../../serve/topics/support.ts';
 import { endAll, skipUnless, temporaryFolder, until } from '../../support/sidecar.ts';
 import { mirrorFlags, Site, startPair } from './support.ts';
@@ -72,25 +71,6 @@ test('a soft position shows what it has yielded, survives a restore, and is repl
   await gateway.restart(mirrorFlags(hub.address, 'events', 'position=shop'));
   await until(async () => String(await listed()) === 'shop 2');
 });
-
-testEachRelease(
-  test,
-  'it serves as a source, and its data directory gets a mirror only after the upgrade',
-  async ({ program }) => {
-    const [hub, old] = await Promise.all([1, 2].map(() => Site.start([], { program, ownProcess: true })));
-    await hub.user.lines('log create prices --compact --retain-time 1d');
-    await hub.user.lines('log create orders --partitions 2');
-    await hub.put('prices', { tea: '1' });
-    await old.server.end();
-    const gateway = Object.assign(new Site(old.address), { dataDir: old.dataDir });
-    await gateway.start(['prices', 'orders', 'default'].flatMap((log) => mirrorFlags(hub.address, log)));
-    for (const log of ['prices', 'default']) await gateway.untilState(log, 'retrying', /version 8/);
-    await gateway.user.lines('upgrade finalize --yes');
-    await gateway.expectValues('prices', ['1']);
-    await gateway.untilState('orders', 'held', /topic on release 0.8: upgrade/);
-  },
-  ({ activeVersion }) => activeVersion === 7,
-);
 
 test('compressed records arrive, and a batch that cannot be decompressed counts as lost', async () => {
   const [hub, gateway] = await startPair();
