@@ -113,8 +113,6 @@ export interface ReplicaContext {
   readonly writeJournal?: WriteJournal;
   /** Whether the active version permits the flag of segment/successor-flag.ts. */
   readonly flagsSuccessors?: () => boolean;
-  /** Whether the active version permits terms in HTTP responses, which a client sends back to any node. */
-  readonly hasHttpTerms?: () => boolean;
   /** Whether the active version permits an INIT_PRODUCER entry that names the evicted producer. */
   readonly namesEvictedProducers?: () => boolean;
   /** The number of idempotency keys at which a log that this node leads refuses new ones. */

@@ -124,12 +124,6 @@ export function termBefore(replica: LogReplica, offset: number): number | undefi
   }
 }
 
-/** Like `termBefore`, for the responses of the HTTP API. */
-export function httpTermBefore(replica: LogReplica, offset: number): number | undefined {
-  const term = termBefore(replica, offset);
-  return term !== undefined && replica.context.hasHttpTerms?.() === true ? term : undefined;
-}
-
 /** Whether a rollback has removed the record before `offset`, which a reader saw with `prevTerm`. Throws ColdError. */
 export function wasRolledBack(replica: LogReplica, offset: number, prevTerm: number): boolean {
   if (!canRollBack(replica) || offset <= lostBelow(replica)) return false;

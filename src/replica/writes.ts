@@ -20,7 +20,7 @@ import type { Session } from '../wire/session/ports.ts';
 import { appendStreamResponse, noteOf, Outcome } from '../wire/streams/stream.ts';
 import type { AlterBufferRequest, AppendStreamRequest } from '../wire/streams/stream.ts';
 import { type CommitDetails, metadataSizeOf } from './commit-details.ts';
-import { httpTermBefore } from './read.ts';
+import { termBefore } from './read.ts';
 import { RoomFor } from './context.ts';
 import { ControlType } from './control.ts';
 import { judgeFence, judgeInitProducer, judgePutPosition, judgeTrim, Judgment, refusalOptions } from './judge.ts';
@@ -401,7 +401,7 @@ export function answerWrite(replica: LogReplica, ring: PendingRing<Session>, slo
         epoch: ring.nexts[slot]!,
         seq: ring.attributes[slot]!,
         logUid: replica.uid,
-        lastTerm: httpTermBefore(replica, value),
+        lastTerm: termBefore(replica, value),
       };
       if (session.streamAck !== undefined) return session.streamAck(id, answer);
       return session.reply(id, op, (w) => appendStreamResponse.write(w, answer));

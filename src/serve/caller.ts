@@ -12,7 +12,7 @@ import { hasKeyIndex } from '../replica/modules/key-index.ts';
 import { isMirrorLoading } from '../replica/modules/mirror.ts';
 import { kafkaRangeOf } from '../replica/modules/kafka/record-order.ts';
 import { GROUP_POSITION_PREFIX } from '../replica/modules/readers.ts';
-import { httpTermBefore } from '../replica/read.ts';
+import { termBefore } from '../replica/read.ts';
 import { propertiesOf } from '../replica/streams.ts';
 import type { LogReplica } from '../replica/replica.ts';
 import type { Codec } from '../wire/bytes.ts';
@@ -434,7 +434,7 @@ function stateOf(log: string, replica: LogReplica): LogState {
     logUid: replica.uid,
     logStart: replica.logStart,
     nextOffset: replica.committedEnd,
-    lastTerm: httpTermBefore(replica, replica.committedEnd),
+    lastTerm: termBefore(replica, replica.committedEnd),
     bytes: replica.log.sizeBytes,
     rules,
     closed,

@@ -8,7 +8,7 @@ import { refusalByGrowth } from '../replica/modules/kafka/growth.ts';
 import { isMirrorLoading } from '../replica/modules/mirror.ts';
 import { kafkaRangeOf } from '../replica/modules/kafka/record-order.ts';
 import { hasKeyIndex } from '../replica/modules/key-index.ts';
-import { httpTermBefore } from '../replica/read.ts';
+import { termBefore } from '../replica/read.ts';
 import type { LogReplica } from '../replica/replica.ts';
 import { propertiesOf } from '../replica/streams.ts';
 import type { Reader, Writer } from '../wire/bytes.ts';
@@ -89,7 +89,7 @@ function answerDescribe(client: Client, id: number, log: LogReplica): void {
     idempotencyWindowMs: keyWindowOf(log), keyIndex: hasKeyIndex(log.state.modules) ? 1 : undefined,
     compact: log.state.modules.has(COMPACTION) || undefined, kafkaRange: kafkaRangeOf(log.state),
     mirrorLoading: isMirrorLoading(log),
-    lastTerm: httpTermBefore(log, committedEnd),
+    lastTerm: termBefore(log, committedEnd),
   };
   client.session.reply(id, op, (w) => describeStreamResponse.write(w, answer));
 }
@@ -116,7 +116,7 @@ class StreamFetch extends Fetch {
     const { logStart, committedEnd, isUnconfirmed, group } = this.replica;
     const unconfirmed = (this.ticket === 0 ? isUnconfirmed : !group.isInTouch) ? 1 : undefined;
     const closed = this.isOver ? 1 : 0;
-    const prevTerm = httpTermBefore(this.replica, startOffset);
+    const prevTerm = termBefore(this.replica, startOffset);
     const head = { startOffset, logStart, committedEnd, closed, unconfirmed, prevTerm };
     fetchStreamResponse.write(w, { ...head, kafkaRange: kafkaRangeOf(this.replica.state), batches: NO_BATCHES });
   }

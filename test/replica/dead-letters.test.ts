@@ -1,3 +1,4 @@
+import { createHash } from 'node:crypto';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { walkBatches } from '../../src/client/batches.ts';
@@ -9,8 +10,7 @@ import { World } from './support.ts';
 const test = suite('replica/dead letters');
 const BATCH_BYTES = 65_536;
 
-function writerOf(world, source = 'default') {
-  const logs = world.service.open(SERVER_IDENTITY);
+function writerOf(world, source = 'default', logs = world.service.open(SERVER_IDENTITY)) {
   return new DeadLetterWriter(logs, 'dead', { log: source, kind: 'group', name: 'mail' }, BATCH_BYTES);
 }
 
@@ -24,7 +24,7 @@ function dying(first, offsets, more = {}) {
       details: { reason: 'no' },
     };
   };
-  return { series: 'one', first, offsets, activeVersion: 9, load, confirm: async () => {}, ...more };
+  return { series: 'one', first, offsets, load, confirm: async () => {}, ...more };
 }
 
 async function settled(world, work) {
@@ -60,7 +60,12 @@ test('a letter that was written before a crash is no stub, although its record w
 
 test('letters that were written below active version 9 are found after the upgrade', async () => {
   const world = await World.start();
-  await settled(world, writerOf(world).write(dying(0, [20, 13], { activeVersion: 8 })));
+  const logs = world.service.open(SERVER_IDENTITY);
+  const appendOrigin = logs.appendOrigin.bind(logs);
+  // The old check covers the series, the cursor and the last offset, but not the number of stubs.
+  const check = createHash('sha256').update('one 2 13').digest().subarray(0, 16);
+  logs.appendOrigin = (ref, move) => appendOrigin(ref, move.batch.length > 0 ? { ...move, check } : move);
+  await settled(world, writerOf(world, 'default', logs).write(dying(0, [20, 13])));
   assert.equal(await settled(world, writerOf(world).write(dying(0, [20, 13]))), { count: 2, lost: 1 });
   assert.equal(await letters(world), ['20 whole', '13 lost']);
 });

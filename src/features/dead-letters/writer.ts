@@ -26,8 +26,6 @@ interface Dying {
   readonly first: number;
   /** The offsets of the dying records, ordered by number: all of them, or at least LETTERS_AT_ONCE. */
   readonly offsets: readonly number[];
-  /** The cluster's active version, which decides the form of the cursor's check. */
-  readonly activeVersion: number;
   /** False if a missing dead-letter log must fail the write. By default the writer creates the log. */
   readonly mayCreateLog?: boolean;
   /**
@@ -53,8 +51,6 @@ export interface Written {
 export const LETTERS_AT_ONCE = 256;
 
 const CHECK_SIZE = 16;
-/** From this active version, the check covers the number of stubs. An older node would not recognize it. */
-const CHECK_HAS_STUBS_VERSION = 9;
 const NO_BYTES = Buffer.alloc(0);
 
 export class DeadLetterWriter {
@@ -149,6 +145,7 @@ export class DeadLetterWriter {
     for (let lost = 0; lost <= Math.min(count, LETTERS_AT_ONCE); lost++) {
       if (check.equals(checkOf(dying, count, lost))) return lost;
     }
+    // A check that was stored below active version 9 does not cover the number of stubs.
     if (!check.equals(checkOf(dying, count, null))) return null;
     // This is an estimate, because a record may have been trimmed since its dead letter was written.
     let lost = 0;
@@ -170,7 +167,7 @@ export class DeadLetterWriter {
     const { log, kind, name } = this.#source;
     const origin = `${SERVER_ORIGIN_PREFIX}${log}/${kind}/${name}`;
     const inherited = dying.inherited?.length ? dying.inherited : undefined;
-    const check = checkOf(dying, count, dying.activeVersion >= CHECK_HAS_STUBS_VERSION ? lost : null);
+    const check = checkOf(dying, count, lost);
     const move = { origin, expected, next: dying.first + count, check };
     const response = await this.#logs.appendOrigin(
       { log: this.#log },

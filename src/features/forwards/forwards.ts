@@ -76,7 +76,6 @@ export class Forwards implements ForwardControl {
       logs,
       service,
       deadlines: service.parts.deadlines,
-      activeVersion: node.directory.activeVersion,
       replicas: node.replicas,
       configured: this.configured,
       random,

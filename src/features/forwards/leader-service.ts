@@ -144,7 +144,7 @@ export class ForwardService implements LeaderService<LogTask> {
   }
 
   positionOf(replica: LogReplica, forward: string): ForwardPosition {
-    return new ForwardPosition(replica, forward, this.#ports.activeVersion);
+    return new ForwardPosition(replica, forward);
   }
 
   async renewAges(replica: LogReplica): Promise<void> {

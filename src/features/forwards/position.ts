@@ -4,7 +4,6 @@
 // record also counts as lost if its dead letter is deleted while it is queued for resending. A change
 // carries the row that it was based on, and is dropped if another change came first.
 import { isDeepStrictEqual } from 'node:util';
-import type { ActiveVersion } from '../../node/active-version.ts';
 import { ACCEPTED_LOSS, replayStartOf } from '../../replica/modules/accepted-loss.ts';
 import type { RedriveState } from '../../replica/modules/forwards/forward-redrive.ts';
 import { isCompacted, notWhileCompacted } from '../../replica/modules/compaction/compaction.ts';
@@ -41,10 +40,8 @@ export class ForwardPosition {
   readonly #replica: LogReplica;
   readonly #name: string;
   readonly #term: number;
-  readonly #version: Pick<ActiveVersion, 'current'>;
 
-  constructor(replica: LogReplica, name: string, version: Pick<ActiveVersion, 'current'>) {
-    this.#version = version;
+  constructor(replica: LogReplica, name: string) {
     this.#replica = replica;
     this.#name = name;
     this.#term = replica.group.term;
@@ -166,11 +163,7 @@ export class ForwardPosition {
     if (!this.isAt(seen)) return;
     this.giveUp(seen, { next, reason: LOST, status: '', answer: why });
     const reader = FORWARD_POSITION_PREFIX + this.#name;
-    holdSkipped(
-      this.#replica,
-      { reader, firstOffset: seen.position, endOffset: next },
-      this.#version.current,
-    );
+    holdSkipped(this.#replica, { reader, firstOffset: seen.position, endOffset: next });
   }
 
   /** Forgets that the records from offset `from` on were skipped because of a missing segment file. */

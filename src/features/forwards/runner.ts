@@ -3,7 +3,6 @@
 //
 // Invariant: every step starts from a committed position (but see run-ahead.ts). A deposed leader therefore
 // sends nothing beyond the requests that it already has in flight.
-import type { ActiveVersion } from '../../node/active-version.ts';
 import type { Replicas } from '../../node/logs/replicas.ts';
 import { FORWARDS, type ForwardRow } from '../../replica/modules/forwards/forwards.ts';
 import type { LogWait } from '../../replica/read.ts';
@@ -49,7 +48,6 @@ export interface RunnerPorts {
   readonly logs: Logs;
   readonly service: NodeService;
   readonly deadlines: DeadlineQueue;
-  readonly activeVersion: ActiveVersion;
   readonly replicas: Pick<Replicas, 'mark'>;
   /** All forwards of this node. */
   readonly configured: readonly ForwardSettings[];
@@ -93,14 +91,14 @@ export class Runner {
 
   constructor(forward: Forward, replica: LogReplica, ports: RunnerPorts) {
     const { settings, upstream } = forward;
-    const { logs, deadlines, activeVersion, random } = ports;
+    const { logs, deadlines, random } = ports;
     const clockMs = (): number => replica.context.clock.monotonicMs();
     this.forward = forward;
     this.failures = new FailureLog(replica, settings.name);
     this.refusals = new RefusalRun(replica, settings);
     this.#replica = replica;
     this.#ports = ports;
-    this.#position = new ForwardPosition(replica, settings.name, activeVersion);
+    this.#position = new ForwardPosition(replica, settings.name);
     this.#alarm = new Alarm(deadlines);
     this.#upstreamBackoff = new Backoff(this.failures, clockMs, random);
     this.#localBackoff = new Backoff(this.failures, clockMs, random);

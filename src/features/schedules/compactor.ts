@@ -5,7 +5,6 @@
 // entries.
 import { isAtBudget, needsSpace } from '../../replica/budget.ts';
 import { RoomFor } from '../../replica/context.ts';
-import { ACCEPTED_LOSS } from '../../replica/modules/accepted-loss.ts';
 import type { Handoff } from '../../replica/modules/handoffs.ts';
 import { type Checkpoint, SCHEDULE } from '../../replica/modules/schedules/schedule.ts';
 import { indexToRead } from '../../replica/read.ts';
@@ -72,13 +71,9 @@ export class ScheduleCompactor {
       });
   }
 
-  /**
-   * A trim would discard the pending records of a missing file, and a copy would revive those that it cancels. The wait
-   * needs an active version at which accepting the loss can end it.
-   */
+  /** A trim would discard the pending records of a missing file, and a copy would revive those that it cancels. */
   #awaitsMissingFile(): boolean {
-    const { replica, service } = this.#journal;
-    if (service.parts.directory.activeVersion.current < ACCEPTED_LOSS.activeVersion) return false;
+    const { replica } = this.#journal;
     return missingRanges(replica).length > 0 && !needsSpace(replica);
   }
 

@@ -28,8 +28,7 @@ export function missingRanges({ log, logStart, state }: LogReplica): OffsetRange
  * Protects the skipped records from drop-read, if their file is missing. The leader must call this in the turn in which
  * it stages the reader's progress.
  */
-export function holdSkipped(replica: LogReplica, skipped: SkippedRange, activeVersion: number): void {
-  if (activeVersion < SKIPPED_RANGES.activeVersion) return;
+export function holdSkipped(replica: LogReplica, skipped: SkippedRange): void {
   const { reader } = skipped;
   for (const missing of missingRanges(replica)) {
     if (missing.endOffset <= skipped.firstOffset || missing.firstOffset >= skipped.endOffset) continue;

@@ -1,7 +1,6 @@
 // Gives new partitions the job groups of their topic. The groups exist before a partition is counted, so they miss no
 // record, and drop-read waits for them.
 import { isDeepStrictEqual } from 'node:util';
-import { hasVersion, ORIGINAL_LABEL_VERSION } from '../../node/active-version.ts';
 import type { Place } from '../../node/directory.ts';
 import { nullIf, type ProtocolError } from '../../wire/errors.ts';
 import { descriptionOf } from '../../wire/groups/described-groups.ts';
@@ -73,14 +72,11 @@ export async function sharedGroups(
     const config = await logs
       .invoke(GET_GROUP_CONFIG, { log: names[0]!, group, wantsOriginal: true })
       .catch(nullIf('GROUP_NOT_FOUND'));
-    const original = config?.original ?? null;
-    const { activeVersion } = service.parts.directory;
-    const mayLabel = original !== null && (await hasVersion(activeVersion, ORIGINAL_LABEL_VERSION));
     templates.push({
       group,
       flags,
       changes: { ...changes, deadLog, paused },
-      original: mayLabel ? original : null,
+      original: config?.original ?? null,
     });
   }
   return templates;

@@ -21,8 +21,8 @@ async function complete(worker: Worker, result: string): Promise<void> {
   ok(await call(worker, COMPLETE, { completions }));
 }
 
-/** Loses job 0, whose second claim has stored a result, and accepts that at an active version. */
-async function withLostJob(version: number) {
+/** Loses job 0, whose second claim has stored a result, and accepts that. */
+async function withLostJob() {
   const { world, worker } = await withGroup();
   await new Operator(world).do('alter', { resultsMs: 3_600_000 });
   const { lastIndex } = replicaOf(world).log;
@@ -35,24 +35,19 @@ async function withLostJob(version: number) {
   const lost = entries.filter(({ index }) => index > lastIndex);
   cutEnd(world.disk, lost);
   removeFiles(world.disk, snapshots);
-  const lines: string[] = [];
   for (const found of await findLogs(world.disk))
-    lines.push(...(await acceptLossOf(found, world.disk, async () => {}, false, version)));
-  return { world, announced: lines.join('\n') };
+    await acceptLossOf(found, world.disk, async () => {}, false);
+  return world;
 }
 
 test('a trimmed job at a reused offset has its own result', async () => {
-  const { world } = await withLostJob(9);
+  const world = await withLostJob();
   const worker = await Worker.of(await startOn(world.disk, world));
   await worker.produce('new');
   await complete(worker, 'own');
   await worker.client.trim('jobs', 1);
   const status = ok(await call(worker, JOB_STATUS, { offset: 0, letterOffset: NONE, waitMs: 0 }));
   assert.is(String(status.result), 'own');
-});
-
-test('below active version 9, a lost end announces that a job may get the result of a lost one', async () => {
-  assert.match((await withLostJob(8)).announced, 'the result of a lost job');
 });
 
 test.run();

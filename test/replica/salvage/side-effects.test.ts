@@ -1,11 +1,9 @@
 // A remedy must prevent or announce the damage that forgotten state would cause to intact records.
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
-import { acceptLossOf, findLogs } from '../../../src/node/offline.ts';
 import { ControlType } from '../../../src/replica/control.ts';
 import { NONE } from '../../../src/wire/limits.ts';
 import { DEAD, DONE, ok, replicaOf, textOf, Worker, withGroup } from '../../features/groups/support.ts';
-import { Shop } from '../../features/schedules/support.ts';
 import { World } from '../support.ts';
 import { acceptAll, cutEnd, destroy, removeFiles, startOn, storedLog } from './damage.ts';
 
@@ -20,13 +18,6 @@ async function lose(world, damage, isLost, log = 'jobs') {
   const { entries, snapshots } = storedLog(world.disk, log);
   damage(world.disk, entries.filter(isLost));
   removeFiles(world.disk, snapshots);
-}
-
-async function acceptAtVersion8({ disk }) {
-  const lines = [];
-  for (const found of await findLogs(disk))
-    lines.push(...(await acceptLossOf(found, disk, async () => {}, false, 8)));
-  return lines.join('\n');
 }
 
 test('drop-read keeps the records of a position whose only entry is lost', async () => {
@@ -119,30 +110,6 @@ test('a dead letter of a job in a lost end is announced', async () => {
   ok(await other.retryDead());
   assert.equal((await other.claim()).map(textOf), []);
   assert.match(announced, 'mail may be unable to retry the dead letters of the jobs from offset 0 on');
-});
-
-test('below active version 9, a lost end announces that deleted keys may return', async () => {
-  const world = await World.start();
-  const worker = await Worker.of(world);
-  ok(await worker.client.createLog('jobs', { retainMs: 86_400_000, compressions: 1 }));
-  await call(world, (logs) => logs.alter(JOBS, { compact: true }));
-  await worker.produce('a:1');
-  await world.advance(60_000);
-  await worker.produce('a:2');
-  await lose(world, cutEnd, ({ offset, records }) => offset + records.length > 1);
-  assert.match(await acceptAtVersion8(world), 'keys: a key whose latest record is lost');
-});
-
-test('below active version 9, a target that loses its series announces the loss of its scheduled records', async () => {
-  const shop = await Shop.start();
-  await (await Worker.of(shop.world)).produce('a');
-  await shop.add('first', 10_000);
-  await lose(shop.world, cutEnd, ({ offset }) => offset > 0);
-  const announced = await acceptAtVersion8(shop.world);
-  shop.world = await startOn(shop.world.disk, shop.world);
-  await shop.advance(15_000);
-  assert.equal(await shop.entered(), ['a']);
-  assert.match(announced, 'scheduled records: all pending records are lost');
 });
 
 test.run();

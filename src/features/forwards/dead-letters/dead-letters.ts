@@ -88,7 +88,6 @@ export class DeadLetters {
         series: writerSeries(position.redrive, row, 'letters', row.letters),
         first: row.letters,
         offsets: Array.from({ length: count }, (_, at) => row.position + at),
-        activeVersion: this.#ports.service.parts.directory.activeVersion.current,
         inherited: inheritedSources(this.#replica),
         load: async (at) => {
           const letter = await this.#load(row, dying, at);

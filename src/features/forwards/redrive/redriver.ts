@@ -204,7 +204,6 @@ export class Redriver {
         series: rules.writerSeries(state, row, 'replacements', number),
         first: number,
         offsets: [old.record.offset],
-        activeVersion: this.#ports.service.parts.directory.activeVersion.current,
         load: () => Promise.resolve(letterWithRecord(old.record, details, old.idempotencyKey)),
         confirm: () => position.confirm(),
       });

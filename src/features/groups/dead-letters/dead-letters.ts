@@ -129,7 +129,6 @@ export class DeadLetters {
       series: this.#writerSeries(logUid),
       first,
       offsets,
-      activeVersion: service.parts.directory.activeVersion.current,
       inherited: inheritedSources(replica),
       mayCreateLog: !this.#hasDeadQueue,
       load: async (at) => {
@@ -172,10 +171,10 @@ export class DeadLetters {
 
   /** Keeps drop-read from deleting the jobs of a missing segment file, which can be retried once it is put back. */
   #holdSkipped(offsets: readonly number[]): void {
-    const { replica, service } = this.#leader;
+    const { replica } = this.#leader;
     const reader = GROUP_POSITION_PREFIX + this.#group.name;
     const range = { reader, firstOffset: Math.min(...offsets), endOffset: Math.max(...offsets) + 1 };
-    holdSkipped(replica, range, service.parts.directory.activeVersion.current);
+    holdSkipped(replica, range);
   }
 
   #releaseSkipped(): void {

@@ -5,7 +5,7 @@
 import { baseOffset, batchCount, batchIndex, batchSize, isControl, isCopy } from '../../../wire/batch.ts';
 import { BATCH_HEADER_SIZE } from '../../../wire/limits.ts';
 import { ControlType, decodeControl, StateError } from '../../control.ts';
-import { ACCEPTED_LOSS, type AcceptedRange } from '../../modules/accepted-loss.ts';
+import type { AcceptedRange } from '../../modules/accepted-loss.ts';
 import { COMPACTION_TAIL } from '../../modules/compaction/compaction-tail.ts';
 import {
   COMPACTION,
@@ -172,12 +172,6 @@ class CompactionSalvage implements FeatureSalvage {
         `the trimmed ${offsets} are readable again, because their copies may be lost`,
       );
     }
-    if (context.log.activeVersion >= ACCEPTED_LOSS.activeVersion) return;
-    context.announce(
-      'compaction',
-      `passes and table readers stop at the lost records below active version ${ACCEPTED_LOSS.activeVersion}: ` +
-        'finish the upgrade, and accept the loss again',
-    );
   }
 }
 

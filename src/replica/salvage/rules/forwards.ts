@@ -2,7 +2,6 @@
 //
 // Invariant: an offset that the log reuses is sent under a new origin, because the upstream's cursor may have passed it.
 import { digestOf } from '../../../wire/idempotency.ts';
-import { ACCEPTED_LOSS } from '../../modules/accepted-loss.ts';
 import {
   FORMER_ORIGINS_MAX,
   FORWARDS,
@@ -53,8 +52,7 @@ class ForwardSalvage implements FeatureSalvage {
     const gaps: Gap[] = [];
     for (const stored of state.modules.of(FORWARDS).list()) {
       const isStale = hasLostEnd || (isInDoubt && !this.#exact.has(stored.name));
-      const renewsSeries = isStale && log.activeVersion >= ACCEPTED_LOSS.activeVersion;
-      const series = renewsSeries ? salvagedSeries(this.#newId(stored.series)) : stored.series;
+      const series = isStale ? salvagedSeries(this.#newId(stored.series)) : stored.series;
       const row = { ...(hasLostEnd ? this.#truncated(stored) : stored), series };
       const gap = storedGap(state.modules, stored.series);
       if (gap !== null) gaps.push({ ...gap, series, before: Math.min(gap.before, log.nextOffset) });

@@ -1,6 +1,5 @@
 // The salvage of a log's key index setting. It must follow the rules for compaction and for origins.
 import { batchIndex, CONDITIONAL_PRODUCER, isControl, producerId } from '../../../wire/batch.ts';
-import { ACCEPTED_LOSS } from '../../modules/accepted-loss.ts';
 import { COMPACTION } from '../../modules/compaction/compaction.ts';
 import { hasKeyIndex, KEY_INDEX } from '../../modules/key-index.ts';
 import { hasStepsOrResults, RESULTS_SUFFIX } from '../../records/job-logs.ts';
@@ -47,8 +46,7 @@ function announceLosses(context: SalvageContext): void {
   );
   if (lost.length === 0) return;
   const gap = lost.findLast(({ isEnd, endOffset }) => !isEnd && endOffset > state.logStart);
-  const isBlocked = gap !== undefined && log.activeVersion < ACCEPTED_LOSS.activeVersion;
-  if (!isBlocked && hasStepsOrResults(log.name, state)) {
+  if (hasStepsOrResults(log.name, state)) {
     context.announce(
       'keys',
       'a job whose records are lost may repeat a step, become dead, lack output, or have no result or that of an ' +
@@ -61,14 +59,6 @@ function announceLosses(context: SalvageContext): void {
       'keys',
       'a read by key reports DATA_LOSS at the lost records: continue at the end of its range',
     );
-  }
-  if (isBlocked) {
-    context.announce(
-      'key streams',
-      `streams and conditional appends report DATA_LOSS below active version ${ACCEPTED_LOSS.activeVersion}: ` +
-        'finish the upgrade, and accept the loss again',
-    );
-    return;
   }
   context.announce(
     'keys',

@@ -6,7 +6,7 @@ import { tryOr } from '../../../wire/errors.ts';
 import { BATCH_HEADER_SIZE } from '../../../wire/limits.ts';
 import { isScheduleLog, seriesOf, targetOf } from '../../../wire/schedules/schedule-log.ts';
 import { ControlType, decodeControl, StateError } from '../../control.ts';
-import { ACCEPTED_LOSS, acceptedRangesOf } from '../../modules/accepted-loss.ts';
+import { acceptedRangesOf } from '../../modules/accepted-loss.ts';
 import type { AnyModule } from '../../modules/module.ts';
 import { SCHEDULE } from '../../modules/schedules/schedule.ts';
 import { CANCELED_KEYS, SCHEDULE_HISTORY } from '../../modules/schedules/schedule-history.ts';
@@ -65,9 +65,8 @@ class ScheduleSalvage implements FeatureSalvage {
     const { state, ahead, log, losses } = context;
     // A checkpoint describes the target and the assigned ids, so it stays true without the entries before it.
     if (ahead !== null) state.modules.replace(SCHEDULE, ahead.modules.of(SCHEDULE));
-    // The next leader repeats the cancellations in the history, if the state records the loss.
-    if (ahead !== null && log.activeVersion >= ACCEPTED_LOSS.activeVersion)
-      state.modules.replace(SCHEDULE_HISTORY, ahead.modules.of(SCHEDULE_HISTORY));
+    // The next leader repeats the cancellations in the history.
+    if (ahead !== null) state.modules.replace(SCHEDULE_HISTORY, ahead.modules.of(SCHEDULE_HISTORY));
     const loss = losses.find(
       ({ isEnd, firstOffset, endOffset }) => isEnd || endOffset > Math.max(firstOffset, state.logStart),
     );
