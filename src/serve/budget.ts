@@ -40,8 +40,6 @@ function translated<Fields extends LogFields, Response>(
 }
 
 async function setBudget(errand: Errand, fields: SetBudgetRequest): Promise<object> {
-  // A leader of release 0.5 or earlier ignores the log_uid of ALTER_BUFFER.
-  if (fields.logUid !== undefined) await describeBudget(errand, fields);
   const dropRead = fields.dropRead === DropRead.UNCHANGED ? NONE : fields.dropRead;
   await errand.ask(Op.ALTER_BUFFER, (w) => alterBufferRequest.write(w, { ...fields, dropRead }));
   return {};

@@ -219,8 +219,6 @@ export class Caller extends Exchange implements Logs {
     }
     if (change.keyIndex === true) await this.invoke(SET_KEY_INDEX, { log, logUid, enabled: 1 });
     if (budgetBytes === NONE && dropRead === NONE) return;
-    // Check the log_uid in a separate request, because a leader of release 0.5 or earlier ignores it.
-    if (logUid !== undefined) await this.confirmedState({ log, logUid });
     await this.#send(Op.ALTER_BUFFER, stream.alterBufferRequest, { log, logUid, budgetBytes, dropRead });
   }
 

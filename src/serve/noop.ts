@@ -1,7 +1,6 @@
 // A follower's request for a no-op entry, which it needs to delete trimmed segments (replica/upkeep.ts).
 //
-// The request is a TRIM at offset 0 from the server's own identity. A leader of an older release accepts it too, and
-// appends nothing.
+// The request is a TRIM at offset 0 from the server's own identity.
 import { ControlType } from '../replica/control.ts';
 import { ignoreError, ProtocolError } from '../wire/errors.ts';
 import { trimRequest } from '../wire/messages.ts';

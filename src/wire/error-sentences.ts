@@ -65,3 +65,8 @@ export function sentenceFor(code: string): string {
 
 export const MIRROR_REFUSAL =
   'the log is a read-only mirror: append to its source, or run "sidelog log promote"';
+
+/** Returns true if the message only repeats the code, as that of another implementation may. */
+export function isBareCode(code: string, message: string): boolean {
+  return message === code || message === code.toLowerCase().replaceAll('_', ' ');
+}

@@ -2,8 +2,7 @@
 // it from decoders and handlers and answers with it; the client makes it from an answer. Its bytes are
 // written in error-body.ts.
 // Rule: behaviour follows the class bits, never the code, so a client can handle a code it does not know.
-import { sentenceFor } from './error-sentences.ts';
-import { isBareCode } from './older-sentences.ts';
+import { isBareCode, sentenceFor } from './error-sentences.ts';
 
 export const ErrorCode = {
   MALFORMED: 1,

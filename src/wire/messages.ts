@@ -193,7 +193,7 @@ export const transferLeaderResponse = answer({ leader: str, term: u64 });
 export const removeNodeRequest = layout({ node: str, flags: flags(REMOVE_NODE_FORCE) });
 
 /** The name may be that of a hidden log. */
-/** `preview` is critical, so that a server before 0.10 refuses it instead of recovering the log. */
+/** `preview` is critical, so that a server that lacks it refuses it instead of recovering the log. */
 export const recoverLogRequest = layout({ log: str }, { preview: marker(1, true) });
 export const recoveryPreviewResponse = answer({ isChecked: bool, effect: str, losses: listOf(str) });
 /** `logUid` is in hex, and empty if the log was deleted. */

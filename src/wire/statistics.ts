@@ -105,7 +105,6 @@ export interface MirrorStatus {
   readonly lost: number;
   readonly lostAgoMs: number | null;
   readonly lastError: string;
-  /** Release 0.9 lacks the following fields. */
   readonly source: string;
   readonly extra: number;
   readonly passedOver: number | null;

@@ -66,11 +66,11 @@ test('without a message the error says what its TLVs say', () => {
   assert.match(error.message, /^the log does not end at the expected offset.* \(next offset 43\)$/);
 });
 
-test('every code has a sentence, which also stands in for the bare code of an older server', () => {
+test('every code has a sentence, which also stands in for a bare code', () => {
   for (const [name, code] of Object.entries(ErrorCode)) {
     const sentence = roundTrip(code, {}).message;
     assert.ok(sentence !== UNKNOWN_CODE && sentence.split(' ').length >= 4, name);
-    for (const message of [name, `${name}, limit 4`, name.toLowerCase().replaceAll('_', ' ')]) {
+    for (const message of [name, name.toLowerCase().replaceAll('_', ' ')]) {
       assert.is(roundTrip(code, { message }).message, sentence);
     }
   }

@@ -3,8 +3,7 @@
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { Reader, Writer } from '../../src/wire/bytes.ts';
-import { sentenceFor } from '../../src/wire/error-sentences.ts';
-import { isBareCode } from '../../src/wire/older-sentences.ts';
+import { isBareCode, sentenceFor } from '../../src/wire/error-sentences.ts';
 import { readErrorBody, writeErrorBody } from '../../src/wire/error-body.ts';
 import { ErrorCode } from '../../src/wire/errors.ts';
 import { beginFrame, endFrame, FrameReader } from '../../src/wire/frame.ts';

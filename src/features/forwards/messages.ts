@@ -14,13 +14,12 @@ import {
   u64OrNone,
 } from '../../wire/layout.ts';
 import type { Field, Values } from '../../wire/layout.ts';
-import { splitQuote } from '../../wire/older-sentences.ts';
 import type {
   ForwardDeadLetterPage,
   ForwardStatus,
   LetterCounts,
 } from '../../wire/forwards/described-forwards.ts';
-import { NO_LETTER_STATS, type QuotingStatus } from './status/status.ts';
+import type { QuotingStatus } from './status/status.ts';
 
 /** `awaited`: the forward that the caller waits for; '' = none. */
 export const describeForwardsRequest = layout({ log: name, awaited: str });
@@ -92,15 +91,11 @@ export interface LeaderReport {
   readonly counts?: LetterCounts;
 }
 
-/**
- * The wire form of a LeaderReport. An older node passes every field of a status on to its clients, so errors
- * that quote the upstream are sent in a separate field.
- */
+/** The wire form of a LeaderReport. Release 0.10 expects the errors that quote the upstream in separate fields. */
 interface SentReport extends Omit<LeaderReport, 'forwards'> {
   readonly forwards: readonly ForwardStatus[];
-  /** Missing if the leader runs release 0.3. */
-  readonly fullErrors?: readonly string[];
-  /** The errors that also need permission on other logs. They are not in `fullErrors`, which an older node shows. */
+  readonly fullErrors: readonly string[];
+  /** The errors that also need permission on other logs. They are not in `fullErrors`. */
   readonly restrictedErrors?: readonly (Pick<QuotingStatus, 'fullError' | 'sources'> | null)[];
 }
 
@@ -119,12 +114,9 @@ function sent({ forwards, ...rest }: LeaderReport): SentReport {
 }
 
 function received({ forwards, fullErrors, restrictedErrors, ...rest }: SentReport): LeaderReport {
-  const statuses = forwards.map((status, at): QuotingStatus => {
-    if (fullErrors !== undefined) return { ...status, fullError: fullErrors[at]!, ...restrictedErrors?.[at] };
-    const { lastError, quote } = splitQuote(status.lastError);
-    const fullError = quote === '' ? '' : status.lastError;
-    return { ...status, ...NO_LETTER_STATS, deadWaiting: status.dead, lastError, fullError };
-  });
+  const statuses = forwards.map(
+    (status, at): QuotingStatus => ({ ...status, fullError: fullErrors[at]!, ...restrictedErrors?.[at] }),
+  );
   return { ...rest, forwards: statuses };
 }
 

@@ -25,8 +25,9 @@ export async function copyPositions(copy: Copy, source: SourceLog, own: string |
 }
 
 /**
- * An older source does not report its groups and forwards, but has deleted nothing that they need. It may also have
- * deleted records that nobody has read, so the mirror keeps all records until it has a reader.
+ * A source without a role (`SourceLog.role`) does not report its groups and forwards, but has deleted nothing that they
+ * need. It may also have deleted records that nobody has read, so the mirror keeps all records until it has a
+ * reader.
  */
 async function neededByOlderSource(
   copy: Copy,

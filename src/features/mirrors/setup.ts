@@ -19,7 +19,7 @@ import type { Mirror } from './task.ts';
 /** Creates the log, or a topic's head. Its leader applies the other settings (`alignSettings`). */
 export async function createLog({ log, logs }: Mirror, source: SourceLog): Promise<void> {
   const { partitions, retainMs, retainBytes, segmentBytes, compressions } = await source.describe();
-  // Release 0.8 describes a head like a plain log. It refuses to read one, like an unfinished topic.
+  // The read fails for an unfinished topic, whose number of partitions is not known yet.
   if ((partitions ?? 0) < 2) await source.range();
   const settings = { ...DEFAULT_SETTINGS, retainMs, retainBytes, segmentBytes, compressions };
   await logs.invoke(CREATE_TOPIC, { ...settings, log, partitions: partitions ?? 1, declared: null });
@@ -86,7 +86,7 @@ export async function alignTopic(mirror: Mirror, copy: Copy, source: SourceLog):
   const { name: log, uid: logUid } = copy.replica;
   const settings = await source.describe();
   if (settings.partitions === undefined)
-    throw new ForwardError('held', `${log} is a topic, but its source is not, or runs release 0.8`);
+    throw new ForwardError('held', `${log} is a topic, but its source is not`);
   const [known, sourceUid] = [copy.progress.sourceUid, settings.logUid.toString('hex')];
   const count = copy.replica.descriptor.settings.partitionCount!;
   // A head has no records to compare, so its partitions decide whether another uid has the same history.

@@ -1,5 +1,5 @@
 // The requests that a mirror sends to its source. Only those that store a position need more than the permission
-// `read`. A source may run release 0.8.
+// `read`.
 import { Reader, type Writer } from '../../wire/bytes.ts';
 import { ErrorCode, ProtocolError } from '../../wire/errors.ts';
 import type { Layout, Values } from '../../wire/layout.ts';
@@ -22,17 +22,11 @@ export type SourceSettings = Values<typeof messages.describeLogResponse> & Respo
 export const UNKNOWN_BATCH_SIZE = 1024 * 1024;
 
 const DAMAGED = 'the source is damaged: restore it, or trim past the damage';
-const OLD_TOPIC = 'the source is a topic on release 0.8: upgrade its server, or mirror each partition';
 
-/** How a source refuses MIRROR_ROLE below active version 8, or if release 0.9 has stopped its log. */
-const WITHOUT_ROLE: readonly number[] = [
+const WITHOUT_SOFT_POSITION: readonly number[] = [
   ErrorCode.UNKNOWN_OP,
   ErrorCode.UNSUPPORTED_FEATURE,
   ErrorCode.LOG_STOPPED,
-];
-
-const WITHOUT_SOFT_POSITION: readonly number[] = [
-  ...WITHOUT_ROLE,
   ErrorCode.FORBIDDEN,
   ErrorCode.STORAGE_FULL,
 ];
@@ -52,8 +46,6 @@ export class SourceLog {
   readonly #send: SendRequest;
   readonly #mirror: Pick<Mirror, 'pages' | 'server'>;
   readonly #ref: { readonly log: string; logUid?: Buffer };
-  /** Release 0.8 describes a topic like a plain log, and only the first read shows the difference. */
-  #isUnverified = false;
   #hasRole = true;
   /** The source audits every refusal, so a forbidden request is not repeated on this connection. */
   #mayConsume = true;
@@ -76,7 +68,6 @@ export class SourceLog {
       messages.describeLogResponse,
     );
     this.#ref.logUid = info.logUid;
-    this.#isUnverified = info.partitions === undefined;
     const { op, request, response } = DESCRIBE_BUDGET;
     return { ...info, ...(await this.#ask(op, request, {}, response)) };
   }
@@ -87,7 +78,6 @@ export class SourceLog {
   }
 
   fetch(fields: Partial<messages.FetchRequest>): Promise<messages.FetchResponse> {
-    if (fields.from !== From.NEXT) this.#isUnverified = false;
     return this.#ask(Op.FETCH, messages.fetchRequest, { ...READ, ...fields }, messages.fetchResponse);
   }
 
@@ -107,7 +97,7 @@ export class SourceLog {
     return (await this.#ask(op, request, {}, response)).tableStart ?? 0;
   }
 
-  /** Resolves with null if the source cannot tell. */
+  /** Resolves with null if the source runs release 0.10 below active version 8. */
   async role(): Promise<RoleResponse | null> {
     const { op, request, response } = MIRROR_ROLE;
     const [frame] = this.#hasRole ? await this.#frames(op, request, { promotes: 0 }) : [];
@@ -143,13 +133,12 @@ export class SourceLog {
     const write = (w: Writer): void => request.write(w, { ...this.#ref, ...fields } as Q);
     return this.#send(op, write).catch((error: unknown) => {
       if (!(error instanceof ProtocolError)) throw error;
-      const { status, code, message, detail } = error;
+      const { status, code, message } = error;
       if (op === Op.PUT_POSITION && status === ErrorCode.STORAGE_FULL) return [];
-      if (op === Op.MIRROR_ROLE && WITHOUT_ROLE.includes(status)) return [];
+      if (op === Op.MIRROR_ROLE && status === ErrorCode.UNSUPPORTED_FEATURE) return [];
       if (op === Op.SOFT_POSITION && status === ErrorCode.FORBIDDEN) this.#mayConsume = false;
       if (op === Op.SOFT_POSITION && WITHOUT_SOFT_POSITION.includes(status)) return [];
       if (status === ErrorCode.DATA_LOSS) throw new ForwardError('held', `${DAMAGED}; ${message}`);
-      if (detail.reason === 'partitioned' && this.#isUnverified) throw new ForwardError('held', OLD_TOPIC);
       throw new ForwardError('retrying', `the source ${log} failed with ${code}: ${message}`);
     });
   }

@@ -45,9 +45,9 @@ export type AskRequest = Values<typeof askRequest>;
 
 const ENTER_FIELDS = { log: name, series: str, isQuestion: bool, expected: cursor, next: cursor };
 const ENTER_TLVS = {
-  /** The latest due time in the batch. Release 0.5 neither sends nor reads it. */
+  /** The latest due time in the batch. */
   due: tlv(0x10, false, u64),
-  /** The target may already have the records with lower ids (repeats.ts). Release 0.9 neither sends nor reads it. */
+  /** The target may already have the records with lower ids (repeats.ts). */
   uncertainBelow: tlv(0x11, false, u64),
 };
 

@@ -45,7 +45,6 @@ async function readTable(logs: Logs, { log, logUid }: LogState, limits: ReadLimi
     const before = await logs.confirmedState(ref);
     requireEveryKey(before);
     const status = before.compact ? await logs.invoke(DESCRIBE_COMPACTION, ref) : null;
-    // A leader of release 0.7 has no table start.
     const value = Math.max(before.logStart, status?.tableStart ?? 0);
     const { nextOffset } = await logs.confirmedState(ref);
     try {

@@ -56,8 +56,6 @@ async function invoke(
   } catch (error) {
     if (hasCode(error, ErrorCode.WRONG_STATE)) throw refusal(error.message);
     if (hasCode(error, ErrorCode.INVALID_ARGUMENT)) throw invalid(error.message);
-    if (hasCode(error, ErrorCode.UNKNOWN_OP))
-      throw unsupported('Move tasks need a newer build on all nodes.');
     throw isMissingQueue(error) ? notFound(request.id === undefined ? 'SourceArn' : 'TaskHandle') : error;
   }
 }

@@ -63,8 +63,8 @@ export interface ChannelHead {
 export interface RequestHead extends Identity {
   readonly log: string;
   readonly term?: number;
-  /** The client's bits among FEATURES_FORWARDED. Releases up to 0.5 neither send nor read this field. */
-  readonly features?: number;
+  /** The client's bits among FEATURES_FORWARDED. */
+  readonly features: number;
 }
 
 /** Asks for one request, or a bundle of them. It is not stamped yet. */
@@ -214,7 +214,7 @@ export class Guests {
     });
   }
 
-  #request(from: string, op: Op, { log, term = 0, features = 0, ...identity }: RequestHead, payload: Reader): Promise<Buffer> {
+  #request(from: string, op: Op, { log, term = 0, features, ...identity }: RequestHead, payload: Reader): Promise<Buffer> {
     if (term !== 0 && term !== this.#service.parts.directory.find(log)?.here?.replica?.group.term) throw new ProtocolError(ErrorCode.NOT_LEADER);
     const lacking = FEATURES_FORWARDED.reduce((bits, bit) => bits | bit) & ~features;
     const session = new Exchange(this.#service, identity, true, lacking);

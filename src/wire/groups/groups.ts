@@ -139,7 +139,7 @@ const keyLimit = struct({ keyHash: u64, maxRecords: u16 });
 
 /**
  * Private: a push that is backing off from some keys wants at most this many jobs of each. A group without lanes
- * ignores the limits, and so does a leader of release 0.6.
+ * ignores the limits.
  */
 const keyLimitsTlv = tlv(0x72, false, list(keyLimit));
 

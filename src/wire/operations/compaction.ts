@@ -49,9 +49,9 @@ const describeCompactionResponse = answer(
     failure: str,
   },
   {
-    /** No record below this offset is live, so a reader without state may start here. Absent before release 0.8. */
+    /** No record below this offset is live, so a reader without state may start here. */
     tableStart: tlv(1, false, u64),
-    /** The records without a key that the log still has. Absent before release 0.8. */
+    /** The records without a key that the log still has. */
     keylessRetained: tlv(2, false, u64),
   },
 );

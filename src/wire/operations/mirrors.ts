@@ -36,7 +36,6 @@ const lineageCodec = struct({ end: u64, tracksRestores: bool, spans: list(spanCo
 
 const roleResponse = answer(
   { role: oneOf(...Object.values(MirrorRole)), sourceUid: str, warnings: listOf(str) },
-  // Release 0.9 sends none of these.
   {
     lineage: tlv(1, false, { write: lineageCodec.write, read: (r) => lineageCodec.read(r) }),
     /** The lowest offset that a group or forward of the log still needs, or NONE. */

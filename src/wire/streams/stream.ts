@@ -142,7 +142,7 @@ export const BUDGET_BYTES_MIN = 1024 * 1024;
 
 export const bufferRules: Codec<BufferRules> = struct({ budgetBytes: u64, dropRead: bool });
 
-/** NONE = it stays as it is. The answer is empty. `logUid` is not critical, because releases up to 0.5 lack it. */
+/** NONE = it stays as it is. The answer is empty. */
 export const alterBufferRequest = layout({ log: name, budgetBytes: u64OrNone, dropRead: u64OrNone }, { logUid: tlv(2, false, id16) });
 export type AlterBufferRequest = Values<typeof alterBufferRequest>;
 

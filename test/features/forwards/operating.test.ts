@@ -5,9 +5,10 @@ import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { BALLAST_BYTES, BALLAST_PATH } from '../../../src/node/disk/space.ts';
 import { mountSmall, unmount } from '../../chaos/disks.mjs';
-import { buildRelease, hasHistory, NO_HISTORY } from '../../releases/builds.mjs';
+import { isLatest, testEachRelease } from '../../releases/release.ts';
 import { withClient } from '../../support/clients.ts';
 import { TestCluster, transferLeader } from '../../support/cluster.ts';
+import { dataDirAtVersion } from '../../support/old-version.ts';
 import { run, serve } from '../../support/in-process.ts';
 import { endAll, freeAddress, skipUnless, temporaryFolder, until } from '../../support/sidecar.ts';
 import { ask, checksum, createLog, drained, forwardFlags, LOG, produce } from './processes.ts';
@@ -17,7 +18,6 @@ const test = suite('operating a forward');
 test.after.each(endAll);
 
 const newFolder = () => join(temporaryFolder(), 'data');
-const released = () => [process.execPath, join(buildRelease('ca5bf8f'), 'dist/sidelog.cjs')];
 
 async function startHub(options = {}) {
   const hub = await serve(options);
@@ -114,21 +114,23 @@ test('an edge whose disk was filled to the last byte drains, dead letter and all
   }
 });
 
-test('an upstream without the cursor gets nothing, and everything once it is upgraded', async () => {
-  if (!skipUnless(hasHistory(), NO_HISTORY)) return;
-  const listen = await freeAddress();
-  const old = await startHub({ program: released(), listen });
-  const edge = await serve({ args: forwardFlags(listen) });
-  await produce(edge.address, series('a', 0, 3));
-  await statusWhen(edge.address, ({ lastError }) => /exactly once.*upgrade finalize/.test(lastError));
-  assert.equal(await readAll(listen), []);
-  assert.is((await fetch(`http://${edge.address}/readyz`)).status, 200);
-  await old.end();
-  await serve({ dataDir: old.dataDir, listen });
-  assert.is((await run(['upgrade', 'finalize', '--yes', '--to', listen])).code, 0);
-  await drained(edge.address);
-  assert.is(checksum(await readAll(listen)), checksum(series('a', 0, 3)));
-});
+testEachRelease(
+  test,
+  'an upstream without the cursor gets nothing, and everything once it is upgraded',
+  async ({ program }) => {
+    const listen = await freeAddress();
+    await startHub({ program, listen, dataDir: await dataDirAtVersion(program, 1) });
+    const edge = await serve({ args: forwardFlags(listen) });
+    await produce(edge.address, series('a', 0, 3));
+    await statusWhen(edge.address, ({ lastError }) => /exactly once.*upgrade finalize/.test(lastError));
+    assert.equal(await readAll(listen), []);
+    assert.is((await fetch(`http://${edge.address}/readyz`)).status, 200);
+    assert.is((await run(['upgrade', 'finalize', '--yes', '--to', listen], { program })).code, 0);
+    await drained(edge.address);
+    assert.is(checksum(await readAll(listen)), checksum(series('a', 0, 3)));
+  },
+  isLatest,
+);
 
 test('the status names a leader that lacks the forward', async () => {
   const hub = await startHub();

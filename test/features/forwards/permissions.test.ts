@@ -104,7 +104,7 @@ test('a wait ends when its permission is taken away', async () => {
   assert.is((await edge.refusal(waiting)).code, 'POSITION_NOT_FOUND');
 });
 
-test('between nodes the words travel apart from the status, and those of an older leader are set apart', () => {
+test('between nodes the quoted response travels apart from the status', () => {
   const json = answer({ report: bytes });
   const pass = (from, to, report) => {
     const w = new Writer();
@@ -113,16 +113,7 @@ test('between nodes the words travel apart from the status, and those of an olde
   };
   const ours = { forwards: [{ lastError: 'the upstream answered 500', fullError: 'SECRET' }] };
   assert.not.match(JSON.stringify(JSON.parse(pass(reportResponse, json, ours)).forwards), 'SECRET');
-  const hint = "the upstream answered 401 (check the forward's tokenFile or headersFile)";
-  const errors = [`${hint}: (a): SECRET`, 'no answer within 30s'];
-  const old = Buffer.from(JSON.stringify({ forwards: errors.map((lastError) => ({ lastError })) }));
-  assert.equal(
-    pass(json, reportResponse, old).forwards.map(({ lastError, fullError }) => [lastError, fullError]),
-    [
-      [hint, errors[0]],
-      ['no answer within 30s', ''],
-    ],
-  );
+  assert.equal(pass(reportResponse, reportResponse, ours), ours);
 });
 
 test.run();

@@ -29,8 +29,6 @@ export async function checkRemoteFollowers(client: Client, log: string, holder: 
   assert.ok(readCount <= keys.length * waitCount * 3, `idle followers caused ${readCount} reads`);
 
   const caughtUp = () => until(() => followers.every(({ nextOffset }) => nextOffset === 30), 60_000);
-  // Release 0.5 refuses every trimmed offset, including that of a request that is on its way.
-  if (!(await holder.ask(async ({ server }) => server!.features.followKey))) await caughtUp();
   await client.logs.trim(log, 30);
   await Promise.race([values, caughtUp()]);
   await holder.end('SIGKILL');

@@ -3,9 +3,10 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { metric } from '../../kafka/support/server.ts';
-import { testEachRelease } from '../../releases/release.ts';
+import { isLatest, testEachRelease } from '../../releases/release.ts';
+import { dataDirAtVersion } from '../../support/old-version.ts';
 import { proxyTo } from '../../support/proxy.ts';
-import { endAll, until } from '../../support/sidecar.ts';
+import { endAll, freeAddress, until } from '../../support/sidecar.ts';
 import { mirrorFlags, PATIENCE_MS, Site, startPair } from './support.ts';
 
 const test = suite('features/mirrors/standby');
@@ -14,6 +15,14 @@ test.after.each(endAll);
 const STANDBY = ['copyPositions=true', 'position=standby'];
 /** A mirror copies the positions every two seconds, and shows nothing if they are unchanged. */
 const POSITIONS_COPIED_MS = 5_000;
+
+/** Below active version 8, release 0.10 refuses the request that reports a source's groups and forwards. */
+async function startSourceWithoutRole(program: string[]): Promise<Site> {
+  const site = new Site(await freeAddress(), { program, ownProcess: true });
+  site.dataDir = await dataDirAtVersion(program, 7);
+  await site.start();
+  return site;
+}
 
 function untilPositions(site: Site, expected: Record<string, number>): Promise<boolean> {
   return until(async () => {
@@ -76,7 +85,7 @@ testEachRelease(
   test,
   'the standby of a source that does not report its groups keeps all that the source has',
   async ({ program }) => {
-    const hub = await Site.start([], { program, ownProcess: true });
+    const hub = await startSourceWithoutRole(program);
     await hub.user.lines('log create events --drop-read');
     await hub.user.lines('group create events ship');
     await hub.append('events', 'a');
@@ -86,14 +95,14 @@ testEachRelease(
     await untilPositions(site, { audit: 1, 'source-readers': 0 });
     assert.equal(await site.values('events'), ['a']);
   },
-  ({ activeVersion }) => activeVersion === 7 || activeVersion === 8,
+  isLatest,
 );
 
 testEachRelease(
   test,
   'a mirror that is the only reader of such a source keeps the records until a local reader has them',
   async ({ program }) => {
-    const hub = await Site.start([], { program, ownProcess: true });
+    const hub = await startSourceWithoutRole(program);
     await hub.user.lines('log create events --drop-read');
     await hub.append('events', 'a', 'b');
     const site = await Site.start(mirrorFlags(hub.address, 'events', ...STANDBY));
@@ -108,14 +117,14 @@ testEachRelease(
     await site.user.lines('position put events till end');
     await until(async () => (await site.values('events')).length === 0, PATIENCE_MS);
   },
-  ({ activeVersion }) => activeVersion === 8,
+  isLatest,
 );
 
 testEachRelease(
   test,
   'a mirror without any reader keeps the records that such a source trims',
   async ({ program }) => {
-    const hub = await Site.start([], { program, ownProcess: true });
+    const hub = await startSourceWithoutRole(program);
     await hub.user.lines('log create events --drop-read');
     await hub.append('events', 'a', 'b');
     const site = await Site.start(mirrorFlags(hub.address, 'events', 'copyPositions=true'));
@@ -127,14 +136,14 @@ testEachRelease(
     assert.is(await positionOf(site, 'source-readers'), 0);
     assert.equal(await site.values('events'), ['a', 'b']);
   },
-  ({ activeVersion }) => activeVersion === 8,
+  isLatest,
 );
 
 testEachRelease(
   test,
   'a mirror keeps the unread records after such a source has deleted its last other position',
   async ({ program }) => {
-    const hub = await Site.start([], { program, ownProcess: true });
+    const hub = await startSourceWithoutRole(program);
     await hub.user.lines('log create events --drop-read');
     await hub.append('events', 'read');
     await hub.user.lines('position put events audit 1');
@@ -151,7 +160,7 @@ testEachRelease(
     assert.ok((await positionOf(site, 'source-readers'))! <= 1, 'source-readers has passed unread records');
     assert.equal((await site.values('events')).slice(-2), ['a', 'b']);
   },
-  ({ activeVersion }) => activeVersion === 8,
+  isLatest,
 );
 
 test('a promotion warns of a mirror that is retrying, behind or without its setting', async () => {

@@ -24,9 +24,6 @@ export interface QuotingStatus extends ForwardStatus {
   readonly sources?: readonly string[];
 }
 
-/** Defaults for the statistics that a leader running release 0.3 does not have. */
-export const NO_LETTER_STATS = { deadWaiting: 0, resending: 0, resent: 0, refusalsInARow: 0 } as const;
-
 export interface Progress {
   readonly position: number;
   readonly end: number;
@@ -62,7 +59,10 @@ export function bareStatus(
     failures: 0,
     lastError: oneLine(why),
     lastErrorAt: 0,
-    ...NO_LETTER_STATS,
+    deadWaiting: 0,
+    resending: 0,
+    resent: 0,
+    refusalsInARow: 0,
     fullError: '',
   };
 }

@@ -1,7 +1,6 @@
 // Explains why a connection to another sidelog failed, and names the forward's settings to check.
 import { isMissingToken } from '../../../client/connection/missing-token.ts';
 import { ErrorCode, ProtocolError } from '../../../wire/errors.ts';
-import { reasonOf } from '../../../wire/older-sentences.ts';
 import { explain } from '../../../outbound/http-exchange.ts';
 
 const CHECK_CERTIFICATE = "check the forward's tlsDir, or its tlsCert and tlsKey";
@@ -18,5 +17,5 @@ function adviceFor(error: ProtocolError): string {
   const { status } = error;
   if (status === ErrorCode.TLS_REQUIRED) return "set the forward's tlsDir or tlsCa, without allowPlaintext";
   if (status !== ErrorCode.AUTH_REQUIRED && status !== ErrorCode.AUTH_FAILED) return '';
-  return reasonOf(error) === 'certificate' ? CHECK_CERTIFICATE : "check the forward's tokenFile";
+  return error.detail.reason === 'certificate' ? CHECK_CERTIFICATE : "check the forward's tokenFile";
 }
