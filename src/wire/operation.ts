@@ -62,7 +62,7 @@ export interface LaterTlvs {
 /** An op about one log. The server checks the permission and the active version before the handler runs. */
 export interface LogOperation<Fields, Response> extends Operation<Fields, Response> {
   readonly permission: Permission | ((fields: NoInfer<Fields>, requester: Requester) => Permission);
-  /** Null if the op needs no particular active version, or if its sender has checked the version. */
+  /** Null if the op needs no higher active version than the one to which startup raises all data. */
   readonly version: Rule<NoInfer<Fields>, RequiredVersion | null>;
   /** The result must never contain record contents or claim tokens. */
   readonly audit: ((fields: NoInfer<Fields>) => AuditFields) | null;

@@ -30,7 +30,7 @@ export interface ModuleState<Change> {
 export interface StateModule<State extends ModuleState<Change>, Change> {
   /** Identifies the module's changes in entries and its section in snapshots. Never reused. */
   readonly id: number;
-  /** The module's changes may be staged once the cluster has this active version. */
+  /** The active version that introduced the module. A leader must check it if startup does not raise data to it. */
   readonly activeVersion: number;
   /** `read` must copy the bytes that it keeps. */
   readonly codec: Codec<Change>;

@@ -63,8 +63,8 @@ export const SHORT_ERROR_SIZE_MAX = 120;
 
 export const GROUPS_MAX = 100;
 /**
- * Open records are those that a group has reached and that are neither done nor dead. Before active version 4,
- * these two limits count all of them. From then on, they count only the records in the state WAITING.
+ * Open records are those that a group has reached and that are neither done nor dead. These two limits count
+ * only those in the state WAITING, or all of them in a group table without UPGRADE_V4.
  */
 export const OPEN_PER_GROUP_MAX = 10_000;
 export const OPEN_PER_LOG_MAX = 50_000;
@@ -73,7 +73,7 @@ export const OPEN_PER_LOG_MAX = 50_000;
  * starve another.
  */
 export const OPEN_PER_GROUP_MIN = 100;
-/** From active version 4: the open records in any state. Amazon SQS allows as many messages in flight. */
+/** The open records in any state. Amazon SQS allows as many messages in flight. */
 export const IN_FLIGHT_PER_GROUP_MAX = 120_000;
 export const IN_FLIGHT_PER_LOG_MAX = 200_000;
 /** The maximum number of open records that DESCRIBE_GROUPS returns for a group. */

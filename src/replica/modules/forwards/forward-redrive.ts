@@ -1,5 +1,5 @@
 // A forward's redrive state: which dead letters are queued to be resent, and which are closed. The state
-// needs active version 3, and exists only after `retry-dead`, `discard-dead` or a restore. The rules are in
+// exists only after `retry-dead`, `discard-dead` or a restore. The rules are in
 // src/features/forwards/redrive/, and the encoding is in docs/storage-format.md.
 import { type Field, list, orNull, str, struct, u64, type Values } from '../../../wire/layout.ts';
 

@@ -7,7 +7,7 @@
 //            str origin  list { str origin  u64 end }  u8 is_dying [ u64 next  str reason, status, answer ]
 //   section  list of rows, by name; then, only if there is one, list { str name  state }
 //
-// A state (forward-redrive.ts) needs active version 3.
+// A state (forward-redrive.ts) exists from active version 3 on.
 import { unreachable } from '../../../wire/assert.ts';
 import { readList, writeList } from '../../../wire/bytes.ts';
 import type { Reader, Writer } from '../../../wire/bytes.ts';
@@ -35,7 +35,7 @@ export interface FormerOrigin {
 /**
  * The forward has given up on the records from its position to `next`, and the position waits for their dead
  * letters. With the reason `lost`, the records are gone and one stub represents them all. Otherwise each
- * record gets a dead letter, and a range of more than one record needs active version 3.
+ * record gets a dead letter, and a range of more than one record is possible from active version 3 on.
  */
 export interface DyingRange extends Rejection {
   readonly next: number;
