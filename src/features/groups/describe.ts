@@ -7,7 +7,7 @@ import { ErrorCode, ProtocolError } from '../../wire/errors.ts';
 import { FEATURE } from '../../wire/features.ts';
 import { withoutFairness } from '../../wire/groups/jobs.ts';
 import type { FieldsOf, ResponseOf } from '../../wire/operation.ts';
-import * as ops from '../../wire/operations/groups.ts';
+import type * as ops from '../../wire/operations/groups.ts';
 import type { LedGroup } from './log-groups.ts';
 import { originalLabelOf } from './original-settings.ts';
 import type { GroupRequest, RequestOf } from './requests.ts';

@@ -5,7 +5,7 @@ import { STATE_WORDS } from '../../wire/groups/job-search/described.ts';
 import { JOBS_LISTED_DEFAULT, JOBS_LISTED_MAX } from '../../wire/groups/jobs.ts';
 import { NONE } from '../../wire/limits.ts';
 import type { FieldsOf } from '../../wire/operation.ts';
-import { CHANGE_JOB, DESCRIBE_JOB, LIST_JOBS } from '../../wire/operations/groups.ts';
+import { CHANGE_JOB, type DESCRIBE_JOB, LIST_JOBS } from '../../wire/operations/groups.ts';
 import { JOB_STATUS } from '../../wire/operations/outcomes.ts';
 import { answer, answerJson, JSON_TYPE } from '../answer.ts';
 import type { Call, Methods } from '../call.ts';

@@ -214,7 +214,9 @@ export class Guests {
     });
   }
 
-  #request(from: string, op: Op, { log, term = 0, features, ...identity }: RequestHead, payload: Reader): Promise<Buffer> {
+  #request(
+    from: string, op: Op, { log, term = 0, features, ...identity }: RequestHead, payload: Reader,
+  ): Promise<Buffer> {
     if (term !== 0 && term !== this.#service.parts.directory.find(log)?.here?.replica?.group.term) throw new ProtocolError(ErrorCode.NOT_LEADER);
     const lacking = FEATURES_FORWARDED.reduce((bits, bit) => bits | bit) & ~features;
     const session = new Exchange(this.#service, identity, true, lacking);
