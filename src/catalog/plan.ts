@@ -205,7 +205,7 @@ function wish({ uid, generation }: CatalogLog, members: Extract<Command, { kind:
 }
 
 /** Its leader may still seal it: a majority of the voters is on nodes that may come back. */
-export function canEnd({ nodes }: Catalog, log: CatalogLog): boolean {
+function canEnd({ nodes }: Catalog, log: CatalogLog): boolean {
   const voters = votingNodes(log);
   return voters.filter((nodeId) => (nodes.get(nodeId)?.standing ?? 'removed') !== 'removed').length * 2 > voters.length;
 }

@@ -9,7 +9,6 @@ import { findTlsFiles } from '../tls/folder.ts';
 import type { TlsFolder } from '../tls/folder.ts';
 import type { Status } from '../monitor/status.ts';
 import { briefMessage } from '../wire/errors.ts';
-import { reasonOf } from '../wire/older-sentences.ts';
 import { CliError, Exit } from './command.ts';
 import type { OptionSpecs, OptionValues } from './command.ts';
 import { fetchPage, hasStatus } from './page.ts';
@@ -172,7 +171,7 @@ async function connected(options: ServerOptions): Promise<Client> {
 /** The server's own words where waiting will not do: it is out of service, or the log's nodes are gone. */
 function whyUnserved(address: string, error: SidelogError): string {
   const { message } = error;
-  const reason = reasonOf(error);
+  const { reason } = error.detail;
   if (reason === 'out-of-service') return `${address}: ${message}`;
   if (reason === 'replicas-lost') return `waiting for a leader: ${message}`;
   return 'waiting for a leader; see: sidelog cluster status';

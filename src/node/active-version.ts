@@ -86,7 +86,7 @@ export interface ActiveVersion {
  * cluster does not respond.
  */
 export async function hasVersion(active: ActiveVersion, version: number): Promise<boolean> {
-  const need = { version, what: 'this request', mayRaise: false };
+  const need = { version, what: 'this request' };
   return (await active.require(need).catch(nullIf('UNSUPPORTED_FEATURE'))) !== null;
 }
 

@@ -269,7 +269,6 @@ export class Node {
       versions: config.versions ?? BUILD_VERSIONS,
       // The catalog also runs below the minimum, where an earlier release must still be able to open it.
       flagsSuccessors: () => activeVersion() >= ACTIVE_VERSION_MIN,
-      hasHttpTerms: () => true,
       namesEvictedProducers: () => activeVersion() >= EVICTED_PRODUCER_VERSION,
       idempotencyKeysMax: config.idempotencyKeysMax ?? defaultIdempotencyKeysMax(buffers.memoryBudget.plan),
       pausedLogs: new Set(),

@@ -28,7 +28,7 @@ export const lagBugs: readonly (Patch & { readonly scenario: string })[] = [
     file: GAPS,
     find: 'return isRecreated ? []',
     replace: "return isRecreated || MUT('missing-series-accepted') ? []",
-    scenario: 'version 6: a backup waits for the target',
+    scenario: 'version 9: a backup waits for the target',
   },
   {
     file: CURSOR_GAPS,

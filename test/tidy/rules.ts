@@ -113,7 +113,6 @@ export const FUNCTION_LINES_MAX = 60;
 
 /** Where code may look into a text for people, and why. `code` is a part of the line; without it, the whole file. */
 export const SENTENCE_READERS: readonly { file: string; code?: string; why: string }[] = [
-  { file: 'wire/older-sentences.ts', why: 'older nodes send no fields' },
   { file: 'cli/command.ts', code: 'said', why: "Node's parseArgs names the option only in its message" },
   { file: 'features/bucket/stores/gcs/api.ts', code: 'No such object', why: 'saves a listing, which decides otherwise' },
   { file: 'cli/unreachable.ts', code: 'said', why: "OpenSSL's reasons" },

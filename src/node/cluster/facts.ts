@@ -2,7 +2,6 @@
 // a log and who leads it; leads are passed on, and nodes removed.
 import { isOnlyVoter, votingNodes } from '../../catalog/members.ts';
 import { replicationShown } from '../../catalog/placement.ts';
-import { canEnd } from '../../catalog/plan.ts';
 import { remainders } from '../../catalog/safety.ts';
 import type { CatalogLog, CatalogNode, Id } from '../../catalog/types.ts';
 import { CallError } from '../../peers/calls.ts';
@@ -173,12 +172,6 @@ export class ClusterFacts {
     const isServer = (nodeId: Id): boolean => this.#own.catalog.nodes.get(nodeId)?.role === 'server';
     const withRoom = this.#peers.list().filter(({ alive, freeBytes }) => alive && (freeBytes ?? 0) > 0);
     return withRoom.some(({ nodeId }) => isServer(nodeId));
-  }
-
-  /** Whether so many of a log's nodes were removed that it can never elect a leader. */
-  hasRemovedMajority(uid: Id): boolean {
-    const log = this.#own.catalog.logs.get(uid);
-    return log?.phase === 'live' && !canEnd(this.#own.catalog, log);
   }
 
   hasLivingVoter(uid: Id): boolean {

@@ -7,7 +7,6 @@ import type { LogStatus } from '../../catalog/status.ts';
 import { CLUSTER_LOG, type CatalogNode, type Id } from '../../catalog/types.ts';
 import { hasMajority } from '../../catalog/wishes.ts';
 import type { LogFigures } from '../../replica/settings.ts';
-import { tellsOfRefusedHandshake } from '../../wire/older-sentences.ts';
 import { NODE_STATE_NAMES, NodeState } from '../../wire/ops.ts';
 import type { ClusterFacts, NodeFigures } from './facts.ts';
 import type { OverdueErasure } from './inspector.ts';
@@ -120,7 +119,7 @@ function findingOf(survey: Survey, { nodeId, name, standing }: CatalogNode, stat
   const cut = [...answers].find(([, { unreached }]) => unreached?.[nodeId] !== undefined);
   const caller = cut && catalog.nodes.get(cut[0])?.name;
   const cause = cut && `${caller} cannot connect to it: ${cut[1].unreached?.[nodeId]}`;
-  if (cause && (cut[1].refused?.includes(nodeId) ?? tellsOfRefusedHandshake(cause))) {
+  if (cause && cut[1].refused?.includes(nodeId)) {
     return { problem: `it is refused; ${cause}`, remedy: `put that right, and restart ${name}` };
   }
   if (answer === undefined && state !== NodeState.ALIVE) {

@@ -144,7 +144,7 @@ async function factsOf(
 ): Promise<LogFacts> {
   const { name, createdMs, isCompacted = false } = log.descriptor;
   const siblings = found.flatMap(({ descriptor }) => (typeof descriptor === 'string' ? [] : descriptor));
-  return { name, createdMs, isCompacted, activeVersion: 9, firstOffset, nextOffset, siblings };
+  return { name, createdMs, isCompacted, firstOffset, nextOffset, siblings };
 }
 
 async function replay(

@@ -45,8 +45,6 @@ export interface LogFacts {
   readonly createdMs: number;
   /** According to `log.json`. */
   readonly isCompacted: boolean;
-  /** A rule must not create state that needs a higher version. */
-  readonly activeVersion: number;
   /** The first offset of the oldest segment file. */
   readonly firstOffset: number;
   /** The offset at which the log continues after the remedy. */

@@ -9,7 +9,6 @@ import {
   type ForwardSettings,
   REFUSAL_POLICIES,
 } from '../../features/forwards/settings.ts';
-import { JOBS_VERSION } from '../../node/active-version.ts';
 import { exactDuration, isLoopback, parseDuration } from '../../text/units.ts';
 import { JOIN_FORMATS, type JoinFormat } from '../../features/forwards/targets/http-body.ts';
 import { canBeKept, SPOOL_STATUSES, type SpoolSettings } from '../../wire/forwards/spooled.ts';
@@ -124,7 +123,7 @@ function rulesOfSending(values: Values): Pick<ForwardSettings, 'rate' | 'deadSta
   };
 }
 
-function whatIsSent(values: Values): Pick<ForwardSettings, 'spool' | 'stamps' | 'needs'> {
+function whatIsSent(values: Values): Pick<ForwardSettings, 'spool' | 'stamps'> {
   const spool: SpoolSettings = {
     status: values.read('spoolStatus', `one of ${SPOOL_STATUSES.join(', ')}`, (text) =>
       SPOOL_STATUSES.find((status) => String(status) === text),
@@ -132,16 +131,7 @@ function whatIsSent(values: Values): Pick<ForwardSettings, 'spool' | 'stamps' | 
     allowsPut: values.flag('allowPut'),
     keptHeaders: keptHeadersOf(values),
   };
-  const stamps = values.flag('stamp');
-  // A leader that runs an older build would send the records without applying these settings.
-  const used = { keepHeaders: spool.keptHeaders.length > 0, allowPut: spool.allowsPut, stamp: stamps };
-  const key = Object.entries(used).find(([, isUsed]) => isUsed)?.[0];
-  if (key === undefined) return { spool, stamps };
-  return {
-    spool,
-    stamps,
-    needs: { version: JOBS_VERSION, what: `${key} of the forward ${values.given.name}` },
-  };
+  return { spool, stamps: values.flag('stamp') };
 }
 
 export function keptHeadersOf(values: Values): string[] {

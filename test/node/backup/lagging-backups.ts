@@ -7,6 +7,8 @@ import { type Backup, backUp } from '../../../src/node/backup/back-up.ts';
 import { NO_SYNC_NOTE } from '../../../src/node/backup/sync-check.ts';
 import { LOGS } from '../../../src/node/logs/files.ts';
 import { becomeRestored } from '../../../src/node/recover.ts';
+import { ModuleWrites } from '../../../src/replica/modules/writes.ts';
+import { keepIdentity, readIdentity } from '../../../src/node/identity.ts';
 import { HANDOFFS } from '../../../src/replica/modules/handoffs.ts';
 import { buildBatch } from '../../../src/wire/batch.ts';
 import { Settle } from '../../../src/wire/groups/groups.ts';
@@ -35,6 +37,13 @@ function scenario(title: string, run: () => Promise<void>): void {
 
 /** Longer than one backup waits, and shorter than two. */
 export const LONG_LAG_MS = 50_000;
+
+/** A release with active version 5 records no handoffs, and today's `backup` can be run on its directory. */
+let recordsHandoffs = true;
+const { stage } = ModuleWrites.prototype;
+ModuleWrites.prototype.stage = function (module, change) {
+  if (recordsHandoffs || module !== HANDOFFS) stage.call(this, module, change);
+};
 
 /** A cluster. `n1` is backed up, and requests go to `n2`. */
 export class Site {
@@ -65,7 +74,10 @@ export class Site {
   }
 
   async restore(disk: SimDisk, activeVersion: number): Promise<void> {
-    await becomeRestored(disk, true, () => this.#prng.bytes(16).toString('hex'), activeVersion);
+    await becomeRestored(disk, true, () => this.#prng.bytes(16).toString('hex'));
+    await keepIdentity(disk, { ...(await readIdentity(disk)), activeVersion });
+    recordsHandoffs = activeVersion >= HANDOFFS.activeVersion;
+    if (!recordsHandoffs) for (const node of this.story.nodes) node.versions = { min: 1, max: activeVersion };
     kill(...this.story.nodes);
     for (const node of this.story.nodes) node.wipe();
     this.n2.mount(disk.media);
@@ -186,7 +198,7 @@ function schedule({ story, logs }: Site, afterMs: number) {
   return story.finish(schedulesOf(logs).add({ log: 'jobs' }, request));
 }
 
-for (const version of [5, 6]) {
+for (const version of [5, 9]) {
   scenario(`version ${version}: a backup waits for a group's first and later dead letters`, async () => {
     const site = await Site.start(version);
     await site.createGroup('jobs', 'mail');
@@ -195,7 +207,7 @@ for (const version of [5, 6]) {
       await site.runJob('mail', Settle.DEAD);
       await site.expectWait('jobs.mail.dead', count);
     }
-    assert.is(replicaOn(site.n1, 'jobs')!.state.modules.has(HANDOFFS), version === 6);
+    assert.is(replicaOn(site.n1, 'jobs')!.state.modules.has(HANDOFFS), version === 9);
   });
 
   scenario(`version ${version}: a backup waits for a forward's dead letters`, async () => {
@@ -238,12 +250,12 @@ for (const version of [5, 6]) {
     await site.create('other');
     await story.pass(2);
     const { faults, warnings } = await site.backUp();
-    assert.equal([faults, warnings.length], [[], version === 6 ? 0 : 1]);
+    assert.equal([faults, warnings.length], [[], version === 9 ? 0 : 1]);
   });
 }
 
 scenario('a backup waits for the dead letters of a group that has been deleted', async () => {
-  const site = await Site.start(6);
+  const site = await Site.start(9);
   await site.createGroup('jobs', 'mail');
   await site.lag('jobs.mail.dead', LONG_LAG_MS);
   await site.runJob('mail', Settle.DEAD);
@@ -252,7 +264,7 @@ scenario('a backup waits for the dead letters of a group that has been deleted',
 });
 
 scenario('a backup waits for the dead letter that replaces one which was rejected again', async () => {
-  const site = await Site.start(6);
+  const site = await Site.start(9);
   const [, forwards] = startRejectedForward(site);
   await site.story.pass(3);
   await site.story.finish(site.append('jobs', 'rejected'));
@@ -263,17 +275,17 @@ scenario('a backup waits for the dead letter that replaces one which was rejecte
 });
 
 scenario('a backup waits for results, and is complete again after a restore', async () => {
-  const site = await Site.start(6);
+  const site = await Site.start(9);
   await site.createGroup('jobs', 'mail', { resultsMs: 3_600_000 });
   await site.lag('jobs.mail.results', LONG_LAG_MS);
   await site.runJob('mail', Settle.DONE);
   await site.expectWait('jobs.mail.results', 1);
-  await site.restore((await site.backUp()).disk, 6);
+  await site.restore((await site.backUp()).disk, 9);
   await site.expectComplete();
 });
 
 scenario('a backup waits for a message that a move task or retry-dead has moved', async () => {
-  const site = await Site.start(6);
+  const site = await Site.start(9);
   await createQueues(site);
   await site.lag('jobs', LONG_LAG_MS);
   await startMoveTask(site);
@@ -295,13 +307,13 @@ scenario('below version 6, a backup warns that it cannot check results and redri
   await site.runJob('mail', Settle.DONE);
   const { faults, warnings, seconds } = await site.backUp();
   assert.equal([faults, warnings.length, seconds < 1], [[], 2, true]);
-  assert.match(warnings.join('\n'), /moved out of queue "dead".*upgrade finalize/);
-  assert.match(warnings.join('\n'), /results in log "jobs.mail.results".*upgrade finalize/);
+  assert.match(warnings.join('\n'), /moved out of queue "dead".*take another backup/);
+  assert.match(warnings.join('\n'), /results in log "jobs.mail.results".*take another backup/);
   for (const log of ['jobs', 'dead']) assert.not(replicaOn(site.n1, log)!.state.modules.has(HANDOFFS));
 });
 
 scenario('a backup waits for a target that is newer than the catalog of its node', async () => {
-  const site = await Site.start(6);
+  const site = await Site.start(9);
   await site.lag(CLUSTER_LOG, LONG_LAG_MS);
   // A node applies its catalog before the entries are on its disk, so the creation of replicas must stall too.
   stallReplica(site.story.scheduler, site.n1, 'tmp-', LONG_LAG_MS);
@@ -311,7 +323,7 @@ scenario('a backup waits for a target that is newer than the catalog of its node
 });
 
 scenario('uncommitted records at the same offsets do not count as the moved message', async () => {
-  const site = await Site.start(6);
+  const site = await Site.start(9);
   const { story, n1 } = site;
   await createQueues(site);
   await story.transfer('jobs', n1);
@@ -327,7 +339,7 @@ scenario('uncommitted records at the same offsets do not count as the moved mess
 });
 
 scenario('a backup waits for a new replica that is still being filled', async () => {
-  const site = await Site.start(6);
+  const site = await Site.start(9);
   const { story, n1 } = site;
   for (let i = 0; i < 5; i++) await story.finish(site.append('jobs', 'x'.repeat(60_000)));
   await story.pass(2);
@@ -343,7 +355,7 @@ scenario('a backup waits for a new replica that is still being filled', async ()
 
 scenario('an undeleted target is no fault, with one replica or with three', async () => {
   for (const replication of [1, 3]) {
-    const site = await Site.start(6);
+    const site = await Site.start(9);
     const { story } = site;
     const { directory } = site.n2.node!;
     await site.create('dead', { replication });
@@ -365,7 +377,7 @@ scenario('an undeleted target is no fault, with one replica or with three', asyn
 });
 
 scenario('a log that is recreated while the backup waits appears once', async () => {
-  const site = await Site.start(6);
+  const site = await Site.start(9);
   const { story } = site;
   await site.create('events');
   await site.createGroup('jobs', 'mail');
