@@ -14,7 +14,7 @@ Reflect.deleteProperty(globalThis, LAUNCHED);
 
 // One by one, because Node finds the names of a CommonJS file's exports by reading its text.
 export const {
-  BatchBuilder, buildBatch, Client, connect, ErrorCode, exactJson, JobError, JobFailedError, JobIdError, LocalCode,
+  BatchBuilder, buildBatch, Client, connect, ErrorCode, exactJson, JobError, JobFailedError, JobIdError,
   NONE, Producer, Queue, RawProducer, SidelogError, signLink, Subscription,
 } = (isProgram ? {} : require('./client/client.ts')) as Library;
 

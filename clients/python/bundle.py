@@ -88,6 +88,7 @@ def standard_imports(modules: list[Module]) -> dict[str, set[str]]:
 
 def bundle() -> str:
     by_path: dict[Path, Module] = {}
+    load(PACKAGE / "_command.py", by_path)
     load(PACKAGE / "__init__.py", by_path)
     modules = list(by_path.values())
     imports = standard_imports(modules)

@@ -239,82 +239,6 @@ def log_pin(ext: dict[int, bytes]) -> bytes:
     return critical(TLV_LOG_UID, ext[TLV_LOG_UID]) if TLV_LOG_UID in ext else b""
 
 
-def same_log(answer: bytes, at: int) -> bytes:
-    """Like `log_pin`, for the ext block at position `at` of a raw response."""
-    return log_pin(Fields(answer[at:]).ext())
-
-
-# ---- _io/process.py
-
-_STOP_SIGNALS = (signal.SIGINT, signal.SIGTERM)
-_sockets: weakref.WeakSet[socket.socket] = weakref.WeakSet()
-_previous_handlers: dict[int, Any] = {}
-_forking = threading.local()
-
-
-def close_in_children(sock: socket.socket) -> None:
-    """A child that held the socket would keep the connection and its leases alive after the parent died."""
-    _sockets.add(sock)
-
-
-def is_importing_main_module() -> bool:
-    """Returns True while a child of `multiprocessing` imports its parent's script."""
-    process = sys.modules.get("multiprocessing.process")
-    return process is not None and getattr(process.current_process(), "_inheriting", False)
-
-
-@contextlib.contextmanager
-def stop_on_signal(stop: Callable[[], object]) -> Iterator[None]:
-    """Calls `stop` at the first SIGTERM or SIGINT. Outside the main thread it does nothing."""
-    if threading.current_thread() is not threading.main_thread():
-        yield
-        return
-
-    def on_signal(*_: object) -> None:
-        _restore_handlers()
-        stop()
-
-    for number in _STOP_SIGNALS:
-        _previous_handlers.setdefault(number, signal.getsignal(number))
-        signal.signal(number, on_signal)
-    try:
-        yield
-    finally:
-        _restore_handlers()
-
-
-def _restore_handlers() -> None:
-    while _previous_handlers:
-        number, handler = _previous_handlers.popitem()
-        signal.signal(number, signal.SIG_DFL if handler is None else handler)
-
-
-def _block_signals() -> None:
-    """Without this, the child would lose a signal that arrives before it has restored its handlers."""
-    _forking.mask = signal.pthread_sigmask(signal.SIG_BLOCK, _STOP_SIGNALS) if _previous_handlers else None
-
-
-def _unblock_signals() -> None:
-    if getattr(_forking, "mask", None) is not None:
-        signal.pthread_sigmask(signal.SIG_SETMASK, _forking.mask)
-
-
-def _reset_child() -> None:
-    _restore_handlers()
-    _unblock_signals()
-    descriptors = [sock.fileno() for sock in _sockets if sock.fileno() >= 0]
-    if descriptors:
-        # The inherited socket objects close their descriptors later, so the numbers must stay in use.
-        with socket.socket(socket.AF_UNIX) as placeholder:
-            for descriptor in descriptors:
-                os.dup2(placeholder.fileno(), descriptor, inheritable=False)
-    _sockets.clear()
-
-
-if hasattr(os, "register_at_fork"):
-    os.register_at_fork(before=_block_signals, after_in_parent=_unblock_signals, after_in_child=_reset_child)
-
-
 # ---- _core/errors.py
 
 _OS_ERROR_ATTRIBUTES = ("errno", "strerror", "reason", "library", "verify_code", "verify_message")
@@ -413,8 +337,8 @@ class Refused(Error):
         fields = Fields(body)
         self.kind, _, retry_after_ms = fields.numbers("BBI")
         # A producer has one batch in flight, so a gap means that acknowledged records were lost.
-        self.passes = bool(self.kind & RETRIABLE) and code != Code.SEQ_GAP
-        super().__init__(code, fields.text(), self.passes)
+        retriable = bool(self.kind & RETRIABLE) and code != Code.SEQ_GAP
+        super().__init__(code, fields.text(), retriable)
         self.args = (f"error {code:d}: {self}",)
         self.outcome_unknown = bool(self.kind & OUTCOME_UNKNOWN)
         self.retry_after = retry_after_ms / 1000
@@ -597,1149 +521,298 @@ def outcomes(count: int) -> Callable[[Fields], bytes]:
     return parse
 
 
-# ---- _core/address.py
+# ---- _core/admin.py
 
-DEFAULT_PORT = 8400
-_PORT_OF_SCHEME = {"sidelog": DEFAULT_PORT, "http": 80, "https": 443}
-_URL = re.compile(r"([a-z][a-z0-9+.-]*)://([^/?#]*)([^?#]*)", re.IGNORECASE)
-_FORMS = "HOST:PORT, HOST, PORT, [IPV6]:PORT, unix:PATH or a URL such as https://HOST:PORT"
-
-
-class Address(NamedTuple):
-    host: str
-    port: int = 0
-    path: str | None = None  # of a Unix socket
-    is_tls: bool = False
+GroupStart = Union[Literal["earliest", "latest"], int, datetime]
+Labels = Mapping[str, Optional[str]]
+_FROM_OFFSET_admin, _FROM_TIME = 0, 3
+_NAMED_STARTS = {"earliest": 1, "latest": 2}
+_DEAD_JOBS_PER_REQUEST_MAX = 2**32 - 1
+_TLV_RESULTS, _TLV_FAIR, _TLV_MAX_HELD_PER_KEY = 0x10, 0x11, 0x12
+# An ext that says that the caller named no start. Release 0.10 ignores it, and uses the earliest record.
+_DEFAULT_START = pack(">HHH", 4, 0x13, 0)
 
 
-def parse_address(address: str) -> Address:
-    address = address.strip()
-    url = _URL.match(address)
-    if url is None:
-        if address.startswith(("unix:", "/")) and address != "unix:":
-            return Address("localhost", path=address[5:] if address.startswith("unix:") else address)
-        return Address(*_host_and_port(address, DEFAULT_PORT))
-    scheme, authority, path = url[1].lower(), url[2], url[3]
-    if scheme == "unix":
-        return Address("localhost", path=authority + path)
-    if "@" in address:  # checked first, because the other messages repeat the URL
-        raise ValueError("a URL with a user or password is not accepted; pass a token instead")
-    if scheme not in _PORT_OF_SCHEME or len(path) > 1:
-        raise ValueError(f"{address!r} is not accepted; expected sidelog://, http:// or https:// and no path")
-    return Address(*_host_and_port(authority, _PORT_OF_SCHEME[scheme]), is_tls=scheme == "https")
+class GroupChanges(TypedDict, total=False):
+    """The keyword arguments of `alter_group`. A setting that is omitted keeps its value."""
+
+    lease: Duration  # how long a claim lasts unless it is extended; default 30 seconds
+    max_attempts: int  # attempts before a job becomes a dead letter; default 10
+    delay: Duration  # the backoff after the first failed attempt
+    max_delay: Duration  # the longest backoff; default 5 minutes
+    dead_log: str  # the log that receives the dead letters; default LOG.GROUP.dead
+    max_held: int  # the concurrency limit across all workers; 0 means no limit
+    max_held_per_key: int  # the concurrency limit for the jobs of each key; 0 means no limit
+    fair: bool  # keys share the workers: the key with the fewest running jobs goes next
+    rate_limit: int  # attempts that may start per `rate_per`; 0 means no limit
+    rate_per: Duration  # the period to which `rate_limit` applies; default 1 second
+    job_timeout: Duration  # the time limit of one attempt; 0 means no limit
+    isolation: bool  # a job that may have crashed a worker runs alone; default True
+    shares_dead_log: bool  # `dead_log` may also hold the dead letters of other logs
+    results: Duration  # how long the return values of handlers are kept; 0 means not at all
+    paused: bool  # a paused group delivers no jobs
+    labels: Labels  # a value of None removes its label
 
 
-def parse_addresses(addresses: Sequence[str]) -> dict[int, Address]:
-    """Returns the valid addresses by their index. Raises ValueError only if none is valid."""
-    valid, errors = {}, []
-    for index, address in enumerate(addresses or [""]):
-        try:
-            valid[index] = parse_address(address)
-        except ValueError as error:
-            errors.append(error)
-    if not valid:
-        raise errors[0]
-    return valid
+class GroupSettings(GroupChanges, total=False):
+    """The keyword arguments of `ensure_group`: those of `alter_group`, and two for a new group."""
+
+    by_key: bool  # jobs with the same key run in order; this cannot change after creation
+    # Where a new group starts: "earliest", "latest", an offset or a time. The default is the oldest
+    # unfinished job of a deleted group of this name, or otherwise "earliest".
+    start: GroupStart
 
 
-def is_loopback(host: str) -> bool:
-    address = ipaddress.ip_address(host.partition("%")[0])
-    return (getattr(address, "ipv4_mapped", None) or address).is_loopback
+def create_group(
+    log: str,
+    group: str,
+    by_key: bool,
+    lease: Duration,
+    max_attempts: int,
+    delay: Duration,
+    max_delay: Duration,
+    dead_log: str,
+) -> Operation[bool]:
+    """Sends CREATE_GROUP, in which 0 means the server's default."""
+    fields = pack(
+        ">IHII",
+        milliseconds("lease", lease, 0.5),
+        ranged("max_attempts", max_attempts, 0, 10_000),
+        milliseconds("delay", delay, 7),
+        milliseconds("max_delay", max_delay, 7),
+    )
+    head = text(log) + text(group) + _start(by_key, "earliest") + fields + text(dead_log)
+    marked = head + _DEFAULT_START
+    request = Request(CREATE_GROUP, head + NO_EXT, numbers("B"), Feature.GROUPS, jobs_payload=marked)
+    return bool((yield from send(request))[0])
 
 
-def is_ip_address(host: str) -> bool:
+def define_group_request(log: str, group: str, settings: GroupSettings) -> Request[tuple[Any, ...]]:
+    start = _start(settings.get("by_key", False), settings.get("start", "earliest"))
+    ext = NO_EXT if "start" in settings else _DEFAULT_START
+    payload = text(log) + text(group) + start + _encode_changes(settings, ext)
+    return Request(DEFINE_GROUP, payload, numbers("B"), _features_for(settings))
+
+
+def ensure_group(log: str, group: str, settings: GroupSettings) -> Operation[bool]:
+    names, changes = text(log) + text(group), _encode_changes(settings)
+    define = define_group_request(log, group, settings)
     try:
-        ipaddress.ip_address(host)
-    except ValueError:
-        return False
-    return True
-
-
-def _host_and_port(address: str, default_port: int) -> tuple[str, int]:
-    host, colon, port = address.rpartition(":")
-    if not host and port.isdecimal():
-        host = "127.0.0.1"
-    elif not colon or port.endswith("]") or (is_ip_address(address) and not is_ip_address(host)):
-        host, port = address, str(default_port)
-    if not host or not port.isdecimal() or not 0 < int(port) < 65536:
-        raise ValueError(f"{address!r} is not an address; expected {_FORMS}")
-    return host.strip("[]"), int(port)
-
-
-# ---- _core/failover.py
-
-LEADERLESS_MAX = 1.0  # seconds that a node may report that it has no leader; an election takes less
-_STAY_FIRST, _STAY_MAX = 2.0, 16.0
-_OUTAGE_GAP = 60.0  # failures that are further apart belong to separate outages
-_NODE_FAULTS = (Code.TIMEOUT, Code.LOG_STOPPED, Code.INTERNAL)  # one of these is enough to try another node
-
-
-class Failover:
-    """Tries each address once without delay, and then stays longer at each node.
-
-    A client cannot tell a broken node from a broken cluster, and an outage must not cause a reconnect storm.
-    """
-
-    def __init__(self, address_count: int):
-        self._address_count = address_count
-        self._moves = 0  # during the current outage
-        self._moved_at = self._stays_until = self._leaderless_since = -math.inf
-
-    def connected(self) -> None:
-        """Forgets the errors of the previous connection."""
-        self._leaderless_since = -math.inf
-
-    def suspects_node(self, code: int, now: float) -> bool:
-        """Records an error response of the current node. Returns True if another node might do better."""
-        if code != Code.NO_LEADER:
-            return code in _NODE_FAULTS
-        if now - self._leaderless_since > _OUTAGE_GAP:
-            self._leaderless_since = now
-        return now - self._leaderless_since >= LEADERLESS_MAX
-
-    def try_move(self, now: float) -> bool:
-        """Returns True, and counts the move, if there is another address and the client may move again."""
-        if self._address_count < 2 or now < self._stays_until:
-            return False
-        self._moves = 1 if now - self._moved_at > _OUTAGE_GAP else self._moves + 1
-        self._moved_at = now
-        rounds = min(self._moves // self._address_count, 16)
-        stay = min(_STAY_MAX, _STAY_FIRST * 2 ** (rounds - 1)) if rounds else 0
-        self._stays_until = now + random.uniform(stay / 2, stay)
-        return True
-
-
-# ---- _core/protocol.py
-
-PREFACE = b"\xfaSLGC\x01\x01\x00"
-ANY_CLUSTER = bytes(16)
-SILENCE = 5.0  # seconds until a silent server gets a PING, and again until it counts as dead
-SLOW_FRAME = 0.25  # seconds; faster frames indicate a busy connection, which does not extend timeouts
-
-
-class Terms(NamedTuple):
-    """What the server granted in its response to HELLO."""
-
-    features: int = 0
-    max_frame: int = 72 << 10
-    max_batch: int = 64 << 10
-    idle: float = 30.0
-    cluster: bytes = ANY_CLUSTER
-
-    def payload_of(self, request: Request[T]) -> bytes:
-        """Returns the bytes to send. Raises Refused if this server cannot take the request."""
-        payload = (request.jobs_payload if self.features & int(Feature.JOBS) else None) or request.payload
-        if int(request.needs) & ~self.features:  # operators on an IntFlag are slow
-            missing = int(request.needs) & ~self.features
-            names = ", ".join(name.lower() for name, bit in Feature.__members__.items() if bit & missing)
-            message = f"the server is too old for this request: upgrade it (missing features: {names})"
-            raise refusal(Code.UNSUPPORTED_FEATURE, message)
-        if len(payload) + 8 > self.max_frame:
-            raise refusal(Code.BATCH_TOO_LARGE, f"the server takes at most {self.max_batch} bytes at once")
-        return payload
-
-
-def check_preface(preface: bytes) -> None:
-    status = int.from_bytes(preface[6:], "big")
-    if preface[:5] != PREFACE[:5] or (status == 0 and preface[5] != 1):
-        raise violation(f"it is not a sidelog server: {preface.hex()}")
-    if status != 0:
-        advice = ": it requires TLS" if status == Code.TLS_REQUIRED else ""
-        kind = FATAL | (status in (Code.SHUTTING_DOWN, Code.OVERLOADED))
-        raise refusal(status, f"the server refuses the connection{advice}", kind)
-
-
-def handshake(cluster: bytes, token: str | None, is_private: bool, idle_ms: int = 0) -> Operation[Terms]:
-    """Sends HELLO, and AUTH if the server asks for it. `is_private` allows the token on this connection."""
-    grease = sized("ext", pack(">HHB", 0x0A0A, 1, random.getrandbits(8)))
-    hello = pack(">HIIQ16s", 1, MAX_FRAME, idle_ms, sum(Feature), cluster) + text("python/3") + grease
-    fields = Fields((yield from send(Request(HELLO, hello, raw))))
-    try:
-        _, max_frame, idle_ms, features, cluster = fields.numbers("HIIQ16s")
-        _node, (max_batch, _, wants_token), _server = fields.text(), fields.numbers("IHB"), fields.text()
-        _mechanisms, _ = [fields.text() for _ in range(fields.number("H"))], fields.end()
-    except struct.error as error:
-        raise violation(f"in its response to HELLO, {error}") from error
-    if wants_token:
-        if token is None:
-            raise refusal(Code.AUTH_REQUIRED, "the server requires a token: pass one, or set SIDELOG_TOKEN")
-        if not is_private:
-            raise refusal(Code.TLS_REQUIRED, "the token would leave this machine unencrypted: use TLS")
-        yield Request(AUTH, text("token") + long_bytes(token.encode()) + NO_EXT, raw)
-    return Terms(features, max_frame, max_batch, idle_ms / 1000, cluster)
-
-
-class Protocol:
-    """Turns requests into bytes for `write`, and received bytes into responses.
-
-    The server's preface is reported as the response to request 0.
-    """
-
-    def __init__(self, write: Callable[[bytes], None], now: float):
-        self.terms = Terms()
-        self.is_draining = False  # the connection takes no new requests, and ends after its last response
-        self._write = write
-        self._open: dict[int, int] = {}  # the op of each request that has no response yet
-        self._partial: dict[int, bytearray] = {}  # the frames so far of a response that has several
-        self._last_id = 0
-        self._input = bytearray()
-        self._has_preface = False
-        self._heard_at, self._pinged_at = now, math.inf
-        self._frame_began_at = now
-        self._sent_at: float | None = None  # None until `keep_alive` has noticed the last frame
-
-    @property
-    def is_finished(self) -> bool:
-        return self.is_draining and not self._open
-
-    def is_receiving_slowly(self, now: float) -> bool:
-        """True while a slow frame is arriving, unless the server has fallen silent."""
-        return self._heard_at - self._frame_began_at >= SLOW_FRAME and now < self._heard_at + 2 * SILENCE
-
-    def send(self, op: int, payload: bytes) -> int:
-        """Returns the id of the request."""
-        self._last_id = self._last_id % 0xFFFFFFFF + 1
-        self._open[self._last_id] = op
-        self._sent_at = None
-        self._write(frame(op, self._last_id, payload))
-        return self._last_id
-
-    def cancel(self, request_id: int) -> None:
-        if request_id in self._open:
-            self._write(frame(CANCEL, request_id, NO_EXT))
-
-    def keep_alive(self, now: float) -> float:
-        """Sends a PING if one is due, and returns when to call again. Raises if a PING got no response."""
-        if now >= self._pinged_at + SILENCE:
-            raise TimeoutError("it does not respond to a PING")
-        ping_at = self._heard_at + min(SILENCE if self._open else math.inf, self.terms.idle / 2)
-        if self._sent_at is None:
-            self._sent_at = now
-        # On a slow link, the server's PING waits behind its other output, so a reader sends its own.
-        ping_at = min(ping_at, self._sent_at + self.terms.idle / 2)
-        if now >= ping_at and self._pinged_at == math.inf:
-            self._pinged_at = now
-            self.send(PING, bytes(4) + NO_EXT)
-        return ping_at if self._pinged_at == math.inf else self._pinged_at + SILENCE
-
-    def receive(self, data: bytes, now: float) -> Iterator[tuple[int, bytes | Refused]]:
-        """Yields each complete response with its id. Raises Error or struct.error to end the connection."""
-        self._heard_at, self._pinged_at = now, math.inf
-        if not self._input:
-            self._frame_began_at = now
-        self._input += data
-        if not self._has_preface and len(self._input) >= len(PREFACE):
-            check_preface(self._take(len(PREFACE)))
-            self._has_preface = True
-            yield 0, b""
-        while len(self._input) >= 12:
-            length, op, flags, status, request_id = unpack_from(">IBBHI", self._input)
-            if not 8 <= length <= MAX_FRAME:
-                raise violation(f"a frame of {length} bytes")
-            if len(self._input) < 4 + length:
-                return
-            payload = self._take(4 + length)[12:]
-            if op == LIST_LOGS == self._open.get(request_id):
-                if flags & MORE:
-                    self._partial.setdefault(request_id, bytearray()).extend(payload)
-                    continue
-                earlier = self._partial.pop(request_id, b"")
-                payload = payload if status else bytes(earlier) + payload
-            if flags & RESPONSE:
-                yield self._match(op, request_id, Refused(status, payload) if status else payload)
-            elif op == PING:
-                echo = payload[: 4 + Fields(payload).number("I")]
-                self._write(frame(PING, request_id, echo + NO_EXT, RESPONSE))
-                self._sent_at = None
-            elif op == GOAWAY:
-                reason = Refused(Fields(payload).number("H"), payload[2:])
-                if reason.kind & FATAL:
-                    raise reason
-                self.is_draining = True
-
-    def _take(self, size: int) -> bytes:
-        data = bytes(self._input[:size])
-        del self._input[:size]
-        self._frame_began_at = self._heard_at
-        return data
-
-    def _match(self, op: int, request_id: int, outcome: bytes | Refused) -> tuple[int, bytes | Refused]:
-        if self._open.pop(request_id, None) != op:
-            raise violation(f"a response to request {request_id}, which is not open")
-        if isinstance(outcome, Refused) and outcome.kind & FATAL:
-            self.is_draining = True
-        return request_id, outcome
-
-
-# ---- _core/routing.py
-
-class Router:
-    """What a client knows about its servers. All connections of the client share it."""
-
-    def __init__(self, addresses: str | Sequence[str], patience: float):
-        self.addresses = addresses.split(",") if isinstance(addresses, str) else list(addresses)
-        self.wants_tls = any(address.is_tls for address in parse_addresses(self.addresses).values())
-        self.patience = patience
-        self.turn = 0  # the index of the address that was connected last
-        self.cluster = ANY_CLUSTER
-        self.max_batch = 64 << 10
-        self.leader: str | None = None  # the next dial tries this address first
-        self.refused_at = -math.inf  # when all addresses last refused connections
-        self.failover = Failover(len(self.addresses))
-        self._accepts_new_cluster = False
-
-    @property
-    def expected_cluster(self) -> bytes:
-        return ANY_CLUSTER if self._accepts_new_cluster else self.cluster
-
-    def accept_new_cluster(self) -> None:
-        """Lets the next connection go to any cluster. Requests with a pin still fail there."""
-        self._accepts_new_cluster = True
-
-    def candidates(self, skip_current: bool) -> list[tuple[int, Address]]:
-        """Returns the addresses with their indexes, in the order in which to try them."""
-        first, count = self.turn + skip_current, len(self.addresses)
-        return sorted(parse_addresses(self.addresses).items(), key=lambda item: (item[0] - first) % count)
-
-    def connected(self, terms: Terms) -> None:
-        self.cluster, self.max_batch, self._accepts_new_cluster = terms.cluster, terms.max_batch, False
-        self.failover.connected()
-
-    def connect_error(self, failures: list[Exception], now: float) -> Error:
-        """Summarizes a failed dial. The error is retriable unless every server refused permanently."""
-        retriable = any(map(_is_transient, failures))
-        cause = next((failure for failure in failures if isinstance(failure, Error)), failures[0])
-        if isinstance(cause, Error) and not retriable:
-            cause.outcome_unknown = False
-            return cause
-        kind = Unavailable
-        if all(isinstance(failure, ConnectionRefusedError) for failure in failures):
-            kind, self.refused_at = ConnectionRefused, now
-        context = f"no connection to {','.join(self.addresses)}"
-        return wrap(cause, Code.CONNECT_FAILED, context, retriable, kind)
-
-    def should_leave(self, error: Error, failing_for: float, now: float) -> bool:
-        """True if the node is stopping, has named a better node, or cannot reach a leader."""
-        if not isinstance(error, Refused):
-            return False
-        if error.kind & REDIRECT and error.leader is not None:
-            self.leader = error.leader
+        if (yield from send(define))[0]:
             return True
-        is_cut_off = Code.NOT_LEADER <= error.code <= Code.LEADERSHIP_LOST and failing_for >= LEADERLESS_MAX
-        return error.code == Code.SHUTTING_DOWN or (is_cut_off and self.failover.try_move(now))
-
-    def on_any_cluster(self, start: Callable[[], Operation[T]]) -> Operation[T]:
-        """Runs an operation that depends on no earlier state, even if the server has lost its data."""
-        known = self.cluster
-        try:
-            return (yield from start())
-        except Refused as error:
-            if error.code != Code.WRONG_CLUSTER or error.outcome_unknown:
-                raise
-        if self.cluster == known:  # otherwise another call has already connected to the new cluster
-            self.accept_new_cluster()
-        return (yield from start())
-
-
-class RetryPolicy:
-    """Exponential backoff with jitter for one request."""
-
-    def __init__(self, router: Router, request: Request[Any], now: float):
-        self._router, self._request, self._began_at = router, request, now
-        self._patience = router.patience if request.patience is None else request.patience
-        self._backoff = 0.025
-        self.failing_since = math.inf
-
-    def response_timeout(self, now: float) -> float:
-        timeout = self._request.timeout
-        if self._request.patience is None:
-            timeout = min(timeout, max(1, self._began_at + self._patience - now))
-        return self._request.wait + timeout
-
-    def delay_after(self, error: Error, now: float) -> float | None:
-        """Returns the seconds until the next attempt, or None to give up."""
-        request = self._request
-        self.failing_since = min(self.failing_since, now)
-        error.outcome_unknown |= request.was_in_doubt
-        if (error.outcome_unknown and not request.is_repeatable) or error.code == request.handled_code:
-            return None
-        delay = error.retry_after or random.uniform(0, self._backoff)
-        deadline = min(self.failing_since, self._began_at + request.wait) + self._patience
-        has_connected = self._router.cluster != ANY_CLUSTER
-        if not (error.retriable and has_connected) or now + delay > min(deadline, request.deadline):
-            return None
-        request.was_in_doubt = error.outcome_unknown
-        self._backoff = min(2 * self._backoff, 2)
-        return delay
-
-
-def _is_transient(failure: Exception) -> bool:
-    if isinstance(failure, Error):
-        return failure.retriable
-    return not isinstance(failure, ssl.SSLCertVerificationError)
-
-
-# ---- _io/permits.py
-
-def _refuse(is_granted: asyncio.Future[bool]) -> None:
-    if not is_granted.done():
-        is_granted.set_result(False)
-
-
-class Permits:
-    """A semaphore that admits callers in order, and whose waits have a deadline.
-
-    `asyncio.wait_for` on an `asyncio.Semaphore` starts a task for each wait, and each release scans the
-    waiters. Together they cost half as much CPU time as the append that they admit.
-    """
-
-    def __init__(self, count: int):
-        self._free = count
-        self._queue: deque[tuple[asyncio.Future[bool], int]] = deque()
-        self._waiting = 0  # includes the callers that have been granted a permit, but have not resumed yet
-
-    @property
-    def has_waiters(self) -> bool:
-        return self._waiting > 0
-
-    async def acquire(self, deadline: float, count: int = 1) -> None:
-        """Raises TimedOut if the permits are not free by `deadline`, which is a value of `time.monotonic`."""
-        if self._free >= count and self._waiting == 0:
-            self._free -= count
-            return
-        loop = asyncio.get_running_loop()
-        is_granted: asyncio.Future[bool] = loop.create_future()
-        timer = loop.call_later(deadline - time.monotonic(), _refuse, is_granted)
-        self._queue.append((is_granted, count))
-        self._waiting += 1
-        try:
-            if not await is_granted:
-                raise queue_timeout()
-        except asyncio.CancelledError:
-            if is_granted.done() and not is_granted.cancelled() and is_granted.result():
-                self._free += count
+    except Refused as error:
+        if error.code != Code.GROUP_EXISTS:
             raise
-        finally:
-            timer.cancel()
-            self._waiting -= 1
-            self._grant()
-
-    def release(self, count: int = 1) -> None:
-        self._free += count
-        self._grant()
-
-    def _grant(self) -> None:
-        while self._queue:
-            is_granted, count = self._queue[0]
-            if not is_granted.done():
-                if self._free < count:
-                    return
-                is_granted.set_result(True)
-                self._free -= count
-            self._queue.popleft()
-
-
-# ---- _io/window.py
-
-APPEND_OPS = frozenset((PRODUCE, APPEND_ONCE, APPEND_IF, SCHEDULE))
-_WINDOW_MIN, _WINDOW_MAX = 2 << 20, 64 << 20
-_FAST_RESPONSE = 0.5  # seconds
-
-
-class AppendWindow:
-    """It grows while appends are waiting and responses are fast, and shrinks when responses are slow."""
-
-    def __init__(self) -> None:
-        self._size = _WINDOW_MIN
-        self._permits = Permits(_WINDOW_MIN)
-        self._sent: dict[int, tuple[int, float]] = {}  # the share and the time of each request
-
-    async def acquire(self, size: int, deadline: float) -> int:
-        """Returns the append's share, which the caller must pass to `hold` or `release`."""
-        share = min(size, _WINDOW_MIN)
-        await self._permits.acquire(deadline, share)
-        return share
-
-    def hold(self, request_id: int, share: int) -> None:
-        self._sent[request_id] = share, time.monotonic()
-
-    def release(self, share: int) -> None:
-        self._permits.release(share)
-
-    def note_response(self, request_id: int, now: float) -> None:
-        if request_id not in self._sent:
-            return
-        share, sent_at = self._sent.pop(request_id)
-        previous = self._size
-        if now - sent_at > _FAST_RESPONSE:
-            self._size = max(previous - share, _WINDOW_MIN)
-        elif self._permits.has_waiters:
-            self._size = min(previous + share, _WINDOW_MAX)
-        if not self._sent and not self._permits.has_waiters:
-            self._size = _WINDOW_MIN  # the link may be slower by the next burst
-        self.release(share + self._size - previous)
-
-    def release_all(self) -> None:
-        self.release(sum(share for share, _ in self._sent.values()))
-        self._sent.clear()
-
-
-# ---- _io/connection.py
-
-def _connection_ended() -> Unavailable:
-    return Unavailable(Code.CONNECTION_LOST, "the connection has ended", True)
-
-
-class Connection(asyncio.Protocol):
-    def __init__(self) -> None:
-        self.ended_at: float | None = None
-        self.failover: Failover | None = None  # set after the handshake
-        self.protocol = Protocol(self._write, time.monotonic())
-        self._loop = asyncio.get_running_loop()
-        self.preface: asyncio.Future[bytes | Error] = self._loop.create_future()
-        self._responses: dict[int, asyncio.Future[Any]] = {0: self.preface}
-        self._transport: asyncio.Transport | None = None
-        self._timer: asyncio.TimerHandle | None = None
-        self._output: list[bytes] = []
-        self._window = AppendWindow()
-
-    def connection_made(self, transport: asyncio.BaseTransport) -> None:
-        self._transport = cast(asyncio.Transport, transport)
-        self._write(PREFACE)
-
-    def data_received(self, data: bytes) -> None:
-        now = time.monotonic()
-        try:
-            for request_id, outcome in self.protocol.receive(data, now):
-                response = self._responses.pop(request_id, None)
-                self._window.note_response(request_id, now)
-                if response is not None and not response.done():
-                    response.set_result(outcome)
-                if isinstance(outcome, Refused):
-                    self._leave_if_broken(outcome)
-        except Error as error:
-            self.end(error)
-        except struct.error as error:
-            self.end(violation(error))
-        if self.protocol.is_finished:
-            self.end()
-
-    def _leave_if_broken(self, error: Refused) -> None:
-        """Sees every error response, also to a request that is not retried or whose caller has given up."""
-        failover, now = self.failover, time.monotonic()
-        if failover is None or self.protocol.is_draining:
-            return
-        if failover.suspects_node(error.code, now) and failover.try_move(now):
-            self.protocol.is_draining = True
-
-    def connection_lost(self, exc: Exception | None) -> None:
-        cause = exc or ConnectionError("it has closed the connection")
-        self.end(wrap(cause, Code.CONNECTION_LOST, "no response from the server", True))
-
-    def keep_alive(self) -> None:
-        if self.ended_at is not None:
-            return
-        now = time.monotonic()
-        try:
-            # A request that is sent meanwhile brings the next PING forward, so check at least every second.
-            self._timer = self._loop.call_later(min(self.protocol.keep_alive(now) - now, 1), self.keep_alive)
-        except TimeoutError as error:
-            self.connection_lost(error)
-
-    def drain(self) -> None:
-        """Stops taking requests, and closes the connection after its last response."""
-        self.protocol.is_draining = True
-        if self.protocol.is_finished:
-            self.end()
-
-    def end(self, reason: Error | None = None) -> None:
-        """Closes the connection. Requests without a response fail with an unknown outcome."""
-        if self.ended_at is not None:
-            return
-        self.protocol.is_draining, self.ended_at = True, time.monotonic()
-        reason = reason or _connection_ended()
-        reason.outcome_unknown = True
-        for response in self._responses.values():
-            if not response.done():
-                response.set_result(clone(reason))
-        self._responses.clear()
-        self._window.release_all()
-        if self._timer is not None:
-            self._timer.cancel()
-        if self._transport is not None:
-            self._flush()
-            self._transport.abort()
-
-    async def exchange(
-        self,
-        request: Request[T],
-        limit: float,
-        cancel: asyncio.Future[None] | None = None,
-        patience: float = 0,
-    ) -> T:
-        """Sends a request once. The connection ends if no response is arriving after `limit` seconds.
-
-        An append first waits for its turn, for the longer of `patience` and the request's own timeout.
-        """
-        if self.ended_at is not None:
-            raise _connection_ended()
-        payload = self.protocol.terms.payload_of(request)
-        if request.op in APPEND_OPS:
-            deadline = min(request.deadline, time.monotonic() + max(patience, request.timeout))
-            request_id = await self._send_append(request.op, payload, deadline)
-        else:
-            request_id = self.protocol.send(request.op, payload)
-        response = self._responses[request_id] = self._loop.create_future()
-        try:
-            await self._wait(request_id, response, limit, request.deadline, cancel)
-        finally:
-            outcome = response.result() if response.done() and not response.cancelled() else None
-            if request.wait and outcome is None:
-                self.protocol.cancel(request_id)
-        if outcome is None:
-            error = TimedOut(Code.TIMED_OUT, "no response from the server in time", True)
-            error.outcome_unknown = True
-            # The caller's own timeout says nothing about the connection, which other calls share.
-            if time.monotonic() < request.deadline - 0.01:
-                self.end(clone(error))
-            raise error
-        return self._parse(request, outcome)
-
-    async def _send_append(self, op: int, payload: bytes, deadline: float) -> int:
-        share = await self._window.acquire(len(payload), deadline)
-        if self.protocol.is_draining:
-            self._window.release(share)
-            raise _connection_ended()
-        request_id = self.protocol.send(op, payload)
-        self._window.hold(request_id, share)
-        return request_id
-
-    async def _wait(
-        self,
-        request_id: int,
-        response: asyncio.Future[bytes | Error | None],
-        limit: float,
-        deadline: float,
-        cancel: asyncio.Future[None] | None,
-    ) -> None:
-        limit = min(limit, deadline - time.monotonic())
-        if cancel is not None:
-            either: list[asyncio.Future[Any]] = [response, cancel]
-            await asyncio.wait(either, timeout=limit, return_when=asyncio.FIRST_COMPLETED)
-            if response.done():
-                return
-            limit = 0
-            if cancel.done():
-                self.protocol.cancel(request_id)  # the response may be on its way, so it is still awaited
-                limit = SILENCE
-        # `asyncio.wait` would cost a second future and another iteration of the event loop.
-        timer = self._loop.call_later(limit, self._expire, response, deadline, cancel)
-        try:
-            await response
-        finally:
-            timer.cancel()
-
-    def _expire(
-        self, response: asyncio.Future[Any], deadline: float, cancel: asyncio.Future[None] | None
-    ) -> None:
-        if response.done():
-            return
-        now, is_canceled = time.monotonic(), cancel is not None and cancel.done()
-        # On a slow link, the response is still arriving, or waits behind another one.
-        if now < deadline and not is_canceled and self.protocol.is_receiving_slowly(now):
-            self._loop.call_later(min(SILENCE, deadline - now), self._expire, response, deadline, cancel)
-        else:
-            response.set_result(None)
-
-    def _parse(self, request: Request[T], outcome: bytes | Error) -> T:
-        if isinstance(outcome, Error):
-            raise outcome
-        try:
-            return request.parse(Fields(outcome))
-        except struct.error as error:
-            reason = violation(f"in its response to op {request.op:02x}, {error}")
-            reason.outcome_unknown = True
-            self.end(reason)
-            raise reason from error
-
-    def _write(self, data: bytes) -> None:
-        """Queues a frame. Concurrent requests share one system call, and usually one sync on the server."""
-        self._output.append(data)
-        if len(self._output) == 1:
-            self._loop.call_soon(self._flush)
-
-    def _flush(self) -> None:
-        data = b"".join(self._output)
-        self._output.clear()
-        if data and self._transport is not None and not self._transport.is_closing():
-            self._transport.write(data)
-
-
-# ---- _io/green.py
-
-_views: dict[object, _GreenletView] = {}  # by the greenlet that runs the loop
-_traced_threads: set[int] = set()
-
-
-def has_green_threads() -> bool:
-    return "greenlet" in sys.modules and not inspect.isbuiltin(_thread.get_ident)
-
-
-def new_thread_queue() -> Any:
-    """With `patch_all(thread=False)`, gevent still installs its queue, which cannot wake an OS thread."""
-    monkey = None if has_green_threads() else sys.modules.get("gevent.monkey")
-    return queue.SimpleQueue() if monkey is None else monkey.get_original("queue", "SimpleQueue")()
-
-
-def new_thread_loop(default: Callable[[], asyncio.AbstractEventLoop]) -> asyncio.AbstractEventLoop:
-    if has_green_threads():
-        return GreenLoop()
-    monkey = sys.modules.get("gevent.monkey")
-    if monkey is None or not monkey.is_object_patched("selectors", "DefaultSelector"):
-        return default()
-    # gevent's selector would run a hub in a daemon thread, which can crash the interpreter at exit.
-    return asyncio.SelectorEventLoop(monkey.get_original("selectors", "DefaultSelector")())
-
-
-class _AsyncioState(NamedTuple):
-    """What asyncio stores per OS thread."""
-
-    loop: Any = None
-    task: Any = None
-    generator_hooks: Any = (None, None)
-
-
-def _swap_state(new: _AsyncioState) -> _AsyncioState:
-    loop: Any = asyncio._get_running_loop()
-    old = _AsyncioState(loop, loop and asyncio.current_task(loop), sys.get_asyncgen_hooks())
-    if old.task is not None:
-        asyncio._leave_task(old.loop, old.task)
-    asyncio._set_running_loop(new.loop)
-    if new.task is not None:
-        asyncio._enter_task(new.loop, new.task)
-    sys.set_asyncgen_hooks(*new.generator_hooks)
-    return old
-
-
-@contextlib.contextmanager
-def hidden_event_loop() -> Iterator[None]:
-    """Lets a finalizer run an event loop in a thread whose own loop it has interrupted."""
-    hidden = _swap_state(_AsyncioState())
-    try:
-        yield
-    finally:
-        _swap_state(hidden)
-
-
-class _GreenletView:
-    """Holds the state that is not in effect: the program's while the loop runs, and otherwise the loop's."""
-
-    def __init__(self) -> None:
-        self._is_active, self._saved = False, _AsyncioState()
-
-    def set_active(self, is_active: bool) -> None:
-        if is_active != self._is_active:
-            self._is_active, self._saved = is_active, _swap_state(self._saved)
-
-
-def _trace_switches() -> None:
-    """A loop's greenlet also yields inside callbacks, for example when it starts a thread."""
-
-    def on_switch(event: str, greenlets: tuple[object, object]) -> None:
-        origin, target = greenlets
-        if origin in _views:
-            _views[origin].set_active(False)
-        if target in _views:
-            _views[target].set_active(True)
-        if previous is not None:
-            previous(event, greenlets)
-
-    greenlet = sys.modules["greenlet"]
-    if greenlet.gettrace() is None or threading.get_native_id() not in _traced_threads:
-        _traced_threads.add(threading.get_native_id())
-        previous = greenlet.settrace(on_switch)
-
-
-class GreenLoop(asyncio.SelectorEventLoop):
-    """One greenlet must create, run and close this loop."""
-
-    def __init__(self) -> None:
-        view = self._view = _GreenletView()
-        pid = os.getpid()
-
-        # The base class is looked up here, because gevent may be applied after this module is imported.
-        class Selector(selectors.DefaultSelector):
-            def select(self, timeout: float | None = None) -> list[tuple[selectors.SelectorKey, int]]:
-                view.set_active(False)  # keeps the loop working if a profiler has replaced the tracer
-                try:
-                    return super().select(timeout)
-                finally:
-                    if os.getpid() != pid:
-                        # A greenlet survives fork(), and would take its parent's wakeups and jobs.
-                        threading.Event().wait()
-                    view.set_active(True)
-
-        super().__init__(Selector())
-        _trace_switches()
-        _views[sys.modules["greenlet"].getcurrent()] = self._view
-        self._view.set_active(True)
-
-    def close(self) -> None:
-        super().close()
-        self._view.set_active(False)
-        _views.pop(sys.modules["greenlet"].getcurrent(), None)
-
-
-# ---- _io/threads.py
-
-IO_THREAD, _DIAL_THREAD = "sidelog-connection", "sidelog-dial"
-_threading: Any = threading  # only its private names show which threads are starting
-
-
-def _can_start_thread() -> bool:
-    """A new thread cannot run at shutdown, or while interrupted code holds the lock of `threading`."""
-    if sys.is_finalizing():
-        return False
-    lock: Any = getattr(_threading, "_active_limbo_lock", None)
-    if hasattr(lock, "_is_owned"):
-        return not lock._is_owned()
-    if lock is not None and lock.locked():  # Python 3.8 records no owner, but another one releases it soon
-        if not lock.acquire(timeout=1):
-            return False
-        lock.release()
-    return True
-
-
-def can_wait_for_threads() -> bool:
-    """Returns False if an I/O thread may be unable to run until the calling code has returned.
-
-    Only finalizers and signal handlers run in these places.
-    """
-    if not _can_start_thread():
-        return False
-    starting = getattr(_threading, "_limbo", None)  # an I/O thread may be waiting in `Thread.start`
-    if starting and any(each.ident == threading.get_ident() for each in starting.copy()):
-        return False
-    return threading.current_thread().name not in (IO_THREAD, _DIAL_THREAD)
-
-
-def call_on(loop: asyncio.AbstractEventLoop, callback: Callable[..., object], *arguments: object) -> None:
-    """Schedules a callback from any thread. It does nothing if the loop is closed."""
-    with contextlib.suppress(RuntimeError):
-        loop.call_soon_threadsafe(callback, *arguments)
-
-
-def call_from_loop(
-    loop: asyncio.AbstractEventLoop, callback: Callable[..., object], *arguments: object
-) -> None:
-    """Like `call_on`, for code on an event loop. The running loop needs no system call to wake it."""
-    if loop is asyncio.get_running_loop():
-        loop.call_soon(callback, *arguments)
-    else:
-        call_on(loop, callback, *arguments)
-
-
-class LoopThread:
-    """An event loop in its own thread."""
-
-    def __init__(self, name: str, new_loop: Callable[[], asyncio.AbstractEventLoop]):
-        # The thread creates the loop, because under gevent a loop belongs to the greenlet that creates it.
-        created: Future[asyncio.AbstractEventLoop] = Future()
-        self.thread = threading.Thread(target=self._run, args=(new_loop, created), name=name, daemon=True)
-        self.thread.start()
-        self.loop = created.result()
-
-    def stop(self, cleanup: Callable[[], object] = lambda: None) -> None:
-        """Ends the thread after the loop's tasks have finished and `cleanup` has run. It does not wait."""
-        self._cleanup = cleanup
-        call_on(self.loop, self.loop.stop)
-
-    def _run(
-        self, new_loop: Callable[[], asyncio.AbstractEventLoop], created: Future[asyncio.AbstractEventLoop]
-    ) -> None:
-        try:
-            self.loop = new_thread_loop(new_loop)
-        except BaseException as error:
-            return created.set_exception(error)
-        created.set_result(self.loop)
-        self.loop.run_forever()
-        while tasks := asyncio.all_tasks(self.loop):
-            self.loop.run_until_complete(asyncio.wait(tasks))
-        self.loop.call_soon(self._cleanup)
-        self.loop.run_until_complete(self.loop.shutdown_asyncgens())
-        self.loop.close()
-
-
-class ThreadPool:
-    """Starts a thread whenever none is idle, up to `size`."""
-
-    def __init__(self, name: str, size: float = float("inf")):
-        self.threads: list[threading.Thread] = []
-        self._name, self._size = name, size
-        self._idle: list[None] = []  # an item per idle thread; a finalizer could interrupt a lock's holder
-        self._calls: queue.SimpleQueue[tuple[Callable[[], Any], Future[Any]] | None] = new_thread_queue()
-
-    def submit(
-        self, function: Callable[[], T], on_done: Callable[[Future[T]], object] | None = None
-    ) -> Future[T]:
-        """Only one thread may call this method. `on_done` runs in the function's thread."""
-        future: Future[T] = Future()
-        future.set_running_or_notify_cancel()
-        if on_done is not None:
-            future.add_done_callback(on_done)
-        if self._idle:
-            self._idle.pop()
-        elif len(self.threads) < self._size:
-            thread = threading.Thread(target=self._run, name=self._name, daemon=True)
-            thread.start()
-            self.threads.append(thread)
-        self._calls.put((function, future))
-        return future
-
-    def close(self) -> None:
-        """Each thread ends after the calls that were already submitted."""
-        for _ in self.threads:
-            self._calls.put(None)
-
-    def _run(self) -> None:
-        for function, future in iter(self._calls.get, None):
-            try:
-                result = function()
-            except BaseException as error:
-                self._idle.append(None)
-                future.set_exception(error)
-            else:
-                self._idle.append(None)
-                future.set_result(result)
-
-
-async def in_thread(function: Callable[[], T]) -> T:
-    if not _can_start_thread():
-        return function()
-    pool = ThreadPool(_DIAL_THREAD)
-    future = pool.submit(function)
-    pool.close()
-    return await asyncio.wrap_future(future)
-
-
-# ---- _io/tls.py
-
-_PARTIAL_CHAIN = 0x80000  # ssl.VERIFY_X509_PARTIAL_CHAIN, which Python 3.8 does not name
-_FILE_VARIABLES = ("DIR", "CA", "CERT", "KEY")
-_sources: weakref.WeakKeyDictionary[ssl.SSLContext, TlsFiles] = weakref.WeakKeyDictionary()
+        if "by_key" in settings and (yield from _is_by_key(names)) != bool(settings["by_key"]):
+            error.args = (f"{error}; by_key cannot be changed, so use a new group",)
+            raise
+    # DEFINE_GROUP also accepts the settings that the group was created with, so a rollback needs this too.
+    if settings.keys() - {"by_key", "start"}:
+        yield Request(ALTER_GROUP, names + changes, Fields.end, define.needs)
+    return False
+
+
+def alter_group(log: str, group: str, changes: GroupChanges) -> Operation[None]:
+    check_names("changeable group", changes, GroupChanges.__annotations__)
+    payload = text(log) + text(group) + _encode_changes(changes)
+    yield Request(ALTER_GROUP, payload, Fields.end, _features_for(changes))
+
+
+def delete_group(log: str, group: str) -> Operation[None]:
+    payload = text(log) + text(group) + NO_EXT
+    yield Request(DELETE_GROUP, payload, Fields.end, Feature.GROUPS, is_repeatable=False)
+
+
+def purge_group(log: str, group: str) -> Operation[int]:
+    payload = text(log) + text(group) + NO_EXT
+    request = Request(PURGE_GROUP, payload, numbers("Q"), Feature.JOBS, is_repeatable=False)
+    return int((yield from send(request))[0])
+
+
+def retry_dead(log: str, group: str, limit: int | None) -> Operation[int]:
+    return _change_dead(RETRY_DEAD, "IIQ", Feature.GROUPS, text(log) + text(group), limit)
+
+
+def discard_dead(log: str, group: str, limit: int | None) -> Operation[int]:
+    return _change_dead(DISCARD_DEAD, "IQ", Feature.JOBS, text(log) + text(group), limit)
+
+
+def _change_dead(op: int, layout: str, needs: Feature, names: bytes, limit: int | None) -> Operation[int]:
+    """`wanted` only decreases, so retried jobs that die again cannot keep the call running."""
+    total, wanted = 0, count_limit(limit)
+    while wanted > 0:
+        payload = names + pack(">I", min(wanted, _DEAD_JOBS_PER_REQUEST_MAX)) + NO_EXT
+        count, *skipped, left, _ = yield Request(op, payload, numbers(layout), needs, is_repeatable=False)
+        total += count
+        wanted = min(wanted - count, left) if count or any(skipped) else 0
+    return total
+
+
+def _features_for(changes: GroupChanges) -> Feature:
+    needs = Feature.JOBS
+    if changes.get("results") is not None:
+        needs |= Feature.OUTCOMES
+    if changes.get("fair") is not None or changes.get("max_held_per_key") is not None:
+        needs |= Feature.FAIR
+    return needs
+
+
+def _is_by_key(names: bytes) -> Operation[bool]:
+    def parse(fields: Fields) -> bool:
+        _log_uid, _count, _name = fields.take(16), fields.number("H"), fields.text()
+        return bool(fields.number("B") & 1)
+
+    return send(Request(DESCRIBE_GROUPS, names + NO_EXT, parse, Feature.GROUPS))
+
+
+def _start(by_key: bool, start: GroupStart) -> bytes:
+    if isinstance(start, datetime):
+        return pack(">?BQ", by_key, _FROM_TIME, unix_ms_of("start", start))
+    if isinstance(start, int):
+        return pack(">?BQ", by_key, _FROM_OFFSET_admin, ranged("start", start, 0, U64_MAX))
+    if start not in _NAMED_STARTS:
+        raise ValueError(f'start must be "earliest", "latest", an offset or a datetime, not {start!r}')
+    return pack(">?BQ", by_key, _NAMED_STARTS[start], 0)
+
+
+def _encode_labels(labels: Labels | None) -> bytes:
+    if labels is None:
+        return b"\0"
+    if not isinstance(labels, Mapping):
+        raise TypeError(f"labels must be a dict, not {type(labels).__name__}")
+
+    def label(value: str) -> bytes:
+        return sized("a label", to_bytes("a label", value))
+
+    pairs = [label(key) + (b"\0" if value is None else b"\1" + label(value)) for key, value in labels.items()]
+    return pack(">BH", 1, ranged("the number of labels", len(pairs), 0, 65535)) + b"".join(pairs)
+
+
+def _encode_changes(settings: GroupChanges, ext: bytes = NO_EXT) -> bytes:
+    check_names("group", settings, GroupSettings.__annotations__)
+
+    def duration(name: str, value: Duration | None, days_max: float) -> bytes:
+        return b"\0" if value is None else pack(">BI", 1, milliseconds(name, value, days_max))
+
+    def number(name: str, value: int | None, layout: str, highest: int) -> bytes:
+        return b"\0" if value is None else pack(f">B{layout}", 1, ranged(name, value, 0, highest))
+
+    dead_log = settings.get("dead_log")
+    fields = [
+        duration("lease", settings.get("lease"), 0.5),
+        number("max_attempts", settings.get("max_attempts"), "H", 10_000),
+        duration("delay", settings.get("delay"), 7),
+        duration("max_delay", settings.get("max_delay"), 7),
+        b"\0" if dead_log is None else b"\1" + text(dead_log),
+        number("paused", settings.get("paused"), "B", 1),
+        number("max_held", settings.get("max_held"), "I", 10_000),
+        number("rate_limit", settings.get("rate_limit"), "I", 1_000_000),
+        duration("rate_per", settings.get("rate_per"), 1),
+        duration("job_timeout", settings.get("job_timeout"), 7),
+        number("isolation", settings.get("isolation"), "B", 1),
+        number("shares_dead_log", settings.get("shares_dead_log"), "B", 1),
+        _encode_labels(settings.get("labels")),
+    ]
+    return b"".join(fields) + _encode_tlv_settings(settings, ext)
+
+
+def _encode_tlv_settings(settings: GroupChanges, ext: bytes) -> bytes:
+    values = {}
+    if (results := settings.get("results")) is not None:
+        values[_TLV_RESULTS] = pack(">I", milliseconds("results", results, 30))
+    if (fair := settings.get("fair")) is not None:
+        values[_TLV_FAIR] = pack(">B", ranged("fair", fair, 0, 1))
+    if (limit := settings.get("max_held_per_key")) is not None:
+        values[_TLV_MAX_HELD_PER_KEY] = pack(">I", ranged("max_held_per_key", limit, 0, 10_000))
+    return merge_ext(ext, *(critical(kind, value) for kind, value in values.items()))
+
+
+# ---- _core/compaction.py
+
+TLV_COMPACTED, _TLV_MIRROR_LOADING = 1, 2  # in the response to DESCRIBE_BUDGET
+_TLV_TABLE_START, _TLV_KEYLESS_RETAINED = 1, 2  # in the response to DESCRIBE_COMPACTION
 
 
 @dataclass(frozen=True)
-class TlsFiles:
-    """The paths of the TLS files. Without a CA file, the client trusts the system's CAs."""
+class CompactionStatus:
+    """The state of compaction, as the log's leader reports it."""
 
-    folder: str | None = None
-    ca: str | None = None
-    cert: str | None = None
-    key: str | None = None
-
-    def new_context(self) -> ssl.SSLContext:
-        ca = self._ca_file()
-        if self.folder and not ca and not self._find("client.pem", "tls.crt"):
-            raise FileNotFoundError(f"{self.folder} has no ca.pem, ca.crt, client.pem or tls.crt")
-        context = ssl.create_default_context(cafile=ca)
-        if ca:
-            context.verify_flags |= _PARTIAL_CHAIN  # cert-manager may write an intermediate CA to ca.crt
-        self._load_certificate(context)
-        context.set_alpn_protocols(["sidelog/1"])
-        return context
-
-    def reload(self, context: ssl.SSLContext) -> None:
-        """Updates a context in place, which keeps the options that the application has set on it."""
-        self.new_context()  # raises if the files are half written, before they can damage `context`
-        if ca := self._ca_file():
-            context.load_verify_locations(ca)
-        self._load_certificate(context)
-
-    def _ca_file(self) -> str | None:
-        return self.ca or self._find("ca.pem", "ca.crt")
-
-    def _load_certificate(self, context: ssl.SSLContext) -> None:
-        if self.cert and self.key:
-            context.load_cert_chain(self.cert, self.key)
-        elif cert := self._find("client.pem", "tls.crt"):
-            context.load_cert_chain(cert, self._find("client-key.pem", "tls.key"))
-
-    def _find(self, *names: str) -> str | None:
-        paths = (os.path.join(self.folder, name) for name in names) if self.folder else ()
-        return next((path for path in paths if os.path.exists(path)), None)
+    enabled: bool  # the log is compacted; otherwise all other fields are 0 or empty
+    counted_at: datetime | None  # when the leader counted the next three fields; None before the first count
+    live_keys: int  # the number of keys that have a value
+    live_bytes: int  # the size of the latest records of those keys
+    garbage_bytes: int  # the size of all other retained records
+    keyless_expired: int  # the number of records that compaction has deleted because they had no key
+    overdue_nodes: list[str]  # the nodes that may still have erased values after the deadline
+    failure: str  # why compaction cannot continue; empty if it can
+    # The next two fields are None for a plain log, and with a server of release 0.7.
+    table_start: int | None = None  # the offset below which no record is a key's current value
+    keyless_retained: int | None = None  # the number of records without a key that the log still has
 
 
-def load_tls(folder: str | None = None, ca: str | None = None) -> ssl.SSLContext:
-    """Returns a context for a folder from `sidelog certs` or cert-manager, a CA file, or the system's CAs."""
-    files = TlsFiles(_absolute(folder), _absolute(ca))
-    context = files.new_context()
-    _sources[context] = files
-    return context
+def describe_compaction(log: str) -> Operation[CompactionStatus]:
+    return send(compaction_request(log, NO_EXT))
 
 
-def tls_from_environment() -> TlsFiles | None:
-    folder, ca, cert, key = (_absolute(os.environ.get(f"SIDELOG_TLS_{name}")) for name in _FILE_VARIABLES)
-    switch = os.environ.get("SIDELOG_TLS", "")
-    if switch not in ("", "true", "false", "1", "0"):
-        raise ValueError(f"SIDELOG_TLS must be true or false, not {switch!r}")
-    return TlsFiles(folder, ca, cert, key) if folder or ca or switch in ("true", "1") else None
+def compaction_request(log: str, pin: bytes) -> Request[CompactionStatus]:
+    return Request(DESCRIBE_COMPACTION, text(log) + pin, _parse_compaction, Feature.COMPACTION)
 
 
-def system_tls_from_environment() -> TlsFiles:
-    """The settings for an https:// address when no variable asks for TLS."""
-    cert, key = (_absolute(os.environ.get(f"SIDELOG_TLS_{name}")) for name in ("CERT", "KEY"))
-    return TlsFiles(cert=cert, key=key)
-
-
-def current_context(tls: ssl.SSLContext | TlsFiles) -> ssl.SSLContext:
-    if isinstance(tls, TlsFiles):
-        return tls.new_context()
-    if tls in _sources:
-        # The files may have been temporary. The context then keeps what it has loaded.
-        with contextlib.suppress(OSError):
-            _sources[tls].reload(tls)
-    return tls
-
-
-def _absolute(path: str | None) -> str | None:
-    return os.path.abspath(path) if path else None
-
-
-# ---- _io/dialer.py
-
-_NO_TLS = "the server closed the connection during the TLS handshake; check that it has TLS enabled"
-
-
-class Dialer:
-    """A client's servers and credentials. It holds no socket, so it can be pickled."""
-
-    def __init__(self, router: Router, tls: ssl.SSLContext | TlsFiles | None, token: str | None):
-        self.router, self.token = router, token
-        self.tls = tls or (TlsFiles() if router.wants_tls else None)
-        self.server_name: str | None = None
-
-    @classmethod
-    def from_environment(
-        cls,
-        addresses: str | Sequence[str] | None,
-        tls: ssl.SSLContext | None,
-        token: str | None,
-        patience: float,
-    ) -> Dialer:
-        """Takes what the caller has not given from the variables that the `sidelog` command reads."""
-        variable = os.environ.get
-        addresses = addresses or variable("SIDELOG_TO") or variable("SIDELOG_FROM") or "127.0.0.1:8400"
-        router = Router(addresses, patience)
-        files = tls_from_environment() or (system_tls_from_environment() if router.wants_tls else None)
-        if tls is None and files is not None:
-            files.new_context()  # reports a missing or invalid file now, instead of at the first request
-        dialer = cls(router, tls or files, token or variable("SIDELOG_TOKEN") or None)
-        dialer.server_name = variable("SIDELOG_TLS_SERVERNAME") or None
-        return dialer
-
-    def allows_token(self, address: Address, sock: socket.socket) -> bool:
-        return self.tls is not None or address.path is not None or is_loopback(sock.getpeername()[0])
-
-    async def dial(self, skip_current: bool) -> Connection:
-        router = self.router
-        leader, router.leader = router.leader, None
-        if leader is not None:
-            with contextlib.suppress(OSError, Error, ValueError):
-                address = parse_address(leader)
-                if address.path is None:  # a server cannot redirect the client to a local socket
-                    return await self._connect(address)
-        failures: list[Exception] = []
-        for index, address in router.candidates(skip_current):
-            try:
-                connection = await self._connect(address)
-            except (OSError, Error) as error:
-                failures.append(error)
-            else:
-                router.turn = index
-                return connection
-        raise router.connect_error(failures, time.monotonic())
-
-    async def _connect(self, address: Address) -> Connection:
-        tls = self.tls
-        context = None if tls is None else await in_thread(lambda: current_context(tls))
-        # A host that is down refuses nothing, so the client moves on quickly if it has alternatives.
-        sock = await _open_socket(address, 1 if len(self.router.addresses) > 1 else 10)
-        connection = Connection()
-        try:
-            is_private = self.allows_token(address, sock)
-        except OSError:
-            sock.close()
-            raise
-        name = None if context is None else self.server_name or address.host
-        loop = asyncio.get_running_loop()
-        try:
-            opening = loop.create_connection(lambda: connection, sock=sock, ssl=context, server_hostname=name)
-            await _within(SILENCE, opening)
-            await self._greet(connection, is_private)
-        except BaseException as error:
-            connection.end()
-            if context is not None and isinstance(error, ConnectionResetError) and not error.errno:
-                # asyncio reports the end of the stream during a TLS handshake as a reset without a message.
-                raise ssl.SSLEOFError(ssl.SSL_ERROR_EOF, _NO_TLS) from None
-            raise
-        self.router.connected(connection.protocol.terms)
-        connection.keep_alive()
-        return connection
-
-    async def _greet(self, connection: Connection, is_private: bool) -> None:
-        preface = await _within(SILENCE, connection.preface)
-        if isinstance(preface, Error):
-            raise preface
-        steps = handshake(self.router.expected_cluster, self.token, is_private)
-        try:
-            request = next(steps)
-            while True:
-                request = steps.send(await connection.exchange(request, SILENCE))
-        except StopIteration as finished:
-            connection.protocol.terms = finished.value
-
-
-async def _within(seconds: float, awaitable: Awaitable[T]) -> T:
+def require_compaction(log: str) -> Operation[None]:
+    """Raises if the server cannot have compacted logs yet. The log need not exist."""
     try:
-        return await asyncio.wait_for(awaitable, seconds)
-    except asyncio.TimeoutError:
-        raise socket.timeout("timed out") from None
+        yield from describe_compaction(log)
+    except Refused as error:
+        if error.code != Code.LOG_NOT_FOUND:
+            raise
 
 
-async def _resolve(address: Address) -> list[tuple[int, Any]]:
-    if address.path is not None:
-        return [(socket.AF_UNIX, address.path)]
-
-    def look_up() -> list[tuple[int, Any]]:
-        found = socket.getaddrinfo(address.host, address.port, type=socket.SOCK_STREAM)
-        return [(family, target) for family, _, _, _, target in found]
-
-    return look_up() if is_ip_address(address.host) else await in_thread(look_up)
-
-
-async def _open_socket(address: Address, timeout: float) -> socket.socket:
-    *others, last = await _resolve(address)
-    for family, target in others:
-        with contextlib.suppress(OSError):
-            return await _connect_socket(family, target, timeout)
-    return await _connect_socket(*last, timeout)
+def enable_compaction(log: str, retain_ms: int) -> Operation[None]:
+    """The server applies `retain_ms` once the log is compacted. With 0, the log keeps its retention time."""
+    payload = text(log) + pack(">Q", retain_ms) + NO_EXT
+    positions, _ = yield Request(ENABLE_COMPACTION, payload, numbers("I"), Feature.COMPACTION)
+    if positions:
+        readers = "its named position" if positions == 1 else f"its {positions} named positions"
+        logging.getLogger("sidelog").warning(
+            "log %s is now compacted: readers of %s will get unchanged values again, as copies", log, readers
+        )
 
 
-async def _connect_socket(family: int, target: Any, timeout: float) -> socket.socket:
-    sock = socket.socket(family, socket.SOCK_STREAM)
-    close_in_children(sock)
-    try:
-        sock.setblocking(False)
-        if not isinstance(target, str):
-            sock.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
-        await _within(timeout, asyncio.get_running_loop().sock_connect(sock, target))
-    except BaseException as error:
-        sock.close()
-        if isinstance(error, ConnectionError) and error.errno:  # asyncio omits the reason from its message
-            raise OSError(error.errno, os.strerror(error.errno)) from None
-        raise
-    return sock
+def table_kind_request(log: str, pin: bytes) -> Request[tuple[bool, bool | None]]:
+    """Asks whether a log is compacted, and whether it is loading if it is a mirror.
+
+    Unlike DESCRIBE_COMPACTION, this works at every active version.
+    """
+
+    def parse(fields: Fields) -> tuple[bool, bool | None]:
+        tlvs = numbers("Q?QQ?16s")(fields)[-1]
+        loading = tlvs.get(_TLV_MIRROR_LOADING)
+        return TLV_COMPACTED in tlvs, None if loading is None else any(loading)
+
+    return Request(DESCRIBE_BUDGET, text(log) + pin, parse, Feature.BUDGET | Feature.COMPACTION)
+
+
+def _parse_compaction(fields: Fields) -> CompactionStatus:
+    enabled, counted_ms, live_keys, live_bytes, garbage_bytes, keyless_expired = fields.numbers("?5Q")
+    overdue_nodes = [fields.text() for _ in range(fields.number("H"))]
+    failure, ext = fields.text(), fields.end()
+    counted_at = datetime_of(counted_ms) if counted_ms else None
+    return CompactionStatus(
+        enabled,
+        counted_at,
+        live_keys,
+        live_bytes,
+        garbage_bytes,
+        keyless_expired,
+        overdue_nodes,
+        failure,
+        table_start=_optional_number(ext.get(_TLV_TABLE_START)),
+        keyless_retained=_optional_number(ext.get(_TLV_KEYLESS_RETAINED)),
+    )
+
+
+def _optional_number(value: bytes | None) -> int | None:
+    return None if value is None else Fields(value).number("Q")
 
 
 # ---- _core/rollback.py
@@ -2100,6 +1173,632 @@ def unpack_body(body: bytes, packing: int) -> bytes:
     return data
 
 
+# ---- _core/cron.py
+
+_HAS_MORE_cron = 1
+
+
+@dataclass(frozen=True)
+class Cron:
+    """The definition and the counters of a cron."""
+
+    name: str
+    schedule: str | timedelta  # an expression or an interval
+    zone: str  # the time zone in which the expression is evaluated
+    skip_while: str | None  # a run is skipped while this group has not finished the previous one
+    next_due: datetime  # when the next run is due
+    last_due: datetime | None  # the due time of the last record that the cron appended
+    last_offset: int | None  # of the last record that the cron appended
+    runs: int  # scheduled runs that were appended; manual runs are not counted
+    missed: int  # due times that a later run stood in for, for example after downtime
+    skipped: int  # due times at which the group `skip_while` had not finished the last run
+    late: timedelta  # how long the next run is overdue
+    blocked: str | None  # why the due run cannot be appended
+    record: Record | None  # only from `list_crons` with `records`
+
+
+def set_cron(
+    log: str, name: str, schedule: str | Duration, record: bytes, zone: str, skip_while: str
+) -> Operation[Cron]:
+    def parse(fields: Fields) -> Cron:
+        _flags, cron, _log_uid, _ = fields.number("B"), _parse_cron(fields), fields.take(16), fields.end()
+        return cron
+
+    if isinstance(schedule, str):
+        timing = text(schedule) + pack(">Q", 0)
+    else:
+        timing = text("") + pack(">Q", milliseconds("a schedule that is not an expression", schedule, 366))
+    payload = text(log) + text(name) + timing + text(zone) + text(skip_while) + long_bytes(record) + NO_EXT
+    return send(Request(SET_CRON, payload, parse, Feature.CRON))
+
+
+def list_crons(log: str, records: bool) -> Operation[list[Cron]]:
+    crons: list[Cron] = []
+    while True:
+        after = crons[-1].name if crons else ""
+        payload = text(log) + pack(">B", bool(records)) + text("") + text(after) + NO_EXT
+        page, has_more = yield from send(Request(LIST_CRONS, payload, _parse_page_cron, Feature.CRON))
+        crons += page
+        if not (page and has_more):
+            return crons
+
+
+def get_cron(log: str, name: str) -> Operation[Cron | None]:
+    """Returns the cron with its record, or None."""
+    payload = text(log) + pack(">B", True) + text(name) + text("") + NO_EXT
+    try:
+        page, _ = yield from send(Request(LIST_CRONS, payload, _parse_page_cron, Feature.CRON))
+    except Refused as error:
+        if error.code != Code.CRON_NOT_FOUND:
+            raise
+        return None
+    return page[0]
+
+
+def run_cron(known: KnownLogs, log: str, name: str) -> Operation[int]:
+    pin = yield from current_pin(log)  # the response does not say which log the offset belongs to
+    payload = text(log) + text(name) + pin
+    request = Request(RUN_CRON, payload, numbers("Q"), Feature.CRON, is_repeatable=False)
+    return known.issue(log, (yield from send(request))[0], pin)
+
+
+def delete_cron(log: str, name: str) -> Operation[bool]:
+    payload = text(log) + text(name) + NO_EXT
+    try:
+        # A resent request would report that the cron did not exist.
+        yield Request(DELETE_CRON, payload, Fields.end, Feature.CRON, is_repeatable=False)
+    except Refused as error:
+        if error.code != Code.CRON_NOT_FOUND:
+            raise
+        return False
+    return True
+
+
+def _parse_page_cron(fields: Fields) -> tuple[list[Cron], bool]:
+    flags, count = fields.numbers("BH")
+    crons, _log_uid, _ = [_parse_cron(fields) for _ in range(count)], fields.take(16), fields.end()
+    return crons, bool(flags & _HAS_MORE_cron)
+
+
+def _parse_cron(fields: Fields) -> Cron:
+    name, expression, every_ms = fields.text(), fields.text(), fields.number("Q")
+    zone, skip_while = fields.text(), fields.text()
+    next_due, last_due, last_offset, runs, missed, skipped, late_ms = fields.numbers("7Q")
+    blocked, record = fields.text(), fields.sized("I")
+    return Cron(
+        name=name,
+        schedule=expression or timedelta(milliseconds=every_ms),
+        zone=zone,
+        skip_while=skip_while or None,
+        next_due=datetime_of(next_due),
+        last_due=None if last_due == NONE else datetime_of(last_due),
+        last_offset=None if last_offset == NONE else last_offset,
+        runs=runs,
+        missed=missed,
+        skipped=skipped,
+        late=timedelta(milliseconds=late_ms),
+        blocked=blocked or None,
+        record=decode_record(Fields(record).sized("I"), -1) if record else None,
+    )
+
+
+# ---- _core/group_info.py
+
+_TLV_RESULT_RETENTIONS, _TLV_FAIRNESS, _TLV_LANES = 0x10, 0x11, 0x12
+_LANE_HAS_KEY, _LANE_KEY_TRUNCATED = 1, 2
+_READ_AHEAD_PAUSES = {0: None, 1: "lanes", 2: "jobs", 3: "memory"}
+_DURATIONS = ("lease", "delay", "max_delay", "rate_per", "job_timeout", "results", "oldest_age")
+
+
+@dataclass(frozen=True)
+class Lane:
+    """The unfinished jobs of one key."""
+
+    key: bytes | None  # None for the jobs without a key
+    waiting: int  # jobs that wait for a worker, among those that the leader has read
+    running: int
+    key_truncated: bool = False  # the key is longer than 256 bytes, and `key` is only its beginning
+
+
+@dataclass(frozen=True)
+class GroupInfo:
+    """The settings and statistics of a group. `GroupSettings` explains the settings."""
+
+    name: str
+    by_key: bool
+    lease: timedelta
+    max_attempts: int
+    delay: timedelta
+    max_delay: timedelta
+    dead_log: str
+    paused: bool
+    max_held: int
+    max_held_per_key: int
+    fair: bool
+    rate_limit: int
+    rate_per: timedelta
+    job_timeout: timedelta
+    isolation: bool
+    shares_dead_log: bool
+    results: timedelta
+    labels: dict[str, str]  # empty in the result of `list_groups`
+
+    lowest_offset: int  # all jobs below this offset have ended
+    backlog: int  # jobs that have not ended
+    held: int  # jobs that are running
+    delayed: int  # jobs that wait for a retry, or are snoozed
+    dead_waiting: int  # dead jobs that were neither retried nor discarded
+    oldest_age: timedelta  # of the oldest job in the backlog
+    worker_count: int  # workers that run a job, wait for one, or have recently asked for one
+    blocked: str | None  # why the group cannot deliver more jobs
+    lane_count: int  # keys with unfinished jobs, if the group is fair, ordered by key or limited per key
+    lanes: list[Lane]  # the ten largest; empty in `list_groups`, and without the permission `consume`
+    read_ahead_paused: str | None  # "lanes", "jobs" or "memory" while that limit keeps jobs in log order
+
+    # These are totals since the group was created.
+    attempts: int
+    redeliveries: int  # attempts after a job's first
+    expired_leases: int  # leases that ended before their worker settled the job
+    done: int  # jobs that succeeded
+    dead: int  # jobs that were written to the dead-letter log
+    lost: int  # jobs whose record was deleted or unreadable before they were done
+    retried: int  # dead jobs that were retried
+    snoozed: int  # times that a handler snoozed a job
+    canceled: int  # jobs that were canceled or purged
+    discarded: int  # dead jobs that were discarded
+
+
+def describe_group(log: str, group: str) -> Operation[GroupInfo]:
+    ranged("the length of group", len(group), 1, 65535)  # an empty name would mean all groups
+    return (yield from list_groups(log, group))[0]
+
+
+def list_groups(log: str, only: str = "") -> Operation[list[GroupInfo]]:
+    return send(Request(INSPECT_GROUPS, text(log) + text(only) + NO_EXT, _parse_groups, Feature.JOBS))
+
+
+def _parse_groups(fields: Fields) -> list[GroupInfo]:
+    _log_uid, count = fields.numbers("16sH")
+    groups = [_parse_group(fields) for _ in range(count)]
+    ext = fields.end()
+    retentions = Fields(ext.get(_TLV_RESULT_RETENTIONS, b"")[2:])
+    fairness = Fields(ext.get(_TLV_FAIRNESS, b"")[2:])
+    for group in groups:
+        group["results"] = retentions.number("I") if retentions.left else 0
+        fair, limit, lane_count, pause = fairness.numbers("?IIB") if fairness.left else (False, 0, 0, 0)
+        group.update(fair=fair, max_held_per_key=limit, lane_count=lane_count)
+        group["read_ahead_paused"] = _READ_AHEAD_PAUSES.get(pause, "other")
+        group["lanes"] = _parse_lanes(Fields(ext[_TLV_LANES])) if _TLV_LANES in ext else []
+        group.update({name: timedelta(milliseconds=group[name]) for name in _DURATIONS})
+    return [GroupInfo(**group) for group in groups]
+
+
+def _parse_lanes(fields: Fields) -> list[Lane]:
+    lanes = []
+    for _ in range(fields.number("H")):
+        flags, key, (waiting, running) = fields.number("B"), fields.sized("I"), fields.numbers("QI")
+        is_truncated = bool(flags & _LANE_KEY_TRUNCATED)
+        lanes.append(Lane(key if flags & _LANE_HAS_KEY else None, waiting, running, is_truncated))
+    return lanes
+
+
+def _parse_group(fields: Fields) -> dict[str, Any]:
+    group: dict[str, Any] = {"name": fields.text(), "by_key": bool(fields.number("B") & 1)}
+
+    def read(**layouts: str) -> None:
+        """A name with a leading underscore skips its field."""
+        values = zip(layouts, fields.numbers("".join(layouts.values())))
+        group.update({name: value for name, value in values if not name.startswith("_")})
+
+    read(lease="I", max_attempts="H", delay="I", max_delay="I")
+    group["dead_log"] = fields.text()
+    read(lowest_offset="Q", _next_offset="Q", backlog="Q", _waiting="I", held="I", delayed="I", _dying="I")
+    read(_waiting_claims="I", oldest_age="Q", attempts="Q", redeliveries="Q", expired_leases="Q")
+    read(done="Q", dead="Q", lost="Q", retried="Q", _blocked="B")
+    group["blocked"] = fields.text() or None
+    _open_jobs = [(fields.numbers("QBHII"), fields.text()) for _ in range(fields.number("H"))]
+    read(paused="?", max_held="I", rate_limit="I", rate_per="I", job_timeout="I")
+    read(isolation="?", shares_dead_log="?", snoozed="Q", canceled="Q", discarded="Q", dead_waiting="Q")
+    read(_wait_ms="Q", _unattended_ms="Q", worker_count="I")
+    _workers = [(fields.text(), fields.text(), fields.numbers("3I")) for _ in range(fields.number("H"))]
+    group["labels"] = {fields.text(): fields.text() for _ in range(fields.number("H"))}
+    return group
+
+
+# ---- _core/logs.py
+
+_FSYNC = 1
+_DURABILITIES = {1: "fsync", 2: "interval", 3: "memory"}
+_COMPRESSIONS = {"none": 1, "gzip": 2, "zstd": 4}
+_DROP_READ_UNCHANGED = 2
+_BUDGET_MIN = 1 << 20
+_RETAIN_DAYS_MAX = 365_000
+
+
+class LogSettings(TypedDict, total=False):
+    """The keyword arguments of `ensure_log` and `alter_log`. A setting that is omitted keeps its value."""
+
+    retain: Duration  # older records are deleted, even if they are unread; 0 means no limit
+    retain_bytes: int  # the oldest records beyond this size are deleted; 0 means no limit
+    budget_bytes: int  # appends beyond this size are refused; at least 1 MiB, or 0 for no limit
+    drop_read: bool  # records are deleted once all groups, positions and forwards have passed them
+    key_index: bool  # enables `fetch_key` and `append_if`
+    idempotency_window: Duration  # how long idempotency keys are remembered; 1 second to 30 days
+    replication: int  # 1, 3 or 5
+    compressions: Sequence[str]  # of none, gzip and zstd; a key index needs ["none"], which `ensure_log` sets
+    compact: bool  # keeps each key's latest record beyond `retain`; implies `key_index`, and is permanent
+
+
+@dataclass(frozen=True)
+class LogInfo:
+    """The state and the settings of a log. `LogSettings` explains the settings."""
+
+    name: str
+    uid: str  # changes when the log is recreated or restored
+    log_start: int  # the offset of the earliest kept record
+    committed_end: int  # the offset of the next record
+    size_bytes: int
+    created_at: datetime
+    leader: str | None
+    durability: str  # fsync, interval or memory
+    replication: int
+    compressions: list[str]
+    retain: timedelta
+    retain_bytes: int
+    # These four are None in the result of `list_logs`, and with a server older than 0.6.
+    budget_bytes: int | None = None
+    drop_read: bool | None = None
+    key_index: bool | None = None
+    idempotency_window: timedelta | None = None
+
+    segment_bytes: int = 0  # the size of a segment file
+    compact: bool | None = None  # None in the same cases as `key_index`
+
+
+def create_log(known: KnownLogs, log: str, key_index: bool) -> Operation[bool]:
+    # This check comes first, so that a server without key indexes is not left with a new log.
+    if key_index and (yield from _has_key_index(log)):
+        return False
+    return (yield from _create_or_alter(known, log, {"key_index": True} if key_index else {}))
+
+
+def ensure_log(known: KnownLogs, log: str, settings: LogSettings) -> Operation[bool]:
+    if settings.get("key_index") or settings.get("compact"):
+        settings = {"compressions": ["none"], **settings}
+    if settings.get("compact") and settings.get("retain") is None:
+        settings = {**settings, "retain": 0}  # this is refused, because the log may be new
+    return _with_compaction(log, settings, lambda others: _create_or_alter(known, log, others))
+
+
+def create_log_request(log: str, retain_ms: int, segment_bytes: int, for_key_index: bool) -> Request[Any]:
+    """Sets the retention and the segment size atomically with the log's creation."""
+    compressions = _COMPRESSIONS["none"] if for_key_index else 0
+    fields = pack(">BBIQQQB", _FSYNC, 0, 0, 0, retain_ms, segment_bytes, compressions)
+    return Request(CREATE_LOG, text(log) + fields + NO_EXT, numbers("16s"))
+
+
+def _create_or_alter(known: KnownLogs, log: str, settings: LogSettings) -> Operation[bool]:
+    changes = _change_requests(log, settings)
+    compressions = _COMPRESSIONS["none"] if settings.get("key_index") else 0
+    fields = pack(">BBIQQQB", _FSYNC, settings.get("replication") or 0, 0, 0, 0, 0, compressions)
+    needs = changes[0].needs if changes else Feature.NONE
+    try:
+        log_uid, _ = yield Request(CREATE_LOG, text(log) + fields + NO_EXT, numbers("16s"), needs)
+    except Refused as error:
+        if error.code != Code.LOG_EXISTS:
+            raise
+        log_uid = None
+    else:
+        known.forget(log)
+        known.note(log, pin_of_uid(log_uid))
+    for request in changes:
+        yield from send(request)
+    return log_uid is not None
+
+
+def alter_log(log: str, settings: LogSettings) -> Operation[None]:
+    return _with_compaction(log, settings, lambda others: _alter(log, others))
+
+
+def _alter(log: str, settings: LogSettings) -> Operation[None]:
+    for request in _change_requests(log, settings):
+        yield from send(request)
+
+
+def _with_compaction(
+    log: str, settings: LogSettings, apply: Callable[[LogSettings], Operation[T]]
+) -> Operation[T]:
+    """Applies the setting `compact`, and leaves the others to `apply`."""
+    compact = settings.get("compact")
+    if compact is None:
+        return (yield from apply(settings))
+    if not ranged("compact", compact, 0, 1):
+        yield from _require_plain_log(log)
+        return (yield from apply(settings))
+    _check_compacted_settings(settings)
+    # The log gets its retention time last, so that a failure leaves no log that deletes current values.
+    others = settings.copy()
+    retain_ms = milliseconds("retain", others.pop("retain", 0) or 0, _RETAIN_DAYS_MAX)
+    others.pop("key_index", None)
+    yield from require_compaction(log)
+    result = yield from apply(others)
+    yield from enable_compaction(log, retain_ms)
+    return result
+
+
+def _check_compacted_settings(settings: LogSettings) -> None:
+    if settings.get("retain") in (0, timedelta(0)):
+        raise ValueError("a compacted log must have a retention time, such as retain=timedelta(days=7)")
+    if settings.get("retain_bytes"):
+        raise ValueError("a compacted log cannot have retain_bytes, which deletes values: use budget_bytes")
+    if settings.get("drop_read"):
+        raise ValueError("a compacted log cannot have drop_read, which deletes current values")
+    if settings.get("key_index") not in (None, True):
+        raise ValueError(f"key_index must be True for a compacted log, not {settings['key_index']!r}")
+    if _compression_mask(settings.get("compressions")) > _COMPRESSIONS["none"]:
+        raise ValueError(f'compressions must be ["none"] for a compacted log, not {settings["compressions"]}')
+
+
+def _require_plain_log(log: str) -> Operation[None]:
+    try:
+        is_compacted, _ = yield table_kind_request(log, NO_EXT)
+    except Refused as error:
+        if error.code not in (Code.LOG_NOT_FOUND, Code.UNSUPPORTED_FEATURE):
+            raise
+        return
+    if is_compacted:
+        message = f"{log} is compacted, and cannot become a plain log, whose retention would delete values"
+        raise refusal(Code.INVALID_ARGUMENT, message)
+
+
+def describe_log(known: KnownLogs, log: str) -> Operation[LogInfo]:
+    info = yield from send(Request(DESCRIBE_LOG, text(log) + CURRENT, _parse_log))
+    pin = pin_of_uid(bytes.fromhex(info.uid))
+    known.note(log, pin)
+    request = Request(DESCRIBE_BUDGET, text(log) + pin, numbers("Q?QQ?16s"), Feature.BUDGET)
+    try:
+        budget, drop_read, _, window_ms, key_index, _, ext = yield from send(request)
+    except Refused as error:
+        if error.code != Code.UNSUPPORTED_FEATURE:
+            raise
+        return info
+    return replace(
+        info,
+        budget_bytes=budget,
+        drop_read=drop_read,
+        key_index=key_index,
+        idempotency_window=timedelta(milliseconds=window_ms),
+        compact=TLV_COMPACTED in ext,
+    )
+
+
+def list_logs(prefix: str) -> Operation[list[LogInfo]]:
+    def parse(fields: Fields) -> list[LogInfo]:
+        found = []
+        while fields.left:  # once for each frame of the response
+            found += [_parse_log(fields) for _ in range(fields.number("H"))]
+            fields.ext()
+        return found
+
+    return send(Request(LIST_LOGS, text(prefix) + NO_EXT, parse))
+
+
+def trim_log(known: KnownLogs, log: str, offset: int) -> Operation[int]:
+    pin = known.pin_for(log, offset)
+    payload = text(log) + pack(">Q", ranged("offset", offset, 0, U64_MAX)) + pin
+    request = Request(TRIM, payload, numbers("Q"), is_repeatable=pin != NO_EXT)
+    return int((yield from send_pinned(request))[0])
+
+
+def delete_log(known: KnownLogs, log: str) -> Operation[None]:
+    # A resent request could delete a log that was created in the meantime.
+    yield Request(DELETE_LOG, text(log) + NO_EXT, Fields.end, is_repeatable=False)
+    known.forget(log)
+
+
+def _has_key_index(log: str) -> Operation[bool]:
+    request = Request(DESCRIBE_KEY_INDEX, text(log) + NO_EXT, numbers("B4Q"), Feature.KEYS)
+    try:
+        return bool((yield from send(request))[0])
+    except Refused as error:
+        if error.code != Code.LOG_NOT_FOUND:
+            raise
+        return False
+
+
+def _change_requests(log: str, settings: LogSettings) -> list[Request[Any]]:
+    """Each request needs the features of all, so that an older server applies none of them."""
+    check_names("log", settings, LogSettings.__annotations__)
+    changes = []
+    if (key_index := settings.get("key_index")) is not None:
+        changes.append((SET_KEY_INDEX, pack(">B", ranged("key_index", key_index, 0, 1)), Feature.KEYS))
+    if (window := settings.get("idempotency_window")) is not None:
+        if (window_ms := milliseconds("idempotency_window", window, 30)) < 1000:
+            raise ValueError(f"idempotency_window must be at least 1 second, not {window!r}")
+        changes.append((SET_KEY_WINDOW, pack(">Q", window_ms), Feature.IDEMPOTENCY_KEYS))
+    if (retention := _encode_retention(settings)) != _encode_retention({}):
+        # Compression must be off before an index is added, and until it is removed.
+        changes.insert(0 if key_index else len(changes), (ALTER_LOG, retention, Feature.NONE))
+    if (budget := _encode_budget(settings)) != _encode_budget({}):
+        changes.append((SET_BUDGET, budget, Feature.BUDGET))
+    needs = Feature(sum(feature for _, _, feature in changes))
+    return [Request(op, text(log) + fields + NO_EXT, Fields.end, needs) for op, fields, _ in changes]
+
+
+def _encode_retention(settings: LogSettings) -> bytes:
+    size, age, copies = settings.get("retain_bytes"), settings.get("retain"), settings.get("replication")
+    return pack(
+        ">QQBB",
+        NONE if size is None else ranged("retain_bytes", size, 0, U64_MAX),
+        NONE if age is None else milliseconds("retain", age, _RETAIN_DAYS_MAX),
+        0 if copies is None else ranged("replication", copies, 1, 5),
+        _compression_mask(settings.get("compressions")),
+    )
+
+
+def _compression_mask(names: Sequence[str] | None) -> int:
+    if names is not None and (not names or set(names) - _COMPRESSIONS.keys()):
+        raise ValueError(f'compressions must be a list of "none", "gzip" or "zstd", not {names!r}')
+    return sum(_COMPRESSIONS[name] for name in set(names or ()))
+
+
+def _encode_budget(settings: LogSettings) -> bytes:
+    size, drop_read = settings.get("budget_bytes"), settings.get("drop_read")
+    return pack(
+        ">QB",
+        NONE if size is None else ranged("budget_bytes", size, _BUDGET_MIN if size else 0, U64_MAX),
+        _DROP_READ_UNCHANGED if drop_read is None else ranged("drop_read", drop_read, 0, 1),
+    )
+
+
+def _parse_log(fields: Fields) -> LogInfo:
+    name = fields.text()
+    log_uid, log_start, committed_end, _fence, size, created, _term = fields.numbers("16s6Q")
+    leader = fields.text()
+    _replicas = [(fields.text(), fields.number("B")) for _ in range(fields.number("H"))]
+    durability, replication, _, retain_bytes, retain_ms, segment_bytes, mask = fields.numbers("BBIQQQB")
+    return LogInfo(
+        name=name,
+        uid=log_uid.hex(),
+        log_start=log_start,
+        committed_end=committed_end,
+        size_bytes=size,
+        created_at=datetime_of(created),
+        leader=leader or None,
+        durability=_DURABILITIES.get(durability, "unknown"),
+        replication=replication,
+        compressions=[name for name, bit in _COMPRESSIONS.items() if mask & bit],
+        retain=timedelta(milliseconds=retain_ms),
+        retain_bytes=retain_bytes,
+        segment_bytes=segment_bytes,
+    )
+
+
+# ---- _core/scheduled.py
+
+_STATES_scheduled = {1: "pending", 2: "appended", 3: "canceled"}
+_APPLIED, _NOT_YOURS = 0, 2
+_HAS_MORE_scheduled = 1
+_TLV_SCHEDULED_ID = 8
+_PAGE_SIZE_scheduled = 1000
+
+
+@dataclass(frozen=True)
+class ScheduledStatus:
+    """The state of a scheduled record."""
+
+    state: str  # pending, appended, canceled or unknown
+    offset: int | None = None  # once it is appended
+
+
+@dataclass(frozen=True)
+class ScheduledRecord:
+    """A record that has not been appended yet."""
+
+    scheduled_id: int
+    due: datetime
+    scheduled_by: str  # the identity of the client that scheduled the record
+    record: Record | None  # None if the record is corrupt
+
+
+def idempotency_key_of(key: Text) -> bytes:
+    data = to_bytes("idempotency_key", key)
+    ranged("the length of idempotency_key", len(data), 1, 256)
+    return data
+
+
+def describe_scheduled(known: KnownLogs, log: str, scheduled_id: int) -> Operation[ScheduledStatus]:
+    pin = known.pin_for_job(log, scheduled_id, is_id=True)
+    payload = text(log) + pack(">Q", ranged("scheduled_id", scheduled_id, 0, U64_MAX)) + pin
+    request = Request(DESCRIBE_SCHEDULED, payload, numbers("BQ"), Feature.SCHEDULE_IDS)
+    code, offset, _ = yield from send_pinned(request)
+    state = _STATES_scheduled.get(code, "unknown")
+    return ScheduledStatus(state, known.issue(log, offset, pin) if state == "appended" else None)
+
+
+def list_scheduled(known: KnownLogs, log: str, limit: int | None) -> Operation[list[ScheduledRecord]]:
+    found: list[ScheduledRecord] = []
+    count_max, due_ms, last_id, pin, has_more = count_limit(limit), 0, 0, NO_EXT, True
+    while has_more and len(found) < count_max:
+        payload = text(log) + pack(">QQH", due_ms, last_id, min(count_max - len(found), _PAGE_SIZE_scheduled)) + pin
+        rows, has_more, pin = yield Request(LIST_SCHEDULED, payload, _parse_page_scheduled, Feature.SCHEDULES)
+        for last_id, due_ms, owner, record in rows:
+            found.append(
+                ScheduledRecord(
+                    known.issue(log, last_id, pin, is_id=True), datetime_of(due_ms), owner, record
+                )
+            )
+    return found
+
+
+def due_time_of(log: str, pin: bytes, scheduled_id: int) -> Operation[datetime | None]:
+    """Returns None if the record is no longer pending."""
+    rows = yield from _list_one(log, pin, scheduled_id)
+    return datetime_of(rows[0][1]) if rows else None
+
+
+def pending_record_of(log: str, pin: bytes, scheduled_id: int) -> Operation[Record | None]:
+    """Returns None if the record is no longer pending, or is corrupt."""
+    rows = yield from _list_one(log, pin, scheduled_id)
+    return rows[0][3] if rows else None
+
+
+def _list_one(log: str, pin: bytes, scheduled_id: int) -> Operation[list[tuple[Any, ...]]]:
+    only = critical(_TLV_SCHEDULED_ID, pack(">Q", scheduled_id))
+    payload = text(log) + pack(">QQH", 0, 0, 1) + merge_ext(pin, only)
+    return (yield from send(Request(LIST_SCHEDULED, payload, _parse_page_scheduled, Feature.SCHEDULES)))[0]
+
+
+def cancel_scheduled(known: KnownLogs, log: str, scheduled_id: int) -> Operation[bool]:
+    payload = text(log) + b"\0" + _encode_id(known, log, scheduled_id)
+    return _change_pending(Request(CANCEL_SCHEDULED, payload, _parse_outcome, Feature.SCHEDULES))
+
+
+def run_scheduled(known: KnownLogs, log: str, scheduled_id: int) -> Operation[bool]:
+    payload = text(log) + _encode_id(known, log, scheduled_id)
+    return _change_pending(
+        Request(RUN_SCHEDULED, payload, _parse_outcome, Feature.SCHEDULES, is_repeatable=False)
+    )
+
+
+def _encode_id(known: KnownLogs, log: str, scheduled_id: int) -> bytes:
+    ids = pack(">HQ", 1, ranged("scheduled_id", scheduled_id, 0, U64_MAX))
+    return ids + known.pin_for_job(log, scheduled_id, is_id=True)
+
+
+def cancel_scheduled_by_key(log: str, key: Text) -> Operation[bool]:
+    payload = text(log) + long_bytes(idempotency_key_of(key)) + NO_EXT
+    # A resent request could cancel a record that was scheduled under this key in the meantime.
+    return _change_pending(
+        Request(CANCEL_SCHEDULED_KEY, payload, _parse_outcome, Feature.SCHEDULE_IDS, is_repeatable=False)
+    )
+
+
+def _change_pending(request: Request[int]) -> Operation[bool]:
+    outcome = yield from send_pinned(request)
+    if outcome == _NOT_YOURS:
+        raise refusal(Code.FORBIDDEN, "another identity has scheduled this record")
+    if outcome != _APPLIED and request.was_in_doubt:
+        lost = Unavailable(Code.CONNECTION_LOST, "the record is not pending; this call may have canceled it")
+        lost.outcome_unknown = True
+        raise lost
+    return outcome == _APPLIED
+
+
+def _parse_page_scheduled(fields: Fields) -> tuple[list[tuple[Any, ...]], bool, bytes]:
+    (flags, _pending, _next_due, _late_ms), _blocked = fields.numbers("B3Q"), fields.text()
+    rows = []
+    for _ in range(fields.number("H")):
+        (scheduled_id, due_ms), owner, data = fields.numbers("QQ"), fields.text(), fields.sized("I")
+        rows.append((scheduled_id, due_ms, owner, decode_record(data[4:], -1) if data else None))
+    return rows, bool(flags & _HAS_MORE_scheduled), pin_of_uid(fields.take(16))
+
+
+def _parse_outcome(fields: Fields) -> int:
+    _count = fields.number("Q")
+    return outcomes(1)(fields)[0]
+
+
 # ---- _core/results.py
 
 _REASON_LENGTH_MAX = 200
@@ -2370,6 +2069,2213 @@ def _parse_status(fields: Fields) -> JobStatus:
         settled_at=datetime_of(settled_ms) if settled_ms else None,
         snooze_reason=Fields(ext[_TLV_SNOOZE_REASON]).text() if _TLV_SNOOZE_REASON in ext else None,
     )
+
+
+# ---- _core/fingerprint.py
+
+_TLV_OF_APPEND, _TLV_OF_SCHEDULE = 4, 8
+_AFTER = 1
+_TRACE_HEADER = re.compile(
+    "traceparent|tracestate|baggage|b3|x-b3-.*|uber-trace-id|x-amzn-trace-id|x-cloud-trace-context"
+    "|sentry-trace|x-datadog-.*|(?-i:sidelog-task-nonce)",
+    re.ASCII | re.IGNORECASE | re.DOTALL,
+)
+
+
+def untraced_fingerprint(record: Record, due: bytes | None) -> bytes:
+    """Returns an ext block with the fingerprint that the request would have without its trace headers."""
+    kept = [header for header in record.headers if not _TRACE_HEADER.fullmatch(header[0])]
+    if len(kept) == len(record.headers):
+        return NO_EXT
+    body = encode(record._replace(headers=kept))
+    if due is not None:
+        flags, time_ms = unpack(">BQ", due)
+        body = b"%d %d " % (flags & _AFTER, time_ms) + body
+    return critical(
+        _TLV_OF_APPEND if due is None else _TLV_OF_SCHEDULE, hashlib.sha256(body).digest()[:16]
+    )
+
+
+# ---- _core/producer.py
+
+class ProducerState:
+    """The identity and sequence number of a producer. Only one operation may use it at a time."""
+
+    def __init__(self, log: str, name: str = ""):
+        self.log, self.name = log, name or f"python-{uuid.uuid4()}"
+        self.id, self.epoch, self.seq, self.same_log = 0, 0, 0, NO_EXT
+        self._pid = os.getpid()
+        self._in_doubt: list[bytes] | None = None
+
+    def _register(self) -> Operation[None]:
+        request = Request(INIT_PRODUCER, text(self.log) + text(self.name) + self.same_log, numbers("QHQH"))
+        try:
+            self.id, self.epoch, self.seq, _window, ext = yield from send(request)
+        except Error as error:
+            error.outcome_unknown = False  # callers ask about their records, and none was sent
+            raise
+        self.same_log = log_pin(ext) or self.same_log
+
+    def _check_process(self) -> None:
+        if self._pid != os.getpid():
+            raise Error(Code.PRODUCER_FAILED, "the producer was created before fork(): create a new one")
+
+    def _append_all(self, records: Iterable[Record], max_batch: int) -> Operation[None]:
+        stored = 0
+        for batch in encoded_batches(records, max_batch):
+            try:
+                yield from self._append_batch(batch)
+            except Error as error:
+                note_stored(error, stored)
+                raise
+            stored += len(batch)
+
+    def _append_batch(self, records: list[bytes]) -> Operation[int]:
+        is_first_try = self._in_doubt is None
+        if not is_first_try and self._in_doubt != list(records):
+            raise Error(Code.PRODUCER_FAILED, "an earlier batch of this producer has an unknown outcome")
+        self._in_doubt = list(records)  # stays set if the caller is interrupted or canceled
+        try:
+            offset = yield from self._produce(records, may_register=is_first_try)
+        except Error as error:
+            error.outcome_unknown |= not is_first_try
+            if not error.outcome_unknown:
+                self._in_doubt = None
+            raise
+        self.seq, self._in_doubt = self.seq + 1, None
+        return offset
+
+    def _produce(self, records: list[bytes], may_register: bool) -> Operation[int]:
+        head = text(self.log) + pack(">BBIQQ", 0, 0, TIMEOUT_MS, NONE, 0) + self.same_log
+        batch = encode_batch(records, self.id, self.epoch, self.seq)
+        request = Request(PRODUCE, head + batch, numbers("4Q4B"))
+        try:
+            return int((yield from send(request))[0])
+        except Refused as error:
+            # A log remembers only its latest producers. If this was the first attempt, nothing is stored.
+            if error.code != Code.UNKNOWN_PRODUCER or request.was_in_doubt or not may_register:
+                raise
+        yield from self._register()
+        return (yield from self._produce(records, False))
+
+
+class ProducerPool:
+    """The anonymous producers of `append` for one log. Each concurrent call uses its own."""
+
+    def __init__(self, log: str, pin: bytes = NO_EXT, *, allows_duplicates: bool = False):
+        self._log, self._pin, self._allows_duplicates = log, pin, allows_duplicates
+        self._idle: list[ProducerState] = []
+
+    def append(self, *records: bytes) -> Operation[tuple[int, bytes]]:
+        """Returns the offset of the first record and the pin of the log that stored it."""
+        try:
+            producer = self._idle.pop()
+        except IndexError:
+            producer = ProducerState(self._log)
+            producer.same_log = self._pin
+            yield from producer._register()
+        try:
+            offset = yield from producer._append_batch(list(records))
+        except Error as error:
+            if not self._allows_duplicates:
+                forbid_repeat(error)  # a second call would use another producer
+            if isinstance(error, Refused) and error.code in (Code.LOG_CHANGED, Code.WRONG_CLUSTER):
+                self._idle.clear()  # the other producers also belong to the old log
+            raise
+        self._idle.append(producer)
+        return offset, producer.same_log
+
+
+def note_stored(error: Error, stored: int) -> None:
+    """Adds to the error of a batch how many records of the same call were stored before it."""
+    if stored:
+        error.stored, error.retriable = stored, False
+        error.args = (f"{error}; the first {stored} of the records are stored",)
+
+
+def encoded_batches(records: Iterable[Record], max_batch: int) -> Iterator[list[bytes]]:
+    batch: list[bytes] = []
+    size = BATCH_HEADER_SIZE
+    for record in map(encode, records):
+        if batch and (size + len(record) > max_batch or len(batch) == 65535):
+            yield batch
+            batch, size = [], BATCH_HEADER_SIZE
+        batch.append(record)
+        size += len(record)
+    if batch:
+        yield batch
+
+
+# ---- _core/address.py
+
+DEFAULT_PORT = 8400
+_PORT_OF_SCHEME = {"sidelog": DEFAULT_PORT, "http": 80, "https": 443}
+_URL = re.compile(r"([a-z][a-z0-9+.-]*)://([^/?#]*)([^?#]*)", re.IGNORECASE)
+_FORMS = "HOST:PORT, HOST, PORT, [IPV6]:PORT, unix:PATH or a URL such as https://HOST:PORT"
+
+
+class Address(NamedTuple):
+    host: str
+    port: int = 0
+    path: str | None = None  # of a Unix socket
+    is_tls: bool = False
+
+
+def parse_address(address: str) -> Address:
+    address = address.strip()
+    url = _URL.match(address)
+    if url is None:
+        if address.startswith(("unix:", "/")) and address != "unix:":
+            return Address("localhost", path=address[5:] if address.startswith("unix:") else address)
+        return Address(*_host_and_port(address, DEFAULT_PORT))
+    scheme, authority, path = url[1].lower(), url[2], url[3]
+    if scheme == "unix":
+        return Address("localhost", path=authority + path)
+    if "@" in address:  # checked first, because the other messages repeat the URL
+        raise ValueError("a URL with a user or password is not accepted; pass a token instead")
+    if scheme not in _PORT_OF_SCHEME or len(path) > 1:
+        raise ValueError(f"{address!r} is not accepted; expected sidelog://, http:// or https:// and no path")
+    return Address(*_host_and_port(authority, _PORT_OF_SCHEME[scheme]), is_tls=scheme == "https")
+
+
+def parse_addresses(addresses: Sequence[str]) -> dict[int, Address]:
+    """Returns the valid addresses by their index. Raises ValueError only if none is valid."""
+    valid, errors = {}, []
+    for index, address in enumerate(addresses or [""]):
+        try:
+            valid[index] = parse_address(address)
+        except ValueError as error:
+            errors.append(error)
+    if not valid:
+        raise errors[0]
+    return valid
+
+
+def is_loopback(host: str) -> bool:
+    address = ipaddress.ip_address(host.partition("%")[0])
+    return (getattr(address, "ipv4_mapped", None) or address).is_loopback
+
+
+def is_ip_address(host: str) -> bool:
+    try:
+        ipaddress.ip_address(host)
+    except ValueError:
+        return False
+    return True
+
+
+def _host_and_port(address: str, default_port: int) -> tuple[str, int]:
+    host, colon, port = address.rpartition(":")
+    if not host and port.isdecimal():
+        host = "127.0.0.1"
+    elif not colon or port.endswith("]") or (is_ip_address(address) and not is_ip_address(host)):
+        host, port = address, str(default_port)
+    if not host or not port.isdecimal() or not 0 < int(port) < 65536:
+        raise ValueError(f"{address!r} is not an address; expected {_FORMS}")
+    return host.strip("[]"), int(port)
+
+
+# ---- _core/failover.py
+
+LEADERLESS_MAX = 1.0  # seconds that a node may report that it has no leader; an election takes less
+_STAY_FIRST, _STAY_MAX = 2.0, 16.0
+_OUTAGE_GAP = 60.0  # failures that are further apart belong to separate outages
+_NODE_FAULTS = (Code.TIMEOUT, Code.LOG_STOPPED, Code.INTERNAL)  # one of these is enough to try another node
+
+
+class Failover:
+    """Tries each address once without delay, and then stays longer at each node.
+
+    A client cannot tell a broken node from a broken cluster, and an outage must not cause a reconnect storm.
+    """
+
+    def __init__(self, address_count: int):
+        self._address_count = address_count
+        self._moves = 0  # during the current outage
+        self._moved_at = self._stays_until = self._leaderless_since = -math.inf
+
+    def connected(self) -> None:
+        """Forgets the errors of the previous connection."""
+        self._leaderless_since = -math.inf
+
+    def suspects_node(self, code: int, now: float) -> bool:
+        """Records an error response of the current node. Returns True if another node might do better."""
+        if code != Code.NO_LEADER:
+            return code in _NODE_FAULTS
+        if now - self._leaderless_since > _OUTAGE_GAP:
+            self._leaderless_since = now
+        return now - self._leaderless_since >= LEADERLESS_MAX
+
+    def try_move(self, now: float) -> bool:
+        """Returns True, and counts the move, if there is another address and the client may move again."""
+        if self._address_count < 2 or now < self._stays_until:
+            return False
+        self._moves = 1 if now - self._moved_at > _OUTAGE_GAP else self._moves + 1
+        self._moved_at = now
+        rounds = min(self._moves // self._address_count, 16)
+        stay = min(_STAY_MAX, _STAY_FIRST * 2 ** (rounds - 1)) if rounds else 0
+        self._stays_until = now + random.uniform(stay / 2, stay)
+        return True
+
+
+# ---- _core/protocol.py
+
+PREFACE = b"\xfaSLGC\x01\x01\x00"
+ANY_CLUSTER = bytes(16)
+SILENCE = 5.0  # seconds until a silent server gets a PING, and again until it counts as dead
+SLOW_FRAME = 0.25  # seconds; faster frames indicate a busy connection, which does not extend timeouts
+
+
+class Terms(NamedTuple):
+    """What the server granted in its response to HELLO."""
+
+    features: int = 0
+    max_frame: int = 72 << 10
+    max_batch: int = 64 << 10
+    idle: float = 30.0
+    cluster: bytes = ANY_CLUSTER
+
+    def payload_of(self, request: Request[T]) -> bytes:
+        """Returns the bytes to send. Raises Refused if this server cannot take the request."""
+        payload = (request.jobs_payload if self.features & int(Feature.JOBS) else None) or request.payload
+        if int(request.needs) & ~self.features:  # operators on an IntFlag are slow
+            missing = int(request.needs) & ~self.features
+            names = ", ".join(name.lower() for name, bit in Feature.__members__.items() if bit & missing)
+            message = f"the server is too old for this request: upgrade it (missing features: {names})"
+            raise refusal(Code.UNSUPPORTED_FEATURE, message)
+        if len(payload) + 8 > self.max_frame:
+            raise refusal(Code.BATCH_TOO_LARGE, f"the server takes at most {self.max_batch} bytes at once")
+        return payload
+
+
+def check_preface(preface: bytes) -> None:
+    status = int.from_bytes(preface[6:], "big")
+    if preface[:5] != PREFACE[:5] or (status == 0 and preface[5] != 1):
+        raise violation(f"it is not a sidelog server: {preface.hex()}")
+    if status != 0:
+        advice = ": it requires TLS" if status == Code.TLS_REQUIRED else ""
+        kind = FATAL | (status in (Code.SHUTTING_DOWN, Code.OVERLOADED))
+        raise refusal(status, f"the server refuses the connection{advice}", kind)
+
+
+def handshake(cluster: bytes, token: str | None, is_private: bool) -> Operation[Terms]:
+    """Sends HELLO, and AUTH if the server asks for it. `is_private` allows the token on this connection."""
+    grease = sized("ext", pack(">HHB", 0x0A0A, 1, random.getrandbits(8)))
+    hello = pack(">HIIQ16s", 1, MAX_FRAME, 0, sum(Feature), cluster) + text("python/3") + grease
+    fields = Fields((yield from send(Request(HELLO, hello, raw))))
+    try:
+        _, max_frame, idle_ms, features, cluster = fields.numbers("HIIQ16s")
+        _node, (max_batch, _, wants_token), _server = fields.text(), fields.numbers("IHB"), fields.text()
+        _mechanisms, _ = [fields.text() for _ in range(fields.number("H"))], fields.end()
+    except struct.error as error:
+        raise violation(f"in its response to HELLO, {error}") from error
+    if wants_token:
+        if token is None:
+            raise refusal(Code.AUTH_REQUIRED, "the server requires a token: pass one, or set SIDELOG_TOKEN")
+        if not is_private:
+            raise refusal(Code.TLS_REQUIRED, "the token would leave this machine unencrypted: use TLS")
+        yield Request(AUTH, text("token") + long_bytes(token.encode()) + NO_EXT, raw)
+    return Terms(features, max_frame, max_batch, idle_ms / 1000, cluster)
+
+
+class Protocol:
+    """Turns requests into bytes for `write`, and received bytes into responses.
+
+    The server's preface is reported as the response to request 0.
+    """
+
+    def __init__(self, write: Callable[[bytes], None], now: float):
+        self.terms = Terms()
+        self.is_draining = False  # the connection takes no new requests, and ends after its last response
+        self._write = write
+        self._open: dict[int, int] = {}  # the op of each request that has no response yet
+        self._partial: dict[int, bytearray] = {}  # the frames so far of a response that has several
+        self._last_id = 0
+        self._input = bytearray()
+        self._has_preface = False
+        self._heard_at, self._pinged_at = now, math.inf
+        self._frame_began_at = now
+        self._sent_at: float | None = None  # None until `keep_alive` has noticed the last frame
+
+    @property
+    def is_finished(self) -> bool:
+        return self.is_draining and not self._open
+
+    def is_receiving_slowly(self, now: float) -> bool:
+        """True while a slow frame is arriving, unless the server has fallen silent."""
+        return self._heard_at - self._frame_began_at >= SLOW_FRAME and now < self._heard_at + 2 * SILENCE
+
+    def send(self, op: int, payload: bytes) -> int:
+        """Returns the id of the request."""
+        self._last_id = self._last_id % 0xFFFFFFFF + 1
+        self._open[self._last_id] = op
+        self._sent_at = None
+        self._write(frame(op, self._last_id, payload))
+        return self._last_id
+
+    def cancel(self, request_id: int) -> None:
+        if request_id in self._open:
+            self._write(frame(CANCEL, request_id, NO_EXT))
+
+    def keep_alive(self, now: float) -> float:
+        """Sends a PING if one is due, and returns when to call again. Raises if a PING got no response."""
+        if now >= self._pinged_at + SILENCE:
+            raise TimeoutError("it does not respond to a PING")
+        ping_at = self._heard_at + min(SILENCE if self._open else math.inf, self.terms.idle / 2)
+        if self._sent_at is None:
+            self._sent_at = now
+        # On a slow link, the server's PING waits behind its other output, so a reader sends its own.
+        ping_at = min(ping_at, self._sent_at + self.terms.idle / 2)
+        if now >= ping_at and self._pinged_at == math.inf:
+            self._pinged_at = now
+            self.send(PING, bytes(4) + NO_EXT)
+        return ping_at if self._pinged_at == math.inf else self._pinged_at + SILENCE
+
+    def receive(self, data: bytes, now: float) -> Iterator[tuple[int, bytes | Refused]]:
+        """Yields each complete response with its id. Raises Error or struct.error to end the connection."""
+        self._heard_at, self._pinged_at = now, math.inf
+        if not self._input:
+            self._frame_began_at = now
+        self._input += data
+        if not self._has_preface and len(self._input) >= len(PREFACE):
+            check_preface(self._take(len(PREFACE)))
+            self._has_preface = True
+            yield 0, b""
+        while len(self._input) >= 12:
+            length, op, flags, status, request_id = unpack_from(">IBBHI", self._input)
+            if not 8 <= length <= MAX_FRAME:
+                raise violation(f"a frame of {length} bytes")
+            if len(self._input) < 4 + length:
+                return
+            payload = self._take(4 + length)[12:]
+            if op == LIST_LOGS == self._open.get(request_id):
+                if flags & MORE:
+                    self._partial.setdefault(request_id, bytearray()).extend(payload)
+                    continue
+                earlier = self._partial.pop(request_id, b"")
+                payload = payload if status else bytes(earlier) + payload
+            if flags & RESPONSE:
+                yield self._match(op, request_id, Refused(status, payload) if status else payload)
+            elif op == PING:
+                echo = payload[: 4 + Fields(payload).number("I")]
+                self._write(frame(PING, request_id, echo + NO_EXT, RESPONSE))
+                self._sent_at = None
+            elif op == GOAWAY:
+                reason = Refused(Fields(payload).number("H"), payload[2:])
+                if reason.kind & FATAL:
+                    raise reason
+                self.is_draining = True
+
+    def _take(self, size: int) -> bytes:
+        data = bytes(self._input[:size])
+        del self._input[:size]
+        self._frame_began_at = self._heard_at
+        return data
+
+    def _match(self, op: int, request_id: int, outcome: bytes | Refused) -> tuple[int, bytes | Refused]:
+        if self._open.pop(request_id, None) != op:
+            raise violation(f"a response to request {request_id}, which is not open")
+        if isinstance(outcome, Refused) and outcome.kind & FATAL:
+            self.is_draining = True
+        return request_id, outcome
+
+
+# ---- _core/routing.py
+
+class Router:
+    """What a client knows about its servers. All connections of the client share it."""
+
+    def __init__(self, addresses: str | Sequence[str], patience: float):
+        self.addresses = addresses.split(",") if isinstance(addresses, str) else list(addresses)
+        self.wants_tls = any(address.is_tls for address in parse_addresses(self.addresses).values())
+        self.patience = patience
+        self.turn = 0  # the index of the address that was connected last
+        self.cluster = ANY_CLUSTER
+        self.max_batch = 64 << 10
+        self.leader: str | None = None  # the next dial tries this address first
+        self.refused_at = -math.inf  # when all addresses last refused connections
+        self.failover = Failover(len(self.addresses))
+        self._accepts_new_cluster = False
+
+    @property
+    def expected_cluster(self) -> bytes:
+        return ANY_CLUSTER if self._accepts_new_cluster else self.cluster
+
+    def accept_new_cluster(self) -> None:
+        """Lets the next connection go to any cluster. Requests with a pin still fail there."""
+        self._accepts_new_cluster = True
+
+    def candidates(self, skip_current: bool) -> list[tuple[int, Address]]:
+        """Returns the addresses with their indexes, in the order in which to try them."""
+        first, count = self.turn + skip_current, len(self.addresses)
+        return sorted(parse_addresses(self.addresses).items(), key=lambda item: (item[0] - first) % count)
+
+    def connected(self, terms: Terms) -> None:
+        self.cluster, self.max_batch, self._accepts_new_cluster = terms.cluster, terms.max_batch, False
+        self.failover.connected()
+
+    def connect_error(self, failures: list[Exception], now: float) -> Error:
+        """Summarizes a failed dial. The error is retriable unless every server refused permanently."""
+        retriable = any(map(_is_transient, failures))
+        cause = next((failure for failure in failures if isinstance(failure, Error)), failures[0])
+        if isinstance(cause, Error) and not retriable:
+            cause.outcome_unknown = False
+            return cause
+        kind = Unavailable
+        if all(isinstance(failure, ConnectionRefusedError) for failure in failures):
+            kind, self.refused_at = ConnectionRefused, now
+        context = f"no connection to {','.join(self.addresses)}"
+        return wrap(cause, Code.CONNECT_FAILED, context, retriable, kind)
+
+    def should_leave(self, error: Error, failing_for: float, now: float) -> bool:
+        """True if the node is stopping, has named a better node, or cannot reach a leader."""
+        if not isinstance(error, Refused):
+            return False
+        if error.kind & REDIRECT and error.leader is not None:
+            self.leader = error.leader
+            return True
+        is_cut_off = Code.NOT_LEADER <= error.code <= Code.LEADERSHIP_LOST and failing_for >= LEADERLESS_MAX
+        return error.code == Code.SHUTTING_DOWN or (is_cut_off and self.failover.try_move(now))
+
+    def on_any_cluster(self, start: Callable[[], Operation[T]]) -> Operation[T]:
+        """Runs an operation that depends on no earlier state, even if the server has lost its data."""
+        known = self.cluster
+        try:
+            return (yield from start())
+        except Refused as error:
+            if error.code != Code.WRONG_CLUSTER or error.outcome_unknown:
+                raise
+        if self.cluster == known:  # otherwise another call has already connected to the new cluster
+            self.accept_new_cluster()
+        return (yield from start())
+
+
+class RetryPolicy:
+    """Exponential backoff with jitter for one request."""
+
+    def __init__(self, router: Router, request: Request[Any], now: float):
+        self._router, self._request, self._began_at = router, request, now
+        self._patience = router.patience if request.patience is None else request.patience
+        self._backoff = 0.025
+        self.failing_since = math.inf
+
+    def response_timeout(self, now: float) -> float:
+        timeout = self._request.timeout
+        if self._request.patience is None:
+            timeout = min(timeout, max(1, self._began_at + self._patience - now))
+        return self._request.wait + timeout
+
+    def delay_after(self, error: Error, now: float) -> float | None:
+        """Returns the seconds until the next attempt, or None to give up."""
+        request = self._request
+        self.failing_since = min(self.failing_since, now)
+        error.outcome_unknown |= request.was_in_doubt
+        if (error.outcome_unknown and not request.is_repeatable) or error.code == request.handled_code:
+            return None
+        delay = error.retry_after or random.uniform(0, self._backoff)
+        deadline = min(self.failing_since, self._began_at + request.wait) + self._patience
+        has_connected = self._router.cluster != ANY_CLUSTER
+        if not (error.retriable and has_connected) or now + delay > min(deadline, request.deadline):
+            return None
+        request.was_in_doubt = error.outcome_unknown
+        self._backoff = min(2 * self._backoff, 2)
+        return delay
+
+
+def _is_transient(failure: Exception) -> bool:
+    if isinstance(failure, Error):
+        return failure.retriable
+    return not isinstance(failure, ssl.SSLCertVerificationError)
+
+
+# ---- _core/append.py
+
+Value = Union[Text, Dict[str, Any], List[Any], None]
+CONCURRENT_APPENDS_MAX = 64  # per client and log, because a log remembers a limited number of producers
+_ASCII_JSON = json.JSONEncoder(separators=(",", ":"), allow_nan=False)
+_TLV_KEY = 6
+_ACCEPTS_CANCELED = sized("ext", pack(">HHB", 9, 1, 1))  # not critical, so any server accepts it
+_REPLACE = 2  # a flag of SCHEDULE
+_DUPLICATE_append, _CANCELED, _REPLACED = 1, 2, 4  # the flags of its response
+
+
+@dataclass(frozen=True)
+class Receipt:
+    """The result of an append. A stored record has an offset. A scheduled record has an id and a due time."""
+
+    offset: int | None = None
+    scheduled_id: int | None = None
+    due: datetime | None = None
+    duplicate: bool = False  # the idempotency key was known, and this is the result of its first use
+    canceled: bool = False  # a duplicate of a scheduled record that was canceled, so nothing is scheduled
+    replaced: bool = False  # `replace` has canceled a pending record
+
+
+class Appender:
+    """Appends to logs by name, and notices when a name has come to mean a different log."""
+
+    def __init__(self, router: Router, known: KnownLogs, on_log_replaced: Callable[[str], object]):
+        self._router, self._known, self._on_log_replaced = router, known, on_log_replaced
+        self._pools: dict[str, ProducerPool] = {}
+        self._identities: dict[str, _LogIdentity] = {}
+
+    def append(
+        self,
+        log: str,
+        value: Value,
+        key: Text | None,
+        headers: Headers,
+        at: datetime | None,
+        after: Duration | None,
+        idempotency_key: Text | None,
+        replace: bool,
+    ) -> Operation[Receipt]:
+        record = _record_of(value, key, headers)
+        encoded = encode(record)
+        once, due = encode_append_options(at, after, idempotency_key, replace)
+        identity = self._identities.get(log) or self._identities.setdefault(log, _LogIdentity())
+
+        def store(pin: bytes) -> Operation[tuple[Receipt, bytes]]:
+            if due is None and once is None:
+                return (yield from self._append_plain(log, encoded))
+            pin = (yield from current_pin(log)) if pin == NO_EXT else pin
+            target = KeyedAppend(self._known, log, pin, once, due)
+            fingerprint = NO_EXT if once is None else untraced_fingerprint(record, due)
+            try:
+                return (yield from target.store(encoded, fingerprint))
+            except Refused as error:
+                if error.code != Code.IDEMPOTENCY_KEY_REUSED:
+                    raise
+                # Up to 0.5, the library escaped non-ASCII text, and the fingerprint covered trace headers.
+                older = (
+                    _ASCII_JSON.encode(value).encode() if isinstance(value, (dict, list)) else record.value
+                )
+                if older == record.value and fingerprint == NO_EXT:
+                    raise
+            return (yield from target.store(encode(record._replace(value=older)), NO_EXT))
+
+        receipt: Receipt
+        receipt, pin = yield from self._router.on_any_cluster(lambda: _on_current_log(store, identity.pin))
+        if identity.update(pin):
+            self._on_log_replaced(log)
+        return receipt
+
+    def _append_plain(self, log: str, record: bytes) -> Operation[tuple[Receipt, bytes]]:
+        pool = self._pools.get(log) or self._pools.setdefault(log, ProducerPool(log))
+        offset, pin = yield from pool.append(record)
+        return Receipt(self._known.issue(log, offset, pin)), pin
+
+
+class _LogIdentity:
+    """The log that a name meant at the last append. Its pin keeps a resent request out of a newer log."""
+
+    def __init__(self) -> None:
+        self.pin = NO_EXT
+        # A concurrent append may report an old pin late. `setdefault` is atomic, and needs no lock that a
+        # signal handler could find taken.
+        self._seen: dict[bytes, object] = {NO_EXT: None}
+
+    def update(self, pin: bytes) -> bool:
+        """Returns True for the first append that reaches a replacement."""
+        if pin in self._seen or self._seen.setdefault(pin, caller := object()) is not caller:
+            return False
+        pins = list(self._seen)
+        self.pin = pins[-1]
+        return pin != pins[1]
+
+
+def _on_current_log(store: Callable[[bytes], Operation[T]], pin: bytes) -> Operation[T]:
+    try:
+        return (yield from store(pin))
+    except Refused as error:
+        # If nothing was stored, the caller means the log that has this name now.
+        if error.code != Code.LOG_CHANGED or error.outcome_unknown:
+            raise
+    return (yield from store(NO_EXT))
+
+
+def encode_value(value: Value, key: Text | None, headers: Headers) -> bytes:
+    return encode(_record_of(value, key, headers))
+
+
+def _record_of(value: Value, key: Text | None, headers: Headers) -> Record:
+    if isinstance(value, (dict, list)):
+        value = encode_json(value)
+    data = None if value is None else to_bytes("a value that is not a dict or list", value)
+    return Record(data, None if key is None else to_bytes("key", key), headers=headers)
+
+
+def encode_append_options(
+    at: datetime | None, after: Duration | None, idempotency_key: Text | None, replace: bool
+) -> tuple[bytes | None, bytes | None]:
+    """Returns the encoded idempotency key and due time."""
+    once = None if idempotency_key is None else idempotency_key_of(idempotency_key)
+    due = None if at is None and after is None else _encode_due(at, after, _REPLACE if replace else 0)
+    if replace and (once is None or due is None):
+        raise ValueError("replace needs an idempotency_key, and at or after")
+    return once, due
+
+
+def _encode_due(at: datetime | None, after: Duration | None, flags: int) -> bytes:
+    if after is not None:
+        if at is not None:
+            raise ValueError("give at or after, not both")
+        return pack(">BQ", flags | 1, milliseconds("after", after, 3653))
+    return pack(">BQ", flags, unix_ms_of("at", at))
+
+
+@dataclass
+class KeyedAppend:
+    """An append that an idempotency key makes safe to resend. Without the caller's key, it generates one."""
+
+    known: KnownLogs
+    log: str
+    pin: bytes
+    key: bytes | None
+    due: bytes | None
+
+    def store(self, record: bytes, fingerprint: bytes) -> Operation[tuple[Receipt, bytes]]:
+        key, batch = long_bytes(self.key or uuid.uuid4().bytes), encode_batch([record], 0, 0, 0)
+        if self.due is None:
+            return self._append_once(key, merge_ext(self.pin, fingerprint), batch)
+        canceled = NO_EXT if self.key is None else _ACCEPTS_CANCELED
+        ext = merge_ext(self.pin, critical(_TLV_KEY, key), fingerprint, canceled)
+        return self._schedule(self.due, ext, batch)
+
+    def _schedule(self, due: bytes, ext: bytes, batch: bytes) -> Operation[tuple[Receipt, bytes]]:
+        payload = text(self.log) + due + ext + batch
+        request = Request(
+            SCHEDULE, payload, numbers("BQIQ16s"), Feature.SCHEDULES, is_repeatable=self.pin != NO_EXT
+        )
+        request.is_call_repeatable = self.key is not None
+        if due[0] & _REPLACE:  # a resent request could undo a later replacement
+            request.needs, request.is_repeatable = Feature.SCHEDULES | Feature.SCHEDULE_IDS, False
+        flags, first_id, _, due_ms, log_uid, _ = yield from send(request)
+        pin = pin_of_uid(log_uid)
+        receipt = Receipt(
+            scheduled_id=self.known.issue(self.log, first_id, pin, is_id=True),
+            due=datetime_of(due_ms),
+            duplicate=bool(self.key and flags & _DUPLICATE_append),
+            canceled=bool(flags & _CANCELED),
+            replaced=bool(flags & _REPLACED),
+        )
+        return receipt, pin
+
+    def _append_once(self, key: bytes, ext: bytes, batch: bytes) -> Operation[tuple[Receipt, bytes]]:
+        payload = text(self.log) + key + pack(">QQ", NONE, 0) + ext + batch
+        request = Request(
+            APPEND_ONCE,
+            payload,
+            numbers("4Q4B"),
+            Feature.IDEMPOTENCY_KEYS,
+            is_repeatable=self.pin != NO_EXT,
+            is_call_repeatable=self.key is not None,
+        )
+        offset, _, _, _, _, _, flags, _, response_ext = yield from send(request)
+        pin = log_pin(response_ext) or self.pin
+        return Receipt(self.known.issue(self.log, offset, pin), duplicate=bool(flags & 1)), pin
+
+
+# ---- _core/read.py
+
+OnDamage = Optional[Callable[[DamagedBatch], object]]
+_FROM_OFFSET_read, _FROM_EARLIEST, _FROM_END = range(3)
+
+
+class FetchResponse(NamedTuple):
+    start: int
+    pin: bytes  # for the next request
+    batches: bytes
+    log_start: int
+    committed_end: int
+    prev_term: Optional[int]  # noqa: UP045 (None if the log cannot roll back)
+
+
+class ReadHistory:
+    """Remembers the logs that a client has read, so that old offsets are not applied to a new cluster."""
+
+    def __init__(self, router: Router, known: KnownLogs):
+        self._router, self._known = router, known
+        self._pins: dict[str, tuple[bytes, bytes]] = {}
+        self.last_batches = known.last_batches
+
+    def note(self, log: str, pin: bytes) -> None:
+        self._pins[log] = self._router.cluster, pin
+        self._known.note(log, pin)
+
+    def forget(self, log: str) -> None:
+        self._pins.pop(log, None)
+        self._known.forget(log)
+        self._router.accept_new_cluster()  # a restore also changes the cluster's id
+
+    def pin_for(self, log: str) -> bytes:
+        cluster, pin = self._pins.get(log, (None, NO_EXT))
+        return NO_EXT if cluster == self._router.cluster else pin
+
+
+class Cursor:
+    """The progress of one `consume` call."""
+
+    def __init__(
+        self,
+        history: ReadHistory,
+        log: str,
+        start: int | None,
+        pin: bytes,
+        follow: bool,
+        on_damage: OnDamage,
+        position: PositionState | None = None,
+        prev_term: int = 0,
+    ):
+        self._history, self._log, self._offset = history, log, start
+        self._follow, self._on_damage, self._position = follow, on_damage, position
+        self._has_response = False
+        last_pin, last = history.last_batches.get(log, (NO_EXT, TermRange()))
+        if position is not None:
+            last_pin, last = pin, position._terms
+        self._term = last.term_before(start) if pin in (NO_EXT, last_pin) else 0
+        if start and pin == NO_EXT:
+            pin = last_pin if self._term else history.pin_for(log)
+        self._pin = pin
+        if ranged("prev_term", prev_term, 0, 2**53 - 1) and start:
+            self._term = prev_term
+
+    def next_page(self) -> Operation[Iterator[Record] | None]:
+        """Returns the next records, or None at the end. The caller must exhaust them before the next call."""
+        origin = _FROM_EARLIEST if self._offset is None else _FROM_OFFSET_read
+        # A long wait needs the log's identity and term, or a retry could miss a replacement or a rollback.
+        wait = LONG_POLL if self._follow and self._has_response else 0
+        request = _fetch(self._log, origin, self._offset or 0, self._pin, wait, self._term)
+        request.patience = math.inf if self._follow else None
+        try:
+            page = yield from send(request)
+        except Refused as error:
+            if error.code == Code.LOG_CHANGED:  # the app knows now, and may read at any offset
+                self._history.last_batches.pop(self._log, None)
+            raise
+        self._offset, self._pin, self._has_response = page.start, page.pin, True
+        self._history.note(self._log, self._pin)
+        if self._position is not None and page.prev_term is not None:
+            self._position._can_roll_back = True
+        if page.prev_term and not self._term:
+            self._note(TermRange(page.start - 1, page.start, page.prev_term))
+        return self._decode(page.batches, page.start) if page.batches or self._follow else None
+
+    def _note(self, records: TermRange) -> None:
+        self._term = records.term
+        if self._position is None:
+            self._history.last_batches[self._log] = self._pin, records
+        else:
+            self._position._terms = self._position._terms.followed_by(records)
+
+    def _decode(self, batches: bytes, start: int) -> Iterator[Record]:
+        at = 0
+        while at < len(batches):
+            header = batches[at : at + BATCH_HEADER_SIZE]
+            first, _, _, size, count = unpack_from(">QQIII", header.ljust(BATCH_HEADER_SIZE), 24)
+            end = at + BATCH_HEADER_SIZE + size
+            if has_valid_header(header):
+                self._note(TermRange(first, first + count, term_of_batch(header)))
+            try:
+                records = decode_batch(batches[at:end])
+            except DamagedBatch as cause:
+                error = DamagedBatch(cause.code, f"the batch of offset {start}: {cause}")
+                if has_valid_header(header) and first + count > start:
+                    error.next_offset = first + count
+                if self._on_damage is None or error.next_offset is None:
+                    raise error from cause
+                self._on_damage(error)
+            else:
+                for record in records[max(0, start - first) :]:
+                    record.term = self._term
+                    yield record
+            start, at = max(start, first + count), end
+        self._offset = start
+
+
+class PositionState:
+    """A named position. `offset` is None until one is stored."""
+
+    def __init__(self, log: str, name: str):
+        self.log, self.name, self.same_log = log, name, NO_EXT
+        self.offset: int | None = None
+        self._in_doubt: set[int] = set()  # stores with an unknown outcome that may still replace `offset`
+        self._terms = TermRange()  # of the records that `consume` has read
+        self._can_roll_back = False  # a server that reports this also accepts a term with a position
+
+    def _open(self, known: KnownLogs) -> Operation[None]:
+        self.same_log = yield from identify_log(self.log)  # the offset would be meaningless in another log
+        known.note(self.log, self.same_log)
+        self.offset = yield from self._load()
+
+    def _load(self) -> Operation[int | None]:
+        request = Request(GET_POSITION, text(self.log) + text(self.name) + self.same_log, numbers("Q"))
+        try:
+            return int((yield from send(request))[0])
+        except Refused as error:
+            if error.code == Code.POSITION_NOT_FOUND:
+                return None
+            raise
+
+    def _store_start(self, follow: bool) -> Operation[None]:
+        """Stores a new position at the log's start, so that a drop-read log keeps records for its reader."""
+        if self.offset is not None:
+            return
+        patience = math.inf if follow else None
+        while True:  # the log can be trimmed before the position arrives, so its start is read again
+            request = end_request(self.log, self.same_log)
+            request.patience = patience
+            log_start = (yield from send(request)).log_start
+            if self.offset is not None and log_start <= self.offset:
+                return
+            yield from self._store(log_start, patience)
+
+    def _store(self, offset: int, patience: float | None = None) -> Operation[None]:
+        ranged("offset", offset, 0, NONE)
+        while True:
+            try:
+                yield from self._compare_and_set(offset, patience)
+            except Refused as error:
+                if error.code != Code.POSITION_MISMATCH:
+                    raise
+                own, self._in_doubt = self._in_doubt, set()
+                if error._next_offset not in own:
+                    raise
+                self.offset = error._next_offset
+            else:
+                return
+
+    def _compare_and_set(self, offset: int, patience: float | None) -> Operation[None]:
+        expected = self.offset or 0  # the server compares a missing position as 0
+        ext = with_prev_term(self.same_log, self._terms.term_before(offset) if self._can_roll_back else 0)
+        payload = text(self.log) + text(self.name) + pack(">QQ", offset, expected) + ext
+        earlier = self._in_doubt
+        self._in_doubt = earlier | {offset}  # stays set if the caller is canceled
+        try:
+            yield Request(PUT_POSITION, payload, numbers("Q"), patience=patience)
+        except Error as error:
+            if not error.outcome_unknown:
+                self._in_doubt = earlier
+            raise
+        # Once the position has changed, the server refuses the stores that are in doubt.
+        self.offset, self._in_doubt = offset, earlier if offset == expected else set()
+
+
+def pin_of_log_uid(log_uid: str | None) -> bytes:
+    """Converts the argument `log_uid` of `consume`."""
+    if log_uid is None:
+        return NO_EXT
+    if not isinstance(log_uid, str) or not re.fullmatch("[0-9a-fA-F]{32}", log_uid):
+        raise ValueError(f"log_uid must have 32 hexadecimal digits, not {log_uid!r}")
+    return pin_of_uid(bytes.fromhex(log_uid))
+
+
+def identify_log(log: str) -> Operation[bytes]:
+    """Returns the pin of the log that has this name now. It comes from an empty read at the log's end."""
+    try:
+        return (yield from send(end_request(log, NO_EXT))).pin
+    except Error as error:
+        error.outcome_unknown = False  # callers ask about their writes, and none was sent
+        raise
+
+
+def end_request(log: str, pin: bytes) -> Request[FetchResponse]:
+    """An empty read at the log's end."""
+    return _fetch(log, _FROM_END, 0, pin, 0)
+
+
+def range_request(log: str, pin: bytes) -> Request[FetchResponse]:
+    """Like `end_request`, but waits for an unavailable log."""
+    request = end_request(log, pin)
+    request.patience = math.inf
+    return request
+
+
+def follow_request(log: str, offset: int, pin: bytes, prev_term: int) -> Request[FetchResponse]:
+    """A read that waits at the log's end."""
+    return _fetch(log, _FROM_OFFSET_read, offset, pin, LONG_POLL, prev_term)
+
+
+def _fetch(
+    log: str, origin: int, offset: int, pin: bytes, wait: float, prev_term: int = 0
+) -> Request[FetchResponse]:
+    def parse(fields: Fields) -> FetchResponse:
+        (start, log_start, end), ext = fields.numbers("3Q"), fields.ext()
+        batches = fields.take(fields.left)
+        return FetchResponse(start, log_pin(ext) or pin, batches, log_start, end, reported_term(ext))
+
+    where = pack(">BBQ", origin, LINEARIZABLE, ranged("start", offset, 0, 2**53 - 1)) + text("")
+    limits = pack(">III", 1, 1 << 20, int(wait * 1000))
+    payload = text(log) + where + limits + with_prev_term(pin, prev_term)
+    return Request(FETCH, payload, parse, wait=wait, patience=math.inf if wait else None)
+
+
+# ---- _core/keys.py
+
+Conditions = Union[Mapping[str, int], Mapping[bytes, int], Mapping[Text, int]]
+KeyStart = Union[int, Literal["earliest"], None]
+_CONDITIONS_MAX = 100
+LAST_OF_KEY = 2
+_DUPLICATE_keys = 1
+_TLV_FIRST_IS_COPY = 3
+
+
+@dataclass(frozen=True)
+class KeyHistory:
+    """The records of one key, oldest first."""
+
+    records: list[Record]
+    next_offset: int  # how far the read looked; pass it as `unchanged_since`, or as `start` to continue
+    is_complete: bool  # False if `limit` ended the read before the end of the log
+
+
+@dataclass(frozen=True)
+class BatchReceipt:
+    """The result of `append_if`."""
+
+    offset: int  # of the first record
+    next_offset: int  # can be the condition of the next append
+    duplicate: bool = False  # an earlier call with this `append_id` stored the records
+
+
+class KeyPage(NamedTuple):
+    records: list[Record]
+    next_offset: int
+    committed_end: int
+    pin: bytes
+    log_start: int
+
+
+class KeyedLogs:
+    """Ties each name to the first log that it meant, because offsets are valid in one log only."""
+
+    def __init__(self, known: KnownLogs):
+        self._known, self._pins = known, known.key_pins
+
+    def fetch_key(
+        self, log: str, key: Text, start: KeyStart, last: bool, limit: int | None
+    ) -> Operation[KeyHistory]:
+        head = (
+            text(log) + long_bytes(encode_key(key)) + pack(">B", LINEARIZABLE | (LAST_OF_KEY if last else 0))
+        )
+        # In a compacted log, only a read from 0 returns the copy that replaces a key's trimmed records.
+        # In any other log, it is a read of the whole history.
+        first = 0 if start == "earliest" or (start is None and not last) else start
+        offset = NONE if first is None else ranged('a start other than "earliest"', first, 0, U64_MAX)
+        count_max = count_limit(limit)
+        records: list[Record] = []
+        while True:
+            pin = self._pins.get(log, NO_EXT)
+            payload = head + pack(">QHI", offset, min(count_max - len(records), 65535), 0) + pin
+            try:
+                page = yield from send_pinned(Request(FETCH_KEY, payload, parse_key_page, Feature.KEYS))
+            except Refused as error:
+                kept = error.range if error.code == Code.OFFSET_OUT_OF_RANGE else None
+                if start != "earliest" or records or kept is None or kept.start <= offset:
+                    raise
+                offset = kept.start
+                continue
+            self._known.note(log, page.pin)
+            if pin == NO_EXT and self._pins.setdefault(log, page.pin) != page.pin:
+                continue  # a concurrent call saw another log, so the next request raises LOG_CHANGED
+            records += page.records
+            offset, is_complete = page.next_offset, page.next_offset >= page.committed_end
+            if is_complete or len(records) >= count_max:
+                return KeyHistory(records, offset, is_complete)
+
+    def append_if(
+        self, log: str, records: Iterable[bytes], unchanged_since: Conditions, append_id: int | None
+    ) -> Operation[BatchReceipt]:
+        keys, conditions = _encode_conditions(unchanged_since)
+        encoded = list(records)
+        ranged("the number of records", len(encoded), 1, 65535)
+        # The id lets the server recognize a resent request.
+        request_id = secrets.randbelow(U64_MAX) + 1 if append_id is None else append_id
+        head = text(log) + pack(">QQ", ranged("append_id", request_id, 1, U64_MAX), 0) + conditions
+        pin = self._pins.get(log) or self._known.pin_for(log)
+        pin = self._pins.setdefault(log, (yield from identify_log(log)) if pin == NO_EXT else pin)
+        request = Request(
+            APPEND_IF, head + pin + encode_batch(encoded, 0, 0, 0), numbers("4Q4B"), Feature.KEYS
+        )
+        request.is_call_repeatable = append_id is not None
+        try:
+            offset, next_offset, _, _, _, _, flags, _, _ = yield from send_pinned(request)
+        except Refused as error:
+            if error.code != Code.KEY_CHANGED or error.conflict is None or error.conflict[0] >= len(keys):
+                raise
+            raise KeyChanged(keys[error.conflict[0]], error.conflict[1]) from None
+        offset = self._known.issue(log, offset, pin)
+        return BatchReceipt(offset, next_offset, append_id is not None and bool(flags & _DUPLICATE_keys))
+
+
+def encode_key(key: Text) -> bytes:
+    data = to_bytes("key", key)
+    ranged("the length of a key", len(data), 0, 65535)
+    return data
+
+
+def _encode_conditions(unchanged_since: Conditions) -> tuple[list[bytes], bytes]:
+    if not isinstance(unchanged_since, Mapping):
+        raise TypeError("unchanged_since must map each key to an offset, such as {'order-7': next_offset}")
+    count = ranged("the number of keys in unchanged_since", len(unchanged_since), 1, _CONDITIONS_MAX)
+    keys, conditions = [], pack(">H", count)
+    for key, since in unchanged_since.items():
+        keys.append(encode_key(key))
+        conditions += long_bytes(keys[-1]) + pack(
+            ">Q", ranged(f"unchanged_since[{key!r}]", since, 0, U64_MAX)
+        )
+    return keys, conditions
+
+
+def parse_key_page(fields: Fields) -> KeyPage:
+    next_offset, log_start, committed_end, count = fields.numbers("3QH")
+    records = []
+    for _ in range(count):
+        offset, append_time, _term = fields.numbers("3Q")
+        records.append(decode_record(Fields(fields.sized("I")).sized("I"), offset, append_time))
+    ext = fields.end()
+    if records and _TLV_FIRST_IS_COPY in ext:
+        records[0].copy = True
+    return KeyPage(records, next_offset, committed_end, log_pin(ext), log_start)
+
+
+# ---- _core/follow.py
+
+FollowStart = Union[int, Literal["earliest", "latest"], None]
+_TLV_MAX_WAIT = 3
+_KEY_WAIT_MS = 10_000
+_KEY_POLL_INTERVAL = 0.5  # seconds between reads from a server that cannot wait for a key
+
+
+def key_wait_ext(wait_ms: int) -> bytes:
+    return sized("ext", pack(">HHI", _TLV_MAX_WAIT, 4, wait_ms))
+
+
+class KeyFollowerState:
+    """The progress of one `follow_key` call. It changes only after a response, so a wait can be canceled."""
+
+    def __init__(self, known: KnownLogs, log: str, key: Text, start: FollowStart):
+        self._known, self._log, self._start = known, log, start
+        self._head = text(log) + long_bytes(encode_key(key)) + b"\0"
+        self._pin = known.key_pins.get(log, NO_EXT)
+        self._buffer: deque[Record] = deque()
+        self._offset: int | None = None
+        if isinstance(start, int):
+            self._offset = ranged("start", start, 0, U64_MAX)
+            if start > 0 and self._pin == NO_EXT:  # the offset comes from an earlier call
+                self._pin = known.pin_for(log, start)
+        elif start not in (None, "earliest", "latest"):
+            raise ValueError(f'start must be an offset, "earliest" or "latest", not {start!r}')
+
+    @property
+    def next_offset(self) -> int | None:
+        """The `start` that continues after the records yielded so far. None until it is known."""
+        return self._buffer[0].offset if self._buffer else self._offset
+
+    def _fill(self) -> Operation[None]:
+        """Waits until the buffer has a record."""
+        if self._offset is None and self._start == "latest":
+            end = yield from send_pinned(end_request(self._log, self._pin))
+            self._advance(end.start, end.pin)
+        # In a compacted log, the offset 0 is the earliest record. In any other, it is the whole history.
+        first, delay = 0, 0.0
+        while not self._buffer:
+            request = self._request(first if self._offset is None else self._offset, delay)
+            try:
+                page = yield from send_pinned(request)
+            except Refused as error:
+                kept = error.range if error.code == Code.OFFSET_OUT_OF_RANGE else None
+                # Only the first read of "earliest" may skip trimmed records. A later gap is an error.
+                may_skip = self._start == "earliest" and self._offset is None
+                if not may_skip or kept is None or kept.start <= first:
+                    raise
+                first = kept.start
+                continue
+            self._buffer.extend(page.records)
+            self._advance(page.next_offset, page.pin)
+            can_wait = request.server_features & int(Feature.FOLLOW_KEY)
+            delay = 0 if can_wait or page.next_offset < page.committed_end else _KEY_POLL_INTERVAL
+
+    def _advance(self, offset: int, pin: bytes) -> None:
+        self._offset = offset
+        if self._pin == NO_EXT:
+            self._pin = pin
+            self._known.note(self._log, pin)
+            self._known.key_pins.setdefault(self._log, pin)
+
+    def _request(self, offset: int, delay: float) -> Request[KeyPage]:
+        # A long wait needs the log's identity and an offset, or a retry could miss a replacement or a trim.
+        wait_ms = 1 if self._pin == NO_EXT or self._offset is None else _KEY_WAIT_MS
+        ext = merge_ext(self._pin, key_wait_ext(wait_ms))
+        payload, wait = self._head + pack(">QHI", offset, 0, 0) + ext, wait_ms / 1000
+        return Request(FETCH_KEY, payload, parse_key_page, Feature.KEYS, wait, math.inf, delay=delay)
+
+
+# ---- _core/job.py
+
+ERROR_SIZE_MAX = 1024  # bytes of error text that the server keeps
+_CAUSES_MAX = 10
+# The package's folder, or this file in the single-file build.
+_LIBRARY_PATH = os.path.dirname(os.path.dirname(__file__)) + os.sep if "._core." in __name__ else __file__
+
+
+class _Delayed(Exception):
+    delay_ms: int
+
+    def __reduce__(self) -> Any:
+        """Lets the exception cross a process pool. By default, unpickling calls __init__ with `args`."""
+        return allocate, (type(self),), {**vars(self), "args": self.args}
+
+
+class Retry(_Delayed):
+    """Raise this in a handler to fail the attempt and run the next one after `delay`."""
+
+    def __init__(self, reason: str, delay: Duration):
+        super().__init__(reason)
+        self.delay_ms = milliseconds("delay", delay, 7)
+
+
+class Snooze(_Delayed):
+    """Raise this in a handler to run the job again after `delay`, without using an attempt.
+
+    `sidelog job show` displays the `reason`.
+    """
+
+    reason = ""
+
+    def __init__(self, delay: Duration, reason: str = ""):
+        super().__init__(reason or "snoozed")
+        self.reason = reason
+        self.delay_ms = milliseconds("delay", delay, 7)
+
+
+class Dead(Exception):
+    """Raise this in a handler to make the job a dead letter now, without further attempts."""
+
+
+class LostEvent(threading.Event):
+    """Notes that a handler has looked at it, and may therefore have stopped early."""
+
+    was_checked = False
+
+    def is_set(self) -> bool:
+        self.was_checked = True
+        return super().is_set()
+
+    def wait(self, timeout: float | None = None) -> bool:
+        self.was_checked = True
+        return super().wait(timeout)
+
+
+def aborted() -> Error:
+    return Error(
+        Code.FENCED, "the handler returned after its attempt was aborted, so it may have stopped early"
+    )
+
+
+@dataclass(frozen=True, eq=False)
+class Job:
+    """A record that this worker holds. It may have been delivered before."""
+
+    record: Record
+    attempt: int  # starts at 1
+    max_attempts: int
+    fence: int  # increases with every claim, so that another system can reject a stale worker
+    lost: threading.Event = field(default_factory=LostEvent)  # set when the handler should stop
+    log: str = ""
+
+    @property
+    def value(self) -> bytes | None:
+        """The value of the job's record."""
+        return self.record.value
+
+    def json(self) -> Any:
+        """Parses the record's value as JSON."""
+        return self.record.json()
+
+
+Handler = Callable[[Job], object]
+
+
+def error_text(error: BaseException) -> str:
+    """Returns the message with its causes, and then the stack trace with the innermost frame first."""
+    chain: list[BaseException] = []
+    cause: BaseException | None = error
+    while cause is not None and len(chain) < _CAUSES_MAX:
+        chain.append(cause)
+        cause = cause.__cause__ or (None if cause.__suppress_context__ else cause.__context__)
+    lines = ("".join(traceback.format_exception_only(type(each), each)).strip() for each in chain)
+    message = "; caused by ".join(lines).encode(errors="replace")
+    frames = _frames(error)
+    room = ERROR_SIZE_MAX - min(sum(map(len, frames)), ERROR_SIZE_MAX // 2)
+    if len(message) > room:
+        half = room // 2 - 2  # the end names the root cause
+        message = message[:half] + "…".encode() + message[-half:]
+    # The handler's own frame is the last one. Drop the library frames in the middle before it.
+    while len(frames) > 2 and len(message) + sum(map(len, frames)) > ERROR_SIZE_MAX:
+        del frames[len(frames) // 2]
+    return (message + b"".join(frames))[:ERROR_SIZE_MAX].decode(errors="ignore")
+
+
+def _frames(error: BaseException) -> list[bytes]:
+    return [
+        f"\n  at {frame.f_code.co_name} ({frame.f_code.co_filename}:{line})".encode(errors="replace")
+        for frame, line in reversed(list(traceback.walk_tb(error.__traceback__)))
+        if not frame.f_code.co_filename.startswith(_LIBRARY_PATH)
+    ]
+
+
+# ---- _replacement.py
+
+OnLogReplaced = Optional[Callable[[str], object]]
+logger = logging.getLogger("sidelog")
+
+
+def notifier(callback: OnLogReplaced) -> Callable[[str], None]:
+    def notify(log: str) -> None:
+        if callback is None:
+            logger.warning("log %s was replaced by a new log; appends continue there with new offsets", log)
+            return
+        try:
+            callback(log)
+        except Exception:  # the record is stored, so the append must not appear to have failed
+            logger.exception("on_log_replaced raised an exception for log %s", log)
+
+    return notify
+
+
+# ---- _ignored.py
+
+class IgnoredArguments:
+    """Logs each warning once per client."""
+
+    def __init__(self) -> None:
+        self._logged: set[str] = set()
+
+    def check_key_read(self, last: bool, limit: int | None) -> None:
+        if last and limit not in (None, 1):
+            self._warn("limit is ignored because last=True returns only the newest record")
+
+    def _warn(self, message: str) -> None:
+        if message not in self._logged:
+            self._logged.add(message)
+            logger.warning(message)
+
+
+# ---- _io/permits.py
+
+def _refuse(is_granted: asyncio.Future[bool]) -> None:
+    if not is_granted.done():
+        is_granted.set_result(False)
+
+
+class Permits:
+    """A semaphore that admits callers in order, and whose waits have a deadline.
+
+    `asyncio.wait_for` on an `asyncio.Semaphore` starts a task for each wait, and each release scans the
+    waiters. Together they cost half as much CPU time as the append that they admit.
+    """
+
+    def __init__(self, count: int):
+        self._free = count
+        self._queue: deque[tuple[asyncio.Future[bool], int]] = deque()
+        self._waiting = 0  # includes the callers that have been granted a permit, but have not resumed yet
+
+    @property
+    def has_waiters(self) -> bool:
+        return self._waiting > 0
+
+    async def acquire(self, deadline: float, count: int = 1) -> None:
+        """Raises TimedOut if the permits are not free by `deadline`, which is a value of `time.monotonic`."""
+        if self._free >= count and self._waiting == 0:
+            self._free -= count
+            return
+        loop = asyncio.get_running_loop()
+        is_granted: asyncio.Future[bool] = loop.create_future()
+        timer = loop.call_later(deadline - time.monotonic(), _refuse, is_granted)
+        self._queue.append((is_granted, count))
+        self._waiting += 1
+        try:
+            if not await is_granted:
+                raise queue_timeout()
+        except asyncio.CancelledError:
+            if is_granted.done() and not is_granted.cancelled() and is_granted.result():
+                self._free += count
+            raise
+        finally:
+            timer.cancel()
+            self._waiting -= 1
+            self._grant()
+
+    def release(self, count: int = 1) -> None:
+        self._free += count
+        self._grant()
+
+    def _grant(self) -> None:
+        while self._queue:
+            is_granted, count = self._queue[0]
+            if not is_granted.done():
+                if self._free < count:
+                    return
+                is_granted.set_result(True)
+                self._free -= count
+            self._queue.popleft()
+
+
+# ---- _io/window.py
+
+APPEND_OPS = frozenset((PRODUCE, APPEND_ONCE, APPEND_IF, SCHEDULE))
+_WINDOW_MIN, _WINDOW_MAX = 2 << 20, 64 << 20
+_FAST_RESPONSE = 0.5  # seconds
+
+
+class AppendWindow:
+    """It grows while appends are waiting and responses are fast, and shrinks when responses are slow."""
+
+    def __init__(self) -> None:
+        self._size = _WINDOW_MIN
+        self._permits = Permits(_WINDOW_MIN)
+        self._sent: dict[int, tuple[int, float]] = {}  # the share and the time of each request
+
+    async def acquire(self, size: int, deadline: float) -> int:
+        """Returns the append's share, which the caller must pass to `hold` or `release`."""
+        share = min(size, _WINDOW_MIN)
+        await self._permits.acquire(deadline, share)
+        return share
+
+    def hold(self, request_id: int, share: int) -> None:
+        self._sent[request_id] = share, time.monotonic()
+
+    def release(self, share: int) -> None:
+        self._permits.release(share)
+
+    def note_response(self, request_id: int, now: float) -> None:
+        if request_id not in self._sent:
+            return
+        share, sent_at = self._sent.pop(request_id)
+        previous = self._size
+        if now - sent_at > _FAST_RESPONSE:
+            self._size = max(previous - share, _WINDOW_MIN)
+        elif self._permits.has_waiters:
+            self._size = min(previous + share, _WINDOW_MAX)
+        if not self._sent and not self._permits.has_waiters:
+            self._size = _WINDOW_MIN  # the link may be slower by the next burst
+        self.release(share + self._size - previous)
+
+    def release_all(self) -> None:
+        self.release(sum(share for share, _ in self._sent.values()))
+        self._sent.clear()
+
+
+# ---- _io/connection.py
+
+def _connection_ended() -> Unavailable:
+    return Unavailable(Code.CONNECTION_LOST, "the connection has ended", True)
+
+
+class Connection(asyncio.Protocol):
+    def __init__(self) -> None:
+        self.ended_at: float | None = None
+        self.failover: Failover | None = None  # set after the handshake
+        self.protocol = Protocol(self._write, time.monotonic())
+        self._loop = asyncio.get_running_loop()
+        self.preface: asyncio.Future[bytes | Error] = self._loop.create_future()
+        self._responses: dict[int, asyncio.Future[Any]] = {0: self.preface}
+        self._transport: asyncio.Transport | None = None
+        self._timer: asyncio.TimerHandle | None = None
+        self._output: list[bytes] = []
+        self._window = AppendWindow()
+
+    def connection_made(self, transport: asyncio.BaseTransport) -> None:
+        self._transport = cast(asyncio.Transport, transport)
+        self._write(PREFACE)
+
+    def data_received(self, data: bytes) -> None:
+        now = time.monotonic()
+        try:
+            for request_id, outcome in self.protocol.receive(data, now):
+                response = self._responses.pop(request_id, None)
+                self._window.note_response(request_id, now)
+                if response is not None and not response.done():
+                    response.set_result(outcome)
+                if isinstance(outcome, Refused):
+                    self._leave_if_broken(outcome)
+        except Error as error:
+            self.end(error)
+        except struct.error as error:
+            self.end(violation(error))
+        if self.protocol.is_finished:
+            self.end()
+
+    def _leave_if_broken(self, error: Refused) -> None:
+        """Sees every error response, also to a request that is not retried or whose caller has given up."""
+        failover, now = self.failover, time.monotonic()
+        if failover is None or self.protocol.is_draining:
+            return
+        if failover.suspects_node(error.code, now) and failover.try_move(now):
+            self.protocol.is_draining = True
+
+    def connection_lost(self, exc: Exception | None) -> None:
+        cause = exc or ConnectionError("it has closed the connection")
+        self.end(wrap(cause, Code.CONNECTION_LOST, "no response from the server", True))
+
+    def keep_alive(self) -> None:
+        if self.ended_at is not None:
+            return
+        now = time.monotonic()
+        try:
+            # A request that is sent meanwhile brings the next PING forward, so check at least every second.
+            self._timer = self._loop.call_later(min(self.protocol.keep_alive(now) - now, 1), self.keep_alive)
+        except TimeoutError as error:
+            self.connection_lost(error)
+
+    def drain(self) -> None:
+        """Stops taking requests, and closes the connection after its last response."""
+        self.protocol.is_draining = True
+        if self.protocol.is_finished:
+            self.end()
+
+    def end(self, reason: Error | None = None) -> None:
+        """Closes the connection. Requests without a response fail with an unknown outcome."""
+        if self.ended_at is not None:
+            return
+        self.protocol.is_draining, self.ended_at = True, time.monotonic()
+        reason = reason or _connection_ended()
+        reason.outcome_unknown = True
+        for response in self._responses.values():
+            if not response.done():
+                response.set_result(clone(reason))
+        self._responses.clear()
+        self._window.release_all()
+        if self._timer is not None:
+            self._timer.cancel()
+        if self._transport is not None:
+            self._flush()
+            self._transport.abort()
+
+    async def exchange(
+        self,
+        request: Request[T],
+        limit: float,
+        cancel: asyncio.Future[None] | None = None,
+        patience: float = 0,
+    ) -> T:
+        """Sends a request once. The connection ends if no response is arriving after `limit` seconds.
+
+        An append first waits for its turn, for the longer of `patience` and the request's own timeout.
+        """
+        if self.ended_at is not None:
+            raise _connection_ended()
+        payload = self.protocol.terms.payload_of(request)
+        if request.op in APPEND_OPS:
+            deadline = min(request.deadline, time.monotonic() + max(patience, request.timeout))
+            request_id = await self._send_append(request.op, payload, deadline)
+        else:
+            request_id = self.protocol.send(request.op, payload)
+        response = self._responses[request_id] = self._loop.create_future()
+        try:
+            await self._wait(request_id, response, limit, request.deadline, cancel)
+        finally:
+            outcome = response.result() if response.done() and not response.cancelled() else None
+            if request.wait and outcome is None:
+                self.protocol.cancel(request_id)
+        if outcome is None:
+            error = TimedOut(Code.TIMED_OUT, "no response from the server in time", True)
+            error.outcome_unknown = True
+            # The caller's own timeout says nothing about the connection, which other calls share.
+            if time.monotonic() < request.deadline - 0.01:
+                self.end(clone(error))
+            raise error
+        return self._parse(request, outcome)
+
+    async def _send_append(self, op: int, payload: bytes, deadline: float) -> int:
+        share = await self._window.acquire(len(payload), deadline)
+        if self.protocol.is_draining:
+            self._window.release(share)
+            raise _connection_ended()
+        request_id = self.protocol.send(op, payload)
+        self._window.hold(request_id, share)
+        return request_id
+
+    async def _wait(
+        self,
+        request_id: int,
+        response: asyncio.Future[bytes | Error | None],
+        limit: float,
+        deadline: float,
+        cancel: asyncio.Future[None] | None,
+    ) -> None:
+        limit = min(limit, deadline - time.monotonic())
+        if cancel is not None:
+            either: list[asyncio.Future[Any]] = [response, cancel]
+            await asyncio.wait(either, timeout=limit, return_when=asyncio.FIRST_COMPLETED)
+            if response.done():
+                return
+            limit = 0
+            if cancel.done():
+                self.protocol.cancel(request_id)  # the response may be on its way, so it is still awaited
+                limit = SILENCE
+        # `asyncio.wait` would cost a second future and another iteration of the event loop.
+        timer = self._loop.call_later(limit, self._expire, response, deadline, cancel)
+        try:
+            await response
+        finally:
+            timer.cancel()
+
+    def _expire(
+        self, response: asyncio.Future[Any], deadline: float, cancel: asyncio.Future[None] | None
+    ) -> None:
+        if response.done():
+            return
+        now, is_canceled = time.monotonic(), cancel is not None and cancel.done()
+        # On a slow link, the response is still arriving, or waits behind another one.
+        if now < deadline and not is_canceled and self.protocol.is_receiving_slowly(now):
+            self._loop.call_later(min(SILENCE, deadline - now), self._expire, response, deadline, cancel)
+        else:
+            response.set_result(None)
+
+    def _parse(self, request: Request[T], outcome: bytes | Error) -> T:
+        if isinstance(outcome, Error):
+            raise outcome
+        try:
+            return request.parse(Fields(outcome))
+        except struct.error as error:
+            reason = violation(f"in its response to op {request.op:02x}, {error}")
+            reason.outcome_unknown = True
+            self.end(reason)
+            raise reason from error
+
+    def _write(self, data: bytes) -> None:
+        """Queues a frame. Concurrent requests share one system call, and usually one sync on the server."""
+        self._output.append(data)
+        if len(self._output) == 1:
+            self._loop.call_soon(self._flush)
+
+    def _flush(self) -> None:
+        data = b"".join(self._output)
+        self._output.clear()
+        if data and self._transport is not None and not self._transport.is_closing():
+            self._transport.write(data)
+
+
+# ---- _io/process.py
+
+_STOP_SIGNALS = (signal.SIGINT, signal.SIGTERM)
+_sockets: weakref.WeakSet[socket.socket] = weakref.WeakSet()
+_previous_handlers: dict[int, Any] = {}
+_forking = threading.local()
+
+
+def close_in_children(sock: socket.socket) -> None:
+    """A child that held the socket would keep the connection and its leases alive after the parent died."""
+    _sockets.add(sock)
+
+
+def is_importing_main_module() -> bool:
+    """Returns True while a child of `multiprocessing` imports its parent's script."""
+    process = sys.modules.get("multiprocessing.process")
+    return process is not None and getattr(process.current_process(), "_inheriting", False)
+
+
+@contextlib.contextmanager
+def stop_on_signal(stop: Callable[[], object]) -> Iterator[None]:
+    """Calls `stop` at the first SIGTERM or SIGINT. Outside the main thread it does nothing."""
+    if threading.current_thread() is not threading.main_thread():
+        yield
+        return
+
+    def on_signal(*_: object) -> None:
+        _restore_handlers()
+        stop()
+
+    for number in _STOP_SIGNALS:
+        _previous_handlers.setdefault(number, signal.getsignal(number))
+        signal.signal(number, on_signal)
+    try:
+        yield
+    finally:
+        _restore_handlers()
+
+
+def _restore_handlers() -> None:
+    while _previous_handlers:
+        number, handler = _previous_handlers.popitem()
+        signal.signal(number, signal.SIG_DFL if handler is None else handler)
+
+
+def _block_signals() -> None:
+    """Without this, the child would lose a signal that arrives before it has restored its handlers."""
+    _forking.mask = signal.pthread_sigmask(signal.SIG_BLOCK, _STOP_SIGNALS) if _previous_handlers else None
+
+
+def _unblock_signals() -> None:
+    if getattr(_forking, "mask", None) is not None:
+        signal.pthread_sigmask(signal.SIG_SETMASK, _forking.mask)
+
+
+def _reset_child() -> None:
+    _restore_handlers()
+    _unblock_signals()
+    descriptors = [sock.fileno() for sock in _sockets if sock.fileno() >= 0]
+    if descriptors:
+        # The inherited socket objects close their descriptors later, so the numbers must stay in use.
+        with socket.socket(socket.AF_UNIX) as placeholder:
+            for descriptor in descriptors:
+                os.dup2(placeholder.fileno(), descriptor, inheritable=False)
+    _sockets.clear()
+
+
+if hasattr(os, "register_at_fork"):
+    os.register_at_fork(before=_block_signals, after_in_parent=_unblock_signals, after_in_child=_reset_child)
+
+
+# ---- _io/green.py
+
+_views: dict[object, _GreenletView] = {}  # by the greenlet that runs the loop
+_traced_threads: set[int] = set()
+
+
+def has_green_threads() -> bool:
+    return "greenlet" in sys.modules and not inspect.isbuiltin(_thread.get_ident)
+
+
+def new_thread_queue() -> Any:
+    """With `patch_all(thread=False)`, gevent still installs its queue, which cannot wake an OS thread."""
+    monkey = None if has_green_threads() else sys.modules.get("gevent.monkey")
+    return queue.SimpleQueue() if monkey is None else monkey.get_original("queue", "SimpleQueue")()
+
+
+def new_thread_loop(default: Callable[[], asyncio.AbstractEventLoop]) -> asyncio.AbstractEventLoop:
+    if has_green_threads():
+        return GreenLoop()
+    monkey = sys.modules.get("gevent.monkey")
+    if monkey is None or not monkey.is_object_patched("selectors", "DefaultSelector"):
+        return default()
+    # gevent's selector would run a hub in a daemon thread, which can crash the interpreter at exit.
+    return asyncio.SelectorEventLoop(monkey.get_original("selectors", "DefaultSelector")())
+
+
+class _AsyncioState(NamedTuple):
+    """What asyncio stores per OS thread."""
+
+    loop: Any = None
+    task: Any = None
+    generator_hooks: Any = (None, None)
+
+
+def _swap_state(new: _AsyncioState) -> _AsyncioState:
+    loop: Any = asyncio._get_running_loop()
+    old = _AsyncioState(loop, loop and asyncio.current_task(loop), sys.get_asyncgen_hooks())
+    if old.task is not None:
+        asyncio._leave_task(old.loop, old.task)
+    asyncio._set_running_loop(new.loop)
+    if new.task is not None:
+        asyncio._enter_task(new.loop, new.task)
+    sys.set_asyncgen_hooks(*new.generator_hooks)
+    return old
+
+
+@contextlib.contextmanager
+def hidden_event_loop() -> Iterator[None]:
+    """Lets a finalizer run an event loop in a thread whose own loop it has interrupted."""
+    hidden = _swap_state(_AsyncioState())
+    try:
+        yield
+    finally:
+        _swap_state(hidden)
+
+
+class _GreenletView:
+    """Holds the state that is not in effect: the program's while the loop runs, and otherwise the loop's."""
+
+    def __init__(self) -> None:
+        self._is_active, self._saved = False, _AsyncioState()
+
+    def set_active(self, is_active: bool) -> None:
+        if is_active != self._is_active:
+            self._is_active, self._saved = is_active, _swap_state(self._saved)
+
+
+def _trace_switches() -> None:
+    """A loop's greenlet also yields inside callbacks, for example when it starts a thread."""
+
+    def on_switch(event: str, greenlets: tuple[object, object]) -> None:
+        origin, target = greenlets
+        if origin in _views:
+            _views[origin].set_active(False)
+        if target in _views:
+            _views[target].set_active(True)
+        if previous is not None:
+            previous(event, greenlets)
+
+    greenlet = sys.modules["greenlet"]
+    if greenlet.gettrace() is None or threading.get_native_id() not in _traced_threads:
+        _traced_threads.add(threading.get_native_id())
+        previous = greenlet.settrace(on_switch)
+
+
+class GreenLoop(asyncio.SelectorEventLoop):
+    """One greenlet must create, run and close this loop."""
+
+    def __init__(self) -> None:
+        view = self._view = _GreenletView()
+        pid = os.getpid()
+
+        # The base class is looked up here, because gevent may be applied after this module is imported.
+        class Selector(selectors.DefaultSelector):
+            def select(self, timeout: float | None = None) -> list[tuple[selectors.SelectorKey, int]]:
+                view.set_active(False)  # keeps the loop working if a profiler has replaced the tracer
+                try:
+                    return super().select(timeout)
+                finally:
+                    if os.getpid() != pid:
+                        # A greenlet survives fork(), and would take its parent's wakeups and jobs.
+                        threading.Event().wait()
+                    view.set_active(True)
+
+        super().__init__(Selector())
+        _trace_switches()
+        _views[sys.modules["greenlet"].getcurrent()] = self._view
+        self._view.set_active(True)
+
+    def close(self) -> None:
+        super().close()
+        self._view.set_active(False)
+        _views.pop(sys.modules["greenlet"].getcurrent(), None)
+
+
+# ---- _io/threads.py
+
+IO_THREAD, _DIAL_THREAD = "sidelog-connection", "sidelog-dial"
+_threading: Any = threading  # only its private names show which threads are starting
+
+
+def _can_start_thread() -> bool:
+    """A new thread cannot run at shutdown, or while interrupted code holds the lock of `threading`."""
+    if sys.is_finalizing():
+        return False
+    lock: Any = getattr(_threading, "_active_limbo_lock", None)
+    if hasattr(lock, "_is_owned"):
+        return not lock._is_owned()
+    if lock is not None and lock.locked():  # Python 3.8 records no owner, but another one releases it soon
+        if not lock.acquire(timeout=1):
+            return False
+        lock.release()
+    return True
+
+
+def can_wait_for_threads() -> bool:
+    """Returns False if an I/O thread may be unable to run until the calling code has returned.
+
+    Only finalizers and signal handlers run in these places.
+    """
+    if not _can_start_thread():
+        return False
+    starting = getattr(_threading, "_limbo", None)  # an I/O thread may be waiting in `Thread.start`
+    if starting and any(each.ident == threading.get_ident() for each in starting.copy()):
+        return False
+    return threading.current_thread().name not in (IO_THREAD, _DIAL_THREAD)
+
+
+def call_on(loop: asyncio.AbstractEventLoop, callback: Callable[..., object], *arguments: object) -> None:
+    """Schedules a callback from any thread. It does nothing if the loop is closed."""
+    with contextlib.suppress(RuntimeError):
+        loop.call_soon_threadsafe(callback, *arguments)
+
+
+def call_from_loop(
+    loop: asyncio.AbstractEventLoop, callback: Callable[..., object], *arguments: object
+) -> None:
+    """Like `call_on`, for code on an event loop. The running loop needs no system call to wake it."""
+    if loop is asyncio.get_running_loop():
+        loop.call_soon(callback, *arguments)
+    else:
+        call_on(loop, callback, *arguments)
+
+
+class LoopThread:
+    """An event loop in its own thread."""
+
+    def __init__(self, name: str, new_loop: Callable[[], asyncio.AbstractEventLoop]):
+        # The thread creates the loop, because under gevent a loop belongs to the greenlet that creates it.
+        created: Future[asyncio.AbstractEventLoop] = Future()
+        self.thread = threading.Thread(target=self._run, args=(new_loop, created), name=name, daemon=True)
+        self.thread.start()
+        self.loop = created.result()
+
+    def stop(self, cleanup: Callable[[], object] = lambda: None) -> None:
+        """Ends the thread after the loop's tasks have finished and `cleanup` has run. It does not wait."""
+        self._cleanup = cleanup
+        call_on(self.loop, self.loop.stop)
+
+    def _run(
+        self, new_loop: Callable[[], asyncio.AbstractEventLoop], created: Future[asyncio.AbstractEventLoop]
+    ) -> None:
+        try:
+            self.loop = new_thread_loop(new_loop)
+        except BaseException as error:
+            return created.set_exception(error)
+        created.set_result(self.loop)
+        self.loop.run_forever()
+        while tasks := asyncio.all_tasks(self.loop):
+            self.loop.run_until_complete(asyncio.wait(tasks))
+        self.loop.call_soon(self._cleanup)
+        self.loop.run_until_complete(self.loop.shutdown_asyncgens())
+        self.loop.close()
+
+
+class ThreadPool:
+    """Starts a thread whenever none is idle, up to `size`."""
+
+    def __init__(self, name: str, size: float = float("inf")):
+        self.threads: list[threading.Thread] = []
+        self._name, self._size = name, size
+        self._idle: list[None] = []  # an item per idle thread; a finalizer could interrupt a lock's holder
+        self._calls: queue.SimpleQueue[tuple[Callable[[], Any], Future[Any]] | None] = new_thread_queue()
+
+    def submit(
+        self, function: Callable[[], T], on_done: Callable[[Future[T]], object] | None = None
+    ) -> Future[T]:
+        """Only one thread may call this method. `on_done` runs in the function's thread."""
+        future: Future[T] = Future()
+        future.set_running_or_notify_cancel()
+        if on_done is not None:
+            future.add_done_callback(on_done)
+        if self._idle:
+            self._idle.pop()
+        elif len(self.threads) < self._size:
+            thread = threading.Thread(target=self._run, name=self._name, daemon=True)
+            thread.start()
+            self.threads.append(thread)
+        self._calls.put((function, future))
+        return future
+
+    def close(self) -> None:
+        """Each thread ends after the calls that were already submitted."""
+        for _ in self.threads:
+            self._calls.put(None)
+
+    def _run(self) -> None:
+        for function, future in iter(self._calls.get, None):
+            try:
+                result = function()
+            except BaseException as error:
+                self._idle.append(None)
+                future.set_exception(error)
+            else:
+                self._idle.append(None)
+                future.set_result(result)
+
+
+async def in_thread(function: Callable[[], T]) -> T:
+    if not _can_start_thread():
+        return function()
+    pool = ThreadPool(_DIAL_THREAD)
+    future = pool.submit(function)
+    pool.close()
+    return await asyncio.wrap_future(future)
+
+
+# ---- _io/tls.py
+
+_PARTIAL_CHAIN = 0x80000  # ssl.VERIFY_X509_PARTIAL_CHAIN, which Python 3.8 does not name
+_FILE_VARIABLES = ("DIR", "CA", "CERT", "KEY")
+_sources: weakref.WeakKeyDictionary[ssl.SSLContext, TlsFiles] = weakref.WeakKeyDictionary()
+
+
+@dataclass(frozen=True)
+class TlsFiles:
+    """The paths of the TLS files. Without a CA file, the client trusts the system's CAs."""
+
+    folder: str | None = None
+    ca: str | None = None
+    cert: str | None = None
+    key: str | None = None
+
+    def new_context(self) -> ssl.SSLContext:
+        ca = self._ca_file()
+        if self.folder and not ca and not self._find("client.pem", "tls.crt"):
+            raise FileNotFoundError(f"{self.folder} has no ca.pem, ca.crt, client.pem or tls.crt")
+        context = ssl.create_default_context(cafile=ca)
+        if ca:
+            context.verify_flags |= _PARTIAL_CHAIN  # cert-manager may write an intermediate CA to ca.crt
+        self._load_certificate(context)
+        context.set_alpn_protocols(["sidelog/1"])
+        return context
+
+    def reload(self, context: ssl.SSLContext) -> None:
+        """Updates a context in place, which keeps the options that the application has set on it."""
+        self.new_context()  # raises if the files are half written, before they can damage `context`
+        if ca := self._ca_file():
+            context.load_verify_locations(ca)
+        self._load_certificate(context)
+
+    def _ca_file(self) -> str | None:
+        return self.ca or self._find("ca.pem", "ca.crt")
+
+    def _load_certificate(self, context: ssl.SSLContext) -> None:
+        if self.cert and self.key:
+            context.load_cert_chain(self.cert, self.key)
+        elif cert := self._find("client.pem", "tls.crt"):
+            context.load_cert_chain(cert, self._find("client-key.pem", "tls.key"))
+
+    def _find(self, *names: str) -> str | None:
+        paths = (os.path.join(self.folder, name) for name in names) if self.folder else ()
+        return next((path for path in paths if os.path.exists(path)), None)
+
+
+def load_tls(folder: str | None = None, ca: str | None = None) -> ssl.SSLContext:
+    """Returns a context for a folder from `sidelog certs` or cert-manager, a CA file, or the system's CAs."""
+    files = TlsFiles(_absolute(folder), _absolute(ca))
+    context = files.new_context()
+    _sources[context] = files
+    return context
+
+
+def tls_from_environment() -> TlsFiles | None:
+    folder, ca, cert, key = (_absolute(os.environ.get(f"SIDELOG_TLS_{name}")) for name in _FILE_VARIABLES)
+    switch = os.environ.get("SIDELOG_TLS", "")
+    if switch not in ("", "true", "false", "1", "0"):
+        raise ValueError(f"SIDELOG_TLS must be true or false, not {switch!r}")
+    return TlsFiles(folder, ca, cert, key) if folder or ca or switch in ("true", "1") else None
+
+
+def system_tls_from_environment() -> TlsFiles:
+    """The settings for an https:// address when no variable asks for TLS."""
+    cert, key = (_absolute(os.environ.get(f"SIDELOG_TLS_{name}")) for name in ("CERT", "KEY"))
+    return TlsFiles(cert=cert, key=key)
+
+
+def current_context(tls: ssl.SSLContext | TlsFiles) -> ssl.SSLContext:
+    if isinstance(tls, TlsFiles):
+        return tls.new_context()
+    if tls in _sources:
+        # The files may have been temporary. The context then keeps what it has loaded.
+        with contextlib.suppress(OSError):
+            _sources[tls].reload(tls)
+    return tls
+
+
+def _absolute(path: str | None) -> str | None:
+    return os.path.abspath(path) if path else None
+
+
+# ---- _io/dialer.py
+
+_NO_TLS = "the server closed the connection during the TLS handshake; check that it has TLS enabled"
+
+
+class Dialer:
+    """A client's servers and credentials. It holds no socket, so it can be pickled."""
+
+    def __init__(self, router: Router, tls: ssl.SSLContext | TlsFiles | None, token: str | None):
+        self.router, self.token = router, token
+        self.tls = tls or (TlsFiles() if router.wants_tls else None)
+        self.server_name: str | None = None
+
+    @classmethod
+    def from_environment(
+        cls,
+        addresses: str | Sequence[str] | None,
+        tls: ssl.SSLContext | None,
+        token: str | None,
+        patience: float,
+    ) -> Dialer:
+        """Takes what the caller has not given from the variables that the `sidelog` command reads."""
+        variable = os.environ.get
+        if not addresses and variable("SIDELOG_FROM"):  # ignoring it would select the default address
+            raise ValueError("SIDELOG_FROM is no longer supported; rename it to SIDELOG_TO")
+        addresses = addresses or variable("SIDELOG_TO") or "127.0.0.1:8400"
+        router = Router(addresses, patience)
+        files = tls_from_environment() or (system_tls_from_environment() if router.wants_tls else None)
+        if tls is None and files is not None:
+            files.new_context()  # reports a missing or invalid file now, instead of at the first request
+        dialer = cls(router, tls or files, token or variable("SIDELOG_TOKEN") or None)
+        dialer.server_name = variable("SIDELOG_TLS_SERVERNAME") or None
+        return dialer
+
+    def allows_token(self, address: Address, sock: socket.socket) -> bool:
+        return self.tls is not None or address.path is not None or is_loopback(sock.getpeername()[0])
+
+    async def dial(self, skip_current: bool) -> Connection:
+        router = self.router
+        leader, router.leader = router.leader, None
+        if leader is not None:
+            with contextlib.suppress(OSError, Error, ValueError):
+                address = parse_address(leader)
+                if address.path is None:  # a server cannot redirect the client to a local socket
+                    return await self._connect(address)
+        failures: list[Exception] = []
+        for index, address in router.candidates(skip_current):
+            try:
+                connection = await self._connect(address)
+            except (OSError, Error) as error:
+                failures.append(error)
+            else:
+                router.turn = index
+                return connection
+        raise router.connect_error(failures, time.monotonic())
+
+    async def _connect(self, address: Address) -> Connection:
+        tls = self.tls
+        context = None if tls is None else await in_thread(lambda: current_context(tls))
+        # A host that is down refuses nothing, so the client moves on quickly if it has alternatives.
+        sock = await _open_socket(address, 1 if len(self.router.addresses) > 1 else 10)
+        connection = Connection()
+        try:
+            is_private = self.allows_token(address, sock)
+        except OSError:
+            sock.close()
+            raise
+        name = None if context is None else self.server_name or address.host
+        loop = asyncio.get_running_loop()
+        try:
+            opening = loop.create_connection(lambda: connection, sock=sock, ssl=context, server_hostname=name)
+            await _within(SILENCE, opening)
+            await self._greet(connection, is_private)
+        except BaseException as error:
+            connection.end()
+            if context is not None and isinstance(error, ConnectionResetError) and not error.errno:
+                # asyncio reports the end of the stream during a TLS handshake as a reset without a message.
+                raise ssl.SSLEOFError(ssl.SSL_ERROR_EOF, _NO_TLS) from None
+            raise
+        self.router.connected(connection.protocol.terms)
+        connection.keep_alive()
+        return connection
+
+    async def _greet(self, connection: Connection, is_private: bool) -> None:
+        preface = await _within(SILENCE, connection.preface)
+        if isinstance(preface, Error):
+            raise preface
+        steps = handshake(self.router.expected_cluster, self.token, is_private)
+        try:
+            request = next(steps)
+            while True:
+                request = steps.send(await connection.exchange(request, SILENCE))
+        except StopIteration as finished:
+            connection.protocol.terms = finished.value
+
+
+async def _within(seconds: float, awaitable: Awaitable[T]) -> T:
+    try:
+        return await asyncio.wait_for(awaitable, seconds)
+    except asyncio.TimeoutError:
+        raise socket.timeout("timed out") from None
+
+
+async def _resolve(address: Address) -> list[tuple[int, Any]]:
+    if address.path is not None:
+        return [(socket.AF_UNIX, address.path)]
+
+    def look_up() -> list[tuple[int, Any]]:
+        found = socket.getaddrinfo(address.host, address.port, type=socket.SOCK_STREAM)
+        return [(family, target) for family, _, _, _, target in found]
+
+    return look_up() if is_ip_address(address.host) else await in_thread(look_up)
+
+
+async def _open_socket(address: Address, timeout: float) -> socket.socket:
+    *others, last = await _resolve(address)
+    for family, target in others:
+        with contextlib.suppress(OSError):
+            return await _connect_socket(family, target, timeout)
+    return await _connect_socket(*last, timeout)
+
+
+async def _connect_socket(family: int, target: Any, timeout: float) -> socket.socket:
+    sock = socket.socket(family, socket.SOCK_STREAM)
+    close_in_children(sock)
+    try:
+        sock.setblocking(False)
+        if not isinstance(target, str):
+            sock.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+        await _within(timeout, asyncio.get_running_loop().sock_connect(sock, target))
+    except BaseException as error:
+        sock.close()
+        if isinstance(error, ConnectionError) and error.errno:  # asyncio omits the reason from its message
+            raise OSError(error.errno, os.strerror(error.errno)) from None
+        raise
+    return sock
+
+
+# ---- _io/handoff.py
+
+class Handoff(Generic[T]):
+    """A value or an exception that one thread sets once, and for which any number of threads can wait."""
+
+    def __init__(self) -> None:
+        self.is_done = False
+        self._value: T | None = None
+        self._error: BaseException | None = None
+        self._gate = threading.Lock()
+        self._gate.acquire()
+
+    def finish(self, value: T | None = None, error: BaseException | None = None) -> None:
+        self._value, self._error, self.is_done = value, error, True
+        self._gate.release()
+
+    def wait(self, deadline: float = math.inf) -> bool:
+        """Returns False at the deadline. It waits in steps, because Ctrl-C cannot interrupt it on Windows."""
+        while not self.is_done and (left := deadline - time.monotonic()) > 0:
+            if self._gate.acquire(timeout=min(left, 1)):
+                self._gate.release()
+        return self.is_done
+
+    def result(self) -> T:
+        self.wait()
+        if self._error is not None:
+            raise self._error
+        return cast(T, self._value)
+
+
+class LoopCall(Handoff[T]):
+    """A coroutine that runs at most once, even if it is sent to several loops."""
+
+    def __init__(self, start: Callable[..., Coroutine[Any, Any, T]]):
+        super().__init__()
+        self._unclaimed = [start]  # `pop` is atomic
+        self._task: asyncio.Task[T] | None = None
+        self._is_canceled = False
+
+    @property
+    def has_begun(self) -> bool:
+        return not self._unclaimed
+
+    def begin(self, *arguments: object) -> None:
+        """Must be called on an event loop. It passes the arguments to `start`."""
+        try:
+            start = self._unclaimed.pop()
+        except IndexError:
+            return
+        self._task = asyncio.get_running_loop().create_task(start(*arguments))
+        self._task.add_done_callback(self._end)
+        if self._is_canceled:
+            self._task.cancel()
+
+    async def ended(self) -> None:
+        """Must be called on the loop that has begun the call."""
+        if self._task is not None:
+            await asyncio.wait([self._task])
+
+    def cancel(self) -> None:
+        self._is_canceled = True
+        if (task := self._task) is not None and not self.is_done:
+            call_on(task.get_loop(), task.cancel)
+
+    def _end(self, task: asyncio.Task[T]) -> None:
+        self._task = None
+        error = asyncio.CancelledError() if task.cancelled() else task.exception()
+        self.finish(task.result() if error is None else None, error)
+
+
+def run_on_loop(loop: asyncio.AbstractEventLoop, coroutine: Coroutine[Any, Any, T]) -> T:
+    """Blocks until the loop of another thread has run the coroutine."""
+    if not can_wait_for_threads():
+        coroutine.close()
+        raise RuntimeError("this call needs the worker's thread, which cannot run during this finalizer")
+    call: LoopCall[T] = LoopCall(lambda: coroutine)
+    loop.call_soon_threadsafe(call.begin)
+    return call.result()
 
 
 # ---- _io/waits.py
@@ -2646,137 +4552,600 @@ async def sleep_unless(event: asyncio.Future[Any] | None, seconds: float) -> boo
     return event.done()
 
 
-# ---- _replacement.py
+# ---- _io/background.py
 
-OnLogReplaced = Optional[Callable[[str], object]]
-logger = logging.getLogger("sidelog")
+_CLOSE_WAIT = 5.0  # seconds; the I/O thread also closes its connection if nobody waits for that
 
 
-def notifier(callback: OnLogReplaced) -> Callable[[str], None]:
-    def notify(log: str) -> None:
-        if callback is None:
-            logger.warning("log %s was replaced by a new log; appends continue there with new offsets", log)
-            return
+class _SessionThread:
+    def __init__(self, dialer: Dialer, owner: object):
+        self.is_stopped = False
+        self._pid, self._accepts_calls = os.getpid(), True
+        self._thread = LoopThread(IO_THREAD, asyncio.SelectorEventLoop)
+        self._session = Session(dialer)
+        self.stop = weakref.finalize(owner, self._stop)
+        self.stop.atexit = False
+
+    def send(self, call: LoopCall[Any]) -> None:
+        """The call is certain to begin only if `is_stopped` is still false afterwards."""
+        call_on(self._thread.loop, self._begin, call)
+
+    def _begin(self, call: LoopCall[Any]) -> None:
+        if self._accepts_calls:
+            call.begin(self._session)
+
+    def _stop(self) -> None:
+        self.is_stopped = True
+        if self._pid == os.getpid():
+            call_on(self._thread.loop, setattr, self, "_accepts_calls", False)
+            self._thread.stop(self._session.close)
+
+
+class Background:
+    """The I/O thread of a client in one process. The first call after `close` starts a new thread."""
+
+    def __init__(self, dialer: Dialer):
+        self._dialer = dialer
+        self._slot: dict[None, _SessionThread] = {}  # `setdefault` and `pop` are atomic
+        self._starting = threading.RLock()
+
+    def submit(self, call: LoopCall[Any]) -> None:
+        """Makes the I/O thread begin the call with its session. It is safe to submit a call again."""
+        while not call.has_begun:
+            thread = self._slot.get(None) or self._start()
+            thread.send(call)
+            if not thread.is_stopped:
+                return
+
+    def complete(self, call: LoopCall[Any], deadline: float = float("inf")) -> bool:
+        """Returns False if the call has not ended by the deadline, or cannot end while this thread waits."""
+        if can_wait_for_threads():
+            self.submit(call)
+            return call.wait(deadline)
+        if not call.has_begun:
+            self._run_here(call)
+        return call.is_done
+
+    def run(self, call: LoopCall[T]) -> T:
         try:
-            callback(log)
-        except Exception:  # the record is stored, so the append must not appear to have failed
-            logger.exception("on_log_replaced raised an exception for log %s", log)
+            self.complete(call)
+        finally:
+            call.cancel()  # stops the retries after a KeyboardInterrupt
+        return call.result()
 
-    return notify
+    def close(self) -> None:
+        thread = self._slot.pop(None, None)
+        if thread is None:
+            return
+        closed: LoopCall[None] = LoopCall(_close_session)
+        thread.send(closed)
+        thread.stop()
+        if can_wait_for_threads():
+            closed.wait(time.monotonic() + _CLOSE_WAIT)
+
+    def _start(self) -> _SessionThread:
+        # The lock only prevents redundant threads. Its holder may be waiting for this thread to start.
+        is_locked = self._starting.acquire(timeout=1)
+        try:
+            thread = self._slot.get(None)
+            if thread is None:
+                created = _SessionThread(self._dialer, self)
+                thread = self._slot.setdefault(None, created)
+                if thread is not created:
+                    created.stop()
+            return thread
+        finally:
+            if is_locked:
+                self._starting.release()
+
+    def _run_here(self, call: LoopCall[Any]) -> None:
+        """Uses an event loop and a connection that exist only for this call."""
+
+        async def run_and_close() -> None:
+            session = Session(self._dialer)
+            call.begin(session)
+            try:
+                await call.ended()
+            finally:
+                await _close_session(session)
+
+        with hidden_event_loop():
+            loop = asyncio.SelectorEventLoop()
+            try:
+                loop.run_until_complete(run_and_close())
+            finally:
+                loop.close()
 
 
-# ---- _core/job.py
-
-ERROR_SIZE_MAX = 1024  # bytes of error text that the server keeps
-_CAUSES_MAX = 10
-# The package's folder, or this file in the single-file build.
-_LIBRARY_PATH = os.path.dirname(os.path.dirname(__file__)) + os.sep if "._core." in __name__ else __file__
+async def _close_session(session: Session) -> None:
+    session.close()
+    await asyncio.sleep(0)  # the transport closes its socket in the next iteration of the loop
 
 
-class _Delayed(Exception):
-    delay_ms: int
+class CallSequence:
+    """Runs calls one at a time, in order.
 
-    def __reduce__(self) -> Any:
-        """Lets the exception cross a process pool. By default, unpickling calls __init__ with `args`."""
-        return allocate, (type(self),), {**vars(self), "args": self.args}
-
-
-class Retry(_Delayed):
-    """Raise this in a handler to fail the attempt and run the next one after `delay`."""
-
-    def __init__(self, reason: str, delay: Duration):
-        super().__init__(reason)
-        self.delay_ms = milliseconds("delay", delay, 7)
-
-
-class Snooze(_Delayed):
-    """Raise this in a handler to run the job again after `delay`, without using an attempt.
-
-    `sidelog job show` displays the `reason`.
+    A nested call cannot wait for the caller that it has interrupted, so it completes that caller's call.
     """
 
-    reason = ""
+    def __init__(self) -> None:
+        self._calls: dict[LoopCall[Any], None] = {}  # an ordered set
+        self._lock = threading.RLock()
 
-    def __init__(self, delay: Duration, reason: str = ""):
-        super().__init__(reason or "snoozed")
-        self.reason = reason
-        self.delay_ms = milliseconds("delay", delay, 7)
+    def __reduce__(self) -> tuple[Any, ...]:
+        return CallSequence, ()
 
+    def exclusively(self, action: Callable[[], T]) -> T:
+        """Keeps other threads out while `action` calls `run`."""
+        if can_wait_for_threads():
+            with self._lock:
+                return action()
+        if not self._lock.acquire(blocking=False):
+            raise queue_timeout()
+        try:
+            return action()
+        finally:
+            self._lock.release()
 
-class Dead(Exception):
-    """Raise this in a handler to make the job a dead letter now, without further attempts."""
-
-
-class LostEvent(threading.Event):
-    """Notes that a handler has looked at it, and may therefore have stopped early."""
-
-    was_checked = False
-
-    def is_set(self) -> bool:
-        self.was_checked = True
-        return super().is_set()
-
-    def wait(self, timeout: float | None = None) -> bool:
-        self.was_checked = True
-        return super().wait(timeout)
-
-
-def aborted() -> Error:
-    return Error(
-        Code.FENCED, "the handler returned after its attempt was aborted, so it may have stopped early"
-    )
-
-
-@dataclass(frozen=True, eq=False)
-class Job:
-    """A record that this worker holds. It may have been delivered before."""
-
-    record: Record
-    attempt: int  # starts at 1
-    max_attempts: int
-    fence: int  # increases with every claim, so that another system can reject a stale worker
-    lost: threading.Event = field(default_factory=LostEvent)  # set when the handler should stop
-    log: str = ""
-
-    @property
-    def value(self) -> bytes | None:
-        """The value of the job's record."""
-        return self.record.value
-
-    def json(self) -> Any:
-        """Parses the record's value as JSON."""
-        return self.record.json()
+    def run(self, background: Background, call: LoopCall[T], deadline: float) -> T:
+        self._calls[call] = None
+        try:
+            for earlier in self._calls.copy():
+                if earlier is call:
+                    break
+                if not background.complete(earlier, deadline):
+                    raise queue_timeout()
+                self._calls.pop(earlier, None)
+            return background.run(call)
+        finally:
+            call.cancel()
+            if call.is_done:  # otherwise the next call waits until the cancellation has taken effect
+                self._calls.pop(call, None)
 
 
-Handler = Callable[[Job], object]
+# ---- _streams.py
+
+class _Sequenced:
+    """Has operations that change its state, and must therefore run one at a time."""
+
+    client: Client
+    _sequence: CallSequence
+
+    def _run_next(self, operation: Operation[T], deadline: float) -> T:
+        """The whole operation runs on the I/O thread, where no signal handler can interrupt it."""
+        call: LoopCall[T] = LoopCall(lambda session: session.run(operation, deadline))
+        return self._sequence.run(self.client._state.background, call, deadline)
 
 
-def error_text(error: BaseException) -> str:
-    """Returns the message with its causes, and then the stack trace with the innermost frame first."""
-    chain: list[BaseException] = []
-    cause: BaseException | None = error
-    while cause is not None and len(chain) < _CAUSES_MAX:
-        chain.append(cause)
-        cause = cause.__cause__ or (None if cause.__suppress_context__ else cause.__context__)
-    lines = ("".join(traceback.format_exception_only(type(each), each)).strip() for each in chain)
-    message = "; caused by ".join(lines).encode(errors="replace")
-    frames = _frames(error)
-    room = ERROR_SIZE_MAX - min(sum(map(len, frames)), ERROR_SIZE_MAX // 2)
-    if len(message) > room:
-        half = room // 2 - 2  # the end names the root cause
-        message = message[:half] + "…".encode() + message[-half:]
-    # The handler's own frame is the last one. Drop the library frames in the middle before it.
-    while len(frames) > 2 and len(message) + sum(map(len, frames)) > ERROR_SIZE_MAX:
-        del frames[len(frames) // 2]
-    return (message + b"".join(frames))[:ERROR_SIZE_MAX].decode(errors="ignore")
+@dataclass
+class _BatchAttempt:
+    batch: list[bytes]
+    next_seq: int | None = None  # the producer's sequence number once the batch is stored
 
 
-def _frames(error: BaseException) -> list[bytes]:
-    return [
-        f"\n  at {frame.f_code.co_name} ({frame.f_code.co_filename}:{line})".encode(errors="replace")
-        for frame, line in reversed(list(traceback.walk_tb(error.__traceback__)))
-        if not frame.f_code.co_filename.startswith(_LIBRARY_PATH)
-    ]
+class Producer(ProducerState, _Sequenced):
+    """Appends to a log in order, and fences any earlier producer with the same name.
+
+    After an error with `outcome_unknown`, it accepts only the same batch until that batch is stored.
+    """
+
+    def __init__(self, client: Client, log: str, name: str = "", *, timeout: Duration | None = None):
+        super().__init__(log, name)
+        self.client, self._sequence = client, CallSequence()
+        self._interrupted: _BatchAttempt | None = None
+        client._run(self._register(), timeout)
+
+    def append(self, records: Iterable[Record], *, timeout: Duration | None = None) -> None:
+        """Stores the records in order, in as few batches as possible.
+
+        After an Error, the first `error.stored` records are on disk. If any are, it is not `retriable`.
+        """
+        self._check_process()
+        self._sequence.exclusively(lambda: self._append_in_batches(records, deadline_after(timeout)))
+
+    def _send(self, batch: list[bytes], deadline: float) -> int:
+        attempt = _BatchAttempt(list(batch))
+        try:
+            return self._run_next(self._run_attempt(attempt), deadline)
+        except Error:
+            raise
+        except BaseException:  # such as KeyboardInterrupt
+            self._interrupted = attempt
+            raise
+
+    def _run_attempt(self, attempt: _BatchAttempt) -> Operation[int]:
+        """A batch whose caller was interrupted is in doubt, even if the I/O thread has seen it stored."""
+        interrupted, self._interrupted = self._interrupted, None
+        if interrupted is attempt:
+            self._interrupted = attempt
+        elif interrupted is not None and interrupted.next_seq == self.seq:
+            self.seq, self._in_doubt = self.seq - 1, interrupted.batch
+        offset = yield from self._append_batch(attempt.batch)
+        attempt.next_seq = self.seq
+        return offset
+
+    def _append_in_batches(self, records: Iterable[Record], deadline: float) -> None:
+        """The records are read in the caller's thread, because they may come from a generator."""
+        stored = 0
+        for batch in encoded_batches(records, self.client.max_batch):
+            try:
+                self._send(batch, deadline)
+            except Error as error:
+                note_stored(error, stored)
+                raise
+            stored += len(batch)
+
+
+class Position(PositionState, _Sequenced):
+    """A reader's next offset, which the server stores under a name. `offset` is None until one is stored."""
+
+    def __init__(self, client: Client, log: str, name: str, *, timeout: Duration | None = None):
+        super().__init__(log, name)
+        self.client, self._sequence = client, CallSequence()
+        client._run(self._open(client._known), timeout)
+
+    def consume(
+        self, *, follow: bool = False, on_damage: OnDamage = None, timeout: Duration | None = None
+    ) -> Iterator[Record]:
+        """Yields the records from this position, like `Client.consume`. It does not advance the position.
+
+        It first stores a new position at the log's start, so that a drop-read log waits for this reader.
+        """
+        if self.offset is None:
+            start = self._store_start(follow)
+            self._sequence.exclusively(lambda: self._run_next(start, deadline_after(timeout)))
+        cursor = Cursor(self.client._history, self.log, self.offset, self.same_log, follow, on_damage, self)
+        return _read(self.client, cursor, timeout)
+
+    def store(self, offset: int, *, timeout: Duration | None = None) -> None:
+        """Stores the next offset to read.
+
+        Raises POSITION_MISMATCH if another reader has moved it, even to the same offset, and LOG_CHANGED if a
+        rollback has removed the record that `consume` returned before that offset.
+        """
+        self._sequence.exclusively(lambda: self._run_next(self._store(offset), deadline_after(timeout)))
+
+    def stored(self, *, timeout: Duration | None = None) -> int | None:
+        """Returns the offset that the server has now."""
+        return self.client._run(self._load(), timeout)
+
+
+class KeyFollower(KeyFollowerState):
+    """An endless iterator over the records of one key, for one thread. `Client.follow_key` creates it."""
+
+    def __init__(self, client: Client, log: str, key: Text, start: FollowStart, timeout: Duration | None):
+        super().__init__(client._known, log, key, start)
+        self._client, self._timeout = client, timeout
+
+    def __iter__(self) -> KeyFollower:
+        return self
+
+    def __next__(self) -> Record:
+        if not self._buffer:
+            self._client._run(self._fill(), self._timeout)
+        return self._buffer.popleft()
+
+
+def consume(
+    client: Client,
+    log: str,
+    start: int | None = None,
+    same: bytes = NO_EXT,
+    *,
+    follow: bool = False,
+    on_damage: OnDamage = None,
+    timeout: Duration | None = None,
+    prev_term: int = 0,
+) -> Iterator[Record]:
+    """See `Client.consume`."""
+    cursor = Cursor(client._history, log, start, same, follow, on_damage, prev_term=prev_term)
+    yield from _read(client, cursor, timeout)
+
+
+def _read(client: Client, cursor: Cursor, timeout: Duration | None) -> Iterator[Record]:
+    while (records := client._run(cursor.next_page(), timeout)) is not None:
+        yield from records
+
+
+# ---- _core/table.py
+
+_CHECKPOINT = re.compile("([0-9a-f]{32}):([0-9]{1,16})(?::([0-9]{1,15}))?")
+_PAUSE_MIN, _PAUSE_MAX = 0.025, 1.0  # seconds before the reader starts again
+# After these errors, the app's state may not match the log that has the name now.
+_RESET_CODES = (Code.OFFSET_OUT_OF_RANGE, Code.LOG_CHANGED, Code.LOG_NOT_FOUND, Code.WRONG_CLUSTER)
+
+
+@dataclass(frozen=True)
+class TableReset:
+    """The app must clear its state, because the reader loads the whole table."""
+
+    checkpoint: str  # valid for the cleared state
+    type: Literal["reset"] = "reset"
+
+
+@dataclass(frozen=True)
+class TableRecord:
+    """The app must set a key to a value, or delete the key if the value is None."""
+
+    key: bytes
+    value: bytes | None
+    record: Record  # it may be a copy, which repeats the key's current value
+    checkpoint: str  # valid once the record is applied
+    type: Literal["record"] = "record"
+
+
+@dataclass(frozen=True)
+class TableCaughtUp:
+    """The app has every record that was committed when the reader started, or when it was last reset."""
+
+    checkpoint: str
+    type: Literal["caught_up"] = "caught_up"
+    loading: bool = False  # the log is a mirror that was loading, so keys may be missing or outdated
+
+
+TableEvent = Union[TableReset, TableRecord, TableCaughtUp]
+
+
+class _LogRange(NamedTuple):
+    start: int
+    end: int
+    pin: bytes
+    can_roll_back: bool = False
+    last_term: int = 0  # of the record before `end`, or 0 if it is unknown
+    is_loading: bool = False
+
+
+# The log's range at a start, the next batches, or None if the reader must start again.
+TableResponse = Union[_LogRange, bytes, None]
+
+
+class TableState:
+    """The progress of one `read_table` call. Only `accept` and `take` move it, so a wait can be canceled."""
+
+    def __init__(self, router: Router, log: str, checkpoint: str | None, wait_for_load: bool = False):
+        self._router, self._log, self._wait_for_load = router, log, wait_for_load
+        # The term is that of the record before the offset, or 0 if it is unknown.
+        self._pin, self._offset, self._term = _parse_checkpoint(checkpoint)
+        self._batch_term = 0
+        self._is_started = self._must_reset = self._can_roll_back = self._is_loading = False
+        self._caught_up_at: int | None = None  # None after the event
+        self._batches, self._at = b"", 0
+        self._records: deque[Record] = deque()
+        self._delay, self._backoff = 0.0, _PAUSE_MIN
+
+    def take(self) -> TableEvent | None:
+        """Returns the next event, or None if the reader needs another response."""
+        if self._must_reset:
+            self._must_reset = False
+            return TableReset(self._checkpoint())
+        while self._caught_up_at is None or self._offset < self._caught_up_at:
+            if self._records:
+                record = self._records.popleft()
+                self._offset, self._term = record.offset + 1, self._batch_term
+                if record.key is not None:
+                    return TableRecord(record.key, record.value, record, self._checkpoint())
+            elif self._at < len(self._batches):
+                self._decode_batch()
+            else:
+                return None
+        self._caught_up_at = None
+        return TableCaughtUp(self._checkpoint(), loading=self._is_loading)
+
+    def fetch(self) -> Operation[TableResponse]:
+        cluster, is_started = self._router.cluster, self._is_started
+        try:
+            if is_started:
+                request = follow_request(self._log, self._offset, self._pin, self._term)
+                return (yield from send(request)).batches
+            return (yield from self._find_range())
+        except Refused as error:
+            if error.code not in _RESET_CODES or (error.code == Code.LOG_NOT_FOUND and not is_started):
+                raise
+            if error.code == Code.WRONG_CLUSTER and self._router.cluster == cluster:
+                self._router.accept_new_cluster()  # a restore also changes the cluster's id
+            return None
+
+    def accept(self, response: TableResponse) -> None:
+        if isinstance(response, bytes):
+            self._batches, self._at, self._backoff = response, 0, _PAUSE_MIN
+        elif response is None:
+            if self._is_started:
+                self._pin, self._is_started, self._caught_up_at = NO_EXT, False, None
+            self._delay, self._backoff = self._backoff, min(2 * self._backoff, _PAUSE_MAX)
+        else:
+            if not self._can_resume(response):
+                self._pin, self._offset, self._must_reset = response.pin, response.start, True
+                self._term = 0
+            if self._offset == response.end:
+                self._term = self._term or response.last_term
+            self._can_roll_back, self._is_loading = response.can_roll_back, response.is_loading
+            self._is_started, self._caught_up_at = True, response.end
+
+    def _find_range(self) -> Operation[_LogRange | None]:
+        request = range_request(self._log, NO_EXT)
+        request.delay, self._delay = self._delay, 0
+        at_end = yield from send(request)
+        is_compacted, is_loading = yield from self._table_kind(at_end.pin)
+        if is_loading and self._wait_for_load:
+            return None
+        if is_loading is False:  # the mirror may have finished its load after the first read
+            at_end = yield from send(range_request(self._log, at_end.pin))
+        start, end, term = at_end.log_start, at_end.committed_end, at_end.prev_term
+        found = _LogRange(start, end, at_end.pin, term is not None, term or 0, bool(is_loading))
+        if found.start > 0 and not is_compacted:
+            message = (
+                f"the log {self._log} is not compacted, and its records before offset {found.start} were "
+                "deleted, so a table could lack keys: read a compacted log, or use consume"
+            )
+            raise refusal(Code.INVALID_ARGUMENT, message)
+        # A reader that has state needs the tombstones below the table start.
+        if not is_compacted or self._can_resume(found):
+            return found
+        return (yield from self._from_table_start(found))
+
+    def _from_table_start(self, retained: _LogRange) -> Operation[_LogRange]:
+        request = compaction_request(self._log, retained.pin)
+        request.patience = float("inf")
+        table_start = (yield from send(request)).table_start
+        if table_start is None or table_start <= retained.start:
+            return retained
+        # Only an end that is read after the table start includes the copies that it relies on.
+        later = yield from send(range_request(self._log, retained.pin))
+        return retained._replace(start=max(table_start, later.log_start), end=later.committed_end)
+
+    def _can_resume(self, found: _LogRange) -> bool:
+        # At the log's end, the reader would report that it has caught up before a read checks the term.
+        if self._offset == found.end and self._term and found.last_term not in (0, self._term):
+            return False
+        return found.pin == self._pin and found.start <= self._offset <= found.end
+
+    def _table_kind(self, pin: bytes) -> Operation[tuple[bool, bool | None]]:
+        request = table_kind_request(self._log, pin)
+        request.patience = float("inf")
+        try:
+            return (yield from send(request))
+        except Refused as error:
+            if error.code != Code.UNSUPPORTED_FEATURE:
+                raise
+            return False, None
+
+    def _decode_batch(self) -> None:
+        """Decodes one batch at a time, because a page of compressed batches can be far larger unpacked."""
+        header = self._batches[self._at : self._at + BATCH_HEADER_SIZE]
+        end = self._at + BATCH_HEADER_SIZE + unpack_from(">I", header.ljust(BATCH_HEADER_SIZE), 44)[0]
+        try:
+            records = decode_readable_records(self._batches[self._at : end])
+        except DamagedBatch as cause:
+            self._batches = b""  # the next call fetches the batch again
+            raise DamagedBatch(cause.code, f"the batch of offset {self._offset}: {cause}") from cause
+        if not records or not records[0].offset <= self._offset <= records[-1].offset:
+            self._batches = b""
+            raise violation(f"a batch does not contain the offset {self._offset}")
+        self._records, self._at = deque(records[self._offset - records[0].offset :]), end
+        self._batch_term = term_of_batch(header)
+
+    def _checkpoint(self) -> str:
+        term = f":{self._term}" if self._can_roll_back and self._term else ""
+        return f"{uid_of_pin(self._pin).hex()}:{self._offset}{term}"
+
+
+def _parse_checkpoint(checkpoint: object) -> tuple[bytes, int, int]:
+    if checkpoint is None:
+        return NO_EXT, 0, 0
+    match = _CHECKPOINT.fullmatch(checkpoint) if isinstance(checkpoint, str) else None
+    if match is None or int(match[2]) > U64_MAX:
+        raise ValueError(f"checkpoint must come from an event of read_table, not {checkpoint!r:.100}")
+    return pin_of_uid(bytes.fromhex(match[1])), int(match[2]), int(match[3] or 0)
+
+
+# ---- _tables.py
+
+class _ClosableTable:
+    """Runs each request in a task of its own, which `_close` can cancel from any thread."""
+
+    def __init__(
+        self, router: Router, log: str, checkpoint: str | None, timeout: Duration | None, wait: bool = False
+    ):
+        self._table, self._timeout = TableState(router, log, checkpoint, wait), timeout
+        self._is_closed = False
+        self._fetches: set[asyncio.Task[TableResponse]] = set()
+        self._response_count = 0
+
+    def _close(self) -> None:
+        self._is_closed = True
+        for task in self._fetches.copy():
+            call_on(task.get_loop(), task.cancel)
+
+    async def _fetch(self, session: Session, deadline: float) -> TableResponse:
+        task = asyncio.ensure_future(session.run(self._table.fetch(), deadline))
+        self._fetches.add(task)
+        task.add_done_callback(self._forget)
+        try:
+            if not self._is_closed:
+                await asyncio.wait([task])
+        finally:
+            task.cancel()
+        return None if self._is_closed else task.result()
+
+    def _forget(self, task: asyncio.Task[TableResponse]) -> None:
+        self._fetches.discard(task)
+        if not task.cancelled():
+            task.exception()  # otherwise asyncio logs the error of a request whose caller was canceled
+
+    def _accept(self, response: TableResponse, response_count: int) -> None:
+        """Ignores the response if a concurrent call has moved the reader since the request was sent."""
+        if response_count == self._response_count:
+            self._response_count += 1
+            self._table.accept(response)
+
+
+class TableReader(_ClosableTable):
+    """An iterator over the events of a table, for one thread. `Client.read_table` creates it."""
+
+    def __init__(
+        self, client: Client, log: str, checkpoint: str | None, timeout: Duration | None, wait: bool = False
+    ):
+        super().__init__(client._dialer.router, log, checkpoint, timeout, wait)
+        self._client = client
+
+    def __enter__(self) -> TableReader:
+        return self
+
+    def __exit__(self, *_: object) -> None:
+        self.close()
+
+    def __iter__(self) -> TableReader:
+        return self
+
+    def __next__(self) -> TableEvent:
+        deadline = deadline_after(self._timeout)
+        while not self._is_closed:
+            if (event := self._table.take()) is not None:
+                return event
+            count = self._response_count
+            self._accept(self._client._wait(lambda session: self._fetch(session, deadline)), count)
+        raise StopIteration
+
+    def close(self) -> None:
+        """Ends the iteration without an error. Any thread may call it."""
+        self._close()
+
+
+class AsyncTableReader(_ClosableTable):
+    """The asyncio counterpart of `TableReader`. A canceled wait loses no event."""
+
+    def __init__(
+        self,
+        client: AsyncClient,
+        log: str,
+        checkpoint: str | None,
+        timeout: Duration | None,
+        wait: bool = False,
+    ):
+        super().__init__(client._router, log, checkpoint, timeout, wait)
+        self._client = client
+
+    async def __aenter__(self) -> AsyncTableReader:
+        return self
+
+    async def __aexit__(self, *_: object) -> None:
+        await self.close()
+
+    def __aiter__(self) -> AsyncTableReader:
+        return self
+
+    async def __anext__(self) -> TableEvent:
+        deadline = deadline_after(self._timeout)
+        while not self._is_closed:
+            if (event := self._table.take()) is not None:
+                return event
+            count = self._response_count
+            self._accept(await self._fetch(self._client._state.session, deadline), count)
+        raise StopAsyncIteration
+
+    async def close(self) -> None:
+        """Ends the iteration without an error. Any task may call it."""
+        self._close()
 
 
 # ---- _core/leases.py
@@ -2955,6 +5324,41 @@ class GroupRequests:
         return Claimed(leases, backlog)
 
 
+# ---- _work/dispatcher.py
+
+Warn = Callable[[str], None]
+
+
+class LeaseKeeper(typing.Protocol):
+    """Lets a task learn of a cancel before the next regular extension of its lease."""
+
+    def check(self, lease: Lease) -> asyncio.Future[None]:
+        """Extends the lease now. If the server refuses, the job is lost before the future completes."""
+
+    def watch(self, lease: Lease) -> None:
+        """Extends the lease twice per second from now on."""
+
+
+class Dispatcher(abc.ABC):
+    """Replaces a worker's handler. Its methods run on the worker's loop, so they must not block."""
+
+    @abc.abstractmethod
+    async def prepare(self, session: Session, log: str, warn: Warn) -> bytes:
+        """Returns the log's pin. The worker calls it at startup, and after the log or group was replaced."""
+
+    @abc.abstractmethod
+    async def maintain(self, session: Session, log: str) -> None:
+        """Recreates what has vanished since `prepare`. The worker calls it periodically."""
+
+    @abc.abstractmethod
+    def handler_for(self, session: Session, keeper: LeaseKeeper, lease: Lease) -> Handler:
+        """Returns the handler for a claimed job."""
+
+    @abc.abstractmethod
+    def label_of(self, pin: bytes, job: Job) -> str:
+        """Identifies a job in the worker's warnings."""
+
+
 # ---- _work/blocking.py
 
 BLOCKING_ADVICE = (
@@ -3001,41 +5405,6 @@ class BlockingDetector:
         if began_at > self._window_ends_at:
             self._window_ends_at, self._blocked = began_at + _WINDOW, 0.0
         self._blocked += time.monotonic() - began_at
-
-
-# ---- _work/dispatcher.py
-
-Warn = Callable[[str], None]
-
-
-class LeaseKeeper(typing.Protocol):
-    """Lets a task learn of a cancel before the next regular extension of its lease."""
-
-    def check(self, lease: Lease) -> asyncio.Future[None]:
-        """Extends the lease now. If the server refuses, the job is lost before the future completes."""
-
-    def watch(self, lease: Lease) -> None:
-        """Extends the lease twice per second from now on."""
-
-
-class Dispatcher(abc.ABC):
-    """Replaces a worker's handler. Its methods run on the worker's loop, so they must not block."""
-
-    @abc.abstractmethod
-    async def prepare(self, session: Session, log: str, warn: Warn) -> bytes:
-        """Returns the log's pin. The worker calls it at startup, and after the log or group was replaced."""
-
-    @abc.abstractmethod
-    async def maintain(self, session: Session, log: str) -> None:
-        """Recreates what has vanished since `prepare`. The worker calls it periodically."""
-
-    @abc.abstractmethod
-    def handler_for(self, session: Session, keeper: LeaseKeeper, lease: Lease) -> Handler:
-        """Returns the handler for a claimed job."""
-
-    @abc.abstractmethod
-    def label_of(self, pin: bytes, job: Job) -> str:
-        """Identifies a job in the worker's warnings."""
 
 
 # ---- _work/state.py
@@ -3673,6 +6042,699 @@ class Engine:
         return abandon_at if lease.is_lost else ends_at
 
 
+# ---- _worker.py
+
+class Worker:
+    """Calls `handler` for up to `parallel` jobs at a time, and extends their leases meanwhile.
+
+    Plain handlers run in threads, and all async handlers share one event loop. `log` may be a list of logs,
+    most urgent first. A `lease` of 0 means the group's. `name` defaults to HOST:PID.
+    """
+
+    def __init__(
+        self,
+        client: Client,
+        log: str | Sequence[str],
+        group: str,
+        handler: Handler | Dispatcher,
+        *,
+        parallel: int = 1,
+        lease: Duration = 0,
+        name: str = "",
+        until_empty: bool = False,
+        shutdown_timeout: Duration | None = None,
+    ):
+        self._client = client
+        self._options = WorkerOptions(
+            log, group, handler, parallel, lease, name, until_empty, shutdown_timeout
+        )
+        self._running: tuple[asyncio.AbstractEventLoop, Engine] | None = None
+        self._stops: list[float | None] = []
+        self._is_started = self._is_joined = False
+        self._ended: Handoff[None] = Handoff()
+        # A logging handler may block or use the client, so it must not run on the client's I/O thread.
+        self._reporter = ThreadPool("sidelog-logging", size=1)
+        self._handlers: LoopThread | None = None
+
+    def start(self) -> Worker:
+        """Starts the worker in the background. Call `stop` and `join` before the program exits."""
+        if self._is_started:
+            raise RuntimeError("a worker can be started only once")
+        if sys.is_finalizing():
+            raise RuntimeError("a worker cannot start while the interpreter is shutting down")
+        self._is_started = True
+        self._client._state.background.submit(LoopCall(self._work))
+        return self
+
+    def stop(self, timeout: Duration | None = None) -> None:
+        """Stops claiming jobs, and returns at once. `timeout` overrides `shutdown_timeout`."""
+        self._stops.append(seconds_or_none("timeout", timeout))
+        if self._running is not None:
+            loop, engine = self._running
+            call_on(loop, engine.stop, self._stops[-1])
+
+    def join(self) -> None:
+        """Waits until the worker has stopped. Raises the error that stopped it, if any.
+
+        It returns at once where the worker cannot stop meanwhile: in one of the worker's own threads, and
+        while the interpreter shuts down.
+        """
+        if self._ended.is_done or (can_wait_for_threads() and not self._owns_current_thread()):
+            self._is_joined = True
+            self._ended.result()
+
+    def run(self) -> None:
+        """Works until `stop`, SIGTERM or Ctrl-C. Signals apply only in the main thread."""
+        if skips_run():
+            return
+        self._is_joined = True
+        with stop_on_signal(self.stop):
+            self.start().join()
+
+    def _owns_current_thread(self) -> bool:
+        threads = self._reporter.threads + (self._running[1].pool.threads if self._running else [])
+        return threading.current_thread() in threads + ([self._handlers.thread] if self._handlers else [])
+
+    async def _work(self, session: Session) -> None:
+        reporter = self._reporter
+        engine = Engine(
+            session,
+            self._options,
+            handler_loop=self._handler_loop,
+            run_logging=reporter.submit,
+            cancels_lost_jobs=False,
+        )
+        self._running = asyncio.get_running_loop(), engine
+        for timeout in self._stops:
+            engine.stop(timeout)
+        try:
+            await engine.run()
+        except BaseException as error:
+            failure = error
+            if not self._is_joined:  # otherwise a background worker would fail silently
+                reporter.submit(lambda: logger.error("the worker has stopped: %s", failure))
+            reporter.submit(lambda: self._ended.finish(error=failure))
+        else:
+            reporter.submit(self._ended.finish)
+        reporter.close()
+        if self._handlers is not None:
+            call_on(self._handlers.loop, _cancel_all_tasks)
+            self._handlers.stop()
+
+    def _handler_loop(self) -> asyncio.AbstractEventLoop:
+        """Handlers get their own loop, so that one which blocks cannot delay lease extensions."""
+        if self._handlers is None:
+            self._handlers = LoopThread("sidelog-handlers", asyncio.new_event_loop)
+        return self._handlers.loop
+
+
+def _cancel_all_tasks() -> None:
+    for task in asyncio.all_tasks():
+        task.cancel()
+
+
+# ---- _client.py
+
+if TYPE_CHECKING:
+    from typing_extensions import Unpack
+
+
+class _ProcessState:
+    """The part of a client that is valid in one process only."""
+
+    def __init__(self, dialer: Dialer, known: KnownLogs, on_log_replaced: OnLogReplaced):
+        self.pid = os.getpid()
+        self.appender = Appender(dialer.router, known, notifier(on_log_replaced))
+        self.background = Background(dialer)
+        self._permits: dict[str, queue.SimpleQueue[None]] = {}
+
+    def permits_for(self, log: str) -> queue.SimpleQueue[None]:
+        """A queue of permits replaces a semaphore, which a signal handler could find locked."""
+        if log not in self._permits:
+            permits = new_thread_queue()
+            for _ in range(CONCURRENT_APPENDS_MAX):
+                permits.put(None)
+            self._permits.setdefault(log, permits)
+        return self._permits[log]
+
+
+class _RouterAttribute(Generic[T]):
+    """Exposes an attribute of the client's router for reading and writing."""
+
+    def __set_name__(self, owner: type, name: str) -> None:
+        self._name = name
+
+    def __get__(self, client: Client | None, owner: type) -> T:
+        return cast(T, self if client is None else getattr(client._dialer.router, self._name))
+
+    def __set__(self, client: Client, value: T) -> None:
+        setattr(client._dialer.router, self._name, value)
+
+
+class Client:
+    """A connection to the first server that responds, with failover to the others.
+
+    A client is thread-safe, works after fork(), and can be pickled. Signal handlers and finalizers may use
+    it. It retries a request for `patience` seconds, but fails at once if it has never reached a server.
+    `timeout` limits one call with its retries.
+    """
+
+    addresses: _RouterAttribute[list[str]] = _RouterAttribute()
+    patience: _RouterAttribute[float] = _RouterAttribute()
+    turn: _RouterAttribute[int] = _RouterAttribute()
+    cluster: _RouterAttribute[bytes] = _RouterAttribute()
+    max_batch: _RouterAttribute[int] = _RouterAttribute()
+
+    def __init__(
+        self,
+        addresses: str | Sequence[str],
+        tls: ssl.SSLContext | None = None,
+        patience: float = 60,
+        *,
+        token: str | None = None,
+        on_log_replaced: OnLogReplaced = None,
+    ):
+        self._configure(Dialer(Router(addresses, patience), tls, token), on_log_replaced)
+
+    def _configure(self, dialer: Dialer, on_log_replaced: OnLogReplaced) -> None:
+        self._dialer, self._on_log_replaced = dialer, on_log_replaced
+        self._known, self._ignored = KnownLogs(), IgnoredArguments()
+        self._keyed_logs = KeyedLogs(self._known)
+        self._history = ReadHistory(dialer.router, self._known)
+        self._own_state: _ProcessState | None = _ProcessState(dialer, self._known, on_log_replaced)
+
+    def __getstate__(self) -> dict[str, Any]:
+        return {**vars(self), "_own_state": None}
+
+    def __enter__(self) -> Client:
+        return self
+
+    def __exit__(self, *_: object) -> None:
+        self.close()
+
+    @property
+    def tls(self) -> ssl.SSLContext | None:
+        """The TLS context for new connections, or None for plaintext."""
+        return None if self._dialer.tls is None else current_context(self._dialer.tls)
+
+    @tls.setter
+    def tls(self, context: ssl.SSLContext | None) -> None:
+        self._dialer.tls = context
+
+    def connect(self) -> None:
+        """Connects now, instead of at the first request."""
+        self._wait(lambda session: session.connect(0))
+
+    def close(self) -> None:
+        """Closes the connection and fails the requests in flight. A later request opens a new connection."""
+        self._state.background.close()
+
+    def create_log(self, log: str, *, key_index: bool = False, timeout: Duration | None = None) -> bool:
+        """Creates a log with the server's default settings. Returns False if it exists.
+
+        `key_index` enables `fetch_key` and `append_if`, also for a log that exists.
+        """
+        return self._run(
+            self._dialer.router.on_any_cluster(lambda: create_log(self._known, log, key_index)), timeout
+        )
+
+    def ensure_log(
+        self, log: str, *, timeout: Duration | None = None, **settings: Unpack[LogSettings]
+    ) -> bool:
+        """Creates a log, or changes the given settings of an existing one. Returns True if it is new."""
+        operation = self._dialer.router.on_any_cluster(lambda: ensure_log(self._known, log, settings))
+        return self._run(operation, timeout)
+
+    def alter_log(
+        self, log: str, *, timeout: Duration | None = None, **settings: Unpack[LogSettings]
+    ) -> None:
+        """Changes the given settings of a log. After an error, some of them may have changed."""
+        self._run(alter_log(log, settings), timeout)
+
+    def describe_log(self, log: str, *, timeout: Duration | None = None) -> LogInfo:
+        """Returns the offsets, size and settings of a log."""
+        return self._run(describe_log(self._known, log), timeout)
+
+    def describe_compaction(self, log: str, *, timeout: Duration | None = None) -> CompactionStatus:
+        """Returns whether a log is compacted, its live keys and garbage, and any overdue erasure."""
+        return self._run(describe_compaction(log), timeout)
+
+    def list_logs(self, prefix: str = "", *, timeout: Duration | None = None) -> list[LogInfo]:
+        """Returns the logs whose names start with `prefix`, sorted by name."""
+        return self._run(list_logs(prefix), timeout)
+
+    def trim_log(self, log: str, offset: int, *, timeout: Duration | None = None) -> int:
+        """Deletes the batches that are entirely below `offset`, and returns the log's new start."""
+        return self._run(trim_log(self._known, log, offset), timeout)
+
+    def delete_log(self, log: str, *, timeout: Duration | None = None) -> None:
+        """Deletes a log with its groups and positions. Raises LOG_NOT_FOUND."""
+        self._run(delete_log(self._known, log), timeout)
+
+    def forget(self, log: str) -> None:
+        """Makes offsets and ids refer to the log that has this name now. Call it after LOG_CHANGED."""
+        self._history.forget(log)
+
+    def create_group(
+        self,
+        log: str,
+        group: str,
+        *,
+        by_key: bool = False,
+        lease: Duration = 0,
+        max_attempts: int = 0,
+        delay: Duration = 0,
+        max_delay: Duration = 0,
+        dead_log: str = "",
+        timeout: Duration | None = None,
+    ) -> bool:
+        """Creates a group that starts at the log's first record. A setting of 0 means the server's default.
+
+        Returns False if the group exists with these settings. Raises GROUP_EXISTS if it has other settings.
+        """
+        operation = create_group(log, group, by_key, lease, max_attempts, delay, max_delay, dead_log)
+        return self._run(operation, timeout)
+
+    def ensure_group(
+        self, log: str, group: str, *, timeout: Duration | None = None, **settings: Unpack[GroupSettings]
+    ) -> bool:
+        """Creates a group, or changes the given settings of an existing one. Returns True if it is new."""
+        return self._run(ensure_group(log, group, settings), timeout)
+
+    def alter_group(
+        self, log: str, group: str, *, timeout: Duration | None = None, **changes: Unpack[GroupChanges]
+    ) -> None:
+        """Changes the given settings of a group. For example, `paused=True` stops deliveries."""
+        self._run(alter_group(log, group, changes), timeout)
+
+    def describe_group(self, log: str, group: str, *, timeout: Duration | None = None) -> GroupInfo:
+        """Returns the settings and statistics of a group."""
+        return self._run(describe_group(log, group), timeout)
+
+    def list_groups(self, log: str, *, timeout: Duration | None = None) -> list[GroupInfo]:
+        """Returns the groups of a log."""
+        return self._run(list_groups(log), timeout)
+
+    def purge_group(self, log: str, group: str, *, timeout: Duration | None = None) -> int:
+        """Cancels all jobs of a group that have not ended, and returns their number."""
+        return self._run(purge_group(log, group), timeout)
+
+    def delete_group(self, log: str, group: str, *, timeout: Duration | None = None) -> None:
+        """Deletes a group, but not its dead-letter log. Raises GROUP_NOT_FOUND."""
+        self._run(delete_group(log, group), timeout)
+
+    def append(
+        self,
+        log: str,
+        value: Value,
+        *,
+        key: Text | None = None,
+        headers: Headers = (),
+        at: datetime | None = None,
+        after: Duration | None = None,
+        idempotency_key: Text | None = None,
+        replace: bool = False,
+        timeout: Duration | None = None,
+    ) -> Receipt:
+        """Stores one record exactly once, even if it has to be resent. A dict or list is stored as JSON.
+
+        With `at` or `after`, the record is appended when it is due. With an `idempotency_key`, the call
+        can be repeated, even by another process. With `replace`, it replaces the pending record that has
+        this idempotency key. The value None with a `key` is a tombstone, which deletes that key from a
+        compacted log.
+        """
+        state, deadline = self._state, deadline_after(timeout)
+        operation = state.appender.append(log, value, key, headers, at, after, idempotency_key, replace)
+        if not can_wait_for_threads():  # the holders of the permits cannot continue either
+            return self._run_until(operation, deadline)
+        permits = state.permits_for(log)
+        try:
+            permits.get(
+                timeout=max(0, min(self.patience, deadline - time.monotonic(), threading.TIMEOUT_MAX))
+            )
+        except queue.Empty:
+            raise queue_timeout() from None
+        try:
+            return self._run_until(operation, deadline)
+        finally:
+            permits.put(None)
+
+    def cancel_scheduled(self, log: str, scheduled_id: int, *, timeout: Duration | None = None) -> bool:
+        """Returns True if the record will never be appended, and False if it is no longer pending."""
+        return self._run(cancel_scheduled(self._known, log, scheduled_id), timeout)
+
+    def cancel_scheduled_by_key(
+        self, log: str, idempotency_key: Text, *, timeout: Duration | None = None
+    ) -> bool:
+        """Like `cancel_scheduled`, for the record that was scheduled with this idempotency key."""
+        return self._run(cancel_scheduled_by_key(log, idempotency_key), timeout)
+
+    def describe_scheduled(
+        self, log: str, scheduled_id: int, *, timeout: Duration | None = None
+    ) -> ScheduledStatus:
+        """Returns the state of a scheduled record. Once it is appended, its offset identifies its job."""
+        return self._run(describe_scheduled(self._known, log, scheduled_id), timeout)
+
+    def list_scheduled(
+        self, log: str, *, limit: int | None = None, timeout: Duration | None = None
+    ) -> list[ScheduledRecord]:
+        """Returns the pending records, or the first `limit`, in the order in which they are due."""
+        return self._run(list_scheduled(self._known, log, limit), timeout)
+
+    def run_scheduled(self, log: str, scheduled_id: int, *, timeout: Duration | None = None) -> bool:
+        """Makes a scheduled record due now. Returns False if it is no longer pending."""
+        return self._run(run_scheduled(self._known, log, scheduled_id), timeout)
+
+    def describe_job(
+        self, log: str, group: str, offset: int, *, timeout: Duration | None = None
+    ) -> JobStatus:
+        """Returns the state, outcome and result of the record at `offset` in this group."""
+        job = job_target(self._known, log, group, offset)
+        return self._run(describe_job(job), timeout)
+
+    def cancel_job(self, log: str, group: str, offset: int, *, timeout: Duration | None = None) -> None:
+        """Cancels a job and signals its handler. Raises WRONG_STATE if the job is finished or dead."""
+        job = job_target(self._known, log, group, offset)
+        self._run(change_job(job, JobAction.CANCEL), timeout)
+
+    def run_job(self, log: str, group: str, offset: int, *, timeout: Duration | None = None) -> None:
+        """Ends the delay of a job that is retrying or snoozed. Raises WRONG_STATE if it runs or has ended."""
+        job = job_target(self._known, log, group, offset)
+        self._run(change_job(job, JobAction.RUN), timeout)
+
+    def retry_job(self, log: str, group: str, offset: int, *, timeout: Duration | None = None) -> None:
+        """Gives a dead job a new set of attempts. Raises WRONG_STATE if the job is not dead."""
+        job = job_target(self._known, log, group, offset)
+        self._run(change_job(job, JobAction.RETRY), timeout)
+
+    def discard_job(self, log: str, group: str, offset: int, *, timeout: Duration | None = None) -> None:
+        """Gives up a dead job permanently. Raises WRONG_STATE if the job is not dead."""
+        job = job_target(self._known, log, group, offset)
+        self._run(change_job(job, JobAction.DISCARD), timeout)
+
+    def list_jobs(
+        self,
+        log: str,
+        group: str,
+        state: ListedState,
+        *,
+        key: Text | None = None,
+        task: str | None = None,
+        error: str | None = None,
+        limit: int | None = None,
+        timeout: Duration | None = None,
+    ) -> list[JobStatus]:
+        """Returns the jobs in one state, or the first `limit`. A running job has the state "held".
+
+        `key` and `task` must equal the record's key and its header "task", and `error` must occur in the
+        job's error. These filters need the permission `consume`. With a filter, "waiting" includes the
+        jobs that the group has not reached.
+        """
+        return self._run(
+            list_jobs(log, group, state, JobFilter(key, task, error), limit), timeout
+        )
+
+    def retry_dead(
+        self, log: str, group: str, *, limit: int | None = None, timeout: Duration | None = None
+    ) -> int:
+        """Retries dead jobs, oldest first, while the group has room for them. Returns their number."""
+        return self._run(retry_dead(log, group, limit), timeout)
+
+    def discard_dead(
+        self, log: str, group: str, *, limit: int | None = None, timeout: Duration | None = None
+    ) -> int:
+        """Discards dead jobs, oldest first, and returns their number."""
+        return self._run(discard_dead(log, group, limit), timeout)
+
+    def wait_for_job(
+        self,
+        log: str,
+        group: str,
+        offset: int,
+        *,
+        max_wait: Duration | None = None,
+        timeout: Duration | None = None,
+    ) -> JobStatus:
+        """Returns the job's status once it has an outcome, or after `max_wait`, when `outcome` is None."""
+        job = job_target(self._known, log, group, offset)
+        time_left, deadline = countdown("max_wait", max_wait), deadline_after(timeout)
+        return self._wait(lambda session: session.waits.wait(job, time_left, deadline))
+
+    def job_result(self, log: str, group: str, offset: int, *, timeout: Duration | None = None) -> Any:
+        """Waits for a job, and returns what its handler returned.
+
+        The group must keep results. Raises NoResult if the job failed, and TIMED_OUT after `timeout`.
+        """
+        job = job_target(self._known, log, group, offset)
+        time_left, deadline = countdown("timeout", timeout), deadline_after(timeout) + RESPONSE_GRACE
+        return result_in(self._wait(lambda session: session.waits.wait(job, time_left, deadline)))
+
+    def set_cron(
+        self,
+        log: str,
+        name: str,
+        schedule: str | Duration,
+        value: Value = None,
+        *,
+        zone: str = "",  # the expression's CRON_TZ, or UTC
+        skip_while: str = "",
+        key: Text | None = None,
+        headers: Headers = (),
+        timeout: Duration | None = None,
+    ) -> Cron:
+        """Makes the server append a record on a schedule.
+
+        `schedule` is an expression such as "0 3 * * *", or an interval. If the schedule is unchanged, so is
+        the next run, so every process can call this at startup. A run is skipped while the group
+        `skip_while` has not finished the previous one.
+        """
+        record = encode_value(value, key, headers)
+        return self._run(set_cron(log, name, schedule, record, zone, skip_while), timeout)
+
+    def list_crons(self, log: str, *, records: bool = False, timeout: Duration | None = None) -> list[Cron]:
+        """Returns the crons of a log, sorted by name. With `records`, each includes its record."""
+        return self._run(list_crons(log, records), timeout)
+
+    def run_cron(self, log: str, name: str, *, timeout: Duration | None = None) -> int:
+        """Appends the cron's record now, and returns its offset. Raises CRON_NOT_FOUND."""
+        return self._run(run_cron(self._known, log, name), timeout)
+
+    def delete_cron(self, log: str, name: str, *, timeout: Duration | None = None) -> bool:
+        """Returns False if the log has no cron of this name."""
+        return self._run(delete_cron(log, name), timeout)
+
+    def fetch_key(
+        self,
+        log: str,
+        key: Text,
+        *,
+        start: KeyStart = None,
+        last: bool = False,
+        limit: int | None = None,
+        timeout: Duration | None = None,
+    ) -> KeyHistory:
+        """Returns the records of one key, or with `last` only the newest.
+
+        The log needs a key index. Without `start`, the call raises OFFSET_OUT_OF_RANGE if retention may
+        have removed some of these records. `start="earliest"` returns those that remain, and is the default
+        on a compacted log.
+        """
+        self._ignored.check_key_read(last, limit)
+        return self._run(self._keyed_logs.fetch_key(log, key, start, last, limit), timeout)
+
+    def follow_key(
+        self, log: str, key: Text, *, start: FollowStart = None, timeout: Duration | None = None
+    ) -> KeyFollower:
+        """Yields the records of one key, and then waits for new ones, across restarts and failovers.
+
+        `start` is as in `fetch_key`, or "latest" for the records that arrive after the iteration has begun.
+        If no record arrives for `timeout`, the iterator raises TIMED_OUT, and can then be used again.
+        It raises OFFSET_OUT_OF_RANGE if retention may have removed a record before it was read.
+        """
+        return KeyFollower(self, log, key, start, timeout)
+
+    def append_if(
+        self,
+        log: str,
+        records: Iterable[Record],
+        unchanged_since: Conditions,
+        *,
+        append_id: int | None = None,
+        timeout: Duration | None = None,
+    ) -> BatchReceipt:
+        """Stores all records, or raises KeyChanged and stores none.
+
+        `unchanged_since` maps each key to the `next_offset` of a read or an append, or to 0 if the key must
+        be new. It must include the key of every record. A call with a random `append_id`, from 1 to
+        2**53 - 1, can be repeated after an unknown outcome.
+        """
+        operation = self._keyed_logs.append_if(log, map(encode, records), unchanged_since, append_id)
+        return self._run(operation, timeout)
+
+    def consume(
+        self,
+        log: str,
+        start: int | None = None,
+        *,
+        follow: bool = False,
+        on_damage: OnDamage = None,
+        timeout: Duration | None = None,
+        log_uid: str | None = None,
+        prev_term: int = 0,
+    ) -> Iterator[Record]:
+        """Yields the records from `start`, or from the oldest, to the end. With `follow` it waits for more.
+
+        A corrupt batch raises DamagedBatch, or is passed to `on_damage` and skipped. `timeout` limits each
+        request to the server. With `log_uid`, it raises LOG_CHANGED if the log has another uid. With
+        `prev_term`, it does so if the record before `start` has another `term`, as after a rollback.
+        """
+        pin = pin_of_log_uid(log_uid)
+        return consume(
+            self, log, start, pin, follow=follow, on_damage=on_damage, timeout=timeout, prev_term=prev_term
+        )
+
+    def read_table(
+        self,
+        log: str,
+        checkpoint: str | None = None,
+        *,
+        wait_for_load: bool = False,
+        timeout: Duration | None = None,
+    ) -> TableReader:
+        """Yields the events that keep an app's state equal to the keys of a compacted log, until closed.
+
+        An event's `type` is "reset" (clear the state), "record" (set `key` to `value`, or delete it for None)
+        or "caught_up". To resume, store the event's `checkpoint` atomically with the state. The reader
+        continues across restarts and failovers. It resets if compaction has overtaken it, or if the log was
+        restored or recreated. With `wait_for_load`, it waits while the log is a mirror that is loading.
+
+        The iterator raises LOG_NOT_FOUND, INVALID_ARGUMENT for a trimmed log that is not compacted, and
+        TIMED_OUT if no event arrives for `timeout`. After an error, it can be used again.
+        """
+        return TableReader(self, log, checkpoint, timeout, wait_for_load)
+
+    def position(self, log: str, name: str, *, timeout: Duration | None = None) -> Position:
+        """Opens a reader's position, which the server stores under this name."""
+        return Position(self, log, name, timeout=timeout)
+
+    def work(
+        self,
+        log: str | Sequence[str],
+        group: str,
+        handler: Handler,
+        *,
+        parallel: int = 1,
+        lease: Duration = 0,
+        name: str = "",
+        until_empty: bool = False,
+        shutdown_timeout: Duration | None = None,
+    ) -> None:
+        """Runs a `Worker` until SIGTERM or Ctrl-C."""
+        Worker(
+            self,
+            log,
+            group,
+            handler,
+            parallel=parallel,
+            lease=lease,
+            name=name,
+            until_empty=until_empty,
+            shutdown_timeout=shutdown_timeout,
+        ).run()
+
+    @property
+    def _state(self) -> _ProcessState:
+        if self._own_state is None or self._own_state.pid != os.getpid():
+            self._own_state = _ProcessState(self._dialer, self._known, self._on_log_replaced)
+        return self._own_state
+
+    def _wait(self, start: Callable[[Session], Coroutine[Any, Any, T]]) -> T:
+        return self._state.background.run(LoopCall(start))
+
+    def _call(self, request: Request[T]) -> T:
+        return self._wait(lambda session: session.call(request))
+
+    def _run(self, operation: Operation[T], timeout: Duration | None) -> T:
+        return self._run_until(operation, deadline_after(timeout))
+
+    def _run_until(self, operation: Operation[T], deadline: float) -> T:
+        try:
+            request = next(operation)
+            while True:
+                request.deadline = deadline
+                try:
+                    response = self._call(request)
+                except Error as error:
+                    request = operation.throw(error)
+                else:
+                    request = operation.send(response)
+        except StopIteration as finished:
+            return cast(T, finished.value)
+
+
+def connect(
+    addresses: str | Sequence[str] | None = None,
+    *,
+    tls: ssl.SSLContext | None = None,
+    token: str | None = None,
+    patience: float = 60,
+    wait: float = 10,
+    on_log_replaced: OnLogReplaced = None,
+) -> Client:
+    """Returns a connected client. Arguments that are omitted come from the SIDELOG_* variables.
+
+    It waits `wait` seconds for a server that is starting. With a `wait` of 0, the first request connects.
+    """
+    client = Client.__new__(Client)
+    client._configure(Dialer.from_environment(addresses, tls, token, patience), on_log_replaced)
+    if wait > 0:
+        client._wait(lambda session: session.connect(wait))
+    return client
+
+
+# ---- _command.py
+
+def print_lines(records: Iterable[Record]) -> int | None:
+    """Prints the records, and returns the offset after the last one."""
+    end = None
+    for record in records:
+        sys.stdout.buffer.write((record.value or b"") + b"\n")
+        end = record.offset + 1
+    sys.stdout.buffer.flush()
+    return end
+
+
+def main() -> None:
+    command, log, start, name = [*sys.argv[1:], None, None, None, None][:4]
+    if log is None or command not in ("produce", "consume") or (start == "--position") != (name is not None):
+        sys.exit("usage: sidelog.py produce LOG | consume LOG [FROM | --position NAME]")
+    client = connect(wait=0)
+    if command == "produce":
+        producer, rest = Producer(client, log), b""
+        while chunk := os.read(sys.stdin.fileno(), 1 << 16):  # the input that is available now
+            *lines, rest = (rest + chunk).split(b"\n")
+            producer.append(map(Record, lines))
+        if rest:
+            producer.append([Record(rest)])
+    elif name is not None:
+        position = Position(client, log, name)
+        end = print_lines(position.consume())
+        if end is not None:
+            position.store(end)
+    else:
+        print_lines(consume(client, log, int(start) if start else None))
+
+
+def run() -> None:
+    """Runs `main`, and turns its errors into an exit status."""
+    try:
+        main()
+    except (Error, OSError, ValueError) as error:
+        sys.exit(f"sidelog: {error}")
+    except KeyboardInterrupt:
+        sys.exit(130)
+
+
 # ---- _async_worker.py
 
 class AsyncWorker:
@@ -3745,2003 +6807,6 @@ class AsyncWorker:
         """Without this, a background worker would fail silently until the application shuts down."""
         if not task.cancelled() and task.exception() is not None and not self._is_joined:
             logger.error("the worker has stopped: %s", task.exception())
-
-
-# ---- _core/admin.py
-
-GroupStart = Union[Literal["earliest", "latest"], int, datetime]
-Labels = Mapping[str, Optional[str]]
-_FROM_OFFSET_admin, _FROM_TIME = 0, 3
-_NAMED_STARTS = {"earliest": 1, "latest": 2}
-_DEAD_JOBS_PER_REQUEST_MAX = 2**32 - 1
-_TLV_RESULTS, _TLV_FAIR, _TLV_MAX_HELD_PER_KEY = 0x10, 0x11, 0x12
-# An ext that says that the caller named no start. Release 0.10 ignores it, and uses the earliest record.
-_DEFAULT_START = pack(">HHH", 4, 0x13, 0)
-
-
-class GroupChanges(TypedDict, total=False):
-    """The keyword arguments of `alter_group`. A setting that is omitted keeps its value."""
-
-    lease: Duration  # how long a claim lasts unless it is extended; default 30 seconds
-    max_attempts: int  # attempts before a job becomes a dead letter; default 10
-    delay: Duration  # the backoff after the first failed attempt
-    max_delay: Duration  # the longest backoff; default 5 minutes
-    dead_log: str  # the log that receives the dead letters; default LOG.GROUP.dead
-    max_held: int  # the concurrency limit across all workers; 0 means no limit
-    max_held_per_key: int  # the concurrency limit for the jobs of each key; 0 means no limit
-    fair: bool  # keys share the workers: the key with the fewest running jobs goes next
-    rate_limit: int  # attempts that may start per `rate_per`; 0 means no limit
-    rate_per: Duration  # the period to which `rate_limit` applies; default 1 second
-    job_timeout: Duration  # the time limit of one attempt; 0 means no limit
-    isolation: bool  # a job that may have crashed a worker runs alone; default True
-    shares_dead_log: bool  # `dead_log` may also hold the dead letters of other logs
-    results: Duration  # how long the return values of handlers are kept; 0 means not at all
-    paused: bool  # a paused group delivers no jobs
-    labels: Labels  # a value of None removes its label
-
-
-class GroupSettings(GroupChanges, total=False):
-    """The keyword arguments of `ensure_group`: those of `alter_group`, and two for a new group."""
-
-    by_key: bool  # jobs with the same key run in order; this cannot change after creation
-    # Where a new group starts: "earliest", "latest", an offset or a time. The default is the oldest
-    # unfinished job of a deleted group of this name, or otherwise "earliest".
-    start: GroupStart
-
-
-def create_group(
-    log: str,
-    group: str,
-    by_key: bool,
-    lease: Duration,
-    max_attempts: int,
-    delay: Duration,
-    max_delay: Duration,
-    dead_log: str,
-) -> Operation[bool]:
-    """Sends CREATE_GROUP, in which 0 means the server's default."""
-    fields = pack(
-        ">IHII",
-        milliseconds("lease", lease, 0.5),
-        ranged("max_attempts", max_attempts, 0, 10_000),
-        milliseconds("delay", delay, 7),
-        milliseconds("max_delay", max_delay, 7),
-    )
-    head = text(log) + text(group) + _start(by_key, "earliest") + fields + text(dead_log)
-    marked = head + _DEFAULT_START
-    request = Request(CREATE_GROUP, head + NO_EXT, numbers("B"), Feature.GROUPS, jobs_payload=marked)
-    return bool((yield from send(request))[0])
-
-
-def define_group_request(log: str, group: str, settings: GroupSettings) -> Request[tuple[Any, ...]]:
-    start = _start(settings.get("by_key", False), settings.get("start", "earliest"))
-    ext = NO_EXT if "start" in settings else _DEFAULT_START
-    payload = text(log) + text(group) + start + _encode_changes(settings, ext)
-    return Request(DEFINE_GROUP, payload, numbers("B"), _features_for(settings))
-
-
-def ensure_group(log: str, group: str, settings: GroupSettings) -> Operation[bool]:
-    names, changes = text(log) + text(group), _encode_changes(settings)
-    define = define_group_request(log, group, settings)
-    try:
-        if (yield from send(define))[0]:
-            return True
-    except Refused as error:
-        if error.code != Code.GROUP_EXISTS:
-            raise
-        if "by_key" in settings and (yield from _is_by_key(names)) != bool(settings["by_key"]):
-            error.args = (f"{error}; by_key cannot be changed, so use a new group",)
-            raise
-    # DEFINE_GROUP also accepts the settings that the group was created with, so a rollback needs this too.
-    if settings.keys() - {"by_key", "start"}:
-        yield Request(ALTER_GROUP, names + changes, Fields.end, define.needs)
-    return False
-
-
-def alter_group(log: str, group: str, changes: GroupChanges) -> Operation[None]:
-    check_names("changeable group", changes, GroupChanges.__annotations__)
-    payload = text(log) + text(group) + _encode_changes(changes)
-    yield Request(ALTER_GROUP, payload, Fields.end, _features_for(changes))
-
-
-def delete_group(log: str, group: str) -> Operation[None]:
-    payload = text(log) + text(group) + NO_EXT
-    yield Request(DELETE_GROUP, payload, Fields.end, Feature.GROUPS, is_repeatable=False)
-
-
-def purge_group(log: str, group: str) -> Operation[int]:
-    payload = text(log) + text(group) + NO_EXT
-    request = Request(PURGE_GROUP, payload, numbers("Q"), Feature.JOBS, is_repeatable=False)
-    return int((yield from send(request))[0])
-
-
-def retry_dead(log: str, group: str, limit: int | None) -> Operation[int]:
-    return _change_dead(RETRY_DEAD, "IIQ", Feature.GROUPS, text(log) + text(group), limit)
-
-
-def discard_dead(log: str, group: str, limit: int | None) -> Operation[int]:
-    return _change_dead(DISCARD_DEAD, "IQ", Feature.JOBS, text(log) + text(group), limit)
-
-
-def _change_dead(op: int, layout: str, needs: Feature, names: bytes, limit: int | None) -> Operation[int]:
-    """`wanted` only decreases, so retried jobs that die again cannot keep the call running."""
-    total, wanted = 0, count_limit(limit)
-    while wanted > 0:
-        payload = names + pack(">I", min(wanted, _DEAD_JOBS_PER_REQUEST_MAX)) + NO_EXT
-        count, *skipped, left, _ = yield Request(op, payload, numbers(layout), needs, is_repeatable=False)
-        total += count
-        wanted = min(wanted - count, left) if count or any(skipped) else 0
-    return total
-
-
-def _features_for(changes: GroupChanges) -> Feature:
-    needs = Feature.JOBS
-    if changes.get("results") is not None:
-        needs |= Feature.OUTCOMES
-    if changes.get("fair") is not None or changes.get("max_held_per_key") is not None:
-        needs |= Feature.FAIR
-    return needs
-
-
-def _is_by_key(names: bytes) -> Operation[bool]:
-    def parse(fields: Fields) -> bool:
-        _log_uid, _count, _name = fields.take(16), fields.number("H"), fields.text()
-        return bool(fields.number("B") & 1)
-
-    return send(Request(DESCRIBE_GROUPS, names + NO_EXT, parse, Feature.GROUPS))
-
-
-def _start(by_key: bool, start: GroupStart) -> bytes:
-    if isinstance(start, datetime):
-        return pack(">?BQ", by_key, _FROM_TIME, unix_ms_of("start", start))
-    if isinstance(start, int):
-        return pack(">?BQ", by_key, _FROM_OFFSET_admin, ranged("start", start, 0, U64_MAX))
-    if start not in _NAMED_STARTS:
-        raise ValueError(f'start must be "earliest", "latest", an offset or a datetime, not {start!r}')
-    return pack(">?BQ", by_key, _NAMED_STARTS[start], 0)
-
-
-def _encode_labels(labels: Labels | None) -> bytes:
-    if labels is None:
-        return b"\0"
-    if not isinstance(labels, Mapping):
-        raise TypeError(f"labels must be a dict, not {type(labels).__name__}")
-
-    def label(value: str) -> bytes:
-        return sized("a label", to_bytes("a label", value))
-
-    pairs = [label(key) + (b"\0" if value is None else b"\1" + label(value)) for key, value in labels.items()]
-    return pack(">BH", 1, ranged("the number of labels", len(pairs), 0, 65535)) + b"".join(pairs)
-
-
-def _encode_changes(settings: GroupChanges, ext: bytes = NO_EXT) -> bytes:
-    check_names("group", settings, GroupSettings.__annotations__)
-
-    def duration(name: str, value: Duration | None, days_max: float) -> bytes:
-        return b"\0" if value is None else pack(">BI", 1, milliseconds(name, value, days_max))
-
-    def number(name: str, value: int | None, layout: str, highest: int) -> bytes:
-        return b"\0" if value is None else pack(f">B{layout}", 1, ranged(name, value, 0, highest))
-
-    dead_log = settings.get("dead_log")
-    fields = [
-        duration("lease", settings.get("lease"), 0.5),
-        number("max_attempts", settings.get("max_attempts"), "H", 10_000),
-        duration("delay", settings.get("delay"), 7),
-        duration("max_delay", settings.get("max_delay"), 7),
-        b"\0" if dead_log is None else b"\1" + text(dead_log),
-        number("paused", settings.get("paused"), "B", 1),
-        number("max_held", settings.get("max_held"), "I", 10_000),
-        number("rate_limit", settings.get("rate_limit"), "I", 1_000_000),
-        duration("rate_per", settings.get("rate_per"), 1),
-        duration("job_timeout", settings.get("job_timeout"), 7),
-        number("isolation", settings.get("isolation"), "B", 1),
-        number("shares_dead_log", settings.get("shares_dead_log"), "B", 1),
-        _encode_labels(settings.get("labels")),
-    ]
-    return b"".join(fields) + _encode_tlv_settings(settings, ext)
-
-
-def _encode_tlv_settings(settings: GroupChanges, ext: bytes) -> bytes:
-    values = {}
-    if (results := settings.get("results")) is not None:
-        values[_TLV_RESULTS] = pack(">I", milliseconds("results", results, 30))
-    if (fair := settings.get("fair")) is not None:
-        values[_TLV_FAIR] = pack(">B", ranged("fair", fair, 0, 1))
-    if (limit := settings.get("max_held_per_key")) is not None:
-        values[_TLV_MAX_HELD_PER_KEY] = pack(">I", ranged("max_held_per_key", limit, 0, 10_000))
-    return merge_ext(ext, *(critical(kind, value) for kind, value in values.items()))
-
-
-# ---- _core/compaction.py
-
-TLV_COMPACTED, _TLV_MIRROR_LOADING = 1, 2  # in the response to DESCRIBE_BUDGET
-_TLV_TABLE_START, _TLV_KEYLESS_RETAINED = 1, 2  # in the response to DESCRIBE_COMPACTION
-
-
-@dataclass(frozen=True)
-class CompactionStatus:
-    """The state of compaction, as the log's leader reports it."""
-
-    enabled: bool  # the log is compacted; otherwise all other fields are 0 or empty
-    counted_at: datetime | None  # when the leader counted the next three fields; None before the first count
-    live_keys: int  # the number of keys that have a value
-    live_bytes: int  # the size of the latest records of those keys
-    garbage_bytes: int  # the size of all other retained records
-    keyless_expired: int  # the number of records that compaction has deleted because they had no key
-    overdue_nodes: list[str]  # the nodes that may still have erased values after the deadline
-    failure: str  # why compaction cannot continue; empty if it can
-    # The next two fields are None for a plain log, and with a server of release 0.7.
-    table_start: int | None = None  # the offset below which no record is a key's current value
-    keyless_retained: int | None = None  # the number of records without a key that the log still has
-
-
-def describe_compaction(log: str) -> Operation[CompactionStatus]:
-    return send(compaction_request(log, NO_EXT))
-
-
-def compaction_request(log: str, pin: bytes) -> Request[CompactionStatus]:
-    return Request(DESCRIBE_COMPACTION, text(log) + pin, _parse_compaction, Feature.COMPACTION)
-
-
-def require_compaction(log: str) -> Operation[None]:
-    """Raises if the server cannot have compacted logs yet. The log need not exist."""
-    try:
-        yield from describe_compaction(log)
-    except Refused as error:
-        if error.code != Code.LOG_NOT_FOUND:
-            raise
-
-
-def enable_compaction(log: str, retain_ms: int) -> Operation[None]:
-    """The server applies `retain_ms` once the log is compacted. With 0, the log keeps its retention time."""
-    payload = text(log) + pack(">Q", retain_ms) + NO_EXT
-    positions, _ = yield Request(ENABLE_COMPACTION, payload, numbers("I"), Feature.COMPACTION)
-    if positions:
-        readers = "its named position" if positions == 1 else f"its {positions} named positions"
-        logging.getLogger("sidelog").warning(
-            "log %s is now compacted: readers of %s will get unchanged values again, as copies", log, readers
-        )
-
-
-def table_kind_request(log: str, pin: bytes) -> Request[tuple[bool, bool | None]]:
-    """Asks whether a log is compacted, and whether it is loading if it is a mirror.
-
-    Unlike DESCRIBE_COMPACTION, this works at every active version.
-    """
-
-    def parse(fields: Fields) -> tuple[bool, bool | None]:
-        tlvs = numbers("Q?QQ?16s")(fields)[-1]
-        loading = tlvs.get(_TLV_MIRROR_LOADING)
-        return TLV_COMPACTED in tlvs, None if loading is None else any(loading)
-
-    return Request(DESCRIBE_BUDGET, text(log) + pin, parse, Feature.BUDGET | Feature.COMPACTION)
-
-
-def _parse_compaction(fields: Fields) -> CompactionStatus:
-    enabled, counted_ms, live_keys, live_bytes, garbage_bytes, keyless_expired = fields.numbers("?5Q")
-    overdue_nodes = [fields.text() for _ in range(fields.number("H"))]
-    failure, ext = fields.text(), fields.end()
-    counted_at = datetime_of(counted_ms) if counted_ms else None
-    return CompactionStatus(
-        enabled,
-        counted_at,
-        live_keys,
-        live_bytes,
-        garbage_bytes,
-        keyless_expired,
-        overdue_nodes,
-        failure,
-        table_start=_optional_number(ext.get(_TLV_TABLE_START)),
-        keyless_retained=_optional_number(ext.get(_TLV_KEYLESS_RETAINED)),
-    )
-
-
-def _optional_number(value: bytes | None) -> int | None:
-    return None if value is None else Fields(value).number("Q")
-
-
-# ---- _core/cron.py
-
-_HAS_MORE_cron = 1
-
-
-@dataclass(frozen=True)
-class Cron:
-    """The definition and the counters of a cron."""
-
-    name: str
-    schedule: str | timedelta  # an expression or an interval
-    zone: str  # the time zone in which the expression is evaluated
-    skip_while: str | None  # a run is skipped while this group has not finished the previous one
-    next_due: datetime  # when the next run is due
-    last_due: datetime | None  # the due time of the last record that the cron appended
-    last_offset: int | None  # of the last record that the cron appended
-    runs: int  # scheduled runs that were appended; manual runs are not counted
-    missed: int  # due times that a later run stood in for, for example after downtime
-    skipped: int  # due times at which the group `skip_while` had not finished the last run
-    late: timedelta  # how long the next run is overdue
-    blocked: str | None  # why the due run cannot be appended
-    record: Record | None  # only from `list_crons` with `records`
-
-
-def set_cron(
-    log: str, name: str, schedule: str | Duration, record: bytes, zone: str, skip_while: str
-) -> Operation[Cron]:
-    def parse(fields: Fields) -> Cron:
-        _flags, cron, _log_uid, _ = fields.number("B"), _parse_cron(fields), fields.take(16), fields.end()
-        return cron
-
-    if isinstance(schedule, str):
-        timing = text(schedule) + pack(">Q", 0)
-    else:
-        timing = text("") + pack(">Q", milliseconds("a schedule that is not an expression", schedule, 366))
-    payload = text(log) + text(name) + timing + text(zone) + text(skip_while) + long_bytes(record) + NO_EXT
-    return send(Request(SET_CRON, payload, parse, Feature.CRON))
-
-
-def list_crons(log: str, records: bool) -> Operation[list[Cron]]:
-    crons: list[Cron] = []
-    while True:
-        after = crons[-1].name if crons else ""
-        payload = text(log) + pack(">B", bool(records)) + text("") + text(after) + NO_EXT
-        page, has_more = yield from send(Request(LIST_CRONS, payload, _parse_page_cron, Feature.CRON))
-        crons += page
-        if not (page and has_more):
-            return crons
-
-
-def get_cron(log: str, name: str) -> Operation[Cron | None]:
-    """Returns the cron with its record, or None."""
-    payload = text(log) + pack(">B", True) + text(name) + text("") + NO_EXT
-    try:
-        page, _ = yield from send(Request(LIST_CRONS, payload, _parse_page_cron, Feature.CRON))
-    except Refused as error:
-        if error.code != Code.CRON_NOT_FOUND:
-            raise
-        return None
-    return page[0]
-
-
-def run_cron(known: KnownLogs, log: str, name: str) -> Operation[int]:
-    pin = yield from current_pin(log)  # the response does not say which log the offset belongs to
-    payload = text(log) + text(name) + pin
-    request = Request(RUN_CRON, payload, numbers("Q"), Feature.CRON, is_repeatable=False)
-    return known.issue(log, (yield from send(request))[0], pin)
-
-
-def delete_cron(log: str, name: str) -> Operation[bool]:
-    payload = text(log) + text(name) + NO_EXT
-    try:
-        # A resent request would report that the cron did not exist.
-        yield Request(DELETE_CRON, payload, Fields.end, Feature.CRON, is_repeatable=False)
-    except Refused as error:
-        if error.code != Code.CRON_NOT_FOUND:
-            raise
-        return False
-    return True
-
-
-def _parse_page_cron(fields: Fields) -> tuple[list[Cron], bool]:
-    flags, count = fields.numbers("BH")
-    crons, _log_uid, _ = [_parse_cron(fields) for _ in range(count)], fields.take(16), fields.end()
-    return crons, bool(flags & _HAS_MORE_cron)
-
-
-def _parse_cron(fields: Fields) -> Cron:
-    name, expression, every_ms = fields.text(), fields.text(), fields.number("Q")
-    zone, skip_while = fields.text(), fields.text()
-    next_due, last_due, last_offset, runs, missed, skipped, late_ms = fields.numbers("7Q")
-    blocked, record = fields.text(), fields.sized("I")
-    return Cron(
-        name=name,
-        schedule=expression or timedelta(milliseconds=every_ms),
-        zone=zone,
-        skip_while=skip_while or None,
-        next_due=datetime_of(next_due),
-        last_due=None if last_due == NONE else datetime_of(last_due),
-        last_offset=None if last_offset == NONE else last_offset,
-        runs=runs,
-        missed=missed,
-        skipped=skipped,
-        late=timedelta(milliseconds=late_ms),
-        blocked=blocked or None,
-        record=decode_record(Fields(record).sized("I"), -1) if record else None,
-    )
-
-
-# ---- _core/group_info.py
-
-_TLV_RESULT_RETENTIONS, _TLV_FAIRNESS, _TLV_LANES = 0x10, 0x11, 0x12
-_LANE_HAS_KEY, _LANE_KEY_TRUNCATED = 1, 2
-_READ_AHEAD_PAUSES = {0: None, 1: "lanes", 2: "jobs", 3: "memory"}
-_DURATIONS = ("lease", "delay", "max_delay", "rate_per", "job_timeout", "results", "oldest_age")
-
-
-@dataclass(frozen=True)
-class Lane:
-    """The unfinished jobs of one key."""
-
-    key: bytes | None  # None for the jobs without a key
-    waiting: int  # jobs that wait for a worker, among those that the leader has read
-    running: int
-    key_truncated: bool = False  # the key is longer than 256 bytes, and `key` is only its beginning
-
-
-@dataclass(frozen=True)
-class GroupInfo:
-    """The settings and statistics of a group. `GroupSettings` explains the settings."""
-
-    name: str
-    by_key: bool
-    lease: timedelta
-    max_attempts: int
-    delay: timedelta
-    max_delay: timedelta
-    dead_log: str
-    paused: bool
-    max_held: int
-    max_held_per_key: int
-    fair: bool
-    rate_limit: int
-    rate_per: timedelta
-    job_timeout: timedelta
-    isolation: bool
-    shares_dead_log: bool
-    results: timedelta
-    labels: dict[str, str]  # empty in the result of `list_groups`
-
-    lowest_offset: int  # all jobs below this offset have ended
-    backlog: int  # jobs that have not ended
-    held: int  # jobs that are running
-    delayed: int  # jobs that wait for a retry, or are snoozed
-    dead_waiting: int  # dead jobs that were neither retried nor discarded
-    oldest_age: timedelta  # of the oldest job in the backlog
-    worker_count: int  # workers that run a job, wait for one, or have recently asked for one
-    blocked: str | None  # why the group cannot deliver more jobs
-    lane_count: int  # keys with unfinished jobs, if the group is fair, ordered by key or limited per key
-    lanes: list[Lane]  # the ten largest; empty in `list_groups`, and without the permission `consume`
-    read_ahead_paused: str | None  # "lanes", "jobs" or "memory" while that limit keeps jobs in log order
-
-    # These are totals since the group was created.
-    attempts: int
-    redeliveries: int  # attempts after a job's first
-    expired_leases: int  # leases that ended before their worker settled the job
-    done: int  # jobs that succeeded
-    dead: int  # jobs that were written to the dead-letter log
-    lost: int  # jobs whose record was deleted or unreadable before they were done
-    retried: int  # dead jobs that were retried
-    snoozed: int  # times that a handler snoozed a job
-    canceled: int  # jobs that were canceled or purged
-    discarded: int  # dead jobs that were discarded
-
-
-def describe_group(log: str, group: str) -> Operation[GroupInfo]:
-    ranged("the length of group", len(group), 1, 65535)  # an empty name would mean all groups
-    return (yield from list_groups(log, group))[0]
-
-
-def list_groups(log: str, only: str = "") -> Operation[list[GroupInfo]]:
-    return send(Request(INSPECT_GROUPS, text(log) + text(only) + NO_EXT, _parse_groups, Feature.JOBS))
-
-
-def _parse_groups(fields: Fields) -> list[GroupInfo]:
-    _log_uid, count = fields.numbers("16sH")
-    groups = [_parse_group(fields) for _ in range(count)]
-    ext = fields.end()
-    retentions = Fields(ext.get(_TLV_RESULT_RETENTIONS, b"")[2:])
-    fairness = Fields(ext.get(_TLV_FAIRNESS, b"")[2:])
-    for group in groups:
-        group["results"] = retentions.number("I") if retentions.left else 0
-        fair, limit, lane_count, pause = fairness.numbers("?IIB") if fairness.left else (False, 0, 0, 0)
-        group.update(fair=fair, max_held_per_key=limit, lane_count=lane_count)
-        group["read_ahead_paused"] = _READ_AHEAD_PAUSES.get(pause, "other")
-        group["lanes"] = _parse_lanes(Fields(ext[_TLV_LANES])) if _TLV_LANES in ext else []
-        group.update({name: timedelta(milliseconds=group[name]) for name in _DURATIONS})
-    return [GroupInfo(**group) for group in groups]
-
-
-def _parse_lanes(fields: Fields) -> list[Lane]:
-    lanes = []
-    for _ in range(fields.number("H")):
-        flags, key, (waiting, running) = fields.number("B"), fields.sized("I"), fields.numbers("QI")
-        is_truncated = bool(flags & _LANE_KEY_TRUNCATED)
-        lanes.append(Lane(key if flags & _LANE_HAS_KEY else None, waiting, running, is_truncated))
-    return lanes
-
-
-def _parse_group(fields: Fields) -> dict[str, Any]:
-    group: dict[str, Any] = {"name": fields.text(), "by_key": bool(fields.number("B") & 1)}
-
-    def read(**layouts: str) -> None:
-        """A name with a leading underscore skips its field."""
-        values = zip(layouts, fields.numbers("".join(layouts.values())))
-        group.update({name: value for name, value in values if not name.startswith("_")})
-
-    read(lease="I", max_attempts="H", delay="I", max_delay="I")
-    group["dead_log"] = fields.text()
-    read(lowest_offset="Q", _next_offset="Q", backlog="Q", _waiting="I", held="I", delayed="I", _dying="I")
-    read(_waiting_claims="I", oldest_age="Q", attempts="Q", redeliveries="Q", expired_leases="Q")
-    read(done="Q", dead="Q", lost="Q", retried="Q", _blocked="B")
-    group["blocked"] = fields.text() or None
-    _open_jobs = [(fields.numbers("QBHII"), fields.text()) for _ in range(fields.number("H"))]
-    read(paused="?", max_held="I", rate_limit="I", rate_per="I", job_timeout="I")
-    read(isolation="?", shares_dead_log="?", snoozed="Q", canceled="Q", discarded="Q", dead_waiting="Q")
-    read(_wait_ms="Q", _unattended_ms="Q", worker_count="I")
-    _workers = [(fields.text(), fields.text(), fields.numbers("3I")) for _ in range(fields.number("H"))]
-    group["labels"] = {fields.text(): fields.text() for _ in range(fields.number("H"))}
-    return group
-
-
-# ---- _core/logs.py
-
-_FSYNC = 1
-_DURABILITIES = {1: "fsync", 2: "interval", 3: "memory"}
-_COMPRESSIONS = {"none": 1, "gzip": 2, "zstd": 4}
-_DROP_READ_UNCHANGED = 2
-_BUDGET_MIN = 1 << 20
-_RETAIN_DAYS_MAX = 365_000
-
-
-class LogSettings(TypedDict, total=False):
-    """The keyword arguments of `ensure_log` and `alter_log`. A setting that is omitted keeps its value."""
-
-    retain: Duration  # older records are deleted, even if they are unread; 0 means no limit
-    retain_bytes: int  # the oldest records beyond this size are deleted; 0 means no limit
-    budget_bytes: int  # appends beyond this size are refused; at least 1 MiB, or 0 for no limit
-    drop_read: bool  # records are deleted once all groups, positions and forwards have passed them
-    key_index: bool  # enables `fetch_key` and `append_if`
-    idempotency_window: Duration  # how long idempotency keys are remembered; 1 second to 30 days
-    replication: int  # 1, 3 or 5
-    compressions: Sequence[str]  # of none, gzip and zstd; a key index needs ["none"], which `ensure_log` sets
-    compact: bool  # keeps each key's latest record beyond `retain`; implies `key_index`, and is permanent
-
-
-@dataclass(frozen=True)
-class LogInfo:
-    """The state and the settings of a log. `LogSettings` explains the settings."""
-
-    name: str
-    uid: str  # changes when the log is recreated or restored
-    log_start: int  # the offset of the earliest kept record
-    committed_end: int  # the offset of the next record
-    size_bytes: int
-    created_at: datetime
-    leader: str | None
-    durability: str  # fsync, interval or memory
-    replication: int
-    compressions: list[str]
-    retain: timedelta
-    retain_bytes: int
-    # These four are None in the result of `list_logs`, and with a server older than 0.6.
-    budget_bytes: int | None = None
-    drop_read: bool | None = None
-    key_index: bool | None = None
-    idempotency_window: timedelta | None = None
-
-    segment_bytes: int = 0  # the size of a segment file
-    compact: bool | None = None  # None in the same cases as `key_index`
-
-
-def create_log(known: KnownLogs, log: str, key_index: bool) -> Operation[bool]:
-    # This check comes first, so that a server without key indexes is not left with a new log.
-    if key_index and (yield from _has_key_index(log)):
-        return False
-    return (yield from _create_or_alter(known, log, {"key_index": True} if key_index else {}))
-
-
-def ensure_log(known: KnownLogs, log: str, settings: LogSettings) -> Operation[bool]:
-    if settings.get("key_index") or settings.get("compact"):
-        settings = {"compressions": ["none"], **settings}
-    if settings.get("compact") and settings.get("retain") is None:
-        settings = {**settings, "retain": 0}  # this is refused, because the log may be new
-    return _with_compaction(log, settings, lambda others: _create_or_alter(known, log, others))
-
-
-def create_log_request(log: str, retain_ms: int, segment_bytes: int, for_key_index: bool) -> Request[Any]:
-    """Sets the retention and the segment size atomically with the log's creation."""
-    compressions = _COMPRESSIONS["none"] if for_key_index else 0
-    fields = pack(">BBIQQQB", _FSYNC, 0, 0, 0, retain_ms, segment_bytes, compressions)
-    return Request(CREATE_LOG, text(log) + fields + NO_EXT, numbers("16s"))
-
-
-def _create_or_alter(known: KnownLogs, log: str, settings: LogSettings) -> Operation[bool]:
-    changes = _change_requests(log, settings)
-    compressions = _COMPRESSIONS["none"] if settings.get("key_index") else 0
-    fields = pack(">BBIQQQB", _FSYNC, settings.get("replication") or 0, 0, 0, 0, 0, compressions)
-    needs = changes[0].needs if changes else Feature.NONE
-    try:
-        log_uid, _ = yield Request(CREATE_LOG, text(log) + fields + NO_EXT, numbers("16s"), needs)
-    except Refused as error:
-        if error.code != Code.LOG_EXISTS:
-            raise
-        log_uid = None
-    else:
-        known.forget(log)
-        known.note(log, pin_of_uid(log_uid))
-    for request in changes:
-        yield from send(request)
-    return log_uid is not None
-
-
-def alter_log(log: str, settings: LogSettings) -> Operation[None]:
-    return _with_compaction(log, settings, lambda others: _alter(log, others))
-
-
-def _alter(log: str, settings: LogSettings) -> Operation[None]:
-    for request in _change_requests(log, settings):
-        yield from send(request)
-
-
-def _with_compaction(
-    log: str, settings: LogSettings, apply: Callable[[LogSettings], Operation[T]]
-) -> Operation[T]:
-    """Applies the setting `compact`, and leaves the others to `apply`."""
-    compact = settings.get("compact")
-    if compact is None:
-        return (yield from apply(settings))
-    if not ranged("compact", compact, 0, 1):
-        yield from _require_plain_log(log)
-        return (yield from apply(settings))
-    _check_compacted_settings(settings)
-    # The log gets its retention time last, so that a failure leaves no log that deletes current values.
-    others = settings.copy()
-    retain_ms = milliseconds("retain", others.pop("retain", 0) or 0, _RETAIN_DAYS_MAX)
-    others.pop("key_index", None)
-    yield from require_compaction(log)
-    result = yield from apply(others)
-    yield from enable_compaction(log, retain_ms)
-    return result
-
-
-def _check_compacted_settings(settings: LogSettings) -> None:
-    if settings.get("retain") in (0, timedelta(0)):
-        raise ValueError("a compacted log must have a retention time, such as retain=timedelta(days=7)")
-    if settings.get("retain_bytes"):
-        raise ValueError("a compacted log cannot have retain_bytes, which deletes values: use budget_bytes")
-    if settings.get("drop_read"):
-        raise ValueError("a compacted log cannot have drop_read, which deletes current values")
-    if settings.get("key_index") not in (None, True):
-        raise ValueError(f"key_index must be True for a compacted log, not {settings['key_index']!r}")
-    if _compression_mask(settings.get("compressions")) > _COMPRESSIONS["none"]:
-        raise ValueError(f'compressions must be ["none"] for a compacted log, not {settings["compressions"]}')
-
-
-def _require_plain_log(log: str) -> Operation[None]:
-    try:
-        is_compacted, _ = yield table_kind_request(log, NO_EXT)
-    except Refused as error:
-        if error.code not in (Code.LOG_NOT_FOUND, Code.UNSUPPORTED_FEATURE):
-            raise
-        return
-    if is_compacted:
-        message = f"{log} is compacted, and cannot become a plain log, whose retention would delete values"
-        raise refusal(Code.INVALID_ARGUMENT, message)
-
-
-def describe_log(known: KnownLogs, log: str) -> Operation[LogInfo]:
-    info = yield from send(Request(DESCRIBE_LOG, text(log) + CURRENT, _parse_log))
-    pin = pin_of_uid(bytes.fromhex(info.uid))
-    known.note(log, pin)
-    request = Request(DESCRIBE_BUDGET, text(log) + pin, numbers("Q?QQ?16s"), Feature.BUDGET)
-    try:
-        budget, drop_read, _, window_ms, key_index, _, ext = yield from send(request)
-    except Refused as error:
-        if error.code != Code.UNSUPPORTED_FEATURE:
-            raise
-        return info
-    return replace(
-        info,
-        budget_bytes=budget,
-        drop_read=drop_read,
-        key_index=key_index,
-        idempotency_window=timedelta(milliseconds=window_ms),
-        compact=TLV_COMPACTED in ext,
-    )
-
-
-def list_logs(prefix: str) -> Operation[list[LogInfo]]:
-    def parse(fields: Fields) -> list[LogInfo]:
-        found = []
-        while fields.left:  # once for each frame of the response
-            found += [_parse_log(fields) for _ in range(fields.number("H"))]
-            fields.ext()
-        return found
-
-    return send(Request(LIST_LOGS, text(prefix) + NO_EXT, parse))
-
-
-def trim_log(known: KnownLogs, log: str, offset: int) -> Operation[int]:
-    pin = known.pin_for(log, offset)
-    payload = text(log) + pack(">Q", ranged("offset", offset, 0, U64_MAX)) + pin
-    request = Request(TRIM, payload, numbers("Q"), is_repeatable=pin != NO_EXT)
-    return int((yield from send_pinned(request))[0])
-
-
-def delete_log(known: KnownLogs, log: str) -> Operation[None]:
-    # A resent request could delete a log that was created in the meantime.
-    yield Request(DELETE_LOG, text(log) + NO_EXT, Fields.end, is_repeatable=False)
-    known.forget(log)
-
-
-def _has_key_index(log: str) -> Operation[bool]:
-    request = Request(DESCRIBE_KEY_INDEX, text(log) + NO_EXT, numbers("B4Q"), Feature.KEYS)
-    try:
-        return bool((yield from send(request))[0])
-    except Refused as error:
-        if error.code != Code.LOG_NOT_FOUND:
-            raise
-        return False
-
-
-def _change_requests(log: str, settings: LogSettings) -> list[Request[Any]]:
-    """Each request needs the features of all, so that an older server applies none of them."""
-    check_names("log", settings, LogSettings.__annotations__)
-    changes = []
-    if (key_index := settings.get("key_index")) is not None:
-        changes.append((SET_KEY_INDEX, pack(">B", ranged("key_index", key_index, 0, 1)), Feature.KEYS))
-    if (window := settings.get("idempotency_window")) is not None:
-        if (window_ms := milliseconds("idempotency_window", window, 30)) < 1000:
-            raise ValueError(f"idempotency_window must be at least 1 second, not {window!r}")
-        changes.append((SET_KEY_WINDOW, pack(">Q", window_ms), Feature.IDEMPOTENCY_KEYS))
-    if (retention := _encode_retention(settings)) != _encode_retention({}):
-        # Compression must be off before an index is added, and until it is removed.
-        changes.insert(0 if key_index else len(changes), (ALTER_LOG, retention, Feature.NONE))
-    if (budget := _encode_budget(settings)) != _encode_budget({}):
-        changes.append((SET_BUDGET, budget, Feature.BUDGET))
-    needs = Feature(sum(feature for _, _, feature in changes))
-    return [Request(op, text(log) + fields + NO_EXT, Fields.end, needs) for op, fields, _ in changes]
-
-
-def _encode_retention(settings: LogSettings) -> bytes:
-    size, age, copies = settings.get("retain_bytes"), settings.get("retain"), settings.get("replication")
-    return pack(
-        ">QQBB",
-        NONE if size is None else ranged("retain_bytes", size, 0, U64_MAX),
-        NONE if age is None else milliseconds("retain", age, _RETAIN_DAYS_MAX),
-        0 if copies is None else ranged("replication", copies, 1, 5),
-        _compression_mask(settings.get("compressions")),
-    )
-
-
-def _compression_mask(names: Sequence[str] | None) -> int:
-    if names is not None and (not names or set(names) - _COMPRESSIONS.keys()):
-        raise ValueError(f'compressions must be a list of "none", "gzip" or "zstd", not {names!r}')
-    return sum(_COMPRESSIONS[name] for name in set(names or ()))
-
-
-def _encode_budget(settings: LogSettings) -> bytes:
-    size, drop_read = settings.get("budget_bytes"), settings.get("drop_read")
-    return pack(
-        ">QB",
-        NONE if size is None else ranged("budget_bytes", size, _BUDGET_MIN if size else 0, U64_MAX),
-        _DROP_READ_UNCHANGED if drop_read is None else ranged("drop_read", drop_read, 0, 1),
-    )
-
-
-def _parse_log(fields: Fields) -> LogInfo:
-    name = fields.text()
-    log_uid, log_start, committed_end, _fence, size, created, _term = fields.numbers("16s6Q")
-    leader = fields.text()
-    _replicas = [(fields.text(), fields.number("B")) for _ in range(fields.number("H"))]
-    durability, replication, _, retain_bytes, retain_ms, segment_bytes, mask = fields.numbers("BBIQQQB")
-    return LogInfo(
-        name=name,
-        uid=log_uid.hex(),
-        log_start=log_start,
-        committed_end=committed_end,
-        size_bytes=size,
-        created_at=datetime_of(created),
-        leader=leader or None,
-        durability=_DURABILITIES.get(durability, "unknown"),
-        replication=replication,
-        compressions=[name for name, bit in _COMPRESSIONS.items() if mask & bit],
-        retain=timedelta(milliseconds=retain_ms),
-        retain_bytes=retain_bytes,
-        segment_bytes=segment_bytes,
-    )
-
-
-# ---- _core/scheduled.py
-
-_STATES_scheduled = {1: "pending", 2: "appended", 3: "canceled"}
-_APPLIED, _NOT_YOURS = 0, 2
-_HAS_MORE_scheduled = 1
-_TLV_SCHEDULED_ID = 8
-_PAGE_SIZE_scheduled = 1000
-
-
-@dataclass(frozen=True)
-class ScheduledStatus:
-    """The state of a scheduled record."""
-
-    state: str  # pending, appended, canceled or unknown
-    offset: int | None = None  # once it is appended
-
-
-@dataclass(frozen=True)
-class ScheduledRecord:
-    """A record that has not been appended yet."""
-
-    scheduled_id: int
-    due: datetime
-    scheduled_by: str  # the identity of the client that scheduled the record
-    record: Record | None  # None if the record is corrupt
-
-
-def idempotency_key_of(key: Text) -> bytes:
-    data = to_bytes("idempotency_key", key)
-    ranged("the length of idempotency_key", len(data), 1, 256)
-    return data
-
-
-def describe_scheduled(known: KnownLogs, log: str, scheduled_id: int) -> Operation[ScheduledStatus]:
-    pin = known.pin_for_job(log, scheduled_id, is_id=True)
-    payload = text(log) + pack(">Q", ranged("scheduled_id", scheduled_id, 0, U64_MAX)) + pin
-    request = Request(DESCRIBE_SCHEDULED, payload, numbers("BQ"), Feature.SCHEDULE_IDS)
-    code, offset, _ = yield from send_pinned(request)
-    state = _STATES_scheduled.get(code, "unknown")
-    return ScheduledStatus(state, known.issue(log, offset, pin) if state == "appended" else None)
-
-
-def list_scheduled(known: KnownLogs, log: str, limit: int | None) -> Operation[list[ScheduledRecord]]:
-    found: list[ScheduledRecord] = []
-    count_max, due_ms, last_id, pin, has_more = count_limit(limit), 0, 0, NO_EXT, True
-    while has_more and len(found) < count_max:
-        payload = text(log) + pack(">QQH", due_ms, last_id, min(count_max - len(found), _PAGE_SIZE_scheduled)) + pin
-        rows, has_more, pin = yield Request(LIST_SCHEDULED, payload, _parse_page_scheduled, Feature.SCHEDULES)
-        for last_id, due_ms, owner, record in rows:
-            found.append(
-                ScheduledRecord(
-                    known.issue(log, last_id, pin, is_id=True), datetime_of(due_ms), owner, record
-                )
-            )
-    return found
-
-
-def due_time_of(log: str, pin: bytes, scheduled_id: int) -> Operation[datetime | None]:
-    """Returns None if the record is no longer pending."""
-    rows = yield from _list_one(log, pin, scheduled_id)
-    return datetime_of(rows[0][1]) if rows else None
-
-
-def pending_record_of(log: str, pin: bytes, scheduled_id: int) -> Operation[Record | None]:
-    """Returns None if the record is no longer pending, or is corrupt."""
-    rows = yield from _list_one(log, pin, scheduled_id)
-    return rows[0][3] if rows else None
-
-
-def _list_one(log: str, pin: bytes, scheduled_id: int) -> Operation[list[tuple[Any, ...]]]:
-    only = critical(_TLV_SCHEDULED_ID, pack(">Q", scheduled_id))
-    payload = text(log) + pack(">QQH", 0, 0, 1) + merge_ext(pin, only)
-    return (yield from send(Request(LIST_SCHEDULED, payload, _parse_page_scheduled, Feature.SCHEDULES)))[0]
-
-
-def cancel_scheduled(known: KnownLogs, log: str, scheduled_id: int) -> Operation[bool]:
-    payload = text(log) + b"\0" + _encode_id(known, log, scheduled_id)
-    return _change_pending(Request(CANCEL_SCHEDULED, payload, _parse_outcome, Feature.SCHEDULES))
-
-
-def run_scheduled(known: KnownLogs, log: str, scheduled_id: int) -> Operation[bool]:
-    payload = text(log) + _encode_id(known, log, scheduled_id)
-    return _change_pending(
-        Request(RUN_SCHEDULED, payload, _parse_outcome, Feature.SCHEDULES, is_repeatable=False)
-    )
-
-
-def _encode_id(known: KnownLogs, log: str, scheduled_id: int) -> bytes:
-    ids = pack(">HQ", 1, ranged("scheduled_id", scheduled_id, 0, U64_MAX))
-    return ids + known.pin_for_job(log, scheduled_id, is_id=True)
-
-
-def cancel_scheduled_by_key(log: str, key: Text) -> Operation[bool]:
-    payload = text(log) + long_bytes(idempotency_key_of(key)) + NO_EXT
-    # A resent request could cancel a record that was scheduled under this key in the meantime.
-    return _change_pending(
-        Request(CANCEL_SCHEDULED_KEY, payload, _parse_outcome, Feature.SCHEDULE_IDS, is_repeatable=False)
-    )
-
-
-def _change_pending(request: Request[int]) -> Operation[bool]:
-    outcome = yield from send_pinned(request)
-    if outcome == _NOT_YOURS:
-        raise refusal(Code.FORBIDDEN, "another identity has scheduled this record")
-    if outcome != _APPLIED and request.was_in_doubt:
-        lost = Unavailable(Code.CONNECTION_LOST, "the record is not pending; this call may have canceled it")
-        lost.outcome_unknown = True
-        raise lost
-    return outcome == _APPLIED
-
-
-def _parse_page_scheduled(fields: Fields) -> tuple[list[tuple[Any, ...]], bool, bytes]:
-    (flags, _pending, _next_due, _late_ms), _blocked = fields.numbers("B3Q"), fields.text()
-    rows = []
-    for _ in range(fields.number("H")):
-        (scheduled_id, due_ms), owner, data = fields.numbers("QQ"), fields.text(), fields.sized("I")
-        rows.append((scheduled_id, due_ms, owner, decode_record(data[4:], -1) if data else None))
-    return rows, bool(flags & _HAS_MORE_scheduled), pin_of_uid(fields.take(16))
-
-
-def _parse_outcome(fields: Fields) -> int:
-    _count = fields.number("Q")
-    return outcomes(1)(fields)[0]
-
-
-# ---- _core/fingerprint.py
-
-_TLV_OF_APPEND, _TLV_OF_SCHEDULE = 4, 8
-_AFTER = 1
-_TRACE_HEADER = re.compile(
-    "traceparent|tracestate|baggage|b3|x-b3-.*|uber-trace-id|x-amzn-trace-id|x-cloud-trace-context"
-    "|sentry-trace|x-datadog-.*|(?-i:sidelog-task-nonce)",
-    re.ASCII | re.IGNORECASE | re.DOTALL,
-)
-
-
-def untraced_fingerprint(record: Record, due: bytes | None) -> bytes:
-    """Returns an ext block with the fingerprint that the request would have without its trace headers."""
-    kept = [header for header in record.headers if not _TRACE_HEADER.fullmatch(header[0])]
-    if len(kept) == len(record.headers):
-        return NO_EXT
-    body = encode(record._replace(headers=kept))
-    if due is not None:
-        flags, time_ms = unpack(">BQ", due)
-        body = b"%d %d " % (flags & _AFTER, time_ms) + body
-    return critical(
-        _TLV_OF_APPEND if due is None else _TLV_OF_SCHEDULE, hashlib.sha256(body).digest()[:16]
-    )
-
-
-# ---- _core/producer.py
-
-class ProducerState:
-    """The identity and sequence number of a producer. Only one operation may use it at a time."""
-
-    def __init__(self, log: str, name: str = ""):
-        self.log, self.name = log, name or f"python-{uuid.uuid4()}"
-        self.id, self.epoch, self.seq, self.same_log = 0, 0, 0, NO_EXT
-        self._pid = os.getpid()
-        self._in_doubt: list[bytes] | None = None
-
-    def _register(self) -> Operation[None]:
-        request = Request(INIT_PRODUCER, text(self.log) + text(self.name) + self.same_log, numbers("QHQH"))
-        try:
-            self.id, self.epoch, self.seq, _window, ext = yield from send(request)
-        except Error as error:
-            error.outcome_unknown = False  # callers ask about their records, and none was sent
-            raise
-        self.same_log = log_pin(ext) or self.same_log
-
-    def _check_process(self) -> None:
-        if self._pid != os.getpid():
-            raise Error(Code.PRODUCER_FAILED, "the producer was created before fork(): create a new one")
-
-    def _append_all(self, records: Iterable[Record], max_batch: int) -> Operation[None]:
-        stored = 0
-        for batch in encoded_batches(records, max_batch):
-            try:
-                yield from self._append_batch(batch)
-            except Error as error:
-                note_stored(error, stored)
-                raise
-            stored += len(batch)
-
-    def _append_batch(self, records: list[bytes]) -> Operation[int]:
-        is_first_try = self._in_doubt is None
-        if not is_first_try and self._in_doubt != list(records):
-            raise Error(Code.PRODUCER_FAILED, "an earlier batch of this producer has an unknown outcome")
-        self._in_doubt = list(records)  # stays set if the caller is interrupted or canceled
-        try:
-            offset = yield from self._produce(records, may_register=is_first_try)
-        except Error as error:
-            error.outcome_unknown |= not is_first_try
-            if not error.outcome_unknown:
-                self._in_doubt = None
-            raise
-        self.seq, self._in_doubt = self.seq + 1, None
-        return offset
-
-    def _produce(self, records: list[bytes], may_register: bool) -> Operation[int]:
-        head = text(self.log) + pack(">BBIQQ", 0, 0, TIMEOUT_MS, NONE, 0) + self.same_log
-        batch = encode_batch(records, self.id, self.epoch, self.seq)
-        request = Request(PRODUCE, head + batch, numbers("4Q4B"))
-        try:
-            return int((yield from send(request))[0])
-        except Refused as error:
-            # A log remembers only its latest producers. If this was the first attempt, nothing is stored.
-            if error.code != Code.UNKNOWN_PRODUCER or request.was_in_doubt or not may_register:
-                raise
-        yield from self._register()
-        return (yield from self._produce(records, False))
-
-
-class ProducerPool:
-    """The anonymous producers of `append` for one log. Each concurrent call uses its own."""
-
-    def __init__(self, log: str, pin: bytes = NO_EXT, *, allows_duplicates: bool = False):
-        self._log, self._pin, self._allows_duplicates = log, pin, allows_duplicates
-        self._idle: list[ProducerState] = []
-
-    def append(self, *records: bytes) -> Operation[tuple[int, bytes]]:
-        """Returns the offset of the first record and the pin of the log that stored it."""
-        try:
-            producer = self._idle.pop()
-        except IndexError:
-            producer = ProducerState(self._log)
-            producer.same_log = self._pin
-            yield from producer._register()
-        try:
-            offset = yield from producer._append_batch(list(records))
-        except Error as error:
-            if not self._allows_duplicates:
-                forbid_repeat(error)  # a second call would use another producer
-            if isinstance(error, Refused) and error.code in (Code.LOG_CHANGED, Code.WRONG_CLUSTER):
-                self._idle.clear()  # the other producers also belong to the old log
-            raise
-        self._idle.append(producer)
-        return offset, producer.same_log
-
-
-def note_stored(error: Error, stored: int) -> None:
-    """Adds to the error of a batch how many records of the same call were stored before it."""
-    if stored:
-        error.stored, error.retriable = stored, False
-        error.args = (f"{error}; the first {stored} of the records are stored",)
-
-
-def encoded_batches(records: Iterable[Record], max_batch: int) -> Iterator[list[bytes]]:
-    batch: list[bytes] = []
-    size = BATCH_HEADER_SIZE
-    for record in map(encode, records):
-        if batch and (size + len(record) > max_batch or len(batch) == 65535):
-            yield batch
-            batch, size = [], BATCH_HEADER_SIZE
-        batch.append(record)
-        size += len(record)
-    if batch:
-        yield batch
-
-
-# ---- _core/append.py
-
-Value = Union[Text, Dict[str, Any], List[Any], None]
-CONCURRENT_APPENDS_MAX = 64  # per client and log, because a log remembers a limited number of producers
-_ASCII_JSON = json.JSONEncoder(separators=(",", ":"), allow_nan=False)
-_TLV_KEY = 6
-_ACCEPTS_CANCELED = sized("ext", pack(">HHB", 9, 1, 1))  # not critical, so any server accepts it
-_REPLACE = 2  # a flag of SCHEDULE
-_DUPLICATE_append, _CANCELED, _REPLACED = 1, 2, 4  # the flags of its response
-
-
-@dataclass(frozen=True)
-class Receipt:
-    """The result of an append. A stored record has an offset. A scheduled record has an id and a due time."""
-
-    offset: int | None = None
-    scheduled_id: int | None = None
-    due: datetime | None = None
-    duplicate: bool = False  # the idempotency key was known, and this is the result of its first use
-    canceled: bool = False  # a duplicate of a scheduled record that was canceled, so nothing is scheduled
-    replaced: bool = False  # `replace` has canceled a pending record
-
-
-class Appender:
-    """Appends to logs by name, and notices when a name has come to mean a different log."""
-
-    def __init__(self, router: Router, known: KnownLogs, on_log_replaced: Callable[[str], object]):
-        self._router, self._known, self._on_log_replaced = router, known, on_log_replaced
-        self._pools: dict[str, ProducerPool] = {}
-        self._identities: dict[str, _LogIdentity] = {}
-
-    def append(
-        self,
-        log: str,
-        value: Value,
-        key: Text | None,
-        headers: Headers,
-        at: datetime | None,
-        after: Duration | None,
-        idempotency_key: Text | None,
-        replace: bool,
-    ) -> Operation[Receipt]:
-        record = _record_of(value, key, headers)
-        encoded = encode(record)
-        once, due = encode_append_options(at, after, idempotency_key, replace)
-        identity = self._identities.get(log) or self._identities.setdefault(log, _LogIdentity())
-
-        def store(pin: bytes) -> Operation[tuple[Receipt, bytes]]:
-            if due is None and once is None:
-                return (yield from self._append_plain(log, encoded))
-            pin = (yield from current_pin(log)) if pin == NO_EXT else pin
-            target = KeyedAppend(self._known, log, pin, once, due)
-            fingerprint = NO_EXT if once is None else untraced_fingerprint(record, due)
-            try:
-                return (yield from target.store(encoded, fingerprint))
-            except Refused as error:
-                if error.code != Code.IDEMPOTENCY_KEY_REUSED:
-                    raise
-                # Up to 0.5, the library escaped non-ASCII text, and the fingerprint covered trace headers.
-                older = (
-                    _ASCII_JSON.encode(value).encode() if isinstance(value, (dict, list)) else record.value
-                )
-                if older == record.value and fingerprint == NO_EXT:
-                    raise
-            return (yield from target.store(encode(record._replace(value=older)), NO_EXT))
-
-        receipt: Receipt
-        receipt, pin = yield from self._router.on_any_cluster(lambda: _on_current_log(store, identity.pin))
-        if identity.update(pin):
-            self._on_log_replaced(log)
-        return receipt
-
-    def _append_plain(self, log: str, record: bytes) -> Operation[tuple[Receipt, bytes]]:
-        pool = self._pools.get(log) or self._pools.setdefault(log, ProducerPool(log))
-        offset, pin = yield from pool.append(record)
-        return Receipt(self._known.issue(log, offset, pin)), pin
-
-
-class _LogIdentity:
-    """The log that a name meant at the last append. Its pin keeps a resent request out of a newer log."""
-
-    def __init__(self) -> None:
-        self.pin = NO_EXT
-        # A concurrent append may report an old pin late. `setdefault` is atomic, and needs no lock that a
-        # signal handler could find taken.
-        self._seen: dict[bytes, object] = {NO_EXT: None}
-
-    def update(self, pin: bytes) -> bool:
-        """Returns True for the first append that reaches a replacement."""
-        if pin in self._seen or self._seen.setdefault(pin, caller := object()) is not caller:
-            return False
-        pins = list(self._seen)
-        self.pin = pins[-1]
-        return pin != pins[1]
-
-
-def _on_current_log(store: Callable[[bytes], Operation[T]], pin: bytes) -> Operation[T]:
-    try:
-        return (yield from store(pin))
-    except Refused as error:
-        # If nothing was stored, the caller means the log that has this name now.
-        if error.code != Code.LOG_CHANGED or error.outcome_unknown:
-            raise
-    return (yield from store(NO_EXT))
-
-
-def encode_value(value: Value, key: Text | None, headers: Headers) -> bytes:
-    return encode(_record_of(value, key, headers))
-
-
-def _record_of(value: Value, key: Text | None, headers: Headers) -> Record:
-    if isinstance(value, (dict, list)):
-        value = encode_json(value)
-    data = None if value is None else to_bytes("a value that is not a dict or list", value)
-    return Record(data, None if key is None else to_bytes("key", key), headers=headers)
-
-
-def encode_append_options(
-    at: datetime | None, after: Duration | None, idempotency_key: Text | None, replace: bool
-) -> tuple[bytes | None, bytes | None]:
-    """Returns the encoded idempotency key and due time."""
-    once = None if idempotency_key is None else idempotency_key_of(idempotency_key)
-    due = None if at is None and after is None else _encode_due(at, after, _REPLACE if replace else 0)
-    if replace and (once is None or due is None):
-        raise ValueError("replace needs an idempotency_key, and at or after")
-    return once, due
-
-
-def _encode_due(at: datetime | None, after: Duration | None, flags: int) -> bytes:
-    if after is not None:
-        if at is not None:
-            raise ValueError("give at or after, not both")
-        return pack(">BQ", flags | 1, milliseconds("after", after, 3653))
-    return pack(">BQ", flags, unix_ms_of("at", at))
-
-
-@dataclass
-class KeyedAppend:
-    """An append that an idempotency key makes safe to resend. Without the caller's key, it generates one."""
-
-    known: KnownLogs
-    log: str
-    pin: bytes
-    key: bytes | None
-    due: bytes | None
-
-    def store(self, record: bytes, fingerprint: bytes) -> Operation[tuple[Receipt, bytes]]:
-        key, batch = long_bytes(self.key or uuid.uuid4().bytes), encode_batch([record], 0, 0, 0)
-        if self.due is None:
-            return self._append_once(key, merge_ext(self.pin, fingerprint), batch)
-        canceled = NO_EXT if self.key is None else _ACCEPTS_CANCELED
-        ext = merge_ext(self.pin, critical(_TLV_KEY, key), fingerprint, canceled)
-        return self._schedule(self.due, ext, batch)
-
-    def _schedule(self, due: bytes, ext: bytes, batch: bytes) -> Operation[tuple[Receipt, bytes]]:
-        payload = text(self.log) + due + ext + batch
-        request = Request(
-            SCHEDULE, payload, numbers("BQIQ16s"), Feature.SCHEDULES, is_repeatable=self.pin != NO_EXT
-        )
-        request.is_call_repeatable = self.key is not None
-        if due[0] & _REPLACE:  # a resent request could undo a later replacement
-            request.needs, request.is_repeatable = Feature.SCHEDULES | Feature.SCHEDULE_IDS, False
-        flags, first_id, _, due_ms, log_uid, _ = yield from send(request)
-        pin = pin_of_uid(log_uid)
-        receipt = Receipt(
-            scheduled_id=self.known.issue(self.log, first_id, pin, is_id=True),
-            due=datetime_of(due_ms),
-            duplicate=bool(self.key and flags & _DUPLICATE_append),
-            canceled=bool(flags & _CANCELED),
-            replaced=bool(flags & _REPLACED),
-        )
-        return receipt, pin
-
-    def _append_once(self, key: bytes, ext: bytes, batch: bytes) -> Operation[tuple[Receipt, bytes]]:
-        payload = text(self.log) + key + pack(">QQ", NONE, 0) + ext + batch
-        request = Request(
-            APPEND_ONCE,
-            payload,
-            numbers("4Q4B"),
-            Feature.IDEMPOTENCY_KEYS,
-            is_repeatable=self.pin != NO_EXT,
-            is_call_repeatable=self.key is not None,
-        )
-        offset, _, _, _, _, _, flags, _, response_ext = yield from send(request)
-        pin = log_pin(response_ext) or self.pin
-        return Receipt(self.known.issue(self.log, offset, pin), duplicate=bool(flags & 1)), pin
-
-
-# ---- _core/read.py
-
-OnDamage = Optional[Callable[[DamagedBatch], object]]
-_FROM_OFFSET_read, _FROM_EARLIEST, _FROM_END = range(3)
-
-
-class FetchResponse(NamedTuple):
-    start: int
-    pin: bytes  # for the next request
-    batches: bytes
-    log_start: int
-    committed_end: int
-    prev_term: Optional[int]  # noqa: UP045 (None if the log cannot roll back)
-
-
-class ReadHistory:
-    """Remembers the logs that a client has read, so that old offsets are not applied to a new cluster."""
-
-    def __init__(self, router: Router, known: KnownLogs):
-        self._router, self._known = router, known
-        self._pins: dict[str, tuple[bytes, bytes]] = {}
-        self.last_batches = known.last_batches
-
-    def note(self, log: str, pin: bytes) -> None:
-        self._pins[log] = self._router.cluster, pin
-        self._known.note(log, pin)
-
-    def forget(self, log: str) -> None:
-        self._pins.pop(log, None)
-        self._known.forget(log)
-        self._router.accept_new_cluster()  # a restore also changes the cluster's id
-
-    def pin_for(self, log: str) -> bytes:
-        cluster, pin = self._pins.get(log, (None, NO_EXT))
-        return NO_EXT if cluster == self._router.cluster else pin
-
-
-class Cursor:
-    """The progress of one `consume` call."""
-
-    def __init__(
-        self,
-        history: ReadHistory,
-        log: str,
-        start: int | None,
-        pin: bytes,
-        follow: bool,
-        on_damage: OnDamage,
-        position: PositionState | None = None,
-        prev_term: int = 0,
-    ):
-        self._history, self._log, self._offset = history, log, start
-        self._follow, self._on_damage, self._position = follow, on_damage, position
-        self._has_response = False
-        last_pin, last = history.last_batches.get(log, (NO_EXT, TermRange()))
-        if position is not None:
-            last_pin, last = pin, position._terms
-        self._term = last.term_before(start) if pin in (NO_EXT, last_pin) else 0
-        if start and pin == NO_EXT:
-            pin = last_pin if self._term else history.pin_for(log)
-        self._pin = pin
-        if ranged("prev_term", prev_term, 0, 2**53 - 1) and start:
-            self._term = prev_term
-
-    def next_page(self) -> Operation[Iterator[Record] | None]:
-        """Returns the next records, or None at the end. The caller must exhaust them before the next call."""
-        origin = _FROM_EARLIEST if self._offset is None else _FROM_OFFSET_read
-        # A long wait needs the log's identity and term, or a retry could miss a replacement or a rollback.
-        wait = LONG_POLL if self._follow and self._has_response else 0
-        request = _fetch(self._log, origin, self._offset or 0, self._pin, wait, self._term)
-        request.patience = math.inf if self._follow else None
-        try:
-            page = yield from send(request)
-        except Refused as error:
-            if error.code == Code.LOG_CHANGED:  # the app knows now, and may read at any offset
-                self._history.last_batches.pop(self._log, None)
-            raise
-        self._offset, self._pin, self._has_response = page.start, page.pin, True
-        self._history.note(self._log, self._pin)
-        if self._position is not None and page.prev_term is not None:
-            self._position._can_roll_back = True
-        if page.prev_term and not self._term:
-            self._note(TermRange(page.start - 1, page.start, page.prev_term))
-        return self._decode(page.batches, page.start) if page.batches or self._follow else None
-
-    def _note(self, records: TermRange) -> None:
-        self._term = records.term
-        if self._position is None:
-            self._history.last_batches[self._log] = self._pin, records
-        else:
-            self._position._terms = self._position._terms.followed_by(records)
-
-    def _decode(self, batches: bytes, start: int) -> Iterator[Record]:
-        at = 0
-        while at < len(batches):
-            header = batches[at : at + BATCH_HEADER_SIZE]
-            first, _, _, size, count = unpack_from(">QQIII", header.ljust(BATCH_HEADER_SIZE), 24)
-            end = at + BATCH_HEADER_SIZE + size
-            if has_valid_header(header):
-                self._note(TermRange(first, first + count, term_of_batch(header)))
-            try:
-                records = decode_batch(batches[at:end])
-            except DamagedBatch as cause:
-                error = DamagedBatch(cause.code, f"the batch of offset {start}: {cause}")
-                if has_valid_header(header) and first + count > start:
-                    error.next_offset = first + count
-                if self._on_damage is None or error.next_offset is None:
-                    raise error from cause
-                self._on_damage(error)
-            else:
-                for record in records[max(0, start - first) :]:
-                    record.term = self._term
-                    yield record
-            start, at = max(start, first + count), end
-        self._offset = start
-
-
-class PositionState:
-    """A named position. `offset` is None until one is stored."""
-
-    def __init__(self, log: str, name: str):
-        self.log, self.name, self.same_log = log, name, NO_EXT
-        self.offset: int | None = None
-        self._in_doubt: set[int] = set()  # stores with an unknown outcome that may still replace `offset`
-        self._terms = TermRange()  # of the records that `consume` has read
-        self._can_roll_back = False  # a server that reports this also accepts a term with a position
-
-    def _open(self, known: KnownLogs) -> Operation[None]:
-        self.same_log = yield from identify_log(self.log)  # the offset would be meaningless in another log
-        known.note(self.log, self.same_log)
-        self.offset = yield from self._load()
-
-    def _load(self) -> Operation[int | None]:
-        request = Request(GET_POSITION, text(self.log) + text(self.name) + self.same_log, numbers("Q"))
-        try:
-            return int((yield from send(request))[0])
-        except Refused as error:
-            if error.code == Code.POSITION_NOT_FOUND:
-                return None
-            raise
-
-    def _store_start(self, follow: bool) -> Operation[None]:
-        """Stores a new position at the log's start, so that a drop-read log keeps records for its reader."""
-        if self.offset is not None:
-            return
-        patience = math.inf if follow else None
-        while True:  # the log can be trimmed before the position arrives, so its start is read again
-            request = end_request(self.log, self.same_log)
-            request.patience = patience
-            log_start = (yield from send(request)).log_start
-            if self.offset is not None and log_start <= self.offset:
-                return
-            yield from self._store(log_start, patience)
-
-    def _store(self, offset: int, patience: float | None = None) -> Operation[None]:
-        ranged("offset", offset, 0, NONE)
-        while True:
-            try:
-                yield from self._compare_and_set(offset, patience)
-            except Refused as error:
-                if error.code != Code.POSITION_MISMATCH:
-                    raise
-                own, self._in_doubt = self._in_doubt, set()
-                if error._next_offset not in own:
-                    raise
-                self.offset = error._next_offset
-            else:
-                return
-
-    def _compare_and_set(self, offset: int, patience: float | None) -> Operation[None]:
-        expected = self.offset or 0  # the server compares a missing position as 0
-        ext = with_prev_term(self.same_log, self._terms.term_before(offset) if self._can_roll_back else 0)
-        payload = text(self.log) + text(self.name) + pack(">QQ", offset, expected) + ext
-        earlier = self._in_doubt
-        self._in_doubt = earlier | {offset}  # stays set if the caller is canceled
-        try:
-            yield Request(PUT_POSITION, payload, numbers("Q"), patience=patience)
-        except Error as error:
-            if not error.outcome_unknown:
-                self._in_doubt = earlier
-            raise
-        # Once the position has changed, the server refuses the stores that are in doubt.
-        self.offset, self._in_doubt = offset, earlier if offset == expected else set()
-
-
-def pin_of_log_uid(log_uid: str | None) -> bytes:
-    """Converts the argument `log_uid` of `consume`."""
-    if log_uid is None:
-        return NO_EXT
-    if not isinstance(log_uid, str) or not re.fullmatch("[0-9a-fA-F]{32}", log_uid):
-        raise ValueError(f"log_uid must have 32 hexadecimal digits, not {log_uid!r}")
-    return pin_of_uid(bytes.fromhex(log_uid))
-
-
-def identify_log(log: str) -> Operation[bytes]:
-    """Returns the pin of the log that has this name now. It comes from an empty read at the log's end."""
-    try:
-        return (yield from send(end_request(log, NO_EXT))).pin
-    except Error as error:
-        error.outcome_unknown = False  # callers ask about their writes, and none was sent
-        raise
-
-
-def end_request(log: str, pin: bytes) -> Request[FetchResponse]:
-    """An empty read at the log's end."""
-    return _fetch(log, _FROM_END, 0, pin, 0)
-
-
-def range_request(log: str, pin: bytes) -> Request[FetchResponse]:
-    """Like `end_request`, but waits for an unavailable log."""
-    request = end_request(log, pin)
-    request.patience = math.inf
-    return request
-
-
-def follow_request(log: str, offset: int, pin: bytes, prev_term: int) -> Request[FetchResponse]:
-    """A read that waits at the log's end."""
-    return _fetch(log, _FROM_OFFSET_read, offset, pin, LONG_POLL, prev_term)
-
-
-def _fetch(
-    log: str, origin: int, offset: int, pin: bytes, wait: float, prev_term: int = 0
-) -> Request[FetchResponse]:
-    def parse(fields: Fields) -> FetchResponse:
-        (start, log_start, end), ext = fields.numbers("3Q"), fields.ext()
-        batches = fields.take(fields.left)
-        return FetchResponse(start, log_pin(ext) or pin, batches, log_start, end, reported_term(ext))
-
-    where = pack(">BBQ", origin, LINEARIZABLE, ranged("start", offset, 0, 2**53 - 1)) + text("")
-    limits = pack(">III", 1, 1 << 20, int(wait * 1000))
-    payload = text(log) + where + limits + with_prev_term(pin, prev_term)
-    return Request(FETCH, payload, parse, wait=wait, patience=math.inf if wait else None)
-
-
-# ---- _core/keys.py
-
-Conditions = Union[Mapping[str, int], Mapping[bytes, int], Mapping[Text, int]]
-KeyStart = Union[int, Literal["earliest"], None]
-_CONDITIONS_MAX = 100
-LAST_OF_KEY = 2
-_DUPLICATE_keys = 1
-_TLV_FIRST_IS_COPY = 3
-
-
-@dataclass(frozen=True)
-class KeyHistory:
-    """The records of one key, oldest first."""
-
-    records: list[Record]
-    next_offset: int  # how far the read looked; pass it as `unchanged_since`, or as `start` to continue
-    is_complete: bool  # False if `limit` ended the read before the end of the log
-
-
-@dataclass(frozen=True)
-class BatchReceipt:
-    """The result of `append_if`."""
-
-    offset: int  # of the first record
-    next_offset: int  # can be the condition of the next append
-    duplicate: bool = False  # an earlier call with this `append_id` stored the records
-
-
-class KeyPage(NamedTuple):
-    records: list[Record]
-    next_offset: int
-    committed_end: int
-    pin: bytes
-    log_start: int
-
-
-class KeyedLogs:
-    """Ties each name to the first log that it meant, because offsets are valid in one log only."""
-
-    def __init__(self, known: KnownLogs):
-        self._known, self._pins = known, known.key_pins
-
-    def fetch_key(
-        self, log: str, key: Text, start: KeyStart, last: bool, limit: int | None
-    ) -> Operation[KeyHistory]:
-        head = (
-            text(log) + long_bytes(encode_key(key)) + pack(">B", LINEARIZABLE | (LAST_OF_KEY if last else 0))
-        )
-        # In a compacted log, only a read from 0 returns the copy that replaces a key's trimmed records.
-        # In any other log, it is a read of the whole history.
-        first = 0 if start == "earliest" or (start is None and not last) else start
-        offset = NONE if first is None else ranged('a start other than "earliest"', first, 0, U64_MAX)
-        count_max = count_limit(limit)
-        records: list[Record] = []
-        while True:
-            pin = self._pins.get(log, NO_EXT)
-            payload = head + pack(">QHI", offset, min(count_max - len(records), 65535), 0) + pin
-            try:
-                page = yield from send_pinned(Request(FETCH_KEY, payload, parse_key_page, Feature.KEYS))
-            except Refused as error:
-                kept = error.range if error.code == Code.OFFSET_OUT_OF_RANGE else None
-                if start != "earliest" or records or kept is None or kept.start <= offset:
-                    raise
-                offset = kept.start
-                continue
-            self._known.note(log, page.pin)
-            if pin == NO_EXT and self._pins.setdefault(log, page.pin) != page.pin:
-                continue  # a concurrent call saw another log, so the next request raises LOG_CHANGED
-            records += page.records
-            offset, is_complete = page.next_offset, page.next_offset >= page.committed_end
-            if is_complete or len(records) >= count_max:
-                return KeyHistory(records, offset, is_complete)
-
-    def append_if(
-        self, log: str, records: Iterable[bytes], unchanged_since: Conditions, append_id: int | None
-    ) -> Operation[BatchReceipt]:
-        keys, conditions = _encode_conditions(unchanged_since)
-        encoded = list(records)
-        ranged("the number of records", len(encoded), 1, 65535)
-        # The id lets the server recognize a resent request.
-        request_id = secrets.randbelow(U64_MAX) + 1 if append_id is None else append_id
-        head = text(log) + pack(">QQ", ranged("append_id", request_id, 1, U64_MAX), 0) + conditions
-        pin = self._pins.get(log) or self._known.pin_for(log)
-        pin = self._pins.setdefault(log, (yield from identify_log(log)) if pin == NO_EXT else pin)
-        request = Request(
-            APPEND_IF, head + pin + encode_batch(encoded, 0, 0, 0), numbers("4Q4B"), Feature.KEYS
-        )
-        request.is_call_repeatable = append_id is not None
-        try:
-            offset, next_offset, _, _, _, _, flags, _, _ = yield from send_pinned(request)
-        except Refused as error:
-            if error.code != Code.KEY_CHANGED or error.conflict is None or error.conflict[0] >= len(keys):
-                raise
-            raise KeyChanged(keys[error.conflict[0]], error.conflict[1]) from None
-        offset = self._known.issue(log, offset, pin)
-        return BatchReceipt(offset, next_offset, append_id is not None and bool(flags & _DUPLICATE_keys))
-
-
-def encode_key(key: Text) -> bytes:
-    data = to_bytes("key", key)
-    ranged("the length of a key", len(data), 0, 65535)
-    return data
-
-
-def _encode_conditions(unchanged_since: Conditions) -> tuple[list[bytes], bytes]:
-    if not isinstance(unchanged_since, Mapping):
-        raise TypeError("unchanged_since must map each key to an offset, such as {'order-7': next_offset}")
-    count = ranged("the number of keys in unchanged_since", len(unchanged_since), 1, _CONDITIONS_MAX)
-    keys, conditions = [], pack(">H", count)
-    for key, since in unchanged_since.items():
-        keys.append(encode_key(key))
-        conditions += long_bytes(keys[-1]) + pack(
-            ">Q", ranged(f"unchanged_since[{key!r}]", since, 0, U64_MAX)
-        )
-    return keys, conditions
-
-
-def parse_key_page(fields: Fields) -> KeyPage:
-    next_offset, log_start, committed_end, count = fields.numbers("3QH")
-    records = []
-    for _ in range(count):
-        offset, append_time, _term = fields.numbers("3Q")
-        records.append(decode_record(Fields(fields.sized("I")).sized("I"), offset, append_time))
-    ext = fields.end()
-    if records and _TLV_FIRST_IS_COPY in ext:
-        records[0].copy = True
-    return KeyPage(records, next_offset, committed_end, log_pin(ext), log_start)
-
-
-# ---- _core/follow.py
-
-FollowStart = Union[int, Literal["earliest", "latest"], None]
-_TLV_MAX_WAIT = 3
-_KEY_WAIT_MS = 10_000
-_KEY_POLL_INTERVAL = 0.5  # seconds between reads from a server that cannot wait for a key
-
-
-def key_wait_ext(wait_ms: int) -> bytes:
-    return sized("ext", pack(">HHI", _TLV_MAX_WAIT, 4, wait_ms))
-
-
-class KeyFollowerState:
-    """The progress of one `follow_key` call. It changes only after a response, so a wait can be canceled."""
-
-    def __init__(self, known: KnownLogs, log: str, key: Text, start: FollowStart):
-        self._known, self._log, self._start = known, log, start
-        self._head = text(log) + long_bytes(encode_key(key)) + b"\0"
-        self._pin = known.key_pins.get(log, NO_EXT)
-        self._buffer: deque[Record] = deque()
-        self._offset: int | None = None
-        if isinstance(start, int):
-            self._offset = ranged("start", start, 0, U64_MAX)
-            if start > 0 and self._pin == NO_EXT:  # the offset comes from an earlier call
-                self._pin = known.pin_for(log, start)
-        elif start not in (None, "earliest", "latest"):
-            raise ValueError(f'start must be an offset, "earliest" or "latest", not {start!r}')
-
-    @property
-    def next_offset(self) -> int | None:
-        """The `start` that continues after the records yielded so far. None until it is known."""
-        return self._buffer[0].offset if self._buffer else self._offset
-
-    def _fill(self) -> Operation[None]:
-        """Waits until the buffer has a record."""
-        if self._offset is None and self._start == "latest":
-            end = yield from send_pinned(end_request(self._log, self._pin))
-            self._advance(end.start, end.pin)
-        # In a compacted log, the offset 0 is the earliest record. In any other, it is the whole history.
-        first, delay = 0, 0.0
-        while not self._buffer:
-            request = self._request(first if self._offset is None else self._offset, delay)
-            try:
-                page = yield from send_pinned(request)
-            except Refused as error:
-                kept = error.range if error.code == Code.OFFSET_OUT_OF_RANGE else None
-                # Only the first read of "earliest" may skip trimmed records. A later gap is an error.
-                may_skip = self._start == "earliest" and self._offset is None
-                if not may_skip or kept is None or kept.start <= first:
-                    raise
-                first = kept.start
-                continue
-            self._buffer.extend(page.records)
-            self._advance(page.next_offset, page.pin)
-            can_wait = request.server_features & int(Feature.FOLLOW_KEY)
-            delay = 0 if can_wait or page.next_offset < page.committed_end else _KEY_POLL_INTERVAL
-
-    def _advance(self, offset: int, pin: bytes) -> None:
-        self._offset = offset
-        if self._pin == NO_EXT:
-            self._pin = pin
-            self._known.note(self._log, pin)
-            self._known.key_pins.setdefault(self._log, pin)
-
-    def _request(self, offset: int, delay: float) -> Request[KeyPage]:
-        # A long wait needs the log's identity and an offset, or a retry could miss a replacement or a trim.
-        wait_ms = 1 if self._pin == NO_EXT or self._offset is None else _KEY_WAIT_MS
-        ext = merge_ext(self._pin, key_wait_ext(wait_ms))
-        payload, wait = self._head + pack(">QHI", offset, 0, 0) + ext, wait_ms / 1000
-        return Request(FETCH_KEY, payload, parse_key_page, Feature.KEYS, wait, math.inf, delay=delay)
-
-
-# ---- _ignored.py
-
-class IgnoredArguments:
-    """Logs each warning once per client."""
-
-    def __init__(self) -> None:
-        self._logged: set[str] = set()
-
-    def check_key_read(self, last: bool, limit: int | None) -> None:
-        if last and limit not in (None, 1):
-            self._warn("limit is ignored because last=True returns only the newest record")
-
-    def _warn(self, message: str) -> None:
-        if message not in self._logged:
-            self._logged.add(message)
-            logger.warning(message)
-
-
-# ---- _core/table.py
-
-_CHECKPOINT = re.compile("([0-9a-f]{32}):([0-9]{1,16})(?::([0-9]{1,15}))?")
-_PAUSE_MIN, _PAUSE_MAX = 0.025, 1.0  # seconds before the reader starts again
-# After these errors, the app's state may not match the log that has the name now.
-_RESET_CODES = (Code.OFFSET_OUT_OF_RANGE, Code.LOG_CHANGED, Code.LOG_NOT_FOUND, Code.WRONG_CLUSTER)
-
-
-@dataclass(frozen=True)
-class TableReset:
-    """The app must clear its state, because the reader loads the whole table."""
-
-    checkpoint: str  # valid for the cleared state
-    type: Literal["reset"] = "reset"
-
-
-@dataclass(frozen=True)
-class TableRecord:
-    """The app must set a key to a value, or delete the key if the value is None."""
-
-    key: bytes
-    value: bytes | None
-    record: Record  # it may be a copy, which repeats the key's current value
-    checkpoint: str  # valid once the record is applied
-    type: Literal["record"] = "record"
-
-
-@dataclass(frozen=True)
-class TableCaughtUp:
-    """The app has every record that was committed when the reader started, or when it was last reset."""
-
-    checkpoint: str
-    type: Literal["caught_up"] = "caught_up"
-    loading: bool = False  # the log is a mirror that was loading, so keys may be missing or outdated
-
-
-TableEvent = Union[TableReset, TableRecord, TableCaughtUp]
-
-
-class _LogRange(NamedTuple):
-    start: int
-    end: int
-    pin: bytes
-    can_roll_back: bool = False
-    last_term: int = 0  # of the record before `end`, or 0 if it is unknown
-    is_loading: bool = False
-
-
-# The log's range at a start, the next batches, or None if the reader must start again.
-TableResponse = Union[_LogRange, bytes, None]
-
-
-class TableState:
-    """The progress of one `read_table` call. Only `accept` and `take` move it, so a wait can be canceled."""
-
-    def __init__(self, router: Router, log: str, checkpoint: str | None, wait_for_load: bool = False):
-        self._router, self._log, self._wait_for_load = router, log, wait_for_load
-        # The term is that of the record before the offset, or 0 if it is unknown.
-        self._pin, self._offset, self._term = _parse_checkpoint(checkpoint)
-        self._batch_term = 0
-        self._is_started = self._must_reset = self._can_roll_back = self._is_loading = False
-        self._caught_up_at: int | None = None  # None after the event
-        self._batches, self._at = b"", 0
-        self._records: deque[Record] = deque()
-        self._delay, self._backoff = 0.0, _PAUSE_MIN
-
-    def take(self) -> TableEvent | None:
-        """Returns the next event, or None if the reader needs another response."""
-        if self._must_reset:
-            self._must_reset = False
-            return TableReset(self._checkpoint())
-        while self._caught_up_at is None or self._offset < self._caught_up_at:
-            if self._records:
-                record = self._records.popleft()
-                self._offset, self._term = record.offset + 1, self._batch_term
-                if record.key is not None:
-                    return TableRecord(record.key, record.value, record, self._checkpoint())
-            elif self._at < len(self._batches):
-                self._decode_batch()
-            else:
-                return None
-        self._caught_up_at = None
-        return TableCaughtUp(self._checkpoint(), loading=self._is_loading)
-
-    def fetch(self) -> Operation[TableResponse]:
-        cluster, is_started = self._router.cluster, self._is_started
-        try:
-            if is_started:
-                request = follow_request(self._log, self._offset, self._pin, self._term)
-                return (yield from send(request)).batches
-            return (yield from self._find_range())
-        except Refused as error:
-            if error.code not in _RESET_CODES or (error.code == Code.LOG_NOT_FOUND and not is_started):
-                raise
-            if error.code == Code.WRONG_CLUSTER and self._router.cluster == cluster:
-                self._router.accept_new_cluster()  # a restore also changes the cluster's id
-            return None
-
-    def accept(self, response: TableResponse) -> None:
-        if isinstance(response, bytes):
-            self._batches, self._at, self._backoff = response, 0, _PAUSE_MIN
-        elif response is None:
-            if self._is_started:
-                self._pin, self._is_started, self._caught_up_at = NO_EXT, False, None
-            self._delay, self._backoff = self._backoff, min(2 * self._backoff, _PAUSE_MAX)
-        else:
-            if not self._can_resume(response):
-                self._pin, self._offset, self._must_reset = response.pin, response.start, True
-                self._term = 0
-            if self._offset == response.end:
-                self._term = self._term or response.last_term
-            self._can_roll_back, self._is_loading = response.can_roll_back, response.is_loading
-            self._is_started, self._caught_up_at = True, response.end
-
-    def _find_range(self) -> Operation[_LogRange | None]:
-        request = range_request(self._log, NO_EXT)
-        request.delay, self._delay = self._delay, 0
-        at_end = yield from send(request)
-        is_compacted, is_loading = yield from self._table_kind(at_end.pin)
-        if is_loading and self._wait_for_load:
-            return None
-        if is_loading is False:  # the mirror may have finished its load after the first read
-            at_end = yield from send(range_request(self._log, at_end.pin))
-        start, end, term = at_end.log_start, at_end.committed_end, at_end.prev_term
-        found = _LogRange(start, end, at_end.pin, term is not None, term or 0, bool(is_loading))
-        if found.start > 0 and not is_compacted:
-            message = (
-                f"the log {self._log} is not compacted, and its records before offset {found.start} were "
-                "deleted, so a table could lack keys: read a compacted log, or use consume"
-            )
-            raise refusal(Code.INVALID_ARGUMENT, message)
-        # A reader that has state needs the tombstones below the table start.
-        if not is_compacted or self._can_resume(found):
-            return found
-        return (yield from self._from_table_start(found))
-
-    def _from_table_start(self, retained: _LogRange) -> Operation[_LogRange]:
-        request = compaction_request(self._log, retained.pin)
-        request.patience = float("inf")
-        table_start = (yield from send(request)).table_start
-        if table_start is None or table_start <= retained.start:
-            return retained
-        # Only an end that is read after the table start includes the copies that it relies on.
-        later = yield from send(range_request(self._log, retained.pin))
-        return retained._replace(start=max(table_start, later.log_start), end=later.committed_end)
-
-    def _can_resume(self, found: _LogRange) -> bool:
-        # At the log's end, the reader would report that it has caught up before a read checks the term.
-        if self._offset == found.end and self._term and found.last_term not in (0, self._term):
-            return False
-        return found.pin == self._pin and found.start <= self._offset <= found.end
-
-    def _table_kind(self, pin: bytes) -> Operation[tuple[bool, bool | None]]:
-        request = table_kind_request(self._log, pin)
-        request.patience = float("inf")
-        try:
-            return (yield from send(request))
-        except Refused as error:
-            if error.code != Code.UNSUPPORTED_FEATURE:
-                raise
-            return False, None
-
-    def _decode_batch(self) -> None:
-        """Decodes one batch at a time, because a page of compressed batches can be far larger unpacked."""
-        header = self._batches[self._at : self._at + BATCH_HEADER_SIZE]
-        end = self._at + BATCH_HEADER_SIZE + unpack_from(">I", header.ljust(BATCH_HEADER_SIZE), 44)[0]
-        try:
-            records = decode_readable_records(self._batches[self._at : end])
-        except DamagedBatch as cause:
-            self._batches = b""  # the next call fetches the batch again
-            raise DamagedBatch(cause.code, f"the batch of offset {self._offset}: {cause}") from cause
-        if not records or not records[0].offset <= self._offset <= records[-1].offset:
-            self._batches = b""
-            raise violation(f"a batch does not contain the offset {self._offset}")
-        self._records, self._at = deque(records[self._offset - records[0].offset :]), end
-        self._batch_term = term_of_batch(header)
-
-    def _checkpoint(self) -> str:
-        term = f":{self._term}" if self._can_roll_back and self._term else ""
-        return f"{uid_of_pin(self._pin).hex()}:{self._offset}{term}"
-
-
-def _parse_checkpoint(checkpoint: object) -> tuple[bytes, int, int]:
-    if checkpoint is None:
-        return NO_EXT, 0, 0
-    match = _CHECKPOINT.fullmatch(checkpoint) if isinstance(checkpoint, str) else None
-    if match is None or int(match[2]) > U64_MAX:
-        raise ValueError(f"checkpoint must come from an event of read_table, not {checkpoint!r:.100}")
-    return pin_of_uid(bytes.fromhex(match[1])), int(match[2]), int(match[3] or 0)
-
-
-# ---- _tables.py
-
-class _ClosableTable:
-    """Runs each request in a task of its own, which `_close` can cancel from any thread."""
-
-    def __init__(
-        self, router: Router, log: str, checkpoint: str | None, timeout: Duration | None, wait: bool = False
-    ):
-        self._table, self._timeout = TableState(router, log, checkpoint, wait), timeout
-        self._is_closed = False
-        self._fetches: set[asyncio.Task[TableResponse]] = set()
-        self._response_count = 0
-
-    def _close(self) -> None:
-        self._is_closed = True
-        for task in self._fetches.copy():
-            call_on(task.get_loop(), task.cancel)
-
-    async def _fetch(self, session: Session, deadline: float) -> TableResponse:
-        task = asyncio.ensure_future(session.run(self._table.fetch(), deadline))
-        self._fetches.add(task)
-        task.add_done_callback(self._forget)
-        try:
-            if not self._is_closed:
-                await asyncio.wait([task])
-        finally:
-            task.cancel()
-        return None if self._is_closed else task.result()
-
-    def _forget(self, task: asyncio.Task[TableResponse]) -> None:
-        self._fetches.discard(task)
-        if not task.cancelled():
-            task.exception()  # otherwise asyncio logs the error of a request whose caller was canceled
-
-    def _accept(self, response: TableResponse, response_count: int) -> None:
-        """Ignores the response if a concurrent call has moved the reader since the request was sent."""
-        if response_count == self._response_count:
-            self._response_count += 1
-            self._table.accept(response)
-
-
-class TableReader(_ClosableTable):
-    """An iterator over the events of a table, for one thread. `Client.read_table` creates it."""
-
-    def __init__(
-        self, client: Client, log: str, checkpoint: str | None, timeout: Duration | None, wait: bool = False
-    ):
-        super().__init__(client._dialer.router, log, checkpoint, timeout, wait)
-        self._client = client
-
-    def __enter__(self) -> TableReader:
-        return self
-
-    def __exit__(self, *_: object) -> None:
-        self.close()
-
-    def __iter__(self) -> TableReader:
-        return self
-
-    def __next__(self) -> TableEvent:
-        deadline = deadline_after(self._timeout)
-        while not self._is_closed:
-            if (event := self._table.take()) is not None:
-                return event
-            count = self._response_count
-            self._accept(self._client._wait(lambda session: self._fetch(session, deadline)), count)
-        raise StopIteration
-
-    def close(self) -> None:
-        """Ends the iteration without an error. Any thread may call it."""
-        self._close()
-
-
-class AsyncTableReader(_ClosableTable):
-    """The asyncio counterpart of `TableReader`. A canceled wait loses no event."""
-
-    def __init__(
-        self,
-        client: AsyncClient,
-        log: str,
-        checkpoint: str | None,
-        timeout: Duration | None,
-        wait: bool = False,
-    ):
-        super().__init__(client._router, log, checkpoint, timeout, wait)
-        self._client = client
-
-    async def __aenter__(self) -> AsyncTableReader:
-        return self
-
-    async def __aexit__(self, *_: object) -> None:
-        await self.close()
-
-    def __aiter__(self) -> AsyncTableReader:
-        return self
-
-    async def __anext__(self) -> TableEvent:
-        deadline = deadline_after(self._timeout)
-        while not self._is_closed:
-            if (event := self._table.take()) is not None:
-                return event
-            count = self._response_count
-            self._accept(await self._fetch(self._client._state.session, deadline), count)
-        raise StopAsyncIteration
-
-    async def close(self) -> None:
-        """Ends the iteration without an error. Any task may call it."""
-        self._close()
 
 
 # ---- _async_client.py
@@ -6227,1123 +7292,6 @@ class AsyncPosition(PositionState):
             await self.client._run_until(self._store(offset), deadline)
 
 
-# ---- _io/handoff.py
-
-class Handoff(Generic[T]):
-    """A value or an exception that one thread sets once, and for which any number of threads can wait."""
-
-    def __init__(self) -> None:
-        self.is_done = False
-        self._value: T | None = None
-        self._error: BaseException | None = None
-        self._gate = threading.Lock()
-        self._gate.acquire()
-
-    def finish(self, value: T | None = None, error: BaseException | None = None) -> None:
-        self._value, self._error, self.is_done = value, error, True
-        self._gate.release()
-
-    def wait(self, deadline: float = math.inf) -> bool:
-        """Returns False at the deadline. It waits in steps, because Ctrl-C cannot interrupt it on Windows."""
-        while not self.is_done and (left := deadline - time.monotonic()) > 0:
-            if self._gate.acquire(timeout=min(left, 1)):
-                self._gate.release()
-        return self.is_done
-
-    def result(self) -> T:
-        self.wait()
-        if self._error is not None:
-            raise self._error
-        return cast(T, self._value)
-
-
-class LoopCall(Handoff[T]):
-    """A coroutine that runs at most once, even if it is sent to several loops."""
-
-    def __init__(self, start: Callable[..., Coroutine[Any, Any, T]]):
-        super().__init__()
-        self._unclaimed = [start]  # `pop` is atomic
-        self._task: asyncio.Task[T] | None = None
-        self._is_canceled = False
-
-    @property
-    def has_begun(self) -> bool:
-        return not self._unclaimed
-
-    def begin(self, *arguments: object) -> None:
-        """Must be called on an event loop. It passes the arguments to `start`."""
-        try:
-            start = self._unclaimed.pop()
-        except IndexError:
-            return
-        self._task = asyncio.get_running_loop().create_task(start(*arguments))
-        self._task.add_done_callback(self._end)
-        if self._is_canceled:
-            self._task.cancel()
-
-    async def ended(self) -> None:
-        """Must be called on the loop that has begun the call."""
-        if self._task is not None:
-            await asyncio.wait([self._task])
-
-    def cancel(self) -> None:
-        self._is_canceled = True
-        if (task := self._task) is not None and not self.is_done:
-            call_on(task.get_loop(), task.cancel)
-
-    def _end(self, task: asyncio.Task[T]) -> None:
-        self._task = None
-        error = asyncio.CancelledError() if task.cancelled() else task.exception()
-        self.finish(task.result() if error is None else None, error)
-
-
-def run_on_loop(loop: asyncio.AbstractEventLoop, coroutine: Coroutine[Any, Any, T]) -> T:
-    """Blocks until the loop of another thread has run the coroutine."""
-    if not can_wait_for_threads():
-        coroutine.close()
-        raise RuntimeError("this call needs the worker's thread, which cannot run during this finalizer")
-    call: LoopCall[T] = LoopCall(lambda: coroutine)
-    loop.call_soon_threadsafe(call.begin)
-    return call.result()
-
-
-# ---- _io/background.py
-
-_CLOSE_WAIT = 5.0  # seconds; the I/O thread also closes its connection if nobody waits for that
-
-
-class _SessionThread:
-    def __init__(self, dialer: Dialer, owner: object):
-        self.is_stopped = False
-        self._pid, self._accepts_calls = os.getpid(), True
-        self._thread = LoopThread(IO_THREAD, asyncio.SelectorEventLoop)
-        self._session = Session(dialer)
-        self.stop = weakref.finalize(owner, self._stop)
-        self.stop.atexit = False
-
-    def send(self, call: LoopCall[Any]) -> None:
-        """The call is certain to begin only if `is_stopped` is still false afterwards."""
-        call_on(self._thread.loop, self._begin, call)
-
-    def _begin(self, call: LoopCall[Any]) -> None:
-        if self._accepts_calls:
-            call.begin(self._session)
-
-    def _stop(self) -> None:
-        self.is_stopped = True
-        if self._pid == os.getpid():
-            call_on(self._thread.loop, setattr, self, "_accepts_calls", False)
-            self._thread.stop(self._session.close)
-
-
-class Background:
-    """The I/O thread of a client in one process. The first call after `close` starts a new thread."""
-
-    def __init__(self, dialer: Dialer):
-        self._dialer = dialer
-        self._slot: dict[None, _SessionThread] = {}  # `setdefault` and `pop` are atomic
-        self._starting = threading.RLock()
-
-    def submit(self, call: LoopCall[Any]) -> None:
-        """Makes the I/O thread begin the call with its session. It is safe to submit a call again."""
-        while not call.has_begun:
-            thread = self._slot.get(None) or self._start()
-            thread.send(call)
-            if not thread.is_stopped:
-                return
-
-    def complete(self, call: LoopCall[Any], deadline: float = float("inf")) -> bool:
-        """Returns False if the call has not ended by the deadline, or cannot end while this thread waits."""
-        if can_wait_for_threads():
-            self.submit(call)
-            return call.wait(deadline)
-        if not call.has_begun:
-            self._run_here(call)
-        return call.is_done
-
-    def run(self, call: LoopCall[T]) -> T:
-        try:
-            self.complete(call)
-        finally:
-            call.cancel()  # stops the retries after a KeyboardInterrupt
-        return call.result()
-
-    def close(self) -> None:
-        thread = self._slot.pop(None, None)
-        if thread is None:
-            return
-        closed: LoopCall[None] = LoopCall(_close_session)
-        thread.send(closed)
-        thread.stop()
-        if can_wait_for_threads():
-            closed.wait(time.monotonic() + _CLOSE_WAIT)
-
-    def _start(self) -> _SessionThread:
-        # The lock only prevents redundant threads. Its holder may be waiting for this thread to start.
-        is_locked = self._starting.acquire(timeout=1)
-        try:
-            thread = self._slot.get(None)
-            if thread is None:
-                created = _SessionThread(self._dialer, self)
-                thread = self._slot.setdefault(None, created)
-                if thread is not created:
-                    created.stop()
-            return thread
-        finally:
-            if is_locked:
-                self._starting.release()
-
-    def _run_here(self, call: LoopCall[Any]) -> None:
-        """Uses an event loop and a connection that exist only for this call."""
-
-        async def run_and_close() -> None:
-            session = Session(self._dialer)
-            call.begin(session)
-            try:
-                await call.ended()
-            finally:
-                await _close_session(session)
-
-        with hidden_event_loop():
-            loop = asyncio.SelectorEventLoop()
-            try:
-                loop.run_until_complete(run_and_close())
-            finally:
-                loop.close()
-
-
-async def _close_session(session: Session) -> None:
-    session.close()
-    await asyncio.sleep(0)  # the transport closes its socket in the next iteration of the loop
-
-
-class CallSequence:
-    """Runs calls one at a time, in order.
-
-    A nested call cannot wait for the caller that it has interrupted, so it completes that caller's call.
-    """
-
-    def __init__(self) -> None:
-        self._calls: dict[LoopCall[Any], None] = {}  # an ordered set
-        self._lock = threading.RLock()
-
-    def __reduce__(self) -> tuple[Any, ...]:
-        return CallSequence, ()
-
-    def exclusively(self, action: Callable[[], T]) -> T:
-        """Keeps other threads out while `action` calls `run`."""
-        if can_wait_for_threads():
-            with self._lock:
-                return action()
-        if not self._lock.acquire(blocking=False):
-            raise queue_timeout()
-        try:
-            return action()
-        finally:
-            self._lock.release()
-
-    def run(self, background: Background, call: LoopCall[T], deadline: float) -> T:
-        self._calls[call] = None
-        try:
-            for earlier in self._calls.copy():
-                if earlier is call:
-                    break
-                if not background.complete(earlier, deadline):
-                    raise queue_timeout()
-                self._calls.pop(earlier, None)
-            return background.run(call)
-        finally:
-            call.cancel()
-            if call.is_done:  # otherwise the next call waits until the cancellation has taken effect
-                self._calls.pop(call, None)
-
-
-# ---- _io/raw.py
-
-_NEVER_IDLE = 0xFFFFFFFF
-
-
-def open_raw(dialer: Dialer) -> socket.socket:
-    """Connects to the client's current server and completes the handshake."""
-    address = parse_address(dialer.router.addresses[dialer.router.turn])
-    if address.path is None:
-        sock = socket.create_connection((address.host, address.port), RESPONSE_TIMEOUT)
-        sock.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
-    else:
-        sock = socket.socket(socket.AF_UNIX)
-        sock.settimeout(RESPONSE_TIMEOUT)
-    try:
-        if address.path is not None:
-            sock.connect(address.path)
-        if dialer.tls is not None:
-            name = dialer.server_name or address.host
-            sock = current_context(dialer.tls).wrap_socket(sock, server_hostname=name)
-        close_in_children(sock)
-        sock.sendall(PREFACE)
-        check_preface(read_exactly(sock, len(PREFACE)))
-        steps = handshake(
-            dialer.router.cluster, dialer.token, dialer.allows_token(address, sock), _NEVER_IDLE
-        )
-        request = next(steps)
-        while True:
-            request = steps.send(exchange(sock, request.op, 1, request.payload))
-    except StopIteration:
-        return sock
-    except BaseException:
-        sock.close()
-        raise
-
-
-def exchange(sock: socket.socket, op: int, request_id: int, payload: bytes) -> bytes:
-    sock.sendall(frame(op, request_id, payload))
-    while True:
-        length, op, flags, status, response_id = struct.unpack(">IBBHI", read_exactly(sock, 12))
-        body = read_exactly(sock, length - 8)
-        if op == GOAWAY and body[2] & FATAL:
-            raise Refused(Fields(body).number("H"), body[2:])
-        if response_id == request_id and flags & RESPONSE:
-            if status != 0:
-                raise Refused(status, body)
-            return body
-
-
-def read_exactly(sock: socket.socket, size: int) -> bytes:
-    data = bytearray()
-    while len(data) < size:
-        piece = sock.recv(min(size - len(data), 1 << 16))
-        if not piece:
-            raise ConnectionError("the server has closed the connection")
-        data += piece
-    return bytes(data)
-
-
-# ---- _streams.py
-
-class _Sequenced:
-    """Has operations that change its state, and must therefore run one at a time."""
-
-    client: Client
-    _sequence: CallSequence
-
-    def _run_next(self, operation: Operation[T], deadline: float) -> T:
-        """The whole operation runs on the I/O thread, where no signal handler can interrupt it."""
-        call: LoopCall[T] = LoopCall(lambda session: session.run(operation, deadline))
-        return self._sequence.run(self.client._state.background, call, deadline)
-
-
-@dataclass
-class _BatchAttempt:
-    batch: list[bytes]
-    next_seq: int | None = None  # the producer's sequence number once the batch is stored
-
-
-class Producer(ProducerState, _Sequenced):
-    """Appends to a log in order, and fences any earlier producer with the same name.
-
-    After an error with `outcome_unknown`, it accepts only the same batch until that batch is stored.
-    """
-
-    def __init__(self, client: Client, log: str, name: str = "", *, timeout: Duration | None = None):
-        super().__init__(log, name)
-        self.client, self._sequence = client, CallSequence()
-        self._interrupted: _BatchAttempt | None = None
-        client._run(self._register(), timeout)
-
-    def append(self, records: Iterable[Record], *, timeout: Duration | None = None) -> None:
-        """Stores the records in order, in as few batches as possible.
-
-        After an Error, the first `error.stored` records are on disk. If any are, it is not `retriable`.
-        """
-        self._check_process()
-        self._sequence.exclusively(lambda: self._append_in_batches(records, deadline_after(timeout)))
-
-    def send(self, records: list[bytes], *, timeout: Duration | None = None) -> int:
-        """Stores encoded records as one batch, and returns the offset of the first."""
-        self._check_process()
-        return self._sequence.exclusively(lambda: self._send(records, deadline_after(timeout)))
-
-    def _send(self, batch: list[bytes], deadline: float) -> int:
-        attempt = _BatchAttempt(list(batch))
-        try:
-            return self._run_next(self._run_attempt(attempt), deadline)
-        except Error:
-            raise
-        except BaseException:  # such as KeyboardInterrupt
-            self._interrupted = attempt
-            raise
-
-    def _run_attempt(self, attempt: _BatchAttempt) -> Operation[int]:
-        """A batch whose caller was interrupted is in doubt, even if the I/O thread has seen it stored."""
-        interrupted, self._interrupted = self._interrupted, None
-        if interrupted is attempt:
-            self._interrupted = attempt
-        elif interrupted is not None and interrupted.next_seq == self.seq:
-            self.seq, self._in_doubt = self.seq - 1, interrupted.batch
-        offset = yield from self._append_batch(attempt.batch)
-        attempt.next_seq = self.seq
-        return offset
-
-    def _append_in_batches(self, records: Iterable[Record], deadline: float) -> None:
-        """The records are read in the caller's thread, because they may come from a generator."""
-        stored = 0
-        for batch in encoded_batches(records, self.client.max_batch):
-            try:
-                self._send(batch, deadline)
-            except Error as error:
-                note_stored(error, stored)
-                raise
-            stored += len(batch)
-
-
-class Position(PositionState, _Sequenced):
-    """A reader's next offset, which the server stores under a name. `offset` is None until one is stored."""
-
-    def __init__(self, client: Client, log: str, name: str, *, timeout: Duration | None = None):
-        super().__init__(log, name)
-        self.client, self._sequence = client, CallSequence()
-        client._run(self._open(client._known), timeout)
-
-    def consume(
-        self, *, follow: bool = False, on_damage: OnDamage = None, timeout: Duration | None = None
-    ) -> Iterator[Record]:
-        """Yields the records from this position, like `Client.consume`. It does not advance the position.
-
-        It first stores a new position at the log's start, so that a drop-read log waits for this reader.
-        """
-        if self.offset is None:
-            start = self._store_start(follow)
-            self._sequence.exclusively(lambda: self._run_next(start, deadline_after(timeout)))
-        cursor = Cursor(self.client._history, self.log, self.offset, self.same_log, follow, on_damage, self)
-        return _read(self.client, cursor, timeout)
-
-    def store(self, offset: int, *, timeout: Duration | None = None) -> None:
-        """Stores the next offset to read.
-
-        Raises POSITION_MISMATCH if another reader has moved it, even to the same offset, and LOG_CHANGED if a
-        rollback has removed the record that `consume` returned before that offset.
-        """
-        self._sequence.exclusively(lambda: self._run_next(self._store(offset), deadline_after(timeout)))
-
-    def stored(self, *, timeout: Duration | None = None) -> int | None:
-        """Returns the offset that the server has now."""
-        return self.client._run(self._load(), timeout)
-
-
-class KeyFollower(KeyFollowerState):
-    """An endless iterator over the records of one key, for one thread. `Client.follow_key` creates it."""
-
-    def __init__(self, client: Client, log: str, key: Text, start: FollowStart, timeout: Duration | None):
-        super().__init__(client._known, log, key, start)
-        self._client, self._timeout = client, timeout
-
-    def __iter__(self) -> KeyFollower:
-        return self
-
-    def __next__(self) -> Record:
-        if not self._buffer:
-            self._client._run(self._fill(), self._timeout)
-        return self._buffer.popleft()
-
-
-def consume(
-    client: Client,
-    log: str,
-    start: int | None = None,
-    same: bytes = NO_EXT,
-    *,
-    follow: bool = False,
-    on_damage: OnDamage = None,
-    timeout: Duration | None = None,
-    prev_term: int = 0,
-) -> Iterator[Record]:
-    """See `Client.consume`."""
-    cursor = Cursor(client._history, log, start, same, follow, on_damage, prev_term=prev_term)
-    yield from _read(client, cursor, timeout)
-
-
-def _read(client: Client, cursor: Cursor, timeout: Duration | None) -> Iterator[Record]:
-    while (records := client._run(cursor.next_page(), timeout)) is not None:
-        yield from records
-
-
-# ---- _worker.py
-
-class Worker:
-    """Calls `handler` for up to `parallel` jobs at a time, and extends their leases meanwhile.
-
-    Plain handlers run in threads, and all async handlers share one event loop. `log` may be a list of logs,
-    most urgent first. A `lease` of 0 means the group's. `name` defaults to HOST:PID.
-    """
-
-    def __init__(
-        self,
-        client: Client,
-        log: str | Sequence[str],
-        group: str,
-        handler: Handler | Dispatcher,
-        *,
-        parallel: int = 1,
-        lease: Duration = 0,
-        name: str = "",
-        until_empty: bool = False,
-        shutdown_timeout: Duration | None = None,
-    ):
-        self._client = client
-        self._options = WorkerOptions(
-            log, group, handler, parallel, lease, name, until_empty, shutdown_timeout
-        )
-        self._running: tuple[asyncio.AbstractEventLoop, Engine] | None = None
-        self._stops: list[float | None] = []
-        self._is_started = self._is_joined = False
-        self._ended: Handoff[None] = Handoff()
-        # A logging handler may block or use the client, so it must not run on the client's I/O thread.
-        self._reporter = ThreadPool("sidelog-logging", size=1)
-        self._handlers: LoopThread | None = None
-
-    def start(self) -> Worker:
-        """Starts the worker in the background. Call `stop` and `join` before the program exits."""
-        if self._is_started:
-            raise RuntimeError("a worker can be started only once")
-        if sys.is_finalizing():
-            raise RuntimeError("a worker cannot start while the interpreter is shutting down")
-        self._is_started = True
-        self._client._state.background.submit(LoopCall(self._work))
-        return self
-
-    def stop(self, timeout: Duration | None = None) -> None:
-        """Stops claiming jobs, and returns at once. `timeout` overrides `shutdown_timeout`."""
-        self._stops.append(seconds_or_none("timeout", timeout))
-        if self._running is not None:
-            loop, engine = self._running
-            call_on(loop, engine.stop, self._stops[-1])
-
-    def join(self) -> None:
-        """Waits until the worker has stopped. Raises the error that stopped it, if any.
-
-        It returns at once where the worker cannot stop meanwhile: in one of the worker's own threads, and
-        while the interpreter shuts down.
-        """
-        if self._ended.is_done or (can_wait_for_threads() and not self._owns_current_thread()):
-            self._is_joined = True
-            self._ended.result()
-
-    def run(self) -> None:
-        """Works until `stop`, SIGTERM or Ctrl-C. Signals apply only in the main thread."""
-        if skips_run():
-            return
-        self._is_joined = True
-        with stop_on_signal(self.stop):
-            self.start().join()
-
-    def _owns_current_thread(self) -> bool:
-        threads = self._reporter.threads + (self._running[1].pool.threads if self._running else [])
-        return threading.current_thread() in threads + ([self._handlers.thread] if self._handlers else [])
-
-    async def _work(self, session: Session) -> None:
-        reporter = self._reporter
-        engine = Engine(
-            session,
-            self._options,
-            handler_loop=self._handler_loop,
-            run_logging=reporter.submit,
-            cancels_lost_jobs=False,
-        )
-        self._running = asyncio.get_running_loop(), engine
-        for timeout in self._stops:
-            engine.stop(timeout)
-        try:
-            await engine.run()
-        except BaseException as error:
-            failure = error
-            if not self._is_joined:  # otherwise a background worker would fail silently
-                reporter.submit(lambda: logger.error("the worker has stopped: %s", failure))
-            reporter.submit(lambda: self._ended.finish(error=failure))
-        else:
-            reporter.submit(self._ended.finish)
-        reporter.close()
-        if self._handlers is not None:
-            call_on(self._handlers.loop, _cancel_all_tasks)
-            self._handlers.stop()
-
-    def _handler_loop(self) -> asyncio.AbstractEventLoop:
-        """Handlers get their own loop, so that one which blocks cannot delay lease extensions."""
-        if self._handlers is None:
-            self._handlers = LoopThread("sidelog-handlers", asyncio.new_event_loop)
-        return self._handlers.loop
-
-
-def _cancel_all_tasks() -> None:
-    for task in asyncio.all_tasks():
-        task.cancel()
-
-
-# ---- _client.py
-
-if TYPE_CHECKING:
-    from typing_extensions import Unpack
-
-
-class _ProcessState:
-    """The part of a client that is valid in one process only."""
-
-    def __init__(self, dialer: Dialer, known: KnownLogs, on_log_replaced: OnLogReplaced):
-        self.pid = os.getpid()
-        self.appender = Appender(dialer.router, known, notifier(on_log_replaced))
-        self.background = Background(dialer)
-        self.raw: socket.socket | None = None
-        self._permits: dict[str, queue.SimpleQueue[None]] = {}
-
-    def permits_for(self, log: str) -> queue.SimpleQueue[None]:
-        """A queue of permits replaces a semaphore, which a signal handler could find locked."""
-        if log not in self._permits:
-            permits = new_thread_queue()
-            for _ in range(CONCURRENT_APPENDS_MAX):
-                permits.put(None)
-            self._permits.setdefault(log, permits)
-        return self._permits[log]
-
-
-class _RouterAttribute(Generic[T]):
-    """Exposes an attribute of the client's router for reading and writing."""
-
-    def __set_name__(self, owner: type, name: str) -> None:
-        self._name = name
-
-    def __get__(self, client: Client | None, owner: type) -> T:
-        return cast(T, self if client is None else getattr(client._dialer.router, self._name))
-
-    def __set__(self, client: Client, value: T) -> None:
-        setattr(client._dialer.router, self._name, value)
-
-
-class Client:
-    """A connection to the first server that responds, with failover to the others.
-
-    A client is thread-safe, works after fork(), and can be pickled. Signal handlers and finalizers may use
-    it. It retries a request for `patience` seconds, but fails at once if it has never reached a server.
-    `timeout` limits one call with its retries.
-    """
-
-    addresses: _RouterAttribute[list[str]] = _RouterAttribute()
-    patience: _RouterAttribute[float] = _RouterAttribute()
-    turn: _RouterAttribute[int] = _RouterAttribute()
-    cluster: _RouterAttribute[bytes] = _RouterAttribute()
-    max_batch: _RouterAttribute[int] = _RouterAttribute()
-
-    def __init__(
-        self,
-        addresses: str | Sequence[str],
-        tls: ssl.SSLContext | None = None,
-        patience: float = 60,
-        *,
-        token: str | None = None,
-        on_log_replaced: OnLogReplaced = None,
-    ):
-        self._configure(Dialer(Router(addresses, patience), tls, token), on_log_replaced)
-
-    def _configure(self, dialer: Dialer, on_log_replaced: OnLogReplaced) -> None:
-        self._dialer, self._on_log_replaced = dialer, on_log_replaced
-        self._known, self._ignored = KnownLogs(), IgnoredArguments()
-        self._keyed_logs = KeyedLogs(self._known)
-        self._history = ReadHistory(dialer.router, self._known)
-        self._own_state: _ProcessState | None = _ProcessState(dialer, self._known, on_log_replaced)
-        self.last_id = 0  # of the frames that `exchange` has sent
-
-    def __getstate__(self) -> dict[str, Any]:
-        return {**vars(self), "_own_state": None}
-
-    def __enter__(self) -> Client:
-        return self
-
-    def __exit__(self, *_: object) -> None:
-        self.close()
-
-    @property
-    def tls(self) -> ssl.SSLContext | None:
-        """The TLS context for new connections, or None for plaintext."""
-        return None if self._dialer.tls is None else current_context(self._dialer.tls)
-
-    @tls.setter
-    def tls(self, context: ssl.SSLContext | None) -> None:
-        self._dialer.tls = context
-
-    def connect(self) -> None:
-        """Connects now, instead of at the first request."""
-        self._wait(lambda session: session.connect(0))
-
-    def close(self) -> None:
-        """Closes the connection and fails the requests in flight. A later request opens a new connection."""
-        state = self._state
-        state.background.close()
-        sock, state.raw = state.raw, None
-        if sock is not None:
-            sock.close()
-
-    def create_log(self, log: str, *, key_index: bool = False, timeout: Duration | None = None) -> bool:
-        """Creates a log with the server's default settings. Returns False if it exists.
-
-        `key_index` enables `fetch_key` and `append_if`, also for a log that exists.
-        """
-        return self._run(
-            self._dialer.router.on_any_cluster(lambda: create_log(self._known, log, key_index)), timeout
-        )
-
-    def ensure_log(
-        self, log: str, *, timeout: Duration | None = None, **settings: Unpack[LogSettings]
-    ) -> bool:
-        """Creates a log, or changes the given settings of an existing one. Returns True if it is new."""
-        operation = self._dialer.router.on_any_cluster(lambda: ensure_log(self._known, log, settings))
-        return self._run(operation, timeout)
-
-    def alter_log(
-        self, log: str, *, timeout: Duration | None = None, **settings: Unpack[LogSettings]
-    ) -> None:
-        """Changes the given settings of a log. After an error, some of them may have changed."""
-        self._run(alter_log(log, settings), timeout)
-
-    def describe_log(self, log: str, *, timeout: Duration | None = None) -> LogInfo:
-        """Returns the offsets, size and settings of a log."""
-        return self._run(describe_log(self._known, log), timeout)
-
-    def describe_compaction(self, log: str, *, timeout: Duration | None = None) -> CompactionStatus:
-        """Returns whether a log is compacted, its live keys and garbage, and any overdue erasure."""
-        return self._run(describe_compaction(log), timeout)
-
-    def list_logs(self, prefix: str = "", *, timeout: Duration | None = None) -> list[LogInfo]:
-        """Returns the logs whose names start with `prefix`, sorted by name."""
-        return self._run(list_logs(prefix), timeout)
-
-    def trim_log(self, log: str, offset: int, *, timeout: Duration | None = None) -> int:
-        """Deletes the batches that are entirely below `offset`, and returns the log's new start."""
-        return self._run(trim_log(self._known, log, offset), timeout)
-
-    def delete_log(self, log: str, *, timeout: Duration | None = None) -> None:
-        """Deletes a log with its groups and positions. Raises LOG_NOT_FOUND."""
-        self._run(delete_log(self._known, log), timeout)
-
-    def forget(self, log: str) -> None:
-        """Makes offsets and ids refer to the log that has this name now. Call it after LOG_CHANGED."""
-        self._history.forget(log)
-
-    def create_group(
-        self,
-        log: str,
-        group: str,
-        *,
-        by_key: bool = False,
-        lease: Duration = 0,
-        max_attempts: int = 0,
-        delay: Duration = 0,
-        max_delay: Duration = 0,
-        dead_log: str = "",
-        timeout: Duration | None = None,
-    ) -> bool:
-        """Creates a group that starts at the log's first record. A setting of 0 means the server's default.
-
-        Returns False if the group exists with these settings. Raises GROUP_EXISTS if it has other settings.
-        """
-        operation = create_group(log, group, by_key, lease, max_attempts, delay, max_delay, dead_log)
-        return self._run(operation, timeout)
-
-    def ensure_group(
-        self, log: str, group: str, *, timeout: Duration | None = None, **settings: Unpack[GroupSettings]
-    ) -> bool:
-        """Creates a group, or changes the given settings of an existing one. Returns True if it is new."""
-        return self._run(ensure_group(log, group, settings), timeout)
-
-    def alter_group(
-        self, log: str, group: str, *, timeout: Duration | None = None, **changes: Unpack[GroupChanges]
-    ) -> None:
-        """Changes the given settings of a group. For example, `paused=True` stops deliveries."""
-        self._run(alter_group(log, group, changes), timeout)
-
-    def describe_group(self, log: str, group: str, *, timeout: Duration | None = None) -> GroupInfo:
-        """Returns the settings and statistics of a group."""
-        return self._run(describe_group(log, group), timeout)
-
-    def list_groups(self, log: str, *, timeout: Duration | None = None) -> list[GroupInfo]:
-        """Returns the groups of a log."""
-        return self._run(list_groups(log), timeout)
-
-    def purge_group(self, log: str, group: str, *, timeout: Duration | None = None) -> int:
-        """Cancels all jobs of a group that have not ended, and returns their number."""
-        return self._run(purge_group(log, group), timeout)
-
-    def delete_group(self, log: str, group: str, *, timeout: Duration | None = None) -> None:
-        """Deletes a group, but not its dead-letter log. Raises GROUP_NOT_FOUND."""
-        self._run(delete_group(log, group), timeout)
-
-    def append(
-        self,
-        log: str,
-        value: Value,
-        *,
-        key: Text | None = None,
-        headers: Headers = (),
-        at: datetime | None = None,
-        after: Duration | None = None,
-        idempotency_key: Text | None = None,
-        replace: bool = False,
-        timeout: Duration | None = None,
-    ) -> Receipt:
-        """Stores one record exactly once, even if it has to be resent. A dict or list is stored as JSON.
-
-        With `at` or `after`, the record is appended when it is due. With an `idempotency_key`, the call
-        can be repeated, even by another process. With `replace`, it replaces the pending record that has
-        this idempotency key. The value None with a `key` is a tombstone, which deletes that key from a
-        compacted log.
-        """
-        state, deadline = self._state, deadline_after(timeout)
-        operation = state.appender.append(log, value, key, headers, at, after, idempotency_key, replace)
-        if not can_wait_for_threads():  # the holders of the permits cannot continue either
-            return self._run_until(operation, deadline)
-        permits = state.permits_for(log)
-        try:
-            permits.get(
-                timeout=max(0, min(self.patience, deadline - time.monotonic(), threading.TIMEOUT_MAX))
-            )
-        except queue.Empty:
-            raise queue_timeout() from None
-        try:
-            return self._run_until(operation, deadline)
-        finally:
-            permits.put(None)
-
-    def cancel_scheduled(self, log: str, scheduled_id: int, *, timeout: Duration | None = None) -> bool:
-        """Returns True if the record will never be appended, and False if it is no longer pending."""
-        return self._run(cancel_scheduled(self._known, log, scheduled_id), timeout)
-
-    def cancel_scheduled_by_key(
-        self, log: str, idempotency_key: Text, *, timeout: Duration | None = None
-    ) -> bool:
-        """Like `cancel_scheduled`, for the record that was scheduled with this idempotency key."""
-        return self._run(cancel_scheduled_by_key(log, idempotency_key), timeout)
-
-    def describe_scheduled(
-        self, log: str, scheduled_id: int, *, timeout: Duration | None = None
-    ) -> ScheduledStatus:
-        """Returns the state of a scheduled record. Once it is appended, its offset identifies its job."""
-        return self._run(describe_scheduled(self._known, log, scheduled_id), timeout)
-
-    def list_scheduled(
-        self, log: str, *, limit: int | None = None, timeout: Duration | None = None
-    ) -> list[ScheduledRecord]:
-        """Returns the pending records, or the first `limit`, in the order in which they are due."""
-        return self._run(list_scheduled(self._known, log, limit), timeout)
-
-    def run_scheduled(self, log: str, scheduled_id: int, *, timeout: Duration | None = None) -> bool:
-        """Makes a scheduled record due now. Returns False if it is no longer pending."""
-        return self._run(run_scheduled(self._known, log, scheduled_id), timeout)
-
-    def describe_job(
-        self, log: str, group: str, offset: int, *, timeout: Duration | None = None
-    ) -> JobStatus:
-        """Returns the state, outcome and result of the record at `offset` in this group."""
-        job = job_target(self._known, log, group, offset)
-        return self._run(describe_job(job), timeout)
-
-    def cancel_job(self, log: str, group: str, offset: int, *, timeout: Duration | None = None) -> None:
-        """Cancels a job and signals its handler. Raises WRONG_STATE if the job is finished or dead."""
-        job = job_target(self._known, log, group, offset)
-        self._run(change_job(job, JobAction.CANCEL), timeout)
-
-    def run_job(self, log: str, group: str, offset: int, *, timeout: Duration | None = None) -> None:
-        """Ends the delay of a job that is retrying or snoozed. Raises WRONG_STATE if it runs or has ended."""
-        job = job_target(self._known, log, group, offset)
-        self._run(change_job(job, JobAction.RUN), timeout)
-
-    def retry_job(self, log: str, group: str, offset: int, *, timeout: Duration | None = None) -> None:
-        """Gives a dead job a new set of attempts. Raises WRONG_STATE if the job is not dead."""
-        job = job_target(self._known, log, group, offset)
-        self._run(change_job(job, JobAction.RETRY), timeout)
-
-    def discard_job(self, log: str, group: str, offset: int, *, timeout: Duration | None = None) -> None:
-        """Gives up a dead job permanently. Raises WRONG_STATE if the job is not dead."""
-        job = job_target(self._known, log, group, offset)
-        self._run(change_job(job, JobAction.DISCARD), timeout)
-
-    def list_jobs(
-        self,
-        log: str,
-        group: str,
-        state: ListedState,
-        *,
-        key: Text | None = None,
-        task: str | None = None,
-        error: str | None = None,
-        limit: int | None = None,
-        timeout: Duration | None = None,
-    ) -> list[JobStatus]:
-        """Returns the jobs in one state, or the first `limit`. A running job has the state "held".
-
-        `key` and `task` must equal the record's key and its header "task", and `error` must occur in the
-        job's error. These filters need the permission `consume`. With a filter, "waiting" includes the
-        jobs that the group has not reached.
-        """
-        return self._run(
-            list_jobs(log, group, state, JobFilter(key, task, error), limit), timeout
-        )
-
-    def retry_dead(
-        self, log: str, group: str, *, limit: int | None = None, timeout: Duration | None = None
-    ) -> int:
-        """Retries dead jobs, oldest first, while the group has room for them. Returns their number."""
-        return self._run(retry_dead(log, group, limit), timeout)
-
-    def discard_dead(
-        self, log: str, group: str, *, limit: int | None = None, timeout: Duration | None = None
-    ) -> int:
-        """Discards dead jobs, oldest first, and returns their number."""
-        return self._run(discard_dead(log, group, limit), timeout)
-
-    def wait_for_job(
-        self,
-        log: str,
-        group: str,
-        offset: int,
-        *,
-        max_wait: Duration | None = None,
-        timeout: Duration | None = None,
-    ) -> JobStatus:
-        """Returns the job's status once it has an outcome, or after `max_wait`, when `outcome` is None."""
-        job = job_target(self._known, log, group, offset)
-        time_left, deadline = countdown("max_wait", max_wait), deadline_after(timeout)
-        return self._wait(lambda session: session.waits.wait(job, time_left, deadline))
-
-    def job_result(self, log: str, group: str, offset: int, *, timeout: Duration | None = None) -> Any:
-        """Waits for a job, and returns what its handler returned.
-
-        The group must keep results. Raises NoResult if the job failed, and TIMED_OUT after `timeout`.
-        """
-        job = job_target(self._known, log, group, offset)
-        time_left, deadline = countdown("timeout", timeout), deadline_after(timeout) + RESPONSE_GRACE
-        return result_in(self._wait(lambda session: session.waits.wait(job, time_left, deadline)))
-
-    def set_cron(
-        self,
-        log: str,
-        name: str,
-        schedule: str | Duration,
-        value: Value = None,
-        *,
-        zone: str = "",  # the expression's CRON_TZ, or UTC
-        skip_while: str = "",
-        key: Text | None = None,
-        headers: Headers = (),
-        timeout: Duration | None = None,
-    ) -> Cron:
-        """Makes the server append a record on a schedule.
-
-        `schedule` is an expression such as "0 3 * * *", or an interval. If the schedule is unchanged, so is
-        the next run, so every process can call this at startup. A run is skipped while the group
-        `skip_while` has not finished the previous one.
-        """
-        record = encode_value(value, key, headers)
-        return self._run(set_cron(log, name, schedule, record, zone, skip_while), timeout)
-
-    def list_crons(self, log: str, *, records: bool = False, timeout: Duration | None = None) -> list[Cron]:
-        """Returns the crons of a log, sorted by name. With `records`, each includes its record."""
-        return self._run(list_crons(log, records), timeout)
-
-    def run_cron(self, log: str, name: str, *, timeout: Duration | None = None) -> int:
-        """Appends the cron's record now, and returns its offset. Raises CRON_NOT_FOUND."""
-        return self._run(run_cron(self._known, log, name), timeout)
-
-    def delete_cron(self, log: str, name: str, *, timeout: Duration | None = None) -> bool:
-        """Returns False if the log has no cron of this name."""
-        return self._run(delete_cron(log, name), timeout)
-
-    def fetch_key(
-        self,
-        log: str,
-        key: Text,
-        *,
-        start: KeyStart = None,
-        last: bool = False,
-        limit: int | None = None,
-        timeout: Duration | None = None,
-    ) -> KeyHistory:
-        """Returns the records of one key, or with `last` only the newest.
-
-        The log needs a key index. Without `start`, the call raises OFFSET_OUT_OF_RANGE if retention may
-        have removed some of these records. `start="earliest"` returns those that remain, and is the default
-        on a compacted log.
-        """
-        self._ignored.check_key_read(last, limit)
-        return self._run(self._keyed_logs.fetch_key(log, key, start, last, limit), timeout)
-
-    def follow_key(
-        self, log: str, key: Text, *, start: FollowStart = None, timeout: Duration | None = None
-    ) -> KeyFollower:
-        """Yields the records of one key, and then waits for new ones, across restarts and failovers.
-
-        `start` is as in `fetch_key`, or "latest" for the records that arrive after the iteration has begun.
-        If no record arrives for `timeout`, the iterator raises TIMED_OUT, and can then be used again.
-        It raises OFFSET_OUT_OF_RANGE if retention may have removed a record before it was read.
-        """
-        return KeyFollower(self, log, key, start, timeout)
-
-    def append_if(
-        self,
-        log: str,
-        records: Iterable[Record],
-        unchanged_since: Conditions,
-        *,
-        append_id: int | None = None,
-        timeout: Duration | None = None,
-    ) -> BatchReceipt:
-        """Stores all records, or raises KeyChanged and stores none.
-
-        `unchanged_since` maps each key to the `next_offset` of a read or an append, or to 0 if the key must
-        be new. It must include the key of every record. A call with a random `append_id`, from 1 to
-        2**53 - 1, can be repeated after an unknown outcome.
-        """
-        operation = self._keyed_logs.append_if(log, map(encode, records), unchanged_since, append_id)
-        return self._run(operation, timeout)
-
-    def consume(
-        self,
-        log: str,
-        start: int | None = None,
-        *,
-        follow: bool = False,
-        on_damage: OnDamage = None,
-        timeout: Duration | None = None,
-        log_uid: str | None = None,
-        prev_term: int = 0,
-    ) -> Iterator[Record]:
-        """Yields the records from `start`, or from the oldest, to the end. With `follow` it waits for more.
-
-        A corrupt batch raises DamagedBatch, or is passed to `on_damage` and skipped. `timeout` limits each
-        request to the server. With `log_uid`, it raises LOG_CHANGED if the log has another uid. With
-        `prev_term`, it does so if the record before `start` has another `term`, as after a rollback.
-        """
-        pin = pin_of_log_uid(log_uid)
-        return consume(
-            self, log, start, pin, follow=follow, on_damage=on_damage, timeout=timeout, prev_term=prev_term
-        )
-
-    def read_table(
-        self,
-        log: str,
-        checkpoint: str | None = None,
-        *,
-        wait_for_load: bool = False,
-        timeout: Duration | None = None,
-    ) -> TableReader:
-        """Yields the events that keep an app's state equal to the keys of a compacted log, until closed.
-
-        An event's `type` is "reset" (clear the state), "record" (set `key` to `value`, or delete it for None)
-        or "caught_up". To resume, store the event's `checkpoint` atomically with the state. The reader
-        continues across restarts and failovers. It resets if compaction has overtaken it, or if the log was
-        restored or recreated. With `wait_for_load`, it waits while the log is a mirror that is loading.
-
-        The iterator raises LOG_NOT_FOUND, INVALID_ARGUMENT for a trimmed log that is not compacted, and
-        TIMED_OUT if no event arrives for `timeout`. After an error, it can be used again.
-        """
-        return TableReader(self, log, checkpoint, timeout, wait_for_load)
-
-    def position(self, log: str, name: str, *, timeout: Duration | None = None) -> Position:
-        """Opens a reader's position, which the server stores under this name."""
-        return Position(self, log, name, timeout=timeout)
-
-    def work(
-        self,
-        log: str | Sequence[str],
-        group: str,
-        handler: Handler,
-        *,
-        parallel: int = 1,
-        lease: Duration = 0,
-        name: str = "",
-        until_empty: bool = False,
-        shutdown_timeout: Duration | None = None,
-    ) -> None:
-        """Runs a `Worker` until SIGTERM or Ctrl-C."""
-        Worker(
-            self,
-            log,
-            group,
-            handler,
-            parallel=parallel,
-            lease=lease,
-            name=name,
-            until_empty=until_empty,
-            shutdown_timeout=shutdown_timeout,
-        ).run()
-
-    def ask(self, op: int, payload: bytes, *, timeout: Duration | None = None) -> bytes:
-        """Sends any request of the protocol with retries, so the request must be safe to repeat."""
-        return self._run(send(Request(op, payload, raw)), timeout)
-
-    @property
-    def sock(self) -> socket.socket:
-        """A second connection, for one thread that writes frames itself. It is opened at its first use."""
-        state = self._state
-        if state.raw is None:
-            self.connect()
-            state.raw = open_raw(self._dialer)
-        return state.raw
-
-    def exchange(self, op: int, payload: bytes) -> bytes:
-        """Sends any request on `sock`, once, and returns the response."""
-        self.last_id += 1
-        return exchange(self.sock, op, self.last_id, payload)
-
-    def read(self, size: int) -> bytes:
-        """Reads `size` bytes from `sock`. Use `consume` to read records."""
-        return read_exactly(self.sock, size)
-
-    @property
-    def _state(self) -> _ProcessState:
-        if self._own_state is None or self._own_state.pid != os.getpid():
-            self._own_state = _ProcessState(self._dialer, self._known, self._on_log_replaced)
-        return self._own_state
-
-    def _wait(self, start: Callable[[Session], Coroutine[Any, Any, T]]) -> T:
-        return self._state.background.run(LoopCall(start))
-
-    def _call(self, request: Request[T]) -> T:
-        return self._wait(lambda session: session.call(request))
-
-    def _run(self, operation: Operation[T], timeout: Duration | None) -> T:
-        return self._run_until(operation, deadline_after(timeout))
-
-    def _run_until(self, operation: Operation[T], deadline: float) -> T:
-        try:
-            request = next(operation)
-            while True:
-                request.deadline = deadline
-                try:
-                    response = self._call(request)
-                except Error as error:
-                    request = operation.throw(error)
-                else:
-                    request = operation.send(response)
-        except StopIteration as finished:
-            return cast(T, finished.value)
-
-
-def connect(
-    addresses: str | Sequence[str] | None = None,
-    *,
-    tls: ssl.SSLContext | None = None,
-    token: str | None = None,
-    patience: float = 60,
-    wait: float = 10,
-    on_log_replaced: OnLogReplaced = None,
-) -> Client:
-    """Returns a connected client. Arguments that are omitted come from the SIDELOG_* variables.
-
-    It waits `wait` seconds for a server that is starting. With a `wait` of 0, the first request connects.
-    """
-    client = Client.__new__(Client)
-    client._configure(Dialer.from_environment(addresses, tls, token, patience), on_log_replaced)
-    if wait > 0:
-        client._wait(lambda session: session.connect(wait))
-    return client
-
-
 # ---- _links.py
 
 _LINK_KEY_SIZE_MAX = 2048
@@ -7402,54 +7350,6 @@ def _link_expiry(valid_for: Duration | None, expires_at: datetime | None) -> int
 
 def _base64url(data: bytes) -> str:
     return base64.urlsafe_b64encode(data).rstrip(b"=").decode()
-
-
-# ---- _command.py
-
-def print_lines(records: Iterable[Record]) -> int | None:
-    """Prints the records, and returns the offset after the last one."""
-    end = None
-    for record in records:
-        sys.stdout.buffer.write((record.value or b"") + b"\n")
-        end = record.offset + 1
-    sys.stdout.buffer.flush()
-    return end
-
-
-def main() -> None:
-    command, log, start, name = [*sys.argv[1:], None, None, None, None][:4]
-    if log is None or command not in ("produce", "consume") or (start == "--position") != (name is not None):
-        sys.exit("usage: sidelog.py produce LOG | consume LOG [FROM | --position NAME]")
-    client = connect(wait=0)
-    if command == "produce":
-        producer, rest = Producer(client, log), b""
-        while chunk := os.read(sys.stdin.fileno(), 1 << 16):  # the input that is available now
-            *lines, rest = (rest + chunk).split(b"\n")
-            producer.append(map(Record, lines))
-        if rest:
-            producer.append([Record(rest)])
-    elif name is not None:
-        position = Position(client, log, name)
-        end = print_lines(position.consume())
-        if end is not None:
-            position.store(end)
-    else:
-        print_lines(consume(client, log, int(start) if start else None))
-
-
-def run() -> None:
-    """Runs `main`, and turns its errors into an exit status."""
-    try:
-        main()
-    except (Error, OSError, ValueError) as error:
-        sys.exit(f"sidelog: {error}")
-    except KeyboardInterrupt:
-        sys.exit(130)
-
-
-# ---- _lowlevel.py
-
-POSITION_NOT_FOUND, SEQ_GAP, POSITION_MISMATCH = 209, 303, 307
 
 
 # ---- _tasks/format.py

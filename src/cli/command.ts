@@ -2,7 +2,6 @@
 // stack trace for an error that the user can correct: it throws CliError.
 import { parseArgs } from 'node:util';
 import { nearest } from '../text/nearest.ts';
-import { isServerAddress } from './server-flag.ts';
 
 /** Exit codes of every command; documented in `sidelog --help` and docs/reference/logs.md. */
 export const Exit = { ok: 0, failed: 1, usage: 2, unreachable: 3, interrupted: 130 } as const;
@@ -35,7 +34,7 @@ export interface OptionSpec {
   readonly help: string;
   /** In the help, a group of options with this heading begins here. */
   readonly heading?: string | undefined;
-  /** An old name that still works and that the help does not list. */
+  /** The help does not list the option. */
   readonly unlisted?: boolean;
 }
 
@@ -43,8 +42,6 @@ export type OptionSpecs = Readonly<Record<string, OptionSpec>>;
 
 export interface Command {
   readonly name: string;
-  /** A released name that still works, but that the help and shell completion do not list. */
-  readonly formerName?: string;
   /** What follows the name in the usage line. */
   readonly operands?: string;
   readonly summary: string;
@@ -75,7 +72,6 @@ export function parseCommand(command: Command, args: readonly string[]): Command
   for (const [name, spec] of Object.entries(command.options)) {
     options[name] = { type: spec.type, ...(spec.short ? { short: spec.short } : {}), ...(spec.multiple ? { multiple: true } : {}) };
   }
-  if ('to' in options) options['from'] ??= { type: 'string' };
   let parsed;
   try {
     parsed = parseArgs({ args: withImplied(command, args), options, allowPositionals: true, strict: true, tokens: true });
@@ -83,7 +79,7 @@ export function parseCommand(command: Command, args: readonly string[]): Command
     // Only the first sentence: the advice after it does not fit here.
     const [said] = (error as Error).message.split(/\. |\.?\n/);
     const unknown = /^Unknown option '--([^']+)'/.exec(said!)?.[1];
-    const meant = unknown === undefined ? null : nearest(unknown, listed(command).map(([name]) => name));
+    const meant = unknown === undefined ? null : intendedOption(command, unknown);
     if (meant !== null) throw new CliError(`${said}; did you mean --${meant}?`, Exit.usage);
     const isNumber = /^Unknown option '-[\d.]/.test(said!);
     const negative = isNumber ? args.find((arg) => /^-[\d.]/.test(arg)) : undefined;
@@ -108,9 +104,8 @@ export function parseCommand(command: Command, args: readonly string[]): Command
     const what = extra === undefined ? 'something is missing' : `"${shown}" is one too many`;
     throw new CliError(`${what}; ${usageLine(command)}`, Exit.usage);
   }
-  const values = withFromAsTo(command, parsed.values as OptionValues);
   const literals = args.includes('--') ? args.slice(args.indexOf('--') + 1) : [];
-  return { values, operands: parsed.positionals, literals };
+  return { values: parsed.values as OptionValues, operands: parsed.positionals, literals };
 }
 
 /** `args` with the values that options imply where none follows them. */
@@ -123,13 +118,17 @@ function withImplied({ options }: Command, args: readonly string[]): string[] {
   });
 }
 
-/** Turns `--from ADDR` into `--to ADDR`. Where both are given, `--to` counts. */
-function withFromAsTo({ options }: Command, values: OptionValues): OptionValues {
-  const { from, ...others } = values;
-  if (!('to' in options) || typeof from !== 'string') return values;
-  if (isServerAddress(from)) return { to: from, ...others };
-  if ('from' in options) return values;
-  throw new CliError(`--from: "${from}" is not an address; the server is given as --to HOST:PORT`, Exit.usage);
+/** The nearest spelling would mislead for these options: `--memory-budget` is not what `--memory-limit` was. */
+const REPLACED_OPTIONS: ReadonlyMap<string, string> = new Map([
+  ['from', 'to'],
+  ['offset', 'from'],
+  ['memory-limit', 'write-buffer'],
+]);
+
+function intendedOption(command: Command, unknown: string): string | null {
+  const replacement = REPLACED_OPTIONS.get(unknown);
+  if (replacement !== undefined && replacement in command.options) return replacement;
+  return nearest(unknown, listed(command).map(([name]) => name));
 }
 
 /** The options that the help shows. */

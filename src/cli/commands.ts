@@ -4,7 +4,7 @@ import type { Command } from './command.ts';
 
 type Load = () => Promise<Command | readonly Command[]>;
 
-/** By their heading in the help, and then by the words with which their names or former names begin. */
+/** By their heading in the help, and then by the words with which their names begin. */
 const TABLE: Readonly<Record<string, Readonly<Record<string, Load>>>> = {
   start: {
     serve: async () => (await import('./serve/serve.ts')).serveCommand,
@@ -34,8 +34,8 @@ const TABLE: Readonly<Record<string, Readonly<Record<string, Load>>>> = {
     status: async () => (await import('./status.ts')).statusCommand,
     connections: async () => (await import('./connections.ts')).connectionsCommand,
     ready: async () => (await import('./ready.ts')).readyCommand,
-    'log-level logs': async () => (await import('./level.ts')).levelCommand,
-    'upgrade cluster': async () => (await import('./cluster/upgrade.ts')).finalizeUpgradeCommand,
+    'log-level': async () => (await import('./level.ts')).levelCommand,
+    upgrade: async () => (await import('./cluster/upgrade.ts')).finalizeUpgradeCommand,
     bench: async () => (await import('./bench/command.ts')).benchCommand,
   },
   'a cluster': {
@@ -75,22 +75,20 @@ export function spellingsOf({ name }: Command): string[] {
   return [...new Set([verb, ...SHOW_VERBS])].map((word) => `${noun} ${word}`);
 }
 
-/** True if `words` runs the command, under a listed name or its former one. */
+/** True if `words` runs the command. */
 export function isNamed(command: Command, words: string): boolean {
-  return spellingsOf(command).includes(words) || command.formerName === words;
+  return spellingsOf(command).includes(words);
 }
 
 async function loadAll(loads: readonly Load[]): Promise<Command[]> {
   return (await Promise.all(loads.map((load) => load()))).flat();
 }
 
-/** The commands whose name or former name begins with this word: `serve`, or `log create`, `log list`, … */
+/** The commands whose name begins with this word: `serve`, or `log create`, `log list`, … */
 export async function commandsOf(word: string): Promise<Command[]> {
   const rows = Object.values(TABLE).flatMap((section) => Object.entries(section));
   const loads = rows.filter(([words]) => words.split(' ').includes(word)).map(([, load]) => load);
-  return (await loadAll(loads)).filter(({ name, formerName = name }) =>
-    [name, formerName].some((words) => words.split(' ')[0] === word),
-  );
+  return (await loadAll(loads)).filter(({ name }) => name.split(' ')[0] === word);
 }
 
 export function allCommands(): Promise<Command[]> {
@@ -108,6 +106,7 @@ export function helpSections(): Promise<{ heading: string; commands: Command[] }
 export function intendedCommand(commands: readonly Command[], [one = '', two = '']: readonly string[]): string | null {
   const names = commands.flatMap(spellingsOf).map((name) => name.split(' '));
   if (nearest(two, ['level']) !== null && one.startsWith('log')) return 'log-level';
+  if (one === 'cluster' && two === 'upgrade') return 'upgrade finalize';
   const first = nearest(one, [...new Set(names.map(([word]) => word!))]);
   if (first === null) {
     const swapped = names.find(([group, verb]) => verb === one && group === two) ?? names.find(([, verb]) => verb === one);

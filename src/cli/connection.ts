@@ -1,6 +1,6 @@
 // How every client command finds and reaches its server: the same flags, environment names and one-line
 // errors everywhere. Also the parsing of options, with errors that name the option.
-import { addressOf, isLocal, parseServers } from '../client/connection/address.ts';
+import { addressOf, FROM_VARIABLE_REMOVED, isLocal, parseServers } from '../client/connection/address.ts';
 import { Client, ErrorCode, SidelogError } from '../client/client.ts';
 import type { ConnectionState, ConnectOptions } from '../client/client.ts';
 import { FILE_SIZE_MAX, readInputFileSync } from '../files/input-file.ts';
@@ -46,8 +46,8 @@ export type ServerOptions = ConnectOptions & { address: readonly string[] };
 
 /** Where and how to connect. Throws CliError (usage) that names what is wrong. */
 export function connectOptions(values: OptionValues): ServerOptions {
-  // SIDELOG_FROM is an older name of SIDELOG_TO.
-  const named = setting(values, 'to') ?? (process.env['SIDELOG_FROM'] || undefined);
+  if (process.env['SIDELOG_FROM']) throw new CliError(FROM_VARIABLE_REMOVED, Exit.usage);
+  const named = setting(values, 'to');
   const { targets, isTls } = parsed('--to', named ?? DEFAULT_ADDRESS, parseServers);
   const address = targets.map(addressOf);
   const remote = targets.find((target) => !isLocal(target));

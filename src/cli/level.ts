@@ -8,7 +8,7 @@ import { JSON_OPTION, printResult } from './output/output.ts';
 import { fetchPage } from './page.ts';
 
 export const levelCommand: Command = {
-  name: 'log-level', formerName: 'logs level', operands: '[debug|info|warn|error]', arity: [0, 1],
+  name: 'log-level', operands: '[debug|info|warn|error]', arity: [0, 1],
   summary: 'show or change the log level of a running server',
   options: { ...JSON_OPTION, ...CONNECTION_OPTIONS },
   details: 'Level debug logs every request. A change needs admin, and lasts until this node restarts.',

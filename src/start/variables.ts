@@ -4,7 +4,7 @@ import { slipsBetween } from '../text/nearest.ts';
 const PREFIX = 'SIDELOG';
 /** The variables of the clients, of `sidelog work` and of a bucket's store. */
 const CLIENT_VARIABLE =
-  /^SIDELOG_(BUCKET_(PROXY|ALLOW_PLAINTEXT)|TO|FROM|TOKEN|TLS(_CA|_SERVERNAME)?|JOB_.*|WORKER_PID)$/;
+  /^SIDELOG_(BUCKET_(PROXY|ALLOW_PLAINTEXT)|TO|TOKEN|TLS(_CA|_SERVERNAME)?|JOB_.*|WORKER_PID)$/;
 /** The variables that Kubernetes sets for each service whose name begins with "sidelog". */
 const SERVICE_VARIABLE = /^SIDELOG_((.*_)?SERVICE_.*|(.*_)?PORT(_.*)?)$/;
 /** Endings that only state the type of a value, so that people add, omit or exchange them. */

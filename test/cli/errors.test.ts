@@ -55,7 +55,6 @@ test('wrong usage exits 2 with one line, before anything is connected', async ()
     [['log', 'undelete', 'a'], '"a" is not a log_uid: it has 32 hex digits; see: sidelog log list --deleted'],
     [['log', 'trim', 'a', 'b'], '"b" is not an offset; expected a whole number, or end'],
     [['position', 'put', 'a', 'p', 'x'], '"x" is not an offset; expected a whole number, or end'],
-    [['consume', 'a', '--from', '1', '--offset', '2'], '--offset is the old name of --from: give one of them'],
     [['consume', 'a', '--to', 'no:where'], '--to: address "no:where" is not accepted; expected HOST:PORT'],
     [['consume', 'a', '--tls-ca', '/nope'], "--tls-ca /nope: cannot be read: ENOENT: no such file or directory, open '/nope'"],
     [['consume', 'a', '--tls-cert', 'x'], '--tls-cert and --tls-key go together: give both'],

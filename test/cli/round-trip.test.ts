@@ -110,7 +110,6 @@ test('reading starts where it is told', async () => {
   assert.is(await from(), 'a\nb\nc\nd\n');
   assert.is(await from('--from', 'earliest', '--count', '1'), 'a\n');
   assert.is(await from('--from', '2'), 'c\nd\n');
-  assert.is(await from('--offset', '2'), 'c\nd\n', 'the old name of --from');
   assert.is(await from('--from', 'next'), '');
   assert.is(await from('--count', '0'), '');
   assert.is(await from('--from', 'time:2020-01-01T00:00:00Z', '--count', '2'), 'a\nb\n');

@@ -118,7 +118,7 @@ test('a port that is taken, a certificate that is wrong and a folder that cannot
     [['--data-dir', join(folder, 'data-4'), ...openLoopback, '--reserve', '8000TiB'], 2, `--reserve 8000TiB: the file system of ${join(folder, 'data-4')} has `],
     [['--data-dir', file, ...openLoopback], 1, `--data-dir ${file}: there is a file at this path`],
     [['--data-dir', '/proc/nothing/here', ...openLoopback], 1, '--data-dir /proc/nothing/here: cannot be made: E'],
-    [['--data-dir', data, '--memory-limit', '-1'], 2, "Option '--memory-limit' argument is ambiguous: a value that begins with a dash is given as --memory-limit=VALUE; see: sidelog serve --help\n"],
+    [['--data-dir', data, '--write-buffer', '-1'], 2, "Option '--write-buffer' argument is ambiguous: a value that begins with a dash is given as --write-buffer=VALUE; see: sidelog serve --help\n"],
     [['--data-dir', join(folder, 'data-3'), ...openLoopback, '--unix-socket', join(folder, 'x'.repeat(100))], 1, `--unix-socket ${join(folder, 'x'.repeat(100))}: the path has`],
   ];
   const results = await Promise.all(cases.map(([args], i) => run(['serve', ...args], { ownProcess: i === 0 })));

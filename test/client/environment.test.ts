@@ -34,6 +34,12 @@ test('options take precedence, and a client with an address ignores the variable
   assert.equal([addressed.token, addressed.tls], [undefined, undefined]);
 });
 
+test('SIDELOG_FROM is refused, unless the client has an address', () => {
+  const variables = { SIDELOG_FROM: '127.0.0.1:1', SIDELOG_TO: '127.0.0.1:2' };
+  assert.throws(() => endpointWith(variables), /^SIDELOG_FROM is no longer supported; rename it to SIDELOG_TO$/);
+  assert.is(endpointWith(variables, { address: '127.0.0.1:3' }).targets.length, 1);
+});
+
 test("the server's own certificate variables do not turn on TLS", () => {
   assert.is(endpointWith({ SIDELOG_TLS_CERT: 'server.pem', SIDELOG_TLS_KEY: 'key.pem' }).tls, undefined);
 });

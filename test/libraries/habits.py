@@ -5,7 +5,6 @@ import os
 import pickle
 import socket
 import ssl
-import struct
 import threading
 import unittest
 import unittest.mock
@@ -22,23 +21,17 @@ class Habits(unittest.TestCase):
     def values(self):
         return [record.value for record in self.client.consume(self.log)]
 
-    def test_a_program_for_the_one_file_client_keeps_working(self):
+    def test_a_client_a_producer_and_a_position_can_be_constructed_directly(self):
         client = sidelog.Client(os.environ["SIDELOG_TO"], None, 5)
         self.addCleanup(client.close)
-        producer = sidelog.Producer(client, self.log, "old")
-        producer.append([sidelog.Record(b"a", b"k", 5)])
-        producer.send([sidelog.encode(sidelog.Record(None))])
-        self.assertEqual(list(sidelog.consume(client, self.log)), [(b"a", b"k", 5, 0), (None, None, 0, 1)])
+        producer = sidelog.Producer(client, self.log, "named")
+        producer.append([sidelog.Record(b"a", b"k", 5), sidelog.Record(None)])
+        self.assertEqual(list(client.consume(self.log)), [(b"a", b"k", 5, 0), (None, None, 0, 1)])
         sidelog.Position(client, self.log, "p").store(2)
-        request = sidelog.text(self.log) + sidelog.text("p") + sidelog.NO_EXT
-        offset = struct.pack(">Q", 2)  # After it the server may put random optional fields.
-        self.assertEqual(client.ask(sidelog.GET_POSITION, request)[:8], offset)
-        self.assertEqual(client.exchange(sidelog.GET_POSITION, request)[:8], offset)
-        client.sock.sendall(struct.pack(">IBBHI", 8 + len(request), sidelog.GET_POSITION, 0, 0, 99) + request)
-        self.assertEqual(client.read(20)[12:], offset)
+        self.assertEqual(client.position(self.log, "p").offset, 2)
         with self.assertRaises(sidelog.Refused) as caught:
             sidelog.Producer(client, "nothing")
-        self.assertEqual((caught.exception.code, caught.exception.passes), (200, False))
+        self.assertEqual((caught.exception.code, caught.exception.retriable), (200, False))
 
     def test_a_server_that_was_never_there_is_told_at_once(self):
         with socket.socket() as deaf, self.assertRaises(ConnectionRefusedError) as caught:

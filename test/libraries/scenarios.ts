@@ -106,6 +106,13 @@ function addAppending(test) {
     await client.close();
   });
 
+  test('SIDELOG_FROM stops it with a message that names SIDELOG_TO', async ({ start }) => {
+    const nobody = `127.0.0.1:${await real.freePort()}`;
+    const refused = start(['append', 'default', 'a'], nobody, { SIDELOG_FROM: nobody });
+    await refused.endsWith(1);
+    assert.match(refused.stderr, 'SIDELOG_FROM is no longer supported; rename it to SIDELOG_TO');
+  });
+
   test('it proves itself by a token, through TLS, and trusts no other authority', async ({ start }) => {
     const [ours, theirs, folder] = [0, 1, 2].map(real.temporaryFolder);
     for (const dir of [ours, theirs]) await real.run(['certs', 'init', '--dir', dir]);

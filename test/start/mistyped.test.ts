@@ -51,7 +51,7 @@ test('a mistyped variable is refused although the image sets the right one', () 
 
 test('the variables of Kubernetes, of clients and of apps are accepted', () => {
   const names = `SIDELOG_PORT SIDELOG_SERVICE_HOST SIDELOG_KAFKA_PORT SIDELOG_BUCKET_PORT_8400_TCP SIDELOG_TO
-    SIDELOG_TOKEN SIDELOG_TLS SIDELOG_TLS_CA SIDELOG_FROM SIDELOG_JOB_KEY SIDELOG_BUCKET_PROXY
+    SIDELOG_TOKEN SIDELOG_TLS SIDELOG_TLS_CA SIDELOG_JOB_KEY SIDELOG_BUCKET_PROXY
     SIDELOG_URL SIDELOG_HOST SIDELOG_NODE SIDELOG_LOG SIDELOG_ADDRESS SIDELOG_KAFKA_TOPIC SIDELOG_VERSION
     SIDELOG_QUEUE SIDEKIQ_ZONE DATA_DIR`;
   for (const name of names.split(/\s+/)) assert.is(refusalOf({ [name]: 'x' }), null, name);

@@ -23,9 +23,8 @@ test("a feature of the server has its row's description", () => {
   assert.is(docOf('ServerFeatures.jobSearch'), FEATURE_TABLE.jobSearch.description);
 });
 
-test('ErrorCode keeps the comments of LocalCode', () => {
-  assert.ok(docOf('LocalCode.LEASE_LOST'));
-  assert.is(docOf('ErrorCode.LEASE_LOST'), docOf('LocalCode.LEASE_LOST'));
+test("the library's own error codes keep their comments in ErrorCode", () => {
+  assert.is(docOf('ErrorCode.LEASE_LOST'), 'Another worker may have the record of this job now.');
 });
 
 test('every derived field of a public type has a doc comment', () => {

@@ -27,7 +27,6 @@ from ._core.status import JobStatus, NoResult
 from ._core.table import TableCaughtUp, TableEvent, TableRecord, TableReset
 from ._io.tls import load_tls
 from ._links import sign_link
-from ._lowlevel import *  # noqa: F403
 from ._streams import KeyFollower, Position, Producer
 from ._tables import AsyncTableReader, TableReader
 from ._tasks.async_queue import AsyncQueue, AsyncTask

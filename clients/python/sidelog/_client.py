@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import os
 import queue
-import socket
 import ssl
 import threading
 import time
@@ -25,7 +24,7 @@ from ._core.keys import BatchReceipt, Conditions, KeyedLogs, KeyHistory, KeyStar
 from ._core.logs import LogInfo, LogSettings
 from ._core.read import OnDamage, ReadHistory, pin_of_log_uid
 from ._core.records import Headers, Record, encode
-from ._core.request import Operation, Request, T, raw, send
+from ._core.request import Operation, Request, T
 from ._core.routing import Router
 from ._core.scheduled import ScheduledRecord, ScheduledStatus
 from ._core.status import JobStatus
@@ -35,7 +34,6 @@ from ._io.background import Background
 from ._io.dialer import Dialer
 from ._io.green import new_thread_queue
 from ._io.handoff import LoopCall
-from ._io.raw import exchange, open_raw, read_exactly
 from ._io.session import Session, countdown, deadline_after
 from ._io.threads import can_wait_for_threads
 from ._io.tls import current_context
@@ -55,7 +53,6 @@ class _ProcessState:
         self.pid = os.getpid()
         self.appender = Appender(dialer.router, known, notifier(on_log_replaced))
         self.background = Background(dialer)
-        self.raw: socket.socket | None = None
         self._permits: dict[str, queue.SimpleQueue[None]] = {}
 
     def permits_for(self, log: str) -> queue.SimpleQueue[None]:
@@ -112,7 +109,6 @@ class Client:
         self._keyed_logs = KeyedLogs(self._known)
         self._history = ReadHistory(dialer.router, self._known)
         self._own_state: _ProcessState | None = _ProcessState(dialer, self._known, on_log_replaced)
-        self.last_id = 0  # of the frames that `exchange` has sent
 
     def __getstate__(self) -> dict[str, Any]:
         return {**vars(self), "_own_state": None}
@@ -138,11 +134,7 @@ class Client:
 
     def close(self) -> None:
         """Closes the connection and fails the requests in flight. A later request opens a new connection."""
-        state = self._state
-        state.background.close()
-        sock, state.raw = state.raw, None
-        if sock is not None:
-            sock.close()
+        self._state.background.close()
 
     def create_log(self, log: str, *, key_index: bool = False, timeout: Duration | None = None) -> bool:
         """Creates a log with the server's default settings. Returns False if it exists.
@@ -536,28 +528,6 @@ class Client:
             until_empty=until_empty,
             shutdown_timeout=shutdown_timeout,
         ).run()
-
-    def ask(self, op: int, payload: bytes, *, timeout: Duration | None = None) -> bytes:
-        """Sends any request of the protocol with retries, so the request must be safe to repeat."""
-        return self._run(send(Request(op, payload, raw)), timeout)
-
-    @property
-    def sock(self) -> socket.socket:
-        """A second connection, for one thread that writes frames itself. It is opened at its first use."""
-        state = self._state
-        if state.raw is None:
-            self.connect()
-            state.raw = open_raw(self._dialer)
-        return state.raw
-
-    def exchange(self, op: int, payload: bytes) -> bytes:
-        """Sends any request on `sock`, once, and returns the response."""
-        self.last_id += 1
-        return exchange(self.sock, op, self.last_id, payload)
-
-    def read(self, size: int) -> bytes:
-        """Reads `size` bytes from `sock`. Use `consume` to read records."""
-        return read_exactly(self.sock, size)
 
     @property
     def _state(self) -> _ProcessState:

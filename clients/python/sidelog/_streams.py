@@ -58,11 +58,6 @@ class Producer(ProducerState, _Sequenced):
         self._check_process()
         self._sequence.exclusively(lambda: self._append_in_batches(records, deadline_after(timeout)))
 
-    def send(self, records: list[bytes], *, timeout: Duration | None = None) -> int:
-        """Stores encoded records as one batch, and returns the offset of the first."""
-        self._check_process()
-        return self._sequence.exclusively(lambda: self._send(records, deadline_after(timeout)))
-
     def _send(self, batch: list[bytes], deadline: float) -> int:
         attempt = _BatchAttempt(list(batch))
         try:

@@ -9,6 +9,7 @@ import pytest
 
 import sidelog
 from sidelog._core import logs, protocol, wire
+from sidelog._core.request import Request, raw
 
 
 def die(job):
@@ -61,7 +62,7 @@ def test_an_invalid_setting_creates_no_log(client, setting):
 
 def test_a_list_of_logs_can_have_several_frames(client, log):
     request = next(logs.list_logs(log))
-    page = client.ask(request.op, request.payload)
+    page = client._call(Request(request.op, request.payload, raw))
     state = protocol.Protocol(lambda data: None, 0)
     request_id = state.send(request.op, request.payload)
     frames = [wire.frame(request.op, request_id, page, wire.RESPONSE | more) for more in (wire.MORE, 0)]

@@ -12,7 +12,7 @@ from sidelog._core.identity import _NumberSet
 
 def replace(log):
     with sidelog.connect() as other:
-        other.ask(0x12, sidelog.text(log) + sidelog.NO_EXT)
+        other.delete_log(log)
         other.create_log(log)
         other.ensure_group(log, "g")
         other.cancel_job(log, "g", other.append(log, "another job").offset)

@@ -91,8 +91,7 @@ async def test_a_manual_cron_run_is_not_resent(server, client, log):
 @pytest.mark.parametrize("write", [append_if, append_once, schedule])
 async def test_the_first_write_of_a_client_does_not_reach_a_new_log(server, client, log, write):
     def replace_log():
-        delete_log = 0x12
-        client.ask(delete_log, len(log).to_bytes(2, "big") + log.encode() + sidelog.NO_EXT)
+        client.delete_log(log)
         client.create_log(log, key_index=True)
 
     async with lossy_client(server, replace_log) as lossy:

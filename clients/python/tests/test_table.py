@@ -13,6 +13,7 @@ import pytest
 import sidelog
 from sidelog import Record
 from sidelog._core import records, wire
+from sidelog._core.request import Request, raw
 from sidelog._core.routing import Router
 from sidelog._core.table import TableState
 
@@ -193,21 +194,21 @@ def packed_batch(count, raw_size, packed):
 def test_only_the_records_that_the_server_cannot_read_are_skipped(client):
     log = f"plain-{uuid.uuid4().hex}"
     client.create_log(log)
-    valid = sidelog.encode(Record(b"1", b"a"))
-    malformed = pack(">IBQH", 11, sidelog.KEY, 0, 500)  # the key is longer than the record
+    valid = records.encode(Record(b"1", b"a"))
+    malformed = pack(">IBQH", 11, records.KEY, 0, 500)  # the key is longer than the record
     head = wire.text(log) + pack(">BBIQQ", 0, 0, wire.TIMEOUT_MS, wire.NONE, 0) + wire.NO_EXT
     for batch in (
-        sidelog.encode_batch([malformed, valid], 0, 0, 0),
+        records.encode_batch([malformed, valid], 0, 0, 0),
         packed_batch(1, len(valid), gzip.compress(valid)),
         packed_batch(2, len(valid), gzip.compress(valid)),
         packed_batch(3, 100, b"not gzip"),
     ):
-        client.ask(wire.PRODUCE, head + batch)
+        client._call(Request(wire.PRODUCE, head + batch, raw))
     events = until_caught_up(client.read_table(log, timeout=PATIENT))
     assert [event.checkpoint.split(":")[1] for event in events] == ["0", "2", "3", "8"]
 
     members = gzip.compress(valid) * 2
-    damaged = sidelog.encode_batch([valid], 0, 0, 0)[:-1] + b"2"
+    damaged = records.encode_batch([valid], 0, 0, 0)[:-1] + b"2"
     for batch in (packed_batch(2, 2 * len(valid), members), damaged):
         with pytest.raises(sidelog.DamagedBatch):
             records.decode_readable_records(batch)

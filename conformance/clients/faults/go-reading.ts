@@ -118,7 +118,7 @@ const positionFaults = [
     'stores-before-processing',
     'position/after-processing',
     'func (p *Position) Read(ctx context.Context, each func(Record) error, with ...ReadOption) error {',
-    '$& if BUG { handle := each; each = func(r Record) error { p.Store(r.Offset + 1); return handle(r) } }',
+    '$& if BUG { next := each; each = func(r Record) error { p.StoreContext(ctx, r.Offset + 1); return next(r) } }',
   ),
   request(
     'sent-counts-as-stored',

@@ -67,7 +67,11 @@ var errClosed = permanent(ClientClosed, "the client was closed")
 // command: SIDELOG_TO (default 127.0.0.1:8400), SIDELOG_TOKEN, SIDELOG_TLS, SIDELOG_TLS_DIR, SIDELOG_TLS_CA,
 // SIDELOG_TLS_CERT, SIDELOG_TLS_KEY and SIDELOG_TLS_SERVERNAME.
 func FromEnv() (*Client, error) {
-	addresses := cmp.Or(os.Getenv("SIDELOG_TO"), os.Getenv("SIDELOG_FROM"), "127.0.0.1:8400")
+	// A client that ignored this variable would send its records to the default address.
+	if os.Getenv("SIDELOG_FROM") != "" {
+		return nil, permanent(InvalidArgument, "SIDELOG_FROM is no longer supported; rename it to SIDELOG_TO")
+	}
+	addresses := cmp.Or(os.Getenv("SIDELOG_TO"), "127.0.0.1:8400")
 	client := &Client{Addresses: strings.Split(addresses, ","), Token: os.Getenv("SIDELOG_TOKEN")}
 	wantsTLS, err := strconv.ParseBool(cmp.Or(os.Getenv("SIDELOG_TLS"), "false"))
 	if err != nil {

@@ -11,7 +11,7 @@ import (
 // A Position is a reader's next offset, stored in the log under a name. Its methods are safe for many goroutines.
 type Position struct {
 	// Offset is the next offset to read. For a position that is not stored yet, it is the start of the log.
-	// Read and Store change it.
+	// Read and StoreContext change it.
 	Offset uint64
 
 	client      *Client
@@ -21,15 +21,8 @@ type Position struct {
 	mu          sync.Mutex
 	isStored    bool
 	inDoubt     []uint64   // the offsets of the stores with an unknown outcome that may still replace Offset
-	termsMu     sync.Mutex // separate from mu, so that a read does not wait for a slow Store
+	termsMu     sync.Mutex // separate from mu, so that a read does not wait for a slow store
 	terms       termRange  // of the records that Read has read
-}
-
-// OpenPosition is OpenPositionContext without a context.
-//
-// Deprecated: Use OpenPositionContext.
-func (c *Client) OpenPosition(log, name string) (*Position, error) {
-	return c.OpenPositionContext(context.Background(), log, name)
 }
 
 // OpenPositionContext reads the position of this name. It stores nothing.
@@ -59,11 +52,6 @@ func (p *Position) IsStored() bool {
 	defer p.mu.Unlock()
 	return p.isStored
 }
-
-// Consume is Read without a context.
-//
-// Deprecated: Use Position.Read.
-func (p *Position) Consume(each func(Record) error) error { return p.Read(context.Background(), each) }
 
 // Read calls each for the records from here up to the end or the first error. It does not advance the position.
 // It first stores a new position at the start of the log, so that a drop-read log keeps records for this reader.
@@ -114,11 +102,6 @@ func (p *Position) termBefore(offset uint64) uint64 {
 	defer p.termsMu.Unlock()
 	return p.terms.termBefore(offset)
 }
-
-// Store is StoreContext without a context.
-//
-// Deprecated: Use Position.StoreContext.
-func (p *Position) Store(offset uint64) error { return p.StoreContext(context.Background(), offset) }
 
 // StoreContext is called after the work is done, with the last record's offset + 1.
 // It fails with PositionMismatch if another reader has moved the position, even to the same offset, and with

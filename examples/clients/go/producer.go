@@ -25,13 +25,6 @@ type Producer struct {
 	failure  error // of a batch whose outcome is unknown
 }
 
-// NewProducer is NewProducerContext without a context.
-//
-// Deprecated: Use NewProducerContext.
-func (c *Client) NewProducer(log, name string) (*Producer, error) {
-	return c.NewProducerContext(context.Background(), log, name)
-}
-
 // NewProducerContext shuts out whoever has used this name for this log before. An empty name means a new one.
 func (c *Client) NewProducerContext(ctx context.Context, log, name string) (*Producer, error) {
 	return (&Producer{client: c, log: log, name: name}).start(ctx)
@@ -44,13 +37,6 @@ func (p *Producer) start(ctx context.Context) (*Producer, error) {
 		return nil, err
 	}
 	return p, nil
-}
-
-// Append is AppendContext without a context.
-//
-// Deprecated: Use Producer.AppendContext.
-func (p *Producer) Append(records ...Record) error {
-	return p.AppendContext(context.Background(), records...)
 }
 
 // AppendContext stores records in order, in as few batches as the server takes. When it returns nil, all are on disk.

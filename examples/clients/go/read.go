@@ -47,13 +47,6 @@ func TrackTerm(term *uint64) ReadOption {
 	return func(r *reading) { r.term, r.trackedTerm = valueOr(term, 0), term }
 }
 
-// Consume is Read without a context.
-//
-// Deprecated: Use Client.Read.
-func (c *Client) Consume(log string, from uint64, each func(Record) error) error {
-	return c.Read(context.Background(), log, from, each)
-}
-
 // Read calls each for the records from an offset on, or from Earliest, up to the end or the first error.
 // The error is LogChanged if the log is replaced, or if a rollback has removed records that were read. That includes
 // the records of the previous call, if from continues where it stopped.

@@ -42,7 +42,6 @@ export const consumeCommand: Command = {
   arity: [1, 1],
   options: {
     from: { type: 'string', hint: 'WHERE', help: 'an offset, earliest (default), table, next, time:ISO or position:NAME' },
-    offset: { type: 'string', help: 'the old name of --from', unlisted: true },
     since: { type: 'string', hint: 'TIME', help: 'begin this long ago, such as 5m, or at a time (ISO or Unix milliseconds)' },
     last: { type: 'string', hint: 'N', implied: '1', help: 'begin with the last N records (default 1)' },
     key: { type: 'string', hint: 'KEY', help: 'only the records of this key; the log needs a key index' },
@@ -130,8 +129,7 @@ export interface AskedPlan extends Omit<ConsumePlan, 'untilOffset' | 'untilMs'> 
 }
 
 function planOf({ values, operands }: CommandInput): AskedPlan {
-  if (values['from'] !== undefined && values['offset'] !== undefined) throw new CliError('--offset is the old name of --from: give one of them', Exit.usage);
-  const starts = ['from', 'offset', 'since', 'last', 'position'].filter((name) => values[name] !== undefined);
+  const starts = ['from', 'since', 'last', 'position'].filter((name) => values[name] !== undefined);
   if (starts.length > 1) throw new CliError(`${starts.map((name) => `--${name}`).join(' and ')} do not go together: each says where to begin`, Exit.usage);
   const position = values['position'] as string | undefined;
   if (position !== undefined) checkName('--position', position);
@@ -140,7 +138,7 @@ function planOf({ values, operands }: CommandInput): AskedPlan {
     throw new CliError('--exec needs a command and --position NAME, which keeps how far it got', Exit.usage);
   }
   if (values['accept-loss'] === true && position === undefined) throw new CliError('--accept-loss needs --position', Exit.usage);
-  const from = parsedOption(values, 'from', parseFrom) ?? parsedOption(values, 'offset', parseFrom);
+  const from = parsedOption(values, 'from', parseFrom);
   return {
     log: operands[0]!,
     from: from ?? 'earliest',
@@ -188,7 +186,7 @@ function parseFrom(text: string): ReadFrom {
 }
 
 function isFromTable(values: OptionValues): boolean {
-  return (values['from'] ?? values['offset']) === 'table';
+  return values['from'] === 'table';
 }
 
 async function withTableStart(client: Client, asked: AskedPlan, values: OptionValues): Promise<AskedPlan> {

@@ -93,7 +93,7 @@ async function follow(
 
 function startOf({ from }: AskedPlan, values: OptionValues): Cursor['from'] {
   if (typeof from === 'object' && 'offset' in from) return from.offset;
-  return values['from'] !== undefined || values['offset'] !== undefined ? 'earliest' : undefined;
+  return values['from'] !== undefined ? 'earliest' : undefined;
 }
 
 /** Reads up to the end of the log, and advances the cursor. */

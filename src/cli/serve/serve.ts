@@ -54,9 +54,6 @@ export const SERVER_OPTIONS: OptionSpecs = {
       help: setting.fallback === null || setting.kind === 'flag' || isList(setting.kind) ? setting.help : `${setting.help} (default ${String(setting.fallback)})`,
     },
   ])),
-  ...Object.fromEntries(SETTINGS.flatMap(({ formerKey, help }): [string, OptionSpec][] =>
-    formerKey === undefined ? [] : [[flagName(formerKey), { type: 'string', help, unlisted: true }]],
-  )),
 };
 
 export const serveCommand: Command = {

@@ -18,6 +18,9 @@ export type Target =
 /** Where a server listens by default. */
 const ADDRESS_DEFAULT = '127.0.0.1:8400';
 
+/** A client that ignored the variable would send its records to the default address. */
+export const FROM_VARIABLE_REMOVED = 'SIDELOG_FROM is no longer supported; rename it to SIDELOG_TO';
+
 const ADDRESS_FORMS = 'HOST:PORT, [IPV6]:PORT, unix:PATH or /PATH';
 const SERVER_FORMS =
   'HOST:PORT, HOST, PORT, [IPV6]:PORT, unix:PATH, /PATH or a URL such as https://HOST:PORT';
@@ -27,9 +30,8 @@ const SERVER_FORMS =
  * takes, else 127.0.0.1:8400. @throws TypeError
  */
 export function defaultServers(): { targets: Target[]; isTls: boolean } {
-  // SIDELOG_FROM is an older name of SIDELOG_TO.
-  const name = process.env['SIDELOG_TO'] ? 'SIDELOG_TO' : 'SIDELOG_FROM';
-  return withErrorLabel(TypeError, name, () => parseServers(process.env[name] || ADDRESS_DEFAULT));
+  if (process.env['SIDELOG_FROM']) throw new TypeError(FROM_VARIABLE_REMOVED);
+  return withErrorLabel(TypeError, 'SIDELOG_TO', () => parseServers(process.env['SIDELOG_TO'] || ADDRESS_DEFAULT));
 }
 
 /** Servers as people name them, with commas between. `isTls`: one is an https URL. @throws TypeError */

@@ -107,8 +107,8 @@ class Refused(Error):
         fields = Fields(body)
         self.kind, _, retry_after_ms = fields.numbers("BBI")
         # A producer has one batch in flight, so a gap means that acknowledged records were lost.
-        self.passes = bool(self.kind & RETRIABLE) and code != Code.SEQ_GAP
-        super().__init__(code, fields.text(), self.passes)
+        retriable = bool(self.kind & RETRIABLE) and code != Code.SEQ_GAP
+        super().__init__(code, fields.text(), retriable)
         self.args = (f"error {code:d}: {self}",)
         self.outcome_unknown = bool(self.kind & OUTCOME_UNKNOWN)
         self.retry_after = retry_after_ms / 1000

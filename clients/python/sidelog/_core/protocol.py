@@ -51,10 +51,10 @@ def check_preface(preface: bytes) -> None:
         raise refusal(status, f"the server refuses the connection{advice}", kind)
 
 
-def handshake(cluster: bytes, token: str | None, is_private: bool, idle_ms: int = 0) -> Operation[Terms]:
+def handshake(cluster: bytes, token: str | None, is_private: bool) -> Operation[Terms]:
     """Sends HELLO, and AUTH if the server asks for it. `is_private` allows the token on this connection."""
     grease = sized("ext", pack(">HHB", 0x0A0A, 1, random.getrandbits(8)))
-    hello = pack(">HIIQ16s", 1, MAX_FRAME, idle_ms, sum(Feature), cluster) + text("python/3") + grease
+    hello = pack(">HIIQ16s", 1, MAX_FRAME, 0, sum(Feature), cluster) + text("python/3") + grease
     fields = Fields((yield from send(Request(wire.HELLO, hello, raw))))
     try:
         _, max_frame, idle_ms, features, cluster = fields.numbers("HIIQ16s")

@@ -184,8 +184,3 @@ def frame(op: int, request_id: int, payload: bytes, flags: int = 0) -> bytes:
 def log_pin(ext: dict[int, bytes]) -> bytes:
     """Turns a response's ext block into one that makes later requests fail if the log has been replaced."""
     return critical(TLV_LOG_UID, ext[TLV_LOG_UID]) if TLV_LOG_UID in ext else b""
-
-
-def same_log(answer: bytes, at: int) -> bytes:
-    """Like `log_pin`, for the ext block at position `at` of a raw response."""
-    return log_pin(Fields(answer[at:]).ext())

@@ -41,7 +41,9 @@ class Dialer:
     ) -> Dialer:
         """Takes what the caller has not given from the variables that the `sidelog` command reads."""
         variable = os.environ.get
-        addresses = addresses or variable("SIDELOG_TO") or variable("SIDELOG_FROM") or "127.0.0.1:8400"
+        if not addresses and variable("SIDELOG_FROM"):  # ignoring it would select the default address
+            raise ValueError("SIDELOG_FROM is no longer supported; rename it to SIDELOG_TO")
+        addresses = addresses or variable("SIDELOG_TO") or "127.0.0.1:8400"
         router = Router(addresses, patience)
         files = tls_from_environment() or (system_tls_from_environment() if router.wants_tls else None)
         if tls is None and files is not None:
