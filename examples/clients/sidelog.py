@@ -2592,7 +2592,6 @@ def _is_transient(failure: Exception) -> bool:
 
 Value = Union[Text, Dict[str, Any], List[Any], None]
 CONCURRENT_APPENDS_MAX = 64  # per client and log, because a log remembers a limited number of producers
-_ASCII_JSON = json.JSONEncoder(separators=(",", ":"), allow_nan=False)
 _TLV_KEY = 6
 _ACCEPTS_CANCELED = sized("ext", pack(">HHB", 9, 1, 1))  # not critical, so any server accepts it
 _REPLACE = 2  # a flag of SCHEDULE
@@ -2641,18 +2640,7 @@ class Appender:
             pin = (yield from current_pin(log)) if pin == NO_EXT else pin
             target = KeyedAppend(self._known, log, pin, once, due)
             fingerprint = NO_EXT if once is None else untraced_fingerprint(record, due)
-            try:
-                return (yield from target.store(encoded, fingerprint))
-            except Refused as error:
-                if error.code != Code.IDEMPOTENCY_KEY_REUSED:
-                    raise
-                # Up to 0.5, the library escaped non-ASCII text, and the fingerprint covered trace headers.
-                older = (
-                    _ASCII_JSON.encode(value).encode() if isinstance(value, (dict, list)) else record.value
-                )
-                if older == record.value and fingerprint == NO_EXT:
-                    raise
-            return (yield from target.store(encode(record._replace(value=older)), NO_EXT))
+            return (yield from target.store(encoded, fingerprint))
 
         receipt: Receipt
         receipt, pin = yield from self._router.on_any_cluster(lambda: _on_current_log(store, identity.pin))

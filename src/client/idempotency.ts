@@ -1,7 +1,6 @@
 // `client.produce` with an idempotency key. The request is safe to repeat, so it is retried after any
 // transient failure, even if its outcome is unknown.
 import type { Writer } from '../wire/bytes.ts';
-import { ErrorCode } from '../wire/errors.ts';
 import { digestOf, IDEMPOTENCY_KEY_SIZE_MAX } from '../wire/idempotency.ts';
 import { evaluate } from '../wire/operation.ts';
 import { APPEND_ONCE, SET_KEY_WINDOW } from '../wire/operations/idempotency.ts';
@@ -35,30 +34,14 @@ export function withKey(
 ): Omit<CallSpec<unknown>, 'read'> {
   const idempotencyKey = checkIdempotencyKey('idempotencyKey', key);
   const untraced = untracedRecords(batch);
-  const own = { fingerprint: untraced === null ? undefined : digestOf(untraced) };
+  const fingerprint = untraced === null ? undefined : digestOf(untraced);
   return {
     op: APPEND_ONCE.op,
     write: (w: Writer, grease: number) =>
-      APPEND_ONCE.request.write(w, { idempotencyKey, fingerprint: own.fingerprint, ...append }, grease),
-    fallBack: fingerprintFallback(own),
+      APPEND_ONCE.request.write(w, { idempotencyKey, fingerprint, ...append }, grease),
     retry: evaluate(APPEND_ONCE.retry, { idempotencyKey, ...append }),
     feature: 'idempotencyKeys',
     timeoutMs: timeoutMs || TIMEOUT_MS_DEFAULT,
-  };
-}
-
-/**
- * Sends a refused request once more with the server's default fingerprint. A library of release 0.5 or earlier
- * may have stored the key with that fingerprint, which includes the trace headers.
- */
-export function fingerprintFallback(request: {
-  fingerprint: Buffer | undefined;
-}): CallSpec<unknown>['fallBack'] {
-  if (request.fingerprint === undefined) return undefined;
-  return ({ status }) => {
-    if (status !== ErrorCode.IDEMPOTENCY_KEY_REUSED || request.fingerprint === undefined) return false;
-    request.fingerprint = undefined;
-    return true;
   };
 }
 

@@ -99,14 +99,6 @@ def test_trace_headers_do_not_count_in_the_fingerprint(client, log, after):
         is_duplicate(shop="b", traceparent="1")
 
 
-@pytest.mark.parametrize("headers", [{}, {"traceparent": "1"}])
-def test_a_request_of_the_previous_library_is_recognized(client, log, headers, monkeypatch):
-    with monkeypatch.context() as patch:
-        patch.setattr("sidelog._core.append.untraced_fingerprint", lambda *_: sidelog.NO_EXT)
-        client.append(log, '["th\\u00e9"]', headers=headers, idempotency_key="k")
-    assert client.append(log, ["thé"], headers=headers, idempotency_key="k").duplicate
-
-
 def test_forget_accepts_a_server_whose_data_was_replaced(server, tmp_path):
     own = type(server)(tmp_path)
     own.start()

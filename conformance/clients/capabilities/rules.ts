@@ -1,6 +1,4 @@
 // The checks for the rules that all interfaces share.
-import { buildBatch } from '../../../src/wire/batch.ts';
-import { appendAsRelease05 } from './older-library.ts';
 import { assertFields, type Checks, GROUP, HOUR_MS } from './session.ts';
 
 const TRACE_HEADERS = [
@@ -54,14 +52,6 @@ export const RULE_CHECKS: Checks = {
       }
     }
     await t.call('read', { from: 0 }, { records: [{ headers: trace('1') }, {}] });
-  },
-
-  async 'Libraries recognize the keys of older libraries'(t) {
-    await t.admin.logs.create(t.log);
-    const record = { value: 'a', headers: trace('1') };
-    await appendAsRelease05(t.address, t.log, 'k', buildBatch([record]), HOUR_MS);
-    await t.call('enqueue', { ...record, idempotency_key: 'k' }, { duplicate: true });
-    await t.call('enqueue', { ...record, idempotency_key: 'k', after_ms: HOUR_MS }, { duplicate: true });
   },
 
   async 'Libraries let thousands of callers wait'(t) {

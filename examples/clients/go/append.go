@@ -90,7 +90,7 @@ func (c *Client) Append(ctx context.Context, log string, record Record, options 
 		if err != nil {
 			return Receipt{}, err
 		}
-		receipt, err := pool.appendWithFallback(ctx, pin, body, o)
+		receipt, err := pool.appendTo(ctx, pin, body, o)
 		if pin == nil || !errors.Is(err, LogChanged) || errors.Is(err, ErrOutcomeUnknown) {
 			if o.key == nil {
 				err = unrepeatable(err)

@@ -1,9 +1,7 @@
 package sidelog
 
 import (
-	"context"
 	"crypto/sha256"
-	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -46,14 +44,4 @@ func fingerprintField(record Record, o appendOptions) message {
 	}
 	hash.Write(body)
 	return critical(kind, hash.Sum(nil)[:16])
-}
-
-// appendWithFallback also recognizes a key that an older library stored with the server's default fingerprint.
-func (p *producerPool) appendWithFallback(ctx context.Context, pin, body message, o appendOptions) (Receipt, error) {
-	receipt, err := p.appendTo(ctx, pin, body, o)
-	if o.fingerprint == nil || !errors.Is(err, IdempotencyKeyReused) {
-		return receipt, err
-	}
-	o.fingerprint = nil
-	return p.appendTo(ctx, pin, body, o)
 }

@@ -9,7 +9,7 @@ import * as wire from '../../wire/schedules/schedules.ts';
 import { untracedRecords } from '../../wire/trace-headers.ts';
 import type { ClientContext } from '../call.ts';
 import { logFollower, uidFor } from '../call.ts';
-import { checkIdempotencyKey, fingerprintFallback } from '../idempotency.ts';
+import { checkIdempotencyKey } from '../idempotency.ts';
 import { invoke } from '../invoke.ts';
 import type { Checks } from '../options.ts';
 import { checkBatch, checkName, checkOptions, LOG_UID, TIMER_MS_MAX, whole } from '../options.ts';
@@ -93,7 +93,6 @@ export class Schedules {
     return invoke(this.#context, ops.SCHEDULE, request, {
       tail: checkBatch(batch),
       followLog: namesOnlyLog ? logFollower(pins, request) : undefined,
-      fallBack: fingerprintFallback(request),
       mayDuplicate: key === undefined,
       timeoutMs,
       map({ flags, firstId, count, due, logUid }): ScheduleReceipt {
