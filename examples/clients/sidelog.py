@@ -745,7 +745,7 @@ class CompactionStatus:
     keyless_expired: int  # the number of records that compaction has deleted because they had no key
     overdue_nodes: list[str]  # the nodes that may still have erased values after the deadline
     failure: str  # why compaction cannot continue; empty if it can
-    # The next two fields are None for a plain log, and with a server of release 0.7.
+    # The next two fields are None for a plain log.
     table_start: int | None = None  # the offset below which no record is a key's current value
     keyless_retained: int | None = None  # the number of records without a key that the log still has
 
@@ -1445,7 +1445,7 @@ class LogInfo:
     compressions: list[str]
     retain: timedelta
     retain_bytes: int
-    # These four are None in the result of `list_logs`, and with a server older than 0.6.
+    # These four are None in the result of `list_logs`, and with a server that lacks their features.
     budget_bytes: int | None = None
     drop_read: bool | None = None
     key_index: bool | None = None
@@ -1607,7 +1607,7 @@ def _has_key_index(log: str) -> Operation[bool]:
 
 
 def _change_requests(log: str, settings: LogSettings) -> list[Request[Any]]:
-    """Each request needs the features of all, so that an older server applies none of them."""
+    """Each request needs the features of all, so that a server that lacks one applies none of them."""
     check_names("log", settings, LogSettings.__annotations__)
     changes = []
     if (key_index := settings.get("key_index")) is not None:
@@ -1966,7 +1966,7 @@ def list_jobs(
     try:
         return (yield from _find_jobs(text(log) + text(group) + pack(">B", states) + only.encode(), limit))
     except Refused as error:
-        # LIST_JOBS lacks keys and tasks, but works with an older server and without the permission read.
+        # LIST_JOBS lacks keys and tasks, but works without the feature and without the permission read.
         if has_filter or error.retriable:
             raise
     jobs: list[JobStatus] = []

@@ -52,8 +52,6 @@ export interface Command {
   readonly arity?: readonly [number, number];
   /** LOG may be one of the server's own logs, whose names begin with `$`. */
   readonly acceptsHiddenLog?: boolean;
-  /** It can raise the active version of a single node (version-notice.ts). */
-  readonly mayRaiseVersion?: boolean;
   run(input: CommandInput): Promise<ExitCode>;
 }
 

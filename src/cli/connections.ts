@@ -8,11 +8,11 @@ import type { ConnectionList, ConnectionRow } from '../http/connections/list.ts'
 import { printable } from '../text/printable.ts';
 import { formatSize } from '../text/units.ts';
 import { CONNECTION_PROTOCOLS } from '../wire/session/client-summary.ts';
-import { CliError, type Command, Exit, type OptionValues } from './command.ts';
+import { type Command, Exit, type OptionValues } from './command.ts';
 import { CONNECTION_OPTIONS, choiceOption, connectOptions, numberOption } from './connection.ts';
 import { type Columns, counted, formatAge, JSON_OPTION, tableOf, wantsJson } from './output/output.ts';
 import { printJson, writeStderr, writeStdout } from './output/stdout.ts';
-import { fetchPage, hasStatus } from './page.ts';
+import { fetchPage } from './page.ts';
 
 const COLUMNS: Columns<ConnectionRow> = {
   ADDRESS: ({ address }) => address ?? 'unix socket',
@@ -76,17 +76,5 @@ async function fetchList(values: OptionValues): Promise<ConnectionList> {
   if (values.protocol !== undefined) {
     query.set('protocol', choiceOption(values, 'protocol', CONNECTION_PROTOCOLS, 'native'));
   }
-  try {
-    return await fetchPage<ConnectionList>(
-      connectOptions(values),
-      `${CONNECTIONS_PATH}?${query}`,
-      'connections',
-    );
-  } catch (error) {
-    if (!hasStatus(error, 404)) throw error;
-    const problem = 'the server cannot list its connections, because it runs sidelog 0.9 or older';
-    throw new CliError(`${problem}; upgrade it, or see their number in sidelog status`, Exit.failed, {
-      cause: error,
-    });
-  }
+  return fetchPage<ConnectionList>(connectOptions(values), `${CONNECTIONS_PATH}?${query}`, 'connections');
 }

@@ -99,9 +99,7 @@ async function dispatch(args: readonly string[]): Promise<ExitCode> {
   const isHidden = command.acceptsHiddenLog === true && input.operands[0]?.startsWith('$');
   if (!isHidden) checkNames(command.operands ?? '', input.operands);
   try {
-    if (command.mayRaiseVersion !== true) return await command.run(input);
-    const { withVersionNotice } = await import('./version-notice.ts');
-    return await withVersionNotice(input.values, () => command.run(input));
+    return await command.run(input);
   } catch (error) {
     const log = input.operands[(command.operands ?? '').split(' ').indexOf('LOG')];
     if (log === undefined || !(error instanceof CliError)) throw error;

@@ -12,7 +12,7 @@ const FORMAT: TerminalFormat = {
   table: (rows, columns) => (rows.length === 0 ? '' : tableOf(rows, columns)),
 };
 
-export function summaryRows(status: Partial<Status>): string[][] {
+export function summaryRows(status: Status): string[][] {
   return REPORTS.flatMap((report) => report.summary?.(status, FORMAT) ?? []);
 }
 

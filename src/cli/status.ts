@@ -66,10 +66,10 @@ function describe(status: Status): string {
     ['thread pool', String(status.threadPool)],
     ...(status.clockSuspect ? [['clock', describeClock(status)]] : []),
     ...(status.newestVersion > status.activeVersion ? [['active version', upgradeAdvice(status)]] : []),
-    ...(status.peers ?? []).map((peer): [string, string] => ['other node', describePeer(peer)]),
+    ...status.peers.map((peer): [string, string] => ['other node', describePeer(peer)]),
     ...(status.notes ?? []).map((note): [string, string] => ['note', note]),
     ...status.stopped.map(({ log, reason }): [string, string] => ['stopped', `${log}: ${reason}`]),
-    ...(status.overtakenPositions ?? []).slice(0, READERS_SHOWN).map((one) => ['consumer', `${one.log}: ${describeLoss(one)}`]),
+    ...status.overtakenPositions.slice(0, READERS_SHOWN).map((one) => ['consumer', `${one.log}: ${describeLoss(one)}`]),
   ];
   return formatTable(rows) + describeReports(status) + describeReaders(status);
 }

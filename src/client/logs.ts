@@ -41,7 +41,7 @@ export class LogAdmin {
    */
   async create(log: string, settings?: LogSettings): Promise<{ logUid: string }> {
     const given = checkOptions('settings', settings, LOG_SETTINGS);
-    // This check comes first, so that an older server is not left with a log that lacks its budget.
+    // This check comes first, so that a server without budgets is not left with a log that lacks its budget.
     if (hasBudgetSettings(given)) await requireBudgets(this.#context, checkName('log', log));
     const created = await this.#create(log, given);
     if (hasBudgetSettings(given)) await setBudget(this.#context, log, given);
@@ -231,8 +231,7 @@ export class LogAdmin {
 
   /**
    * Checks and repairs the replica that `recover` would continue from, which can take as long as reading the log.
-   * Resolves with what the recovery would do, and with what it would lose or repeat. Needs `admin`, and a server of
-   * release 0.10 or later.
+   * Resolves with what the recovery would do, and with what it would lose or repeat. Needs `admin`.
    */
   async previewRecovery(log: string): Promise<{ effect: string; losses: string[] }> {
     text(U16_MAX)('log', log);
@@ -264,7 +263,7 @@ export class LogAdmin {
     checkNumber('offset', offset);
     // A server takes any offset beyond the end for all records; here it is a slip, such as a time in the place of an offset.
     const known = await this.describe(log);
-    // The description from a follower of release 0.10 or earlier may lag. The read fails without the permission to consume.
+    // The description from a follower of release 0.10 may lag. The read fails without the permission to consume.
     const readEnd = () => fetchRecords(this.#context, log, { from: 'next', linearizable: true }).catch(() => known);
     const { committedEnd } = offset > known.committedEnd ? await readEnd() : known;
     if (offset > committedEnd) {
@@ -277,7 +276,7 @@ export class LogAdmin {
 
   /**
    * Lets the log accept appends without a token again. All earlier tokens stay refused, and the next fence must exceed
-   * `highestToken`. Needs `admin` and active version 8.
+   * `highestToken`. Needs `admin`.
    */
   async unfence(log: string): Promise<{ highestToken: number }> {
     return invoke(this.#context, UNFENCE, { log: checkName('log', log), logUid: this.#context.pins.get(log) });

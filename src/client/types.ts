@@ -101,7 +101,7 @@ export interface ServerInfo {
   readonly features: ServerFeatures;
 }
 
-/** What older servers lack. A call that needs it fails there with UNSUPPORTED_FEATURE, and sends nothing. */
+/** What a server may lack. A call that needs it fails there with UNSUPPORTED_FEATURE, and sends nothing. */
 export interface ServerFeatures extends Omit<FeatureFlags, 'attempts' | 'tableStart' | 'prevTerm'> {}
 
 export type CompressionName = 'none' | 'gzip' | 'zstd';
@@ -343,7 +343,7 @@ export interface LogDescription {
   readonly retainMs: number;
   readonly segmentBytes: number;
   readonly compressions: readonly CompressionName[];
-  /** Set by `describe` for a topic, whose records are in `NAME.p0`, `NAME.p1` and so on. Release 0.8 omits it. */
+  /** Set by `describe` for a topic, whose records are in `NAME.p0`, `NAME.p1` and so on. */
   readonly partitions?: number;
 }
 

@@ -17,11 +17,8 @@ export function describeLoss(overtaken: OvertakenPosition): string {
 /** A consumer that skips the lost records of a compacted log would keep the keys that they deleted. */
 function adviceFor(overtaken: OvertakenPosition): string {
   const { log, position, logStart, compact } = overtaken;
-  const put = `sidelog position put ${log} ${position}`;
-  const reload = reloadAdvice(overtaken);
-  if (compact === true) return `they may include tombstones, so ${reload}`;
-  const skip = `to skip them, run ${put} ${logStart}`;
-  return compact === false ? skip : `if the log is compacted, ${reload}; otherwise, ${skip}`;
+  if (compact) return `they may include tombstones, so ${reloadAdvice(overtaken)}`;
+  return `to skip them, run sidelog position put ${log} ${position} ${logStart}`;
 }
 
 function reloadAdvice({ log, position }: OvertakenPosition): string {

@@ -11,8 +11,8 @@ export interface Report<Fields extends object = object> {
   readonly metrics: Metrics<SidecarFacts>;
   /** Returns the feature's fields of /status. */
   fields?(facts: SidecarFacts): Fields;
-  /** Returns rows for the summary of `sidelog status`. An older server omits the fields that it lacks. */
-  summary?(status: Partial<Status>, format: TerminalFormat): string[][];
+  /** Returns rows for the summary of `sidelog status`. */
+  summary?(status: Status, format: TerminalFormat): string[][];
   /** Returns the feature's table in `sidelog status`, or '' if it has no rows. */
   table?(status: Partial<Status>, format: TerminalFormat): string;
   /** Creates the source of the dashboard's rows, which include the logs that other nodes lead. */

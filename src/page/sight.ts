@@ -116,7 +116,7 @@ export interface CompactionView {
   readonly garbageBytes: number | null;
   /** The records that compaction has deleted because they had no key. */
   readonly keylessExpired: number;
-  /** The records without a key that it will delete. Absent before release 0.8, like `otherCopies`. */
+  /** The records without a key that it will delete. */
   readonly keylessRetained?: number;
   /** The folders and logs of this node that may have erased values, and that erasure has not reached. */
   readonly otherCopies?: readonly string[];
@@ -140,8 +140,8 @@ export interface OvertakenPosition {
   readonly logStart: number;
   /** The records from `offset` to `logStart`, which were deleted unread. */
   readonly lost: number;
-  /** Whether the log is compacted, so that the lost records may include tombstones. Absent before release 0.8. */
-  readonly compact?: boolean;
+  /** Whether the log is compacted, so that the lost records may include tombstones. */
+  readonly compact: boolean;
   /** Set for a Kafka group that can read on, but may have missed an expired tombstone. `lost` is then 1. */
   readonly mayHaveMissedDeletions?: true;
 }

@@ -70,7 +70,7 @@ export interface Load {
   readonly freeBytes: number;
   /** Logs that it leads. */
   readonly leads: number;
-  /** The flags of node/impairments.ts. Releases up to 0.6 send none. */
+  /** The flags of node/impairments.ts. */
   readonly impairments?: number | undefined;
 }
 
@@ -308,7 +308,7 @@ export class Peers implements Transport {
     return `${name} does not reach it: check its advertised address and the firewall`;
   }
 
-  /** The impairments that a node reports, or null if it is not heard or its release reports none. */
+  /** The impairments that a node reports, or null if it is not heard. */
   impairmentsOf(nodeId: NodeId): number | null {
     const peer = this.#peers.get(nodeId);
     return peer !== undefined && this.#isHeard(peer) ? (peer.said?.impairments ?? null) : null;
@@ -642,7 +642,7 @@ function decodeBeat(bytes: Buffer): Beat | null {
     const monotonicMs = r.u64('monotonic_ms');
     const freeBytes = r.u64('free_bytes');
     const leads = r.u32('leads');
-    return { wallMs, monotonicMs, freeBytes, leads, impairments: r.remaining > 0 ? r.u8('impairments') : undefined };
+    return { wallMs, monotonicMs, freeBytes, leads, impairments: r.u8('impairments') };
   } catch (error) {
     if (!(error instanceof ProtocolError)) throw error;
     return null;

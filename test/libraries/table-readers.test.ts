@@ -118,7 +118,6 @@ async function checkUpgrade({ program }: { program: string[] }): Promise<void> {
   await expectLines(running, ['reset 0', 'a=1'], 'caught up');
   assert.is(await current.command(['consume', LOG, '--from', 'table', '--to', listen]), '1\n');
   await older.end();
-  // The directory keeps the release's active version.
   await serve({ listen, dataDir: older.dataDir });
   await put([listen], 'b');
   await expectLines(running, ['reset 0', 'a=1', 'caught up'], 'b=1');

@@ -2,7 +2,6 @@
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { connect } from '../../src/client/client.ts';
-import { describeLoss } from '../../src/monitor/lost-records.ts';
 import { findingsOf } from '../../src/monitor/warnings.ts';
 import { run, serve } from '../support/in-process.ts';
 import { endAll, freePort, until } from '../support/sidecar.ts';
@@ -45,11 +44,6 @@ test('a position below the start of its log is reported until it is moved', asyn
   } finally {
     await client.close();
   }
-});
-
-test('the advice covers both kinds of log if an older server does not say whether it is compacted', () => {
-  const advice = describeLoss({ log: 'out', position: 'audit', offset: 2, logStart: 5, lost: 3 });
-  assert.match(advice, /if the log is compacted, clear the consumer's state.*; otherwise, to skip them/);
 });
 
 test.run();

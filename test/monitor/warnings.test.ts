@@ -2,7 +2,7 @@
 import { readFileSync } from 'node:fs';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
-import { describeReports, summaryRows } from '../../src/cli/status-reports.ts';
+import { describeReports } from '../../src/cli/status-reports.ts';
 import { findingsOf, WARNINGS } from '../../src/monitor/warnings.ts';
 import { globSync } from '../support/glob.mjs';
 
@@ -117,10 +117,6 @@ test('a queue with a stopped push is not also reported as having no worker', () 
 test('the command calls claimed jobs running', () => {
   assert.match(describeReports(HEALTHY), /BACKLOG +RUNNING .*\nmail +jobs +5 +2 /);
   assert.match(describeReports(HEALTHY), /PUSH +TARGET +STATE +RUNNING /);
-});
-
-test('the command accepts the status of an older server, which has no fields of features', () => {
-  assert.equal([summaryRows({}), describeReports({})], [[], '']);
 });
 
 test.run();

@@ -68,7 +68,6 @@ type CompactionStatus struct {
 	OverdueNodes   []string  // the nodes that may still have erased values after the deadline
 	Failure        string    // why compaction cannot continue, or "" if it can
 
-	// A server of release 0.7 leaves these fields at 0.
 	TableStart      uint64 // the offset below which no record is a key's current value
 	KeylessRetained uint64 // the number of records without a key that the log still has
 }

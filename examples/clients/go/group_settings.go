@@ -104,7 +104,7 @@ func (s GroupSettings) changes() GroupChanges {
 	}
 }
 
-// isBasic reports whether CREATE_GROUP and DESCRIBE_GROUPS, which older servers also have, cover the settings.
+// isBasic reports whether CREATE_GROUP and DESCRIBE_GROUPS, which need fewer features, cover the settings.
 func (s GroupSettings) isBasic() bool {
 	s.From = GroupStart{}
 	return s == s.basicOr(GroupSettings{})

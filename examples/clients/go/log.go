@@ -17,7 +17,7 @@ type LogStatus struct {
 	Created  time.Time
 	Leader   string // the name of the leading node, or "" if none is known
 	Settings LogSettings
-	// IsPartial is true if the server is older than 0.6. BudgetBytes, DropRead, KeyIndex and IdempotencyWindow are
+	// IsPartial is true if the server lacks budgets. BudgetBytes, DropRead, KeyIndex and IdempotencyWindow are
 	// then unknown.
 	IsPartial bool
 }

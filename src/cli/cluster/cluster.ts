@@ -2,7 +2,6 @@
 import { names } from '../../catalog/diagnosis.ts';
 import type { LogStatus } from '../../catalog/status.ts';
 import { CLUSTER_LOG } from '../../catalog/types.ts';
-import { DAMAGE_VERSION } from '../../node/active-version.ts';
 import { describeOffline, parsePartitionName } from '../../wire/partitions.ts';
 import type { MemberView } from '../../wiring/gossiping.ts';
 import { KEYRING_PATH } from '../../http/handler.ts';
@@ -92,7 +91,7 @@ with the newest records, and the others are kept in set-aside/ of their data dir
 The same applies if every replica has lost the same records.
 A log without a readable replica is deleted. If the cluster itself has no majority, see sidelog recover.`,
   async run({ values, operands: [name] }) {
-    const { logs, catalogLeader, doubt, activeVersion } = await fetchCluster(connectOptions(values));
+    const { logs, catalogLeader, doubt } = await fetchCluster(connectOptions(values));
     if (doubt) throw new CliError(`ask another node: ${doubt}`);
     const find = (stored = ''): LogStatus | undefined => logs.find((one) => one.name === stored && !one.isDeleted);
     // A head must not be taken for a plain log because the listing has failed.
@@ -108,9 +107,7 @@ A log without a readable replica is deleted. If the cluster itself has no majori
     const isHidden = name!.startsWith('$');
     const hasSurvivor = voters.some(({ isAlive, fault }) => isAlive && fault !== 'stopped');
     const needsRemoval = !isHidden && hasSurvivor && silent.length * 2 >= voters.length;
-    // Below that version, only a deletion and an undelete can continue from a damaged replica.
-    const usesTrash = needsRemoval && activeVersion < DAMAGE_VERSION;
-    if ((log?.recovery !== undefined && !usesTrash) || (isHidden && log?.isServed === false)) {
+    if (log?.recovery !== undefined || (isHidden && log?.isServed === false)) {
       if (catalogLeader === '' && name !== CLUSTER_LOG) throw new CliError(NO_MAJORITY);
       return replaceReplicas(log, needsRemoval ? removed : [], values);
     }
@@ -125,7 +122,7 @@ A log without a readable replica is deleted. If the cluster itself has no majori
     const preview = isLost ? null : await previewRecovery(log.name, values);
     const losses = preview?.losses ?? [];
     // The check has found damage, which an undelete would not salvage.
-    const needsSalvage = Boolean(preview?.effect) && !usesTrash;
+    const needsSalvage = Boolean(preview?.effect);
     const question = `nothing was changed. If ${names(silent)} will never come back, add --accept-loss: ${effect}`;
     if (values['accept-loss'] !== true) throw new CliError([question, ...listLosses(losses)].join('\n'));
     await withClient(values, async (client) => {
@@ -137,9 +134,6 @@ A log without a readable replica is deleted. If the cluster itself has no majori
         return printResult(values, { log: name, deleted: true }, sentence, ...advice);
       }
       const { logUid } = await client.logs.describe(log.name, { linearizable: false });
-      // Only release 0.8 has topics and lacks RECOVER_LOG.
-      if (roles.has(name!) && client.server?.server.startsWith('sidelog/0.8.'))
-        throw new CliError('nothing was changed. Release 0.8 cannot recover one log of a topic: upgrade the nodes');
       for (const node of removed) await client.removeNode(node, { force: true });
       // The deletion of a head would take its healthy partitions along, and a partition cannot be deleted alone.
       const restored = roles.has(name!) || needsSalvage

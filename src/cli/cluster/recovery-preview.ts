@@ -15,8 +15,6 @@ export function previewRecovery(name: string, values: OptionValues): Promise<Pre
       return await client.logs.previewRecovery(name);
     } catch (error) {
       const code = error instanceof ProtocolError ? error.code : '';
-      if (code === 'UNSUPPORTED_FEATURE' || code === 'UNKNOWN_OP')
-        return unchecked('the server runs an older release');
       if (code !== 'FORBIDDEN' || values['accept-loss'] === true) throw error;
       return unchecked('the check needs the permission admin');
     }

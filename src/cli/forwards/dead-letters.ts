@@ -38,7 +38,6 @@ export const deadLetterCommands: readonly Command[] = [
   },
   {
     name: 'forward retry-dead',
-    mayRaiseVersion: true,
     operands: 'FORWARD [LETTER...]',
     arity: [1, 1 + LETTERS_NAMED_MAX],
     summary: 'resend all pending dead letters, or the given ones',
@@ -51,7 +50,6 @@ export const deadLetterCommands: readonly Command[] = [
   },
   {
     name: 'forward discard-dead',
-    mayRaiseVersion: true,
     operands: 'FORWARD [LETTER...]',
     arity: [1, 1 + LETTERS_NAMED_MAX],
     summary: 'discard pending dead letters',

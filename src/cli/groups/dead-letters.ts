@@ -23,7 +23,6 @@ For an individual job, use job retry.`,
   },
   {
     name: 'group discard-dead',
-    mayRaiseVersion: true,
     ...OF_ONE_GROUP,
     summary: 'discard the dead jobs of a group; their dead letters stay in the log',
     options: { ...LIMIT_OPTION, ...YES_OPTION, ...COMMON_OPTIONS },

@@ -23,7 +23,6 @@ const LOGS_AT_ONCE = 32;
 export const groupCommands: readonly Command[] = [
   {
     name: 'group create',
-    mayRaiseVersion: true,
     ...OF_ONE_GROUP,
     summary: 'create a job group, in which workers share the records of a log as a queue',
     options: { ...CREATE_OPTIONS, ...COMMON_OPTIONS },
@@ -37,7 +36,6 @@ the earliest record.
   },
   {
     name: 'group alter',
-    mayRaiseVersion: true,
     ...OF_ONE_GROUP,
     summary: 'change the settings of a group',
     options: { ...CHANGE_OPTIONS, ...COMMON_OPTIONS },
@@ -48,7 +46,6 @@ none removes a timeout, limit or rate.
   },
   {
     name: 'group pause',
-    mayRaiseVersion: true,
     ...OF_ONE_GROUP,
     summary: 'stop delivering jobs; running jobs continue',
     options: COMMON_OPTIONS,
@@ -56,7 +53,6 @@ none removes a timeout, limit or rate.
   },
   {
     name: 'group resume',
-    mayRaiseVersion: true,
     ...OF_ONE_GROUP,
     summary: 'resume delivering jobs',
     options: COMMON_OPTIONS,
@@ -84,7 +80,6 @@ none removes a timeout, limit or rate.
   },
   {
     name: 'group purge',
-    mayRaiseVersion: true,
     ...OF_ONE_GROUP,
     summary: 'cancel all unfinished jobs; the log and the dead letters are kept',
     options: { ...YES_OPTION, ...COMMON_OPTIONS },

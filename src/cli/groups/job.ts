@@ -57,7 +57,6 @@ export const jobCommands: readonly Command[] = [
   ...CHANGES.map(
     (change): Command => ({
       name: `job ${change.verb}`,
-      mayRaiseVersion: true,
       operands: 'LOG GROUP [OFFSET…] | ID…',
       arity: [1, Number.POSITIVE_INFINITY],
       summary: `${change.summary}, by id, offset or filter`,

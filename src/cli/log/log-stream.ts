@@ -73,7 +73,6 @@ export async function withStreamFacts(
     const whole = await fetchPage<FullDescription>(connectOptions(values), path, 'replicas');
     const { contentType, ttlSeconds, expiresAtMs, closed, budgetBytes, dropRead } = whole;
     const facts = { contentType, ttlSeconds, expiresAtMs, closed, budgetBytes, dropRead };
-    // Older servers have no idempotency window.
     const { idempotencyWindowMs, keyIndex, compact, partitions, offlinePartitions, topic, partition } = whole;
     return {
       ...description,
@@ -86,7 +85,7 @@ export async function withStreamFacts(
       ...(whole.mirror !== undefined && { mirror: whole.mirror }),
     };
   } catch (error) {
-    // Older servers lack this endpoint, and a node without a leader cannot confirm these properties.
+    // A node without a leader cannot confirm these properties.
     if (!(error instanceof CliError)) throw error;
     return description;
   }

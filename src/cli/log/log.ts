@@ -36,7 +36,7 @@ interface LogCommand extends Omit<Command, 'run'> {
 
 const COMMANDS: readonly LogCommand[] = [
   {
-    name: 'log create', operands: 'LOG', arity: [1, 1], mayRaiseVersion: true,
+    name: 'log create', operands: 'LOG', arity: [1, 1],
     summary: 'create a log', options: CREATE_OPTIONS,
     prepare({ values, operands }) {
       const [log] = operands as [string];
@@ -98,7 +98,7 @@ const COMMANDS: readonly LogCommand[] = [
     },
   },
   {
-    name: 'log alter', operands: 'LOG', arity: [1, 1], mayRaiseVersion: true,
+    name: 'log alter', operands: 'LOG', arity: [1, 1],
     summary: 'change the retention, replication or other settings of a log',
     options: { ...ALTER_OPTIONS, yes: YES_OPTION },
     details:

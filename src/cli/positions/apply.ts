@@ -35,28 +35,15 @@ export async function applyMove(seek: Seek, move: Move): Promise<Failure | null>
 
 async function store(seek: Seek, { log, logUid, previous, offset }: Move): Promise<void> {
   const { client, name, isKafka } = seek;
-  if (isKafka && offset !== null && (await commit(seek, log, { offset, logUid }))) return;
+  if (isKafka && offset !== null) return commit(seek, log, { offset, logUid });
   // The condition detects a consumer that is still storing its position. A Kafka group was checked for members instead.
   const options = { logUid, expected: isKafka ? undefined : (previous ?? 0) };
   if (offset === null) await client.positions.delete(log, name, options);
   else await client.positions.put(log, name, offset, options);
 }
 
-/** Returns false for the status 404, which a server of release 0.9 sends. A put then also reports a missing log. */
-async function commit({ values, name }: Seek, log: string, body: object): Promise<boolean> {
+async function commit({ values, name }: Seek, log: string, body: object): Promise<void> {
   const options = { ...connectOptions(values), timeoutMs: TIMEOUT_MS_DEFAULT + 5_000 };
   const path = `/v1/logs/${log}/kafka-offsets/${name}`;
-  try {
-    await fetchPage<{ offset: number }>(
-      options,
-      path,
-      (page) => 'offset' in page,
-      'PUT',
-      JSON.stringify(body),
-    );
-    return true;
-  } catch (error) {
-    if (hasStatus(error, 404)) return false;
-    throw error;
-  }
+  await fetchPage<{ offset: number }>(options, path, (page) => 'offset' in page, 'PUT', JSON.stringify(body));
 }

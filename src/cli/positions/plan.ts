@@ -4,7 +4,7 @@ import type { KafkaOffsets } from '../../http/logs/kafka-offset-table.ts';
 import { CliError, type OptionValues } from '../command.ts';
 import { connectOptions } from '../connection.ts';
 import { describeNow } from '../operands.ts';
-import { fetchPage, hasStatus } from '../page.ts';
+import { fetchPage } from '../page.ts';
 import type { Partition } from './partitions.ts';
 import type { Target } from './target.ts';
 
@@ -84,18 +84,7 @@ function offsetIn(
   }
 }
 
-/** Returns null if a server of release 0.9 lacks the route, and the log's own offsets will do. */
-async function findKafkaOffsets(
-  { values, isKafka, timeMs }: Seek,
-  log: string,
-): Promise<KafkaOffsets | null> {
+function findKafkaOffsets({ values, isKafka, timeMs }: Seek, log: string): Promise<KafkaOffsets> {
   const path = `/v1/logs/${log}/kafka-offsets${isKafka && timeMs !== undefined ? `?time=${timeMs}` : ''}`;
-  try {
-    return await fetchPage<KafkaOffsets>(connectOptions(values), path, (page) => 'isOrdered' in page);
-  } catch (error) {
-    if (!hasStatus(error, 404)) throw error;
-    if (!isKafka) return null;
-    const remedy = 'upgrade the server, or use kafka-consumer-groups.sh --reset-offsets';
-    throw new CliError(`this server cannot find a Kafka group's offsets in a compacted topic: ${remedy}`);
-  }
+  return fetchPage<KafkaOffsets>(connectOptions(values), path, (page) => 'isOrdered' in page);
 }

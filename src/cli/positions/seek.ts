@@ -129,7 +129,7 @@ async function makePlan(
   };
 }
 
-/** A server of release 0.9 marks a Kafka group only in the positions of a compacted topic. */
+/** Recognizes a Kafka group that the server has not listed, by its positions in a compacted topic. */
 async function hasKafkaOffsets(
   client: Client,
   partitions: readonly Partition[],

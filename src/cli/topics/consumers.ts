@@ -1,17 +1,15 @@
 // Finds the consumer groups of a topic, and shows them in `sidelog log describe`.
-import type { ConsumerGroup as CurrentGroup } from '../../http/logs/consumer-groups.ts';
+import type { ConsumerGroup } from '../../http/logs/consumer-groups.ts';
 import { CliError, type OptionValues } from '../command.ts';
 import { connectOptions } from '../connection.ts';
 import { writeStderr } from '../output/stdout.ts';
 import { formatTable } from '../output/terminal.ts';
 import { fetchPage, hasStatus } from '../page.ts';
 
-type AddedField = 'kafka' | 'unread' | 'unreadPartitions';
-/** A server of release 0.9 omits the added fields. */
-export type ConsumerGroup = Omit<CurrentGroup, AddedField> & Partial<Pick<CurrentGroup, AddedField>>;
+export type { ConsumerGroup };
 
-/** The client lacks the permission, or the server is too old to have the route. */
-const LASTING_STATUSES = [400, 401, 403, 404, 405];
+/** The client lacks the permission, or the log's name is invalid or unknown. */
+const LASTING_STATUSES = [400, 401, 403, 404];
 
 const UNREAD_NOTE =
   'UNREAD counts the records in partitions in which the group has not committed, and is not part of LAG.\n';
@@ -52,14 +50,14 @@ export async function findConsumerGroups(
   return groups.filter(({ members }) => isPartitioned || members.length > 0);
 }
 
-function isUpperBound({ unreadPartitions = [] }: ConsumerGroup): boolean {
+function isUpperBound({ unreadPartitions }: ConsumerGroup): boolean {
   return unreadPartitions.some(({ startOffset, unread }) => startOffset === null && unread > 0);
 }
 
 /** Has one row for each member, and names the group in its first row. */
 export function consumerTable(groups: readonly ConsumerGroup[]): string {
   const rows = groups.flatMap((one) => {
-    const { group, state, lag, unread = '?', members } = one;
+    const { group, state, lag, unread, members } = one;
     const cells = members.map(({ clientId, clientHost, partitions }) => [
       clientId || '-',
       clientHost || '-',

@@ -48,11 +48,9 @@ export async function createTopic(
   return (await changeTopic(values, log, 'PUT', settings)).logUid;
 }
 
-/** Sends `convert` only for a plain log, because release 0.8 refuses that field. Rejects with CliError. */
+/** Converts a plain log to a topic if it gets more than one partition. Rejects with CliError. */
 export async function growTopic(values: OptionValues, log: string, partitions: number): Promise<void> {
-  const found = await fetchPage<FullDescription>(connectOptions(values), `/v1/logs/${log}`, 'replicas');
-  const convert = partitions > 1 && found.partitions === undefined;
-  await changeTopic(values, log, 'PATCH', { partitions, ...(convert && { convert }) });
+  await changeTopic(values, log, 'PATCH', { partitions, convert: partitions > 1 });
 }
 
 /** Prints the server's warning, if it has one. */

@@ -24,7 +24,7 @@ export interface CompactionStatus {
   readonly overdueNodes: readonly string[];
   /** Why compaction cannot continue. Empty if it can. */
   readonly failure: string;
-  /** The offset below which no record is a key's current value. Absent for a plain log, and before release 0.8. */
+  /** The offset below which no record is a key's current value. Absent for a plain log. */
   readonly tableStart?: number | undefined;
   /** The number of records without a key that the log still has. Absent like `tableStart`. */
   readonly keylessRetained?: number | undefined;

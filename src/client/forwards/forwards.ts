@@ -211,11 +211,9 @@ function checkLetters(field: string, value: unknown): void {
   throw refused(field, value, `an array of at most ${LETTERS_NAMED_MAX} offsets of the dead-letter log`);
 }
 
-/** Fills in missing status fields: a 0.3 server sends fewer fields, and JSON cannot represent NaN. */
+/** Restores the unknown figures of a status, because JSON cannot represent NaN. */
 function revive(_key: string, value: unknown): unknown {
   if (typeof value !== 'object' || value === null || !('state' in value)) return value;
   const status = value as ForwardStatus;
-  const { deadWaiting = status.dead, resending = 0, resent = 0, refusalsInARow = 0 } = status;
-  const lag = status.state === 'unknown' && { behind: Number.NaN, oldestAgeMs: Number.NaN };
-  return { ...status, deadWaiting, resending, resent, refusalsInARow, ...lag };
+  return status.state === 'unknown' ? { ...status, behind: Number.NaN, oldestAgeMs: Number.NaN } : status;
 }

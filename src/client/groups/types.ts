@@ -66,7 +66,7 @@ export interface GroupOptions extends GroupChanges {
 export interface CreateGroupResult {
   /** False if the group already existed. */
   readonly created: boolean;
-  /** The number of existing records that a new group starts with, if any. Older servers omit it. */
+  /** The number of existing records that a new group starts with, if any. */
   readonly backlog?: number;
 }
 

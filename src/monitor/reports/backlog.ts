@@ -15,7 +15,3 @@ export function ageOf(backlog: number, ageMs: number): number | null {
 export function formatOldest(backlog: number | null, ageMs: number | null, format: TerminalFormat): string {
   return ageMs === null ? UNKNOWN : format.age(backlog === 0 ? null : ageMs);
 }
-
-/** Returns the number of dead letters that are still waiting. Older servers report only the total. */
-export const deadOf = ({ dead, deadWaiting }: { dead: number; deadWaiting?: number }): number =>
-  deadWaiting ?? dead;

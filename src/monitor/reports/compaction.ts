@@ -116,7 +116,7 @@ function shownAs(
 const UNMET_LAGS = {
   inactive:
     'min.compaction.lag.ms is not in effect for replaced values → if erasures may take longer, ' +
-    'set that config again at active version 9',
+    'set that config again',
   shortened:
     'max.compaction.lag.ms shortens min.compaction.lag.ms → ' +
     'raise it to twice the sum of the minimum lag and the larger of that lag and delete.retention.ms',

@@ -30,8 +30,8 @@ interface DataDirectoryStatus {
 }
 
 export interface DataDirectoryFields {
-  /** Null until the first measurement has finished. Releases up to 0.9 do not report it. */
-  readonly dataDirectory?: DataDirectoryStatus | null;
+  /** Null until the first measurement has finished. */
+  readonly dataDirectory: DataDirectoryStatus | null;
 }
 
 function statusOf({ directoryUsage }: SidecarFacts): DataDirectoryStatus | null {
@@ -49,7 +49,6 @@ export const DATA_DIRECTORY_REPORT: Report<DataDirectoryFields> = {
   metrics: metricsOf((facts: SidecarFacts) => facts),
   fields: (facts) => ({ dataDirectory: statusOf(facts) }),
   summary({ dataDirectory }, format) {
-    if (dataDirectory === undefined) return [];
     if (dataDirectory === null) return [['data directory', 'not measured yet; run the command again']];
     const { bytes, usedBytes, ageMs } = dataDirectory;
     const parts = PART_NAMES.filter((part) => usedBytes[part] > 0).map(

@@ -4,8 +4,8 @@ import type { Report } from '../report.ts';
 import type { SidecarFacts } from '../status.ts';
 
 export interface DiskFields {
-  /** Describes a stalled or failed disk, or is '' if the disk works. Releases up to 0.6 do not report it. */
-  readonly diskProblem?: string;
+  /** Describes a stalled or failed disk, or is '' if the disk works. */
+  readonly diskProblem: string;
 }
 
 const METRICS = metricsOf(({ node }: SidecarFacts) => node.context.diskHealth)

@@ -14,7 +14,7 @@ import { metricsOf, secondsOf } from '../metrics/table.ts';
 import { type ClusterView, emptyCache, isDue, isStale, runQuery } from '../remote.ts';
 import type { Report, Warning } from '../report.ts';
 import type { SidecarFacts } from '../status.ts';
-import { ageOf, deadOf, formatOldest, UNKNOWN } from './backlog.ts';
+import { ageOf, formatOldest, UNKNOWN } from './backlog.ts';
 
 export interface ForwardWork {
   readonly forwards: Pick<ForwardControl, 'configured' | 'local' | 'list'>;
@@ -203,7 +203,7 @@ export const FORWARD_REPORT: Report<ForwardFields> = {
       BEHIND: ({ behind }) => behind ?? UNKNOWN,
       OLDEST: ({ behind, oldestAgeMs }) => formatOldest(behind, oldestAgeMs, format),
       SENT: ({ behind, sent }) => (behind === null ? UNKNOWN : sent),
-      DEAD: (forward) => (forward.behind === null ? UNKNOWN : deadOf(forward)),
+      DEAD: (forward) => (forward.behind === null ? UNKNOWN : forward.deadWaiting),
       LOST: ({ behind, lost }) => (behind === null ? UNKNOWN : lost),
     }),
   clusterView,

@@ -13,7 +13,7 @@ import { metricsOf, secondsOf } from '../metrics/table.ts';
 import { type ClusterView, PerLogQuery, queryLog } from '../remote.ts';
 import type { Report, Warning } from '../report.ts';
 import type { SidecarFacts } from '../status.ts';
-import { ageOf, deadOf, formatOldest } from './backlog.ts';
+import { ageOf, formatOldest } from './backlog.ts';
 
 /** The maximum number of groups in a scrape. */
 const GROUPS_MAX = 1000;
@@ -136,7 +136,7 @@ export const GROUP_REPORT: Report<GroupFields> = {
       OLDEST: ({ backlog, oldestAgeMs }) => formatOldest(backlog, oldestAgeMs, format),
       ATTEMPTS: ({ attempts }) => attempts,
       DONE: ({ done }) => done,
-      DEAD: deadOf,
+      DEAD: ({ deadWaiting }) => deadWaiting,
       LOST: ({ lost }) => lost,
     });
     if (table === '' || peers.length === 0) return table;

@@ -20,8 +20,7 @@ interface MemoryStatus {
 }
 
 export interface MemoryFields {
-  /** Older releases do not report it. */
-  readonly memory?: MemoryStatus;
+  readonly memory: MemoryStatus;
   /** Describes a pause of the clients that does not end, or is '' if there is none. */
   readonly pauseProblem?: string;
 }
@@ -61,7 +60,6 @@ export const MEMORY_REPORT: Report<MemoryFields> = {
   metrics: METRICS,
   fields: ({ node }) => ({ memory: memoryStatus(node), pauseProblem: node.context.memory.problem }),
   summary({ memory, pauseProblem }) {
-    if (memory === undefined) return [];
     const budget = memory.budgetBytes === null ? 'no limit' : `budget ${formatSize(memory.budgetBytes)}`;
     const uses = Object.entries({ heap: memory.heapBytes, ...memory.usedBytes })
       .filter(([, bytes]) => bytes > 0)

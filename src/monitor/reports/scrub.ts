@@ -4,8 +4,8 @@ import type { Report } from '../report.ts';
 import type { SidecarFacts } from '../status.ts';
 
 export interface ScrubFields {
-  /** The age of the last complete pass, or null before the first one. Releases up to 0.8 do not report it. */
-  readonly scrubAgeMs?: number | null;
+  /** The age of the last complete pass, or null before the first one. */
+  readonly scrubAgeMs: number | null;
 }
 
 /** A pass takes at most a week. The alert SidelogScrubOverdue has the same limit. */

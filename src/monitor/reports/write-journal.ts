@@ -16,8 +16,7 @@ interface WriteJournalStatus {
 }
 
 export interface WriteJournalFields {
-  /** Releases up to 0.7 do not report it. */
-  readonly writeJournal?: WriteJournalStatus;
+  readonly writeJournal: WriteJournalStatus;
 }
 
 const METRICS = metricsOf(({ node }: SidecarFacts) => node.context.writeJournal)
@@ -57,7 +56,7 @@ export const WRITE_JOURNAL_REPORT: Report<WriteJournalFields> = {
   metrics: METRICS,
   fields: (facts) => ({ writeJournal: statusOf(facts) }),
   summary({ writeJournal }) {
-    if (writeJournal === undefined || !writeJournal.isNeeded) return [];
+    if (!writeJournal.isNeeded) return [];
     const { reason, frames, writeGroups } = writeJournal;
     if (reason !== '') return [['journal', `each log syncs its own file, because ${reason}`]];
     return frames === 0 ? [] : [['journal', `${(writeGroups / frames).toFixed(1)} writes share one sync`]];

@@ -8,7 +8,7 @@ import type { SegmentedLog } from '../../segment/log.ts';
 import { TrimmedError } from '../../segment/reader.ts';
 import type { SpanEntries } from '../../segment/recovery/range-repair.ts';
 import { batchEnd, batchIndex, batchTerm } from '../../wire/batch.ts';
-import { type Borrow, encodeCatchUp, NO_SESSION, type Part, Piece } from './messages.ts';
+import { type Borrow, encodeCatchUp, type Part } from './messages.ts';
 import type { EntrySource } from './patch.ts';
 import { Pull } from './pull.ts';
 
@@ -18,8 +18,6 @@ export interface BorrowPorts {
   send(toNode: NodeId, message: Buffer): void;
   /** Committed, and in the files. */
   commitIndex(): Index;
-  /** The leader, if that is another replica. */
-  leader(): Member | null;
   /** The other replicas. */
   lenders(): readonly Member[];
   /** 1 … 2^31 − 1. */
@@ -38,8 +36,6 @@ interface Request {
   readonly firstIndex: Index;
   /** The lenders that have not refused. The first one is asked next. */
   waiting: Member[];
-  /** The leader, once it was also asked as a peer of release 0.8. */
-  olderPeer: Member | null;
 }
 
 export class Borrower implements EntrySource {
@@ -127,13 +123,10 @@ export class Borrower implements EntrySource {
 
   receive(part: Part): void {
     const request = this.#request;
-    if (request?.firstIndex !== part.at) return;
-    const isSender = ({ replicaId, nodeId }: Member): boolean =>
-      replicaId === part.from && nodeId === part.fromNode;
-    const isOlderReply =
-      part.session === NO_SESSION && request.olderPeer !== null && isSender(request.olderPeer);
-    if (part.session !== request.session && !isOlderReply) return;
-    const sender = request.waiting.find(isSender);
+    if (request?.firstIndex !== part.at || part.session !== request.session) return;
+    const sender = request.waiting.find(
+      ({ replicaId, nodeId }) => replicaId === part.from && nodeId === part.fromNode,
+    );
     if (sender === undefined) return;
     request.waiting = request.waiting.filter((other) => other !== sender);
     if (part.bytes.length > 0) this.#lenders = [sender, ...this.#lenders.filter((other) => other !== sender)];
@@ -190,12 +183,7 @@ export class Borrower implements EntrySource {
     kind: Borrow['kind'] = CatchUpKind.Borrow,
   ): Promise<Buffer> {
     const { envelope, send, drawSession } = this.#ports;
-    const request: Request = {
-      session: drawSession(),
-      firstIndex,
-      waiting: [...this.#lenders],
-      olderPeer: null,
-    };
+    const request: Request = { session: drawSession(), firstIndex, waiting: [...this.#lenders] };
     const fields = { kind, session: request.session, firstIndex, lastIndex, ...proof };
     this.#request = request;
     this.#ask = () => {
@@ -203,30 +191,10 @@ export class Borrower implements EntrySource {
       request.waiting.push(lender);
       send(lender.nodeId, encodeCatchUp({ ...envelope(lender.replicaId, lender.nodeId), ...fields }));
     };
-    const bytes = await this.#pull.question(() => {
-      this.#ask();
-      if (this.#pull.silentMs > 0 && lastIndex <= proof.commitIndex) this.#askAsOlderPeer(request);
-    });
+    const bytes = await this.#pull.question(this.#ask);
     this.#request = null;
-    // Release 0.9 ignores BORROW_NEXT, but may still lend the other ranges.
-    if (bytes === null && kind === CatchUpKind.Borrow)
-      this.#lenders = this.#lenders.filter((other) => !request.waiting.includes(other));
+    if (bytes === null) this.#lenders = this.#lenders.filter((other) => !request.waiting.includes(other));
     return bytes ?? Buffer.alloc(0);
-  }
-
-  /** Release 0.8 ignores BORROW. As the leader, it sends committed entries in response to WANT. */
-  #askAsOlderPeer(request: Request): void {
-    const { leader, envelope, send } = this.#ports;
-    const peer = leader();
-    if (peer === null) return;
-    request.olderPeer = peer;
-    const want = {
-      kind: CatchUpKind.Want,
-      session: NO_SESSION,
-      piece: Piece.ENTRIES,
-      at: request.firstIndex,
-    };
-    send(peer.nodeId, encodeCatchUp({ ...envelope(peer.replicaId, peer.nodeId), ...want }));
   }
 }
 

@@ -19,7 +19,7 @@
 //   BORROW_NEXT 70  the same fields; the response begins with the lender's first intact entry of the range
 //
 // A damaged replica asks any other one for a range by BORROW, and gets a PART, which is empty if the other has nothing
-// for it (lending.ts). WANT with session 0 asks for committed entries; releases before 0.9 repair ranges with it.
+// for it (lending.ts). WANT with session 0 asks for committed entries, to learn who has a lost start of the log.
 //
 // Invariant: these messages are about committed entries, or entries that the receiver had before, so they change no
 // promise.

@@ -28,6 +28,8 @@ const LOOKS_FOR_LEADER_MAX = 3;
 
 export interface RepairPorts extends BorrowPorts {
   appliedIndex(): number;
+  /** The leader, if that is another replica. */
+  leader(): Member | null;
   leads(): boolean;
   /** Hands leadership to another replica, because the files of a leader are not replaced. */
   handOver(): void;

@@ -28,7 +28,7 @@ class CompactionStatus:
     keyless_expired: int  # the number of records that compaction has deleted because they had no key
     overdue_nodes: list[str]  # the nodes that may still have erased values after the deadline
     failure: str  # why compaction cannot continue; empty if it can
-    # The next two fields are None for a plain log, and with a server of release 0.7.
+    # The next two fields are None for a plain log.
     table_start: int | None = None  # the offset below which no record is a key's current value
     keyless_retained: int | None = None  # the number of records without a key that the log still has
 

@@ -51,7 +51,7 @@ class LogInfo:
     compressions: list[str]
     retain: timedelta
     retain_bytes: int
-    # These four are None in the result of `list_logs`, and with a server older than 0.6.
+    # These four are None in the result of `list_logs`, and with a server that lacks their features.
     budget_bytes: int | None = None
     drop_read: bool | None = None
     key_index: bool | None = None
@@ -213,7 +213,7 @@ def _has_key_index(log: str) -> Operation[bool]:
 
 
 def _change_requests(log: str, settings: LogSettings) -> list[Request[Any]]:
-    """Each request needs the features of all, so that an older server applies none of them."""
+    """Each request needs the features of all, so that a server that lacks one applies none of them."""
     wire.check_names("log", settings, LogSettings.__annotations__)
     changes = []
     if (key_index := settings.get("key_index")) is not None:

@@ -139,7 +139,7 @@ def list_jobs(
     try:
         return (yield from _find_jobs(text(log) + text(group) + pack(">B", states) + only.encode(), limit))
     except Refused as error:
-        # LIST_JOBS lacks keys and tasks, but works with an older server and without the permission read.
+        # LIST_JOBS lacks keys and tasks, but works without the feature and without the permission read.
         if has_filter or error.retriable:
             raise
     jobs: list[JobStatus] = []

@@ -79,9 +79,8 @@ export class JobListing {
       if (found.isComplete) return { jobs, next: next === null ? null : { cursor: next } };
       return { jobs, next: null, progress: `Searching… ${counted(scanned, 'job')} checked` };
     }
-    // The plain list needs no `read` permission, and older leaders serve it too.
-    const cannotSearch = found.needsToken || ['UNKNOWN_OP', 'UNSUPPORTED_FEATURE'].includes(found.code);
-    if (!cannotSearch || state === 'all' || isFiltered(route)) return found;
+    // The plain list needs no `read` permission.
+    if (!found.needsToken || state === 'all' || isFiltered(route)) return found;
     const page = await loadJobs(group, state, route.from);
     return page instanceof Failure ? page : { jobs: page.jobs, next: pageFrom(page.next) };
   }

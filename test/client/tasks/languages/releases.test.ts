@@ -60,9 +60,10 @@ test('each language keeps the complete output of the other', async () => {
   assert.is(await takeTurns(['py', 'ts', 'py', 'ts']), 0);
 });
 
-test('workers of 0.6 and of this build continue the steps and output of each other', async () => {
+test('this build continues the steps and the output that workers of 0.6 have stored', async () => {
   if (!skipUnless(hasHistory(), NO_HISTORY)) return;
-  await takeTurns(['py', 'oldPy', 'py', 'oldTs', 'py', 'ts', 'oldPy', 'ts', 'oldTs', 'ts', 'py']);
+  await takeTurns(['oldPy', 'oldTs', 'py', 'ts']);
+  await takeTurns(['oldTs', 'oldPy', 'ts', 'py']);
 });
 
 /** Runs the task `collect`, which peer.py also has. Its error lists what the run has seen. */
