@@ -29,7 +29,7 @@ import { Revocations } from './revocations.ts';
 import { hashesIn, parseTokens, revokedTokensIn, Tokens } from './tokens.ts';
 import type { Token } from './tokens.ts';
 import { isLoopback } from '../text/units.ts';
-import { ErrorCode, tryOr, withErrorLabel } from '../wire/errors.ts';
+import { ErrorCode, withErrorLabel } from '../wire/errors.ts';
 import type { Admission, Identity, SessionConfig } from '../wire/session/ports.ts';
 import { Watched } from '../start/watched.ts';
 import type { Source } from '../start/watched.ts';
@@ -89,8 +89,9 @@ function tokenSource(file: string, revocations: Revocations): Source<Tokens> {
       }
       if (invalid.isApplied) return null;
       invalid.isApplied = true;
-      const text = tryOr(() => decodeText(content), null);
-      return text === null ? null : present.limitedTo(hashesIn(text));
+      // The hashes are ASCII, so a token that was removed stops working even if the file has the wrong encoding.
+      const text = content.toString('latin1').replace(/[\0\x80-\xff]/g, '');
+      return present.limitedTo(hashesIn(text));
     },
   };
 }

@@ -7,7 +7,7 @@ import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { SettingError } from '../start/config.ts';
 import type { Settings } from '../start/config.ts';
-import { decodeText, encodingOf } from '../text/lines.ts';
+import { decodePem } from '../text/lines.ts';
 import { asTrustAnchor } from '../tls/chain.ts';
 import { fromPem, pem } from '../tls/der.ts';
 import { findTlsFiles } from '../tls/folder.ts';
@@ -70,13 +70,15 @@ function readTlsFiles(paths: TlsPaths): Promise<Buffer[]> {
 
 async function readTlsFile(place: Place | null): Promise<Buffer> {
   if (place === null || (place.isOptional && !existsSync(place.path))) return Buffer.alloc(0);
-  const content = await readSettingFile(place.flag, place.path);
-  // PowerShell's `>` writes UTF-16, which OpenSSL does not read.
-  return encodingOf(content).startsWith('utf-16') ? Buffer.from(decodeText(content)) : content;
+  return readSettingFile(place.flag, place.path);
 }
 
 /** Checks what was read, and adds its revocations to `known`. Throws SettingError. */
 function checkTlsFiles(paths: TlsPaths, contents: readonly Buffer[], known: Revocations): TlsFiles {
+  for (const [i, file] of TLS_FILES.entries()) {
+    const place = paths[file];
+    if (place !== null) withErrorLabel(SettingError, named(place), () => decodePem(contents[i]!));
+  }
   const [cert, key, clientCa, clusterCa, crl] = contents as [Buffer, Buffer, Buffer, Buffer, Buffer];
   const [certPlace, keyPlace] = [paths.cert!, paths.key!];
   const noCertificate = `${named(certPlace)}: is not a certificate in PEM`;

@@ -6,7 +6,6 @@
 import { isUtf8 } from 'node:buffer';
 import { SettingError } from '../start/config.ts';
 import { FILE_SIZE_MAX, readInputFile } from '../files/input-file.ts';
-import { encodingOf, markedEncoding } from '../text/lines.ts';
 import type { Logger } from '../text/logger.ts';
 
 /** A shorter secret could be guessed. */
@@ -39,12 +38,11 @@ export async function readClusterSecret(path: string | null, logger: Logger): Pr
  * Describes formatting in the secret that a user would overlook in an editor. Returns null if there is none.
  */
 function additionIn(secret: Buffer): string | null {
-  const encoding = encodingOf(secret);
-  if (encoding !== 'utf-8') return `line 1: the file is in ${encoding.toUpperCase()}, not in UTF-8`;
-  if (markedEncoding(secret) !== null) return 'line 1 begins with a byte order mark (BOM)';
-  // Random bytes are a good secret, and may contain anything.
+  // Random bytes are a good secret, and may contain anything, but not as many zero bytes as wider encodings do.
+  if (secret.filter((byte) => byte === 0).length > secret.length / 4) return 'line 1: the file is not in UTF-8';
   if (!isUtf8(secret)) return null;
   const text = secret.toString('utf8');
+  if (text.startsWith('\uFEFF')) return 'line 1 begins with a byte order mark (BOM)';
   const lineOf = (at: number): number => text.slice(0, at).split('\n').length;
   const suspects: readonly (readonly [RegExp, string])[] = [
     [/\r/, 'ends with a carriage return (CRLF)'],

@@ -4,7 +4,7 @@ import { addressOf, FROM_VARIABLE_REMOVED, isLocal, parseServers } from '../clie
 import { Client, ErrorCode, SidelogError } from '../client/client.ts';
 import type { ConnectionState, ConnectOptions } from '../client/client.ts';
 import { FILE_SIZE_MAX, readInputFileSync } from '../files/input-file.ts';
-import { decodeText, encodingOf } from '../text/lines.ts';
+import { decodePem } from '../text/lines.ts';
 import { findTlsFiles } from '../tls/folder.ts';
 import type { TlsFolder } from '../tls/folder.ts';
 import type { Status } from '../monitor/status.ts';
@@ -97,8 +97,7 @@ function wantsTls(values: OptionValues): boolean {
 
 function readPem(path: string, flag: string): Buffer {
   try {
-    const content = readInputFileSync(path, FILE_SIZE_MAX.pem);
-    return encodingOf(content).startsWith('utf-16') ? Buffer.from(decodeText(content)) : content;
+    return Buffer.from(decodePem(readInputFileSync(path, FILE_SIZE_MAX.pem)));
   } catch (error) {
     throw new CliError(`${flag} ${path}: cannot be read: ${(error as Error).message}`, Exit.usage);
   }

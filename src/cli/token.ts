@@ -6,7 +6,7 @@ import { makeToken, parseTokens, revocationLine, revokedTokensIn, tokenLine, TOK
 import type { ListedToken } from '../access/tokens.ts';
 import { syncParentDirectory } from '../start/durable-directory.ts';
 import { FILE_SIZE_MAX, readInputFileSync } from '../files/input-file.ts';
-import { decodeText, encodingOf, linesOf } from '../text/lines.ts';
+import { decodeText, linesOf } from '../text/lines.ts';
 import { checkOwner, inFolder, parseLife, replace } from './certs/certs.ts';
 import { CliError, Exit } from './command.ts';
 import type { Command, CommandInput, ExitCode, OptionSpecs, OptionValues } from './command.ts';
@@ -48,13 +48,13 @@ async function create({ values, operands }: CommandInput): Promise<ExitCode> {
   const file = fileOf(values);
   const lifeMs = parsedOption(values, 'valid-for', parseLife) ?? Infinity;
   // A file that the server would not take is not added to.
-  const { text, tokens, isUtf8 } = existsSync(file) ? read(file) : { text: '', tokens: [], isUtf8: true };
+  const { text, tokens } = existsSync(file) ? read(file) : { text: '', tokens: [] };
   const { secret, token } = makeToken(name, Date.now() + lifeMs, randomBytes);
   const added = (text === '' || text.endsWith('\n') ? '' : '\n') + tokenLine(token);
   if (tokens.length >= TOKENS_MAX || Buffer.byteLength(text + added) > FILE_SIZE_MAX.tokens) {
     throw new CliError(`${file} is full with ${tokens.length} tokens; revoke those that are no longer used`);
   }
-  inFolder(file, () => (isUtf8 ? appendWhole(file, added) : rewrite(file, text + added)));
+  inFolder(file, () => appendWhole(file, added));
   void writeStdout(`${secret}\n`);
   if (process.stdout.isTTY) process.stderr.write(`\nThis is shown once. Next:\n  sidelog serve --tokens ${file} …\n  SIDELOG_TOKEN=… sidelog log list …\n`);
   return Exit.ok;
@@ -116,16 +116,13 @@ function rewrite(file: string, text: string): void {
 interface TokenFile {
   readonly text: string;
   readonly tokens: readonly ListedToken[];
-  /** Only then can a line be appended. */
-  readonly isUtf8: boolean;
 }
 
 function read(file: string): TokenFile {
   if (!existsSync(file)) throw new CliError(`there is no ${file}; make a token with \`sidelog token create CLIENT\`, or name the file with --tokens`);
   try {
-    const content = readInputFileSync(file, FILE_SIZE_MAX.tokens);
-    const text = decodeText(content);
-    return { text, tokens: parseTokens(text), isUtf8: encodingOf(content) === 'utf-8' };
+    const text = decodeText(readInputFileSync(file, FILE_SIZE_MAX.tokens));
+    return { text, tokens: parseTokens(text) };
   } catch (error) {
     throw new CliError(`${file}: ${(error as Error).message}`, Exit.failed, { cause: error });
   }

@@ -84,7 +84,7 @@ test('the header decides the separator and the column', async () => {
   assert.equal(await keysOf('id', 'sep=;\nprice;id\n1,5;a,b\n'), ['a,b']);
   assert.equal(await keysOf('id', 'last, first, middle|id\nx, y|a\n'), ['a']);
   assert.equal(await keysOf('id', '"two\nlines"\tid\n\ta\n'), ['a']);
-  assert.equal(await keysOf('nº', Buffer.from('\uFEFFnº\tcity\r\nà\tOslo\r\n', 'utf16le')), ['à']);
+  assert.equal(await keysOf('nº', '\uFEFFnº\tcity\r\nà\tOslo\r\n'), ['à']);
   assert.equal(await keysOf('id', 'City,ID\nOslo,a\n'), ['a']);
   assert.equal(await keysOf('[id]', '[id]\n[id]\n'), ['[id]']);
 });

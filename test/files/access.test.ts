@@ -1,15 +1,16 @@
 // The policy, the tokens and the secret as spreadsheets and editors save them.
-import { readFileSync } from 'node:fs';
+import { readFileSync, writeFileSync } from 'node:fs';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
+import { selfSigned } from '../../conformance/selftest/certificate.ts';
 import { readClusterSecret } from '../../src/access/secret.ts';
 import { parseTokens } from '../../src/access/tokens.ts';
 import { FilePolicy } from '../../src/serve/permissions/policy.ts';
 import { parseRules } from '../../src/serve/permissions/rules.ts';
 import { decodeText } from '../../src/text/lines.ts';
 import { run, serve } from '../support/in-process.ts';
-import { endAll } from '../support/sidecar.ts';
-import { fileWith, refusalOf, savedForms } from './support.ts';
+import { endAll, until } from '../support/sidecar.ts';
+import { fileWith, refusalOf, savedForms, wideForms } from './support.ts';
 
 const test = suite('access files');
 test.after(endAll);
@@ -59,7 +60,7 @@ test('what is wrong in a policy is refused with its line and its cause', () => {
     ['Our policy,,,\np,a,b,admin', /^line 1: .*a title or comment begins with #/],
     ['p,,orders,admin', /^line 1: .*expected p, SUBJECT, LOG, ACTION/],
     ['p, “anna”, x, admin', /^line 1: it has typographic quotes/],
-    [decodeText(Buffer.from('g, jörg, staff', 'latin1')), /^line 1: it is not in UTF-8/],
+    ['g, j\uFFFDrg, staff', /^line 1: it is not in UTF-8/],
     ['p, \x1b[2Janna, x, admin', /^line 1: it has the invisible character U\+001B/],
   ];
   for (const [text, message] of wrong) assert.match(refusalOf(() => parseRules(text)) ?? '', message);
@@ -89,18 +90,49 @@ test('tokens are read from a spreadsheet, and what it has spoiled is named', () 
 
 test('tokens are added to, and revoked from, a file that a spreadsheet has saved', async () => {
   const rows = `"0123456789ab";"old";"${HASH}";"never"\r\n"0123456789ac";"kept";"${HASH}";"never"\r\n`;
-  const file = fileWith(Buffer.from(`\uFEFF${rows}`, 'utf16le'));
+  const file = fileWith(`\uFEFF${rows}`);
   const secret = (await run(['token', 'create', 'new', '--tokens', file])).stdout.trim();
   assert.is((await run(['token', 'revoke', 'old', '--tokens', file])).code, 0);
   const names = parseTokens(decodeText(readFileSync(file))).map(({ name }) => name);
   assert.equal(names, ['kept', 'new']);
 
-  const policy = fileWith(Buffer.from('\uFEFFp\tnew\tdefault\tproduce\r\n', 'utf16le'));
+  const policy = fileWith('\uFEFFp\tnew\tdefault\tproduce\r\n');
   const server = await serve({ args: ['--tokens', file, '--policy', policy, '--no-local-identity'] });
   const { code, stderr } = await run(['produce', 'default', '--to', server.address, '--token', secret], {
     input: 'a\n',
   });
   assert.is(code, 0, stderr);
+  await server.end();
+});
+
+test('a certificate may have a byte order mark and CRLF, but no other encoding than UTF-8', async () => {
+  const { cert, key } = selfSigned('localhost');
+  const check = (file: string) => run(['serve', '--check', '--tls-cert', file, '--tls-key', fileWith(key)]);
+  const saved = await check(fileWith(`\uFEFF${cert.replaceAll('\n', '\r\n')}`));
+  assert.is(saved.code, 0, saved.stderr);
+  for (const [form, bytes] of wideForms(cert)) {
+    const file = fileWith(bytes);
+    const client = await run(['log', 'list', '--tls-ca', file, '--to', `unix:${file}.sock`]);
+    for (const { code, stderr } of [await check(file), client]) {
+      assert.is(code, 2, form);
+      assert.match(stderr, new RegExp(`${file}: .*the file is not in UTF-8; save it as PEM in UTF-8`), form);
+    }
+  }
+});
+
+test('a token file that is saved in another encoding still withdraws the tokens that it lacks', async () => {
+  const file = fileWith('');
+  const create = async (name: string) => (await run(['token', 'create', name, '--tokens', file])).stdout.trim();
+  const kept = await create('kept');
+  const remaining = readFileSync(file, 'utf8');
+  const removed = await create('removed');
+  const server = await serve({ args: ['--tokens', file, '--no-local-identity'] });
+  const accepts = async (token: string) =>
+    (await run(['log', 'list', '--to', server.address, '--token', token])).code === 0;
+  assert.ok(await accepts(removed));
+  writeFileSync(file, Buffer.from(`\uFEFF${remaining}`, 'utf16le'));
+  await until(async () => !(await accepts(removed)));
+  assert.ok(await accepts(kept));
   await server.end();
 });
 
@@ -114,7 +146,7 @@ test('a secret is its bytes less white space at the ends, and formatting in it i
   assert.equal(await read(` ${secret}\r\n\r\n`), [Buffer.from(secret), []]);
   const formatted = [
     [Buffer.from(`\uFEFF${secret}`), 'line 1 begins with a byte order mark (BOM)'],
-    [Buffer.from(`\uFEFF${secret}`, 'utf16le'), 'line 1: the file is in UTF-16LE, not in UTF-8'],
+    [Buffer.from(`\uFEFF${secret}`, 'utf16le'), 'line 1: the file is not in UTF-8'],
     [Buffer.from(`${secret}\r\n${secret}`), 'line 1 ends with a carriage return (CRLF)'],
     [Buffer.from(`"${secret}"`), 'line 1 has quotes around the secret'],
     [Buffer.from(`${secret}\n# of production`), 'line 2 has a comment'],

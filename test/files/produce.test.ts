@@ -7,7 +7,7 @@ import { parseJsonRecord } from '../../src/cli/record-json.ts';
 import { compactText, readJson, stringBytes } from '../../src/text/json.ts';
 import { run, serve } from '../support/in-process.ts';
 import { endAll } from '../support/sidecar.ts';
-import { refusalOf, savedForms } from './support.ts';
+import { refusalOf, savedForms, wideForms } from './support.ts';
 
 const test = suite('input of produce');
 test.after(endAll);
@@ -78,8 +78,27 @@ test('lines stay byte for byte, with one warning; text and JSON lose what the ed
   assert.match(plain.stderr, /^sidelog: warning: line 2 ends with a carriage return .*--input text.*\n$/);
   assert.is((await sidelog(['produce', 'default', '--input', 'lines'], 'd\r\n')).stderr, '');
   await sidelog(['produce', 'default', '--input', 'text'], '\uFEFFe\r\n');
-  await sidelog(['produce', 'default', '--input', 'json'], Buffer.from('\uFEFF{"value":"f"}\r\n', 'utf16le'));
+  await sidelog(['produce', 'default', '--input', 'json'], '\uFEFF{"value":"f"}\r\n');
   assert.is((await sidelog(['consume', 'default'])).stdout, 'a\nb\r\nc\r\nd\r\ne\nf\n');
+  await server.end();
+});
+
+test('text in UTF-16 or UTF-32 is refused before anything is stored', async () => {
+  const server = await serve();
+  const sidelog = (args: string[], input?: Buffer) => run([...args, '--to', server.address], { input });
+  // The first line of the second text has no zero byte in UTF-16.
+  for (const [form, bytes] of ['one\r\ntwo\r\n', 'Привет\n'].flatMap(wideForms)) {
+    const { code, stderr } = await sidelog(['produce', 'default', '--input', 'text'], bytes);
+    assert.is(code, 1, form);
+    assert.match(stderr, /^sidelog: line 1: the input is not text in UTF-8; save it as UTF-8/, form);
+  }
+  assert.is((await sidelog(['consume', 'default'])).stdout, '');
+
+  const late = await sidelog(['produce', 'default', '--input', 'text'], Buffer.from('a\nb\0\nc\n'));
+  assert.match(late.stderr, /^sidelog: line 2: the input is not text/);
+  assert.is((await sidelog(['consume', 'default'])).stdout, 'a\n');
+  const asBytes = await sidelog(['produce', 'default'], Buffer.from('\uFEFFa', 'utf16le'));
+  assert.match(asBytes.stderr, /^sidelog: warning: line 1 is not in UTF-8, .*convert text to UTF-8 first/);
   await server.end();
 });
 

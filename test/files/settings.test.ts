@@ -7,7 +7,7 @@ import * as assert from 'uvu/assert';
 import { loadSettings } from '../../src/start/config.ts';
 import { run, serve } from '../support/in-process.ts';
 import { endAll, temporaryFolder, until } from '../support/sidecar.ts';
-import { fileWith, refusalOf, savedForms } from './support.ts';
+import { fileWith, refusalOf, savedForms, wideForms } from './support.ts';
 
 const test = suite('settings files');
 test.after(endAll);
@@ -16,14 +16,21 @@ function load(content, warnings = []) {
   return loadSettings({ config: fileWith(content) }, {}, (warning) => warnings.push(warning));
 }
 
-test('every encoding and line end gives the same settings, and a comment is never part of a value', () => {
+test('every line end gives the same settings, and a comment is never part of a value', () => {
   const yaml = '# my sidecar\ndataDir: störe # the big disk\n\nidle: 45s\n';
   const json = '{\n  "dataDir": "störe",\n  "idle": "45s"\n}\n';
   for (const [form, bytes] of [...savedForms(yaml), ...savedForms(json)]) {
     const { dataDir, idle } = load(bytes);
     assert.equal([dataDir, idle], ['störe', 45_000], form);
   }
-  assert.is(load(Buffer.from('# Größe\nidle: 45s\n', 'latin1')).idle, 45_000);
+});
+
+test('a file in another encoding is refused, with its name', () => {
+  const latin1 = ['Latin-1', Buffer.from('# Größe\nidle: 45s\n', 'latin1')];
+  for (const [form, bytes] of [...wideForms('idle: 45s\n'), latin1]) {
+    const message = refusalOf(() => load(bytes)) ?? '';
+    assert.match(message, /^--config \S+file-\d+: line 1: the file is not in UTF-8; save it as UTF-8$/, form);
+  }
 });
 
 test('each style of YAML gives the value that it means', () => {
@@ -82,7 +89,7 @@ test('what cannot be read is refused with its line and its cause', () => {
     ['httpHost: [a, b', /line 1: a list in brackets must end with \]/],
     ['httpHost: a\n- b', /line 2: a list item follows/],
     ['httpHost:\n- name: a', /line 2: an item of a list must be one plain value/],
-    [Buffer.from('\ndataDir: störe', 'latin1'), /line 2: it is not in UTF-8/],
+    [Buffer.from('\ndataDir: störe', 'latin1'), /line 2: the file is not in UTF-8/],
     ['{\n"idle": "45s",\n}', /line 2: not valid JSON: JSON allows no comma after the last item/],
     ['{\n// why\n"idle": "45s"}', /line 2: not valid JSON: JSON allows no comments/],
     ['{\n\n"idle": "soon"}', /line 3: idle: "soon" is not accepted/],

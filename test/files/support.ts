@@ -24,9 +24,18 @@ export function savedForms(text) {
     'CR CR LF': Buffer.from(text.replaceAll('\n', '\r\r\n')),
     'no last line end': Buffer.from(text.trimEnd()),
     'byte order mark': Buffer.from(`\uFEFF${windows}`),
-    'UTF-16 LE': Buffer.from(`\uFEFF${windows}`, 'utf16le'),
+  });
+}
+
+/** A text in the encodings that have more than one byte for each character, by name. */
+export function wideForms(text: string): [string, Buffer][] {
+  const utf32 = [...`\uFEFF${text}`].map((character) => character.codePointAt(0)!);
+  return Object.entries({
+    'UTF-16 LE': Buffer.from(`\uFEFF${text}`, 'utf16le'),
     'UTF-16 BE': Buffer.from(`\uFEFF${text}`, 'utf16le').swap16(),
-    'UTF-16 without a mark': Buffer.from(text, 'utf16le'),
+    'UTF-16 LE without a mark': Buffer.from(text, 'utf16le'),
+    'UTF-16 BE without a mark': Buffer.from(text, 'utf16le').swap16(),
+    'UTF-32': Buffer.from(Uint32Array.from(utf32).buffer),
   });
 }
 

@@ -20,7 +20,7 @@ import type { Issue, Issuer, Role } from '../../tls/x509.ts';
 import { exactDuration, parseDuration } from '../../text/units.ts';
 import { makeDurableDirectory, syncParentDirectory } from '../../start/durable-directory.ts';
 import { FILE_SIZE_MAX, readInputFileSync } from '../../files/input-file.ts';
-import { decodeText } from '../../text/lines.ts';
+import { decodePem } from '../../text/lines.ts';
 import { printable } from '../../text/printable.ts';
 import { tryOr } from '../../wire/errors.ts';
 import { addToHistory, HISTORY_FILE, issuedOf, readHistory } from './history.ts';
@@ -289,7 +289,7 @@ function folderOf(values: OptionValues): string {
 
 function readText(path: string): string {
   try {
-    return decodeText(readInputFileSync(path, FILE_SIZE_MAX.pem));
+    return decodePem(readInputFileSync(path, FILE_SIZE_MAX.pem));
   } catch (error) {
     const missing = (error as NodeJS.ErrnoException).code === 'ENOENT';
     throw new CliError(missing ? `there is no ${path}; make an authority with \`sidelog certs init\`, or name its folder with --dir` : `${path}: cannot be read: ${(error as Error).message}`);

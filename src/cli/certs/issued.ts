@@ -9,7 +9,7 @@ import { createHash, X509Certificate } from 'node:crypto';
 import { existsSync, readdirSync, statSync } from 'node:fs';
 import { basename, join, resolve } from 'node:path';
 import { FILE_SIZE_MAX, readInputFileSync } from '../../files/input-file.ts';
-import { decodeText } from '../../text/lines.ts';
+import { decodePem } from '../../text/lines.ts';
 
 const COPY_NAME = /^(client|server)-[0-9a-f]{8}\.pem$/;
 /** Matches the Issued-To field. PEM parsers ignore text before the certificate. */
@@ -44,7 +44,7 @@ export function originalOf(pem: string): string | null {
   try {
     const path = JSON.parse(HEAD.exec(pem)?.[1] ?? 'null') as string | null;
     if (path === null) return null;
-    const there = new X509Certificate(decodeText(readInputFileSync(path, FILE_SIZE_MAX.pem)));
+    const there = new X509Certificate(decodePem(readInputFileSync(path, FILE_SIZE_MAX.pem)));
     return there.publicKey.equals(new X509Certificate(pem).publicKey) ? path : null;
   } catch {
     return null;

@@ -1,13 +1,13 @@
-// Splits stdin into lines for `produce`, either byte for byte or as text in the encodings and line endings
-// that editors use.
-import { StringDecoder } from 'node:string_decoder';
-import { type Encoding, encodingOf, markedEncoding } from '../../text/lines.ts';
+// Splits stdin into lines for `produce`, either byte for byte or as text with the line endings and byte order
+// marks that editors add.
 import { exactSize } from '../../text/units.ts';
 import { BATCH_SIZE_MAX } from '../../wire/limits.ts';
 
 const LF = 0x0a;
 const CR = 0x0d;
 const BOM_SIZE = 3;
+const NOT_TEXT = 'the input is not text in UTF-8; save it as UTF-8, or store its bytes with --input lines';
+export const NOT_UTF8 = 'is not in UTF-8';
 /** No server accepts a longer record. */
 export const LINE_SIZE_MAX = BATCH_SIZE_MAX;
 
@@ -50,15 +50,32 @@ export async function* splitLines(
 }
 
 /**
- * Like `splitLines`, but converts to UTF-8 and strips each line's leading byte order mark and trailing
- * carriage returns.
+ * Like `splitLines`, but strips each line's leading byte order mark and trailing carriage returns. Also throws
+ * RangeError at a line in UTF-16 or UTF-32, which would be split inside its characters.
  */
 export async function* textLines(
   source: AsyncIterable<Buffer>,
   unfinished?: Unfinished,
 ): AsyncGenerator<Buffer[]> {
-  const lineEndOf = (chunk: Buffer): number => (hasOnlyCarriageReturns(chunk) ? CR : LF);
-  for await (const lines of splitLines(inUtf8(source), unfinished, lineEndOf)) yield lines.map(bareLine);
+  const lineEndOf = (chunk: Buffer): number => {
+    // The only zero byte of a first line in UTF-16 can be the second half of its line ending.
+    if (chunk[chunk.indexOf(LF) + 1] === 0) throw new RangeError(NOT_TEXT);
+    return hasOnlyCarriageReturns(chunk) ? CR : LF;
+  };
+  for await (const lines of splitLines(source, unfinished, lineEndOf)) {
+    const refusedAt = lines.findIndex((line) => line.includes(0) || hasWideByteOrderMark(line));
+    if (refusedAt !== 0) yield (refusedAt < 0 ? lines : lines.slice(0, refusedAt)).map(bareLine);
+    if (refusedAt >= 0) throw new RangeError(NOT_TEXT);
+  }
+}
+
+function hasByteOrderMark(line: Buffer): boolean {
+  return line[0] === 0xef && line[1] === 0xbb && line[2] === 0xbf;
+}
+
+/** Recognizes the mark of UTF-16, in either byte order. */
+function hasWideByteOrderMark(line: Buffer): boolean {
+  return (line[0] === 0xff && line[1] === 0xfe) || (line[0] === 0xfe && line[1] === 0xff);
 }
 
 function hasOnlyCarriageReturns(bytes: Buffer): boolean {
@@ -71,41 +88,10 @@ function hasOnlyCarriageReturns(bytes: Buffer): boolean {
  * byte order mark.
  */
 function bareLine(line: Buffer): Buffer {
-  const start = line[0] === 0xef && markedEncoding(line) === 'utf-8' ? BOM_SIZE : 0;
+  const start = hasByteOrderMark(line) ? BOM_SIZE : 0;
   let end = line.length;
   while (end > start && line[end - 1] === CR) end--;
   return start === 0 && end === line.length ? line : line.subarray(start, end);
-}
-
-async function* inUtf8(source: AsyncIterable<Buffer>): AsyncGenerator<Buffer> {
-  const decoder = new StringDecoder('utf16le');
-  let encoding: Encoding | undefined;
-  let held: Buffer = Buffer.alloc(0);
-  for await (const chunk of source) {
-    const bytes = held.length === 0 ? chunk : Buffer.concat([held, chunk]);
-    // The first four bytes reveal the encoding, but a shorter line typed at a terminal must not wait for more
-    // input.
-    if (bytes.length >= 4 || bytes.includes(LF)) encoding ??= encodingOf(bytes);
-    if (encoding === 'utf-32') throw new RangeError('the input is in UTF-32; save it as UTF-8');
-    const isUtf16 = encoding === 'utf-16le' || encoding === 'utf-16be';
-    const usable = encoding === undefined ? 0 : bytes.length - (isUtf16 ? bytes.length % 2 : 0);
-    const units = bytes.subarray(0, usable);
-    held = bytes.subarray(usable);
-    if (isUtf16) yield* wellFormed(decoder.write(encoding === 'utf-16be' ? units.swap16() : units));
-    else if (usable > 0) yield units;
-  }
-  if (encoding === undefined) yield held;
-  else if (held.length > 0 || decoder.end() !== '') throw new RangeError('UTF-16 ends inside a character');
-}
-
-/**
- * Yields the text before an invalid character and then throws, so that the error reports the right line
- * number.
- */
-function* wellFormed(text: string): Generator<Buffer> {
-  if (text.isWellFormed()) return yield Buffer.from(text);
-  yield Buffer.from(text.slice(0, text.search(/\p{Surrogate}/u)));
-  throw new RangeError('not valid UTF-16');
 }
 
 /**
@@ -114,9 +100,8 @@ function* wellFormed(text: string): Generator<Buffer> {
  */
 export function formattingIn(line: Buffer, number: number): string | null {
   if (number === 1) {
-    const marked = markedEncoding(line);
-    if (marked === 'utf-8') return 'begins with a byte order mark (BOM)';
-    if (marked !== null) return `is in ${marked.toUpperCase()}`;
+    if (hasByteOrderMark(line)) return 'begins with a byte order mark (BOM)';
+    if (hasWideByteOrderMark(line)) return NOT_UTF8;
     if (hasOnlyCarriageReturns(line)) return 'has carriage returns (CR), which end no line';
   }
   return line[line.length - 1] === CR ? 'ends with a carriage return (CRLF)' : null;

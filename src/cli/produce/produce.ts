@@ -12,7 +12,7 @@ import type { Command, CommandInput, ExitCode, OptionValues } from '../command.t
 import {
   abandon, choiceOption, CONNECTION_OPTIONS, connectOptions, explain, numberOption, withClient,
 } from '../connection.ts';
-import { formattingIn, splitLines, textLines } from './input-lines.ts';
+import { formattingIn, NOT_UTF8, splitLines, textLines } from './input-lines.ts';
 import { Interrupt } from '../interrupt.ts';
 import { checkName } from '../operands.ts';
 import { counted, JSON_OPTION, printResult } from '../output/output.ts';
@@ -39,7 +39,7 @@ const INPUT_FORMATS = ['lines', 'text', 'json'] as const;
 const COMPRESSIONS = ['none', 'gzip', 'zstd'] as const;
 const INPUT_HELP = [
   'lines (default): each line is a value, byte for byte',
-  'text: the same without CR and byte order marks, also from UTF-16',
+  'text: the same without CR and byte order marks',
   'json: {"value","key","headers"}',
 ].join('; ');
 
@@ -204,7 +204,8 @@ function warningOfFormatting(): ProducePlan['parse'] {
     const found = hasWarned ? null : formattingIn(line, number);
     if (found !== null) {
       hasWarned = true;
-      const advice = '--input text removes such formatting, --input lines keeps it without this warning';
+      const remedy = found === NOT_UTF8 ? 'convert text to UTF-8 first' : '--input text removes such formatting';
+      const advice = `${remedy}, --input lines keeps it without this warning`;
       process.stderr.write(`sidelog: warning: line ${number} ${found}, and is stored so; ${advice}\n`);
     }
     return { value: line };

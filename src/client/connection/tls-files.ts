@@ -76,7 +76,7 @@ function readPem(path: string | undefined): string | undefined {
     if (!stats.isFile() || stats.size > PEM_SIZE_MAX)
       throw new RangeError('expected a regular file of at most 4 MiB');
     const text = readFileSync(path, 'utf8');
-    if (!text.includes('-----END ')) throw new RangeError('it is not in PEM format');
+    if (!text.includes('-----END ')) throw new RangeError('it is not in PEM format, or not in UTF-8');
     return text;
   } catch (cause) {
     throw new TypeError(`the TLS file ${path} cannot be read: ${(cause as Error).message}`, { cause });
