@@ -85,13 +85,16 @@ test('a template has fields, encodings and escapes, and leaves other braces alon
   assert.throws(() => compileTemplate('{value:rot13}'), /expected hex, base64 or json/);
 });
 
-atTerminal("the server's note is hidden from people, and stays in the JSON of a pipe", async () => {
+atTerminal("the server's note is hidden in every format, so that a copy does not get it", async () => {
   const url = `http://${server.address}/v1/stream/noted`;
   await fetch(url, { method: 'PUT', body: 'one', headers: { 'Content-Type': 'text/plain' } });
   await client.produce('noted', { value: 'two', headers: [['stream', 'mine']] });
   const template = await piped('consume', 'noted', '--template', '{value} {headers}');
   assert.is(template.stdout, 'one \ntwo stream=mine\n');
-  assert.is((await piped('consume', 'noted', '--format', 'json')).stdout.match(/"stream"/g).length, 2);
+  for (const options of [[], ['--position', 'p', '--exec', 'cat']]) {
+    const { stdout } = await piped('consume', 'noted', '--json', ...options);
+    assert.equal(stdout.match(/"stream",\W\w*/g), ['"stream","mine']);
+  }
   assert.equal((await shown('consume noted --json')).match(/"stream","\w*/g), ['"stream","mine']);
 });
 

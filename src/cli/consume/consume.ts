@@ -172,12 +172,17 @@ function formatOf(values: OptionValues, isForPerson: boolean): ConsumePlan['form
     return /\{copy[:}]/.test(template) ? format : unmarked(format);
   }
   if (values['json'] === true || choiceOption(values, 'format', FORMATS, 'value') === 'json') {
-    if (!isForPerson) return jsonLine;
-    return (record) => forTerminal(jsonLine({ ...record, headers: ownHeaders(record) }));
+    return isForPerson ? (record) => forTerminal(ownJsonLine(record)) : ownJsonLine;
   }
   if (isForPerson) return unmarked((record) => forTerminal(record.value ?? ''));
   const bare: ConsumePlan['format'] = (record) => record.value ?? NO_VALUE;
   return unmarked(bare);
+}
+
+/** Omits the server's header, which `produce --input json` would store as a header of the user. */
+function ownJsonLine(record: LogRecord): Buffer | string {
+  const headers = ownHeaders(record);
+  return jsonLine(headers === record.headers ? record : { ...record, headers });
 }
 
 /** `withTableStart` resolves `table` once there is a connection. */
