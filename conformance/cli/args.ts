@@ -1,4 +1,5 @@
-// Command lines, without a package: `--name value`, `--name=value`, flags, and what is left over.
+// Command lines: `--name value`, `--name=value`, flags, and what is left over.
+import * as util from 'node:util';
 
 /** The command line is wrong: exit code 2. */
 export class UsageError extends Error {
@@ -29,29 +30,12 @@ export function write<T>(work: () => T): T {
 
 /** @param valued options that take a value, @param flags those that take none, @param wordsMax how many words may stand beside them. */
 export function parseArgs(argv: readonly string[], valued: readonly string[], flags: readonly string[], wordsMax = 0): Args {
-  const values = new Map<string, string[]>();
-  const set = new Set<string>();
-  const words: string[] = [];
   const cut = argv.indexOf('--');
-  const own = cut < 0 ? argv : argv.slice(0, cut);
-  for (let i = 0; i < own.length; i++) {
-    const arg = own[i]!;
-    if (!arg.startsWith('-')) {
-      if (words.push(arg) > wordsMax) throw new UsageError(`${arg}: nothing is expected here`);
-      continue;
-    }
-    if (!arg.startsWith('--')) throw new UsageError(`unknown option ${arg}; options begin with --`);
-    const equals = arg.indexOf('=');
-    const name = arg.slice(2, equals < 0 ? undefined : equals);
-    if (flags.includes(name) && equals < 0) set.add(name);
-    else if (valued.includes(name)) {
-      const value = equals < 0 ? own[++i] : arg.slice(equals + 1);
-      if (value === undefined) throw new UsageError(`--${name} wants a value`);
-      values.set(name, [...(values.get(name) ?? []), value]);
-    } else throw new UsageError(`unknown option --${name}; known are ${[...valued, ...flags].map((known) => `--${known}`).join(' ') || 'none'}`);
-  }
+  const { values, positionals: words } = parseOwn(cut < 0 ? argv : argv.slice(0, cut), valued, flags);
+  if (words.length > wordsMax) throw new UsageError(`${words[wordsMax]}: nothing is expected here`);
+  const texts = (name: string): string[] => (values[name] ?? []) as string[];
   const number = (name: string, fallback: number): number => {
-    const text = values.get(name)?.at(-1);
+    const text = texts(name).at(-1);
     if (text === undefined) return fallback;
     const value = Number(text);
     if (text.trim() === '' || !Number.isFinite(value) || value < 0) throw new UsageError(`--${name} wants a number, not ${text || 'nothing'}`);
@@ -60,8 +44,8 @@ export function parseArgs(argv: readonly string[], valued: readonly string[], fl
   return {
     words,
     rest: cut < 0 ? [] : argv.slice(cut + 1),
-    text: (name) => values.get(name)?.at(-1) ?? null,
-    list: (name) => (values.get(name) ?? []).flatMap((value) => value.split(',')).filter((value) => value !== ''),
+    text: (name) => texts(name).at(-1) ?? null,
+    list: (name) => texts(name).flatMap((value) => value.split(',')).filter((value) => value !== ''),
     number,
     whole: (name, fallback, min, max = Number.MAX_SAFE_INTEGER) => {
       const value = number(name, fallback);
@@ -70,6 +54,26 @@ export function parseArgs(argv: readonly string[], valued: readonly string[], fl
       }
       return value;
     },
-    flag: (name) => set.has(name),
+    flag: (name) => name in values,
   };
+}
+
+function parseOwn(
+  args: readonly string[],
+  valued: readonly string[],
+  flags: readonly string[],
+): { values: Record<string, unknown>; positionals: string[] } {
+  const options = Object.fromEntries([
+    ...valued.map((name) => [name, { type: 'string', multiple: true }]),
+    ...flags.map((name) => [name, { type: 'boolean' }]),
+  ]);
+  try {
+    return util.parseArgs({ args: [...args], options, allowPositionals: true });
+  } catch (error) {
+    const { code, message } = error as NodeJS.ErrnoException;
+    if (code !== 'ERR_PARSE_ARGS_UNKNOWN_OPTION') throw new UsageError(message);
+    // Node's advice after the first sentence is about `--`, which has another meaning here.
+    const known = Object.keys(options).map((name) => `--${name}`);
+    throw new UsageError(`${message.split('. ')[0]}; the options are ${known.join(' ') || 'none'}`);
+  }
 }

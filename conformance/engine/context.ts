@@ -1,5 +1,6 @@
 // What a case gets: connections, fresh logs, expectations, hooks and scaled times. Everything that a
 // case opens is closed, and every log it made is deleted, when the case is over.
+import { setTimeout as sleep } from 'node:timers/promises';
 import type * as tls from 'node:tls';
 import { Client } from '../net/client.ts';
 import { Conn } from '../net/conn.ts';
@@ -170,7 +171,7 @@ export class Context {
 
   /** For cases about time limits, which have nothing to wait for. Not scaled: the protocol's times are not. */
   pause(ms: number): Promise<void> {
-    return new Promise((resolve) => setTimeout(resolve, ms));
+    return sleep(ms);
   }
 
   skip(capability: string, reason: string): never {

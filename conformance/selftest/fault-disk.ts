@@ -4,6 +4,7 @@
 // Names (create, rename, unlink) are durable at once here; the simulator tests them.
 import { closeSync, openSync, readFileSync, readSync } from 'node:fs';
 import { join } from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
 import type { Disk, DiskFile, DiskSpace, Mapping } from '../../src/index/disk.ts';
 import { DiskError } from '../../src/index/disk.ts';
 import type { IndexBackend } from '../../src/segment/disk/node-disk.ts';
@@ -33,8 +34,6 @@ function faults(): Faults {
 }
 
 if (process.env['SIDELOG_FAULTS'] !== undefined) watchCuts(() => faults().cut ?? []);
-
-const delay = (ms: number): Promise<void> => new Promise((resolve) => setTimeout(resolve, ms));
 
 /** Stands in for the class of this name in src/segment/disk/node-disk.ts. */
 export class NodeDisk implements Disk {
@@ -159,7 +158,7 @@ class FaultFile implements DiskFile {
     const { syncDelayMs = 0, failSync = false } = faults();
     const pages = [...this.pages].map(([start, page]) => [start, Buffer.from(page)] as const);
     const size = this.length;
-    if (syncDelayMs > 0) await delay(syncDelayMs);
+    if (syncDelayMs > 0) await sleep(syncDelayMs);
     if (failSync) throw new DiskError('EIO', 'sync', this.path);
     for (const run of runsOf(pages)) {
       const [position] = run[0]!;

@@ -3,6 +3,7 @@ import { mkdirSync, rmSync, writeFileSync } from 'node:fs';
 import { createServer } from 'node:net';
 import type { AddressInfo } from 'node:net';
 import { join } from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { onExit } from '../engine/ending.ts';
 import type { HookName, HookVars, Hooks } from '../engine/hooks.ts';
 import { OwnServer } from './own-server.ts';
@@ -61,7 +62,7 @@ export class OwnCluster implements Hooks {
       const cut = i === index ? ports.filter((port) => port !== ports[index]) : [ports[index]];
       node.fault({ cut: isCut ? cut : [] });
     }
-    await new Promise((resolve) => setTimeout(resolve, CUT_SEEN_MS));
+    await sleep(CUT_SEEN_MS);
     return {};
   }
 

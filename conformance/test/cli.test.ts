@@ -50,7 +50,7 @@ test('help, version, list, explain and coverage need no server', async () => {
 test('a wrong command line is 2 and says what is wrong', async () => {
   const { code, err } = await suiteOf('run', '--target', '127.0.0.1:1', '--jbos', '2');
   assert.is(code, 2);
-  assert.match(err, /unknown option --jbos; known are --target/);
+  assert.match(err, /Unknown option '--jbos'; the options are --target/);
   assert.is(err.trim().split('\n').length, 1, err);
   assert.is((await suiteOf('frobnicate')).code, 2);
   writeFileSync(file('bad.json'), '{"schema": "sidelog-target/1", "endpoints": [{"host": "127.0.0.1", "port": 1}], "hooks": {"stat": ["x"]}}');
@@ -63,7 +63,7 @@ test('a wrong command line is 2 and says what is wrong', async () => {
     [run('--timeout-scale', 'two'), /wants a number/], [run('--timeout-scale', '0'), /above 0/], [run('--level', 'most'), /must be one of must, should, may/],
     [() => explainCommand(['nothing/here']), /no case is called/], [() => checkVectorsCommand([]), /wants a command/], [() => vectorsCommand([]), /wants --out/],
     [() => mockCommand(['--script', 'none.json']), /ENOENT/], [() => mockCommand(['--port', '65536']), /whole number from 0 to 65535/],
-    [run('more'), /more: nothing is expected here/], [run('-v'), /unknown option -v/], [run('--jobs', '0'), /whole number from 1/], [run('--rerun', '1.5'), /whole number/],
+    [run('more'), /more: nothing is expected here/], [run('-v'), /Unknown option '-v'/], [run('--jobs', '0'), /whole number from 1/], [run('--rerun', '1.5'), /whole number/],
     [run('--seed', ''), /wants a number/], [run('--transport', 'tls'), /says nothing about TLS/], [() => runCommand(['--target', '127.0.0.1:65536']), /port: must be a whole number/],
     [run('--report', `json=${file('no/such/folder.json')}`), /ENOENT/], [() => listCommand(['all']), /nothing is expected/],
     [() => vectorsCommand(['--out', '/dev/null/x']), /ENOTDIR/], [() => initCommand([file('no/such/target.json')]), /ENOENT/],

@@ -5,6 +5,7 @@ import type { ChildProcess } from 'node:child_process';
 import { existsSync, mkdirSync, mkdtempSync, readFileSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { freePort } from './fake.ts';
@@ -37,7 +38,7 @@ function processesOf(folder: string): string[] {
 }
 
 async function until(what: string, holds: () => boolean): Promise<void> {
-  for (const end = Date.now() + PATIENCE_MS; !holds(); await new Promise((done) => setTimeout(done, 20))) {
+  for (const end = Date.now() + PATIENCE_MS; !holds(); await sleep(20)) {
     if (Date.now() > end) throw new Error(`never came: ${what}`);
   }
 }
@@ -59,7 +60,7 @@ async function brokenOff(name: string, argv: readonly string[], cwd: string, way
     else child.kill(way);
     const code = await ended;
     // esbuild's own helper sees that we have gone, and goes.
-    for (const end = Date.now() + GOING_MS; processesOf(folder).length > 0 && Date.now() < end; ) await new Promise((done) => setTimeout(done, 20));
+    for (const end = Date.now() + GOING_MS; processesOf(folder).length > 0 && Date.now() < end; ) await sleep(20);
     return { code, left: processesOf(folder), files: readdirSync(folder), output };
   } finally {
     child.kill('SIGKILL');

@@ -1,5 +1,6 @@
 // `sidelog completion SHELL`: completes commands, options and the names of logs, groups, positions and
 // forwards. The shell scripts only call this program, so they remain correct after an upgrade.
+import { setTimeout as sleep } from 'node:timers/promises';
 import { Client } from '../client/client.ts';
 import { isNameRange } from '../wire/layout.ts';
 import { CliError, type Command, Exit, listed, type OptionValues } from './command.ts';
@@ -160,7 +161,7 @@ async function askServer(
   log: string | undefined,
   prefix: string,
 ): Promise<string[]> {
-  const timeout = new Promise<[]>((resolve) => setTimeout(resolve, LIST_WAIT_MS, []));
+  const timeout = sleep<[]>(LIST_WAIT_MS, []);
   try {
     const names = await Promise.race([
       namesOf(connectOptions(values), placeholder, log ?? '', prefix),

@@ -1,4 +1,5 @@
 // `sidelog status`: gets /status over HTTP from the server's port. A person sees a table, a pipe gets JSON.
+import { setTimeout as sleep } from 'node:timers/promises';
 import { describeLoss } from '../monitor/lost-records.ts';
 import type { Status } from '../monitor/status.ts';
 import type { PeerView } from '../peers/peers.ts';
@@ -49,7 +50,7 @@ async function readyStatus(connect: ServerOptions, waitMs: number): Promise<Stat
     } catch (error) {
       if (isLast) throw error;
     }
-    await new Promise((resolve) => setTimeout(resolve, WAIT_STEP_MS));
+    await sleep(WAIT_STEP_MS);
   }
 }
 

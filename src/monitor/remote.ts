@@ -1,5 +1,6 @@
 // Fetches, for the dashboard, the rows of logs that other nodes lead. A dashboard event waits only briefly for
 // them, because a log may have no leader.
+import { setTimeout as sleep } from 'node:timers/promises';
 import type { CronStats } from '../features/cron/stats.ts';
 import type { ReportRows } from '../page/sight.ts';
 import { ErrorCode, ProtocolError } from '../wire/errors.ts';
@@ -172,7 +173,7 @@ export class RemoteWork {
     const scheduledLogs = logs.filter(isScheduleLog).map(targetOf);
     const remote = { facts, service: this.#service, userLogs, scheduledLogs, replicated: this.#replicated };
     const responses = this.#views.flatMap((view) => view.refresh(remote));
-    const timeout = new Promise((resolve) => setTimeout(resolve, RESPONSE_TIMEOUT_MS).unref());
+    const timeout = sleep(RESPONSE_TIMEOUT_MS, undefined, { ref: false });
     await Promise.race([Promise.all(responses), timeout]);
   }
 

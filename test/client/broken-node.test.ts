@@ -1,4 +1,5 @@
 // A client with several addresses, at a node that responds but cannot serve it.
+import { setTimeout as sleep } from 'node:timers/promises';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { type Client, type ConnectOptions, connect } from '../../src/client/client.ts';
@@ -89,7 +90,7 @@ test('writes that cannot be resent get their responses from the old node, and a 
   await client.ping();
   const newer = producer.send(value('newer'));
   // A connection that has sent GOAWAY closes after two seconds.
-  await new Promise((resolve) => setTimeout(resolve, 2_200));
+  await sleep(2_200);
   assert.equal(second.received, [Op.HELLO, Op.PING]);
   for (const answer of [held[1], held[2], inits[0]]) answer();
   await Promise.all([slow, older, newer, named.ready()]);

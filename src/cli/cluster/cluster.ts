@@ -1,4 +1,5 @@
 // `sidelog cluster …`, `members` and `keyring …`: the few things that a cluster does not do by itself.
+import { setTimeout as sleep } from 'node:timers/promises';
 import { names } from '../../catalog/diagnosis.ts';
 import type { LogStatus } from '../../catalog/status.ts';
 import { CLUSTER_LOG } from '../../catalog/types.ts';
@@ -54,7 +55,7 @@ const membersCommand: Command = {
       if (values['json'] === true) changed.forEach(printJson);
       else if (changed.length > 0) await writeStdout(formatTable([...heads, ...rows]));
       if (values['watch'] !== true) return Exit.ok;
-      await new Promise((resolve) => setTimeout(resolve, WATCH_MS));
+      await sleep(WATCH_MS);
     }
   },
 };

@@ -9,6 +9,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { createInterface } from 'node:readline';
 import { isSea } from 'node:sea';
+import { setTimeout as sleep } from 'node:timers/promises';
 import type { ClusterStatus } from '../../node/cluster/report.ts';
 import { checkPlatform } from '../../start/platform.ts';
 import { CliError, Exit } from '../command.ts';
@@ -117,7 +118,7 @@ class Playground {
       const status = address.length === 0 ? null : await fetchPage<ClusterStatus>({ address }, '/cluster', 'nodes').catch(() => null);
       const leader = status?.logs.find(({ name }) => name === 'default')?.leader;
       if (NODES.some((number) => leader === `n${number}` && this.#running.has(number))) return leader!;
-      await new Promise((resolve) => setTimeout(resolve, LOOK_MS));
+      await sleep(LOOK_MS);
     }
   }
 

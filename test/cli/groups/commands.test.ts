@@ -1,6 +1,7 @@
 // `sidelog work` and `sidelog group`, as a user runs them.
 import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { run } from '../../support/in-process.ts';
@@ -132,7 +133,7 @@ test('a second signal ends the command with all that it has started', async ({ c
   child.kill('SIGINT');
   await until(() => output.stderr.includes('waiting for 1 running command'));
   // Signals within half a second count as one.
-  await new Promise((resolve) => setTimeout(resolve, 600));
+  await sleep(600);
   child.kill('SIGINT');
   await until(() => !isRunning(Number(output.stdout)));
   assert.is(await exitOf(child), 130);
@@ -228,7 +229,7 @@ test('commands wait while nobody reads stderr', async ({ client, server, jobs })
     const script = `head -c ${size} /dev/zero >&2`;
     const child = spawnSidelog(['work', log, 'g', '--until-empty', '--', 'sh', '-c', script], to(server));
     await until(async () => (await client.groups.describe(log, 'g')).attempts > 0);
-    await new Promise((resolve) => setTimeout(resolve, 1_500));
+    await sleep(1_500);
     assert.ok((await client.groups.describe(log, 'g')).done < count / 2);
     let read = 0;
     child.stderr.on('data', (chunk) => (read += chunk.length));
