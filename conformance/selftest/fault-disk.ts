@@ -38,13 +38,13 @@ if (process.env['SIDELOG_FAULTS'] !== undefined) watchCuts(() => faults().cut ??
 /** Stands in for the class of this name in src/segment/disk/node-disk.ts. */
 export class NodeDisk implements Disk {
   readonly root: string;
-  readonly mapBackend = 'mirror' as const;
+  readonly mapBackend = 'heap' as const;
   readonly crowded = false;
   private readonly real: RealDisk;
   private readonly open_ = new Map<string, FaultFile>();
 
   constructor(root: string, _backend: IndexBackend = 'auto') {
-    this.real = new RealDisk(root, 'mirror');
+    this.real = new RealDisk(root, 'heap');
     this.root = this.real.root;
   }
 

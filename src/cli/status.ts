@@ -63,7 +63,7 @@ function describe(status: Status): string {
     ['disk', `${formatSize(status.freeBytes)} free, ${formatSize(status.reserveBytes)} kept in reserve${status.storageFull ? `: FULL, records are refused: ${status.storageReason}` : ''}`],
     ...summaryRows(status),
     ['connections', String(status.connections)],
-    ['index backend', status.indexBackend === 'mirror' ? 'heap' : status.indexBackend],
+    ['index backend', status.indexBackend],
     ['thread pool', String(status.threadPool)],
     ...(status.clockSuspect ? [['clock', describeClock(status)]] : []),
     ...(status.newestVersion > status.activeVersion ? [['active version', upgradeAdvice(status)]] : []),

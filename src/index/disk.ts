@@ -73,7 +73,7 @@ export interface DiskFile {
   /** Durable after the next `sync`; never below the end of a mapping. */
   truncate(size: number): Promise<void>;
   size(): Promise<number>;
-  /** Maps [position, position + length), which must exist, as memory (shared mmap or mirror). */
+  /** Maps [position, position + length), which must exist, as memory (shared mmap, or a copy on the heap). */
   map(position: number, length: number): Mapping;
   /** Closes the file after the calls in progress. There must be no mapping left. */
   close(): Promise<void>;
@@ -81,7 +81,7 @@ export interface DiskFile {
 
 export interface Disk {
   /** Which backend `DiskFile.map` uses. */
-  readonly mapBackend: 'mmap' | 'mirror';
+  readonly mapBackend: 'mmap' | 'heap';
   /** Descriptors are scarce: close files that are open only for speed. */
   readonly crowded: boolean;
   /** `read`: must exist. `write`: must exist, read and write. `create`: must not exist (EEXIST). */

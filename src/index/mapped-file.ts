@@ -1,5 +1,5 @@
 // A file used as memory: a list of 64 KiB blocks. Each is first filled with real zeros, then mapped on its own
-// through the disk port (shared mmap, or a mirror that is written back). Blocks are only added. This file knows
+// through the disk port (shared mmap, or a heap copy that is written back). Blocks are only added. This file knows
 // nothing of their content.
 //
 // A `deferred` one keeps its first block in plain memory, and makes its file only for a second block or at `store`.
@@ -110,7 +110,7 @@ export class MappedFile {
     return this.#growth;
   }
 
-  /** Writes the bytes [start, end) of a block to the page cache, if the block is a mirror. */
+  /** Writes the bytes [start, end) of a block to the page cache, if the block is a copy on the heap. */
   flush(number: number, start = 0, end = BLOCK_SIZE): void {
     this.#mappings[number]?.flush(start, end);
   }

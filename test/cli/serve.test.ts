@@ -32,7 +32,7 @@ test('prints exactly one JSON line when ready, and ends with 0 at SIGTERM', asyn
   assert.is(event, 'ready');
   assert.match(String(address), /^127\.0\.0\.1:\d+$/);
   assert.type(node, 'string');
-  assert.ok(['mmap', 'mirror'].includes(String(indexBackend)));
+  assert.ok(['mmap', 'heap'].includes(String(indexBackend)));
   assert.is(threadPool, 16);
   assert.is(firstStart, true);
   assert.is(tls, false);

@@ -20,7 +20,7 @@ async function storedPositions(disk: SimDisk, count: number): Promise<number[]> 
 
 const positionsOf = (count: number) => Array.from({ length: count }, (_, i) => 100 * i);
 
-for (const mapBackend of ['mmap', 'mirror'] as const) {
+for (const mapBackend of ['mmap', 'heap'] as const) {
   test(`${mapBackend}: a short one touches no file, and a long one keeps the entries that it had before`, async () => {
     const disk = new SimDisk({ mapBackend });
     const index = OffsetIndex.deferred(disk, 'a.idx', 1, 0, 0);

@@ -4,10 +4,11 @@ import { join } from 'node:path';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { loadSettings, settingsOf } from '../../src/start/config.ts';
-import { run } from '../support/in-process.ts';
-import { temporaryFolder } from '../support/sidecar.ts';
+import { run, serve } from '../support/in-process.ts';
+import { endAll, temporaryFolder } from '../support/sidecar.ts';
 
 const test = suite('start/removed-names');
+test.after(endAll);
 
 /** No server listens here, so a command that is wrongly accepted reaches nothing. */
 const NO_SERVER = `unix:${join(temporaryFolder(), 'missing.sock')}`;
@@ -53,6 +54,13 @@ test('consume does not accept an address as its start', async () => {
 test('SIDELOG_FROM stops a command, also beside SIDELOG_TO', async () => {
   const message = await refusalOf('log list', { SIDELOG_FROM: NO_SERVER });
   assert.is(message, 'sidelog: SIDELOG_FROM is no longer supported; rename it to SIDELOG_TO\n');
+});
+
+test('the index backend is reported as heap, and mirror is still accepted for it', async () => {
+  const { address, ready } = await serve({ args: ['--index-backend', 'mirror'] });
+  const page = async (path: string): Promise<string> => (await fetch(`http://${address}${path}`)).text();
+  assert.equal([ready.indexBackend, JSON.parse(await page('/status')).indexBackend], ['heap', 'heap']);
+  assert.match(await page('/metrics'), 'index_backend="heap"');
 });
 
 test.run();
