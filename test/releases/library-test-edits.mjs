@@ -1,53 +1,24 @@
-// The only edits that library-tests.mjs makes to a release's tests. A new row may change the expected text of
-// an error, and nothing else. Any other failure means that a library has broken a released program.
+// The only edits that library-tests.mjs makes to the latest release's tests. Each one states its reason.
+// Any other failure means that a library has broken a released program.
 // Each row has a file, the released source text, and its replacement.
 
-const ERROR_TEXTS = [
-  // Since 0.5, a stack trace follows the message of a failed job.
-  ['test/libraries/scenarios.ts', 'the root$/)', 'the root$/m)'],
-  ['test/workers/client.test.ts', 'assert.is(letters.broken,', "assert.is(letters.broken.split('\\n')[0],"],
-  ['docs/guides/python.md', '["dead-error"].decode())', '["dead-error"].decode().splitlines()[0])'],
-  // Since 0.8, the advice names this command by its new name.
-  ['test/workers/client.test.ts', '.*cluster upgrade/', '.*upgrade finalize/'],
-  ['test/client/groups/client.test.ts', '.*cluster upgrade/', '.*upgrade finalize/'],
-  // The server stores its own message if the lease ends before the worker's report arrives.
-  ...['workers', 'client/groups'].map((folder) => [
-    `test/${folder}/managing.test.ts`,
-    `"group's timeout of 200 ms"`,
-    "/group's timeout of 200 ms|^the attempt timed out$/",
-  ]),
-];
-
-// The releases contradict each other here, so the older tests check what the later ones do.
-const CHANGED_BY_A_RELEASE = [
-  // Since 0.4, `server.features` has more than two fields.
-  [
-    'test/workers/client.test.ts',
-    'client.server.features, { originCursor: false, groups: false }',
-    '[client.server.features.originCursor, client.server.features.groups], [false, false]',
-  ],
-  // Since 0.5, an append without an offset continues in a log that was replaced.
-  [
-    'test/client/client.test.ts',
-    "of [client.produce('t', value('b')), client.fetch(",
-    "of [client.produce('t', value('b'), { expectedOffset: 0 }), client.fetch(",
-  ],
+const CHANGED_BEHAVIOR = [
   // Since 0.11, a handler that has read its signal and returns after the abort is not done.
-  ...['workers', 'client/groups'].map((folder) => [
-    `test/${folder}/deploy.test.ts`,
+  [
+    'test/client/groups/deploy.test.ts',
     "1]],\n  );\n  assert.is((await client.groups.describe(log, 'g')).done, 1);",
     "1], ['done', 1]],\n  );\n  assert.is((await client.groups.describe(log, 'g')).done, 0);",
-  ]),
+  ],
   // Since 0.11, an append that may have been stored is retriable only if it has an idempotency key.
   ['test/client/client.test.ts', 'outcomeUnknown && error.retriable', 'outcomeUnknown && !error.retriable'],
   // Since 0.11, a worker retires a cron that its code lacks, instead of warning about it.
   ['clients/python/tests/long/test_task_setup.py', `'the cron "echo"' in caplog.text and `, ''],
   // Since 0.11, a Python reader stores its start before its first read.
-  ...['clients', 'libraries/examples'].map((folder) => [
-    `test/${folder}/foreign.ts`,
+  [
+    'test/libraries/examples/foreign.ts',
     "assert.is(await read(), '');\n      await ours.produce('default', { value: 'trimmed' });",
     "await ours.produce('default', { value: 'trimmed' });",
-  ]),
+  ],
   [
     'test/support/rollback.ts',
     "await append(client, ['kept']);",
@@ -67,24 +38,50 @@ const CHANGED_BY_A_RELEASE = [
   ]),
 ];
 
-// Since 0.8, a read by key without a start succeeds on a compacted log after a pass. An expired start still fails.
-// Later releases have the same calls, and expect them to succeed.
-const ONLY_IN_0_7 = [
-  ['clients/python/tests/test_table.py', 'fetch_key(log, "kept")', 'fetch_key(log, "kept", start=1)'],
+// These tests use names or behavior that the manual of 0.10 does not teach, and that 0.11 has removed.
+const REMOVED_NAMES = [
+  // This test is about Python's low-level names and its raw socket.
   [
-    'clients/go/table_test.go',
-    '"kept", sidelog.FetchKeyOptions{})',
-    '"kept", sidelog.FetchKeyOptions{From: 1})',
+    'test/libraries/habits.py',
+    'def test_a_program_for_the_one_file',
+    'def omitted_a_program_for_the_one_file',
   ],
-  ['clients/go/table_test.go', '"kept", 0, takeOne', '"kept", 1, takeOne'],
+  // This test is about the retry with the fingerprint of 0.5.
+  [
+    'clients/python/tests/test_identity.py',
+    'def test_a_request_of_the_prev',
+    'def omitted_a_request_of_the_prev',
+  ],
+  // This test lists the methods that only the blocking client has.
+  ['clients/python/tests/test_admin.py', '{"ask", "exchange", "read", "work"', '{"work"'],
+  // The other tests only prepare their data with low-level names.
+  ...[
+    ['identity', 'other.ask(0x12, sidelog.text(log) + sidelog.NO_EXT)', 'other.delete_log(log)'],
+    [
+      'resend',
+      'ask(delete_log, len(log).to_bytes(2, "big") + log.encode() + sidelog.NO_EXT)',
+      'delete_log(log)',
+    ],
+    [
+      'admin',
+      'ask(request.op, request.payload)',
+      '_call(protocol.Request(request.op, request.payload, protocol.raw))',
+    ],
+    ['table', 'import records, wire', 'import records, request, wire'],
+    [
+      'table',
+      'ask(wire.PRODUCE, head + batch)',
+      '_call(request.Request(wire.PRODUCE, head + batch, request.raw))',
+    ],
+    ['table', 'sidelog.encode', 'records.encode'],
+    ['table', 'sidelog.KEY', 'records.KEY'],
+  ].map(([name, ...edit]) => [`clients/python/tests/test_${name}.py`, ...edit]),
 ];
 
 // This test passes objects of an internal class to the library, so it is not registered.
-const USES_INTERNALS = ['workers', 'client/groups'].map((folder) => [
-  `test/${folder}/results.test.ts`,
-  "test('a caller awaits what the",
-  "void ('a caller awaits what the",
-]);
+const USES_INTERNALS = [
+  ['test/client/groups/results.test.ts', "test('a caller awaits what the", "void ('a caller awaits what the"],
+];
 
 // This test loses a response by patching a private method, which a producer has not called since 0.11.
 const PATCHES_INTERNALS = [
@@ -93,17 +90,6 @@ const PATCHES_INTERNALS = [
   ['(self.client, "_call", lose_answer)', '(sidelog.Producer, "_run_next", lose_answer)'],
 ].map((edit) => ['test/libraries/habits.py', ...edit]);
 
-export function editsOf(version) {
-  return [
-    ...ERROR_TEXTS,
-    ...CHANGED_BY_A_RELEASE,
-    ...USES_INTERNALS,
-    ...PATCHES_INTERNALS,
-    ...(version === '0.7.0' ? ONLY_IN_0_7 : []),
-  ];
+export function editsOf() {
+  return [...CHANGED_BEHAVIOR, ...REMOVED_NAMES, ...USES_INTERNALS, ...PATCHES_INTERNALS];
 }
-
-/** By release. These files need the values of `ErrorCode` to be numbers. Since 0.2 they are names. */
-export const OMITTED_FILES = new Map([
-  ['0.1', ['client', 'producer', 'subscription'].map((name) => `test/client/${name}.test.ts`)],
-]);

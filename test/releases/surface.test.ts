@@ -1,4 +1,4 @@
-// This build still offers every line of surface.txt, the list of what the releases offered.
+// This build still offers every line of surface.txt, the list of what the latest release offers.
 import { existsSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { suite } from 'uvu';
@@ -10,14 +10,8 @@ import { current } from './release.ts';
 import { clusterLines, exportLines, memberLines, singleNodeLines, storedLines } from './surface.ts';
 
 const COMMANDS = await allCommands();
-/** Where the releases contradict each other, the later one stands. */
-const SUPERSEDED = [
-  // A full log now refuses new keys.
-  'metric sidelog_idempotency_keys_evicted_total counter',
-  // This gauge became a histogram.
-  'metric sidelog_event_loop_delay_seconds gauge',
-  'metric sidelog_event_loop_delay_seconds {quantile}',
-];
+/** A full log now refuses new keys, so it evicts none. */
+const SUPERSEDED = ['metric sidelog_idempotency_keys_evicted_total counter'];
 
 const test = suite('releases/surface');
 
@@ -30,7 +24,7 @@ function assertNoneMissing(kinds, isOffered) {
   assert.ok(missing.length === 0, `released, and gone:\n${missing.join('\n')}`);
 }
 
-/** Asks the parser and not the help, which leaves out older names. */
+/** Asks the parser and not the help, which omits some options. */
 function isAccepted(line) {
   const [, name, flag] = /^\w+ (.*?)(?: (-.*))?$/.exec(line);
   const command = COMMANDS.find((candidate) => isNamed(candidate, name));

@@ -1,12 +1,12 @@
 // Finds out from outside what a build offers to programs, as one line for each command, flag, export, typed
-// member, route, metric and JSON field. The same steps run on the releases and on this build.
+// member, route, metric and JSON field. The same steps run on the latest release and on this build.
 import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { TestCluster } from '../support/cluster.ts';
 import { publicFields } from '../support/public-fields.ts';
 import { run } from '../support/in-process.ts';
 import { freePort, serve, temporaryFolder } from '../support/sidecar.ts';
-import { current, hasModules, untilHealthy } from './release.ts';
+import { current, untilHealthy } from './release.ts';
 
 export const STORED = 'test/releases/surface.txt';
 
@@ -16,7 +16,6 @@ const matches = (text, pattern) => [...text.matchAll(pattern)].map((match) => ma
 
 export async function commandLines({ program }) {
   const help = async (...words) => (await run([...words, '--help'], { program })).stdout;
-  // Releases up to 0.5 ignore --all, and always list every command.
   const overview = (await run(['--help', '--all'], { program })).stdout;
   const lines = [];
   for (const command of matches(overview, /^ {2}([a-z][a-z-]*(?: [a-z-]+)?) {2}/gm)) {
@@ -28,9 +27,7 @@ export async function commandLines({ program }) {
 }
 
 export function exportLines({ library }) {
-  const codes = ['ErrorCode', 'LocalCode'].flatMap((table) =>
-    Object.keys(library[table] ?? {}).map((code) => `${table}.${code}`),
-  );
+  const codes = Object.keys(library.ErrorCode).map((code) => `ErrorCode.${code}`);
   return [...Object.keys(library), ...codes].map((name) => `export ${name}`);
 }
 
@@ -153,14 +150,18 @@ export async function singleNodeLines(build) {
   writeFileSync(join(probe.cwd, 'policy.csv'), 'p, app, *, produce\n');
   await probe.command('policy check app produce a');
 
-  const args = build.isSingleNode ? [] : ['--tls-dir', join(probe.cwd, 'certs')];
-  if (hasModules(build)) args.push('--forward', `out=http://127.0.0.1:${await freePort()}/`);
+  const args = [
+    '--tls-dir',
+    join(probe.cwd, 'certs'),
+    '--forward',
+    `out=http://127.0.0.1:${await freePort()}/`,
+  ];
   const server = await serve({ program: build.program, dataDir: join(probe.cwd, 'data'), args });
   probe.address = server.address;
   probe.lines.push(...jsonLines('(serve)', server.output.stdout));
   await probe.command('log create a');
   await probe.command('produce a --input json', { input: '{"key":"k","value":"v","headers":[["h","x"]]}\n' });
-  if (hasModules(build)) await probeModules(probe);
+  await probeModules(probe);
   for (const line of LOG_COMMANDS) await probe.command(line);
   for (const line of ROUTES) await probe.request(line, line.startsWith('POST') ? 'x' : undefined);
   const { logUid } = JSON.parse(await probe.command('log describe a'));
@@ -204,7 +205,7 @@ const JSON_ROUTES = [
 
 const MODULE_COMMANDS = [
   ...['group create j other', 'group list j', 'group show j g', 'group retry-dead j g'],
-  ...['group delete j other --yes', 'forward list', 'forward move out next --yes', 'cluster upgrade --yes'],
+  ...['group delete j other --yes', 'forward list', 'forward move out next --yes', 'upgrade finalize --yes'],
 ];
 
 const LOG_COMMANDS = [
@@ -216,7 +217,7 @@ const LOG_COMMANDS = [
   'log alter a --retain-bytes 1GiB',
   'log buffer a --budget 1GiB',
   'log trim a 0',
-  'logs level',
+  'log-level',
   'status --json',
 ];
 
@@ -229,7 +230,6 @@ const ROUTES = [
 ];
 
 export async function clusterLines(build) {
-  if (build.isSingleNode) return [];
   const cluster = await TestCluster.start(3, { program: build.program });
   const probe = new Probe(build);
   probe.address = (await cluster.leaderOf('default')).address;
