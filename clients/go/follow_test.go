@@ -8,7 +8,7 @@ import (
 	"sidelog"
 )
 
-// The test libraries/follow-key covers restarts, failovers and older servers.
+// The test libraries/follow-key covers restarts, failovers and servers without the feature.
 func TestAFollowerEndsWithTheOffsetAtWhichToContinue(t *testing.T) {
 	client := newClient(t)
 	must(t, client.CreateLogWithKeyIndex(ctx, "chat"))

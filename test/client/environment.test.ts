@@ -36,7 +36,10 @@ test('options take precedence, and a client with an address ignores the variable
 
 test('SIDELOG_FROM is refused, unless the client has an address', () => {
   const variables = { SIDELOG_FROM: '127.0.0.1:1', SIDELOG_TO: '127.0.0.1:2' };
-  assert.throws(() => endpointWith(variables), /^SIDELOG_FROM is no longer supported; rename it to SIDELOG_TO$/);
+  assert.throws(
+    () => endpointWith(variables),
+    /^SIDELOG_FROM is no longer supported; rename it to SIDELOG_TO$/,
+  );
   assert.is(endpointWith(variables, { address: '127.0.0.1:3' }).targets.length, 1);
 });
 

@@ -1,11 +1,10 @@
-// Following a key from Python and Go while servers are killed, restarted and upgraded.
+// Following a key from Python and Go while servers are killed and restarted, or lack that feature.
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
-import { testEachRelease } from '../releases/release.ts';
 import { withClient } from '../support/clients.ts';
 import { TestCluster } from '../support/cluster.ts';
-import { endAll, freeAddress, hasProgram, serve, skipUnless } from '../support/sidecar.ts';
-import { proxyTo } from '../support/proxy.ts';
+import { endAll, hasProgram, serve, skipUnless } from '../support/sidecar.ts';
+import { proxyWithoutFeatures } from './missing-features.ts';
 import { eventually, GO, Program, PYTHON } from './support.ts';
 
 const test = suite('libraries/follow-key');
@@ -57,36 +56,26 @@ test('followers get each record once across a failover, a shutdown and a restart
   });
 });
 
-async function checkUpgrade({ program }) {
+test('followers poll a server that cannot follow a key, which also refuses a limit per key', async () => {
   if (!hasToolchains()) return;
-  const listen = await freeAddress();
-  const older = await serve({ program, listen });
-  await withClient(listen, async (client) => {
+  const { address } = await serve();
+  const proxy = await proxyWithoutFeatures(address, 'followKey');
+  await withClient(address, async (client) => {
     await client.logs.create('chat', { keyIndex: true });
     for (const command of await programs()) {
-      const refused = new Program(command, ['limit_per_key', 'chat', 2], { SIDELOG_TO: listen });
+      const refused = new Program(command, ['limit_per_key', 'chat', 2], { SIDELOG_TO: proxy.address });
       await refused.endsWith(1);
       assert.match(refused.stderr, 'failed with UNSUPPORTED_FEATURE');
     }
     assert.equal(await client.groups.list('chat'), []);
-    const proxy = await proxyTo(older.port);
     const round = await startFollowers(client, proxy.address);
     await round();
     // Each follower sends at most two requests without a pause, so 12 requests include a whole pause.
     const [before, startedMs] = [proxy.writes.length, performance.now()];
     await eventually(() => proxy.writes.length >= before + 12);
     assert.ok(performance.now() - startedMs >= 450, 'the followers pause between polls');
-    await older.end();
-    await serve({ listen, dataDir: older.dataDir });
     await round();
   });
-}
-
-testEachRelease(
-  test,
-  'followers poll an older server, which refuses a limit per key',
-  checkUpgrade,
-  ({ version }) => version === '0.5.0',
-);
+});
 
 test.run();

@@ -5,10 +5,10 @@ import type { Test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { connect } from '../../src/client/client.ts';
 import { proxyTo } from '../support/proxy.ts';
-import { buildRelease, hasHistory, NO_HISTORY, RELEASES } from '../releases/builds.mjs';
 import { TestCluster } from '../support/cluster.ts';
 import * as real from '../support/sidecar.ts';
 import { withSidecar } from '../client/groups/support.ts';
+import { proxyWithoutFeatures } from './missing-features.ts';
 import type { Language } from './support.ts';
 import { eventually, Program } from './support.ts';
 
@@ -187,12 +187,10 @@ function addSettling(test) {
     assert.is((await client.groups.describe(log, 'g')).done, 3);
   });
 
-  test('with a server of 0.3 it works, a snooze is a delay, and what is new is refused', async (context) => {
-    if (!real.skipUnless(hasHistory(), NO_HISTORY)) return;
-    const { commit } = RELEASES.find(({ version }) => version === '0.3');
-    const program = [process.execPath, join(buildRelease(commit), 'dist/sidelog.cjs')];
-    const server = await real.serve({ program });
-    const start = (...args) => context.start(args, server.address);
+  test('a server with only groups works: a snooze is a delay, and the rest is refused', async (context) => {
+    const server = await real.serve();
+    const { address } = await proxyWithoutFeatures(server.address, 'jobs');
+    const start = (...args) => context.start(args, address);
     await real.run(['group', 'create', 'default', 'g', '--to', server.address]);
     await start('append', 'default', 'snooze').endsWith(0);
     const lines = await start('work', 'default', 1, 'until-empty').endsWith(0);

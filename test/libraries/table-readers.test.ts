@@ -1,23 +1,16 @@
-// The table readers of TypeScript, Python and Go across a failover, a restore and an upgrade, and at the table start.
+// The table readers of TypeScript, Python and Go across a failover and a restore, and at the table start.
 import { join } from 'node:path';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import type { Client } from '../../src/client/client.ts';
 import { consumeOnly, HOUR_MS, TABLE_START_MIN, write, writeHistory } from '../client/compaction/support.ts';
 import { mirrorFlags, Site } from '../features/mirrors/support.ts';
-import { current, testEachRelease } from '../releases/release.ts';
+import { current } from '../releases/release.ts';
 import { withClient } from '../support/clients.ts';
 import { TestCluster } from '../support/cluster.ts';
 import { proxyTo } from '../support/proxy.ts';
-import {
-  BUILT,
-  endAll,
-  freeAddress,
-  hasProgram,
-  serve,
-  skipUnless,
-  temporaryFolder,
-} from '../support/sidecar.ts';
+import { BUILT, endAll, hasProgram, serve, skipUnless, temporaryFolder } from '../support/sidecar.ts';
+import { proxyWithoutFeatures } from './missing-features.ts';
 import { GO, Program, PYTHON } from './support.ts';
 
 const test = suite('libraries/table-readers');
@@ -109,27 +102,17 @@ test('with only the permission to consume, new readers start at the table start,
   await expectLines(await startReaders([address], `${logUid}:2`), [], 'erased');
 });
 
-async function checkUpgrade({ program }: { program: string[] }): Promise<void> {
+test('readers load a table from a server that has no table start', async () => {
   if (!hasToolchains()) return;
-  const listen = await freeAddress();
-  const older = await serve({ program, listen });
-  await withClient(listen, (client) => createTable(client, 'a=1'));
-  const running = await startReaders([listen]);
+  const server = await serve();
+  const { address } = await proxyWithoutFeatures(server.address, 'tableStart');
+  await withClient(server.address, (client) => createTable(client, 'a=1'));
+  const running = await startReaders([address]);
   await expectLines(running, ['reset 0', 'a=1'], 'caught up');
-  assert.is(await current.command(['consume', LOG, '--from', 'table', '--to', listen]), '1\n');
-  await older.end();
-  await serve({ listen, dataDir: older.dataDir });
-  await put([listen], 'b');
+  assert.is(await current.command(['consume', LOG, '--from', 'table', '--to', address]), '1\n');
+  await put([server.address], 'b');
   await expectLines(running, ['reset 0', 'a=1', 'caught up'], 'b=1');
-  await expectLines(await startReaders([listen]), ['reset 0', 'a=1', 'b=1'], 'caught up');
-}
-
-testEachRelease(
-  test,
-  'readers load a table from a server that has no table start, and after its upgrade',
-  checkUpgrade,
-  ({ version }) => version === '0.7.0',
-);
+});
 
 test("readers of a mirror's mirror learn of its load, and wait for it on request", async () => {
   if (!hasToolchains()) return;

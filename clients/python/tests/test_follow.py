@@ -1,4 +1,4 @@
-"""Following a key. The test libraries/follow-key covers failovers and older servers."""
+"""Following a key. The test libraries/follow-key covers failovers and missing features."""
 
 import asyncio
 import itertools

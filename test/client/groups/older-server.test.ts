@@ -1,21 +1,16 @@
-// This client and command line against a server of 0.3, which has groups but cannot alter them or snooze.
-import { join } from 'node:path';
+// This client and command line against a server that has groups, but cannot alter them or snooze.
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { connect, JobError } from '../../../src/client/client.ts';
-import { buildRelease, hasHistory, NO_HISTORY, RELEASES } from '../../releases/builds.mjs';
-import { endAll, run, serve, skipUnless } from '../../support/sidecar.ts';
+import { proxyWithoutFeatures } from '../../libraries/missing-features.ts';
+import { endAll, run, serve } from '../../support/sidecar.ts';
 import { failureOf } from './support.ts';
 
 const test = suite('client/groups/older-server');
 test.after(endAll);
 
 test('what it has works, what it lacks is refused in words, and a snooze becomes a delay', async () => {
-  if (!skipUnless(hasHistory(), NO_HISTORY)) return;
-  const { commit } = RELEASES.find(({ version }) => version === '0.3');
-  const { address } = await serve({
-    program: [process.execPath, join(buildRelease(commit), 'dist/sidelog.cjs')],
-  });
+  const { address } = await proxyWithoutFeatures((await serve()).address, 'jobs');
   const client = await connect(address);
   await client.logs.create('bulk');
   assert.is((await run(['group', 'create', 'bulk', 'g', '--attempts', '3', '--to', address])).code, 0);

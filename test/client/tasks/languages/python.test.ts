@@ -2,8 +2,7 @@
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { JobError } from '../../../../src/client/client.ts';
-import { buildRelease, hasHistory, NO_HISTORY, RELEASES } from '../../../releases/builds.mjs';
-import { skipUnless } from '../../../support/skip.ts';
+import { proxyWithoutFeatures } from '../../../libraries/missing-features.ts';
 import { drain, failureOf, start, stopAll } from '../queues.ts';
 import { OPTIONS, pythonPeer, startBoth, VALUES } from './both.ts';
 
@@ -52,12 +51,9 @@ test('idempotency keys, delayed ids and links are the same in both languages', a
   );
 });
 
-test('a server of release 0.5 refuses a Python queue before anything is created', async () => {
-  if (!skipUnless(hasHistory(), NO_HISTORY)) return;
-  const { commit } = RELEASES.find(({ version }) => version === '0.5.0');
-  const { client, python } = await startBoth({
-    program: [process.execPath, `${buildRelease(commit)}/dist/sidelog.cjs`],
-  });
+test('a server without budgets refuses a Python queue before anything is created', async () => {
+  const { server, client } = await start();
+  const python = pythonPeer((await proxyWithoutFeatures(server.address, 'budget')).address);
   assert.match((await failureOf(python('enqueue', 'echo', [1], {}))).stderr, 'needs sidelog 0.6');
   assert.match((await failureOf(python('work'))).stderr, 'needs sidelog 0.6');
   assert.is((await failureOf(client.logs.describe('shared'))).code, 'LOG_NOT_FOUND');
