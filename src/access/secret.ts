@@ -39,7 +39,8 @@ export async function readClusterSecret(path: string | null, logger: Logger): Pr
  */
 function additionIn(secret: Buffer): string | null {
   // Random bytes are a good secret, and may contain anything, but not as many zero bytes as wider encodings do.
-  if (secret.filter((byte) => byte === 0).length > secret.length / 4) return 'line 1: the file is not in UTF-8';
+  if (secret.filter((byte) => byte === 0).length > secret.length / 4)
+    return 'line 1: the file is not in UTF-8';
   if (!isUtf8(secret)) return null;
   const text = secret.toString('utf8');
   if (text.startsWith('\uFEFF')) return 'line 1 begins with a byte order mark (BOM)';

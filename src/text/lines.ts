@@ -1,6 +1,5 @@
 // Reads text files as editors save them: in UTF-8, with or without a byte order mark, and with any line
 // endings.
-import { tryOr } from '../wire/errors.ts';
 import { printable } from './printable.ts';
 
 export interface Line {
@@ -18,9 +17,12 @@ const EXCERPT_SIZE_MAX = 256;
  * in UTF-8. Throws RangeError.
  */
 export function decodeText(bytes: Buffer, form = 'UTF-8'): string {
-  const text = tryOr(() => new TextDecoder('utf-8', { fatal: true }).decode(bytes), null);
-  // UTF-16 without a byte order mark can be valid UTF-8, but it has zero bytes.
-  if (text !== null && !text.includes('\0')) return text;
+  try {
+    // UTF-16 without a byte order mark can be valid UTF-8, but it has zero bytes.
+    if (!bytes.includes(0)) return new TextDecoder('utf-8', { fatal: true }).decode(bytes);
+  } catch {
+    // The decoder's error names no place, so the line is searched below.
+  }
   let line = 1;
   for (const { number, text: content } of linesOf(bytes.toString())) {
     line = number;

@@ -11,8 +11,8 @@ const test = suite('cli/package');
 test.after(endAll);
 
 const NAMES = [
-  'BatchBuilder', 'buildBatch', 'Client', 'connect', 'ErrorCode', 'exactJson', 'JobError', 'JobFailedError', 'JobIdError',
-  'NONE', 'Producer', 'Queue', 'RawProducer', 'serve', 'SidelogError', 'signLink', 'Subscription',
+  'BatchBuilder', 'buildBatch', 'Client', 'connect', 'ErrorCode', 'exactJson', 'JobError', 'JobFailedError',
+  'JobIdError', 'NONE', 'Producer', 'Queue', 'RawProducer', 'serve', 'SidelogError', 'signLink', 'Subscription',
 ];
 
 /** A folder in which the packed package is installed, for an application of ES modules or of CommonJS. */

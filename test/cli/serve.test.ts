@@ -137,7 +137,7 @@ test('a certificate that is not in PEM is said by its flag, before anything is b
   const dataDir = join(temporaryFolder(), 'data');
   const { code, stderr } = await run(['serve', '--data-dir', dataDir, ...openLoopback, '--tls-cert', der, '--tls-key', certificate!.key]);
   assert.is(code, 2);
-  assert.ok(stderr.startsWith(`sidelog: --tls-cert ${der}: is not a certificate in PEM`), stderr);
+  assert.match(stderr, new RegExp(`^sidelog: --tls-cert ${der}: .*; save it as PEM in UTF-8\n$`));
   assert.not(existsSync(dataDir));
 });
 

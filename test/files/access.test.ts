@@ -122,7 +122,8 @@ test('a certificate may have a byte order mark and CRLF, but no other encoding t
 
 test('a token file that is saved in another encoding still withdraws the tokens that it lacks', async () => {
   const file = fileWith('');
-  const create = async (name: string) => (await run(['token', 'create', name, '--tokens', file])).stdout.trim();
+  const create = async (name: string) =>
+    (await run(['token', 'create', name, '--tokens', file])).stdout.trim();
   const kept = await create('kept');
   const remaining = readFileSync(file, 'utf8');
   const removed = await create('removed');

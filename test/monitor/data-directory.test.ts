@@ -16,7 +16,7 @@ const test = suite('monitor/data-directory');
 const MIB = 1024 * 1024;
 test.after(endAll);
 
-const rowOf = (status: Partial<Status>): string | undefined =>
+const rowOf = (status: Status): string | undefined =>
   summaryRows(status).find(([label]) => label === 'data directory')?.[1];
 
 test('the size agrees with du, and names the parts that are not records', async () => {
@@ -45,16 +45,12 @@ test('the size agrees with du, and names the parts that are not records', async 
     { logs: 0, writeJournal: 4, ballast: 8, trash: 2, setAside: 3, other: 1 },
   );
   assert.ok(status.bytes < MIB / 8, 'bytes still counts only the logs');
-  const old = { dataDirectory: { ...status.dataDirectory!, ageMs: 90_000 } };
+  const old = { ...status, dataDirectory: { ...status.dataDirectory!, ageMs: 90_000 } };
   assert.match(
     rowOf(old)!,
     /^1[89] MiB, measured 1m 30s ago \(logs .*, write journal 4\.0 MiB, .*trash 2\.\d MiB/,
   );
-});
-
-test('the summary does not invent a size that the server has not reported', () => {
-  assert.is(rowOf({}), undefined);
-  assert.match(rowOf({ dataDirectory: null })!, 'not measured yet');
+  assert.match(rowOf({ ...status, dataDirectory: null })!, 'not measured yet');
 });
 
 test.run();

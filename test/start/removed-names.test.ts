@@ -48,7 +48,10 @@ test('a removed option or command names its replacement', async () => {
 });
 
 test('consume does not accept an address as its start', async () => {
-  assert.match(await refusalOf(`consume default --from ${NO_SERVER}`), /^sidelog: --from: .* is not accepted/);
+  assert.match(
+    await refusalOf(`consume default --from ${NO_SERVER}`),
+    /^sidelog: --from: .* is not accepted/,
+  );
 });
 
 test('SIDELOG_FROM stops a command, also beside SIDELOG_TO', async () => {

@@ -27,7 +27,7 @@ def test_both_clients_have_the_same_calls():
 
     blocking, awaited = calls(sidelog.Client), calls(sidelog.AsyncClient)
     different = {name for name in {*blocking, *awaited} if blocking.get(name) != awaited.get(name)}
-    assert different == {"ask", "exchange", "read", "work", "worker", "producer"}
+    assert different == {"work", "worker", "producer"}
 
 
 async def test_log_settings_change_only_when_they_are_given(log):

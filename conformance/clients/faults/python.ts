@@ -12,7 +12,7 @@ def MUT(name):
     return os.environ.get("SIDELOG_FAULT") == name
 
 def _restamped(request):
-    from sidelog import decode_batch, encode, encode_batch
+    from sidelog._core.records import decode_batch, encode, encode_batch
     at = request.payload.index(b"SLB1")
     epoch, producer, seq = struct.unpack_from(">HQQ", request.payload, at + 54)
     records = [encode(record._replace(time=record.time + 1)) for record in decode_batch(request.payload[at:])]
