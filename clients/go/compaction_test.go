@@ -12,7 +12,7 @@ import (
 
 var hourly = sidelog.LogSettings{Retention: time.Hour}
 
-// Programs that were written against release 0.6 may have these literals, so the structs cannot get another field.
+// Programs that were written against release 0.10 may have these literals, so the structs cannot get another field.
 var (
 	_ = struct {
 		Key, Value   []byte

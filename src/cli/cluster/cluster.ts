@@ -118,35 +118,66 @@ A log without a readable replica is deleted. If the cluster itself has no majori
       throw new CliError(`log "${name}" has a majority of its copies, so nothing has to be given up${advice}`);
     }
     if (catalogLeader === '') throw new CliError(NO_MAJORITY);
-    const isLost = silent.length === voters.length;
-    const effect = isLost ? `no copy of log "${name}" is left, so it is deleted; "sidelog log list --deleted" then shows what can be restored` : `they are taken out of the cluster, and what only they have of log "${name}" is lost`;
-    const preview = isLost ? null : await previewRecovery(log.name, values);
-    const losses = preview?.losses ?? [];
-    // The check has found damage, which an undelete would not salvage.
-    const needsSalvage = Boolean(preview?.effect);
-    const question = `nothing was changed. If ${names(silent)} will never come back, add --accept-loss: ${effect}`;
-    if (values['accept-loss'] !== true) throw new CliError([question, ...listLosses(losses)].join('\n'));
-    await withClient(values, async (client) => {
-      if (isLost) {
-        await client.logs.abandon(name!);
-        const sentence = `Deleted log "${name}", of which no replica was left.`;
-        const offline = (await findTopicLogs(values, topic)).get(topic)?.offlinePartitions ?? [];
-        const advice = offline.map((index) => `The topic remains, but ${describeOffline(topic, index)}`);
-        return printResult(values, { log: name, deleted: true }, sentence, ...advice);
-      }
-      const { logUid } = await client.logs.describe(log.name, { linearizable: false });
-      for (const node of removed) await client.removeNode(node, { force: true });
-      // The deletion of a head would take its healthy partitions along, and a partition cannot be deleted alone.
-      const restored = roles.has(name!) || needsSalvage
-        ? { logUid: (await client.logs.recover(log.name)).logUid }
-        : await client.logs.delete(log.name, { logUid }).then(() => client.logs.restore(log.name, logUid));
-      const sentence = `Recovered log "${name}", under the new log_uid ${restored.logUid}.`;
-      const result = { log: name, ...restored, removed, losses };
-      printResult(values, result, sentence, ...listLosses(losses), ...describeRemoval(removed));
-    });
-    return Exit.ok;
+    if (silent.length === voters.length) return deleteLostLog(name!, topic, silent, values);
+    return continueFromSurvivor({ name: name!, log, silent, removed, isOfTopic: roles.has(name!) }, values);
   },
 };
+
+function askToAcceptLoss(silent: LogStatus['replicas'], effect: string, losses: readonly string[] = []): CliError {
+  const question = `nothing was changed. If ${names(silent)} will never come back, add --accept-loss: ${effect}`;
+  return new CliError([question, ...listLosses(losses)].join('\n'));
+}
+
+/** Deletes a log whose voters are all on unreachable nodes. */
+async function deleteLostLog(
+  name: string, topic: string, silent: LogStatus['replicas'], values: OptionValues,
+): Promise<ExitCode> {
+  if (values['accept-loss'] !== true) {
+    const hint = '"sidelog log list --deleted" then shows what can be restored';
+    throw askToAcceptLoss(silent, `no copy of log "${name}" is left, so it is deleted; ${hint}`);
+  }
+  await withClient(values, (client) => client.logs.abandon(name));
+  const sentence = `Deleted log "${name}", of which no replica was left.`;
+  const offline = (await findTopicLogs(values, topic)).get(topic)?.offlinePartitions ?? [];
+  const advice = offline.map((index) => `The topic remains, but ${describeOffline(topic, index)}`);
+  printResult(values, { log: name, deleted: true }, sentence, ...advice);
+  return Exit.ok;
+}
+
+interface LostMajority {
+  /** The name that the user gave. It differs from the cluster's name for partition 0 of a grown log. */
+  readonly name: string;
+  readonly log: LogStatus;
+  readonly silent: LogStatus['replicas'];
+  /** The nodes to remove from the cluster. */
+  readonly removed: readonly string[];
+  readonly isOfTopic: boolean;
+}
+
+/** Removes the unreachable nodes that have most of a log's voters, and continues the log from a remaining one. */
+async function continueFromSurvivor(
+  { name, log, silent, removed, isOfTopic }: LostMajority, values: OptionValues,
+): Promise<ExitCode> {
+  const { effect, losses } = await previewRecovery(log.name, values);
+  if (values['accept-loss'] !== true) {
+    const removal = `they are taken out of the cluster, and what only they have of log "${name}" is lost`;
+    throw askToAcceptLoss(silent, removal, losses);
+  }
+  // The check has found damage, which an undelete would not salvage.
+  const needsSalvage = Boolean(effect);
+  const restored = await withClient(values, async (client) => {
+    const { logUid } = await client.logs.describe(log.name, { linearizable: false });
+    for (const node of removed) await client.removeNode(node, { force: true });
+    // The deletion of a head would take its healthy partitions along, and a partition cannot be deleted alone.
+    if (isOfTopic || needsSalvage) return { logUid: (await client.logs.recover(log.name)).logUid };
+    await client.logs.delete(log.name, { logUid });
+    return client.logs.restore(log.name, logUid);
+  });
+  const sentence = `Recovered log "${name}", under the new log_uid ${restored.logUid}.`;
+  const result = { log: name, ...restored, removed, losses };
+  printResult(values, result, sentence, ...listLosses(losses), ...describeRemoval(removed));
+  return Exit.ok;
+}
 
 function describeRemoval(nodes: readonly string[]): string[] {
   return nodes.length > 0 ? [`Removed ${nodes.join(', ')} from the cluster.`] : [];
