@@ -54,18 +54,3 @@ func TestListLogsJoinsSeveralFrames(t *testing.T) {
 	must(t, err)
 	wantEqual(t, names, []string{"default", "default"})
 }
-
-func TestATracedRetryMatchesTheFingerprintOfAnOlderLibrary(t *testing.T) {
-	client := newClient(t)
-	// The proxy turns the fingerprint into an unknown optional field, which the server ignores.
-	older := editingProxy(t, client.Addresses[0], func(frame []byte) []byte {
-		return bytes.Replace(frame, []byte{0x80, 4, 0, 16}, []byte{0x0a, 0x0a, 0, 16}, 1)
-	})
-	key := sidelog.IdempotencyKey("k")
-	traced := sidelog.Record{Value: job.Value, Headers: []sidelog.Header{{Name: "traceparent", Value: []byte("1")}}}
-	must(t, errorOf(older.Append(ctx, "default", traced, key)))
-	wantError(t, errorOf(client.Append(ctx, "default", job, key)), sidelog.IdempotencyKeyReused)
-	receipt, err := client.Append(ctx, "default", traced, key)
-	must(t, err)
-	wantEqual(t, receipt.Duplicate, true)
-}

@@ -46,7 +46,8 @@ const REMOVED_NAMES = [
     'def test_a_program_for_the_one_file',
     'def omitted_a_program_for_the_one_file',
   ],
-  // This test is about the retry with the fingerprint of 0.5.
+  // These tests are about the retry with the fingerprint of 0.5.
+  ['clients/go/frames_test.go', 'func TestATracedRetryMatches', 'func omittedATracedRetryMatches'],
   [
     'clients/python/tests/test_identity.py',
     'def test_a_request_of_the_prev',
