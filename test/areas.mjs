@@ -647,7 +647,6 @@ export const AREAS = {
       'test/cli/reader-position',
       'test/cli/recipes',
       'test/cli/relative-times',
-      'test/cli/server-flag',
       'test/cli/terminal',
       'test/cli/windows',
       'test/cli/wrong-server',

@@ -5,6 +5,7 @@
 // many watch, the cluster is asked once a second. Nothing is queued for a viewer that does not read.
 import { createHash } from 'node:crypto';
 import type { IncomingMessage, ServerResponse } from 'node:http';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { brotliDecompressSync } from 'node:zlib';
 import { countingHeadOf, topicRoleOf } from '../node/topics.ts';
 import type { LogSnapshot, PageEvent, RecordsEvent, Snapshot, Timing } from '../page/sight.ts';
@@ -119,7 +120,7 @@ export class Live {
       this.#snapshot = sight;
       this.#last = snapshotEventOf(sight);
       for (const viewer of this.#viewers) viewer(this.#last);
-      await new Promise((resolve) => setTimeout(resolve, EVERY_MS).unref());
+      await sleep(EVERY_MS, undefined, { ref: false });
     }
     this.#last = null;
     this.#snapshot = null;

@@ -3,6 +3,7 @@
 // cluster; probes are answered.
 import { randomBytes } from 'node:crypto';
 import type { Server as HttpServer } from 'node:http';
+import { setTimeout as sleep } from 'node:timers/promises';
 import type { NodeFacts } from '../catalog/types.ts';
 import { SettingError } from '../start/config.ts';
 import { connectionsMaxOf } from '../start/memory-limit.ts';
@@ -82,7 +83,7 @@ class WaitingRoom {
       hasPolicy: settings.policy !== null,
       forgetLogs: () => prepareJoin(disk, settings, keptLog),
       newId: () => randomBytes(16).toString('hex'),
-      pause: (ms) => new Promise((resolve) => setTimeout(resolve, ms)),
+      pause: (ms) => sleep(ms),
       ask: (address, question, timeoutMs) => this.#peers.askAt(address, question, timeoutMs),
       logEvent: (level: LogLevel, event: string, fields?: LogFields) => logger.log(level, event, fields),
     });

@@ -1,6 +1,7 @@
 // Sets up the listener of a sidecar's main port, and everything that serves its connections: client sessions, HTTP,
 // Kafka and other nodes. running.ts opens, ticks and drains these parts.
 import type { Server as HttpServer, IncomingMessage } from 'node:http';
+import { setTimeout as sleep } from 'node:timers/promises';
 import type { TlsFiles } from '../access/certificate.ts';
 import { API_PATH, refuse as refuseRequest } from '../http/answer.ts';
 import { Api } from '../http/api.ts';
@@ -35,8 +36,7 @@ import { channelOf } from './peering.ts';
 /** How long a scrape waits for Kafka's coordinator. */
 const SCRAPE_WAIT_MS = 1_000;
 
-const scrapeTimeout = (): Promise<void> =>
-  new Promise((resolve) => setTimeout(resolve, SCRAPE_WAIT_MS).unref());
+const scrapeTimeout = (): Promise<void> => sleep(SCRAPE_WAIT_MS, undefined, { ref: false });
 
 /** What the port asks the running sidecar. */
 export interface SidecarState {

@@ -24,7 +24,7 @@ async function interruptEachStep(original: string): Promise<void> {
   for (let last = 1; ; last++) {
     const dataDir = join(temporaryFolder(), 'data');
     cpSync(original, dataDir, { recursive: true });
-    const disk = new NodeDisk(dataDir, 'mirror');
+    const disk = new NodeDisk(dataDir, 'heap');
     let changes = 0;
     const breaking = new Proxy(disk, {
       get: (target, name: keyof Disk) => (...args: unknown[]) => {

@@ -66,7 +66,7 @@ test('a node whose two fellow founders are permanently lost is freed, and founds
   const { nodes } = await TestCluster.prepare(3);
   const { dataDir } = nodes[0]!;
   mkdirSync(dataDir);
-  const disk = new NodeDisk(dataDir, 'mirror');
+  const disk = new NodeDisk(dataDir, 'heap');
   const identity = await openIdentity(disk, randomBytes, true, () => {});
   const [proposer, other] = ['01'.repeat(16), '02'.repeat(16)];
   await keepIdentity(disk, { ...identity, founding: { own: null, promise: { clusterId: 'c1'.repeat(16), proposer, round: 1, nodes: [proposer, other, identity.nodeId] } } });

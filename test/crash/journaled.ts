@@ -22,7 +22,7 @@ function joinedSegments(dataDir: string) {
 export async function pauseIfOnlyJournaled({ pid, dataDir }: Server): Promise<boolean> {
   process.kill(pid, 'SIGSTOP');
   await until(() => readFileSync(`/proc/${pid}/stat`, 'latin1').includes(') T '));
-  const contents = (await readWriteJournal(new NodeDisk(dataDir, 'mirror')))!;
+  const contents = (await readWriteJournal(new NodeDisk(dataDir, 'heap')))!;
   const isBehind = ({ mark }) =>
     [...contents.copiesOf(mark.tag.member)].some(({ position }) => position >= mark.end.position);
   if (joinedSegments(dataDir).some(isBehind)) return true;

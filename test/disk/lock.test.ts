@@ -191,7 +191,7 @@ function parent(): void {
       const holder = await lockDirectory(join(directory, 'data'), WITHOUT_FLOCK);
       const told: string[] = [];
       const watch = new LockWatch(holder, (why) => told.push(why));
-      const disk = new OwnedDisk(new NodeDisk(join(directory, 'data'), 'mirror', holder.stablePath), watch);
+      const disk = new OwnedDisk(new NodeDisk(join(directory, 'data'), 'heap', holder.stablePath), watch);
       const file = await disk.open('file', 'create');
       await file.write(Buffer.from('a'), 0, 1, 0);
       await file.sync();

@@ -16,7 +16,7 @@ import { SimDisk } from '../support/sim-disk.ts';
 
 const CHILD_VARIABLE = 'SIDELOG_FFI_TEST_CHILD';
 if (process.env[CHILD_VARIABLE] === undefined) parent();
-else console.log(loadMmap() === null ? 'mirror' : 'mmap');
+else console.log(loadMmap() === null ? 'heap' : 'mmap');
 
 /** Replaces functions of node:fs while `run` runs. */
 async function patched(functions: Record<string, unknown>, run: () => Promise<void>): Promise<void> {
@@ -66,7 +66,7 @@ function parent(): void {
 
   test('who opens a file while all descriptors are used waits for one; folders are synced all the same', async ({ root }) => {
     // One of them is for folders.
-    const few = new NodeDisk(root, 'mirror', undefined, new Descriptors(() => 3));
+    const few = new NodeDisk(root, 'heap', undefined, new Descriptors(() => 3));
     const [a, b] = [await few.open('a', 'create'), await few.open('b', 'create')];
     assert.ok(!few.crowded);
     let opened = false;
@@ -141,7 +141,7 @@ function parent(): void {
   });
 
   test('a part that cannot be read is an error of map, with either backend', async ({ root }) => {
-    for (const backend of loadMmap() === null ? (['mirror'] as const) : (['mirror', 'mmap'] as const)) {
+    for (const backend of loadMmap() === null ? (['heap'] as const) : (['heap', 'mmap'] as const)) {
       const file = await new NodeDisk(root, backend).open(backend, 'create');
       await file.write(Buffer.alloc(65536), 0, 65536, 0);
       const fail = (): never => {
@@ -171,9 +171,9 @@ function parent(): void {
     const BTRFS = 0x9123683e;
     assert.is(mmapIsSafeOn(BTRFS), false);
     assert.is(mmapIsSafeOn(EXT4), process.platform === 'linux');
-    const expected = loadMmap() !== null && mmapIsSafeOn(fs.statfsSync(root).type) ? 'mmap' : 'mirror';
+    const expected = loadMmap() !== null && mmapIsSafeOn(fs.statfsSync(root).type) ? 'mmap' : 'heap';
     assert.is(new NodeDisk(root, 'auto').mapBackend, expected);
-    assert.is(new NodeDisk(root, 'mirror').mapBackend, 'mirror');
+    assert.is(new NodeDisk(root, 'heap').mapBackend, 'heap');
     if (loadMmap() === null) assert.throws(() => new NodeDisk(root, 'mmap'), /no node:ffi/);
     else assert.is(new NodeDisk(root, 'mmap').mapBackend, 'mmap');
   });
@@ -182,7 +182,7 @@ function parent(): void {
     const path = fileURLToPath(import.meta.url);
     const child = spawnSync(process.execPath, [path], { env: { ...process.env, [CHILD_VARIABLE]: '1' }, encoding: 'utf8' });
     assert.is(child.stderr, '');
-    assert.is(child.stdout.trim(), loadMmap() === null ? 'mirror' : 'mmap');
+    assert.is(child.stdout.trim(), loadMmap() === null ? 'heap' : 'mmap');
   });
 
   if (loadMmap() === null) {

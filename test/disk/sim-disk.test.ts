@@ -274,8 +274,8 @@ test('catches a source that changes under a write', async () => {
   await write.then(() => assert.unreachable(), (error) => assert.instance(error, InvariantError));
 });
 
-test('with mmap a store reaches the page cache by itself, with a mirror only by flush', async () => {
-  for (const mapBackend of ['mmap', 'mirror'] as const) {
+test('with mmap a store reaches the page cache by itself, with the heap only by flush', async () => {
+  for (const mapBackend of ['mmap', 'heap'] as const) {
     const disk = new SimDisk({ mapBackend });
     const file = await durableFile(disk);
     const mapping = file.map(0, 2 * SECTOR);

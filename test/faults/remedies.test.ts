@@ -267,7 +267,7 @@ for (const [what, place] of [
   test(`${what} of the write journal is corrupt: accepting the loss costs only its records`, async () => {
     if (!hasJournal()) return;
     const dataDir = copyOf(busy);
-    const frame = (await readWriteJournal(new NodeDisk(dataDir, 'mirror'))).frames.at(place);
+    const frame = (await readWriteJournal(new NodeDisk(dataDir, 'heap'))).frames.at(place);
     const paths = journalFiles(dataDir).map((name) => join(dataDir, name));
     const path = paths.find((one) => readFileSync(one).includes(frame.bytes));
     change(path, (bytes) => bytes.fill(0, frame.at, frame.at + BLOCK));

@@ -197,7 +197,7 @@ for (const [what, call] of Object.entries({
 })) {
   test(`a server does not use node:ffi if its functions ${what}`, async () => {
     const ffi = `{ dlopen: () => ({ functions: new Proxy({}, { get: () => ${call} }) }) }`;
-    assert.is((await serveUnderLoad(ffiAs(ffi))).ready.indexBackend, 'mirror');
+    assert.is((await serveUnderLoad(ffiAs(ffi))).ready.indexBackend, 'heap');
   });
 }
 

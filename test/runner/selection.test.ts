@@ -21,7 +21,7 @@ test('a path belongs to the rows of its nearest folder, and to those that name i
   assert.equal(areasOf('src/features/dead-letters/hold.ts'), ['groups', 'forwards']);
   assert.equal(areasOf('src/wire/schedules/cron.ts'), ['wire', 'schedules', 'cron']);
   assert.equal(areasOf('test/cli/serve.test.ts'), ['startup']);
-  assert.equal(areasOf('test/cli/server-flag.test.ts'), ['cli']);
+  assert.equal(areasOf('test/cli/errors.test.ts'), ['cli']);
 });
 
 test('a test file that the table does not list is quick', () => {

@@ -71,7 +71,7 @@ export interface SimOptions {
   readonly faults: FaultRates;
   readonly network: NetworkOptions;
   readonly pace: DiskPaceOptions;
-  readonly mapBackend: 'mmap' | 'mirror';
+  readonly mapBackend: 'mmap' | 'heap';
   readonly turnMaxUs: number;
   readonly thinkUs: number;
   readonly recordBytesMax: number;
@@ -210,7 +210,7 @@ function drawNode(prng: Prng, nodeCount: number) {
       syncRareChance: prng.pick([0, 0.001, 0.01]),
       syncRareUs: prng.between(20_000, 400_000),
     },
-    mapBackend: prng.pick(['mmap', 'mirror'] as const),
+    mapBackend: prng.pick(['mmap', 'heap'] as const),
     turnMaxUs: prng.pick(nodeCount === 1 ? [10, 50, 300, 3000] : [30, 300, 1000, 3000]),
     thinkUs: prng.pick(nodeCount === 1 ? [40_000, 80_000, 140_000] : [150_000, 220_000, 300_000]),
     recordBytesMax: prng.pick(nodeCount === 1 ? [400, 4000, 30_000, 60_000] : [400, 1000, 7500, 15_000]),

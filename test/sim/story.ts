@@ -27,7 +27,7 @@ const SECOND_US = 1_000_000;
 export const NETWORK = { delayMinUs: 100, delayMaxUs: 500, delayRareUs: 0, splitChance: 0, windowBytes: 1 << 20, lossChance: 0, repeatChance: 0, reorderChance: 0 };
 export const NODE: SimNodeOptions = {
   pace: { syncMinUs: 500, syncMaxUs: 2000, syncRareChance: 0, syncRareUs: 0 },
-  mapBackend: 'mirror', diskBytes: Number.MAX_SAFE_INTEGER, turnMaxUs: 50, idleMs: 60_000,
+  mapBackend: 'heap', diskBytes: Number.MAX_SAFE_INTEGER, turnMaxUs: 50, idleMs: 60_000,
   config: {
     maxBatchBytes: 65_536, segmentBytes: 1 << 20, logsMax: 100, memoryLimitBytes: 1 << 24, trashKeepMs: 86_400_000, reserveBytes: 0, syncsMax: 4, ballastBytes: 65_536,
   },

@@ -1,5 +1,5 @@
 // The disks that one and the same test runs on: the simulated one with either mapping backend, and
-// the real one with mirror and, where this Node has node:ffi, with mmap. Real ones live in a
+// the real one with heap and, where this Node has node:ffi, with mmap. Real ones live in a
 // temporary folder that `remove` deletes.
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -14,7 +14,7 @@ export interface TestDisk {
   make(): { disk: Disk; remove(): void };
 }
 
-function nodeDisk(backend: 'mmap' | 'mirror'): TestDisk {
+function nodeDisk(backend: 'mmap' | 'heap'): TestDisk {
   return {
     name: `node disk, ${backend}`,
     make() {
@@ -24,7 +24,7 @@ function nodeDisk(backend: 'mmap' | 'mirror'): TestDisk {
   };
 }
 
-function simDisk(mapBackend: 'mmap' | 'mirror'): TestDisk {
+function simDisk(mapBackend: 'mmap' | 'heap'): TestDisk {
   return {
     name: `simulated disk, ${mapBackend}`,
     make: () => ({ disk: new SimDisk({ mapBackend }), remove: () => {} }),
@@ -33,7 +33,7 @@ function simDisk(mapBackend: 'mmap' | 'mirror'): TestDisk {
 
 /** All of them; says which are left out on this Node. */
 export function testDisks(): TestDisk[] {
-  const disks = [simDisk('mirror'), simDisk('mmap'), nodeDisk('mirror')];
+  const disks = [simDisk('heap'), simDisk('mmap'), nodeDisk('heap')];
   if (loadMmap() !== null) disks.push(nodeDisk('mmap'));
   else console.log(`# skipped: real mmap, node:ffi is not in Node ${process.versions.node}`);
   return disks;

@@ -7,7 +7,7 @@ import { serve } from './sidecar.ts';
 export async function dataDirAtVersion(program: string[], activeVersion: number): Promise<string> {
   const server = await serve({ program });
   await server.end();
-  const disk = new NodeDisk(server.dataDir, 'mirror');
+  const disk = new NodeDisk(server.dataDir, 'heap');
   await keepIdentity(disk, { ...(await readIdentity(disk)), activeVersion });
   return server.dataDir;
 }

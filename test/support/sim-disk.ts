@@ -32,8 +32,8 @@ export interface SimDiskOptions {
   prng?: Prng;
   /** When an operation ends; the default is the next microtask. */
   schedule?: (end: () => void, operation: DiskOperation) => void;
-  /** Whether mapped memory is the file ('mmap') or an image of it ('mirror', the default). */
-  mapBackend?: 'mmap' | 'mirror';
+  /** Whether mapped memory is the file ('mmap') or an image of it ('heap', the default). */
+  mapBackend?: 'mmap' | 'heap';
   /** Space of the whole disk, default none; a write past it fails with ENOSPC after what fits. */
   totalBytes?: number;
 }
@@ -61,7 +61,7 @@ export interface Effect {
 }
 
 export class SimDisk implements Disk {
-  readonly mapBackend: 'mmap' | 'mirror';
+  readonly mapBackend: 'mmap' | 'heap';
   crowded = false;
   readonly prng: Prng;
   media = new SimMedia();
@@ -86,7 +86,7 @@ export class SimDisk implements Disk {
   constructor(options: SimDiskOptions = {}) {
     this.options = options;
     this.prng = options.prng ?? new Prng(1);
-    this.mapBackend = options.mapBackend ?? 'mirror';
+    this.mapBackend = options.mapBackend ?? 'heap';
     this.totalBytes = options.totalBytes ?? Number.MAX_SAFE_INTEGER;
   }
 

@@ -1,6 +1,5 @@
 // `sidelog upgrade finalize`: raises the active version of a cluster or of a single node.
 import type { ClusterStatus } from '../../node/cluster/report.ts';
-import type { Versions } from '../version-notice.ts';
 import { fetchCluster } from './page.ts';
 import { describeGrowth } from './replica-growth.ts';
 import { Exit } from '../command.ts';
@@ -11,9 +10,10 @@ import { confirm } from '../log/log.ts';
 import { JSON_OPTION, printResult } from '../output/output.ts';
 import { fetchPage } from '../page.ts';
 
+type Versions = Pick<ClusterStatus, 'activeVersion' | 'newestVersion'>;
+
 export const finalizeUpgradeCommand: Command = {
   name: 'upgrade finalize',
-  formerName: 'cluster upgrade',
   summary: "enable this release's new features; you cannot downgrade afterwards",
   options: {
     yes: { type: 'boolean', help: 'do not ask for confirmation' },

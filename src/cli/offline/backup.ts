@@ -91,7 +91,7 @@ If no node has all logs, give the backups of all nodes of the cluster, and the c
 ];
 
 async function backup({ values, operands: [folder] }: CommandInput): Promise<ExitCode> {
-  const source = new NodeDisk(existingDataDir(values), 'mirror');
+  const source = new NodeDisk(existingDataDir(values), 'heap');
   const time = new Date().toISOString();
   let advice = 'keep the one before, and try again or on another node';
   const made = await fillNew(folder!, [source], async (target) => {
@@ -143,7 +143,7 @@ async function restore({ values, operands: folders }: CommandInput): Promise<Exi
   const manifests = folders.map(readManifest);
   const parts = folders.length > 1 ? readParts(folders, manifests) : null;
   const time = manifests.map((manifest) => manifest.time).sort()[0]!;
-  const sources = folders.map((folder) => new NodeDisk(folder, 'mirror'));
+  const sources = folders.map((folder) => new NodeDisk(folder, 'heap'));
   const effects: string[] = [];
   const { restored, faults, warnings } = await fillNew(dataDirOf(values), sources, async (target) => {
     const copied = parts === null
@@ -198,7 +198,7 @@ function readParts(folders: readonly string[], manifests: readonly Manifest[]): 
     try {
       if (!isPart(part)) throw new Error('it must be the backup of a cluster node, taken with a release after 0.10');
       const catalog = Catalog.decode(readInputFileSync(join(folder, CATALOG), MANIFEST_SIZE_MAX));
-      return { ...part!, logs, catalog, disk: new NodeDisk(folder, 'mirror'), isStale: stale !== undefined, beganMs: Date.parse(time) };
+      return { ...part!, logs, catalog, disk: new NodeDisk(folder, 'heap'), isStale: stale !== undefined, beganMs: Date.parse(time) };
     } catch (error) {
       throw new CliError(`${folder} cannot be combined with other backups: ${messageOf(error)}`, Exit.usage);
     }
@@ -246,7 +246,7 @@ async function fillNew<T>(path: string, sources: readonly Pick<NodeDisk, 'root'>
     if (readdirSync(path).some((name) => name !== 'lost+found')) throw new CliError(`${path} is not empty, and nothing is overwritten: give a new folder`, Exit.usage);
     // Of two commands at once, one fails here.
     mkdirSync(join(path, LOGS), 0o700);
-    const target = new NodeDisk(path, 'mirror');
+    const target = new NodeDisk(path, 'heap');
     return await fill(target).catch(async (error: unknown) => {
       await target.removeTree(LOGS);
       throw error;

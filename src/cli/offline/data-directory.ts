@@ -39,7 +39,7 @@ export async function withDataDirectory<T>(values: OptionValues, use: (disk: Nod
     // A server that starts on another host of a shared file system asks whether the holder is alive.
     const watch = lock && new LockWatch(lock, () => undefined);
     try {
-      const disk = new NodeDisk(path, 'mirror');
+      const disk = new NodeDisk(path, 'heap');
       await refuseNewer(disk);
       return await use(disk);
     } finally {

@@ -29,7 +29,7 @@ const KINDS: readonly { readonly pattern: RegExp; readonly dump: Dump }[] = [
 
 /** A segment is in logs/UID/GENERATION of its data directory, whose write journal may have its latest batches. */
 function dumpReplayedSegment(folder: NodeDisk, name: string, emit: Emit): Promise<boolean> {
-  const root = new NodeDisk(join(folder.root, '..', '..', '..'), 'mirror');
+  const root = new NodeDisk(join(folder.root, '..', '..', '..'), 'heap');
   return dumpSegment(new JournalOverlay(folder, root), name, emit);
 }
 
@@ -59,7 +59,7 @@ async function dump(path: string): Promise<ExitCode> {
     return writeStdout(`${JSON.stringify(line)}\n`);
   };
   try {
-    return (await kind.dump(new NodeDisk(dirname(path), 'mirror'), name, emit)) ? Exit.ok : Exit.failed;
+    return (await kind.dump(new NodeDisk(dirname(path), 'heap'), name, emit)) ? Exit.ok : Exit.failed;
   } catch (error) {
     // As in `sidelog dump FILE | head`.
     if (error instanceof ReaderLeft) return Exit.ok;

@@ -6,7 +6,7 @@ import type { Clock } from '../time/clock.ts';
 import type { DiskHealth } from './disk-health.ts';
 
 export class MeteredDisk implements Disk {
-  readonly mapBackend: 'mmap' | 'mirror';
+  readonly mapBackend: 'mmap' | 'heap';
   readonly #disk: Disk;
   readonly #clock: Clock;
   readonly #counters: Counters;

@@ -13,7 +13,7 @@ import { diskError, loadMmap, MirrorMapping, mmapIsSafeOn, MmapMapping, writeSyn
 import type { Mmap, NodeMapping } from './node-disk-map.ts';
 import { blockSizeOf } from './node-disk-space.ts';
 
-export type IndexBackend = 'auto' | 'mmap' | 'heap' | 'mirror';
+export type IndexBackend = 'auto' | 'mmap' | 'heap';
 
 /** Only the user that runs the server may read the data. */
 const FILE_MODE = 0o600;
@@ -27,7 +27,7 @@ const CLOSE_NOW_SIZE_MAX = 128 * 1024;
 export class NodeDisk implements Disk {
   /** Absolute path of the data directory. */
   readonly root: string;
-  readonly mapBackend: 'mmap' | 'mirror';
+  readonly mapBackend: 'mmap' | 'heap';
   readonly #mmap: Mmap | null;
   readonly #base: string;
   readonly #descriptors: Descriptors;
@@ -41,12 +41,12 @@ export class NodeDisk implements Disk {
     this.#descriptors = descriptors;
     this.root = fs.realpathSync(root);
     this.#base = base ?? this.root;
-    this.#mmap = backend === 'heap' || backend === 'mirror' ? null : loadMmap();
+    this.#mmap = backend === 'heap' ? null : loadMmap();
     if (backend === 'mmap' && this.#mmap === null) {
       throw new Error('index backend mmap: this Node has no node:ffi that works, or its libc no mmap; use heap or auto');
     }
     if (backend === 'auto' && this.#mmap !== null && !mmapIsSafeOn(fs.statfsSync(this.root).type)) this.#mmap = null;
-    this.mapBackend = this.#mmap === null ? 'mirror' : 'mmap';
+    this.mapBackend = this.#mmap === null ? 'heap' : 'mmap';
   }
 
   get crowded(): boolean {

@@ -168,7 +168,7 @@ async function confirm(owner: Ownership, call: string, path: string): Promise<vo
 }
 
 export class OwnedDisk implements Disk {
-  readonly mapBackend: 'mmap' | 'mirror';
+  readonly mapBackend: 'mmap' | 'heap';
   readonly #disk: Disk;
   readonly #owner: Ownership;
 

@@ -10,7 +10,7 @@ import { type JournalContents, readWriteJournal } from './contents.ts';
 import { planReplay, readSegmentStart } from './replay.ts';
 
 export class JournalOverlay implements Disk {
-  readonly mapBackend: 'mmap' | 'mirror';
+  readonly mapBackend: 'mmap' | 'heap';
   readonly #disk: Disk;
   readonly #root: Disk;
   /** An earlier reading stays valid for its journal: what was written later is in a running server's page cache. */

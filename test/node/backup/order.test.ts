@@ -116,9 +116,9 @@ for (const [when, isEarly] of [
         return super.list(path);
       }
     }
-    const target = new NodeDisk(temporaryFolder(), 'mirror');
+    const target = new NodeDisk(temporaryFolder(), 'heap');
     await target.makeDirectory('logs');
-    const source = new Source(server.dataDir, 'mirror');
+    const source = new Source(server.dataDir, 'heap');
     const { logs, faults } = await copyLogs({ source, target, yieldTurn, sleep }).finally(() =>
       client.close(),
     );

@@ -36,9 +36,9 @@ async function backUpWhile(logs: readonly string[], beforeRead: BeforeRead) {
       return outcome === 'trimmed' ? [] : super.list(path);
     }
   }
-  const target = new NodeDisk(temporaryFolder(), 'mirror');
+  const target = new NodeDisk(temporaryFolder(), 'heap');
   await target.makeDirectory('logs');
-  const source = new Source(server.dataDir, 'mirror');
+  const source = new Source(server.dataDir, 'heap');
   const backup = await backUp({ source, target, yieldTurn, sleep, monotonicMs: () => performance.now() });
   return { ...backup, reads, copyOf: (name: string) => backup.logs.find(({ log }) => log === name) };
 }

@@ -49,9 +49,9 @@ async function backUp({ server, client }, logs, beforeRead) {
       return (await beforeRead(names.get(uid))) === 'trimmed' ? [] : super.list(path);
     }
   }
-  const target = new NodeDisk(temporaryFolder(), 'mirror');
+  const target = new NodeDisk(temporaryFolder(), 'heap');
   await target.makeDirectory('logs');
-  const ports = { source: new Source(server.dataDir, 'mirror'), target, yieldTurn, sleep };
+  const ports = { source: new Source(server.dataDir, 'heap'), target, yieldTurn, sleep };
   const { faults } = await copyLogs(ports).finally(() => client.close());
   return { target, faults };
 }
@@ -96,7 +96,7 @@ test('after a restore, a message gets its dead letter although an earlier messag
   await client.produce('orders', { value: 'before' });
   await failAll(client);
   await client.close();
-  const source = new NodeDisk(queues.server.dataDir, 'mirror');
+  const source = new NodeDisk(queues.server.dataDir, 'heap');
   const found = (await new LogFiles(source).look()).find((log) => nameOf(log) === 'orders-dead');
   await tryCopy({ source, target, yieldTurn, sleep }, found, [], 1);
 

@@ -148,7 +148,7 @@ export class Site {
 function nodeOptions(prng: Prng): SimNodeOptions {
   return {
     pace: { syncMinUs: 200, syncMaxUs: prng.pick([2_000, 20_000]), syncRareChance: 0, syncRareUs: 0 },
-    mapBackend: prng.pick(['mirror', 'mmap'] as const),
+    mapBackend: prng.pick(['heap', 'mmap'] as const),
     diskBytes: Number.MAX_SAFE_INTEGER,
     turnMaxUs: 300,
     idleMs: 60_000,

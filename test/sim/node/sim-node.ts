@@ -53,7 +53,7 @@ const GRACE_MS = 2_000;
 
 export interface SimNodeOptions {
   readonly pace: DiskPaceOptions;
-  readonly mapBackend: 'mmap' | 'mirror';
+  readonly mapBackend: 'mmap' | 'heap';
   readonly diskBytes: number;
   /** Microseconds between the first event of a turn and its end, at most. */
   readonly turnMaxUs: number;

@@ -194,7 +194,7 @@ export class Site {
   #makeNode(name: string, catchUpRate: number, memoryLimitBytes: number): SimNode {
     const options = {
       pace: { syncMinUs: 200, syncMaxUs: 2_000, syncRareChance: 0, syncRareUs: 0 },
-      mapBackend: 'mirror',
+      mapBackend: 'heap',
       diskBytes: Number.MAX_SAFE_INTEGER,
       turnMaxUs: 300,
       idleMs: 60_000,

@@ -44,7 +44,7 @@ test('flags, variables, programs and each style of file say the same', () => {
       NESTED,
       NESTED.replace('forward', 'forwards').replaceAll('\n', '\r\n'),
       NESTED.replaceAll('  ', '\t'),
-      Buffer.from(`\uFEFF${NESTED}`, 'utf16le'),
+      `\uFEFF${NESTED}`,
       JSON.stringify({ forward: object }, null, 2),
       `forward: ${JSON.stringify(object)}`,
       `forward: ${JSON.stringify(object, null, 2)}`,
@@ -181,12 +181,7 @@ test('a mistake in the file names its own line', () => {
 });
 
 test('files with secrets are read as editors save them', () => {
-  const saved = (line) => [
-    line,
-    `# a comment\r\n\r\n  "${line}"  # another\r\n`,
-    `\uFEFF${line}\r\n`,
-    Buffer.from(`\uFEFF${line}\r\n`, 'utf16le'),
-  ];
+  const saved = (line) => [line, `# a comment\r\n\r\n  "${line}"  # another\r\n`, `\uFEFF${line}\r\n`];
   for (const content of [...saved(SECRET), `Bearer ${SECRET}\n`]) {
     assert.is(reread('tokenFile', fileWith(content), parseToken)(), SECRET);
   }
