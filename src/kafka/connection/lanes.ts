@@ -7,15 +7,9 @@
 // batches that are still queued fail too, so that they do not overtake the client's retry.
 //
 // A lane belongs to a partition and not to a log, because this node may learn between two batches which log that is.
-import { lacksVersion } from '../../serve/version.ts';
 import { NONE } from '../../wire/limits.ts';
 import type { TopicPartition } from '../../wire/partitions.ts';
-import {
-  type AppendResponse,
-  type ConvertedBatch,
-  KAFKA_APPEND,
-  KAFKA_VERSION,
-} from '../leader/operations.ts';
+import { type AppendResponse, type ConvertedBatch, KAFKA_APPEND } from '../leader/operations.ts';
 import { KafkaCode, KafkaError, KafkaRefusal, toProduceError } from '../protocol/errors.ts';
 import { findLogOfPartition, logOfPartition } from '../topics/partitions.ts';
 import type { KafkaCaller } from './caller.ts';
@@ -128,7 +122,6 @@ export class AppendLanes {
 
   #isLedHere({ topic, index }: AppendLane): boolean {
     const { logs, front } = this.#caller;
-    if (lacksVersion(front.service, KAFKA_VERSION.version)) return false;
     const log = findLogOfPartition(front.service.parts.directory, topic, index);
     return log !== null && logs.stateAtHand({ log }) !== null;
   }

@@ -21,7 +21,7 @@ import { appendBatches } from './append.ts';
 import { checkExpiredTombstones, newDetails, noteResumption } from './details.ts';
 import { LeaseTable } from '../leases/leases.ts';
 import { COORDINATOR_VERSION, KAFKA_COMMIT, KAFKA_READ } from '../../wire/operations/kafka-offsets.ts';
-import { type AppendRequest, KAFKA_APPEND, KAFKA_LEASE, KAFKA_VERSION, LeaseAction } from './operations.ts';
+import { type AppendRequest, KAFKA_APPEND, KAFKA_LEASE, LeaseAction } from './operations.ts';
 import { readInOrder } from './ordered-read.ts';
 import { StampTable } from './stamps.ts';
 
@@ -47,7 +47,7 @@ export function addKafkaHandlers(service: NodeService): CoordinatorService {
   });
   service.directHandlers.set(KAFKA_APPEND.op, {
     permission: 'produce',
-    accepts: () => !lacksVersion(service, KAFKA_VERSION.version),
+    accepts: () => true,
     run(replica, fields, deadlineMs) {
       const request = fields as AppendRequest;
       for (const { parts } of request.batches) assert(parts.length > 0, 'a batch is submitted only once');

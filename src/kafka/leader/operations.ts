@@ -1,6 +1,5 @@
 // The private ops with which a node that serves Kafka's clients reaches a log's leader. A client connection cannot
 // send them.
-import { PARTIAL_FAILURES_VERSION } from '../../node/active-version.ts';
 import type { Values } from '../../wire/layout.ts';
 import {
   answer,
@@ -23,7 +22,7 @@ import {
   u64OrNone,
 } from '../../wire/layout.ts';
 import { logUidTlv } from '../../wire/messages.ts';
-import { logOperation, needs } from '../../wire/operation.ts';
+import { logOperation } from '../../wire/operation.ts';
 import { GROUPS_VERSION } from '../../wire/operations/consumers.ts';
 import {
   COORDINATOR_VERSION,
@@ -32,8 +31,6 @@ import {
   withMetadata,
 } from '../../wire/operations/kafka-offsets.ts';
 import { Op } from '../../wire/ops.ts';
-
-export const KAFKA_VERSION = needs(PARTIAL_FAILURES_VERSION, "writing through Kafka's protocol");
 
 const convertedBatch = struct({
   /** NONE if the producer is not idempotent. The next three fields are then unused. */
@@ -70,7 +67,7 @@ export const KAFKA_APPEND = logOperation({
   request: appendRequest,
   response: appendResponse,
   permission: 'produce',
-  version: KAFKA_VERSION,
+  version: null,
   retry: 'certain',
   audit: null,
 });
