@@ -10,7 +10,6 @@ import { PageCache } from './connection/page-cache.ts';
 import { ProcessPauses } from './connection/pauses.ts';
 import type { CoordinatorService } from './coordinator/service.ts';
 import { Deliveries } from './groups/deliveries.ts';
-import { Members } from './leases/members.ts';
 import { PositionIndex } from './groups/position-index.ts';
 import { StampedCommits } from './groups/stamped-commits.ts';
 import { addKafkaHandlers } from './leader/handlers.ts';
@@ -63,8 +62,6 @@ export class KafkaFront {
   readonly unread: Budget;
   readonly pace: WorkPace;
   readonly pageCache: PageCache;
-  /** The members that use leases, as all do below active version 7. */
-  readonly members: Members;
   readonly coordinator: CoordinatorService;
   readonly commits = new StampedCommits();
   /** Null unless `awaitsCommits` is set. */
@@ -85,7 +82,7 @@ export class KafkaFront {
   readonly errorCounts = new Map<string, number>();
 
   constructor(options: KafkaOptions) {
-    const { service, maxBatch, maxFrame, waitingReads, subscriptionsPerClientMax } = options;
+    const { service, maxBatch, maxFrame } = options;
     const { context } = service.parts;
     const sizeMin = gateSizeMin(maxBatch, context.memoryBudget);
     const gate = (bytesMax: number): MemoryGate =>
@@ -102,7 +99,6 @@ export class KafkaFront {
     this.unread = new Budget(0, 0, context.memoryBudget, 'kafka');
     this.pace = new WorkPace(() => context.yieldTurn());
     this.pageCache = new PageCache(context.memoryBudget);
-    this.members = new Members(service, { total: waitingReads.max, perClient: subscriptionsPerClientMax });
     this.deliveries = options.awaitsCommits ? new Deliveries() : null;
     this.notices = new Notices(context);
     this.topicIds = new TopicIds(service.parts.directory);
@@ -111,7 +107,7 @@ export class KafkaFront {
   }
 
   get memberCount(): number {
-    return this.members.size + this.coordinator.memberCount;
+    return this.coordinator.memberCount;
   }
 
   get nowMs(): number {
@@ -129,7 +125,6 @@ export class KafkaFront {
     for (const gate of Object.values(this.gates)) gate.tick(nowMs);
     this.pauses.tick(nowMs);
     this.pageCache.tick(nowMs);
-    this.members.tick(nowMs);
     this.positionIndex.tick(nowMs);
     this.deliveries?.tick(nowMs);
     for (const retry of [...this.throttled]) retry();
@@ -138,10 +133,5 @@ export class KafkaFront {
     const isCutOff = directory.cluster?.isCutOff === true;
     if (isCutOff && !this.isCutOff) context.logEvent('warn', 'kafka clients sent away', {});
     this.isCutOff = isCutOff;
-  }
-
-  /** Refuses new members, and shortens the leases of the current ones. Never rejects. */
-  stop(): Promise<void> {
-    return this.members.stop();
   }
 }

@@ -1,4 +1,4 @@
-// Random numbers for producer ids, lease tokens and generations.
+// Random numbers for producer ids, stamp tables and the tickets of joins.
 import type { NodeService } from '../serve/service.ts';
 
 /** Returns 53 random bits, which is the most that a number holds exactly. */

@@ -5,7 +5,6 @@ const APPEND = 'src/kafka/leader/append.ts';
 const SEQUENCES = 'src/kafka/leader/sequences.ts';
 const LANES = 'src/kafka/connection/lanes.ts';
 const READ_AHEAD = 'src/kafka/connection/read-ahead.ts';
-const LEASES = 'src/kafka/leases/leases.ts';
 const STAMPS = 'src/kafka/leader/stamps.ts';
 const GROUP = 'src/kafka/coordinator/group.ts';
 
@@ -76,21 +75,6 @@ export const kafkaBugs: readonly Patch[] = [
     replace: "const rows = MUT('kafka-cursors-not-in-snapshot') ? [] : [",
   },
   {
-    file: LEASES,
-    find: 'if (!this.renew(claim, position, nowMs)) return false;',
-    replace: "if (!this.renew(claim, position, nowMs)) return MUT('kafka-commit-ignores-lease');",
-  },
-  {
-    file: LEASES,
-    find: 'const isUnmoved =',
-    replace: "const isUnmoved = MUT('kafka-renewal-ignores-position') ||",
-  },
-  {
-    file: 'src/kafka/leases/member.ts',
-    find: 'owned.has(log) &&',
-    replace: "owned.has(log) && !MUT('kafka-stale-offset-kept') &&",
-  },
-  {
     file: STAMPS,
     find: `stamp < (latest?.stamp ?? 0)`,
     replace: `(stamp < (latest?.stamp ?? 0) && !MUT('kafka-stamp-ignored'))`,
@@ -136,15 +120,5 @@ export const kafkaBugs: readonly Patch[] = [
     file: 'src/kafka/coordinator/classic-group.ts',
     find: `!withheld.has(keyOf(partition))`,
     replace: `MUT('kafka-ranges-not-withheld') || !withheld.has(keyOf(partition))`,
-  },
-  {
-    file: 'src/kafka/groups/stamped-commits.ts',
-    find: `if (isHeld === 1)`,
-    replace: `if (isHeld === 1 && !MUT('kafka-position-read-under-lease'))`,
-  },
-  {
-    file: 'src/kafka/leases/leased-join.ts',
-    find: `if ([...owned].some(`,
-    replace: `if (!MUT('kafka-lease-ends-before-commit') && [...owned].some(`,
   },
 ];

@@ -6,16 +6,13 @@ import { KAFKA_GROUPS_LOG } from '../../wire/hidden-logs.ts';
 import type { ResponseOf } from '../../wire/operation.ts';
 import type { LIST_CONSUMERS } from '../../wire/operations/consumers.ts';
 import type { Logs } from '../../wire/session/logs.ts';
-import { COORDINATOR_VERSION } from '../../wire/operations/kafka-offsets.ts';
 import { KAFKA_COORDINATE } from '../leader/operations.ts';
 import { encodeMessage, type Schema } from '../protocol/schema.ts';
 import { CALLS, type CallRequest, type CallResponse, decodeMessage } from './messages.ts';
 
 /** Whether a coordinator exists, and every node knows the calls `fetched` and `subscriptions`. */
 export function tracksFirstFetches(service: NodeService): boolean {
-  const version =
-    service.parts.directory.cluster === null ? COORDINATOR_VERSION.version : FIRST_FETCH_VERSION;
-  return !lacksVersion(service, version) && service.find(KAFKA_GROUPS_LOG, null) !== null;
+  return !lacksVersion(service, FIRST_FETCH_VERSION) && service.find(KAFKA_GROUPS_LOG, null) !== null;
 }
 
 /** Makes one attempt at a call that names no group. `logs` has the server's identity. Rejects with ProtocolError. */

@@ -1,8 +1,6 @@
 // How a node reaches the coordinator (coordinator/) on behalf of a client. The node keeps nothing about the members,
 // so a client may send each request to another node.
-import { hasVersion } from '../../node/active-version.ts';
 import { mayConsumeSomeLog, SERVER_IDENTITY } from '../../serve/permissions/policy.ts';
-import { lacksVersion } from '../../serve/version.ts';
 import { ErrorCode, hasCode, ProtocolError } from '../../wire/errors.ts';
 import { KAFKA_GROUPS_LOG } from '../../wire/hidden-logs.ts';
 import type { ResponseOf } from '../../wire/operation.ts';
@@ -17,7 +15,6 @@ import {
   type CallResponse,
   decodeMessage,
 } from '../coordinator/messages.ts';
-import { COORDINATOR_VERSION } from '../../wire/operations/kafka-offsets.ts';
 import { CallOutcome, KAFKA_COORDINATE } from '../leader/operations.ts';
 import { KafkaCode, KafkaError, KafkaRefusal } from '../protocol/errors.ts';
 import { encodeMessage, type Schema } from '../protocol/schema.ts';
@@ -28,7 +25,7 @@ const ATTEMPT_MS = 3_000;
 const RETRY_MS = 10_000;
 const RETRY_PAUSE_MS = 50;
 /** Some frameworks join again at once after a refusal. */
-export const REFUSAL_DELAY_MS = 500;
+const REFUSAL_DELAY_MS = 500;
 /** A late call of these kinds could fence or remove a restarted member, or overwrite a later commit. */
 const HARMFUL_WHEN_LATE: ReadonlySet<CallName> = new Set([
   'join',
@@ -37,24 +34,6 @@ const HARMFUL_WHEN_LATE: ReadonlySet<CallName> = new Set([
   'leave',
   'stamp',
 ] as const);
-
-/** Whether this node knows that groups have a coordinator. Below that version, they use leases (member.ts). */
-export function hasCoordinator({ front }: KafkaCaller): boolean {
-  return !lacksVersion(front.service, COORDINATOR_VERSION.version);
-}
-
-/** Like `hasCoordinator`, but asks the cluster, because a node that has just started may know an older version. */
-export async function confirmCoordinator({ front }: KafkaCaller): Promise<boolean> {
-  const { activeVersion } = front.service.parts.directory;
-  try {
-    return await hasVersion(activeVersion, COORDINATOR_VERSION.version);
-  } catch (error) {
-    // Leases do not depend on the catalog's leader.
-    if (error instanceof ProtocolError && activeVersion.current === COORDINATOR_VERSION.version - 1)
-      return false;
-    throw error;
-  }
-}
 
 /** Rejects with TIMEOUT unless `work` ends by `dueMs`. A connection that is ending waits for the outcome. */
 export async function within<T>(caller: KafkaCaller, dueMs: number, work: Promise<T>): Promise<T> {

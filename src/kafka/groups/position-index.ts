@@ -4,7 +4,7 @@
 // Invariant: the index has every position that existed when it was built, and every one that this node's Kafka
 // clients have committed since. It holds no offsets, so those are always current.
 import { SERVER_IDENTITY } from '../../serve/permissions/policy.ts';
-import { ErrorCode, hasCode, ProtocolError } from '../../wire/errors.ts';
+import { ErrorCode, hasCode, nullIf, ProtocolError } from '../../wire/errors.ts';
 import { isHiddenLog } from '../../wire/hidden-logs.ts';
 import { SoftReader } from '../../wire/operations/soft-positions.ts';
 import { servedNameOf } from '../../wire/partitions.ts';
@@ -14,12 +14,25 @@ import { mapLimited } from '../requests/api.ts';
 import { requireKnownLogs } from '../requests/metadata.ts';
 import { partitionOf } from '../topics/partitions.ts';
 import { isUnreachable } from '../topics/reachability.ts';
-import { FINDINGS_MAX, unlessGone } from './survey.ts';
 
 /** A position that was created in another way can be missing for this long after a build has ended. */
 const KEEP_MS = 5_000;
 /** The number of logs that a build visits at a time. A visit can open a log, and list thousands of positions. */
 const BUILD_CONCURRENCY = 32;
+/** The positions that one build or one request collects. */
+export const FINDINGS_MAX = 100_000;
+/** A log that fails with one of these codes is left out, because retrying would not help. */
+const SKIPPED_CODES = [
+  ErrorCode.POSITION_NOT_FOUND,
+  ErrorCode.LOG_NOT_FOUND,
+  ErrorCode.FORBIDDEN,
+  ErrorCode.LOG_STOPPED,
+];
+
+/** Resolves with `fallback` if the request fails with one of SKIPPED_CODES. */
+export async function unlessGone<T>(request: Promise<T>, fallback: T): Promise<T> {
+  return (await request.catch(nullIf(...SKIPPED_CODES))) ?? fallback;
+}
 
 class Snapshot {
   /** The logs whose positions could not be listed, or did not fit. They are visited for every group. */

@@ -1,4 +1,4 @@
-// The offsets of groups that have a coordinator. The coordinator decides whether a client may commit, and stamps the
+// The offsets of groups. The coordinator decides whether a client may commit, and stamps the
 // commit. The node then stores it as a position, through each partition's leader (leader/stamps.ts). This file has
 // what a node remembers between requests, and commit-run.ts has the steps of one request.
 import { ErrorCode, ProtocolError } from '../../wire/errors.ts';
@@ -40,7 +40,7 @@ export class StampedCommits {
 
   /**
    * Resolves with the group's position. No commit with a stamp below `stamp` changes it afterwards. Rejects
-   * with a transient error while a lease from version 6 lasts.
+   * with a transient error while a leader of release 0.10 still has a lease from active version 6.
    */
   async read({ logs }: KafkaCaller, group: string, log: string, stamp?: number): Promise<CommittedOffset> {
     const request = { ...NO_CLAIM, log, group, stamp, action: LeaseAction.READ };

@@ -19,18 +19,12 @@ import { CoordinatorService } from '../coordinator/service.ts';
 import { randomId } from '../random-id.ts';
 import { appendBatches } from './append.ts';
 import { checkExpiredTombstones, newDetails, noteResumption } from './details.ts';
-import { LeaseTable } from '../leases/leases.ts';
-import { COORDINATOR_VERSION, KAFKA_COMMIT, KAFKA_READ } from '../../wire/operations/kafka-offsets.ts';
+import { KAFKA_COMMIT, KAFKA_READ } from '../../wire/operations/kafka-offsets.ts';
 import { type AppendRequest, KAFKA_APPEND, KAFKA_LEASE, LeaseAction } from './operations.ts';
 import { readInOrder } from './ordered-read.ts';
 import { StampTable } from './stamps.ts';
 
-interface TermTables {
-  readonly leases: LeaseTable;
-  readonly stamps: StampTable;
-}
-
-const TABLES = new WeakMap<LogReplica, TermTables>();
+const STAMP_TABLES = new WeakMap<LogReplica, { readonly term: number; readonly stamps: StampTable }>();
 const COORDINATORS = new WeakMap<NodeService, CoordinatorService>();
 
 /** Can be repeated. */
@@ -39,7 +33,7 @@ export function addKafkaHandlers(service: NodeService): CoordinatorService {
   COORDINATORS.set(service, new CoordinatorService(service));
   service.addHandlers({
     ...handler(KAFKA_APPEND, ({ fields }, replica, deadlineMs) => appendBatches(replica, fields, deadlineMs)),
-    ...handler(KAFKA_LEASE, changeLease),
+    ...handler(KAFKA_LEASE, readOffset),
     ...handler(KAFKA_COMMIT, commit),
     ...handler(KAFKA_GROUPS, listGroups),
     ...handler(KAFKA_READ, readInOrder),
@@ -60,42 +54,28 @@ export function addKafkaHandlers(service: NodeService): CoordinatorService {
   return COORDINATORS.get(service)!;
 }
 
-/** Returns the tables of the current term. @throws ProtocolError unless the replica accepts writes */
-function tablesOf(service: NodeService, replica: LogReplica): TermTables {
+/** Returns the table of the current term. @throws ProtocolError unless the replica accepts writes */
+function stampsOf(service: NodeService, replica: LogReplica): StampTable {
   requireWritable(replica);
-  // A node with many logs closes the unused ones, and a closed log forgets its leases.
+  // A node with many logs closes the unused ones, and a closed log forgets its stamps.
   replica.activity++;
   const { term } = replica.group;
-  if (TABLES.get(replica)?.leases.term !== term)
-    TABLES.set(replica, {
-      leases: new LeaseTable(term, service.clockMs),
-      stamps: new StampTable(randomId(service)),
-    });
-  const tables = TABLES.get(replica)!;
-  tables.leases.isClosed = !lacksVersion(service, COORDINATOR_VERSION.version);
-  return tables;
+  if (STAMP_TABLES.get(replica)?.term !== term)
+    STAMP_TABLES.set(replica, { term, stamps: new StampTable(randomId(service)) });
+  return STAMP_TABLES.get(replica)!.stamps;
 }
 
-async function changeLease(
+async function readOffset(
   { service, fields }: RequestFor<typeof KAFKA_LEASE>,
   replica: LogReplica,
   deadlineMs: number,
 ): Promise<ResponseOf<typeof KAFKA_LEASE>> {
   const nowMs = service.clockMs;
-  const { leases, stamps } = tablesOf(service, replica);
+  const stamps = stampsOf(service, replica);
   const position = replica.overlay.positions.get(fields.group);
-  const response = (isGranted: boolean): ResponseOf<typeof KAFKA_LEASE> => {
-    const isHeld = Number(leases.isHeld(fields.group, nowMs));
-    return { isGranted: Number(isGranted), isHeld, logUid: replica.uid, position };
-  };
-  if (fields.action === LeaseAction.RENEW) return response(leases.renew(fields, position, nowMs));
-  if (fields.action === LeaseAction.RELEASE) {
-    leases.release(fields, nowMs, fields.leaseMs);
-    return response(false);
-  }
-  const isRead = fields.action === LeaseAction.READ;
-  if (!isRead && !leases.acquire(fields, fields.action === LeaseAction.ACQUIRE_AFTER_HOLDER, nowMs))
-    return response(false);
+  const response = { isGranted: 0, isHeld: 0, logUid: replica.uid, position };
+  // The member of a peer that is denied its lease rejoins, and finds the coordinator once that peer knows the version.
+  if (fields.action !== LeaseAction.READ) return response;
   if (fields.stamp !== undefined) {
     stamps.advance(fields.group, fields.stamp, nowMs);
     // A read has a stamp only if a member subscribes to the topic.
@@ -105,14 +85,13 @@ async function changeLease(
       putSoftPosition(replica, fields.group, SoftReader.KAFKA_GROUP);
   }
   const metadata = replica.overlay.positions.detailsOf(fields.group)?.metadata || undefined;
-  const result = isRead ? { ...response(false), tableId: stamps.id, metadata } : response(true);
   // The log's next reader must find the last commit of the previous one.
   replica.writes.flushPositions();
   await replica.modules.confirmed(deadlineMs);
-  return result;
+  return { ...response, tableId: stamps.id, metadata };
 }
 
-/** The lease and the stamp are checked in the turn that stages the position, so no other commit comes in between. */
+/** The stamp is checked in the turn that stages the position, so no other commit comes in between. */
 async function commit(
   { service, client, id, fields }: RequestFor<typeof KAFKA_COMMIT>,
   replica: LogReplica,
@@ -120,12 +99,10 @@ async function commit(
 ): Promise<undefined> {
   const position = replica.overlay.positions.get(fields.group);
   const nowMs = service.clockMs;
-  const { leases, stamps } = tablesOf(service, replica);
+  const stamps = stampsOf(service, replica);
   const { group, offset, metadata, token, stamp, stampedAt } = fields;
-  if (
-    !leases.mayCommit(fields, position, nowMs) ||
-    (stamp !== undefined && !stamps.accept(group, token, stamp, nowMs, stampedAt))
-  )
+  // Only a commit under a lease names a member, and this leader has granted none.
+  if (fields.memberId !== '' || (stamp !== undefined && !stamps.accept(group, token, stamp, nowMs, stampedAt)))
     throw new ProtocolError(ErrorCode.FENCED, { message: 'another member of the group reads this log' });
   // With a position beyond the end, later records would count as read, and drop-read would delete them.
   // A follower may have served records that this replica has not applied yet.
@@ -152,14 +129,14 @@ async function commit(
 }
 
 async function listGroups(
-  { service, fields }: RequestFor<typeof KAFKA_GROUPS>,
+  { fields }: RequestFor<typeof KAFKA_GROUPS>,
   replica: LogReplica,
   deadlineMs: number,
 ): Promise<ResponseOf<typeof KAFKA_GROUPS>> {
-  const holders = tablesOf(service, replica).leases.holders(service.clockMs);
+  requireWritable(replica);
   await replica.modules.confirmed(deadlineMs);
   const listed = replica.state.positions.list().filter(({ details }) => details || !fields.onlyCommitted);
-  return { positions: listed.map(({ name, offset }) => ({ group: name, offset })), holders };
+  return { positions: listed.map(({ name, offset }) => ({ group: name, offset })), holders: [] };
 }
 
 async function markTopic(

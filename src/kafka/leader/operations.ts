@@ -23,13 +23,7 @@ import {
 } from '../../wire/layout.ts';
 import { logUidTlv } from '../../wire/messages.ts';
 import { logOperation } from '../../wire/operation.ts';
-import { GROUPS_VERSION } from '../../wire/operations/consumers.ts';
-import {
-  COORDINATOR_VERSION,
-  claimFields,
-  stampTlv,
-  withMetadata,
-} from '../../wire/operations/kafka-offsets.ts';
+import { claimFields, stampTlv, withMetadata } from '../../wire/operations/kafka-offsets.ts';
 import { Op } from '../../wire/ops.ts';
 
 const convertedBatch = struct({
@@ -52,7 +46,7 @@ const appendRequest = layout(
   { log: name, batches: list(convertedBatch) },
   {
     logUid: logUidTlv,
-    /** No earlier batch of the first batch's producer awaits a retry. A leader of release 0.7 ignores this. */
+    /** No earlier batch of the first batch's producer awaits a retry. */
     beginsWithOldest: marker(3, false),
   },
 );
@@ -72,14 +66,16 @@ export const KAFKA_APPEND = logOperation({
   audit: null,
 });
 
+/**
+ * Groups used leases at active version 6. A peer of release 0.10 sends the first four actions until it learns that the
+ * version has risen, and this build denies them.
+ */
 export const LeaseAction = {
   ACQUIRE: 0,
-  /** Like ACQUIRE, for a member that has seen another holder. */
   ACQUIRE_AFTER_HOLDER: 1,
   RENEW: 2,
-  /** `leaseMs` is the time for which the other members must still wait. */
   RELEASE: 3,
-  /** Changes no lease. Reads the position of a group that has a coordinator, and fences the commits below `stamp`. */
+  /** Reads the position of a group, and fences the commits below `stamp`. */
   READ: 4,
 } as const;
 export type LeaseAction = (typeof LeaseAction)[keyof typeof LeaseAction];
@@ -90,7 +86,7 @@ export const KAFKA_LEASE = logOperation({
     { ...claimFields, action: oneOf(...Object.values(LeaseAction)) },
     { logUid: logUidTlv, stamp: stampTlv },
   ),
-  /** `isHeld` is 0 if the leader knows no current holder, as after an election. */
+  /** `isHeld` is 1 while a leader of release 0.10 still has a lease that it granted at active version 6. */
   response: withMetadata(
     answerWithTail(
       { isGranted: u8, isHeld: u8, logUid: id16, position: u64OrNone },
@@ -100,8 +96,7 @@ export const KAFKA_LEASE = logOperation({
     ),
   ),
   permission: 'consume',
-  // A leader that has served READ knows the version, and so grants no more leases.
-  version: ({ action }) => (action === LeaseAction.READ ? COORDINATOR_VERSION : GROUPS_VERSION),
+  version: null,
   retry: 'always',
   audit: null,
 });
@@ -121,7 +116,7 @@ export const KAFKA_COORDINATE = logOperation({
   request: layout({ log: str, group: str, identity: str, call: str, body: bytes }),
   response: answer({ outcome: oneOf(...Object.values(CallOutcome)), code: u16, message: str, body: bytes }),
   permission: 'consume',
-  version: COORDINATOR_VERSION,
+  version: null,
   retry: 'always',
   audit: null,
 });

@@ -20,7 +20,7 @@ import {
   until,
   type ValueOf,
 } from '../protocol/schema.ts';
-import { alterLags, compactTopic, requireCompactedTopics } from '../topics/compacted.ts';
+import { alterLags, compactTopic } from '../topics/compacted.ts';
 import {
   applyConfigs,
   type ConfigChanges,
@@ -207,7 +207,6 @@ async function alterTopic(
   const changes = changesOf(current);
   const { settings, values, ignored } = applyConfigs(caller, current, changes);
   const setsCompaction = settings.isCompacted && changes.has('cleanup.policy');
-  if (setsCompaction) await requireCompactedTopics(caller);
   if (isTrial) return;
   const { retainMs, retainBytes, compressions } = current;
   if (setsCompaction) {

@@ -3,7 +3,7 @@
 import type { TopicPartition } from '../../wire/partitions.ts';
 import type { KafkaCaller } from '../connection/caller.ts';
 import { byTopic } from '../groups/consumer-protocol.ts';
-import { askCoordinator, hasCoordinator } from '../groups/coordinator-calls.ts';
+import { askCoordinator } from '../groups/coordinator-calls.ts';
 import { findPositionName } from '../groups/names.ts';
 import { KafkaCode } from '../protocol/errors.ts';
 import {
@@ -73,8 +73,7 @@ async function describe(caller: KafkaCaller, name: string): Promise<ValueOf<type
   const blank = { name, message: null, state: '', epoch: 0, assignmentEpoch: 0, assignor: '', members: [] };
   const position = findPositionName(name);
   try {
-    const group =
-      position !== null && hasCoordinator(caller) ? await askCoordinator(caller, position, 'describe') : null;
+    const group = position === null ? null : await askCoordinator(caller, position, 'describe');
     if (group?.type !== 'consumer')
       return {
         ...blank,

@@ -1,17 +1,11 @@
-// ConsumerGroupHeartbeat, the only request with which a member takes part in a group under KIP-848. It is also listed
-// below active version 7, because librdkafka waits silently for a broker that does not list it.
+// ConsumerGroupHeartbeat, the only request with which a member takes part in a group under KIP-848.
 import { KAFKA_CLUSTER_VERSION } from '../../node/active-version.ts';
 import { lacksVersion } from '../../serve/version.ts';
 import { isNameText } from '../../wire/layout.ts';
 import type { KafkaCaller } from '../connection/caller.ts';
 import { CONSUMER_SESSION_MS, Epoch } from '../coordinator/consumer-group.ts';
 import { byTopic, partitionsIn } from '../groups/consumer-protocol.ts';
-import {
-  callCoordinator,
-  confirmCoordinator,
-  requireConsume,
-  subscriptionsMaxOf,
-} from '../groups/coordinator-calls.ts';
+import { callCoordinator, requireConsume, subscriptionsMaxOf } from '../groups/coordinator-calls.ts';
 import { newMemberId } from '../groups/member-ids.ts';
 import { positionNameOf } from '../groups/names.ts';
 import { KafkaCode, KafkaRefusal } from '../protocol/errors.ts';
@@ -97,11 +91,6 @@ async function heartbeat(
 ): Promise<ValueOf<typeof response>> {
   const { front, clientId, address: clientHost } = caller;
   const { memberEpoch: generation, instanceId = null, rebalanceTimeoutMs: rebalanceMs } = fields;
-  if (!(await confirmCoordinator(caller))) {
-    const message =
-      'group.protocol=consumer needs active version 7: run "sidelog upgrade finalize", or use classic';
-    throw new KafkaRefusal(KafkaCode.UNSUPPORTED_VERSION, message);
-  }
   const group = positionNameOf(fields.group);
   checkHeartbeat(fields);
   const memberId = fields.memberId || newMemberId(caller);

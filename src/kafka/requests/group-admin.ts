@@ -57,7 +57,7 @@ export const LIST_GROUPS = kafkaApi({
     if (coordinator !== self) return { error: KafkaCode.NONE, groups: [] };
     try {
       const [hasState, hasType] = [filterOf(states), filterOf(types)];
-      const groups = (await new GroupLookup(caller, null).list())
+      const groups = (await new GroupLookup(caller).list())
         .map((group) => ({ ...group, name: groupNameOf(group.name) }))
         .filter(({ state, type }) => hasState(state) && hasType(type))
         .sort((a, b) => (a.name < b.name ? -1 : 1));
@@ -97,7 +97,7 @@ export const DESCRIBE_GROUPS = kafkaApi({
   isListing: true,
   async serve({ caller }, request) {
     const names = [...new Set(request.names)];
-    const lookup = new GroupLookup(caller, names);
+    const lookup = new GroupLookup(caller);
     const groups = await mapLimited(caller, names, async (name) => {
       try {
         return describe(name, await lookup.describe(name));
@@ -117,7 +117,7 @@ export const DELETE_GROUPS = kafkaApi({
   request: struct({ names: array(string) }),
   response: struct({ throttleTime, results: array(struct({ name: string, error: int16 })) }),
   async serve({ caller }, { names }) {
-    const lookup = new GroupLookup(caller, names);
+    const lookup = new GroupLookup(caller);
     // An outdated index would let a position survive the deletion.
     lookup.refresh();
     const results = await mapLimited(caller, names, async (name) => {
@@ -140,7 +140,7 @@ export const OFFSET_DELETE = kafkaApi({
   async serve({ caller }, { group, topics }) {
     try {
       positionNameOf(group);
-      if ((await new GroupLookup(caller, [group]).describe(group)) === null)
+      if ((await new GroupLookup(caller).describe(group)) === null)
         throw new KafkaError(KafkaCode.GROUP_ID_NOT_FOUND);
       const asked = topics.flatMap(({ name, partitions }) =>
         partitions.map((index) => ({ topic: name, index })),

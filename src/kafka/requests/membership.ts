@@ -1,30 +1,12 @@
 // FindCoordinator, and the classic group protocol: JoinGroup, SyncGroup, Heartbeat and LeaveGroup. This node passes
-// them to the coordinator. Below active version 7, it serves them itself, with leases (groups/leased-join.ts).
+// them to the coordinator.
 import { KAFKA_GROUPS_LOG } from '../../wire/hidden-logs.ts';
 import { isNameText } from '../../wire/layout.ts';
 import type { KafkaCaller } from '../connection/caller.ts';
 import { isBeyondReach } from '../connection/cut-off.ts';
 import type { CallResponse } from '../coordinator/messages.ts';
-import {
-  ABSENT_LEADER,
-  decodeSubscription,
-  encodeAssignment,
-  PROTOCOL_TYPE,
-} from '../groups/consumer-protocol.ts';
-import {
-  callCoordinator,
-  hasCoordinator,
-  requireConsume,
-  subscriptionsMaxOf,
-} from '../groups/coordinator-calls.ts';
-import {
-  findLeasedMember,
-  joinWithLeases,
-  requireLeasedMember,
-  requirePlainConsumer,
-  usesLeases,
-  waitForLeases,
-} from '../leases/leased-join.ts';
+import { ABSENT_LEADER, decodeSubscription, PROTOCOL_TYPE } from '../groups/consumer-protocol.ts';
+import { callCoordinator, requireConsume, subscriptionsMaxOf } from '../groups/coordinator-calls.ts';
 import { newMemberId } from '../groups/member-ids.ts';
 import { positionNameOf } from '../groups/names.ts';
 import { KafkaCode, KafkaError, KafkaRefusal } from '../protocol/errors.ts';
@@ -169,11 +151,6 @@ export const SYNC_GROUP = kafkaApi({
   async serve({ caller }, request) {
     const { group, instanceId = null, assignments = [] } = request;
     try {
-      if (await usesLeases(caller, request)) {
-        const { protocol, assignment } = requireLeasedMember(caller, request);
-        const partitions = assignment.map((topic) => ({ topic, index: 0 }));
-        return { error: KafkaCode.NONE, protocol, assignment: encodeAssignment(partitions) };
-      }
       const sync = { ...request, instanceId, assignments };
       return {
         error: KafkaCode.NONE,
@@ -195,13 +172,6 @@ export const HEARTBEAT = kafkaApi({
   async serve({ caller }, request) {
     const { group, instanceId = null } = request;
     try {
-      if (await usesLeases(caller, request)) {
-        const member = requireLeasedMember(caller, request);
-        await waitForLeases(caller, member.refresh(caller.logs));
-        return {
-          error: member.mustRejoin(hasCoordinator(caller)) ? KafkaCode.REBALANCE_IN_PROGRESS : KafkaCode.NONE,
-        };
-      }
       await callCoordinator(caller, positionNameOf(group), 'heartbeat', { ...request, instanceId });
       return { error: KafkaCode.NONE };
     } catch (error) {
@@ -248,13 +218,7 @@ async function leave(
   instanceId: string | null,
 ): Promise<KafkaCode> {
   try {
-    if (await usesLeases(caller, { group, memberId })) {
-      const member = findLeasedMember(caller, { group, memberId });
-      if (member === null) throw new KafkaError(KafkaCode.UNKNOWN_MEMBER_ID);
-      await waitForLeases(caller, caller.front.members.remove(member));
-    } else {
-      await callCoordinator(caller, positionNameOf(group), 'leave', { memberId, instanceId });
-    }
+    await callCoordinator(caller, positionNameOf(group), 'leave', { memberId, instanceId });
     return KafkaCode.NONE;
   } catch (error) {
     return caller.report(error, GROUP_BUSY).code;
@@ -285,12 +249,6 @@ async function joinGroup(
     const memberId = request.memberId || newMemberId(caller);
     const needsId = request.memberId === '' && version >= ID_FIRST_VERSION;
     const invitation = { ...refused, error: KafkaCode.MEMBER_ID_REQUIRED, memberId };
-    if (await usesLeases(caller, request)) {
-      requirePlainConsumer(request);
-      if (needsId) return invitation;
-      const { generation, protocol } = await joinWithLeases(caller, { ...request, memberId });
-      return { error: KafkaCode.NONE, generation, protocol, leader: ABSENT_LEADER, memberId };
-    }
     const joined = await join(caller, request, memberId, needsId && instanceId === null);
     return joined === null ? invitation : { ...joined, error: KafkaCode.NONE, protocolType, memberId };
   } catch (error) {

@@ -2,17 +2,14 @@
 import { KAFKA_CLUSTER_VERSION } from '../../node/active-version.ts';
 import { METADATA_SIZE_MAX } from '../../replica/commit-details.ts';
 import { lacksVersion } from '../../serve/version.ts';
-import { ErrorCode, hasCode } from '../../wire/errors.ts';
 import { NONE } from '../../wire/limits.ts';
 import type { KafkaCaller } from '../connection/caller.ts';
 import { CommitRun, type OffsetCommit } from '../groups/commit-run.ts';
-import { hasCoordinator, within } from '../groups/coordinator-calls.ts';
+import { within } from '../groups/coordinator-calls.ts';
 import { fanOut } from '../groups/fan-out.ts';
-import { requireLeasedMember, usesLeases } from '../leases/leased-join.ts';
 import { positionNameOf } from '../groups/names.ts';
 import { PartitionFinder } from '../groups/partition-finder.ts';
 import { NON_MEMBER } from '../groups/stamped-commits.ts';
-import { NO_CLAIM, KAFKA_COMMIT } from '../../wire/operations/kafka-offsets.ts';
 import { KafkaCode, KafkaError, KafkaRefusal } from '../protocol/errors.ts';
 import {
   int16,
@@ -86,24 +83,19 @@ export async function commitOffsets(
   const codes: KafkaCode[] = [];
   try {
     const group = positionNameOf(committer.group);
-    const isLeased = generation < 0 ? !hasCoordinator(caller) : await usesLeases(caller, committer);
     const sender = generation < 0 ? NON_MEMBER : { generation, memberId, instanceId };
-    const run = isLeased ? null : new CommitRun(caller, group, sender);
+    const run = new CommitRun(caller, group, sender);
     const finder = new PartitionFinder(caller);
     const committing = fanOut(caller, [...asked.entries()], async ([i, one]) => {
       if (codes[i] !== undefined) return;
       try {
-        const commit = await resolve(caller, one, await finder.logOf(one.topic, one.index));
-        if (run === null) {
-          await commitWithLease(caller, committer, group, commit);
-          caller.front.noteCommit(group, commit.log, commit.offset);
-        } else await run.commit(commit);
+        await run.commit(await resolve(caller, one, await finder.logOf(one.topic, one.index)));
         codes[i] ??= KafkaCode.NONE;
       } catch (error) {
         codes[i] ??= codeOf(error, one.topic);
       }
     });
-    await (run === null ? committing : within(caller, run.dueMs, committing));
+    await within(caller, run.dueMs, committing);
   } catch (error) {
     // After a timeout, the partitions that have finished keep their codes.
     const code = codeOf(error, asked[0]?.topic);
@@ -139,22 +131,4 @@ function storableMetadata(caller: KafkaCaller, log: string, text: string): strin
   if (Buffer.byteLength(text) <= METADATA_SIZE_MAX) return text;
   const message = `commit metadata must have at most ${METADATA_SIZE_MAX} bytes`;
   throw new KafkaRefusal(KafkaCode.OFFSET_METADATA_TOO_LARGE, message);
-}
-
-/** A client that has no lease on the log may commit while nobody else has one. */
-async function commitWithLease(
-  caller: KafkaCaller,
-  committer: Committer,
-  group: string,
-  { log, offset, metadata }: OffsetCommit,
-): Promise<void> {
-  const isMember = committer.generation >= 0;
-  const subscription = isMember ? requireLeasedMember(caller, committer).subscriptions.get(log) : undefined;
-  if (subscription !== undefined) return subscription.commit(caller.logs, offset);
-  try {
-    await caller.logs.invoke(KAFKA_COMMIT, { ...NO_CLAIM, log, group, offset, metadata });
-  } catch (error) {
-    if (!hasCode(error, ErrorCode.FENCED)) throw error;
-    throw new KafkaError(isMember ? KafkaCode.ILLEGAL_GENERATION : KafkaCode.UNKNOWN_MEMBER_ID);
-  }
 }

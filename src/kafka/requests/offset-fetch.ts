@@ -6,12 +6,12 @@ import { NONE } from '../../wire/limits.ts';
 import type { KafkaCaller } from '../connection/caller.ts';
 import type { CallResponse } from '../coordinator/messages.ts';
 import { byTopic } from '../groups/consumer-protocol.ts';
-import { askCoordinator, hasCoordinator, within } from '../groups/coordinator-calls.ts';
+import { askCoordinator, within } from '../groups/coordinator-calls.ts';
 import { fanOut } from '../groups/fan-out.ts';
 import { positionNameOf } from '../groups/names.ts';
 import { PartitionFinder } from '../groups/partition-finder.ts';
+import { FINDINGS_MAX } from '../groups/position-index.ts';
 import type { CommittedOffset } from '../groups/stamped-commits.ts';
-import { FINDINGS_MAX } from '../groups/survey.ts';
 import { KafkaCode, KafkaError, KafkaRefusal } from '../protocol/errors.ts';
 import {
   array,
@@ -169,16 +169,13 @@ class OffsetFetchRun {
     return byTopic(logs.flatMap((log) => partitionOf(directory, log) ?? []));
   }
 
-  /**
-   * As in Kafka, a partition that does not exist has no offset and causes no error. A consumer names its partitions,
-   * and must not begin to read one while a member from before the upgrade still has its lease.
-   */
+  /** As in Kafka, a partition that does not exist has no offset and causes no error. A consumer names its partitions. */
   async #positionOf(group: string, topic: string, index: number, isNamed: boolean): Promise<CommittedOffset> {
     const caller = this.#caller;
     try {
       const log = await this.#finder.logOf(topic, index);
       caller.places.forget(log);
-      if (!isNamed || !hasCoordinator(caller)) return await this.#readUnfenced(group, log);
+      if (!isNamed) return await this.#readUnfenced(group, log);
       if (caller.front.nowMs >= this.#dueMs) throw new KafkaError(GROUP_BUSY);
       return await within(caller, this.#dueMs, this.#readFenced(group, topic, log));
     } catch (error) {

@@ -26,7 +26,7 @@ import {
   throttleTime,
   type ValueOf,
 } from '../protocol/schema.ts';
-import { compactTopic, requireCompactedTopics, storableLags } from '../topics/compacted.ts';
+import { compactTopic, storableLags } from '../topics/compacted.ts';
 import { applyConfigs, type ConfigChanges, configList, describeTopic } from '../topics/configs.ts';
 import {
   askedPartitions,
@@ -192,10 +192,9 @@ async function createTopic(
     throw new KafkaError(KafkaCode.TOPIC_ALREADY_EXISTS, `the topic ${log} already exists`);
   }
   requireAdmin(caller, Op.CREATE_LOG, log);
-  const partitions = await partitionsFor(caller, log, asked);
+  const partitions = partitionsFor(caller, log, asked);
   const { settings, values, ignored } = applyConfigs(caller, null, configs);
   const replication = replicationOf(caller, topic.replicationFactor);
-  if (settings.isCompacted) await requireCompactedTopics(caller);
   const factor = assignments[0]?.brokers.length ?? topic.replicationFactor;
   const replicas = Math.min(Math.max(1, factor), REPLICATIONS.at(-1)!);
   const declared = (await storesDeclarations(caller)) ? { replicas, configs: configList(values) } : null;

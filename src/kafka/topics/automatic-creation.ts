@@ -23,7 +23,7 @@ export async function createAutomatically(caller: KafkaCaller, name: string): Pr
     throw unknownTopic(
       `the topic ${name} does not exist, and "${caller.identity.name}" needs admin to create it`,
     );
-  const partitions = await partitionsFor(caller, name, BY_DEFAULT);
+  const partitions = partitionsFor(caller, name, BY_DEFAULT);
   // The clients of a deleted topic keep asking for it, and would take its name before its owner can recreate it.
   if (partitions < (predecessorOf(directory, name)?.settings.partitionCount ?? 1))
     throw unknownTopic(`the partitioned topic ${name} is in the trash: undelete it, or create it explicitly`);

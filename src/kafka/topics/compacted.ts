@@ -4,23 +4,12 @@
 // order and the offsets of its records. Before that, its consumers continue at its start.
 import { hasVersion } from '../../node/active-version.ts';
 import { indexesBelow, runAll } from '../../serve/topics/logs.ts';
-import { nullIf } from '../../wire/errors.ts';
 import { UNCOMPRESSED_ONLY } from '../../wire/keys.ts';
-import {
-  COMPACTED_TOPICS_VERSION,
-  KAFKA_TOPIC,
-  type LagLimits,
-  NEEDS_COMPACTION_LAG,
-} from '../../wire/operations/compaction.ts';
+import { KAFKA_TOPIC, type LagLimits, NEEDS_COMPACTION_LAG } from '../../wire/operations/compaction.ts';
 import { partitionName } from '../../wire/partitions.ts';
 import type { LogRef, Logs } from '../../wire/session/logs.ts';
 import type { KafkaCaller } from '../connection/caller.ts';
 import { type ConfigChanges, lagLimitsOf } from './configs.ts';
-
-/** Rejects below the active version that compacted topics need. */
-export function requireCompactedTopics({ front }: KafkaCaller): Promise<void> {
-  return front.service.parts.directory.activeVersion.require(COMPACTED_TOPICS_VERSION);
-}
 
 /** Can be repeated. The mark comes first, because it has no effect on a plain log. */
 export async function compactTopic(
@@ -78,8 +67,5 @@ export async function isCompactedTopic(logs: Logs, ref: LogRef): Promise<boolean
   if (!(await logs.state(ref)).compact) return false;
   const role = logs.topicRoleOf(ref.log);
   const marked = role !== null && 'topic' in role ? { log: role.topic } : ref;
-  const topic = await logs
-    .invoke(KAFKA_TOPIC, { ...marked, setsMark: 0 })
-    .catch(nullIf('UNSUPPORTED_FEATURE'));
-  return topic?.isMarked === 1;
+  return (await logs.invoke(KAFKA_TOPIC, { ...marked, setsMark: 0 })).isMarked === 1;
 }

@@ -12,7 +12,6 @@ import {
   NEEDS_DECLARATIONS,
   type NewDeclaration,
   PartitionAction,
-  versionForPartitions,
 } from '../../wire/operations/topics.ts';
 import { Op } from '../../wire/ops.ts';
 import { faultOfTopic } from '../../wire/partitions.ts';
@@ -61,21 +60,13 @@ export function askedPartitions({ front }: KafkaCaller, count: number): number {
   return asked > 1 && front.options.ignoresPartitions ? 1 : asked;
 }
 
-/** Returns the number of partitions that a new topic gets. Rejects with KafkaError or ProtocolError. */
-export async function partitionsFor(caller: KafkaCaller, topic: string, count: number): Promise<number> {
+/** Returns the number of partitions that a new topic gets. @throws KafkaError */
+export function partitionsFor(caller: KafkaCaller, topic: string, count: number): number {
   const asked = askedPartitions(caller, count);
   if (asked === 1) return 1;
   if (asked < 1) throw invalidCount(`a topic must have at least 1 partition, not ${asked}`);
   const fault = faultOfTopic(topic, asked);
   if (fault !== null) throw invalidCount(fault);
-  try {
-    await caller.front.service.parts.directory.activeVersion.require(versionForPartitions(topic, asked));
-  } catch (error) {
-    if (!hasCode(error, ErrorCode.UNSUPPORTED_FEATURE)) throw error;
-    throw invalidCount(
-      `${error.message}; until then, ask for 1, or start sidelog with --kafka-ignore-partitions`,
-    );
-  }
   return asked;
 }
 

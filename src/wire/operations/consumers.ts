@@ -14,10 +14,8 @@ import {
   type Values,
 } from '../layout.ts';
 import { logUidTlv } from '../messages.ts';
-import { logOperation, needs } from '../operation.ts';
+import { logOperation } from '../operation.ts';
 import { Op } from '../ops.ts';
-
-export const GROUPS_VERSION = needs(6, 'a Kafka consumer group');
 
 const member = struct({ memberId: str, clientId: str, clientHost: str, partitions: listOf(u16) });
 /** The offset at which a member began to read a partition. */
@@ -29,7 +27,7 @@ export type ActiveGroup = Values<typeof group>;
 export const LIST_CONSUMERS = logOperation({
   op: Op.LIST_CONSUMERS,
   request: layout({ log: name }),
-  /** `mayListCommits` is 1 if Kafka groups may exist, and every leader applies `onlyCommitted` of KAFKA_GROUPS. */
+  /** `mayListCommits` is 1 if Kafka groups may exist. */
   response: answer({ groups: list(group), mayListCommits: u8 }),
   permission: 'describe',
   version: null,
@@ -38,22 +36,21 @@ export const LIST_CONSUMERS = logOperation({
 });
 
 const holder = struct({ group: name, memberId: str, clientId: str, clientHost: str });
-export type LeaseHolder = Values<typeof holder>;
 
-/** Lists the positions of a log, and the members that hold their leases. */
+/** Lists the positions of a log. `holders` remains in the layout for release 0.10, and this build sends none. */
 export const KAFKA_GROUPS = logOperation({
   op: Op.KAFKA_GROUPS,
   request: layout(
     { log: name },
     {
       logUid: logUidTlv,
-      /** Omits the positions without a Kafka client's commit details. A leader of release 0.9 ignores this. */
+      /** Omits the positions without a Kafka client's commit details. */
       onlyCommitted: marker(3, false),
     },
   ),
   response: answer({ positions: list(struct({ group: name, offset: u64 })), holders: list(holder) }),
   permission: 'consume',
-  version: GROUPS_VERSION,
+  version: null,
   retry: 'always',
   audit: null,
 });

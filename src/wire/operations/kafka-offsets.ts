@@ -16,46 +16,43 @@ import {
   u32,
   u64,
   u64OrNone,
-  type Values,
 } from '../layout.ts';
 import { NONE } from '../limits.ts';
 import { logUidTlv, putPositionResponse, trimResponse } from '../messages.ts';
-import { logOperation, needs } from '../operation.ts';
+import { logOperation } from '../operation.ts';
 import { Op } from '../ops.ts';
-import { GROUPS_VERSION } from './consumers.ts';
 
-export const COORDINATOR_VERSION = needs(7, "the coordinator of Kafka's consumer groups");
-const METADATA_VERSION = needs(8, 'commit metadata');
-
-/** Identifies the holder of a lease on the position `group`. */
+/** Names the position `group`. Only a peer of release 0.10 that still assumes active version 6 claims a lease. */
 export const claimFields = {
   log: name,
   group: name,
-  /** Empty in the commit of a client that is not a member of the group. */
+  /** Empty unless the request claims a lease. */
   memberId: str,
   clientId: str,
   clientHost: str,
-  /** Each acquisition has a new random token. */
   token: u64,
-  /** Numbers the requests under one token, so that a delayed commit cannot replace a later one. */
   serial: u64,
   leaseMs: u32,
-  /** The position as the holder last saw it, and the offset of its latest commit, whose outcome may be unknown. */
   seenOffset: u64OrNone,
   sentOffset: u64OrNone,
 };
-const claimLayout = struct(claimFields);
-export type LeaseClaim = Values<typeof claimLayout>;
 
-/** The fields of a request that is made without a lease. */
-export const NO_LEASE = { token: 0, serial: 0, seenOffset: NONE, sentOffset: NONE };
-/** The fields of a request that is not made for a holder of leases. */
-export const NO_CLAIM = { ...NO_LEASE, memberId: '', clientId: '', clientHost: '', leaseMs: 0 };
+/** The values of the fields that only leases use. */
+export const NO_CLAIM = {
+  memberId: '',
+  clientId: '',
+  clientHost: '',
+  token: 0,
+  serial: 0,
+  leaseMs: 0,
+  seenOffset: NONE,
+  sentOffset: NONE,
+};
 
 export const stampTlv = tlv(3, true, u64);
 const NO_TAIL = Buffer.alloc(0);
 
-/** A commit's metadata does not fit into a TLV, so it follows them as an optional `str`, from active version 8 on. */
+/** A commit's metadata does not fit into a TLV, so it follows them as an optional `str`. */
 export function withMetadata<T>(
   head: Layout<T & { tail: Buffer }>,
 ): Layout<Omit<T, 'tail'> & { metadata?: string | undefined }> {
@@ -75,8 +72,8 @@ export function withMetadata<T>(
 }
 
 /**
- * Stores a position, or deletes it if `offset` is NONE. Fails with FENCED unless the lease allows that. A commit with
- * the coordinator's `stamp` has no member, and its `token` is the id of the log's StampTable. With `metadata`, even
+ * Stores a position, or deletes it if `offset` is NONE. Fails with FENCED if it claims a lease, or if the
+ * coordinator's `stamp` is outdated. With a stamp, `token` is the id of the log's StampTable. With `metadata`, even
  * an empty one, the position gets details (replica/commit-details.ts).
  */
 export const KAFKA_COMMIT = logOperation({
@@ -90,10 +87,7 @@ export const KAFKA_COMMIT = logOperation({
   ),
   response: putPositionResponse,
   permission: 'consume',
-  version: ({ stamp, metadata }) => {
-    if (metadata !== undefined) return METADATA_VERSION;
-    return stamp === undefined ? GROUPS_VERSION : COORDINATOR_VERSION;
-  },
+  version: null,
   retry: 'certain',
   audit: null,
 });

@@ -1,4 +1,4 @@
-// The coordinator on simulated nodes: its log, elections, delayed commits, and the switch from leases.
+// The coordinator on simulated nodes: its log, elections, delayed commits, and peers that still use leases.
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { encodeAssignment } from '../../../src/kafka/groups/consumer-protocol.ts';
@@ -26,10 +26,7 @@ const { REBALANCE_IN_PROGRESS, UNKNOWN_MEMBER_ID, COORDINATOR_LOAD_IN_PROGRESS: 
 const SESSION_MS = 6_000;
 const story = new KafkaStory();
 
-test.before(async () => {
-  await story.start();
-  story.holdVersion();
-});
+test.before(() => story.start());
 
 /** A member of the group that has the log's name. If it leads the group, it takes the log for itself. */
 class Member {
@@ -82,30 +79,30 @@ async function startMember(): Promise<[Member, string]> {
   return [member, log];
 }
 
-test('after the upgrade, a cooperative member commits under its lease before its successor may read', async () => {
-  const [holder, log] = await startMember();
-  assert.is(story.cluster.catalog!.named(KAFKA_GROUPS_LOG), null);
-  story.raiseVersion();
-  const successor = new Member(story.leaderOf(log)!, log);
-  assert.equal(
-    [await successor.join(), await successor.position(), await successor.commit(1)],
-    [[log], `error ${BUSY}`, BUSY],
-  );
-  assert.equal(
-    [await holder.heartbeat(), await holder.join([log]), await holder.commit(7)],
-    [REBALANCE_IN_PROGRESS, [], 0],
-  );
-  assert.equal([await successor.position(), await holder.join()], [`error ${BUSY}`, UNKNOWN_MEMBER_ID]);
-  assert.equal([await successor.position(), await successor.commit(8)], [7, 0]);
-  const claim = {
-    ...NO_CLAIM,
-    log,
-    group: log,
-    memberId: 'late',
-    leaseMs: SESSION_MS,
-    action: LeaseAction.ACQUIRE,
-  };
-  assert.is((await story.use(holder.node, (logs) => logs.invoke(KAFKA_LEASE, claim))).isGranted, 0);
+test('a peer that still assumes active version 6 gets no lease, and its member cannot change the offset', async () => {
+  const [member, log] = await startMember();
+  assert.is(await member.commit(7), 0);
+  const claim = { ...NO_CLAIM, log, group: log, memberId: 'late', token: 1, leaseMs: SESSION_MS, seenOffset: 7 };
+  const { READ: _, ...actions } = LeaseAction;
+  for (const action of Object.values(actions)) {
+    const { isGranted } = await story.use(member.node, (logs) => logs.invoke(KAFKA_LEASE, { ...claim, action }));
+    assert.is(isGranted, 0);
+  }
+  const refusal = await story
+    .use(member.node, (logs) => logs.invoke(KAFKA_COMMIT, { ...claim, offset: 3 }))
+    .catch((error) => error);
+  assert.ok(hasCode(refusal, ErrorCode.FENCED));
+  assert.is(await member.position(), 7);
+});
+
+test('a member cannot read its offset while a leader of release 0.10 reports a lease', async () => {
+  const [member] = await startMember();
+  assert.is(await member.commit(7), 0);
+  const { response } = KAFKA_LEASE;
+  const { write } = response;
+  response.write = (w, value, grease) => write(w, { ...value, isHeld: 1 }, grease);
+  const whileHeld = await member.position().finally(() => Object.assign(response, { write }));
+  assert.equal([whileHeld, await member.position()], [`error ${BUSY}`, 7]);
 });
 
 test('the log is compacted and hidden, and its members count against the memory budget of its leader', async () => {

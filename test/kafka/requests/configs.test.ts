@@ -4,7 +4,6 @@ import * as assert from 'uvu/assert';
 import { KafkaCode } from '../../../src/kafka/protocol/errors.ts';
 import { ALTER_CONFIGS, INCREMENTAL_ALTER_CONFIGS } from '../../../src/kafka/requests/configs.ts';
 import { DELETE_RECORDS, DESCRIBE_LOG_DIRS } from '../../../src/kafka/requests/storage.ts';
-import { ErrorCode, ProtocolError } from '../../../src/wire/errors.ts';
 import { UNCOMPRESSED_ONLY } from '../../../src/wire/keys.ts';
 import { DEFAULT_SETTINGS } from '../../../src/wire/session/logs.ts';
 import { encodeBatch } from '../support/batches.ts';
@@ -251,16 +250,6 @@ test('DeleteRecords trims inside a batch, and DescribeLogDirs reports the size',
   const results: string[] = [];
   for (const offset of [5, -2, 3, 0, -1]) results.push(await deleteRecords(offset));
   assert.equal(results, ['1:-1', '1:-1', '0:3', '0:3', '0:4']);
-});
-
-test('below active version 7, a compacted topic is refused and leaves no log', async () => {
-  const { directory } = node.world.node;
-  Object.defineProperty(directory.activeVersion, 'current', { value: 6 });
-  directory.activeVersion.require = ({ version }) =>
-    version > 6 ? Promise.reject(new ProtocolError(ErrorCode.UNSUPPORTED_FEATURE)) : Promise.resolve();
-  assert.is.not(await create(COMPACT), KafkaCode.NONE);
-  assert.is(directory.find(TOPIC), null);
-  assert.is(await create({}), KafkaCode.NONE);
 });
 
 test.run();

@@ -18,7 +18,6 @@ import { Op } from '../../../src/wire/ops.ts';
 import type { KafkaClient } from '../support/client.ts';
 import { commit, committed, joinGroup, nonMember } from '../support/groups.ts';
 import { SimulatedNode } from '../support/node.ts';
-import { HeldVersion } from '../support/version.ts';
 
 const test = suite('kafka/requests/group-admin');
 
@@ -44,54 +43,45 @@ test('a name is escaped only if a position cannot have it, and different names s
     assert.throws(() => positionNameOf(name), /1 to 200 bytes/);
 });
 
-const MODES: Record<string, (node: SimulatedNode) => void> = {
-  'with a coordinator': () => {},
-  'with leases': (node) => new HeldVersion().hold(node.world.node.directory.activeVersion),
-};
+test('a group with an escaped name commits, is listed, and is deleted under its own name', async () => {
+  const [node, client] = await start();
+  const group = 'shop::consumer';
+  const member = await node.run(joinGroup(client, group, ['default']));
+  assert.is(await node.run(commit(client, member, 'default', 3)), 0);
+  await node.run(commit(client, nonMember('idle'), 'default', 0));
+  const list = async (...states: string[]): Promise<string[]> =>
+    (await node.run(client.call(LIST_GROUPS, { states }))).groups.map(
+      ({ name, state }) => `${name} ${state}`,
+    );
+  assert.equal(
+    [await list(), await list('STABLE')],
+    [['idle Empty', `${group} Stable`], [`${group} Stable`]],
+  );
+  const [described] = (await node.run(client.call(DESCRIBE_GROUPS, { names: [group] }))).groups;
+  assert.equal([described!.name, described!.members.length], [group, 1]);
+  assert.is(await allOffsets(node, client, group), 'default:3');
+  assert.is((await node.run(client.call(LEAVE_GROUP, member))).error, 0);
+  assert.is((await node.run(client.call(DELETE_GROUPS, { names: [group] }))).results[0]!.error, 0);
+  assert.equal(await list(), ['idle Empty']);
+});
 
-for (const [mode, prepare] of Object.entries(MODES)) {
-  test(`${mode}, a group with an escaped name commits, is listed, and is deleted under its own name`, async () => {
-    const [node, client] = await start();
-    prepare(node);
-    const group = 'shop::consumer';
-    const member = await node.run(joinGroup(client, group, ['default']));
-    assert.is(await node.run(commit(client, member, 'default', 3)), 0);
-    await node.run(commit(client, nonMember('idle'), 'default', 0));
-    const list = async (...states: string[]): Promise<string[]> =>
-      (await node.run(client.call(LIST_GROUPS, { states }))).groups.map(
-        ({ name, state }) => `${name} ${state}`,
-      );
-    assert.equal(
-      [await list(), await list('STABLE')],
-      [['idle Empty', `${group} Stable`], [`${group} Stable`]],
-    );
-    const [described] = (await node.run(client.call(DESCRIBE_GROUPS, { names: [group] }))).groups;
-    assert.equal([described!.name, described!.members.length], [group, 1]);
-    assert.is(await allOffsets(node, client, group), 'default:3');
-    assert.is((await node.run(client.call(LEAVE_GROUP, member))).error, 0);
-    assert.is((await node.run(client.call(DELETE_GROUPS, { names: [group] }))).results[0]!.error, 0);
-    assert.equal(await list(), ['idle Empty']);
-  });
-
-  test(`${mode}, OffsetDelete deletes the offsets of topics that no member reads`, async () => {
-    const [node, client] = await start('old');
-    prepare(node);
-    const member = await node.run(joinGroup(client, 'billing', ['default']));
-    for (const topic of ['default', 'old']) await node.run(commit(client, member, topic, 1));
-    const topics = ['default', 'old', 'missing'].map((name) => ({ name, partitions: [0] }));
-    const response = await node.run(client.call(OFFSET_DELETE, { group: 'billing', topics }));
-    assert.equal(
-      response.topics.map(({ partitions }) => partitions[0]!.error),
-      [KafkaCode.GROUP_SUBSCRIBED_TO_TOPIC, 0, KafkaCode.UNKNOWN_TOPIC_OR_PARTITION],
-    );
-    assert.is((await node.run(committed(client, 'billing', 'old'))).offset, NONE);
-    assert.is(await allOffsets(node, client, 'billing'), 'default:1');
-    assert.is(
-      (await node.run(client.call(OFFSET_DELETE, { group: 'typo', topics }))).error,
-      KafkaCode.GROUP_ID_NOT_FOUND,
-    );
-  });
-}
+test('OffsetDelete deletes the offsets of topics that no member reads', async () => {
+  const [node, client] = await start('old');
+  const member = await node.run(joinGroup(client, 'billing', ['default']));
+  for (const topic of ['default', 'old']) await node.run(commit(client, member, topic, 1));
+  const topics = ['default', 'old', 'missing'].map((name) => ({ name, partitions: [0] }));
+  const response = await node.run(client.call(OFFSET_DELETE, { group: 'billing', topics }));
+  assert.equal(
+    response.topics.map(({ partitions }) => partitions[0]!.error),
+    [KafkaCode.GROUP_SUBSCRIBED_TO_TOPIC, 0, KafkaCode.UNKNOWN_TOPIC_OR_PARTITION],
+  );
+  assert.is((await node.run(committed(client, 'billing', 'old'))).offset, NONE);
+  assert.is(await allOffsets(node, client, 'billing'), 'default:1');
+  assert.is(
+    (await node.run(client.call(OFFSET_DELETE, { group: 'typo', topics }))).error,
+    KafkaCode.GROUP_ID_NOT_FOUND,
+  );
+});
 
 test('the requests about all groups share one visit of each log', async () => {
   const names = Array.from({ length: 20 }, (_, i) => `name-${i}`);

@@ -15,7 +15,6 @@ import type { KafkaClient } from '../support/client.ts';
 import { commit, nonMember } from '../support/groups.ts';
 import { SimulatedNode } from '../support/node.ts';
 import { createTopic } from '../support/server.ts';
-import { HeldVersion } from '../support/version.ts';
 
 const test = suite('kafka/requests/growth');
 const name = 'orders';
@@ -92,12 +91,6 @@ test('the log stays plain if --kafka-grow-topics is turned off, and with --kafka
   assert.match(await grow(2), 'sidelog log alter orders --partitions');
   Object.assign(node.front.options, { growsTopics: true, ignoresPartitions: true });
   assert.is(await grow(2), 'ok');
-  assert.ok(isPlain());
-});
-
-test('the log stays plain below active version 8', async () => {
-  new HeldVersion().hold(node.front.service.parts.directory.activeVersion);
-  assert.match(await grow(2), /plain log.*version 8/);
   assert.ok(isPlain());
 });
 

@@ -4,9 +4,8 @@ import * as assert from 'uvu/assert';
 import { KafkaCode } from '../../../src/kafka/protocol/errors.ts';
 import { LIST_OFFSETS } from '../../../src/kafka/requests/list-offsets.ts';
 import type { KafkaClient } from '../support/client.ts';
-import { commit, committed, joinGroup, nonMember } from '../support/groups.ts';
+import { commit, committed, nonMember } from '../support/groups.ts';
 import { SimulatedNode } from '../support/node.ts';
-import { HeldVersion } from '../support/version.ts';
 
 const test = suite('kafka/requests/offsets');
 const TOPIC = 'orders';
@@ -55,18 +54,6 @@ test("a commit of -2 stores the log's start, and a commit of -1 deletes the posi
     return (await node.run(committed(client, 'billing', 'default'))).offset;
   };
   assert.equal([await after(2), await after(-2), await after(-1)], [2, 0, -1]);
-});
-
-test('with leases, a member may commit for a topic outside its subscription, unless another one holds it', async () => {
-  const node = await SimulatedNode.start();
-  new HeldVersion().hold(node.world.node.directory.activeVersion);
-  const { client } = node.connect();
-  await node.run(client.createTopics(TOPIC));
-  const member = await node.run(joinGroup(client, 'billing', ['default']));
-  assert.is(await node.run(commit(client, member, TOPIC, 1)), 0);
-  await node.run(joinGroup(client, 'billing', [TOPIC]));
-  assert.is(await node.run(commit(client, member, TOPIC, 2)), KafkaCode.ILLEGAL_GENERATION);
-  assert.is((await node.run(committed(client, 'billing', TOPIC))).offset, 1);
 });
 
 test.run();

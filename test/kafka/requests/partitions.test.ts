@@ -9,7 +9,6 @@ import { PRODUCE } from '../../../src/kafka/requests/produce.ts';
 import { DELETE_RECORDS, DESCRIBE_LOG_DIRS } from '../../../src/kafka/requests/storage.ts';
 import { CREATE_PARTITIONS, DELETE_TOPICS } from '../../../src/kafka/requests/topics.ts';
 import { isCompactedTopic } from '../../../src/kafka/topics/compacted.ts';
-import { notUpgraded } from '../../../src/node/active-version.ts';
 import { ADD_PARTITIONS, CREATE_TOPIC, PartitionAction } from '../../../src/wire/operations/topics.ts';
 import { DEFAULT_SETTINGS } from '../../../src/wire/session/logs.ts';
 import { decodeBatches, encodeBatch } from '../support/batches.ts';
@@ -179,20 +178,6 @@ test('with --kafka-ignore-partitions, a topic is one plain log', async () => {
   Object.assign(node.front.options, { ignoresPartitions: true });
   assert.equal([await create(100), await grow(200)], [0, 0]);
   assert.equal(await listed(), ['default 1', 'orders 1']);
-});
-
-test('below active version 7, partitions are refused with the steps to take, and leave no log', async () => {
-  const { directory } = node.world.node;
-  Object.defineProperty(directory.activeVersion, 'current', { value: 6 });
-  directory.activeVersion.require = async (need) => {
-    if (need.version > 6) throw notUpgraded(need, 6, 'upgrade');
-  };
-  assert.is(await create(2), INVALID_PARTITIONS);
-  assert.match(node.refusals.join(), /needs active version 7.*--kafka-ignore-partitions/);
-  const head = node.logs.invoke(CREATE_TOPIC, { ...DEFAULT_SETTINGS, log: name, partitions: 2 });
-  assert.is(await node.run(head.catch(({ code }) => code)), 'UNSUPPORTED_FEATURE');
-  assert.is(directory.find(name), null);
-  assert.is(await create(1), 0);
 });
 
 test.run();

@@ -75,6 +75,5 @@ export function startBroker(node: SimNode, partBytes: number): Broker {
     node.accept(socket, createSession),
   );
   broker.showsCluster = node.kafkaBroker !== null && node.node!.cluster !== null;
-  node.onStop = () => broker.front.stop();
   return broker;
 }

@@ -1,4 +1,4 @@
-// A member under the classic protocol. It works with leases and with the coordinator, as a real client must.
+// A member under the classic protocol.
 import {
   decodeAssignment,
   decodeSubscription,
@@ -16,7 +16,6 @@ const { NONE, ILLEGAL_GENERATION, UNKNOWN_MEMBER_ID, REBALANCE_IN_PROGRESS, MEMB
 export class ClassicMember implements Member {
   membership: Membership;
   mustJoin = true;
-  hasCoordinator = false;
   readonly #world: ClientWorld;
   readonly #link: KafkaLink;
   readonly #reader: Reader;
@@ -36,14 +35,12 @@ export class ClassicMember implements Member {
     this.handle('Heartbeat', (await this.#link.call(HEARTBEAT, this.membership))?.error ?? null, []);
   }
 
-  /** With leases, a member keeps its offsets after ILLEGAL_GENERATION, which is the worst that a client can do. */
   handle(what: string, code: number | null, expected: readonly number[], details = ''): void {
     const rejoinCodes: (number | null)[] = [ILLEGAL_GENERATION, UNKNOWN_MEMBER_ID, REBALANCE_IN_PROGRESS];
     this.#link.expect(what, code, [...BUSY_CODES, ...(rejoinCodes as number[]), ...expected], details);
     this.mustJoin ||= rejoinCodes.includes(code);
     if (code === UNKNOWN_MEMBER_ID) this.membership = { ...this.membership, memberId: '' };
-    if (code === UNKNOWN_MEMBER_ID || (code === ILLEGAL_GENERATION && this.hasCoordinator))
-      this.#reader.loseAll();
+    if (code === UNKNOWN_MEMBER_ID || code === ILLEGAL_GENERATION) this.#reader.loseAll();
   }
 
   changeSubscription(): void {
@@ -61,7 +58,6 @@ export class ClassicMember implements Member {
     const { logs, isCooperative, sessionMs, protocol } = this.#options;
     if (!isCooperative) await reader.revoke(reader.owned);
     const { group, memberId } = this.membership;
-    if (memberId === '') this.hasCoordinator = this.#world.hasCoordinator;
     const topics = topicsOf(logs, this.#skipsFirstTopic && this.#world.isFaulty);
     const assignor = protocol === 'ranges' ? link.name : 'range';
     const request = joinRequest({ memberId, sessionMs, topics, owned: reader.owned, assignor });
@@ -73,7 +69,6 @@ export class ClassicMember implements Member {
     }
     if (joined?.error !== NONE) return;
     this.membership = { group, memberId: joined.memberId, generation: joined.generation };
-    this.hasCoordinator ||= joined.leader !== 'sidelog';
     if (link.prng.chance(0.5)) await reader.read();
     const synced = await link.call(SYNC_GROUP, {
       ...this.membership,

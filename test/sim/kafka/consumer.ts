@@ -46,7 +46,6 @@ export class Consumer implements Reader {
   constructor(world: ClientWorld, options: ConsumerOptions) {
     this.#world = world;
     this.#options = options;
-    options.commits.hasBegunWithLeases ||= !world.hasCoordinator;
     this.#link = new KafkaLink(world, options.name);
     this.#member = this.#newMember();
   }
@@ -99,8 +98,8 @@ export class Consumer implements Reader {
       const owned = this.#owned.get(log);
       while (owned !== undefined && isTransient(await this.#commit(owned)) && !this.#world.isFaulty)
         await this.#world.stage.sleep(100);
-      const { membership, hasCoordinator } = this.#member;
-      if (hasCoordinator && !this.#world.isFaulty && typeof owned?.offset === 'number')
+      const { membership } = this.#member;
+      if (!this.#world.isFaulty && typeof owned?.offset === 'number')
         this.#lastCommits.set(log, commitRequest(membership, log, owned.offset));
       this.#owned.delete(log);
     }
@@ -219,16 +218,13 @@ export class Consumer implements Reader {
       log,
       offset,
       ...member.membership,
-      isStamped: member.hasCoordinator,
       ownedSinceMs: sinceMs,
       sentMs: stage.nowMs,
       ackedMs: Infinity,
-      hasResponse: false,
     };
     this.#options.commits.add(commit);
     const response = await this.#link.call(OFFSET_COMMIT, commitRequest(member.membership, log, offset));
     const code = response?.topics[0]?.partitions[0]?.error ?? null;
-    commit.hasResponse = code !== null;
     if (code === KafkaCode.NONE) commit.ackedMs = stage.nowMs;
     member.handle('OffsetCommit', code, [KafkaCode.UNKNOWN_TOPIC_OR_PARTITION], `${log} ${offset}`);
     return code;

@@ -44,7 +44,7 @@ export function failOver(
   }
 }
 
-/** Moves the leadership of each log to another voter, if it has one. The new leader knows no leases. */
+/** Moves the leadership of each log to another voter, if it has one. */
 export async function transferLeaders(
   stage: Stage,
   nodes: readonly SimNode[],

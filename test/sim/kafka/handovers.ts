@@ -1,5 +1,5 @@
-// Handovers without a failure. Members join and leave, old commits arrive late, and leaders move or the active version
-// rises. The group must process every record exactly once.
+// Handovers without a failure. Members join and leave, old commits arrive late, and leaders move.
+// The group must process every record exactly once.
 import { CREATE_TOPICS } from '../../../src/kafka/requests/topics.ts';
 import { KafkaCode } from '../../../src/kafka/protocol/errors.ts';
 import { buildBatch } from '../../../src/wire/batch.ts';
@@ -22,23 +22,17 @@ import { type GroupProtocol, topicsOf } from './member.ts';
 const SECONDS = 12;
 /** No member's session ends, because that would be a failure. */
 const SESSION_MS = 60_000;
-const PARTITIONS = [0, 1, 2].map((index) => partitionName(PARTITIONED_TOPIC, index));
-/** Below active version 7, a topic has one partition. */
-const PLAIN_LOGS = ['left', 'right'];
-export const HANDOVER_LOGS = [...PARTITIONS, ...PLAIN_LOGS];
+export const HANDOVER_LOGS = [0, 1, 2].map((index) => partitionName(PARTITIONED_TOPIC, index));
 
 export interface HandoverOptions {
   readonly protocol: GroupProtocol;
   readonly commits: CommitHistory;
-  upgrade(): void;
-  electionsMs(log: string): readonly number[];
 }
 
 export class Handovers {
   readonly #world: ClientWorld;
   readonly #nodes: readonly SimNode[];
   readonly #options: HandoverOptions;
-  readonly #beginsWithLeases: boolean;
   /** For each log, the end of the acknowledged records and of the processed ones. */
   readonly #ends: ReadonlyMap<string, { appended: number; processed: number }>;
   #endMs = Infinity;
@@ -48,9 +42,7 @@ export class Handovers {
     this.#world = world;
     this.#nodes = nodes;
     this.#options = options;
-    this.#beginsWithLeases = !world.hasCoordinator;
-    const logs = this.#beginsWithLeases ? PLAIN_LOGS : PARTITIONS;
-    this.#ends = new Map(logs.map((log) => [log, { appended: 0, processed: 0 }]));
+    this.#ends = new Map(HANDOVER_LOGS.map((log) => [log, { appended: 0, processed: 0 }]));
   }
 
   get #isRunning(): boolean {
@@ -67,7 +59,7 @@ export class Handovers {
 
   async #createTopics(): Promise<void> {
     const link = new KafkaLink(this.#world, 'creator');
-    const partitionCount = this.#beginsWithLeases ? 1 : PARTITIONS.length;
+    const partitionCount = HANDOVER_LOGS.length;
     for (const name of topicsOf([...this.#ends.keys()], false)) {
       const topics = [{ name, partitionCount, replicationFactor: -1, configs: [] }];
       for (; ; await this.#world.stage.sleep(100)) {
@@ -100,13 +92,9 @@ export class Handovers {
 
   async #disturb(): Promise<void> {
     const { stage } = this.#world;
-    if (this.#beginsWithLeases) {
-      await stage.sleep(stage.prng.between(2_000, 6_000));
-      return this.#options.upgrade();
-    }
     for (; this.#isRunning; await stage.sleep(stage.prng.next(2_000)))
       await transferLeaders(stage, this.#nodes, [
-        stage.prng.pick([KAFKA_GROUPS_LOG, stage.prng.pick(PARTITIONS)]),
+        stage.prng.pick([KAFKA_GROUPS_LOG, stage.prng.pick(HANDOVER_LOGS)]),
       ]);
   }
 
@@ -132,14 +120,10 @@ export class Handovers {
 
   #processed(member: string, log: string, from: number, to: number): void {
     const ends = this.#ends.get(log)!;
-    // A leader that is elected or reopens the log knows no leases, which counts as a failure.
-    const mayRepeat =
-      this.#beginsWithLeases &&
-      this.#options.electionsMs(log).some((ms) => ms >= this.#endMs - SECONDS * 1000);
     const problem = (): string =>
       `${member} reads ${log} at ${from}, but the group has processed it up to ${ends.processed}`;
     demand(from <= ends.processed, 'record skipped', problem);
-    demand(from === ends.processed || mayRepeat, 'record repeated', problem);
+    demand(from === ends.processed, 'record repeated', problem);
     ends.processed = Math.max(ends.processed, to);
   }
 }

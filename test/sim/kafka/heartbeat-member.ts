@@ -14,7 +14,6 @@ const ABSENT_TOPICS = Array.from({ length: 22 }, (_, i) => `absent-${i}`.padEnd(
 
 export class HeartbeatMember implements Member {
   membership: Membership;
-  readonly hasCoordinator = true;
   readonly #world: ClientWorld;
   readonly #link: KafkaLink;
   readonly #reader: Reader;

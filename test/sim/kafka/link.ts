@@ -16,8 +16,6 @@ const CODE_NAMES = new Map<number, string>(Object.entries(KafkaCode).map(([name,
 export interface ClientWorld {
   readonly stage: Stage;
   readonly isFaulty: boolean;
-  /** False while the active version is below 7, and groups use leases. */
-  readonly hasCoordinator: boolean;
   /** Returns the brokers that accept connections. */
   brokers(): readonly Broker[];
   /** Whether the log was replaced or restored at or after this time, and so may have forgotten a producer. */

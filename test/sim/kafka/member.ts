@@ -32,8 +32,6 @@ export interface Reader {
 export interface Member {
   readonly membership: Membership;
   readonly mustJoin: boolean;
-  /** Whether the member got its id after the active version was raised. */
-  readonly hasCoordinator: boolean;
   /** Joins if it must, and else sends a heartbeat. */
   poll(): Promise<void>;
   /** Reacts to the code of a response. `expected` has the codes that only this kind of request may get. */

@@ -13,9 +13,6 @@ export const KAFKA_MUTANTS: readonly (readonly [name: string, what: string])[] =
   ['kafka-cursors-not-in-snapshot', 'a snapshot forgets the idempotent producers'],
   ['kafka-page-ahead-outlives-trim', 'a page that was read ahead is served after a trim has removed it'],
   ['kafka-page-ahead-ignores-seek', 'a consumer that has moved gets the page that was read ahead'],
-  ['kafka-commit-ignores-lease', 'a leader stores a commit without checking the lease'],
-  ['kafka-renewal-ignores-position', 'a new leader renews a lease although the position has moved'],
-  ['kafka-stale-offset-kept', 'a cooperative member keeps its offset under a new lease'],
   ['kafka-stamp-ignored', "a commit that was delayed across a handover replaces the successor's"],
   ['kafka-stamp-outlives-leader', 'a new leader accepts a commit that was stamped before its term'],
   ['kafka-read-does-not-fence', 'a delayed commit is stored after the next reader has read the position'],
@@ -28,13 +25,5 @@ export const KAFKA_MUTANTS: readonly (readonly [name: string, what: string])[] =
   [
     'kafka-ranges-not-withheld',
     "the coordinator's ranges move a partition that a cooperative member still reads",
-  ],
-  [
-    'kafka-position-read-under-lease',
-    'after the upgrade, a member begins to read a log that is still leased',
-  ],
-  [
-    'kafka-lease-ends-before-commit',
-    'after the upgrade, a cooperative member loses its lease before it commits',
   ],
 ];

@@ -43,22 +43,17 @@ export class Observer {
   readonly #stage: Stage;
   readonly #commits: CommitHistory;
   readonly #histories = new Map<string, LogHistory>();
-  readonly #electionsMs: ReadonlyMap<string, number[]>;
+  readonly #logs: ReadonlySet<string>;
 
   constructor(stage: Stage, logs: readonly string[], commits: CommitHistory) {
     this.#stage = stage;
     this.#commits = commits;
-    this.#electionsMs = new Map(logs.map((log) => [log, []]));
+    this.#logs = new Set(logs);
   }
 
   /** Returns the histories of the logs that have had this name, oldest first. */
   histories(log: string): LogHistory[] {
     return [...this.#histories.values()].filter(({ name }) => name === log);
-  }
-
-  /** Returns the times at which a replica began to lead the log. That includes reopening it. */
-  electionsMs(log: string): readonly number[] {
-    return this.#electionsMs.get(log)!;
   }
 
   /** Returns a function that ends the observation. */
@@ -89,7 +84,7 @@ export class Observer {
   }
 
   #observe({ name, descriptor: { uid } }: LogReplica, work: (history: LogHistory) => void): void {
-    if (!this.#electionsMs.has(name)) return;
+    if (!this.#logs.has(name)) return;
     if (!this.#histories.has(uid)) this.#histories.set(uid, new LogHistory(name));
     try {
       work(this.#histories.get(uid)!);
@@ -109,7 +104,6 @@ export class Observer {
     const { ids, lostVersions, name } = history;
     const { descriptor, overlay, state } = leader;
     counters.elections++;
-    this.#electionsMs.get(name)!.push(nowMs);
     this.#catchUp(history, leader);
     if (descriptor.settings.durability !== Durability.FSYNC) {
       history.commitIndex = state.appliedIndex;

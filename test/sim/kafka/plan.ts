@@ -4,16 +4,6 @@ import type { GroupProtocol } from './member.ts';
 
 /** Consecutive seeds take turns, so that a short batch covers every size. */
 const NODE_COUNTS = [3, 3, 5, 1];
-/** When the active version rises to 7. The length has no factor in common with the one above. */
-const UPGRADES = [
-  'at the start',
-  'under faults',
-  'in the handovers',
-  'at the start',
-  'in the handovers',
-  'at the start',
-  'at the start',
-] as const;
 
 export interface TopicPlan {
   readonly log: string;
@@ -35,7 +25,6 @@ export interface Plan {
   /** The longest pause between two leader failures at other moments. */
   readonly failoverMsMax: number;
   readonly sessionMs: number;
-  readonly upgrade: (typeof UPGRADES)[number];
   readonly protocol: GroupProtocol;
   readonly brokers: 'self' | 'cluster';
 }
@@ -48,17 +37,13 @@ export function drawPlan(seed: number, prng: Prng): Plan {
     fillsUp: prng.chance(0.2),
     isReplaced: prng.chance(0.2),
   });
-  const upgrade = UPGRADES[seed % UPGRADES.length]!;
   return {
     nodeCount: NODE_COUNTS[seed % NODE_COUNTS.length]!,
     topics: [topic('orders', false), topic('events', prng.chance(0.5))],
     cutChance: prng.pick([0.01, 0.04]),
     failoverMsMax: prng.pick([3_000, 10_000, 60_000]),
     sessionMs: prng.pick([1_000, 3_000, 3_000]),
-    upgrade,
-    protocol: prng.pick<GroupProtocol>(
-      upgrade === 'at the start' ? ['classic', 'ranges', 'heartbeat'] : ['classic', 'ranges'],
-    ),
-    brokers: upgrade === 'at the start' && prng.chance(0.5) ? 'cluster' : 'self',
+    protocol: prng.pick<GroupProtocol>(['classic', 'ranges', 'heartbeat']),
+    brokers: prng.chance(0.5) ? 'cluster' : 'self',
   };
 }

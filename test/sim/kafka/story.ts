@@ -3,7 +3,6 @@ import type { LogReplica } from '../../../src/replica/replica.ts';
 import type { KafkaApi } from '../../../src/kafka/requests/api.ts';
 import { KAFKA_GROUPS_LOG } from '../../../src/wire/hidden-logs.ts';
 import { DEFAULT_SETTINGS, type Logs, type NewSettings } from '../../../src/wire/session/logs.ts';
-import { HeldVersion } from '../../kafka/support/version.ts';
 import { ADMIN } from '../delivery/stage.ts';
 import type { SimNode, SimNodeOptions } from '../node/sim-node.ts';
 import { replicaOn, Story } from '../story.ts';
@@ -15,21 +14,10 @@ export const PART_BYTES = 1_000;
 
 export class KafkaStory extends Story {
   readonly #brokers = new Map<SimNode, Broker>();
-  readonly #version = new HeldVersion();
   #logCount = 0;
 
   constructor(config: Partial<SimNodeOptions['config']> = {}, nodeCount: 1 | 3 | 5 = 3) {
     super(nodeCount, config, { isSingle: nodeCount === 1 });
-  }
-
-  /** Keeps the running nodes at the version in which groups use leases. */
-  holdVersion(): void {
-    for (const { node } of this.nodes) this.#version.hold(node!.directory.activeVersion);
-  }
-
-  raiseVersion(): void {
-    this.#version.raise();
-    for (const { node } of this.nodes) this.#version.inform(node!.directory.activeVersion);
   }
 
   /** No client can name the coordinator's log, so this asks its replica. */

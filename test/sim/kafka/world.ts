@@ -3,7 +3,6 @@
 // group hands its partitions over again and again (handovers.ts).
 import { RAFT_DEFAULTS } from '../../../src/raft/settings.ts';
 import { KAFKA_GROUPS_LOG } from '../../../src/wire/hidden-logs.ts';
-import { HeldVersion } from '../../kafka/support/version.ts';
 import { demand } from '../core/failure.ts';
 import { Installation, Stage } from '../delivery/stage.ts';
 import type { SimNode } from '../node/sim-node.ts';
@@ -26,7 +25,6 @@ const FAULTY_SECONDS = 25;
 const CHECK_EVERY_SECONDS = 5;
 /** A request that a node has passed on, or a member that has crashed, can outlive its connection by this long. */
 const RELEASE_SECONDS = 100;
-const UPGRADE_LAG_US_MAX = 3_000_000;
 /** Each server process splits batches at one of these sizes, so a retry may be split at other records. */
 const PART_SIZES = [700, 1_000, 1_600];
 const BATCH_SHAPE = { counts: [1, 1, 1, 3, 3, 24], padding: 250 };
@@ -46,7 +44,6 @@ export class KafkaWorld implements ClientWorld {
   readonly #producers: readonly Producer[];
   readonly #consumers: readonly Consumer[];
   readonly #loops: Promise<void>[] = [];
-  readonly #version = new HeldVersion();
   #newcomerCount = 0;
 
   constructor(seed: number, lines: ((line: string) => void) | null, wishes: Partial<Plan> = {}) {
@@ -63,8 +60,7 @@ export class KafkaWorld implements ClientWorld {
     if (plan.brokers === 'cluster')
       for (const node of this.#site.nodes.slice(0, 4)) node.kafkaBroker = { address: null };
     this.#site.onUp = (node) => {
-      if (plan.upgrade !== 'at the start') this.#version.hold(node.node!.directory.activeVersion);
-      delayCommits(stage, node, () => this.isFaulty && this.hasCoordinator);
+      delayCommits(stage, node, () => this.isFaulty);
       if (node.name !== 'n5') this.#brokers.set(node, startBroker(node, stage.prng.pick(PART_SIZES)));
     };
     this.#observer = new Observer(stage, [...logs, ...HANDOVER_LOGS], this.#commits);
@@ -80,10 +76,6 @@ export class KafkaWorld implements ClientWorld {
       (name) => new Consumer(this, { ...options, name, isCooperative: name.startsWith('cooperative') }),
     );
     stage.say(`kafka: ${JSON.stringify(plan)}`);
-  }
-
-  get hasCoordinator(): boolean {
-    return this.#plan.upgrade === 'at the start' || this.#version.isRaised;
   }
 
   brokers(): Broker[] {
@@ -154,9 +146,7 @@ export class KafkaWorld implements ClientWorld {
   #beginFaults(): void {
     const { stage } = this;
     const { nodes } = this.#site;
-    const { cutChance, failoverMsMax, topics, upgrade } = this.#plan;
-    if (upgrade === 'under faults')
-      stage.scheduler.after(stage.prng.next(FAULTY_SECONDS * 1e6), this.#upgrade);
+    const { cutChance, failoverMsMax, topics } = this.#plan;
     this.#site.beginFaults();
     this.#observer.onPartialCommit = (leader) => {
       if (this.isFaulty && stage.prng.chance(cutChance))
@@ -172,30 +162,15 @@ export class KafkaWorld implements ClientWorld {
     failOverLater();
   }
 
-  readonly #upgrade = (): void => {
-    const { scheduler, prng, counters } = this.stage;
-    this.#version.raise();
-    counters.ended('version raised', 0);
-    for (const node of this.#site.nodes) {
-      const inform = (): void => void (node.node && this.#version.inform(node.node.directory.activeVersion));
-      scheduler.after(prng.next(UPGRADE_LAG_US_MAX), inform);
-    }
-  };
-
   #handOver(): Promise<void> {
     const handovers = new Handovers(this, this.#site.nodes, {
       protocol: this.#plan.protocol,
       commits: this.#commits,
-      upgrade: this.#upgrade,
-      electionsMs: (log) => this.#observer.electionsMs(log),
     });
     return this.stage.finish(handovers.run(), () => 'the handovers did not end');
   }
 
-  /**
-   * Lets a new member read and commit the logs of a frozen one, whose lease is still valid on its own node. That is
-   * possible after an election. A second election makes the leader forget the new member's lease too.
-   */
+  /** Lets a new member read and commit the logs of a frozen one, between two elections of those logs. */
   readonly #takeOver = async (logs: readonly string[]): Promise<void> => {
     const { stage } = this;
     const { nodes } = this.#site;
@@ -204,7 +179,7 @@ export class KafkaWorld implements ClientWorld {
     const options = { name, logs, protocol, isCooperative: false, sessionMs: 1_000, commits: this.#commits };
     const newcomer = new Consumer(this, options);
     await transferLeaders(stage, nodes, logs);
-    for (let i = 0; i < (this.hasCoordinator ? 3 : 2); i++) await newcomer.step();
+    for (let i = 0; i < 3; i++) await newcomer.step();
     await newcomer.leave();
     if (stage.prng.chance(0.5)) await transferLeaders(stage, nodes, logs);
   };
@@ -273,7 +248,7 @@ export class KafkaWorld implements ClientWorld {
         );
       }
       for (const version of kept) checkOrder(batches, version);
-      this.#commits.checkLeases(log, this.#observer.electionsMs(log));
+      this.#commits.checkOwners(log);
     }
   }
 

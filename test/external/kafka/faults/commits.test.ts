@@ -25,7 +25,7 @@ test('no stale commit is stored after pauses and lost responses, with a leader w
   await load.progress('startup');
   const prng = new Prng(seed);
   const [plain, ...brokers] = cluster.nodes;
-  // A paused node still has its members' commits in its sockets when their leases have gone to other members.
+  // A paused node still has its members' commits in its sockets when their partitions have gone to other members.
   const pauseMs = (): number => SESSION_TIMEOUT_MS + prng.between(2_000, 3_000);
   const faults: [string, () => Promise<unknown>][] = [
     ['lost responses', () => cluster.loseResponses(() => delay(prng.between(1_000, 2_000)))],

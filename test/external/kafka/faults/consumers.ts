@@ -55,8 +55,6 @@ export class ConsumerLoad {
   readonly #producer: ReturnType<Client['producer']>;
   readonly #background: Promise<unknown>;
   readonly #commits: CommitHistory;
-  /** How many positions of each group were sampled while it used leases. */
-  readonly #leasedCounts = new Map<Group, number>();
   #count = 0;
   #isRunning = true;
 
@@ -87,11 +85,6 @@ export class ConsumerLoad {
     console.log(`# ${label}: ${(await Promise.all(times)).join(', ')}`);
   }
 
-  /** Notes that the groups have used leases so far, under which a delayed commit can replace the next one. */
-  noteLeases(): void {
-    for (const group of this.groups) this.#leasedCounts.set(group, group.positions.length);
-  }
-
   /** Stops the writer, and checks that each group has read and committed every record. */
   async finish(): Promise<void> {
     await this.stop();
@@ -106,13 +99,8 @@ export class ConsumerLoad {
       for (const [i, from] of positions.slice(0, -1).entries()) {
         const to = positions[i + 1]!;
         if (to > from) continue;
-        const isLeased = i + 1 < (this.#leasedCounts.get(group) ?? 0);
-        if (isLeased && this.#commits.isOwnDelay(name, from, to)) {
-          console.log(`#   under a lease, a delayed commit of ${to} has replaced ${from}`);
-          continue;
-        }
         assert.ok(
-          this.#commits.isOwnRewind(name, from, to, isLeased),
+          this.#commits.isOwnRewind(name, from, to),
           `the position of ${name} moved back from ${from} to ${to}:\n${this.#commits.describe(name, from, to)}`,
         );
         console.log(`#   the reading member has committed ${to} after ${from}`);

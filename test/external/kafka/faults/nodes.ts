@@ -22,8 +22,6 @@ export interface NodeOptions {
   readonly args?: readonly string[];
   readonly topic?: string;
   readonly replication?: 1 | 3;
-  /** The command of an earlier release. */
-  readonly program?: string[];
 }
 
 /**
@@ -60,7 +58,6 @@ export class KafkaNodes {
   static async start(options: NodeOptions = {}): Promise<KafkaNodes> {
     const cluster = await TestCluster.prepare(3, {
       args: () => [...SMALL_BATCHES, ...(options.args ?? [])],
-      program: options.program,
     });
     const self = new KafkaNodes(cluster, options);
     if (options.hasProxies)

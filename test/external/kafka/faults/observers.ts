@@ -129,7 +129,6 @@ interface Commit {
   readonly memberId: string;
   readonly generation: number;
   readonly offset: number;
-  isAnswered: boolean;
   /** The generation, the connection and the time of the request, and then its response. */
   details: string;
 }
@@ -144,10 +143,9 @@ export class CommitHistory {
       const offset = topics.find(({ name }) => name === TOPIC)?.partitions[0]?.offset;
       if (offset === undefined) return;
       const details = `generation ${generation}, ports ${localPort} to ${remotePort}, sent ${now()}`;
-      const commit = { group, memberId, generation, offset, isAnswered: false, details };
+      const commit = { group, memberId, generation, offset, details };
       this.#commits.push(commit);
       return (response) => {
-        commit.isAnswered = true;
         commit.details += `, code ${response.topics[0]?.partitions[0]?.error} at ${now()}`;
       };
     });
@@ -158,27 +156,16 @@ export class CommitHistory {
    *
    * librdkafka retries an earlier commit after a later one has succeeded. A broker must accept that from the member
    * that holds the topic, because a deliberate rewind looks the same.
-   * Except under a lease, a commit from an older generation is no rewind.
+   * A commit from an older generation is no rewind.
    */
-  isOwnRewind(group: string, from: number, to: number, isLeased: boolean): boolean {
+  isOwnRewind(group: string, from: number, to: number): boolean {
     const commits = this.#withOffsets(group, from, to);
     const rewinds = (earlier: Commit, later: Commit): boolean =>
       later.memberId === earlier.memberId &&
       later.offset === to &&
-      (isLeased || later.generation >= earlier.generation);
+      later.generation >= earlier.generation;
     return commits.some(
       (earlier, i) => earlier.offset === from && commits.slice(i).some((later) => rewinds(earlier, later)),
-    );
-  }
-
-  /** Whether a member has given up on a commit of `to`, and has then committed `from`. */
-  isOwnDelay(group: string, from: number, to: number): boolean {
-    const commits = this.#withOffsets(group, from, to);
-    return commits.some(
-      ({ memberId, offset, isAnswered }, i) =>
-        offset === to &&
-        !isAnswered &&
-        commits.slice(i).some((later) => later.memberId === memberId && later.offset === from),
     );
   }
 

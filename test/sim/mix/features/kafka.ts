@@ -19,7 +19,6 @@ const SESSION_MS = 4_000;
 
 export class KafkaClients implements Feature, ClientWorld {
   readonly stage: Stage;
-  readonly hasCoordinator = true;
   readonly #mix: Mix;
   readonly #log: JobLog;
   readonly #brokers = new Set<Broker>();
