@@ -53,12 +53,6 @@ export class Notices {
     this.#context.logEvent('warn', 'kafka request refused', fields);
   }
 
-  /** Logs each reason once. */
-  droppedMetadata(reason: string, { clientId, address }: Culprit, log: string): void {
-    if (!this.#refusals.isDue(reason, this.#context.clock.monotonicMs())) return;
-    this.#context.logEvent('warn', 'kafka commit metadata dropped', { reason, log, clientId, peer: address });
-  }
-
   /** Logs each config once, and `max.message.bytes` once for each log, because its producers depend on it. */
   ignoredConfig(config: string, reason: string, { clientId, address }: Culprit, log: string): void {
     const isLimit = config === 'max.message.bytes';

@@ -47,7 +47,7 @@ export const PROMPT_MEMBERS_MAX = 32;
 type Heartbeat = CallRequest<'reconcileWithAssignor'>;
 type AssignorChoice = Pick<Heartbeat, 'assignor' | 'defaultAssignor'>;
 
-/** Below active version 8, no member has an assignor. */
+/** For a group that was stored at active version 7, and for the call `reconcile`. */
 export const NO_ASSIGNOR: AssignorChoice = { assignor: null, defaultAssignor: null };
 
 interface ConsumerMember extends Member, AssignorChoice {

@@ -1,9 +1,7 @@
 // What the coordinator needs to know about its node: the time, the topics and the permissions.
-import { KAFKA_CLUSTER_VERSION } from '../../node/active-version.ts';
 import type { LogReplica } from '../../replica/replica.ts';
 import { mayConsumeSomeLog } from '../../serve/permissions/policy.ts';
 import type { NodeService } from '../../serve/service.ts';
-import { lacksVersion } from '../../serve/version.ts';
 import type { Identity } from '../../wire/session/ports.ts';
 import { findLogOfPartition, partitionCountOf } from '../topics/partitions.ts';
 import { isUnreachable } from '../topics/reachability.ts';
@@ -21,10 +19,6 @@ const MEMORY_BYTES_MAX = 128 * MIB;
 /** Only an identity's name decides whether it may consume. */
 const identityOf = (name: string): Identity => ({ name, mechanism: 'local', admin: false });
 
-export function mayDivideGroups(service: NodeService): boolean {
-  return !lacksVersion(service, KAFKA_CLUSTER_VERSION);
-}
-
 export function contextOf(service: NodeService, replica: LogReplica): CoordinatorContext {
   const { parts, clockMs } = service;
   const { directory, policy, context } = parts;
@@ -36,7 +30,7 @@ export function contextOf(service: NodeService, replica: LogReplica): Coordinato
     stamp: replica.overlay.nextOffset,
     term: replica.group.term,
     membersPerGroupMax: MEMBERS_PER_GROUP_MAX,
-    groupSizeMax: Math.min(GROUP_SIZE_MAX, mayDivideGroups(service) ? Infinity : context.maxBatchBytes),
+    groupSizeMax: GROUP_SIZE_MAX,
     totalSizeMax: memoryBytes / MEMORY_PER_RECORD_BYTE,
     partitionCountOf: (topic) => partitionCountOf(directory, topic) ?? 0,
     logUidOf: ({ topic, index }) =>

@@ -1,5 +1,5 @@
-// The calls that a node makes to the coordinator on behalf of its clients. Their layouts are fixed from active version
-// 7 on, so a later change needs a new call.
+// The calls that a node makes to the coordinator on behalf of its clients. Their layouts are fixed,
+// so a later change needs a new call.
 import {
   array,
   boolean,
@@ -151,8 +151,8 @@ export const CALLS = {
   heartbeat: { request: struct(senderFields), response: nothing },
   /** An empty `memberId` names the static member with that `instanceId`. */
   leave: { request: struct({ memberId: string, instanceId: nullableString }), response: nothing },
+  /** Only a peer of release 0.10 sends this call, until it learns that the active version has risen from 7. */
   reconcile: { request: struct(reconcileFields), response: reconcileResponse },
-  /** Replaces `reconcile` from active version 8 on. */
   reconcileWithAssignor: {
     request: struct({ ...reconcileFields, ...assignorFields }),
     response: reconcileResponse,

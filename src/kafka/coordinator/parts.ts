@@ -43,11 +43,10 @@ export function planWrite(
   group: string,
   sections: readonly Buffer[] | null,
   former: Slots,
-  mayDivide: boolean,
 ): { records: KeyValue[]; slots: Slots } {
   const record = sections && Buffer.concat(sections);
   const records: KeyValue[] = [];
-  if (record === null || record.length <= UNDIVIDED_SIZE_MAX || !mayDivide) {
+  if (record === null || record.length <= UNDIVIDED_SIZE_MAX) {
     records.push({ key: group, value: record });
     for (let slot = 0; slot < former.count; slot++) records.push({ key: slotKey(group, slot), value: null });
     return { records, slots: NO_SLOTS };

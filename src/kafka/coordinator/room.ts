@@ -1,6 +1,5 @@
 // The limits on the size of one group, and on the memory of all groups.
 
-/** Below active version 8, `--max-batch` can lower this limit. */
 export const GROUP_SIZE_MAX = 1024 * 1024;
 /** Beyond `totalSizeMax`, this share of it is reserved for the identities that use at most `SMALL_SHARE` of it. */
 const RESERVE_SHARE = 1 / 4;
@@ -31,10 +30,8 @@ export function faultOfGrowth(
   if (memberCount > membersPerGroupMax) return `a group must have at most ${membersPerGroupMax} members`;
   const added = size - formerSize;
   if (added <= 0) return null;
-  if (size > groupSizeMax) {
-    const remedy = size > GROUP_SIZE_MAX ? 'split the group' : 'run "sidelog upgrade finalize"';
-    return `the members, topics and assignments of a group must fit ${groupSizeMax} bytes: ${remedy}`;
-  }
+  if (size > groupSizeMax)
+    return `the members, topics and assignments of a group must fit ${groupSizeMax} bytes: split the group`;
   const excess = totalSize + added - totalSizeMax;
   if (excess <= 0) return null;
   if (excess <= RESERVE_SHARE * totalSizeMax && sizeOfIdentity() + added <= SMALL_SHARE * totalSizeMax)

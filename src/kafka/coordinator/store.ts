@@ -34,16 +34,12 @@ export class GroupStore {
    * Appends a group's record, or a tombstone for null. The replica must accept writes. Returns false if even the disk's
    * reserve has no room. Consumers must be able to join on a full disk, because they may be what empties it.
    */
-  append(group: string, sections: readonly Buffer[] | null, mayDivide: boolean): boolean {
+  append(group: string, sections: readonly Buffer[] | null): boolean {
     const replica = this.#replica;
-    const { maxBatchBytes, space } = replica.context;
+    const { space } = replica.context;
     const former = this.#slots.get(group) ?? NO_SLOTS;
-    // Existing parts prove the active version, which this node may not have learned yet.
-    const { records, slots } = planWrite(group, sections, former, mayDivide || former.count > 0);
+    const { records, slots } = planWrite(group, sections, former);
     const batches = batchesOf(records);
-    // New partitions can make an undivided record this large. Without it, the next leader makes the members rejoin.
-    if (sections !== null && batches.some(({ length }) => length > maxBatchBytes))
-      return this.append(group, null, mayDivide);
     const size = batches.reduce((sum, { length }) => sum + length, 0);
     if (!space.admits(RoomFor.MAINTENANCE, size)) return false;
     enableCompaction(replica);

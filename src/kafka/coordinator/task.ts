@@ -10,7 +10,7 @@ import type { NodeService } from '../../serve/service.ts';
 import { assert } from '../../wire/assert.ts';
 import { ErrorCode, ignoreError, ProtocolError } from '../../wire/errors.ts';
 import { KafkaError } from '../protocol/errors.ts';
-import { contextOf, mayDivideGroups } from './context.ts';
+import { contextOf } from './context.ts';
 import { Coordinator, type CoordinatorContext, type Origin } from './coordinator.ts';
 import type { Call, CallName, CallResponse } from './messages.ts';
 import { AssignmentHolds } from './soft-positions.ts';
@@ -158,9 +158,8 @@ export class CoordinatorTask implements LeaderTask {
       const replica = this.#replica;
       this.#nextWrite = null;
       this.#requireLeading();
-      const mayDivide = mayDivideGroups(this.#service);
       for (const group of coordinator.unstored)
-        if (this.#store.append(group, coordinator.encode(group, replica.descriptor.uid), mayDivide))
+        if (this.#store.append(group, coordinator.encode(group, replica.descriptor.uid)))
           coordinator.unstored.delete(group);
       const unstored = new Set(coordinator.unstored);
       await replica.modules.confirmed(this.#service.deadline());

@@ -29,7 +29,6 @@ const REFUSAL_DELAY_MS = 500;
 /** A late call of these kinds could fence or remove a restarted member, or overwrite a later commit. */
 const HARMFUL_WHEN_LATE: ReadonlySet<CallName> = new Set([
   'join',
-  'reconcile',
   'reconcileWithAssignor',
   'leave',
   'stamp',

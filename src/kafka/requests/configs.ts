@@ -32,7 +32,7 @@ import {
   type ExistingTopic,
   valuesOf,
 } from '../topics/configs.ts';
-import { askedPartitions, BY_DEFAULT, isAbandoned, storesDeclarations } from '../topics/creation.ts';
+import { askedPartitions, BY_DEFAULT, isAbandoned } from '../topics/creation.ts';
 import { requireTopic } from '../topics/partitions.ts';
 import { kafkaApi, mapLimited, requireAdmin } from './api.ts';
 
@@ -226,7 +226,7 @@ async function alterTopic(
   }
   if (settings.isCompacted)
     await alterLags(caller, ref, values, !compact || changes.has('min.compaction.lag.ms'));
-  if (await storesDeclarations(caller)) await declare(caller, ref, current, values);
+  await declare(caller, ref, current, values);
   for (const [name, reason] of ignored) front.notices.ignoredConfig(name, reason, caller, log);
 }
 

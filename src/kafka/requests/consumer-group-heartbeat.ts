@@ -1,6 +1,4 @@
 // ConsumerGroupHeartbeat, the only request with which a member takes part in a group under KIP-848.
-import { KAFKA_CLUSTER_VERSION } from '../../node/active-version.ts';
-import { lacksVersion } from '../../serve/version.ts';
 import { isNameText } from '../../wire/layout.ts';
 import type { KafkaCaller } from '../connection/caller.ts';
 import { CONSUMER_SESSION_MS, Epoch } from '../coordinator/consumer-group.ts';
@@ -101,8 +99,7 @@ async function heartbeat(
     partitions,
   }));
   front.commits.noteMember(caller, CONSUMER_SESSION_MS);
-  const call = lacksVersion(front.service, KAFKA_CLUSTER_VERSION) ? 'reconcile' : 'reconcileWithAssignor';
-  const result = await callCoordinator(caller, group, call, {
+  const result = await callCoordinator(caller, group, 'reconcileWithAssignor', {
     ...{ memberId, instanceId, clientId, clientHost, generation, rebalanceMs, topics },
     owned: named === undefined ? null : partitionsIn(named),
     assignor: fields.assignor ?? null,

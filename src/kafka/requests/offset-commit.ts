@@ -1,7 +1,5 @@
 // OffsetCommit. A committed offset is the log's position with the group's name.
-import { KAFKA_CLUSTER_VERSION } from '../../node/active-version.ts';
 import { METADATA_SIZE_MAX } from '../../replica/commit-details.ts';
-import { lacksVersion } from '../../serve/version.ts';
 import { NONE } from '../../wire/limits.ts';
 import type { KafkaCaller } from '../connection/caller.ts';
 import { CommitRun, type OffsetCommit } from '../groups/commit-run.ts';
@@ -111,7 +109,7 @@ async function resolve(
 ): Promise<OffsetCommit> {
   const { topic, index, offset } = asked;
   if (offset > Number.MAX_SAFE_INTEGER) throw new KafkaError(KafkaCode.OFFSET_OUT_OF_RANGE);
-  const commit = { topic, index, log, metadata: storableMetadata(caller, log, asked.metadata ?? '') };
+  const commit = { topic, index, log, metadata: checkedMetadata(asked.metadata ?? '') };
   if (offset === EARLIEST) {
     const state = await caller.logs.confirmedState({ log });
     return { ...commit, offset: (state.kafkaRange ?? state).logStart };
@@ -120,14 +118,8 @@ async function resolve(
   return { ...commit, offset: Math.max(NONE, offset) };
 }
 
-/** Returns undefined if the active version stores no metadata. @throws KafkaError if it is too large */
-function storableMetadata(caller: KafkaCaller, log: string, text: string): string | undefined {
-  const { service, notices } = caller.front;
-  if (lacksVersion(service, KAFKA_CLUSTER_VERSION)) {
-    const reason = `commit metadata needs active version ${KAFKA_CLUSTER_VERSION}: run "sidelog upgrade finalize"`;
-    if (text !== '') notices.droppedMetadata(reason, caller, log);
-    return undefined;
-  }
+/** @throws KafkaError if the metadata is too large */
+function checkedMetadata(text: string): string {
   if (Buffer.byteLength(text) <= METADATA_SIZE_MAX) return text;
   const message = `commit metadata must have at most ${METADATA_SIZE_MAX} bytes`;
   throw new KafkaRefusal(KafkaCode.OFFSET_METADATA_TOO_LARGE, message);

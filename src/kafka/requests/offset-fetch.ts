@@ -1,6 +1,4 @@
 // OffsetFetch: the committed offsets of groups, in the given topics or in all of them.
-import { KAFKA_CLUSTER_VERSION } from '../../node/active-version.ts';
-import { lacksVersion } from '../../serve/version.ts';
 import { ErrorCode, hasCode } from '../../wire/errors.ts';
 import { NONE } from '../../wire/limits.ts';
 import type { KafkaCaller } from '../connection/caller.ts';
@@ -190,8 +188,7 @@ class OffsetFetchRun {
   async #readUnfenced(group: string, log: string): Promise<CommittedOffset> {
     const { front, logs } = this.#caller;
     try {
-      if (!lacksVersion(front.service, KAFKA_CLUSTER_VERSION))
-        return await front.commits.read(this.#caller, group, log);
+      return await front.commits.read(this.#caller, group, log);
     } catch (error) {
       // A log that accepts no writes still shows its offsets to a monitor.
       if (!hasCode(error, ErrorCode.LOG_STOPPED) && !hasCode(error, ErrorCode.STORAGE_FULL)) throw error;

@@ -3,7 +3,7 @@
 //
 // Invariant: as at creation, the factor is a minimum. A log gets more replicas if it needs them, and never loses one.
 import { UNDECLARED } from '../../replica/declared-topic.ts';
-import { DECLARE_CONFIGS, NEEDS_DECLARATIONS } from '../../wire/operations/topics.ts';
+import { DECLARE_CONFIGS } from '../../wire/operations/topics.ts';
 import { Op } from '../../wire/ops.ts';
 import type { KafkaCaller } from '../connection/caller.ts';
 import { KafkaCode, KafkaError, KafkaRefusal } from '../protocol/errors.ts';
@@ -69,7 +69,6 @@ async function reassign(caller: KafkaCaller, log: string, asked: readonly Reassi
   const factor = newFactorOf(new BrokerView(caller), logsOfTopic(directory, log), declared.replicas, asked);
   if (factor === declared.replicas) return;
   const needed = replicationOf(caller, factor);
-  await directory.activeVersion.require(NEEDS_DECLARATIONS);
   // The replicas come first, so that a failure cannot leave a topic that reports more of them than it will get.
   if (needed > replication) await logs.alter({ log, logUid }, { replication: needed });
   await logs.invoke(DECLARE_CONFIGS, { log, logUid, replicas: factor, configs: [], removed: [] });

@@ -36,7 +36,6 @@ import {
   partitionsFor,
   REPLICATIONS,
   replicationOf,
-  storesDeclarations,
 } from '../topics/creation.ts';
 import { partitionCountOf, requireTopic } from '../topics/partitions.ts';
 import { kafkaApi, mapLimited, requireAdmin } from './api.ts';
@@ -197,8 +196,8 @@ async function createTopic(
   const replication = replicationOf(caller, topic.replicationFactor);
   const factor = assignments[0]?.brokers.length ?? topic.replicationFactor;
   const replicas = Math.min(Math.max(1, factor), REPLICATIONS.at(-1)!);
-  const declared = (await storesDeclarations(caller)) ? { replicas, configs: configList(values) } : null;
-  const shape = { partitionCount: partitions, replicationFactor: declared?.replicas ?? 1 };
+  const declared = { replicas, configs: configList(values) };
+  const shape = { partitionCount: partitions, replicationFactor: replicas };
   if (isTrial) return shape;
   const lags = await storableLags(caller, values);
   await createLogs(caller, { name: log, partitions, replication, settings, declared, lags }).catch(
@@ -212,7 +211,7 @@ async function createTopic(
   return {
     ...shape,
     id: front.topicIds.idOf(log),
-    configs: describeTopic(caller, { ...settings, declared: declared?.configs ?? null }),
+    configs: describeTopic(caller, { ...settings, declared: declared.configs }),
   };
 }
 

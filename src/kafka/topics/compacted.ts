@@ -1,7 +1,7 @@
 // Compacted topics. A compacted log trims its start, where Kafka leaves gaps in the offsets. Kafka's clients expect
 // every old offset of such a topic to stay valid, and after OFFSET_OUT_OF_RANGE most of them skip to the end. A log
-// that was compacted through Kafka's protocol therefore has a mark. From active version 8 on, its passes keep the
-// order and the offsets of its records. Before that, its consumers continue at its start.
+// that was compacted through Kafka's protocol therefore has a mark. Its passes keep the order and the offsets of
+// its records. If passes without that order have trimmed it, as at active version 7, consumers continue at its start.
 import { hasVersion } from '../../node/active-version.ts';
 import { indexesBelow, runAll } from '../../serve/topics/logs.ts';
 import { UNCOMPRESSED_ONLY } from '../../wire/keys.ts';

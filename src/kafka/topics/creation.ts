@@ -1,5 +1,4 @@
 // Creates a topic as one plain log or with partitions, and adds partitions.
-import { hasVersion } from '../../node/active-version.ts';
 import { ErrorCode, hasCode } from '../../wire/errors.ts';
 import { UNCOMPRESSED_ONLY } from '../../wire/keys.ts';
 import type { LagLimits } from '../../wire/operations/compaction.ts';
@@ -9,7 +8,6 @@ import {
   CREATE_TOPIC,
   CREATOR_CONFIG,
   GrowthStep,
-  NEEDS_DECLARATIONS,
   type NewDeclaration,
   PartitionAction,
 } from '../../wire/operations/topics.ts';
@@ -51,10 +49,6 @@ export function isAbandoned({ front }: KafkaCaller, topic: string): boolean {
   );
 }
 
-export function storesDeclarations({ front }: KafkaCaller): Promise<boolean> {
-  return hasVersion(front.service.parts.directory.activeVersion, NEEDS_DECLARATIONS.version);
-}
-
 export function askedPartitions({ front }: KafkaCaller, count: number): number {
   const asked = count === BY_DEFAULT ? (front.options.defaultPartitions ?? 1) : count;
   return asked > 1 && front.options.ignoresPartitions ? 1 : asked;
@@ -88,16 +82,12 @@ export function replicationOf({ front }: KafkaCaller, factor: number): NewSettin
 export async function createLogs(caller: KafkaCaller, topic: NewTopic): Promise<void> {
   const { logs } = caller;
   const { name: log, partitions, replication } = topic;
-  const isMarked = partitions === 1 && (await storesDeclarations(caller));
-  const declared = isMarked ? withCreator(topic.declared ?? UNDECLARED) : topic.declared;
+  const declared = partitions === 1 ? withCreator(topic.declared ?? UNDECLARED) : topic.declared;
   const { isCompacted, retainMs, retainBytes, segmentBytes } = topic.settings;
   // The retention would delete current values if it took effect before compaction.
   const limits = isCompacted ? { compressions: UNCOMPRESSED_ONLY } : { retainMs, retainBytes };
   const settings = { ...DEFAULT_SETTINGS, ...limits, segmentBytes, replication };
-  const logUid =
-    partitions === 1 && declared === null
-      ? await logs.create(log, settings)
-      : (await logs.invoke(CREATE_TOPIC, { ...settings, log, partitions, declared })).logUid;
+  const { logUid } = await logs.invoke(CREATE_TOPIC, { ...settings, log, partitions, declared });
   if (isCompacted) await compactTopic(logs, { log, logUid }, retainMs, topic.lags);
   if (partitions > 1)
     await logs.invoke(ADD_PARTITIONS, { log, logUid, action: PartitionAction.FINISH, value: partitions });
@@ -141,9 +131,7 @@ export async function growTopic(
   if (fault !== null) throw invalidCount(fault);
   if ((current ?? 1) === 1) {
     await logs.invoke(CHECK_GROWTH, { log, logUid, step: GrowthStep.VALIDATE }).catch((error: unknown) => {
-      const isRefusal =
-        hasCode(error, ErrorCode.UNSUPPORTED_FEATURE) || hasCode(error, ErrorCode.INVALID_ARGUMENT);
-      throw isRefusal ? invalidCount(error.message) : error;
+      throw hasCode(error, ErrorCode.INVALID_ARGUMENT) ? invalidCount(error.message) : error;
     });
   }
   if (!isTrial)

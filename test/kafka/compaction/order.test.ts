@@ -16,7 +16,7 @@ import { readRetained } from '../../../src/wire/session/keyed-logs.ts';
 import { fetchRequest } from '../support/client.ts';
 import { SimulatedNode, track } from '../support/node.ts';
 import { createTopic } from '../support/server.ts';
-import {
+import { createUnmarkedTable,
   EARLIEST,
   fetchCompacted,
   LATEST,
@@ -220,11 +220,12 @@ test("a group's lag and a rewind use Kafka's start and end, and a native positio
   );
 });
 
-test('the copies from active version 7 keep their offsets after the upgrade', async () => {
-  const table = await Table.start();
-  Object.defineProperty(table.node.world.node.directory.activeVersion, 'current', { value: 7 });
+test('the copies of unordered passes keep their offsets once the passes are ordered', async () => {
+  const table = new Table(await SimulatedNode.start({ cacheBytes: 0 }));
+  await table.node.finish(createUnmarkedTable(table.node, TOPIC, RETAIN_MS));
   await table.write('a=1', 'b=1', 'b');
   await table.compact();
+  await table.node.finish(table.node.logs.invoke(KAFKA_TOPIC, { log: TOPIC, setsMark: 1 }));
   assert.equal([await table.load(), table.order.isEmpty], ['3:a=1', true]);
   await table.continueIn((world) => world.restart());
   await table.write('c=1', 'd');

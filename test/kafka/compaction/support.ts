@@ -4,6 +4,8 @@ import { FETCH } from '../../../src/kafka/requests/fetch.ts';
 import { LIST_OFFSETS } from '../../../src/kafka/requests/list-offsets.ts';
 import { RECORD_ORDER, type RecordOrder } from '../../../src/replica/modules/kafka/record-order.ts';
 import type { LogReplica } from '../../../src/replica/replica.ts';
+import { UNCOMPRESSED_ONLY } from '../../../src/wire/keys.ts';
+import { DEFAULT_SETTINGS } from '../../../src/wire/session/logs.ts';
 import type { World, WorldOptions } from '../../replica/support.ts';
 import { type DecodedRecord, decodeCompacted, type RecordInput } from '../support/batches.ts';
 import { type FetchOptions, fetchRequest, type KafkaClient } from '../support/client.ts';
@@ -18,6 +20,12 @@ export const compactedFor = (retainMs: number): { name: string; value: string }[
   { name: 'cleanup.policy', value: 'compact' },
   { name: 'delete.retention.ms', value: String(retainMs) },
 ];
+
+/** Without Kafka's mark, passes trim the log and do not keep its order, as all passes did at active version 7. */
+export async function createUnmarkedTable({ logs }: SimulatedNode, log: string, retainMs: number): Promise<void> {
+  await logs.create(log, { ...DEFAULT_SETTINGS, compressions: UNCOMPRESSED_ONLY });
+  await logs.alter({ log }, { compact: true, retainMs });
+}
 
 /** `a=1` sets a key, and `a` is a tombstone. */
 export function recordsOf(texts: readonly string[]): RecordInput[] {

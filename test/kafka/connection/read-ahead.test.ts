@@ -15,6 +15,7 @@ import { KafkaStory } from '../../sim/kafka/story.ts';
 import { decodeBatches } from '../support/batches.ts';
 import { type Fetched, fetchRequest } from '../support/client.ts';
 import { type SimulatedConnection, SimulatedNode, track } from '../support/node.ts';
+import { createUnmarkedTable } from '../compaction/support.ts';
 
 const test = suite('kafka/connection/read-ahead');
 
@@ -247,18 +248,12 @@ test('a page that retention has removed is not served', async () => {
 test('a page is not served once compaction has erased its records', async () => {
   const backlog = new Backlog(await SimulatedNode.start());
   const { node, connection } = backlog;
-  // From active version 8 on, a topic is no longer read ahead once its first pass has begun.
-  Object.defineProperty(node.world.node.directory.activeVersion, 'current', { value: 7 });
-  const configs = Object.entries({ 'cleanup.policy': 'compact', 'delete.retention.ms': '10000' });
-  const topic = { name: LOG, partitionCount: 1, replicationFactor: 1 };
-  const topics = [{ ...topic, configs: configs.map(([name, value]) => ({ name, value })) }];
-  await node.finish(
-    connection.client.call(CREATE_TOPICS, { topics, timeoutMs: 30_000, validateOnly: false }),
-  );
+  // A topic with ordered passes is no longer read ahead once its first pass has begun.
+  await node.finish(createUnmarkedTable(node, LOG, 10_000));
   for (let i = 0; i < RECORD_COUNT; i++)
     await node.run(connection.client.produce(LOG, [{ key: 'one', value: `r${i}`.padEnd(VALUE_SIZE) }]));
   await backlog.keepPageUntilTrimmed();
-  assert.equal([await backlog.read(4), backlog.servedCount], ['r11', 0]);
+  assert.equal([await backlog.read(4), backlog.servedCount], [KafkaCode.OFFSET_OUT_OF_RANGE, 0]);
 });
 
 test('the page of a deleted log is not served, nor in a new log of that name', async () => {

@@ -20,7 +20,7 @@ class Client {
   epoch: number = Epoch.JOIN;
   /** The interval in the latest response. */
   heartbeatMs = 0;
-  /** Null stands for a node below active version 8. */
+  /** Null stands for a peer that sends the call `reconcile`. */
   defaultAssignor: string | null = null;
   readonly #harness: Harness;
   readonly #instanceId: string | null;

@@ -23,7 +23,7 @@ test('an interrupted write leaves the previous record until its list is stored, 
   for (let step = 0; step < 300; step++) {
     const chosen = Array.from({ length: prng.next(5) }, () => prng.pick(members));
     const sections = chosen.length === 0 ? null : [HEAD, ...chosen];
-    const plan = planWrite('g', sections, slots, true);
+    const plan = planWrite('g', sections, slots);
     const isInterrupted = prng.chance(0.4);
     const records = plan.records.slice(0, isInterrupted ? prng.next(plan.records.length) : undefined);
     if (records.some(({ key }) => key === 'g')) expected = sections && Buffer.concat(sections);
@@ -32,19 +32,14 @@ test('an interrupted write leaves the previous record until its list is stored, 
     slots = isInterrupted ? stored.slots : plan.slots;
     assert.ok(slots.count <= 16 && records.every(({ value }) => (value?.length ?? 0) <= PART_SIZE_MAX));
   }
-  apply(values, planWrite('g', null, slots, true).records);
+  apply(values, planWrite('g', null, slots).records);
   assert.is(values.size, 0);
 });
 
 test('a group with a missing or outdated part is dropped', () => {
-  const { records } = planWrite('g', [HEAD, Buffer.alloc(5_000)], NO_SLOTS, true);
+  const { records } = planWrite('g', [HEAD, Buffer.alloc(5_000)], NO_SLOTS);
   for (const value of [null, Buffer.alloc(5_000, 1)])
     assert.is(apply(new Map(), [...records, { key: records[1].key, value }]).record, null);
-});
-
-test('below active version 8, a group is one record', () => {
-  const { records } = planWrite('g', [HEAD, Buffer.alloc(5_000)], NO_SLOTS, false);
-  assert.equal(records, [{ key: 'g', value: Buffer.alloc(5_001) }]);
 });
 
 test.run();

@@ -42,9 +42,6 @@ async function read(node: SimulatedNode, group: string, isNamed = true): Promise
 
 const stateOf = ({ world }: SimulatedNode): ReplicaState =>
   world.node.directory.find(LOG)!.here!.replica!.state;
-const warningCount = ({ world }: SimulatedNode): number =>
-  world.events.filter(({ event }) => event === 'kafka commit metadata dropped').length;
-
 test('metadata survives a power cut, a snapshot and an undelete', async () => {
   let node = await SimulatedNode.start();
   await node.run(node.logs.putPosition({ log: LOG }, 'native', 1, NONE));
@@ -101,14 +98,6 @@ test("concurrent commits stay within the log's limit, at which a group can still
   await store(node, ['first'], -1, 'deleted');
   await store(node, ['late'], 3, LARGEST);
   deepEqual(await read(node, 'late'), [3, LARGEST]);
-});
-
-test('at active version 7, a commit stores a plain position and warns', async () => {
-  const node = await SimulatedNode.start();
-  Object.defineProperty(node.world.node.directory.activeVersion, 'current', { value: 7 });
-  await store(node, ['g'], 3, 'note');
-  deepEqual(await read(node, 'g'), [3, '']);
-  deepEqual([stateOf(node).positions.detailsCount, warningCount(node)], [0, 1]);
 });
 
 test('an OffsetFetch that repeats a partition cannot build an unbounded response', async () => {

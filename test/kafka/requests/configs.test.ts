@@ -10,6 +10,7 @@ import { encodeBatch } from '../support/batches.ts';
 import type { KafkaClient } from '../support/client.ts';
 import { SimulatedNode } from '../support/node.ts';
 import { createTopic } from '../support/server.ts';
+import { createUnmarkedTable } from '../compaction/support.ts';
 
 const test = suite('kafka/requests/configs');
 const TOPIC = 'orders';
@@ -192,9 +193,8 @@ test('a CreateTopics that loses a race returns only when the topic is compacted'
   assert.is(await limits(), 'compact 86400000 -1 -1');
 });
 
-test('at active version 7, a consumer that is behind a compacted topic continues at its start', async () => {
-  Object.defineProperty(node.world.node.directory.activeVersion, 'current', { value: 7 });
-  await create({ ...COMPACT, 'delete.retention.ms': '10000' });
+test('a consumer that is behind the unordered passes of a compacted topic continues at its start', async () => {
+  await node.finish(createUnmarkedTable(node, TOPIC, 10_000));
   const records = [
     ['a', '1'],
     ['b', '1'],
@@ -204,6 +204,7 @@ test('at active version 7, a consumer that is behind a compacted topic continues
   ].map(([key, value]) => ({ key, value }));
   await node.run(client.produce(TOPIC, records));
   await untilTrimmed();
+  assert.is(await alter(COMPACT), 0);
   for (const offset of [0, 2]) {
     const fetched = await node.run(client.fetch(TOPIC, offset));
     assert.equal(

@@ -6,7 +6,6 @@ import { ALTER_CONFIGS } from '../../../src/kafka/requests/configs.ts';
 import { PRODUCE } from '../../../src/kafka/requests/produce.ts';
 import { CREATE_PARTITIONS } from '../../../src/kafka/requests/topics.ts';
 import { isCompactedTopic } from '../../../src/kafka/topics/compacted.ts';
-import { notUpgraded } from '../../../src/node/active-version.ts';
 import { SERVER_IDENTITY } from '../../../src/serve/permissions/policy.ts';
 import { NONE } from '../../../src/wire/limits.ts';
 import { DEFAULT_SETTINGS } from '../../../src/wire/session/logs.ts';
@@ -115,15 +114,6 @@ async function growBesideKafkaGroup(): Promise<string[]> {
 
 test("a new partition gets a Kafka group's position, but not a native reader's in the same partition", async () => {
   assert.equal(await growBesideKafkaGroup(), ['group', 'shard-1 (soft)']);
-});
-
-test("below active version 8, a new partition gets every position that may be a Kafka group's", async () => {
-  const { activeVersion } = node.world.node.directory;
-  Object.defineProperty(activeVersion, 'current', { value: 7 });
-  activeVersion.require = async (need) => {
-    if (need.version > 7) throw notUpgraded(need, 7, 'raise it');
-  };
-  assert.equal(await growBesideKafkaGroup(), ['group', 'shard-0', 'shard-1']);
 });
 
 test.run();

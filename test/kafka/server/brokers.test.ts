@@ -1,12 +1,10 @@
-// `--kafka-brokers cluster` in real processes: TLS, other hosts, shutdown, recovery, and a cluster of release 0.8.
+// `--kafka-brokers cluster` in real processes: TLS, other hosts, shutdown and recovery.
 import { readFileSync, writeFileSync } from 'node:fs';
 import { connect } from 'node:net';
 import { join } from 'node:path';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
-import { KAFKA_CLUSTER_VERSION } from '../../../src/node/active-version.ts';
-import { current, testEachRelease, untilHealthy } from '../../releases/release.ts';
-import { upgrade } from '../../releases/versions.ts';
+import { untilHealthy } from '../../releases/release.ts';
 import { AUTHORITY, Pki, SERVER } from '../../support/authority.ts';
 import { TestCluster } from '../../support/cluster.ts';
 import { canIsolate, Network } from '../../support/network.ts';
@@ -117,28 +115,5 @@ test('behind published ports, a node without the setting is not listed, and warn
   const counts = servers.map(({ output }) => output.stderr.split('kafka client sees one broker').length - 1);
   assert.equal(counts, [0, 0, 1]);
 });
-
-testEachRelease(
-  test,
-  'each node lists only itself, and says why, until the upgrade is finalized',
-  async (release) => {
-    const cluster = await TestCluster.start(3, { program: release.program });
-    for (const node of cluster.nodes) {
-      await untilHealthy(cluster);
-      await node.end();
-      node.options = { program: current.program };
-      const server = await node.start(['--kafka']);
-      await untilLogged(server, 'setting needs a higher active version', /showing the other nodes/);
-      assert.equal(await brokersOf(await connectTo(server)), [node.address]);
-    }
-    const [first] = cluster.nodes;
-    await until(async () => (await upgrade(first.address, '--yes')).code === 0);
-    await untilListed(
-      await connectTo(first.server),
-      cluster.nodes.map(({ address }) => address),
-    );
-  },
-  ({ activeVersion }) => activeVersion === KAFKA_CLUSTER_VERSION - 1,
-);
 
 test.run();

@@ -9,8 +9,6 @@ import {
 } from '../../../src/kafka/requests/configs.ts';
 import { DELETE_TOPICS } from '../../../src/kafka/requests/topics.ts';
 import { topicIdOf } from '../../../src/kafka/topics/ids.ts';
-import { notUpgraded } from '../../../src/node/active-version.ts';
-import { undeleteTopic } from '../../../src/serve/topics/removal.ts';
 import { undelete } from '../../../src/serve/undelete.ts';
 import { CREATE_TOPIC } from '../../../src/wire/operations/topics.ts';
 import { DEFAULT_SETTINGS } from '../../../src/wire/session/logs.ts';
@@ -219,41 +217,6 @@ test('the count decides how long a name may be, and which names beyond the first
   assert.equal(
     [await create(2), await create(1, {}, 'orders.p63'), await create(1, {}, 'orders.p99')],
     [0, 42, 0],
-  );
-});
-
-function holdVersion7(): void {
-  const { directory } = node.world.node;
-  Object.defineProperty(directory.activeVersion, 'current', { value: 7 });
-  directory.activeVersion.require = async (need) => {
-    if (need.version > 7) throw notUpgraded(need, 7, 'upgrade');
-  };
-}
-
-test('below active version 8, nothing is declared, and a topic has at most 64 partitions', async () => {
-  const { directory } = node.world.node;
-  holdVersion7();
-  assert.equal([await create(65), await create(2, { 'segment.ms': '1' })], [KafkaCode.INVALID_PARTITIONS, 0]);
-  await node.finish(alter({ 'flush.ms': '1', 'retention.ms': '60000' }));
-  assert.equal([await configs(), await id()], [{ 'retention.ms': '60000' }, topicIdOf(log)]);
-  assert.not('declared' in directory.find(log)!.log.settings);
-});
-
-test('below active version 8, a topic cannot get a name that is too long for release 0.8', async () => {
-  holdVersion7();
-  const name = 'n'.repeat(197);
-  assert.equal(
-    [await create(2, {}, name), await create(2, {}, name.slice(1))],
-    [KafkaCode.INVALID_PARTITIONS, 0],
-  );
-  const request = { ...DEFAULT_SETTINGS, log: name, partitions: 2, declared: null };
-  assert.match(await node.finish(node.logs.invoke(CREATE_TOPIC, request).catch(String)), 'active version 8');
-  await create(2);
-  const deleted = node.world.node.directory.find(log)!.log;
-  await remove();
-  assert.match(
-    await node.finish(undeleteTopic(node.world.service, deleted, name).catch(String)),
-    'active version 8',
   );
 });
 
