@@ -165,9 +165,9 @@ export const CALLS = {
   describe: { request: nothing, response: describedGroup },
   list: { request: nothing, response: array(struct({ name: string, ...summaryFields })) },
   readers: { request: struct({ topic: string }), response: readersResponse },
-  /** From active version 9: the offsets of a connection's first Fetch in these partitions. */
+  /** The offsets of a connection's first Fetch in these partitions. */
   fetched: { request: fetchedRequest, response: nothing },
-  /** From active version 9: the groups whose members subscribe to a topic, or to any. No client sees the response. */
+  /** The groups whose members subscribe to a topic, or to any. No client sees the response. */
   subscriptions: { request: struct({ topic: nullableString }), response: subscriptionsResponse },
 } as const;
 

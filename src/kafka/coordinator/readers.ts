@@ -1,7 +1,5 @@
 // Asks the coordinator which members read a topic, for the command, the dashboard and the metrics. Any node can do that.
-import { FIRST_FETCH_VERSION } from '../../node/active-version.ts';
 import type { NodeService } from '../../serve/service.ts';
-import { lacksVersion } from '../../serve/version.ts';
 import { KAFKA_GROUPS_LOG } from '../../wire/hidden-logs.ts';
 import type { ResponseOf } from '../../wire/operation.ts';
 import type { LIST_CONSUMERS } from '../../wire/operations/consumers.ts';
@@ -10,9 +8,9 @@ import { KAFKA_COORDINATE } from '../leader/operations.ts';
 import { encodeMessage, type Schema } from '../protocol/schema.ts';
 import { CALLS, type CallRequest, type CallResponse, decodeMessage } from './messages.ts';
 
-/** Whether a coordinator exists, and every node knows the calls `fetched` and `subscriptions`. */
+/** Whether a coordinator exists. */
 export function tracksFirstFetches(service: NodeService): boolean {
-  return !lacksVersion(service, FIRST_FETCH_VERSION) && service.find(KAFKA_GROUPS_LOG, null) !== null;
+  return service.find(KAFKA_GROUPS_LOG, null) !== null;
 }
 
 /** Makes one attempt at a call that names no group. `logs` has the server's identity. Rejects with ProtocolError. */
@@ -38,10 +36,8 @@ export function findReaders(
   topic: string,
 ): Promise<ResponseOf<typeof LIST_CONSUMERS>> {
   return service.asServer(async (logs) => {
-    const isTracked = tracksFirstFetches(service);
     const readers = await callOnce(logs, identity, 'readers', { topic });
-    const subscriptions =
-      isTracked && readers.length > 0 ? await callOnce(logs, identity, 'subscriptions', { topic }) : [];
+    const subscriptions = readers.length > 0 ? await callOnce(logs, identity, 'subscriptions', { topic }) : [];
     const starts = new Map(subscriptions.map((one) => [one.group, one.starts]));
     const groups = readers.map(({ group, state, members }) => ({
       group,
@@ -49,6 +45,6 @@ export function findReaders(
       members: members.map((member) => ({ ...member, partitions: [...member.partitions] })),
       starts: [...(starts.get(group) ?? [])],
     }));
-    return { groups, mayListCommits: Number(isTracked) };
+    return { groups, mayListCommits: 1 };
   });
 }

@@ -1,5 +1,5 @@
 // How a leader sets the details of a committed offset (replica/commit-details.ts).
-import { MISSED_TOMBSTONES_VERSION, RESUMED_GROUP_VERSION } from '../../node/active-version.ts';
+import { RESUMED_GROUP_VERSION } from '../../node/active-version.ts';
 import { type CommitDetails, LOG_METADATA_SIZE_MAX, metadataSizeOf } from '../../replica/commit-details.ts';
 import { missedAt } from '../../replica/modules/kafka/missed-records.ts';
 import { orderOf } from '../../replica/modules/kafka/record-order.ts';
@@ -46,7 +46,6 @@ function asResumed(service: NodeService, details: CommitDetails): CommitDetails 
  * inherits that doubt, or records that there is none.
  */
 export function checkExpiredTombstones(
-  service: NodeService,
   replica: LogReplica,
   group: string,
   offset: number,
@@ -58,7 +57,6 @@ export function checkExpiredTombstones(
   // A group without an offset, or at the offset 0, has read nothing.
   const hasMissed = former > 0 && missedAt(bounds, former, positions.detailsOf(group)) !== null;
   if (hasMissed && offset > former) warnOfMissedTombstones(replica, group, former);
-  if (lacksVersion(service, MISSED_TOMBSTONES_VERSION)) return {};
   return { safeTombstoneStart: hasMissed ? 0 : bounds.tombstoneStart };
 }
 

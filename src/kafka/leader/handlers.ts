@@ -12,7 +12,7 @@ import { assert } from '../../wire/assert.ts';
 import { ErrorCode, ProtocolError } from '../../wire/errors.ts';
 import { NONE } from '../../wire/limits.ts';
 import type { ResponseOf } from '../../wire/operation.ts';
-import { KAFKA_TOPIC, type LagLimits, NEEDS_COMPACTION_LAG } from '../../wire/operations/compaction.ts';
+import { KAFKA_TOPIC, type LagLimits } from '../../wire/operations/compaction.ts';
 import { KAFKA_GROUPS } from '../../wire/operations/consumers.ts';
 import { NEEDS_SOFT_POSITIONS, SoftReader } from '../../wire/operations/soft-positions.ts';
 import { CoordinatorService } from '../coordinator/service.ts';
@@ -124,7 +124,7 @@ async function commit(
     const message = `a partition must have ${most}: delete unused groups, or shorten --kafka-offsets-retention`;
     throw new ProtocolError(ErrorCode.INVALID_ARGUMENT, { message });
   }
-  const details = added && { ...added, ...checkExpiredTombstones(service, replica, group, offset) };
+  const details = added && { ...added, ...checkExpiredTombstones(replica, group, offset) };
   replica.writes.putPosition(client.session, id, group, offset, NONE, deadlineMs, details);
 }
 
@@ -140,11 +140,10 @@ async function listGroups(
 }
 
 async function markTopic(
-  { service, fields }: RequestFor<typeof KAFKA_TOPIC>,
+  { fields }: RequestFor<typeof KAFKA_TOPIC>,
   replica: LogReplica,
   deadlineMs: number,
 ): Promise<ResponseOf<typeof KAFKA_TOPIC>> {
-  if (fields.lags !== undefined) await service.parts.directory.activeVersion.require(NEEDS_COMPACTION_LAG);
   requireWritable(replica);
   if (fields.setsMark === 1 && !replica.overlay.isMirror) {
     if (!replica.overlay.modules.has(KAFKA_TOPIC_MARK)) replica.modules.stage(KAFKA_TOPIC_MARK, true);

@@ -26,8 +26,8 @@ import {
   throttleTime,
   type ValueOf,
 } from '../protocol/schema.ts';
-import { compactTopic, storableLags } from '../topics/compacted.ts';
-import { applyConfigs, type ConfigChanges, configList, describeTopic } from '../topics/configs.ts';
+import { compactTopic } from '../topics/compacted.ts';
+import { applyConfigs, type ConfigChanges, configList, describeTopic, lagLimitsOf } from '../topics/configs.ts';
 import {
   askedPartitions,
   createLogs,
@@ -199,7 +199,7 @@ async function createTopic(
   const declared = { replicas, configs: configList(values) };
   const shape = { partitionCount: partitions, replicationFactor: replicas };
   if (isTrial) return shape;
-  const lags = await storableLags(caller, values);
+  const lags = lagLimitsOf(values);
   await createLogs(caller, { name: log, partitions, replication, settings, declared, lags }).catch(
     async (error: unknown) => {
       // Connect's workers start together, and the one that loses this race stops if the topic is not compacted yet.
@@ -230,6 +230,6 @@ async function finishCompactedTopic(caller: KafkaCaller, log: string, configs: C
     logs,
     { log, logUid: state.logUid },
     applyConfigs(caller, null, configs).settings.retainMs,
-    await storableLags(caller, configs),
+    lagLimitsOf(configs),
   );
 }

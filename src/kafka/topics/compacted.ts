@@ -2,10 +2,9 @@
 // every old offset of such a topic to stay valid, and after OFFSET_OUT_OF_RANGE most of them skip to the end. A log
 // that was compacted through Kafka's protocol therefore has a mark. Its passes keep the order and the offsets of
 // its records. If passes without that order have trimmed it, as at active version 7, consumers continue at its start.
-import { hasVersion } from '../../node/active-version.ts';
 import { indexesBelow, runAll } from '../../serve/topics/logs.ts';
 import { UNCOMPRESSED_ONLY } from '../../wire/keys.ts';
-import { KAFKA_TOPIC, type LagLimits, NEEDS_COMPACTION_LAG } from '../../wire/operations/compaction.ts';
+import { KAFKA_TOPIC, type LagLimits } from '../../wire/operations/compaction.ts';
 import { partitionName } from '../../wire/partitions.ts';
 import type { LogRef, Logs } from '../../wire/session/logs.ts';
 import type { KafkaCaller } from '../connection/caller.ts';
@@ -22,18 +21,6 @@ export async function compactTopic(
   await logs.alter(ref, { compact: true, retainMs, retainBytes: 0, compressions: UNCOMPRESSED_ONLY });
 }
 
-/** Returns undefined below the active version that stores a minimum lag. */
-export async function storableLags(
-  { front }: KafkaCaller,
-  values: ConfigChanges,
-): Promise<LagLimits | undefined> {
-  const isStorable = await hasVersion(
-    front.service.parts.directory.activeVersion,
-    NEEDS_COMPACTION_LAG.version,
-  );
-  return isStorable ? lagLimitsOf(values) : undefined;
-}
-
 /**
  * A minimum lag lengthens the deadline of erasures. A topic that got its config below active version 9 therefore
  * gets the lag only with `optsIn`.
@@ -44,8 +31,7 @@ export async function alterLags(
   values: ConfigChanges,
   optsIn: boolean,
 ): Promise<void> {
-  const lags = await storableLags(caller, values);
-  if (lags === undefined) return;
+  const lags = lagLimitsOf(values);
   const head = await caller.logs.invoke(KAFKA_TOPIC, { ...ref, setsMark: 0 });
   if (head.isMarked === 1 && (optsIn || head.lags !== undefined)) await markTopic(caller.logs, ref, lags);
 }

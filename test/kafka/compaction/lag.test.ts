@@ -6,11 +6,10 @@ import { INCREMENTAL_ALTER_CONFIGS } from '../../../src/kafka/requests/configs.t
 import { FETCH } from '../../../src/kafka/requests/fetch.ts';
 import { PRODUCE } from '../../../src/kafka/requests/produce.ts';
 import { compactTopic } from '../../../src/kafka/topics/compacted.ts';
-import { notUpgraded } from '../../../src/node/active-version.ts';
 import { COMPACTION_LAG, lagOf } from '../../../src/replica/modules/kafka/compaction-lag.ts';
 import { UNCOMPRESSED_ONLY } from '../../../src/wire/keys.ts';
-import type { RequiredVersion } from '../../../src/wire/operation.ts';
 import { ADD_PARTITIONS, PartitionAction } from '../../../src/wire/operations/topics.ts';
+import { DECLARE_CONFIGS } from '../../../src/wire/operations/topics.ts';
 import { KafkaStory } from '../../sim/kafka/story.ts';
 import type { SimNode } from '../../sim/node/sim-node.ts';
 import { kill } from '../../sim/story.ts';
@@ -25,15 +24,8 @@ const [MIN_LAG, MAX_LAG] = ['min.compaction.lag.ms', 'max.compaction.lag.ms'];
 
 const test = suite('kafka/compaction/lag');
 
-async function start({ partitionCount = 1, activeVersion = 9 } = {}): Promise<Table> {
+async function start({ partitionCount = 1 } = {}): Promise<Table> {
   const table = new Table(await SimulatedNode.start({ cacheBytes: 0 }));
-  const active = table.node.world.node.directory.activeVersion;
-  if (activeVersion < 9) {
-    const require = active.require.bind(active);
-    const refused = (need: RequiredVersion): Promise<void> =>
-      Promise.reject(notUpgraded(need, activeVersion, ''));
-    active.require = (need) => (need.version > activeVersion ? refused(need) : require(need));
-  }
   const configs = [...compactedFor(2_000), { name: MIN_LAG, value: `${LAG_MS}` }];
   assert.is(
     (await table.node.finish(createTopic(table.client, { name: TOPIC, partitionCount, configs }))).error,
@@ -101,7 +93,11 @@ test('under continuous writes, each value stays for the lag, and each erasure me
 });
 
 test('a topic from active version 8 has a note instead of the lag, until the config is set again', async () => {
-  const table = await start({ activeVersion: 8 });
+  const table = new Table(await SimulatedNode.start({ cacheBytes: 0 }));
+  const { node } = table;
+  await node.finish(createTopic(table.client, { name: TOPIC, configs: compactedFor(2_000) }));
+  const configs = [{ name: MIN_LAG, value: `${LAG_MS}` }];
+  await node.finish(node.logs.invoke(DECLARE_CONFIGS, { log: TOPIC, replicas: 1, configs, removed: [] }));
   assert.not.ok(table.replica().state.modules.has(COMPACTION_LAG));
   await table.continueIn((world) => world.restart());
   await alter(table, 'delete.retention.ms', 3_000);

@@ -4,9 +4,10 @@ import * as assert from 'uvu/assert';
 import { OFFSET_COMMIT } from '../../../src/kafka/requests/offset-commit.ts';
 import { overtakenPositions } from '../../../src/monitor/local-logs.ts';
 import { describeLoss } from '../../../src/monitor/lost-records.ts';
+import { missedAt } from '../../../src/replica/modules/kafka/missed-records.ts';
 import { Reader, Writer } from '../../../src/wire/bytes.ts';
 import { pagesOf } from '../../../src/wire/layout.ts';
-import { FRAME_HEADER_SIZE } from '../../../src/wire/limits.ts';
+import { FRAME_HEADER_SIZE, NONE } from '../../../src/wire/limits.ts';
 import {
   listedPositionSize,
   readPositionList,
@@ -76,13 +77,10 @@ test('a group below an expired tombstone is reported, unless it began loading af
   assert.equal(await reported(table), ['ahead', 'new', 'rewound', 'slow', 'unread']);
 });
 
-test('active version 8 reports a stopped group, and stores nothing that release 0.9 cannot read', async () => {
-  const table = await Table.start();
-  Object.defineProperty(table.node.world.node.directory.activeVersion, 'current', { value: 8 });
-  await expireTombstone(table, { stopped: 1 });
-  await commit(table, { new: 1 });
-  assert.equal(await reported(table), ['stopped']);
-  assert.is(table.replica().state.positions.get('new')!.details!.safeTombstoneStart, undefined);
+test('a commit from active version 8 may have missed deletions, unless it is newer than their expiry', () => {
+  const bounds = { start: 0, tombstoneStart: 5, purgeMs: 1_000 };
+  const missed = (committedMs: number) => missedAt(bounds, 1, { committedMs, unusedSinceMs: NONE, metadata: '' });
+  assert.equal([missed(999), missed(1_001)], ['deletions', null]);
 });
 
 test('each page of a listing fits its frame, and marks its own Kafka groups', () => {

@@ -1,7 +1,6 @@
 // The state module of a topic's min.compaction.lag.ms. A pass writes its blocks, and trims only after that lag. The
 // blocks lack only the values that were replaced before, so each value stays until its successor has that age.
 import { struct, u64, type Values } from '../../../wire/layout.ts';
-import { NEEDS_COMPACTION_LAG } from '../../../wire/operations/compaction.ts';
 import { currentOf, type ModuleViews, type WholeModule, wholeModule } from '../whole-state.ts';
 
 const lagCodec = struct({
@@ -16,7 +15,7 @@ export type CompactionLag = Readonly<Values<typeof lagCodec>>;
 
 export const COMPACTION_LAG: WholeModule<CompactionLag> = wholeModule<CompactionLag>(
   36,
-  NEEDS_COMPACTION_LAG.version,
+  9,
   lagCodec,
 );
 

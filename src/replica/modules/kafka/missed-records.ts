@@ -17,7 +17,7 @@ export function missedAt(
   if (offset < start) return 'records';
   if (offset === start || offset >= tombstoneStart) return null;
   const { safeTombstoneStart, committedMs = 0 } = details ?? {};
-  // Below active version 9, a commit after an expiry is the only sign of a new load.
+  // For a commit that was stored below active version 9, its time is the only sign of a new load.
   const isLoading =
     safeTombstoneStart === undefined ? committedMs > purgeMs : safeTombstoneStart >= tombstoneStart;
   return isLoading ? null : 'deletions';
