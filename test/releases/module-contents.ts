@@ -32,8 +32,11 @@ export class ModuleContents {
   #requests = [];
   #isDown = true;
 
-  static async prepare(addresses) {
+  /** `history` continues what another process has written. */
+  static async prepare(addresses, history = { relayed: [], requests: [] }) {
     const contents = new ModuleContents();
+    contents.#relayed = history.relayed;
+    contents.#requests = history.requests;
     const endpoint = createServer(async (request, response) => {
       const body = await text(request).catch(() => '');
       response.writeHead(contents.#answer(body, request.headers), { connection: 'close' }).end();
@@ -45,6 +48,10 @@ export class ModuleContents {
       ...['--forward', `hooks=http://127.0.0.1:${endpoint.address().port}/`],
     ];
     return contents;
+  }
+
+  get history() {
+    return { relayed: this.#relayed, requests: this.#requests };
   }
 
   #answer(body, headers) {

@@ -13,8 +13,11 @@ import * as clients from '../support/clients.ts';
 import { BUILT, run, skipUnless, until } from '../support/sidecar.ts';
 import { buildRelease, hasHistory, NO_HISTORY, RELEASES } from './builds.mjs';
 
-function buildAt(file, { isSingleNode, activeVersion }) {
-  const program = [process.execPath, file];
+export type Build = ReturnType<typeof buildAt>;
+
+/** `nodeFlags` are passed to Node. */
+export function buildAt(file, { isSingleNode, activeVersion }, nodeFlags: string[] = []) {
+  const program = [process.execPath, ...nodeFlags, file];
   return {
     file,
     isSingleNode,
@@ -32,6 +35,11 @@ function buildAt(file, { isSingleNode, activeVersion }) {
 
 export const current = buildAt(BUILT, { isSingleNode: false, activeVersion: ACTIVE_VERSION_MAX });
 
+/** Builds the release from the git history, unless it is cached. */
+export function buildOf(release): Build {
+  return buildAt(join(buildRelease(release.commit), 'dist/sidelog.cjs'), release);
+}
+
 /** RELEASE=0.4.0 limits a run to the tests of that release. */
 const isSelected = ({ version }) => version === (process.env.RELEASE ?? version);
 
@@ -40,7 +48,7 @@ export function testEachRelease(test, name, body, wanted = () => true) {
   for (const release of RELEASES.filter(wanted).filter(isSelected)) {
     test(`${release.version}: ${name}`, async () => {
       if (!skipUnless(hasHistory(), NO_HISTORY)) return;
-      await body(buildAt(join(buildRelease(release.commit), 'dist/sidelog.cjs'), release));
+      await body(buildOf(release));
     });
   }
 }

@@ -1,0 +1,10 @@
+// This build opens the directories, backups, buckets and pools of every release completely.
+// The test needs no git history and no other build.
+import { suite } from 'uvu';
+import { FIXTURES, testOpening } from './stored/fixtures.ts';
+
+const test = suite('releases/stored-data');
+
+for (const fixture of FIXTURES) if (fixture.kind !== 'cluster') testOpening(test, fixture);
+
+test.run();
