@@ -37,7 +37,8 @@ export function findReaders(
 ): Promise<ResponseOf<typeof LIST_CONSUMERS>> {
   return service.asServer(async (logs) => {
     const readers = await callOnce(logs, identity, 'readers', { topic });
-    const subscriptions = readers.length > 0 ? await callOnce(logs, identity, 'subscriptions', { topic }) : [];
+    const subscriptions =
+      readers.length > 0 ? await callOnce(logs, identity, 'subscriptions', { topic }) : [];
     const starts = new Map(subscriptions.map((one) => [one.group, one.starts]));
     const groups = readers.map(({ group, state, members }) => ({
       group,

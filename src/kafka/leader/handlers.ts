@@ -102,7 +102,10 @@ async function commit(
   const stamps = stampsOf(service, replica);
   const { group, offset, metadata, token, stamp, stampedAt } = fields;
   // Only a commit under a lease names a member, and this leader has granted none.
-  if (fields.memberId !== '' || (stamp !== undefined && !stamps.accept(group, token, stamp, nowMs, stampedAt)))
+  if (
+    fields.memberId !== '' ||
+    (stamp !== undefined && !stamps.accept(group, token, stamp, nowMs, stampedAt))
+  )
     throw new ProtocolError(ErrorCode.FENCED, { message: 'another member of the group reads this log' });
   // With a position beyond the end, later records would count as read, and drop-read would delete them.
   // A follower may have served records that this replica has not applied yet.

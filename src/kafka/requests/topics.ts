@@ -27,7 +27,13 @@ import {
   type ValueOf,
 } from '../protocol/schema.ts';
 import { compactTopic } from '../topics/compacted.ts';
-import { applyConfigs, type ConfigChanges, configList, describeTopic, lagLimitsOf } from '../topics/configs.ts';
+import {
+  applyConfigs,
+  type ConfigChanges,
+  configList,
+  describeTopic,
+  lagLimitsOf,
+} from '../topics/configs.ts';
 import {
   askedPartitions,
   createLogs,

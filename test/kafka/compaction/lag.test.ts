@@ -95,7 +95,7 @@ test('under continuous writes, each value stays for the lag, and each erasure me
 test('a topic from active version 8 has a note instead of the lag, until the config is set again', async () => {
   const table = new Table(await SimulatedNode.start({ cacheBytes: 0 }));
   const { node } = table;
-  await node.finish(createTopic(table.client, { name: TOPIC, configs: compactedFor(2_000) }));
+  await node.finish(createTopic(table.client, { name: TOPIC, configs: compactedFor(LAG_MS) }));
   const configs = [{ name: MIN_LAG, value: `${LAG_MS}` }];
   await node.finish(node.logs.invoke(DECLARE_CONFIGS, { log: TOPIC, replicas: 1, configs, removed: [] }));
   assert.not.ok(table.replica().state.modules.has(COMPACTION_LAG));

@@ -79,7 +79,8 @@ test('a group below an expired tombstone is reported, unless it began loading af
 
 test('a commit from active version 8 may have missed deletions, unless it is newer than their expiry', () => {
   const bounds = { start: 0, tombstoneStart: 5, purgeMs: 1_000 };
-  const missed = (committedMs: number) => missedAt(bounds, 1, { committedMs, unusedSinceMs: NONE, metadata: '' });
+  const missed = (committedMs: number) =>
+    missedAt(bounds, 1, { committedMs, unusedSinceMs: NONE, metadata: '' });
   assert.equal([missed(999), missed(1_001)], ['deletions', null]);
 });
 

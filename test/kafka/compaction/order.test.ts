@@ -16,7 +16,7 @@ import { readRetained } from '../../../src/wire/session/keyed-logs.ts';
 import { fetchRequest } from '../support/client.ts';
 import { SimulatedNode, track } from '../support/node.ts';
 import { createTopic } from '../support/server.ts';
-import { createUnmarkedTable,
+import {
   EARLIEST,
   fetchCompacted,
   LATEST,
@@ -221,8 +221,7 @@ test("a group's lag and a rewind use Kafka's start and end, and a native positio
 });
 
 test('the copies of unordered passes keep their offsets once the passes are ordered', async () => {
-  const table = new Table(await SimulatedNode.start({ cacheBytes: 0 }));
-  await table.node.finish(createUnmarkedTable(table.node, TOPIC, RETAIN_MS));
+  const table = await Table.startUnmarked();
   await table.write('a=1', 'b=1', 'b');
   await table.compact();
   await table.node.finish(table.node.logs.invoke(KAFKA_TOPIC, { log: TOPIC, setsMark: 1 }));

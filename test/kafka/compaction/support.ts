@@ -22,7 +22,11 @@ export const compactedFor = (retainMs: number): { name: string; value: string }[
 ];
 
 /** Without Kafka's mark, passes trim the log and do not keep its order, as all passes did at active version 7. */
-export async function createUnmarkedTable({ logs }: SimulatedNode, log: string, retainMs: number): Promise<void> {
+export async function createUnmarkedTable(
+  { logs }: SimulatedNode,
+  log: string,
+  retainMs: number,
+): Promise<void> {
   await logs.create(log, { ...DEFAULT_SETTINGS, compressions: UNCOMPRESSED_ONLY });
   await logs.alter({ log }, { compact: true, retainMs });
 }
@@ -53,6 +57,12 @@ export class Table {
     const table = new Table(await SimulatedNode.start({ cacheBytes: 0, ...options }));
     const topic = { name: TOPIC, partitionCount, configs: compactedFor(RETAIN_MS) };
     assert.is((await table.node.finish(createTopic(table.client, topic))).error, 0);
+    return table;
+  }
+
+  static async startUnmarked(): Promise<Table> {
+    const table = new Table(await SimulatedNode.start({ cacheBytes: 0 }));
+    await table.node.finish(createUnmarkedTable(table.node, TOPIC, RETAIN_MS));
     return table;
   }
 

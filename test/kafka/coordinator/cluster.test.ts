@@ -82,10 +82,20 @@ async function startMember(): Promise<[Member, string]> {
 test('a peer that still assumes active version 6 gets no lease, and its member cannot change the offset', async () => {
   const [member, log] = await startMember();
   assert.is(await member.commit(7), 0);
-  const claim = { ...NO_CLAIM, log, group: log, memberId: 'late', token: 1, leaseMs: SESSION_MS, seenOffset: 7 };
+  const claim = {
+    ...NO_CLAIM,
+    log,
+    group: log,
+    memberId: 'late',
+    token: 1,
+    leaseMs: SESSION_MS,
+    seenOffset: 7,
+  };
   const { READ: _, ...actions } = LeaseAction;
   for (const action of Object.values(actions)) {
-    const { isGranted } = await story.use(member.node, (logs) => logs.invoke(KAFKA_LEASE, { ...claim, action }));
+    const { isGranted } = await story.use(member.node, (logs) =>
+      logs.invoke(KAFKA_LEASE, { ...claim, action }),
+    );
     assert.is(isGranted, 0);
   }
   const refusal = await story

@@ -70,7 +70,8 @@ export class CommitHistory {
       demand(
         rival === undefined,
         'commit after takeover',
-        () => `${commit.client} has committed ${commit.offset} in ${log} after ${rival!.client} had taken over`,
+        () =>
+          `${commit.client} has committed ${commit.offset} in ${log} after ${rival!.client} had taken over`,
       );
     }
   }

@@ -100,8 +100,8 @@ export class Observer {
   }
 
   #elected(history: LogHistory, leader: LogReplica): void {
-    const { counters, nowMs } = this.#stage;
-    const { ids, lostVersions, name } = history;
+    const { counters } = this.#stage;
+    const { ids, lostVersions } = history;
     const { descriptor, overlay, state } = leader;
     counters.elections++;
     this.#catchUp(history, leader);

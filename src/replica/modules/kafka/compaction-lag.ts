@@ -13,11 +13,7 @@ const lagCodec = struct({
 });
 export type CompactionLag = Readonly<Values<typeof lagCodec>>;
 
-export const COMPACTION_LAG: WholeModule<CompactionLag> = wholeModule<CompactionLag>(
-  36,
-  9,
-  lagCodec,
-);
+export const COMPACTION_LAG: WholeModule<CompactionLag> = wholeModule<CompactionLag>(36, 9, lagCodec);
 
 export const NOT_PREPARED = { preparedEnd: 0, preparedMs: 0 };
 

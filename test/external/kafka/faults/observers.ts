@@ -161,9 +161,7 @@ export class CommitHistory {
   isOwnRewind(group: string, from: number, to: number): boolean {
     const commits = this.#withOffsets(group, from, to);
     const rewinds = (earlier: Commit, later: Commit): boolean =>
-      later.memberId === earlier.memberId &&
-      later.offset === to &&
-      later.generation >= earlier.generation;
+      later.memberId === earlier.memberId && later.offset === to && later.generation >= earlier.generation;
     return commits.some(
       (earlier, i) => earlier.offset === from && commits.slice(i).some((later) => rewinds(earlier, later)),
     );
