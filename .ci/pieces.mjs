@@ -4,7 +4,7 @@ import { spawnSync } from 'node:child_process';
 import { readFileSync } from 'node:fs';
 import { parseArgs } from 'node:util';
 import { AREAS } from '../test/areas.mjs';
-import { RELEASES } from '../test/releases/builds.mjs';
+import { SUPPORTED_RELEASES } from '../test/releases/builds.mjs';
 import { changedSince } from '../test/runner/changes.mjs';
 import { Selection } from '../test/runner/selection.mjs';
 import { keepOutput, keptOutputOf, removeOutput } from './outputs.mjs';
@@ -167,7 +167,7 @@ function areas() {
 }
 
 function releases() {
-  for (const { version } of RELEASES) console.log(version);
+  for (const { version } of SUPPORTED_RELEASES) console.log(version);
 }
 
 const [command, ...args] = process.argv.slice(2);

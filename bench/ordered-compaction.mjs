@@ -1,5 +1,5 @@
-// The bytes that compaction appends to a Kafka topic with ordered passes (active version 8), and with unordered ones
-// (version 7). The node runs on a simulated disk and clock, so both get the same records at the same times.
+// The bytes that compaction appends to a Kafka topic with ordered passes, and to a log with unordered ones.
+// The node runs on a simulated disk and clock, so both get the same records at the same times.
 //
 //   node bench/ordered-compaction.mjs [--keys 20000] [--case uniform,tiny,hot,growing,deletes,churn]
 import { fileURLToPath } from 'node:url';
@@ -36,7 +36,10 @@ const { Prng, RETAIN_MS, Table } = await import(outfile);
 
 const rows = {};
 for (const name of wanted) {
-  const [unordered, ordered] = [await measure(CASES[name], 7), await measure(CASES[name], 8)];
+  const [unordered, ordered] = [
+    await measure(CASES[name], Table.startUnmarked),
+    await measure(CASES[name], Table.start),
+  ];
   rows[name] = {
     'produced KiB': Math.round(ordered.produced / 1024),
     'unordered KiB': Math.round(unordered.compacted / 1024),
@@ -47,10 +50,9 @@ for (const name of wanted) {
 console.table(rows);
 
 /** Writes `keys` records per retention time, in one batch per second. */
-async function measure(recordAt, version) {
-  const table = await Table.start();
-  const { directory, context } = table.node.world.node;
-  Object.defineProperty(directory.activeVersion, 'current', { value: version });
+async function measure(recordAt, start) {
+  const table = await start();
+  const { context } = table.node.world.node;
   const prng = new Prng(1);
   const length = Math.ceil((keys * 1_000) / RETAIN_MS);
   for (let first = 0; first < RETENTIONS * keys; first += length) {

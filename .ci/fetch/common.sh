@@ -169,7 +169,7 @@ fetch_schemathesis() {
     timeout 300 "$folder/bin/pip" install -q "schemathesis==$schemathesis_version"
 }
 
-# The earlier releases, built from the git history.
+# The supported releases, built from the git history.
 fetch_releases() {
   local said
   said=$(node test/releases/prebuild.mjs) || return

@@ -1,5 +1,5 @@
-// Handovers between real processes, also beside release 0.5. A handover takes over a minute, so the pairs of
-// each test run concurrently.
+// Handovers between real processes, also beside a release. A handover takes over a minute, so the pairs
+// run concurrently.
 import { setTimeout as sleep } from 'node:timers/promises';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
@@ -83,27 +83,6 @@ testEachRelease(
     for (const { next } of staying) assert.not.match(next.output.stderr, 'handing the bucket over');
     consumer.kill();
   },
-  ({ version }) => version === '0.5.0',
-);
-
-testEachRelease(
-  test,
-  'its owner ignores pause requests, and loses no record to the node that sent them',
-  async (release) => {
-    const old = await serveAt(release, 'shop');
-    const values = [];
-    // Each fence loses its race until the starting node has requested a pause.
-    store.fault = async ({ method, key, size }) => {
-      const isFence = method === 'PUT' && key.includes('/packs/') && size === 72;
-      if (!isFence || store.keysUnder('shop/pauses/').length > 0) return;
-      if (await accepts(old, 'racing')) values.push('racing');
-    };
-    const next = await serveAt(current, 'shop');
-    assert.match(next.output.stderr, 'waiting for the owner to pause its uploads');
-    assert.not.ok(await accepts(old, 'too late'));
-    assert.equal(await valuesOf(next, 'default'), values);
-  },
-  ({ version }) => version === '0.5.0',
 );
 
 test.run();

@@ -8,10 +8,9 @@ import { readValues } from '../support/clients.ts';
 import { S3Mock } from '../support/s3-mock.ts';
 import { endAll, serve, temporaryFolder, until } from '../support/sidecar.ts';
 import { checkContents, writeContents } from './contents.ts';
-import { current, hasVersion3, isLatest, testEachRelease, withClient } from './release.ts';
+import { current, isLatest, testEachRelease, withClient } from './release.ts';
 
 const test = suite('releases/bucket');
-const testWithBuckets = (name, body) => testEachRelease(test, name, body, hasVersion3);
 
 let store: S3Mock;
 let pool: Pool;
@@ -36,22 +35,27 @@ for (const [directory, keepsDirectory] of [
   ['an empty directory', false],
   ['the directory of the release', true],
 ]) {
-  testWithBuckets(`this build takes its bucket over on ${directory}, and hands it back`, async (release) => {
-    const old = await serveBucket(release);
-    const written = await writeContents(release, old.address);
-    await old.end('SIGKILL');
+  testEachRelease(
+    test,
+    `this build takes its bucket over on ${directory}, and hands it back`,
+    async (release) => {
+      const old = await serveBucket(release);
+      const written = await writeContents(release, old.address);
+      await old.end('SIGKILL');
 
-    const server = await serveBucket(current, keepsDirectory ? old.dataDir : undefined);
-    await checkContents(server.address, written);
-    assert.is(await server.end(), 0);
+      const server = await serveBucket(current, keepsDirectory ? old.dataDir : undefined);
+      await checkContents(server.address, written);
+      assert.is(await server.end(), 0);
 
-    const { address } = await serveBucket(release);
-    const values = await withClient(release, address, (client) => readValues(client, 'reminders'));
-    assert.equal(values, ['delivered', 'pending']);
-  });
+      const { address } = await serveBucket(release);
+      const values = await withClient(release, address, (client) => readValues(client, 'reminders'));
+      assert.equal(values, ['delivered', 'pending']);
+    },
+  );
 }
 
-testWithBuckets(
+testEachRelease(
+  test,
   'a rollback works on the directory of a standby, and so does the next upgrade',
   async (release) => {
     const old = await serveBucket(release);
@@ -103,7 +107,7 @@ async function rollBackWithTrash(release, signal: string) {
   });
 }
 
-testWithBuckets('this build restores a directory from its bucket', async (release) => {
+testEachRelease(test, 'this build restores a directory from its bucket', async (release) => {
   const old = await serveBucket(release);
   const written = await writeContents(release, old.address);
   assert.is(await old.end(), 0);
@@ -131,11 +135,11 @@ async function adoptBacklog(writer, adopter) {
   assert.equal([...pool.accepted.keys()], bodies);
 }
 
-testWithBuckets('this build adopts the backlog of its pool instance', (release) =>
+testEachRelease(test, 'this build adopts the backlog of its pool instance', (release) =>
   adoptBacklog(release, current),
 );
 
-testWithBuckets('it adopts the backlog of a pool instance of this build', (release) =>
+testEachRelease(test, 'it adopts the backlog of a pool instance of this build', (release) =>
   adoptBacklog(current, release),
 );
 

@@ -22,10 +22,13 @@ export const RELEASES = [
   { version: '0.10.0', commit: '80e7994d', isSingleNode: false, activeVersion: 9 },
 ];
 
+/** The releases whose programs, libraries and peers must work with this build. The others left only stored data. */
+export const SUPPORTED_RELEASES = RELEASES.slice(RELEASES.findIndex(({ version }) => version === '0.10.0'));
+
 export const NO_HISTORY = 'the releases are built from the git history, which this checkout lacks';
 
 export function hasHistory() {
-  return RELEASES.every(({ commit }) => spawnSync('git', ['cat-file', '-e', commit]).status === 0);
+  return SUPPORTED_RELEASES.every(({ commit }) => spawnSync('git', ['cat-file', '-e', commit]).status === 0);
 }
 
 /** Returns the folder that has the release's sources and its `dist`. */

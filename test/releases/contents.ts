@@ -1,7 +1,7 @@
 // One of everything that a data directory can hold: written through a release, and checked through this build.
 import * as assert from 'uvu/assert';
 import { readAll } from '../support/clients.ts';
-import { current, hasVersion3, withClient } from './release.ts';
+import { current, withClient } from './release.ts';
 import { checkVersion3Contents, writeVersion3Contents } from './version3-contents.ts';
 
 const MiB = 1024 * 1024;
@@ -36,7 +36,7 @@ export async function writeContents(release, address) {
   if (release.isSingleNode) return written;
   await release.command(['log', 'create', 'shipped', '--to', address]);
   await release.command(['produce', 'shipped', '--resume', 'file', '--to', address], { input: 'a\nb\n' });
-  const version3 = hasVersion3(release) ? await writeVersion3Contents(release, address) : null;
+  const version3 = release.activeVersion >= 3 ? await writeVersion3Contents(release, address) : null;
   return { ...written, streams: await writeStreams(address), version3 };
 }
 

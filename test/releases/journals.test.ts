@@ -61,20 +61,13 @@ async function checkOrders(release, { program }, orders) {
 const ALL_ORDERS = Array.from({ length: 2 ** ATTEMPTS }, (_, bits) =>
   Array.from({ length: ATTEMPTS }, (_, i) => 'on'[(bits >> i) & 1]).join(''),
 );
-const hasTasks = ({ activeVersion }) => activeVersion >= 5;
 
-testEachRelease(
-  test,
-  "workers continue each other's journals in every order",
-  (release) => checkOrders(release, current, ALL_ORDERS),
-  hasTasks,
+testEachRelease(test, "workers continue each other's journals in every order", (release) =>
+  checkOrders(release, current, ALL_ORDERS),
 );
 
-testEachRelease(
-  test,
-  "this build's workers also run on a server of the release",
-  (release) => checkOrders(release, release, ['nnnnn', 'nonon']),
-  hasTasks,
+testEachRelease(test, "this build's workers also run on a server of the release", (release) =>
+  checkOrders(release, release, ['nnnnn', 'nonon']),
 );
 
 test.run();

@@ -1,4 +1,4 @@
-// Python and Go applications written against 0.4.0 keep working: with the released libraries against this
+// Python and Go applications keep working: with the released libraries against this
 // server, and with the current libraries, imported by their released paths, against both servers.
 import { copyFileSync, writeFileSync } from 'node:fs';
 import { join, resolve } from 'node:path';
@@ -6,7 +6,7 @@ import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { succeed } from '../libraries/examples/foreign.ts';
 import { endAll, hasProgram, serve, skipUnless, temporaryFolder } from '../support/sidecar.ts';
-import { current, hasVersion3, testEachRelease } from './release.ts';
+import { current, testEachRelease } from './release.ts';
 
 const EXPECTED = `offset 0
 offset 1 duplicate false
@@ -54,17 +54,13 @@ async function checkApplication(toolchain, libraryBuild, serverBuilds) {
 }
 
 for (const toolchain of Object.keys(BUILDERS)) {
-  testEachRelease(
-    test,
-    `its ${toolchain} library works against this server`,
-    (release) => checkApplication(toolchain, release, [current]),
-    hasVersion3,
+  testEachRelease(test, `its ${toolchain} library works against this server`, (release) =>
+    checkApplication(toolchain, release, [current]),
   );
   testEachRelease(
     test,
     `its ${toolchain} application runs with the current library, against its server and this one`,
     (release) => checkApplication(toolchain, current, [release, current]),
-    hasVersion3,
   );
 }
 

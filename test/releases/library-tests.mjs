@@ -1,15 +1,15 @@
-// Runs each release's own library tests against the current libraries. The tests, their runner and the server
+// Runs each supported release's own library tests against the current libraries. The tests, their runner and the server
 // come from the release, so that only the libraries differ. It needs a current build (`npm run build`).
 //
-//   node test/releases/library-tests.mjs [WORD...]   only the suites whose name, such as 0.5.0/go, has a word
+//   node test/releases/library-tests.mjs [WORD...]   only the suites whose name, such as 0.10.0/go, has a word
 //   node test/releases/library-tests.mjs latest/     the suites of the latest release
 import { execFileSync, spawnSync } from 'node:child_process';
 import { cpSync, existsSync, mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
 import { CACHE } from '../../.ci/cache.mjs';
-import { buildRelease, hasHistory, NO_HISTORY, RELEASES } from './builds.mjs';
-import { editsOf, OMITTED_FILES } from './library-test-edits.mjs';
+import { buildRelease, hasHistory, NO_HISTORY, SUPPORTED_RELEASES } from './builds.mjs';
+import { editsOf } from './library-test-edits.mjs';
 
 const SUITE_TIMEOUT_MS = 900_000;
 /** Some tests run `git init` and `git commit`, which a variable such as GIT_DIR would redirect. */
@@ -17,19 +17,8 @@ const ENV_WITHOUT_GIT = Object.fromEntries(
   Object.entries(process.env).filter(([name]) => !name.startsWith('GIT_')),
 );
 const LIBRARY_PATHS = ['examples/clients', 'clients/python/sidelog', 'clients/python/pyproject.toml'];
-/** The file moved into tools/ after 0.7. */
-const DECLARATION_BUILDERS = ['build-declarations.mjs', 'tools/build-declarations.mjs'];
 const PYTHON_TESTS = ['libraries/python', 'libraries/habits'];
-const WORKER_TESTS = [
-  'client',
-  'deploy',
-  'leases',
-  'managing',
-  'older-server',
-  'outcomes',
-  'priority',
-  'results',
-];
+const WORKER_TESTS = ['client', 'deploy', 'leases', 'managing', 'outcomes', 'priority', 'results'];
 /** The files that test the TypeScript library through `connect`. The others test its internals. */
 const TYPESCRIPT_TESTS = [
   'client/arguments',
@@ -44,8 +33,7 @@ const TYPESCRIPT_TESTS = [
   'client/replaced',
   'client/subscription',
   'client/tls',
-  // The folder was test/workers/ until 0.6.
-  ...['workers', 'client/groups'].flatMap((folder) => WORKER_TESTS.map((name) => `${folder}/${name}`)),
+  ...WORKER_TESTS.map((name) => `client/groups/${name}`),
 ];
 
 /** A suite's command gets those of its paths that the release has. */
@@ -56,8 +44,7 @@ const uvu = (names) => ({
 const pytest = { paths: ['clients/python/tests'], command: ['python3', '-B', '-m', 'pytest', '-q'] };
 const SUITES = {
   typescript: uvu(TYPESCRIPT_TESTS),
-  // The folder was test/clients/ until 0.7.
-  python: uvu([...PYTHON_TESTS, 'clients/python', 'libraries/examples/python']),
+  python: uvu([...PYTHON_TESTS, 'libraries/examples/python']),
   'gevent-python': { ...uvu(PYTHON_TESTS), hasGevent: true },
   pytest,
   'gevent-pytest': { ...pytest, hasGevent: true },
@@ -71,16 +58,16 @@ function replaceLibraries(folder) {
     rmSync(join(folder, path), { recursive: true, force: true });
     cpSync(path, join(folder, path), { recursive: true });
   }
-  const entry = ['src/client/client.ts', 'src/wire/client/client.ts'].find((path) =>
-    existsSync(join(folder, path)),
+  writeFileSync(
+    join(folder, 'src/client/client.ts'),
+    `export * from ${JSON.stringify(resolve('src/client/client.ts'))};\n`,
   );
-  writeFileSync(join(folder, entry), `export * from ${JSON.stringify(resolve('src/client/client.ts'))};\n`);
   symlinkSync(resolve('node_modules'), join(folder, 'node_modules'));
 }
 
 /**
  * Some tests import the built files. Those get the current library, and the release's server when they run the file.
- * From 0.7 on, the release's runner rebuilds them from the replaced entry point instead.
+ * The release's runner also rebuilds them from the replaced entry point.
  */
 function replaceBuiltLibrary(folder) {
   const current = (name) => JSON.stringify(resolve('dist', name));
@@ -99,10 +86,7 @@ function replaceBuiltLibrary(folder) {
 
 /** The compiler would follow the replaced entry point, and write its declarations into this checkout. */
 function omitDeclarations(folder) {
-  for (const path of DECLARATION_BUILDERS) {
-    const file = join(folder, path);
-    if (existsSync(file)) writeFileSync(file, 'export function buildDeclarations() {}\n');
-  }
+  writeFileSync(join(folder, 'tools/build-declarations.mjs'), 'export function buildDeclarations() {}\n');
 }
 
 function editTests(folder, version) {
@@ -125,8 +109,8 @@ function environmentFor(folder, { hasGevent }) {
 function runSuite(version, source, suite, paths) {
   const cwd = mkdtempSync(join(tmpdir(), 'sidelog-release-'));
   try {
-    // Some tests build older releases, so the folder needs the history.
-    execFileSync('git', ['clone', '-q', '--shared', '--no-checkout', '.', cwd], { env: ENV_WITHOUT_GIT });
+    // In a repository without history, the release skips its tests that run older servers.
+    execFileSync('git', ['init', '-q', cwd], { env: ENV_WITHOUT_GIT });
     cpSync(source, cwd, { recursive: true });
     replaceLibraries(cwd);
     replaceBuiltLibrary(cwd);
@@ -151,14 +135,13 @@ if (!hasHistory()) {
   process.exit(0);
 }
 
-const words = process.argv.slice(2).map((word) => word.replace(/^latest/, RELEASES.at(-1).version));
+const words = process.argv.slice(2).map((word) => word.replace(/^latest/, SUPPORTED_RELEASES.at(-1).version));
 const totals = { passed: 0, failed: 0, skipped: 0 };
-for (const { version, commit } of RELEASES) {
+for (const { version, commit } of SUPPORTED_RELEASES) {
   for (const [name, suite] of Object.entries(SUITES)) {
     if (words.length > 0 && !words.some((word) => `${version}/${name}`.includes(word))) continue;
     const source = buildRelease(commit);
-    const omitted = OMITTED_FILES.get(version) ?? [];
-    const paths = suite.paths.filter((path) => existsSync(join(source, path)) && !omitted.includes(path));
+    const paths = suite.paths.filter((path) => existsSync(join(source, path)));
     if (paths.length === 0) continue;
     console.log(`${version}/${name}`);
     for (const [key, count] of Object.entries(runSuite(version, source, suite, paths))) totals[key] += count;

@@ -1,5 +1,5 @@
-// Builds the earlier releases ahead of their tests, so that no test spends its time limit on that.
-import { buildRelease, hasHistory, NO_HISTORY, RELEASES } from './builds.mjs';
+// Builds the supported releases ahead of their tests, so that no test spends its time limit on that.
+import { buildRelease, hasHistory, NO_HISTORY, SUPPORTED_RELEASES } from './builds.mjs';
 
-if (hasHistory()) for (const { commit } of RELEASES) buildRelease(commit);
+if (hasHistory()) for (const { commit } of SUPPORTED_RELEASES) buildRelease(commit);
 else console.log(`# skipped: ${NO_HISTORY}`);

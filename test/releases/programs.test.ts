@@ -11,7 +11,7 @@ const test = suite('releases/programs');
 test.after.each(endAll);
 
 async function application(build, address) {
-  const { buildBatch, connect, ErrorCode, LocalCode, SidelogError } = build.library;
+  const { buildBatch, connect, ErrorCode, SidelogError } = build.library;
   await withClient(build, address, async (client) => {
     await client.ping();
     await client.logs.create('app', { segmentBytes: 1_048_576, retainMs: 3_600_000 });
@@ -35,18 +35,16 @@ async function application(build, address) {
     assert.equal([error.code, error.detail.nextOffset], [ErrorCode.OFFSET_MISMATCH, 3]);
   });
   const nobody = { address: await freeAddress(), connectTimeoutMs: 50 };
-  // ca5bf8f alone lacks LocalCode.
-  assert.is((await connect(nobody).catch((error) => error)).code, (LocalCode ?? ErrorCode).CONNECT_FAILED);
+  assert.is((await connect(nobody).catch((error) => error)).code, ErrorCode.CONNECT_FAILED);
 }
 
-/** `flags` has the spellings of the release that the script was written for. */
-async function script({ command }, address, flags) {
-  const sidelog = (line, input) => command([...line.split(' '), flags.server, address], { input });
-  await sidelog(`log create jobs --segment-bytes ${flags.mebibyte} --retain-time 7d`);
+async function script({ command }, address) {
+  const sidelog = (line, input) => command([...line.split(' '), '--to', address], { input });
+  await sidelog('log create jobs --segment-bytes 1MiB --retain-time 7d');
   assert.is(JSON.parse(await sidelog('produce jobs --producer cron', 'a\nb\nc\n')).records, 3);
-  assert.is(await sidelog(`consume jobs ${flags.start} 1 --count 1`), 'b\n');
+  assert.is(await sidelog('consume jobs --from 1 --count 1'), 'b\n');
   await sidelog('position put jobs worker 2');
-  assert.is(await sidelog(`consume jobs ${flags.start} position:worker`), 'c\n');
+  assert.is(await sidelog('consume jobs --from position:worker'), 'c\n');
   assert.match(await sidelog('position list jobs'), 'worker');
   assert.is(JSON.parse(await sidelog('log describe jobs')).segmentBytes, 1_048_576);
   assert.match(await sidelog('log list'), 'jobs');
@@ -56,24 +54,19 @@ async function script({ command }, address, flags) {
   assert.ok(JSON.parse(await sidelog('status --json')).node);
 }
 
-const flagsOf = ({ isSingleNode }) =>
-  isSingleNode
-    ? { server: '--from', start: '--offset', mebibyte: '1048576' }
-    : { server: '--to', start: '--from', mebibyte: '1MiB' };
-
 testEachRelease(test, 'its library and command line work against this server', async (release) => {
   const { address } = await serve();
   const written = await writeContents(release, address);
   await checkContents(address, written);
   await checkTrash(address, written);
   await application(release, address);
-  await script(release, address, flagsOf(release));
+  await script(release, address);
 });
 
 testEachRelease(test, 'what was written for it runs with this build, against its server', async (release) => {
   const { address } = await serve({ program: release.program });
   await application(current, address);
-  await script(current, address, flagsOf(release));
+  await script(current, address);
 });
 
 test.run();

@@ -2,16 +2,10 @@
 import { createRequire } from 'node:module';
 import { join } from 'node:path';
 import * as assert from 'uvu/assert';
-import {
-  ACTIVE_VERSION_MAX,
-  JOBS_VERSION,
-  MODULES_VERSION,
-  OUTCOMES_VERSION,
-  TASKS_VERSION,
-} from '../../src/node/active-version.ts';
+import { ACTIVE_VERSION_MAX } from '../../src/node/active-version.ts';
 import * as clients from '../support/clients.ts';
 import { BUILT, run, skipUnless, until } from '../support/sidecar.ts';
-import { buildRelease, hasHistory, NO_HISTORY, RELEASES } from './builds.mjs';
+import { buildRelease, hasHistory, NO_HISTORY, SUPPORTED_RELEASES } from './builds.mjs';
 
 export type Build = ReturnType<typeof buildAt>;
 
@@ -40,12 +34,11 @@ export function buildOf(release): Build {
   return buildAt(join(buildRelease(release.commit), 'dist/sidelog.cjs'), release);
 }
 
-/** RELEASE=0.4.0 limits a run to the tests of that release. */
-const isSelected = ({ version }) => version === (process.env.RELEASE ?? version);
-
-/** Adds one test for each release that `wanted` picks. `body` gets the release's build. */
+/** Adds one test for each supported release that `wanted` picks. `body` gets the release's build. */
 export function testEachRelease(test, name, body, wanted = () => true) {
-  for (const release of RELEASES.filter(wanted).filter(isSelected)) {
+  const releases = SUPPORTED_RELEASES.filter(wanted);
+  assert.ok(releases.length > 0, `the test "${name}" applies to no supported release`);
+  for (const release of releases) {
     test(`${release.version}: ${name}`, async () => {
       if (!skipUnless(hasHistory(), NO_HISTORY)) return;
       await body(buildOf(release));
@@ -53,24 +46,7 @@ export function testEachRelease(test, name, body, wanted = () => true) {
   }
 }
 
-export const hasClusters = ({ isSingleNode }) => !isSingleNode;
-
-/** Origin cursors, groups and forwards. */
-export const hasModules = ({ activeVersion }) => activeVersion >= MODULES_VERSION;
-
-/** Active version 3 came with schedules, idempotency keys, SQS, buckets, and the Python and Go libraries. */
-export const hasVersion3 = ({ activeVersion }) => activeVersion >= JOBS_VERSION;
-
-/** The release has crons, job outcomes and the key index. */
-export const hasVersion4 = ({ activeVersion }) => activeVersion >= OUTCOMES_VERSION;
-
-/** The release has tasks, fair groups, job search, and ops for budgets and for following a key. */
-export const hasVersion5 = ({ activeVersion }) => activeVersion >= TASKS_VERSION;
-
-/** True if `upgrade finalize` has a version to raise for data of this release. */
-export const needsUpgrade = ({ activeVersion }) => activeVersion < ACTIVE_VERSION_MAX;
-
-export const isLatest = (release) => release === RELEASES.at(-1);
+export const isLatest = (release) => release === SUPPORTED_RELEASES.at(-1);
 
 /** Uses the client library of a build. */
 export function withClient({ library }, address, use) {

@@ -1,4 +1,4 @@
-// The rolling upgrade from the latest release. It has its own file so that `.ci/run` can include it.
+// The rolling upgrade from the latest release.
 import { suite } from 'uvu';
 import { endAll } from '../support/sidecar.ts';
 import { isLatest, testEachRelease } from './release.ts';

@@ -6,10 +6,10 @@ import { TestCluster, transferLeader } from '../support/cluster.ts';
 import { until } from '../support/sidecar.ts';
 import { checkContents, checkTrash, writeContents } from './contents.ts';
 import { ModuleContents } from './module-contents.ts';
-import { current, hasModules, needsUpgrade, untilHealthy, withClient } from './release.ts';
+import { current, untilHealthy, withClient } from './release.ts';
 import * as versions from './versions.ts';
 
-const WAIT_MS = 60_000;
+export const WAIT_MS = 60_000;
 
 /** Appends 0, 1, 2 … without a pause. */
 function startWriter(client) {
@@ -41,26 +41,39 @@ function startWriter(client) {
   };
 }
 
+/** Runs `work` while the release's library appends to the log `rolling`. Returns the number of acknowledged records. */
+export function withWriter(release, addresses, work) {
+  return withClient(release, addresses, async (client) => {
+    await client.logs.create('rolling');
+    const writer = startWriter(client);
+    try {
+      await work(client, writer);
+    } catch (error) {
+      await writer.stop().catch(() => undefined);
+      throw error;
+    }
+    return writer.stop();
+  });
+}
+
+export async function checkRecords(client, acked) {
+  const records = await readAll(client, 'rolling');
+  assert.is(records.length, acked);
+  assert.ok(records.every(({ value }, i) => String(value) === String(i)));
+}
+
 /** Each node leads the logs once, so that old and new builds meet in both roles. */
-async function leadInTurn(cluster, client, logs, whileLeading) {
+export async function leadInTurn(cluster, client, logs, whileLeading) {
   for (const { name } of cluster.nodes) {
     await Promise.all(logs.map((log) => transferLeader(client, log, name)));
     await whileLeading();
   }
 }
 
-/** Until the upgrade every node refuses what is new, whatever it runs and whoever leads. */
-async function checkNotUpgraded(release, { nodes }) {
-  if (!needsUpgrade(release)) return;
-  for (const { address } of nodes) {
-    await versions.checkNotUpgraded(release, address, 'rolling', { groupsToo: true });
-  }
-}
-
-async function raiseVersion(release, { nodes: [first, second, third] }) {
+async function raiseVersion({ nodes: [first, second, third] }) {
   // It asks again while the catalog has not heard of the last node's new build.
   const isRaised = async () =>
-    (await versions.upgrade(first.address, '--yes')).stdout.includes(`"upgraded":${needsUpgrade(release)}`);
+    (await versions.upgrade(first.address, '--yes')).stdout.includes('"upgraded":true');
   await until(isRaised, WAIT_MS);
   await until(async () => (await versions.activeVersionAt(third.address)) === current.activeVersion, WAIT_MS);
   await versions.writeNewState(second.address);
@@ -74,14 +87,14 @@ async function restartInTurn(release, cluster, { client, writer, modules }) {
     assert.is(await node.end(), 0, `${node.name} ended with signal ${child.signalCode}: ${output.stderr}`);
     await writer.advances();
     node.options = { program: current.program };
-    await node.start(modules?.flags);
+    await node.start(modules.flags);
     await untilHealthy(cluster);
-    await leadInTurn(cluster, client, ['rolling', ...(modules?.busyLogs ?? [])], async () => {
+    await leadInTurn(cluster, client, ['rolling', ...modules.busyLogs], async () => {
       await writer.advances();
-      await modules?.useOnce(client);
-      await checkNotUpgraded(release, cluster);
+      await modules.useOnce(client);
+      for (const address of cluster.addresses) await versions.checkNotUpgraded(release, address);
     });
-    if (needsUpgrade(release) && node !== cluster.nodes.at(-1)) {
+    if (node !== cluster.nodes.at(-1)) {
       const { stderr } = await versions.upgrade(node.address, '--yes');
       assert.match(
         stderr,
@@ -96,39 +109,26 @@ async function restartInTurn(release, cluster, { client, writer, modules }) {
 export async function rollingUpgrade(release) {
   const cluster = await TestCluster.prepare(3, { program: release.program });
   const { addresses } = cluster;
-  const modules = hasModules(release) ? await ModuleContents.prepare(addresses) : null;
-  await cluster.startAll(modules?.flags);
+  const modules = await ModuleContents.prepare(addresses);
+  await cluster.startAll(modules.flags);
   const written = await writeContents(release, addresses[0]);
-  await modules?.write(release);
+  await modules.write(release);
 
-  const acked = await withClient(release, addresses, async (client) => {
-    await client.logs.create('rolling');
-    const writer = startWriter(client);
-    try {
-      await restartInTurn(release, cluster, { client, writer, modules });
-      await raiseVersion(release, cluster);
-      await writer.advances();
-    } catch (error) {
-      await writer.stop().catch(() => undefined);
-      throw error;
-    }
-    return writer.stop();
+  const acked = await withWriter(release, addresses, async (client, writer) => {
+    await restartInTurn(release, cluster, { client, writer, modules });
+    await raiseVersion(cluster);
+    await writer.advances();
   });
 
-  for (const address of addresses) {
-    const records = await withClient(current, address, (client) => readAll(client, 'rolling'));
-    assert.is(records.length, acked);
-    assert.ok(records.every(({ value }, i) => String(value) === String(i)));
-  }
+  for (const address of addresses)
+    await withClient(current, address, (client) => checkRecords(client, acked));
   await checkContents(addresses[1], written);
   await checkTrash(addresses[2], written);
-  await modules?.carryOn();
+  await modules.carryOn();
   await untilHealthy(cluster);
   await cluster.stopAll();
   for (const { dataDir } of cluster.nodes) {
-    if (needsUpgrade(release))
-      await versions.checkTurnedAway(release, dataDir, [['recover', '--accept-loss']]);
-    else await release.command(['verify', '--data-dir', dataDir]);
+    await versions.checkTurnedAway(release, dataDir, [['recover', '--accept-loss']]);
     await current.command(['verify', '--data-dir', dataDir]);
   }
 }

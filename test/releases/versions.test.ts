@@ -1,17 +1,16 @@
 // Which active version a directory has, seen with the real releases: single nodes, backups and foundings.
-// The upgrade of a running cluster is in rolling.test.ts.
+// The upgrade of a running cluster is in rolling.ts.
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { TestCluster } from '../support/cluster.ts';
 import { endAll, exitOf, run, serve, temporaryFolder, until } from '../support/sidecar.ts';
-import { current, hasClusters, hasModules, needsUpgrade, testEachRelease, withClient } from './release.ts';
+import { current, testEachRelease, withClient } from './release.ts';
 import {
   activeVersionAt,
   checkNewState,
   checkNotUpgraded,
-  checkRefused,
   checkTurnedAway,
   upgrade,
   writeNewState,
@@ -22,11 +21,6 @@ const test = suite('releases/versions');
 test.after.each(endAll);
 
 const newFolder = () => join(temporaryFolder(), 'new');
-const testWithLowerVersion = (name, body) => testEachRelease(test, name, body, needsUpgrade);
-const testWithClusters = (name, body) =>
-  testEachRelease(test, name, body, (release) => hasClusters(release) && needsUpgrade(release));
-const testWithoutModules = (name, body) =>
-  testEachRelease(test, name, body, (release) => hasClusters(release) && !hasModules(release));
 
 /** A directory with one record, written by a build. */
 async function directoryOf(build) {
@@ -36,69 +30,28 @@ async function directoryOf(build) {
   return server.dataDir;
 }
 
-function secretFlags() {
-  const file = join(temporaryFolder(), 'secret');
-  writeFileSync(file, `${'5e'.repeat(32)}\n`, { mode: 0o600 });
-  return ['--cluster-secret-file', file];
-}
-
-testWithLowerVersion('its directory can go back until "upgrade finalize", and not after', async (release) => {
-  const dataDir = await directoryOf(release);
-  const before = await serve({ dataDir });
-  await checkNotUpgraded(release, before.address, 'default');
-  assert.match((await upgrade(before.address)).stderr, /cannot be undone.*--yes/);
-  await before.end();
-  await (await serve({ dataDir, program: release.program })).end();
-
-  const server = await serve({ dataDir });
-  const { stdout } = await upgrade(server.address, '--yes');
-  assert.is(stdout, `{"activeVersion":${current.activeVersion},"upgraded":true}\n`);
-  await writeNewState(server.address);
-  await server.end('SIGKILL');
-  await checkTurnedAway(release, dataDir, [['verify']]);
-  await checkNewState((await serve({ dataDir })).address);
-});
-
-testWithoutModules(
-  'an administrator raises the version of a single node, also of one with a secret',
+testEachRelease(
+  test,
+  'its directory can go back until "upgrade finalize", and not after',
   async (release) => {
-    for (const args of [[], secretFlags()]) {
-      const server = await serve({ dataDir: await directoryOf(release), args });
-      await checkRefused(server.address, 'default');
-      await withClient(current, server.address, async (client) => {
-        const error = await client.groups.create('mistyped', 'mail').catch((refusal) => refusal);
-        assert.is(error.name, 'LOG_NOT_FOUND');
-        await client.logs.create('quick', { durability: 'memory' });
-        const refused = [
-          ['default', { from: { offset: 99 } }, /OFFSET_OUT_OF_RANGE/],
-          ['quick', {}, /before it syncs/],
-          ['default', { deadLog: 'quick' }, /cannot be used.*before it syncs/],
-          ['default', { deadLog: 'default' }, /its own dead letters/],
-        ];
-        for (const [log, settings, pattern] of refused) {
-          const refusal = await client.groups.create(log, 'mail', settings).catch((why) => why);
-          assert.match(`${refusal.name}: ${refusal.message}`, pattern);
-        }
-      });
-      assert.is(await activeVersionAt(server.address), 1);
-      await writeNewState(server.address);
-      await server.end('SIGKILL');
-      await checkTurnedAway(release, server.dataDir);
-    }
+    const dataDir = await directoryOf(release);
+    const before = await serve({ dataDir });
+    await checkNotUpgraded(release, before.address);
+    assert.match((await upgrade(before.address)).stderr, /cannot be undone.*--yes/);
+    await before.end();
+    await (await serve({ dataDir, program: release.program })).end();
+
+    const server = await serve({ dataDir });
+    const { stdout } = await upgrade(server.address, '--yes');
+    assert.is(stdout, `{"activeVersion":${current.activeVersion},"upgraded":true}\n`);
+    await writeNewState(server.address);
+    await server.end('SIGKILL');
+    await checkTurnedAway(release, dataDir, [['verify']]);
+    await checkNewState((await serve({ dataDir })).address);
   },
 );
 
-testWithoutModules('so does a forward, at the very start', async (release) => {
-  const upstream = await serve();
-  for (const flags of [[], secretFlags()]) {
-    const args = [...flags, '--forward', `out=sidelog://${upstream.address}/default`];
-    const server = await serve({ dataDir: await directoryOf(release), args });
-    await until(async () => (await activeVersionAt(server.address)) === 2);
-    assert.not.match(server.output.stderr, 'upgrade finalize');
-  }
-});
-
-testWithClusters('a backup carries its version', async (release) => {
+testEachRelease(test, 'a backup carries its version', async (release) => {
   const restoredFrom = async (backup) => {
     const dataDir = newFolder();
     await current.command(['restore', backup, '--data-dir', dataDir]);
@@ -107,7 +60,7 @@ testWithClusters('a backup carries its version', async (release) => {
   const [older, newer] = [newFolder(), newFolder()];
   await current.command(['backup', older, '--data-dir', await directoryOf(release)]);
   const server = await restoredFrom(older);
-  await checkNotUpgraded(release, server.address, 'default');
+  await checkNotUpgraded(release, server.address);
 
   await current.command(['upgrade', 'finalize', '--yes', '--to', server.address]);
   await writeNewState(server.address);
@@ -123,7 +76,7 @@ testWithClusters('a backup carries its version', async (release) => {
   assert.is(await activeVersionAt((await restoredFrom(newer)).address), current.activeVersion);
 });
 
-testWithClusters('a new cluster has the version of a release that founds it too', async (release) => {
+testEachRelease(test, 'a new cluster has the version of a release that founds it too', async (release) => {
   const { nodes } = await TestCluster.prepare(3);
   // The lowest node id proposes, so the new build has to have it.
   const { dataDir } = nodes[0];
@@ -139,10 +92,11 @@ testWithClusters('a new cluster has the version of a release that founds it too'
   nodes[2].options = { program: release.program };
   await Promise.all(nodes.map((node) => node.start()));
   assert.not.match(nodes[0].log, 'joined a cluster');
-  await checkNotUpgraded(release, nodes[0].address, 'default', { groupsToo: true, says: 'on n3,' });
+  await checkNotUpgraded(release, nodes[0].address);
 });
 
-testWithClusters(
+testEachRelease(
+  test,
   'a node of the newest version that grows lets no release in, and says why',
   async (release) => {
     const { nodes } = await TestCluster.prepare(3);
@@ -183,23 +137,5 @@ test('no command mends or copies a directory of a newer build', async () => {
   ]);
   assert.not.match((await run(['verify', '--data-dir', dataDir])).stdout, 'DAMAGE');
 });
-
-testEachRelease(
-  test,
-  'the release copies a group to new partitions after this build has added one',
-  async (release) => {
-    const dataDir = newFolder();
-    const runWith = async (build, ...commands) => {
-      const server = await serve({ dataDir, program: build.program });
-      for (const command of commands) await build.command([...command.split(' '), '--to', server.address]);
-      await server.end();
-    };
-    const settings = ['group create t g --attempts 5', 'group alter t g --attempts 7'];
-    await runWith(release, 'log create t --partitions 2', ...settings);
-    await runWith(current, 'log alter t --partitions 3');
-    await runWith(release, 'log alter t --partitions 4', 'group show t.p3 g');
-  },
-  ({ activeVersion }) => activeVersion === 8,
-);
 
 test.run();

@@ -4,7 +4,7 @@ import { readdirSync, readFileSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import * as assert from 'uvu/assert';
 import { run } from '../support/sidecar.ts';
-import { current, hasModules, hasVersion3, hasVersion4, withClient } from './release.ts';
+import { current, withClient } from './release.ts';
 
 export async function activeVersionAt(address) {
   return (await (await fetch(`http://${address}/status`)).json()).activeVersion;
@@ -14,33 +14,8 @@ export function upgrade(address, ...more) {
   return run(['upgrade', 'finalize', '--to', address, ...more]);
 }
 
-/** The node is still at the version of the release. `options` are those of `checkRefused`. */
-export async function checkNotUpgraded(release, address, log, options) {
-  if (!hasModules(release)) return checkRefused(address, log, options);
+export async function checkNotUpgraded(release, address) {
   assert.is(await activeVersionAt(address), release.activeVersion);
-  // Versions 5 and 6 add no op that fails as a whole. tasks.test.ts and fair-settings.test.ts cover version 5.
-  if (hasVersion4(release)) return;
-  const useNextVersion = (client) =>
-    hasVersion3(release) ? client.cron.list(log) : client.senders.list(log);
-  const error = await withClient(current, address, (client) => useNextVersion(client).catch((why) => why));
-  assert.is(error.name, 'UNSUPPORTED_FEATURE', error.message);
-  assert.match(error.message, 'sidelog upgrade finalize');
-}
-
-/** At version 1 a producer is refused in words that name the command; with `groupsToo` so is all use of groups. */
-export function checkRefused(address, log, { groupsToo = false, says = /./ } = {}) {
-  return withClient(current, address, async (client) => {
-    const attempts = [
-      () => client.origins.append(log, [{ value: 'x' }], { origin: 'edge', expected: null, next: 1 }),
-      ...(groupsToo ? [() => client.groups.create(log, 'mail'), () => client.claim(log, 'mail')] : []),
-    ];
-    for (const attempt of attempts) {
-      const error = await attempt().then(assert.unreachable, (refusal) => refusal);
-      assert.is(error.name, 'UNSUPPORTED_FEATURE', error.message);
-      assert.match(error.message, 'sidelog upgrade finalize');
-      assert.match(error.message, says);
-    }
-  });
 }
 
 /** Makes the log `jobs` with a cursor at 2, and a group that has done one of two records. */

@@ -38,7 +38,10 @@ export function pathOf(version: string, kind: Kind): string {
 export function pack(path: string, folder: string, expected: Expected): void {
   writeFileSync(join(folder, EXPECTED), JSON.stringify({ ...expected, frozenMs: Date.now() }));
   const flags = ['--create', '--sort=name', '--owner=0', '--group=0', '--numeric-owner'];
-  const tar = execFileSync('tar', [...flags, ...readdirSync(folder)], { cwd: folder, maxBuffer: ARCHIVE_BYTES_MAX });
+  const tar = execFileSync('tar', [...flags, ...readdirSync(folder)], {
+    cwd: folder,
+    maxBuffer: ARCHIVE_BYTES_MAX,
+  });
   const params = { [constants.BROTLI_PARAM_LGWIN]: 24, [constants.BROTLI_PARAM_QUALITY]: 9 };
   mkdirSync(dirname(path), { recursive: true });
   writeFileSync(path, brotliCompressSync(tar, { params }));
@@ -54,12 +57,18 @@ export function unpack(path: string): Fixture {
 /** Stores each object as a numbered file, because a key need not be a valid path. */
 export function saveObjects(store: S3Mock, folder: string): void {
   const objects = [...store.objects];
-  for (const [index, [, { bytes }]] of objects.entries()) writeFileSync(join(folder, `object-${index}`), bytes);
-  writeFileSync(join(folder, OBJECTS), JSON.stringify(objects.map(([key, { modifiedMs }]) => ({ key, modifiedMs }))));
+  for (const [index, [, { bytes }]] of objects.entries())
+    writeFileSync(join(folder, `object-${index}`), bytes);
+  writeFileSync(
+    join(folder, OBJECTS),
+    JSON.stringify(objects.map(([key, { modifiedMs }]) => ({ key, modifiedMs }))),
+  );
 }
 
 export function loadObjects(store: S3Mock, folder: string): void {
-  const objects: { key: string; modifiedMs: number }[] = JSON.parse(readFileSync(join(folder, OBJECTS), 'utf8'));
+  const objects: { key: string; modifiedMs: number }[] = JSON.parse(
+    readFileSync(join(folder, OBJECTS), 'utf8'),
+  );
   for (const [index, { key, modifiedMs }] of objects.entries())
     store.objects.set(key, { bytes: readFileSync(join(folder, `object-${index}`)), modifiedMs });
 }

@@ -35,7 +35,10 @@ export class Contents {
     this.#modules = modules;
   }
 
-  static async prepare(addresses: string[], source: Pick<Written, 'activeVersion'> & Partial<Written>): Promise<Contents> {
+  static async prepare(
+    addresses: string[],
+    source: Pick<Written, 'activeVersion'> & Partial<Written>,
+  ): Promise<Contents> {
     const { activeVersion, modules: history } = source;
     const modules = activeVersion >= SINCE.modules ? await ModuleContents.prepare(addresses, history) : null;
     return new Contents(addresses[0]!, activeVersion, modules);
@@ -59,7 +62,8 @@ export class Contents {
     if (hasTrash) await checkTrash(address, written.basic);
     await this.#modules?.carryOn({ isRestored });
     if (written.activeVersion >= SINCE.crons) await checkCronAndIndex(address);
-    if (written.jobIds !== undefined) await checkTasks(address, isRestored ? [] : Object.values(written.jobIds));
+    if (written.jobIds !== undefined)
+      await checkTasks(address, isRestored ? [] : Object.values(written.jobIds));
     if (written.activeVersion >= SINCE.kafka) await checkKafka(address);
   }
 }
@@ -143,7 +147,15 @@ async function checkTasks(address: string, ids: readonly string[]): Promise<void
 
 /** The client sends only the request versions that the first release with Kafka's protocol accepts. */
 async function connectOldClient(address: string): Promise<KafkaClient> {
-  const versions = { Metadata: 8, Produce: 8, Fetch: 11, JoinGroup: 5, SyncGroup: 3, OffsetCommit: 7, OffsetFetch: 5 };
+  const versions = {
+    Metadata: 8,
+    Produce: 8,
+    Fetch: 11,
+    JoinGroup: 5,
+    SyncGroup: 3,
+    OffsetCommit: 7,
+    OffsetFetch: 5,
+  };
   const client = await KafkaClient.connect(address);
   const call = client.call.bind(client);
   client.call = (api, request) => call(api, request, versions[api.name]);

@@ -7,16 +7,20 @@ import { endAll, type Server, temporaryFolder } from '../../support/sidecar.ts';
 import { RELEASES } from '../builds.mjs';
 import { type Build, buildAt, buildOf, current } from '../release.ts';
 import { type Kind, pack, pathOf, unpack } from './archive.ts';
-import { KINDS, type Opened } from './kinds.ts';
+import { type FixtureKind, KINDS, type Opened } from './kinds.ts';
 
 export interface FixtureName {
   readonly release: (typeof RELEASES)[number];
   readonly kind: Kind;
+  /** Replaces the kind's usual way to open it. */
+  readonly open?: FixtureKind['open'];
 }
 
 /** Each release must have a fixture of every kind that it can write. */
 export const FIXTURES: FixtureName[] = RELEASES.flatMap((release) =>
-  (Object.keys(KINDS) as Kind[]).filter((kind) => KINDS[kind].isWrittenBy(release)).map((kind) => ({ release, kind })),
+  (Object.keys(KINDS) as Kind[])
+    .filter((kind) => KINDS[kind].isWrittenBy(release))
+    .map((kind) => ({ release, kind })),
 );
 
 /** Writes the fixtures that do not exist yet. */
@@ -42,14 +46,21 @@ function clockFlags(aheadMs: number): string[] {
  * Extracts a fixture, and passes it to `use`. The wall clock of its servers continues from the time at which the fixture
  * was written, so that no retention, lease, schedule or idempotency window depends on today's date.
  */
-export async function withFixture({ release, kind }: FixtureName, use: (opened: Opened) => Promise<void>): Promise<void> {
+export async function withFixture(
+  { release, kind, open = KINDS[kind].open }: FixtureName,
+  use: (opened: Opened) => Promise<void>,
+): Promise<void> {
   const fixture = unpack(pathOf(release.version, kind));
   const clockAheadMs = fixture.frozenMs - Date.now();
   const flags = clockFlags(clockAheadMs);
   const withClock = (build: Build): Build => buildAt(build.file, build, flags);
-  const opened = await KINDS[kind].open(fixture, { restorer: withClock(current), clockAheadMs });
+  const opened = await open(fixture, { restorer: withClock(current), clockAheadMs });
   try {
-    await use({ ...opened, start: (build) => opened.start(withClock(build)) });
+    await use({
+      ...opened,
+      start: (build) => opened.start(withClock(build)),
+      restart: (node, build) => opened.restart!(node, withClock(build)),
+    });
   } finally {
     await endAll();
     opened.close?.();

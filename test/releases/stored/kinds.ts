@@ -1,11 +1,11 @@
 // The kinds of fixtures: how a release writes each one, and how another build opens and checks it.
-import { cpSync } from 'node:fs';
+import { cpSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import * as assert from 'uvu/assert';
 import { BusyLogs, hasReplayed } from '../../crash/busy-logs.mjs';
 import { cutPowerUnderLoad } from '../../crash/journaled.ts';
 import { Pool } from '../../features/pool/processes.ts';
-import { TestCluster } from '../../support/cluster.ts';
+import { type ClusterNode, TestCluster } from '../../support/cluster.ts';
 import { S3Mock } from '../../support/s3-mock.ts';
 import { freeAddress, type Server, serve, temporaryFolder, until } from '../../support/sidecar.ts';
 import { type Build, untilHealthy } from '../release.ts';
@@ -23,6 +23,9 @@ export interface Opened {
   check(): Promise<void>;
   /** The directories that `sidelog verify` can check after a shutdown. */
   readonly dataDirs: string[];
+  readonly cluster?: TestCluster;
+  /** Starts a stopped node of the cluster with a build. */
+  restart?(node: ClusterNode, build: Build): Promise<Server>;
   close?(): void;
 }
 
@@ -33,7 +36,7 @@ interface Surroundings {
   readonly clockAheadMs: number;
 }
 
-interface FixtureKind {
+export interface FixtureKind {
   isWrittenBy(release: Pick<Build, 'activeVersion' | 'isSingleNode'>): boolean;
   /** Leaves the files in `folder`. */
   write(release: Build, folder: string): Promise<Expected>;
@@ -111,7 +114,12 @@ const backup: FixtureKind = {
     return expected;
   },
   async open(fixture, { restorer }) {
-    await restorer.command(['restore', join(fixture.folder, 'backup'), '--data-dir', join(fixture.folder, 'data')]);
+    await restorer.command([
+      'restore',
+      join(fixture.folder, 'backup'),
+      '--data-dir',
+      join(fixture.folder, 'data'),
+    ]);
     return openDirectory(fixture, true);
   },
 };
@@ -124,7 +132,12 @@ async function storeOf({ folder }: Fixture, clockAheadMs: number): Promise<S3Moc
 }
 
 /** Each server starts on an empty directory, so it has only what the bucket has. */
-function serveBucket({ program }: Build, store: S3Mock, listen: string, { flags }: Contents): Promise<Server> {
+function serveBucket(
+  { program }: Build,
+  store: S3Mock,
+  listen: string,
+  { flags }: Contents,
+): Promise<Server> {
   const args = ['--bucket', store.url('shop'), '--bucket-interval', '1ms', ...flags];
   return serve({ program, listen, args, env: store.env });
 }
@@ -155,7 +168,11 @@ const bucket: FixtureKind = {
 };
 
 function servePool({ program }: Build, { url, forward, env }: Pool): Promise<Server> {
-  return serve({ program, env, args: ['--bucket-pool', url, ...forward, '--shutdown-grace', '20s', '--drain', '0'] });
+  return serve({
+    program,
+    env,
+    args: ['--bucket-pool', url, ...forward, '--shutdown-grace', '20s', '--drain', '0'],
+  });
 }
 
 /** An instance has stopped while its endpoint was down. The endpoint stays down until the check. */
@@ -218,18 +235,42 @@ const cluster: FixtureKind = {
     const nodes = await TestCluster.prepare(3);
     const contents = await Contents.prepare(nodes.addresses, written!);
     for (const node of nodes.nodes) node.dataDir = join(folder, node.name);
+    const restart = (node: ClusterNode, { program }: Build): Promise<Server> => {
+      node.options = { program };
+      return node.start(contents.flags);
+    };
     return {
-      async start({ program }) {
-        for (const node of nodes.nodes) node.options = { program };
-        await nodes.startAll(contents.flags);
+      async start(build) {
+        const servers = await Promise.all(nodes.nodes.map((node) => restart(node, build)));
         await untilHealthy(nodes);
-        return nodes.nodes.map(({ server }) => server!);
+        return servers;
       },
+      restart,
+      cluster: nodes,
       check: () => contents.check(written!),
       dataDirs: nodes.nodes.map(({ dataDir }) => dataDir),
     };
   },
 };
+
+/** Opens a stopped directory through a backup that the restoring build makes. */
+export async function backUpAndRestore(fixture: Fixture, surroundings: Surroundings): Promise<Opened> {
+  const dataDir = join(fixture.folder, 'data');
+  await surroundings.restorer.command(['backup', join(fixture.folder, 'backup'), '--data-dir', dataDir]);
+  rmSync(dataDir, { recursive: true });
+  return backup.open(fixture, surroundings);
+}
+
+/** Opens a bucket through `sidelog restore`. */
+export async function restoreFromBucket(
+  fixture: Fixture,
+  { restorer, clockAheadMs }: Surroundings,
+): Promise<Opened> {
+  const store = await storeOf(fixture, clockAheadMs);
+  const args = ['restore', store.url('shop'), '--data-dir', join(fixture.folder, 'data')];
+  await restorer.command(args, { env: store.env }).finally(() => store.close());
+  return openDirectory(fixture, true);
+}
 
 export const KINDS: Record<Kind, FixtureKind> = {
   stopped: directory('SIGTERM'),
