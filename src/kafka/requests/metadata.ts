@@ -31,13 +31,7 @@ import {
 import { createAutomatically } from '../topics/automatic-creation.ts';
 import { type Broker, BrokerView } from '../topics/brokers.ts';
 import { isAbandoned, mayGrowPlainLog } from '../topics/creation.ts';
-import {
-  listTopics,
-  logsOfTopic,
-  partitionCountOf,
-  partitionOf,
-  requireTopic,
-} from '../topics/partitions.ts';
+import { listTopics, logsOfTopic, partitionCountOf, requireTopic } from '../topics/partitions.ts';
 import { isUnreadable } from '../topics/reachability.ts';
 import { type KafkaCall, kafkaApi, mapLimited } from './api.ts';
 
@@ -276,14 +270,6 @@ export function requireKnownLogs({ front }: KafkaCaller): void {
 export function visibleTopics(caller: KafkaCaller): string[] {
   requireKnownLogs(caller);
   return listTopics(caller.front.service.parts.directory).filter((name) => caller.may('describe', name));
-}
-
-/** Returns the logs that are a topic's partition. That includes plain logs, and excludes heads. */
-export function visibleLogs(caller: KafkaCaller, action: 'describe' | 'consume'): string[] {
-  const { directory } = caller.front.service.parts;
-  requireKnownLogs(caller);
-  const names = directory.list('').map(({ log }) => log.name);
-  return names.filter((name) => partitionOf(directory, name) !== null && caller.may(action, name));
 }
 
 /** @throws KafkaError unless a log can have this name */
