@@ -900,8 +900,9 @@ export const AREAS = {
   upgrades: {
     sources: ['test/releases/release.ts', 'test/releases/versions.ts', 'test/releases/builds.mjs'],
     tests: ['test/releases/mixed-load/', 'test/releases/kafka-topics/'],
-    slow: ['test/releases/rolling-from-version-6', 'test/releases/rolling-latest'],
+    slow: ['test/releases/rolling-latest'],
     long: [
+      'test/releases/rolling-from-version-6',
       'test/releases/mixed-load',
       'test/releases/kafka-topics-node',
       'test/releases/kafka-topics-cluster',
