@@ -61,11 +61,25 @@ export class Contents {
     await checkContents(address, written.basic, { isRestored });
     if (hasTrash) await checkTrash(address, written.basic);
     await this.#modules?.carryOn({ isRestored });
+    if (this.#modules !== null) await checkNewerGroupFeatures(address);
     if (written.activeVersion >= SINCE.crons) await checkCronAndIndex(address);
     if (written.jobIds !== undefined)
       await checkTasks(address, isRestored ? [] : Object.values(written.jobIds));
     if (written.activeVersion >= SINCE.kafka) await checkKafka(address);
   }
+}
+
+/** A group of any release must accept the changes that later active versions have added. */
+function checkNewerGroupFeatures(address: string): Promise<void> {
+  return withClient(current, address, async (client) => {
+    const names = ['tasks', 'mail'] as const;
+    await client.groups.alter(...names, { maxAttempts: 5, fair: true });
+    const { jobs } = await client.groups.listJobs(...names, { state: 'dead' });
+    assert.equal([jobs.length, jobs[0].offset, jobs[0].error], [2, 1, 'no such user']);
+    await client.groups.retryJob(...names, 1);
+    const [job] = await client.claim(...names, { maxWaitMs: 10_000 });
+    assert.is(String(job.record.value), 'dead');
+  });
 }
 
 function writeCronAndIndex(release: Build, address: string): Promise<void> {

@@ -6,6 +6,7 @@ import * as assert from 'uvu/assert';
 import { endAll, type Server, temporaryFolder } from '../../support/sidecar.ts';
 import { RELEASES } from '../builds.mjs';
 import { type Build, buildAt, buildOf, current } from '../release.ts';
+import { activeVersionAt } from '../versions.ts';
 import { type Kind, pack, pathOf, unpack } from './archive.ts';
 import { type FixtureKind, KINDS, type Opened } from './kinds.ts';
 
@@ -72,6 +73,7 @@ export function testOpening(test: Test, fixture: FixtureName): void {
   test(`${fixture.release.version}: the fixture "${fixture.kind}" opens complete`, () =>
     withFixture(fixture, async ({ start, check, dataDirs }) => {
       const servers = await start(current);
+      for (const { address } of servers) assert.is(await activeVersionAt(address), RELEASES.at(-1)!.activeVersion);
       await check();
       await stopCleanly(servers);
       for (const dataDir of dataDirs) await current.command(['verify', '--data-dir', dataDir]);
