@@ -167,7 +167,7 @@ class OffsetFetchRun {
     return byTopic(logs.flatMap((log) => partitionOf(directory, log) ?? []));
   }
 
-  /** As in Kafka, a partition that does not exist has no offset and causes no error. A consumer names its partitions. */
+  /** As in Kafka, a partition that does not exist has no offset and causes no error. */
   async #positionOf(group: string, topic: string, index: number, isNamed: boolean): Promise<CommittedOffset> {
     const caller = this.#caller;
     try {

@@ -22,7 +22,7 @@ import { KafkaStory } from '../../sim/kafka/story.ts';
 import type { SimNode } from '../../sim/node/sim-node.ts';
 
 const test = suite('kafka/coordinator/cluster');
-const { REBALANCE_IN_PROGRESS, UNKNOWN_MEMBER_ID, COORDINATOR_LOAD_IN_PROGRESS: BUSY } = KafkaCode;
+const { UNKNOWN_MEMBER_ID, COORDINATOR_LOAD_IN_PROGRESS: BUSY } = KafkaCode;
 const SESSION_MS = 6_000;
 const story = new KafkaStory();
 

@@ -44,8 +44,8 @@ function clockFlags(aheadMs: number): string[] {
 }
 
 /**
- * Extracts a fixture, and passes it to `use`. The wall clock of its servers continues from the time at which the fixture
- * was written, so that no retention, lease, schedule or idempotency window depends on today's date.
+ * Extracts a fixture, and passes it to `use`. The wall clock of its servers continues from the time at which the
+ * fixture was written, so that no retention, lease, schedule or idempotency window depends on today's date.
  */
 export async function withFixture(
   { release, kind, open = KINDS[kind].open }: FixtureName,
@@ -73,7 +73,8 @@ export function testOpening(test: Test, fixture: FixtureName): void {
   test(`${fixture.release.version}: the fixture "${fixture.kind}" opens complete`, () =>
     withFixture(fixture, async ({ start, check, dataDirs }) => {
       const servers = await start(current);
-      for (const { address } of servers) assert.is(await activeVersionAt(address), RELEASES.at(-1)!.activeVersion);
+      for (const { address } of servers)
+        assert.is(await activeVersionAt(address), RELEASES.at(-1)!.activeVersion);
       await check();
       await stopCleanly(servers);
       for (const dataDir of dataDirs) await current.command(['verify', '--data-dir', dataDir]);
