@@ -10,12 +10,14 @@ const test = suite('releases/stored-data-rollback');
 for (const fixture of FIXTURES) {
   const title = `it opens the fixture "${fixture.kind}" of ${fixture.release.version} after this build`;
   const rollBack = (release) =>
-    withFixture(fixture, async ({ start, check }) => {
+    withFixture(fixture, async ({ start, check, written }) => {
       const servers = await start(current);
       // A pool has no logs to read. Its instance has already adopted the backlog.
       if (fixture.kind !== 'pool') await readEveryLog(servers[0]!);
       await stopCleanly(servers);
       await start(release);
+      // As its manual says, release 0.10 drops the TTL of a restored stream.
+      if (fixture.kind === 'backup') for (const stream of written!.basic.streams) stream.ttl = null;
       await check();
     });
   testEachRelease(test, title, rollBack, isLatest);

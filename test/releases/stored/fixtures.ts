@@ -8,6 +8,7 @@ import { RELEASES } from '../builds.mjs';
 import { type Build, buildAt, buildOf, current } from '../release.ts';
 import { activeVersionAt } from '../versions.ts';
 import { type Kind, pack, pathOf, unpack } from './archive.ts';
+import type { Written } from './contents.ts';
 import { type FixtureKind, KINDS, type Opened } from './kinds.ts';
 
 export interface FixtureName {
@@ -49,7 +50,7 @@ function clockFlags(aheadMs: number): string[] {
  */
 export async function withFixture(
   { release, kind, open = KINDS[kind].open }: FixtureName,
-  use: (opened: Opened) => Promise<void>,
+  use: (opened: Opened & { written: Written | undefined }) => Promise<void>,
 ): Promise<void> {
   const fixture = unpack(pathOf(release.version, kind));
   const clockAheadMs = fixture.frozenMs - Date.now();
@@ -59,6 +60,7 @@ export async function withFixture(
   try {
     await use({
       ...opened,
+      written: fixture.contents,
       start: (build) => opened.start(withClock(build)),
       restart: (node, build) => opened.restart!(node, withClock(build)),
     });
