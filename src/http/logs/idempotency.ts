@@ -1,7 +1,6 @@
 // The Idempotency-Key header on HTTP appends: a request that is repeated within the log's window stores
 // nothing. If a key cannot be stored, it is ignored, and the response says so.
 import type { IncomingHttpHeaders } from 'node:http';
-import { ErrorCode, hasCode } from '../../wire/errors.ts';
 import { digestOf, IDEMPOTENCY_KEY_SIZE_MAX } from '../../wire/idempotency.ts';
 import { BATCH_HEADER_SIZE, NONE } from '../../wire/limits.ts';
 import type { Append, LogRef, Logs } from '../../wire/session/logs.ts';
@@ -64,26 +63,18 @@ export function idempotencyOf(
 }
 
 /**
- * Calls `store` with the request's key and a fingerprint that ignores the trace context, because a retry has its
+ * Returns the request's key, if any, with a fingerprint that ignores the trace context, because a retry has its
  * own trace. `batch` was built from `source`. `digest` turns encoded records into a fingerprint.
  */
-export function storeUntraced<T>(
+export function untracedIdempotencyOf(
   headers: IncomingHttpHeaders,
   { batch, source }: { batch: Buffer; source: RecordSource },
   digest: (records: Buffer) => Buffer,
-  store: (idempotency: Idempotency | null) => Promise<T>,
-): Promise<T> {
+): Idempotency | null {
   const key = idempotencyKeyOf(headers);
-  if (key === undefined) return store(null);
+  if (key === undefined) return null;
   const given = traceOf(headers) === undefined ? batch : batchOf(source, NO_NOTE, undefined, batch.length);
-  const asGiven = { key, fingerprint: digest(given.subarray(BATCH_HEADER_SIZE)) };
-  const untraced = untracedRecords(given);
-  if (untraced === null) return store(asGiven);
-  return store({ key, fingerprint: digest(untraced) }).catch((error: unknown) => {
-    if (!hasCode(error, ErrorCode.IDEMPOTENCY_KEY_REUSED)) throw error;
-    // Releases up to 0.5 count the records' own trace headers, and one of them may have stored the key.
-    return store(asGiven);
-  });
+  return { key, fingerprint: digest(untracedRecords(given) ?? given.subarray(BATCH_HEADER_SIZE)) };
 }
 
 /**

@@ -29,7 +29,7 @@ import { noteOf, traceOf } from '../streams/stream-headers.ts';
 import { formatUid } from '../streams/stream-offset.ts';
 import { rangeError } from '../streams/stream-read.ts';
 import { refusalOf } from '../streams/stream-write.ts';
-import { appendOnce, keyHeaders, storeUntraced } from './idempotency.ts';
+import { appendOnce, keyHeaders, untracedIdempotencyOf } from './idempotency.ts';
 import { CONDITION_QUERY, KEY_MODE_QUERY, KEY_READ_QUERY } from './key-fields.ts';
 import { writeAscii, writeJsonRecord } from './record-writer.ts';
 import { secondsField, TIME_PATTERN } from '../time-fields.ts';
@@ -195,9 +195,8 @@ async function append(call: Call): Promise<void> {
   }
   if (due !== null) return scheduleRecords(call, { log, logUid }, { batch, expectedOffset }, source, due);
   const count = batchCount(batch, 0);
-  const acked = await storeUntraced(headers, { batch, source }, digestOf, (idempotency) =>
-    appendOnce(logs, { log, logUid }, { batch, note, expectedOffset }, idempotency),
-  );
+  const idempotency = untracedIdempotencyOf(headers, { batch, source }, digestOf);
+  const acked = await appendOnce(logs, { log, logUid }, { batch, note, expectedOffset }, idempotency);
   if (acked.outcome > Outcome.DUPLICATE) throw refusalOf(acked, note);
   const duplicate = acked.outcome === Outcome.DUPLICATE;
   // The log remembers a producer's last request, but not the offsets of its records.

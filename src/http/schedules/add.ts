@@ -14,7 +14,7 @@ import { type Field, oneOf, type Values } from '../fields.ts';
 import type { Headers } from '../http-error.ts';
 import { HttpError } from '../http-error.ts';
 import type { Idempotency } from '../logs/idempotency.ts';
-import { storeUntraced } from '../logs/idempotency.ts';
+import { untracedIdempotencyOf } from '../logs/idempotency.ts';
 import type { RecordSource } from '../new-batch.ts';
 import { durationField, timeField } from '../time-fields.ts';
 
@@ -100,12 +100,9 @@ export async function scheduleRecords(
       `at and after cannot be combined with ${others}: to repeat safely, send an Idempotency-Key`,
     );
   }
-  const { scheduled, headers } = await storeUntraced(
-    call.request.headers,
-    { batch, source },
-    (records) => fingerprintOfSchedule(timeFieldsOf(due), records),
-    (idempotency) => schedule(call, ref, batch, due, idempotency),
-  );
+  const digest = (records: Buffer): Buffer => fingerprintOfSchedule(timeFieldsOf(due), records);
+  const idempotency = untracedIdempotencyOf(call.request.headers, { batch, source }, digest);
+  const { scheduled, headers } = await schedule(call, ref, batch, due, idempotency);
   answerJson(call.response, 202, { ...scheduled, logUid: scheduled.logUid.toString('hex') }, headers);
 }
 

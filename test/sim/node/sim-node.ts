@@ -111,8 +111,6 @@ export class SimNode {
   gossip: Gossip | null = null;
   /** May delay a disk operation: it returns true, and calls `proceed` later. */
   delayDisk: ((operation: DiskOperation, proceed: () => void) => boolean) | null = null;
-  /** Runs when a shutdown begins. The logs stay open until it resolves or the grace period ends. */
-  onStop: (() => Promise<void>) | null = null;
   /** Where bits have rotted: of what has two copies only one may. */
   readonly rotted = new Set<string>();
   readonly #scheduler: Scheduler;
@@ -389,11 +387,9 @@ export class SimNode {
         (error: unknown) => this.#stopFailed(process, error),
       );
     };
-    const stopping = this.onStop?.();
-    const drained = stopping === undefined ? close : (): void => void stopping.then(close);
-    this.#drained = drained;
+    this.#drained = close;
     for (const connection of [...this.#connections]) connection.goAway(ErrorCode.SHUTTING_DOWN, 'the node is shutting down');
-    if (this.#connections.size === 0) process.later(1, drained);
+    if (this.#connections.size === 0) process.later(1, close);
     process.later(GRACE_MS * 1000, close);
   }
 
@@ -468,7 +464,7 @@ export class SimNode {
     this.stopping = false;
     this.#freezing = false;
     this.#memoryPaused = false;
-    this.#drained = this.onStop = null;
+    this.#drained = null;
     this.#sockets.clear();
     this.#connections.clear();
     this.#trace.say(TraceKind.NODE, `${this.name} ${why}`);

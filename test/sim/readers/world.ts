@@ -38,7 +38,6 @@ class BulkyFeeder extends Feeder {
 export class ReaderWorld implements ClientWorld {
   readonly scheduler: Scheduler;
   readonly stage: Stage;
-  readonly hasCoordinator = true;
   isFaulty = false;
   readonly #hub: Installation;
   /** Has the mirror, and the forward's target. */
