@@ -250,7 +250,17 @@ export const AREAS = {
       'test/cluster/recover-replicas',
       'test/cluster/recover-source',
     ],
-    simulations: ['worlds', 'links-3', 'links-5', 'operator', 'partial', 'saturation', 'planted-bugs'],
+    simulations: [
+      'worlds',
+      'links-3',
+      'links-5',
+      'upgrade-3',
+      'upgrade-5',
+      'operator',
+      'partial',
+      'saturation',
+      'planted-bugs',
+    ],
     steps: ['chaos', 'chaos-operator', 'saturated-nodes'],
   },
   damage: {
