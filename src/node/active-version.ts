@@ -22,44 +22,8 @@ export interface VersionRange {
 
 export const BUILD_VERSIONS: VersionRange = { min: ACTIVE_VERSION_MIN, max: ACTIVE_VERSION_MAX };
 
-/** From this version on, logs have origin cursors, groups and forwards. */
-export const MODULES_VERSION = 2;
-/** From this version on, groups and dead letters can be changed, and appends can be scheduled or carry a key. */
-export const JOBS_VERSION = 3;
-/**
- * From this version on, logs can have crons and a key index, and groups record outcomes and results. Only
- * `upgrade finalize` raises existing data to it, so that a deploy can always be rolled back.
- */
-export const OUTCOMES_VERSION = 4;
-/**
- * From this version on, groups track the results that they must void, and mark the jobs of broken pushes. Only
- * `upgrade finalize` raises existing data to it.
- */
-export const TASKS_VERSION = 5;
-/**
- * From this version on, nodes move their leads away from a broken network path, and redrives and results record
- * the end of their target log. Only `upgrade finalize` raises existing data to it.
- */
-export const PARTIAL_FAILURES_VERSION = 6;
-
-/** From this version on, a node may have a write journal, which earlier releases would not replay. */
-export const WRITE_JOURNAL_VERSION = 7;
-/** From this version on, the write journal fills its unused sectors with a pattern, so that zeros count as damage. */
-export const DAMAGE_VERSION = 8;
-/** From this version on, Kafka's brokers have ids, its commits keep their metadata, and its groups are stored in parts. */
-export const KAFKA_CLUSTER_VERSION = 8;
-/** From this version on, a sealed segment records that it has a successor. Earlier releases would not clear that flag. */
-export const SUCCESSOR_FLAG_VERSION = 9;
-/** From this version on, a Kafka group's commit records whether the group may have missed an expired tombstone. */
-export const MISSED_TOMBSTONES_VERSION = 9;
-/** From this version on, HTTP responses name the term of the last record. Earlier releases would refuse it. */
-export const HTTP_TERMS_VERSION = 9;
-/** From this version on, a group's copy has a label with its original settings. Earlier releases would compare it. */
-export const ORIGINAL_LABEL_VERSION = 9;
 /** From this version on, a log remembers where its deleted groups stopped, and has a salt for its job ids. */
 export const GROUP_HISTORY_VERSION = 10;
-/** From this version on, nodes tell Kafka's coordinator where consumers begin to read. */
-export const FIRST_FETCH_VERSION = 9;
 /** From this version on, an entry that registers a producer can name the producer that it evicts. */
 export const EVICTED_PRODUCER_VERSION = 10;
 /** From this version on, a Kafka group's offset records whether the group has continued from it. */

@@ -8,8 +8,6 @@ import { NAME_SIZE_MAX } from './limits.ts';
 export const PARTITIONS_MAX = 256;
 /** The limit of release 0.8. A topic reserves at least this many names for its partitions. */
 export const FORMER_PARTITIONS_MAX = 64;
-/** From this active version on, a plain log can become a partitioned topic. */
-export const GROWTH_VERSION = 8;
 
 /** The settings that make a log part of a partitioned topic. A plain log has none of them. */
 export interface TopicFields {

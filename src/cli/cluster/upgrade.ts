@@ -46,14 +46,9 @@ With five or more servers, active version 10 gives each log five replicas, unles
   },
 };
 
-/**
- * Tries /status first and falls back to /cluster. A single node has no /cluster, and older builds report no
- * versions in /status.
- */
+/** A single node has no /cluster. */
 async function fetchVersions(server: ServerOptions): Promise<Versions | ClusterStatus> {
-  const status = await fetchPage<Partial<Versions> & { peers: unknown[] }>(server, '/status', 'peers');
+  const status = await fetchPage<Versions & { peers: unknown[] }>(server, '/status', 'peers');
   const { activeVersion, newestVersion, peers } = status;
-  if (peers.length > 0 || activeVersion === undefined || newestVersion === undefined)
-    return fetchCluster(server);
-  return { activeVersion, newestVersion };
+  return peers.length > 0 ? fetchCluster(server) : { activeVersion, newestVersion };
 }

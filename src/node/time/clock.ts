@@ -73,7 +73,7 @@ export interface StoredTime {
   /** See `TrustedClock.vagueSinceMs`: its start, and how long it still lasts after a clock that was not set. */
   readonly vagueSinceMs: number;
   readonly silentLeftMs: number;
-  /** How long the node may have run idle after this state was stored (idle-stores.ts). Release 0.9 ignores these fields. */
+  /** How long the node may have run idle after this state was stored (idle-stores.ts). */
   readonly idleMs?: number | undefined;
   readonly hiddenStepBack?: HiddenStepBack | undefined;
   readonly earlierLateStamps?: readonly LateStamps[] | undefined;

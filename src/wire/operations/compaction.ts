@@ -15,7 +15,7 @@ import {
   type Values,
 } from '../layout.ts';
 import { logUidTlv } from '../messages.ts';
-import { logOperation, needs } from '../operation.ts';
+import { logOperation } from '../operation.ts';
 import { Op } from '../ops.ts';
 
 /**
@@ -67,10 +67,6 @@ export const DESCRIBE_COMPACTION = logOperation({
   audit: null,
   laterTlvs: { feature: FEATURE.tableStart, names: ['tableStart', 'keylessRetained'] },
 });
-
-export const COMPACTED_TOPICS_VERSION = needs(7, 'a topic with cleanup.policy=compact');
-
-export const NEEDS_COMPACTION_LAG = needs(9, 'min.compaction.lag.ms');
 
 /** A topic's min.compaction.lag.ms and max.compaction.lag.ms, or 0. */
 const lagLimits = struct({ minLagMs: u64, maxLagMs: u64 });

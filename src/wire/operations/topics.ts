@@ -20,24 +20,8 @@ import {
   u64,
 } from '../layout.ts';
 import { emptyResponse, logUidTlv } from '../messages.ts';
-import { actionName, logOperation, needs, type RequiredVersion } from '../operation.ts';
+import { actionName, logOperation } from '../operation.ts';
 import { Op } from '../ops.ts';
-import { FORMER_PARTITIONS_MAX } from '../partitions.ts';
-
-export const NEEDS_PARTITIONS = needs(7, 'a topic with several partitions');
-export const NEEDS_DECLARATIONS = needs(8, "storing a topic's configs");
-const NEEDS_MANY_PARTITIONS = needs(8, `a topic with more than ${FORMER_PARTITIONS_MAX} partitions`);
-/** Release 0.8 can neither undelete nor grow a topic with a longer name. */
-const FORMER_NAME_SIZE_MAX = 196;
-const NEEDS_LONG_NAME = needs(
-  8,
-  `a partitioned topic's name of more than ${FORMER_NAME_SIZE_MAX} characters`,
-);
-
-export function versionForPartitions(topic: string, count: number): RequiredVersion {
-  if (topic.length > FORMER_NAME_SIZE_MAX) return NEEDS_LONG_NAME;
-  return count > FORMER_PARTITIONS_MAX ? NEEDS_MANY_PARTITIONS : NEEDS_PARTITIONS;
-}
 
 /** The declared config that names the interface that created a log. Kafka's clients can neither see nor set it. */
 export const CREATOR_CONFIG = 'sidelog.creator';

@@ -1,9 +1,6 @@
 // The rules for messages that fail, run late or die, written once for every kind of deployment. All scenarios run
-// at the same time on one deployment, and each has three phases:
-//
-//   1. Until the first `yield`, it uses only what active version 3 offers. The deployment may then be upgraded.
-//   2. Until the second `yield`, it runs at active version 4. All servers are then killed and started again.
-//   3. It checks what has survived.
+// at the same time on one deployment. They wait for each other at each `yield`. After the second one, all servers are
+// killed and started again, and each scenario checks what has survived.
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
@@ -21,7 +18,6 @@ const RETURNED = { ...ONE, VisibilityTimeout: 0 };
 export interface Deployment {
   /** Starts the servers with these additional flags. Resolves with an address that stays valid. */
   start(args: string[]): Promise<string>;
-  upgrade?(): Promise<void>;
   killAndRestart(): Promise<void>;
 }
 
@@ -269,7 +265,6 @@ export async function checkRules(deployment: Deployment): Promise<void> {
       ),
     );
   await runPhase();
-  await deployment.upgrade?.();
   await runPhase();
   await deployment.killAndRestart();
   await untilAllQueuesRespond(clients.sqs);

@@ -2,12 +2,12 @@
 // topic (serve/topics/obstacles.ts). It is replicated, because a new leader may have an older catalog.
 import { ErrorCode, ProtocolError } from '../../../wire/errors.ts';
 import { id16, struct, u64 } from '../../../wire/layout.ts';
-import { GROWTH_VERSION, headError } from '../../../wire/partitions.ts';
+import { headError } from '../../../wire/partitions.ts';
 import type { LogReplica } from '../../replica.ts';
 import { currentOf, wholeModule } from '../whole-state.ts';
 
 /** `untilMs` is an append time. A restored log has another uid, and ignores the lock, because it may be plain again. */
-export const GROWTH_LOCK = wholeModule(22, GROWTH_VERSION, struct({ logUid: id16, untilMs: u64 }));
+export const GROWTH_LOCK = wholeModule(22, 8, struct({ logUid: id16, untilMs: u64 }));
 
 /** Returns 0 if the log was never locked. The replica must be the leader. */
 export function lockedUntilMs({ overlay, uid }: LogReplica): number {
