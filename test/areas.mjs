@@ -334,7 +334,6 @@ export const AREAS = {
       'test/cli/serve-check',
       'test/cli/server-log',
       'test/files/access',
-      'test/start/version-warnings',
       'test/files/produce',
       'test/light/changed-node',
       'test/light/launcher',

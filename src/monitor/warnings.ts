@@ -138,6 +138,10 @@ export const WARNINGS: readonly Warning[] = [
     explanation: 'The cluster is applying a change, which finishes automatically.',
   },
   {
+    phrases: ['it is closed on this node'],
+    explanation: 'The node waits until every member supports active version 9. The remedy names the missing member.',
+  },
+  {
     phrases: ['it stops without either of', 'replicas need'],
     explanation: "The cluster has too few servers for the log's replication. Add a server.",
   },

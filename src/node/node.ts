@@ -245,7 +245,6 @@ export class Node {
     const syncGate = new SyncGate(config.syncsMax);
     const space = spaceOf(disk, config, buffers);
     const monotonicMs = (): number => ports.clock.monotonicMs();
-    const activeVersion = (): number => node.directory.activeVersion.current;
     const journalParts = { ...ports, ...buffers, disk, syncGate, space, monotonicMs };
     const context: NodeContext = {
       raft: raftContext(ports, config),
@@ -266,10 +265,7 @@ export class Node {
       handles: new HandleCache({ disk, yieldTurn: ports.yieldTurn, limit: handlesBeside(openLogsLimit), blocks: indexBlocks }),
       syncGate,
       writeJournal: createWriteJournal(journalParts, config.writeJournal),
-      versions: config.versions ?? BUILD_VERSIONS,
-      // The catalog also runs below the minimum, where an earlier release must still be able to open it.
-      flagsSuccessors: () => activeVersion() >= ACTIVE_VERSION_MIN,
-      namesEvictedProducers: () => activeVersion() >= EVICTED_PRODUCER_VERSION,
+      ...versionGates(config, () => node.directory.activeVersion.current),
       idempotencyKeysMax: config.idempotencyKeysMax ?? defaultIdempotencyKeysMax(buffers.memoryBudget.plan),
       pausedLogs: new Set(),
       readGate: new SyncGate(concurrentReadsMax(buffers.memoryBudget.plan)),
@@ -607,4 +603,16 @@ function sayClock(context: NodeContext, movedMs: number, starting: boolean): voi
       ? 'the age of records continues from the last shutdown until this date has lasted for 10 minutes'
       : 'no record ages by a jump; append times follow it after 10 minutes',
   });
+}
+
+/** What a replica may do at the active version. */
+function versionGates(
+  { versions = BUILD_VERSIONS }: NodeConfig, activeVersion: () => number,
+): Pick<NodeContext, 'versions' | 'flagsSuccessors' | 'namesEvictedProducers'> {
+  return {
+    versions,
+    // The catalog also runs below the minimum, where an earlier release must still be able to open it.
+    flagsSuccessors: () => activeVersion() >= ACTIVE_VERSION_MIN,
+    namesEvictedProducers: () => activeVersion() >= EVICTED_PRODUCER_VERSION,
+  };
 }

@@ -30,6 +30,7 @@ test('a deleted log whose folder is missing is done with, once no step for it is
     own: { catalog, changedLogs: new Set(), ask: ({ command }: { command: Command }) => Promise.resolve(asked.push(command)) },
     peers: { list: () => [] },
     trashKeepMs: 0,
+    isRaised: () => true,
   } as never);
   let endStep!: () => void;
   keeper.begin(LOG, 0, () => new Promise((resolve) => (endStep = resolve)));

@@ -49,7 +49,7 @@ test('settings that cannot work are refused with the reason', () => {
     [{ kafka: true, 'kafka-brokers': 'all' }, /self.*cluster/],
     [{ kafka: true, 'kafka-offsets-retention': '7' }, /unit/],
     [{ kafka: true, 'kafka-advertise': 'a:0' }, /port other than 0/],
-    [{ kafka: true, 'bucket-pool': 's3://acme/spools' }, /cannot be used in a pool/],
+    [{ kafka: true, 'bucket-pool': 's3://acme/spools' }, /a pool has neither/],
   ];
   for (const [flags, text] of cases) assert.throws(() => loadSettings(flags, {}), text);
 });

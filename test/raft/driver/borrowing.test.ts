@@ -242,16 +242,8 @@ test('a replica with an unknown end does not lend its uncommitted tail as if it 
   await cluster.stop();
 });
 
-test('a range is repaired from a leader that does not know BORROW', async () => {
-  const { cluster, entries } = await filled();
-  cluster.onBytes = (kind) => kind !== CatchUpKind.Borrow;
-  await damageAll(cluster, 'zeroBlock', [[3], [], []]);
-  await expectRepaired(cluster, entries);
-});
-
-test('a segment is borrowed from peers that do not know BORROW_NEXT, although all lack an earlier one', async () => {
+test('a segment is borrowed although all replicas lack an earlier one', async () => {
   const { cluster } = await filled(10);
-  cluster.onBytes = (kind) => kind !== CatchUpKind.BorrowNext;
   const [member] = cluster.members;
   const paths = segmentsOf(member);
   for (const one of cluster.members) one.crash({ keep: 'all' });
