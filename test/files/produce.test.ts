@@ -83,6 +83,16 @@ test('lines stay byte for byte, with one warning; text and JSON lose what the ed
   await server.end();
 });
 
+test('text in Latin-1 is stored unchanged, with one warning', async () => {
+  const server = await serve();
+  const sidelog = (args: string[], input?: Buffer) => run([...args, '--to', server.address], { input });
+  const latin1 = Buffer.from('a\r\nJosé\r\nné\r\n', 'latin1');
+  const { stderr } = await sidelog(['produce', 'default', '--input', 'text'], latin1);
+  assert.is(stderr, 'sidelog: warning: line 2 is not in UTF-8, and is stored unchanged\n');
+  assert.match((await sidelog(['consume', 'default', '--json'])).stdout, '{"base64":"Sm9z6Q=="}');
+  await server.end();
+});
+
 test('text in UTF-16 or UTF-32 is refused before anything is stored', async () => {
   const server = await serve();
   const sidelog = (args: string[], input?: Buffer) => run([...args, '--to', server.address], { input });

@@ -1,5 +1,6 @@
 // `sidelog produce`: one record per line of stdin, byte for byte. It prints one JSON line at the end and exits
 // 0 only if every record was acked. At the first record that is not, it stops and sends nothing after it.
+import { isUtf8 } from 'node:buffer';
 import { fstatSync } from 'node:fs';
 import { ErrorCode, SidelogError } from '../../client/client.ts';
 import type { Client, CompressionName, Producer, Receipt, RecordInput } from '../../client/client.ts';
@@ -132,7 +133,8 @@ function planOf({ values, operands, literals }: CommandInput): ProducePlan {
   const isTombstone = tombstoneOption(values, operands[1]);
   // The empty VALUE makes a tombstone one record, for which stdin is not read.
   const value = isTombstone ? '' : operand;
-  const plain = isTombstone ? asTombstone : values['input'] === undefined && value === undefined ? warningOfFormatting() : asValue;
+  const chosen = values['input'] === 'text' ? warningOfEncoding() : asValue;
+  const plain = isTombstone ? asTombstone : values['input'] === undefined && value === undefined ? warningOfFormatting() : chosen;
   const plan: ProducePlan = {
     log: operands[0]!,
     batchRecords: numberOption(values, 'batch', 1, BATCH_RECORDS_MAX) ?? BATCH_RECORDS_DEFAULT,
@@ -207,6 +209,18 @@ function warningOfFormatting(): ProducePlan['parse'] {
       const remedy = found === NOT_UTF8 ? 'convert text to UTF-8 first' : '--input text removes such formatting';
       const advice = `${remedy}, --input lines keeps it without this warning`;
       process.stderr.write(`sidelog: warning: line ${number} ${found}, and is stored so; ${advice}\n`);
+    }
+    return { value: line };
+  };
+}
+
+/** One invalid line must not stop a stream of text, and its bytes are stored unchanged. */
+function warningOfEncoding(): ProducePlan['parse'] {
+  let hasWarned = false;
+  return (line, number) => {
+    if (!hasWarned && !isUtf8(line)) {
+      hasWarned = true;
+      process.stderr.write(`sidelog: warning: line ${number} ${NOT_UTF8}, and is stored unchanged\n`);
     }
     return { value: line };
   };
