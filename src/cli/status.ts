@@ -66,7 +66,7 @@ function describe(status: Status): string {
     ['index backend', status.indexBackend],
     ['thread pool', String(status.threadPool)],
     ...(status.clockSuspect ? [['clock', describeClock(status)]] : []),
-    ...(status.newestVersion > status.activeVersion ? [['active version', upgradeAdvice(status)]] : []),
+    ...(status.ready && status.newestVersion > status.activeVersion ? [['active version', upgradeAdvice(status)]] : []),
     ...status.peers.map((peer): [string, string] => ['other node', describePeer(peer)]),
     ...(status.notes ?? []).map((note): [string, string] => ['note', note]),
     ...status.stopped.map(({ log, reason }): [string, string] => ['stopped', `${log}: ${reason}`]),

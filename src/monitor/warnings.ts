@@ -139,7 +139,8 @@ export const WARNINGS: readonly Warning[] = [
   },
   {
     phrases: ['it is closed on this node'],
-    explanation: 'The node waits until every member supports active version 9. The remedy names the missing member.',
+    explanation:
+      'The node waits until every member supports active version 9. The remedy names the missing member.',
   },
   {
     phrases: ['it stops without either of', 'replicas need'],

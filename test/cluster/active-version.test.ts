@@ -81,11 +81,15 @@ test('an old cluster runs only its catalog while a member is absent, until that 
 test('a node that is upgraded beside an old release changes nothing, and can be rolled back', async () => {
   const [n1, n2, n3] = await oldCluster();
   await Promise.all([n2.start(), n3.start()]);
+  await n2.ask((client) => client.fetch('default', { from: 'earliest' }));
   const former = n1.options;
   n1.options = {};
   const waiting = n1.spawn();
-  await until(async () => /n[23] last ran former/.test(await readiness(n1)));
-  assert.is((await run(['produce', 'default', 'b', '--to', n2.address])).code, 0);
+  await until(async () =>
+    /n[23] still runs former: return this node to that release/.test(await readiness(n1)),
+  );
+  const produced = await run(['produce', 'default', 'b', '--to', `${n1.address},${n2.address}`]);
+  assert.is(produced.code, 0, produced.stderr);
   waiting.kill('SIGTERM');
   await exitOf(waiting);
   assert.is(storedVersion(n1), 6);

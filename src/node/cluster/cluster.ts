@@ -122,7 +122,7 @@ export class Cluster {
     this.#diskReadiness = new DiskReadiness(parts);
     const recovery = new LogRecovery(parts, () => survey(parts, this.#inspector));
     this.#facts = new ClusterFacts(context, this.own, peers, this.leads, () => this.status(), recovery);
-    this.directory = new ClusterDirectory(context, replicas, this.own, this.#facts, trashKeepMs);
+    this.directory = new ClusterDirectory(parts, this.#facts, trashKeepMs);
     this.#leader = new CatalogLeader({ context, own: this.own, peers, logsMax, plan });
     this.#keeper = new Keeper({ ...parts, trashKeepMs, isRaised: () => this.#isRaised });
     this.directory.activeVersion.onRaised = () => {

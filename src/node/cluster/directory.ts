@@ -21,7 +21,7 @@ import type { ReplicaOwner, Replicas } from '../logs/replicas.ts';
 import { keepMsOf } from '../logs/scratch-logs.ts';
 import { firstPartitionOf, listByName } from '../topics.ts';
 import type { ClusterFacts } from './facts.ts';
-import type { OwnCatalog } from './own-catalog.ts';
+import type { ClusterParts, OwnCatalog } from './own-catalog.ts';
 import { ClusterVersion } from './version.ts';
 
 /** A change of the directory may take a founding that is begun anew. */
@@ -48,13 +48,14 @@ export class ClusterDirectory implements Directory, ReplicaOwner {
   /** This node has founded a cluster of several, and the others do not vote yet. It acks nothing that only it would have. */
   isGrowing = false;
 
-  constructor(context: NodeContext, replicas: Replicas, own: OwnCatalog, cluster: ClusterFacts, trashKeepMs: number) {
+  constructor(parts: ClusterParts, cluster: ClusterFacts, trashKeepMs: number) {
+    const { context, replicas, own } = parts;
     this.cluster = cluster;
     this.#context = context;
     this.#replicas = replicas;
     this.#own = own;
     this.#trashKeepMs = trashKeepMs;
-    this.activeVersion = new ClusterVersion(context, own);
+    this.activeVersion = new ClusterVersion(parts);
   }
 
   prepare(): Promise<void> {
@@ -127,6 +128,7 @@ export class ClusterDirectory implements Directory, ReplicaOwner {
 
   confirm(name: string, uid: string | null, refuse: (code: ErrorCode, options: ErrorOptions) => void): void {
     const nowMs = this.#context.clock.monotonicMs();
+    if (this.activeVersion.isBlocked) return this.#context.defer(() => refuse(ErrorCode.NO_LEADER, this.#notRaised));
     if (this.#isInDoubt(this.#own.catalog.named(name))) {
       const answer = (): void => refuse(ErrorCode.NO_LEADER, { message: this.#doubt || JUST_HEARD });
       return void this.#own.until(() => this.#doubt === '', nowMs + DOUBT_MS).then(answer, answer);
@@ -154,7 +156,7 @@ export class ClusterDirectory implements Directory, ReplicaOwner {
 
   /** A member that still runs an old release could not read the settings of a new log. */
   async #awaitRaise(): Promise<void> {
-    const deadlineMs = this.#context.clock.monotonicMs() + CONFIRM_MS;
+    const deadlineMs = this.#context.clock.monotonicMs() + (this.activeVersion.isBlocked ? 0 : CONFIRM_MS);
     await this.#own.until(() => this.activeVersion.isRaised, deadlineMs).catch(() => {
       throw new ProtocolError(ErrorCode.NO_LEADER, this.#notRaised);
     });

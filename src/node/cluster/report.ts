@@ -64,7 +64,11 @@ export function clusterStatus(
     return { ...log, ...(!log.isServed && log.name !== CLUSTER_LOG && closed), figures: byName.get(log.name) };
   });
   const described = facts.describe();
-  const nodes = described.nodes.map((node) => nodeStatus(survey, node, nodeId));
+  const nodes = described.nodes.map((node) => {
+    const status = nodeStatus(survey, node, nodeId);
+    // The usual remedies for an absent node need open logs.
+    return closed !== null && status.leads === null ? { ...status, remedy: waitReason } : status;
+  });
   const isWell = doubt === '' && logs.length > 0 && [...logs, ...nodes].every(({ problem }) => !problem);
   const { activeVersion, newestVersion } = catalog;
   const { catalogLeader } = described;

@@ -13,7 +13,7 @@ import type { RequiredVersion } from '../../wire/operation.ts';
 import { type ActiveVersion, notUpgraded, sayRaised } from '../active-version.ts';
 import type { NodeContext } from '../context.ts';
 import { findIdentity, IdentityError, storeVersion, versionOf } from '../identity.ts';
-import type { OwnCatalog } from './own-catalog.ts';
+import type { ClusterParts, OwnCatalog } from './own-catalog.ts';
 
 /** How long a request waits for the catalog's leader. */
 const CONFIRM_MS = 5_000;
@@ -28,6 +28,7 @@ export class ClusterVersion implements ActiveVersion {
   onRaised: () => void = () => {};
   readonly #context: NodeContext;
   readonly #own: OwnCatalog;
+  readonly #peers: ClusterParts['peers'];
   #founding: number;
   /** The version recorded in `node.json`, or Infinity if the file does not exist. */
   #stored = Infinity;
@@ -38,7 +39,8 @@ export class ClusterVersion implements ActiveVersion {
   #wait = { reason: '', logAtMs: Infinity };
   #isStopped = false;
 
-  constructor(context: NodeContext, own: OwnCatalog) {
+  constructor({ context, own, peers }: Omit<ClusterParts, 'replicas'>) {
+    this.#peers = peers;
     this.#context = context;
     this.#own = own;
     this.#founding = context.versions.max;
@@ -59,13 +61,32 @@ export class ClusterVersion implements ActiveVersion {
     return this.#founding;
   }
 
+  /** Whether the raise waits for an operator, so that a request should not wait for it. */
+  get isBlocked(): boolean {
+    return !this.isRaised && (this.#storeFault !== '' || this.#oldMembers.length > 0);
+  }
+
+  get #oldMembers(): CatalogNode[] {
+    const { raft, versions } = this.#context;
+    return this.#tooOldFor(versions.min).filter(({ nodeId }) => nodeId !== raft.nodeId);
+  }
+
   /** Why this node runs only the catalog, with the remedy, or '' if it is raised. */
   get waitReason(): string {
     if (this.isRaised) return '';
     const { min } = this.#context.versions;
     if (this.#storeFault !== '') return `it cannot store active version ${min}: ${this.#storeFault}`;
     const waits = `it opens no log until its cluster has active version ${min}`;
-    const [old] = this.#tooOldFor(min).filter(({ nodeId }) => nodeId !== this.#context.raft.nodeId);
+    const oldMembers = this.#oldMembers;
+    const refused = this.#peers.list().filter(({ wasRefused }) => wasRefused);
+    const running = oldMembers.find((old) => refused.some(({ nodeId }) => nodeId === old.nodeId));
+    if (running !== undefined) {
+      return (
+        `${waits}, and ${running.name} still runs ${running.version}: return this node to that release and ` +
+        'upgrade through 0.10, or accept an outage until every node runs this release'
+      );
+    }
+    const [old] = oldMembers;
     if (old === undefined) return `${waits}, which needs a majority of the nodes`;
     const { name, version } = old;
     return (
