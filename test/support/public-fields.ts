@@ -1,7 +1,7 @@
 // Asks the compiler what a declaration file exports, as an editor does.
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { API, SymbolFlags, TypeFlags } from 'typescript/unstable/sync';
+import { API, SymbolFlags, TypeFlags } from 'typescript/sync';
 import { temporaryFolder } from './sidecar.ts';
 
 /** Returns the fields of all exported types and constants, by names such as `GroupSummary.backlog`. */
@@ -10,7 +10,7 @@ export function publicFields(entry) {
   writeFileSync(config, JSON.stringify({ files: [entry], compilerOptions: { lib: ['es2023'], types: [] } }));
   const api = new API({ cwd: process.cwd() });
   try {
-    const [{ program, checker }] = api.updateSnapshot({ openProjects: [config] }).getProjects();
+    const [{ program, checker }] = api.createSnapshot({ openProjects: [config] }).getProjects();
     const fields = new Map();
     for (const exported of checker.getExportsOfModule(
       checker.getSymbolAtLocation(program.getSourceFile(entry)),

@@ -1,8 +1,8 @@
 // A function does one thing, so it fits on a screen. Its lines are counted by the compiler's own parser.
 import { join } from 'node:path';
-import { SyntaxKind } from 'typescript/unstable/ast';
-import type { Node, SourceFile } from 'typescript/unstable/ast';
-import { API } from 'typescript/unstable/sync';
+import { SyntaxKind } from 'typescript/ast';
+import type { Node, SourceFile } from 'typescript/ast';
+import { API } from 'typescript/sync';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { FUNCTION_LINES_MAX } from './rules.ts';
@@ -33,7 +33,7 @@ test(`no function of src has more than ${FUNCTION_LINES_MAX} lines`, () => {
   const api = new API({ cwd: process.cwd() });
   try {
     const openProjects = ['.', 'src/page'].map((folder) => join(process.cwd(), folder, 'tsconfig.json'));
-    const all = api.updateSnapshot({ openProjects }).getProjects().flatMap(({ program }) => {
+    const all = api.createSnapshot({ openProjects }).getProjects().flatMap(({ program }) => {
       const paths = program.getSourceFileNames().filter((path) => path.startsWith(`${process.cwd()}/src/`));
       return paths.flatMap((path) => functionsOf(program.getSourceFile(path)!).map((found) => ({ path, ...found })));
     });

@@ -1,8 +1,8 @@
 // Logic decides by codes and fields, so that a message can be reworded. This finds code that looks into one.
 import { join, relative } from 'node:path';
-import type { Node, SourceFile } from 'typescript/unstable/ast';
-import { SyntaxKind } from 'typescript/unstable/ast';
-import { API } from 'typescript/unstable/sync';
+import type { Node, SourceFile } from 'typescript/ast';
+import { SyntaxKind } from 'typescript/ast';
+import { API } from 'typescript/sync';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { SENTENCE_READERS } from './rules.ts';
@@ -71,7 +71,7 @@ function allFindings(): string[] {
   try {
     const openProjects = ['.', 'src/page'].map((folder) => join(process.cwd(), folder, 'tsconfig.json'));
     const found = api
-      .updateSnapshot({ openProjects })
+      .createSnapshot({ openProjects })
       .getProjects()
       .flatMap(({ program }) => {
         const paths = program.getSourceFileNames().filter((path) => path.startsWith(`${process.cwd()}/src/`));
