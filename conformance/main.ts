@@ -1,4 +1,5 @@
 // The command line of the conformance suite: one file, no packages. Each command lives in cli/.
+import { setFlagsFromString } from 'node:v8';
 import { UsageError } from './cli/args.ts';
 import { checkVectorsCommand, vectorsCommand } from './cli/vectors.ts';
 import { coverageCommand, explainCommand, listCommand } from './cli/catalog.ts';
@@ -63,6 +64,8 @@ function fail(error: unknown): void {
   process.exit(usage ? EXIT.usage : EXIT.harness);
 }
 
+// Node 25 and 26 can abort with "Lazy deopt after a fast API call" in the middle of a run.
+if (process.versions.v8.startsWith('14.')) setFlagsFromString('--no-turbo-fast-api-calls');
 process.on('uncaughtException', fail);
 // These begin what must not outlive them.
 if (['run', 'client', 'selftest', 'check-vectors'].includes(process.argv[2]!)) endInOrder(EXIT.harness);

@@ -1,5 +1,6 @@
 // The command line: finds the command, prints help, and turns every failure into one line on stderr and an
 // exit code. The commands are in the files beside this one.
+import { avoidFastApiAbort } from '../start/v8-flags.ts';
 import { ArgumentError, ArgumentSizeError } from '../wire/record.ts';
 import { shortened } from '../wire/shortened.ts';
 import { CliError, commandHelp, Exit, parseCommand } from './command.ts';
@@ -98,6 +99,8 @@ async function dispatch(args: readonly string[]): Promise<ExitCode> {
   if (input.values['token'] !== undefined) process.title = `sidelog ${command.name}`;
   const isHidden = command.acceptsHiddenLog === true && input.operands[0]?.startsWith('$');
   if (!isHidden) checkNames(command.operands ?? '', input.operands);
+  // A server sets its flags later, so that it can still use the code cache of Node's modules.
+  if (command.name !== 'serve' && command.name !== 'run') avoidFastApiAbort();
   try {
     return await command.run(input);
   } catch (error) {

@@ -1,4 +1,4 @@
-// Sets V8 flags for a server that runs in its own process. An embedded server sets no flags.
+// Sets V8 flags for a server or a command in its own process. The library and an embedded server set no flags.
 import { setFlagsFromString } from 'node:v8';
 
 /** Later Node.js versions may not recognize the flags. */
@@ -49,7 +49,7 @@ function detachFirstBuffer(): void {
  * during such a call invalidates the calling code, V8 aborts the process: "Lazy deopt after a fast API call
  * with return value is unsupported". Without the fast API the same functions are called the ordinary way.
  */
-function avoidFastApiAbort(): void {
+export function avoidFastApiAbort(): void {
   if (process.versions.v8.split('.')[0] !== AFFECTED_V8_MAJOR) return;
   trySetFlag('--no-turbo-fast-api-calls');
 }

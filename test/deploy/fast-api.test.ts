@@ -1,9 +1,11 @@
-// The server survives what makes V8 14 abort: a collection inside Buffer.copy that invalidates the caller.
+// The server and the other commands survive what makes V8 14 abort: a collection inside Buffer.copy that invalidates the caller.
+import type { ChildProcess } from 'node:child_process';
+import { once } from 'node:events';
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
-import { BUILT, endAll, serve, temporaryFolder, until } from '../support/sidecar.ts';
+import { BUILT, endAll, run, serve, spawnSidelog, temporaryFolder, until } from '../support/sidecar.ts';
 
 const test = suite('deploy/fast-api');
 test.after.each(endAll);
@@ -38,7 +40,7 @@ process.on('SIGWINCH', () => {
   console.error('survived');
 });`;
 
-test('a collection inside Buffer.copy does not end the server', async () => {
+function provokedProgram() {
   const preload = join(temporaryFolder(), 'provocation.cjs');
   writeFileSync(preload, PROVOCATION);
   const flags = [
@@ -47,14 +49,31 @@ test('a collection inside Buffer.copy does not end the server', async () => {
     '--retain-maps-for-n-gc=0',
     '--no-incremental-marking',
   ];
-  const { child, output } = await serve({
-    program: [process.execPath, ...flags, '--require', preload, BUILT],
-  });
+  return [process.execPath, ...flags, '--require', preload, BUILT];
+}
+
+async function expectSurvival(child: ChildProcess, output: { stderr: string }): Promise<void> {
   // As a line of its own: the report of an abort quotes the source.
   const hasSurvived = () => /^survived$/m.test(output.stderr);
   child.kill('SIGWINCH');
   await until(() => hasSurvived() || child.signalCode !== null || child.exitCode !== null, 60_000);
   assert.ok(hasSurvived(), output.stderr.slice(0, 1000));
+}
+
+test('a collection inside Buffer.copy does not end the server', async () => {
+  const { child, output } = await serve({ program: provokedProgram() });
+  await expectSurvival(child, output);
+});
+
+test('a collection inside Buffer.copy does not end another command', async () => {
+  const { address } = await serve();
+  await run(['produce', 'default', 'a', '--to', address]);
+  const args = ['consume', 'default', '--from', '0', '--follow', '--to', address];
+  const child = spawnSidelog(args, { program: provokedProgram() });
+  const output = { stderr: '' };
+  child.stderr!.on('data', (chunk) => (output.stderr += chunk));
+  await once(child.stdout!, 'data');
+  await expectSurvival(child, output);
 });
 
 test.run();

@@ -7,5 +7,5 @@ await build({
   entryPoints: ['test/fuzz/main.ts'], outfile, bundle: true, platform: 'node', target: 'node20.19', format: 'esm', packages: 'external',
   sourcemap: 'linked', define: { __SIDELOG_VERSION__: '"fuzz"' }, logLevel: 'warning',
 });
-const { status } = spawnSync(process.execPath, ['--enable-source-maps', outfile, ...process.argv.slice(2)], { stdio: 'inherit' });
+const { status } = spawnSync(process.execPath, ['--enable-source-maps', '--no-turbo-fast-api-calls', outfile, ...process.argv.slice(2)], { stdio: 'inherit' });
 process.exit(status ?? 1);

@@ -5,6 +5,9 @@ import { spawnSync } from 'node:child_process';
 const ISOLATED = /\/bucket\/stores\/(credentials|providers|settings|identity-commands)\.test\./;
 const UNSHARE = ['--net', 'sh', '-c', 'ip link set lo up && exec "$@"', 'sh'];
 
+/** Node 25 and 26 can abort without this flag (src/start/v8-flags.ts). */
+export const ENGINE_FLAGS = ['--no-turbo-fast-api-calls'];
+
 export function isIsolated(path) {
   return ISOLATED.test(path);
 }
@@ -12,5 +15,6 @@ export function isIsolated(path) {
 /** Returns the program and the arguments that run a built test file. */
 export function commandFor(path) {
   const unshares = isIsolated(path) && spawnSync('unshare', [...UNSHARE, 'true']).status === 0;
-  return unshares ? ['unshare', [...UNSHARE, process.execPath, path]] : [process.execPath, [path]];
+  const args = [...ENGINE_FLAGS, path];
+  return unshares ? ['unshare', [...UNSHARE, process.execPath, ...args]] : [process.execPath, args];
 }

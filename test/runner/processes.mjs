@@ -6,7 +6,7 @@ import { spawn } from 'node:child_process';
 import { randomBytes } from 'node:crypto';
 import { once } from 'node:events';
 import { existsSync, readdirSync, readFileSync } from 'node:fs';
-import { commandFor } from './isolation.mjs';
+import { commandFor, ENGINE_FLAGS } from './isolation.mjs';
 import { endedChildrenMs } from './processor-time.mjs';
 import { watchForHang } from './watchdog.mjs';
 
@@ -15,7 +15,7 @@ const FILE_ENDED = /\0file ended after (\d+) ms\n/;
 /** Simulations allocate quickly, and a small young generation would be collected hundreds of times a second. */
 const SHARED_COMMAND = [
   process.execPath,
-  ['--min-semi-space-size=32', '--max-semi-space-size=64', 'test/runner/shared-process.mjs'],
+  [...ENGINE_FLAGS, '--min-semi-space-size=32', '--max-semi-space-size=64', 'test/runner/shared-process.mjs'],
 ];
 
 /** Without /proc, as on macOS, this finds nothing. */
