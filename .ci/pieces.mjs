@@ -24,7 +24,7 @@ const USAGE = `usage: .ci/long [--resume] [--minutes N] [--status] [NAME... | --
   --resume         leave out the pieces whose result in ${RESULTS_FILE} still counts
   --minutes N      start no piece after N minutes
   --status         run nothing, show the results, and exit with 0 only if every piece has passed
-With SIDELOG_CI_FULL=1, all tests run on Node 26.`;
+With SIDELOG_CI_FULL=1, all tests run on Node 20.`;
 const OPTIONS = {
   changed: { type: 'string' },
   resume: { type: 'boolean' },

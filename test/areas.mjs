@@ -40,7 +40,7 @@ export const AREAS = {
     tests: ['test/wire/', 'test/fuzz/'],
     slow: ['test/wire/session/fuzz', 'test/wire/session/memory', 'test/wire/session/splits'],
     simulations: ['worlds', 'planted-bugs'],
-    steps: ['conformance', 'fuzz', 'node-26', 'released-libraries'],
+    steps: ['conformance', 'fuzz', 'node-20', 'released-libraries'],
   }),
   storage: onRecordPath({
     sources: ['src/segment/', 'src/index/', 'src/node/write-journal/'],
@@ -65,7 +65,7 @@ export const AREAS = {
     ],
     long: ['test/crash/power-cut', 'test/deploy/power-cut'],
     simulations: ['worlds', 'journal', 'damage', 'remedies', 'planted-bugs'],
-    steps: ['crash', 'node-26'],
+    steps: ['crash', 'node-20'],
   }),
   raft: onRecordPath({
     sources: ['src/raft/', 'src/replica/group/', 'src/replica/catch-up/'],
@@ -119,7 +119,7 @@ export const AREAS = {
       'kafka-broker',
       'kafka-suite',
       'kafka-cluster',
-      'node-26',
+      'node-20',
       'fuzz',
       'go-vet',
     ],
@@ -341,7 +341,7 @@ export const AREAS = {
       'test/light/resting',
     ],
     long: ['test/files/bounds'],
-    steps: ['node-26'],
+    steps: ['node-20'],
   },
   tls: {
     sources: ['src/tls/', 'src/cli/certs/'],
@@ -349,7 +349,7 @@ export const AREAS = {
     slow: ['test/tls/certs', 'test/tls/renewal'],
     long: ['test/tls/chains'],
     simulations: ['saturation', 'planted-bugs'],
-    steps: ['node-26', 'saturated-nodes'],
+    steps: ['node-20', 'saturated-nodes'],
   },
   access: {
     sources: ['src/access/'],
@@ -662,7 +662,7 @@ export const AREAS = {
       'test/cli/regular',
       'test/cli/round-trip',
     ],
-    steps: ['node-26', 'database-recipes'],
+    steps: ['node-20', 'database-recipes'],
   },
   'job-commands': {
     sources: ['src/cli/groups/'],
