@@ -32,8 +32,7 @@ function readersFolder() {
     mode: 0o755,
   });
   mkdirSync(join(folder, 'node_modules/sidelog'), { recursive: true });
-  const entry = `module.exports = require(${JSON.stringify(real.BUILT)});`;
-  writeFileSync(join(folder, 'node_modules/sidelog/index.js'), entry);
+  symlinkSync(real.BUILT, join(folder, 'node_modules/sidelog/index.js'));
   return folder;
 }
 
@@ -78,7 +77,8 @@ test('the commands and programs of the guide print what it shows', async () => {
     writeFileSync(join(cwd, `${i}.mjs`), source);
     return { cwd, env, program: [process.execPath, `${i}.mjs`] };
   });
-  assert.is((await real.run([], byHand)).stdout, '0 ok\n1 ok\n2 ok\n3 ok\n');
+  const { stdout, stderr } = await real.run([], byHand);
+  assert.is(stdout, '0 ok\n1 ok\n2 ok\n3 ok\n', stderr);
   const child = real.spawnSidelog([], worker);
   let said = '';
   for (const stream of [child.stdout, child.stderr]) stream.on('data', (chunk) => (said += chunk));
