@@ -338,7 +338,7 @@ class TaskJob(BaseTaskJob):
 def _reported_as_async(function: T) -> T:
     """Mocks and frameworks ask whether a function is async before they await its result."""
     if sys.version_info >= (3, 12):
-        inspect.markcoroutinefunction(function)
+        inspect.markcoroutinefunction(cast(Any, function))
     else:
         vars(function)["_is_coroutine"] = vars(asyncio.coroutines)["_is_coroutine"]
     return function
