@@ -4,7 +4,9 @@ cache=${SIDELOG_CI_CACHE:-${XDG_CACHE_HOME:-$HOME/.cache}/sidelog-ci}
 node20=$cache/node20/node_modules/node/bin/node
 node26=$cache/node_modules/node/bin/node
 schemathesis_version=4.32.5
-ruff_version=0.17.8
+ruff_version=0.17.9
+python_version=3.15
+hatchling_version=1.33.0
 python_tools=$cache/python-tools
 schemathesis=$cache/schemathesis-$schemathesis_version/bin/schemathesis
 PATH=$PATH:$cache/helm/bin:$cache/promtool/usr/bin
@@ -16,6 +18,31 @@ has() {
 # npm_into FOLDER ARGUMENT...
 npm_into() {
   mkdir -p "$1" && timeout 300 npm install --no-save --no-audit --no-fund --prefix "$@"
+}
+
+# is_fetched FOLDER WORD... succeeds if the last complete fetch into the folder had the same words.
+is_fetched() {
+  [[ $(cat "$1/fetched" 2> /dev/null) == "${*:2}" ]]
+}
+
+# npm_packages FOLDER PACKAGE... installs the packages, unless the folder has these versions.
+npm_packages() {
+  is_fetched "$@" && return
+  rm -f "$1/fetched"
+  npm_into "$1" --ignore-scripts "${@:2}" && echo "${*:2}" > "$1/fetched"
+}
+
+# python_packages FOLDER PIP-ARGUMENT... creates a virtual environment, unless the folder has one with these packages
+# and this version of Python.
+python_packages() {
+  local found
+  found=$(python3 -c 'import platform; print(platform.python_version())') || return
+  if ! printf '%s\n' "$python_version" "$found" | sort -C -V; then
+    echo "python3 must be version $python_version or newer, not $found"
+    return 1
+  fi
+  is_fetched "$1" "$found" "${@:2}" && return
+  python3 -m venv --clear "$1" && timeout 300 "$1/bin/pip" install -q "${@:2}" && echo "$found ${*:2}" > "$1/fetched"
 }
 
 # The project's own packages.
@@ -67,17 +94,13 @@ fetch_gocache() {
 
 # What builds the Python library for `pip install`, and its type checker, linter and test runner.
 fetch_pythontools() {
-  [[ -x $python_tools/bin/mypy && -x $python_tools/bin/ruff && -x $python_tools/bin/pytest ]] &&
-    "$python_tools/bin/python" -c 'import django, gevent' 2> /dev/null && return
-  python3 -m venv "$python_tools" &&
-    timeout 300 "$python_tools/bin/pip" install -q hatchling==1.27.0 mypy==1.14.1 pytest==9.2.0 \
-      "ruff==$ruff_version" django==5.2.20 gevent==26.9.0 greenlet==3.5.6
+  python_packages "$python_tools" "hatchling==$hatchling_version" mypy==2.5.0 pytest==9.2.0 "ruff==$ruff_version" \
+    django==6.1.4 gevent==26.9.0 greenlet==3.5.6
 }
 
 # An independent implementation of Debian's cron, for test/features/cron/cronsim.test.ts.
 fetch_cronsim() {
-  "$cache/cronsim/bin/python" -c 'import cronsim, tzdata' 2> /dev/null && return
-  python3 -m venv "$cache/cronsim" && timeout 300 "$cache/cronsim/bin/pip" install -q cronsim==2.7 tzdata==2025.2
+  python_packages "$cache/cronsim" cronsim==2.9 tzdata==2026.6
 }
 
 # Prometheus' own judge of /metrics and of the alerts, from Debian's package.
@@ -133,11 +156,10 @@ fetch_streams() {
 }
 
 # Exporters of OpenTelemetry and the verifier of Standard Webhooks, for the spool and for forwards.
+# The latest exporters no longer include the protobuf decoder that the test uses.
 fetch_exporters() {
-  [[ -d $cache/forward-judges/node_modules/standardwebhooks ]] ||
-    npm_into "$cache/forward-judges" --ignore-scripts standardwebhooks@1.4.2 \
-      @opentelemetry/api@1.9.0 @opentelemetry/sdk-trace-base@2.2.0 \
-      @opentelemetry/exporter-trace-otlp-proto@0.208.0 @opentelemetry/exporter-trace-otlp-http@0.208.0
+  npm_packages "$cache/forward-judges" standardwebhooks@1.4.2 @opentelemetry/api@1.9.1 \
+    @opentelemetry/sdk-trace-base@2.2.0 @opentelemetry/exporter-trace-otlp-{proto,http}@0.208.0
 }
 
 # The real programs that the recipes of the spool are run with.
@@ -162,11 +184,7 @@ fetch_sqs_long() {
 
 # Generates requests from the OpenAPI document, and holds the answers against it.
 fetch_schemathesis() {
-  local folder=${schemathesis%/bin/*}
-  [[ -x $schemathesis ]] && return
-  # An interrupted installation can leave the package without its program, and pip would then do nothing.
-  python3 -m venv --clear "$folder" &&
-    timeout 300 "$folder/bin/pip" install -q "schemathesis==$schemathesis_version"
+  python_packages "${schemathesis%/bin/*}" "schemathesis==$schemathesis_version"
 }
 
 # The supported releases, built from the git history.

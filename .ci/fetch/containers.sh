@@ -1,5 +1,5 @@
-# Fetches what test/support/containers/ needs to build and run images without a registry: buildah, a Debian
-# root file system for the stand-in base image, the npm packages of our Dockerfile, and Compose's own parser.
+# Fetches what test/support/containers/ needs to build and run images without a registry: buildah, a Debian root
+# file system and Python for the stand-in base image, the npm packages of our Dockerfile, and Compose's own parser.
 containers=$cache/containers
 
 fetch_containers() {
@@ -10,7 +10,7 @@ fetch_containers() {
       apt-get install -qq -y --no-install-recommends buildah debootstrap > /dev/null || return
   fi
   mkdir -p "$containers/packages/wheels"
-  fetch_node26 && fetch_debian_root && fetch_image_packages && fetch_compose_parser
+  fetch_node26 && fetch_debian_root && fetch_image_python && fetch_image_packages && fetch_compose_parser
 }
 
 fetch_compose_parser() {
@@ -24,10 +24,20 @@ fetch_debian_root() {
   [[ -d $containers/debian ]] && return
   rm -rf "$containers/debian.partial"
   # The private mount namespace removes debootstrap's mounts even if it is killed.
-  timeout 900 nice unshare --mount debootstrap --variant=minbase --include=libatomic1,python3,python3-venv \
+  timeout 900 nice unshare --mount debootstrap --variant=minbase --include=libatomic1 \
     bookworm "$containers/debian.partial" > "$containers/debootstrap.log" || return
   rm -f "$containers"/debian.partial/var/cache/apt/archives/*.deb
   mv "$containers/debian.partial" "$containers/debian"
+}
+
+# Debian's Python is older than the client library requires.
+fetch_image_python() {
+  local folder=$containers/python
+  is_fetched "$folder" "$python_version" && return
+  has micromamba || { echo "the base image's Python needs micromamba" && return 1; }
+  rm -rf "$folder"
+  timeout -k 10 300 micromamba create -y -q -p "$folder" --override-channels -c conda-forge "python=$python_version" &&
+    echo "$python_version" > "$folder/fetched"
 }
 
 # Fills the npm cache from which the image build runs `npm ci` offline.
@@ -46,15 +56,15 @@ fetch_app_dependencies() {
   fetch_app_wheels && fetch_app_modules bucket-service && fetch_app_modules shared-queue
 }
 
-# The wheels are for Python 3.11, which the base image has. hatchling builds our client library.
+# The wheels are for the base image's Python. hatchling builds our client library.
 fetch_app_wheels() {
-  local wanted=$containers/wanted-wheels.txt fetched=$containers/fetched-wheels.txt
-  cat examples/apps/fastapi-jobs/requirements.txt test/apps/fastapi-guide/requirements.txt > "$wanted"
-  cmp -s "$wanted" "$fetched" && return
+  local folder=$containers/packages/wheels wheels=("hatchling==$hatchling_version")
+  mapfile -t -O 1 wheels < <(cat examples/apps/fastapi-jobs/requirements.txt test/apps/fastapi-guide/requirements.txt)
+  is_fetched "$folder" "$python_version" "${wheels[@]}" && return
   fetch_pythontools &&
-    timeout 300 "$python_tools/bin/pip" download -q --python-version 3.11 --only-binary :all: \
-      --dest "$containers/packages/wheels" --requirement "$wanted" hatchling==1.27.0 &&
-    cp "$wanted" "$fetched"
+    timeout 300 "$python_tools/bin/pip" download -q --python-version "$python_version" --only-binary :all: \
+      --dest "$folder" "${wheels[@]}" &&
+    echo "$python_version ${wheels[*]}" > "$folder/fetched"
 }
 
 # fetch_app_modules APP

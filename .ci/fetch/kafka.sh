@@ -1,14 +1,9 @@
 # Kafka's clients for the gate: kafkajs, confluent-kafka and aiokafka. fetch_programs installs kcat from Debian.
 # test/external/kafka/programs.mjs has the same paths.
 fetch_kafka() {
-  local folder=$cache/kafka
-  local packages=(kafkajs@2.2.4)
-  local python_packages=(confluent-kafka==2.16.2 'aiokafka[lz4,snappy,zstd]==0.15.0' cramjam==2.15.1)
   has kcat || { echo "missing package: kcat" && return 1; }
-  [[ $(cat "$folder/fetched" 2> /dev/null) == "${packages[*]} ${python_packages[*]}" ]] && return
-  npm_into "$folder" --ignore-scripts "${packages[@]}" && python3 -m venv "$folder/python" &&
-    timeout 300 "$folder/python/bin/pip" install -q "${python_packages[@]}" &&
-    echo "${packages[*]} ${python_packages[*]}" > "$folder/fetched"
+  npm_packages "$cache/kafka" kafkajs@2.2.4 &&
+    python_packages "$cache/kafka/python" confluent-kafka==2.16.2 'aiokafka[lz4,snappy,zstd]==0.15.0' cramjam==2.16.0
 }
 
 # The same clients, and for the long checks Apache Kafka's jars, Quix Streams and the Go modules of franz-go and sarama.
@@ -17,10 +12,7 @@ fetch_kafka_long() {
 }
 
 fetch_quix() {
-  local folder=$cache/kafka/quix packages=(quixstreams==3.28.1 confluent-kafka==2.12.2)
-  [[ $(cat "$folder/fetched" 2> /dev/null) == "${packages[*]}" ]] && return
-  python3 -m venv "$folder" && timeout 300 "$folder/bin/pip" install -q "${packages[@]}" &&
-    echo "${packages[*]}" > "$folder/fetched"
+  python_packages "$cache/kafka/quix" quixstreams==3.28.2 confluent-kafka==2.12.2
 }
 
 # Apache Kafka's broker, Java client, console tools and Connect runtime. The POM pins their version.
@@ -59,8 +51,6 @@ fetch_kafka_mirror() {
 }
 
 fetch_nestjs() {
-  local folder=$cache/kafka/nestjs
-  local packages=(@nestjs/{common,core,microservices}@12.6.3 kafkajs@2.2.4 reflect-metadata@0.2.2 rxjs@7.8.2)
-  [[ $(cat "$folder/fetched" 2> /dev/null) == "${packages[*]}" ]] && return
-  npm_into "$folder" --ignore-scripts "${packages[@]}" && echo "${packages[*]}" > "$folder/fetched"
+  npm_packages "$cache/kafka/nestjs" @nestjs/{common,core,microservices}@12.9.0 kafkajs@2.2.4 \
+    reflect-metadata@0.2.2 rxjs@7.8.2
 }

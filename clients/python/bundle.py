@@ -4,8 +4,6 @@
 Programs copy that file or its folder, so it cannot refer to this folder. `--check` only compares.
 """
 
-from __future__ import annotations
-
 import ast
 import re
 import sys
@@ -64,6 +62,8 @@ def is_relative(node: ast.stmt) -> bool:
 def defined_by(node: ast.stmt) -> list[str]:
     if isinstance(node, (ast.FunctionDef, ast.AsyncFunctionDef, ast.ClassDef)):
         return [node.name]
+    if isinstance(node, ast.TypeAlias):
+        return [node.name.id]
     targets = [node.target] if isinstance(node, ast.AnnAssign) else getattr(node, "targets", [])
     return [each.id for target in targets for each in ast.walk(target) if isinstance(each, ast.Name)]
 

@@ -5,16 +5,14 @@ import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
-import { endAll, temporaryFolder } from '../../test/support/sidecar.ts';
-import { skipUnless } from '../../test/support/skip.ts';
+import { endAll, skipUnlessInstalled, temporaryFolder } from '../../test/support/sidecar.ts';
 import { files } from '../vectors/rows.ts';
 
 const test = suite('conformance/protocol-json');
 const PATH = 'docs/reference/generated/protocol.json';
 const TEXT = readFileSync(PATH, 'utf8');
 
-const hasPython = (): boolean =>
-  skipUnless(spawnSync('python3', ['--version']).status === 0, 'there is no python3');
+const hasPython = (): boolean => skipUnlessInstalled('python3');
 const check = (path: string) =>
   spawnSync('python3', ['-B', 'conformance/vectors/from_json/check.py', path], { encoding: 'utf8' });
 

@@ -51,14 +51,17 @@ import typing
 import uuid
 import weakref
 import zlib
+from annotationlib import Format
 from bisect import bisect_right
 from collections import deque
+from collections.abc import AsyncGenerator, AsyncIterator, Awaitable, Callable, Collection, Container, Coroutine, Generator, Iterable, Iterator, Mapping, Sequence
 from concurrent.futures import Future
+from contextlib import AbstractAsyncContextManager, AbstractContextManager
 from contextvars import ContextVar
 from dataclasses import dataclass, field, replace
-from datetime import datetime, timedelta, timezone
+from datetime import UTC, datetime, timedelta
 from struct import pack, unpack, unpack_from
-from typing import Any, AsyncContextManager, AsyncGenerator, AsyncIterator, Awaitable, Callable, Collection, Container, ContextManager, Coroutine, Dict, Generator, Generic, Iterable, Iterator, List, Literal, Mapping, NamedTuple, NoReturn, Optional, Sequence, TYPE_CHECKING, Tuple, TypeVar, TypedDict, Union, cast, overload
+from typing import Any, Literal, NamedTuple, NoReturn, TYPE_CHECKING, TypedDict, Unpack, cast, overload
 
 
 # ---- _core/wire.py
@@ -89,8 +92,8 @@ MAX_FRAME = 64 << 20
 CRITICAL = 0x8000  # a bit of a TLV's type
 TLV_LOG_UID = 2
 
-Duration = Union[float, timedelta]  # a number means seconds
-Text = Union[str, bytes]
+Duration = float | timedelta  # a number means seconds
+Text = str | bytes
 
 
 class Feature(enum.IntFlag):
@@ -114,7 +117,7 @@ class Feature(enum.IntFlag):
     PREV_TERM = 131072
 
 
-@functools.lru_cache(maxsize=None)
+@functools.cache
 def _codec_of(layout: str) -> struct.Struct:
     return struct.Struct(f">{layout}")
 
@@ -214,7 +217,7 @@ def milliseconds(what: str, duration: Duration, days_max: float) -> int:
 
 
 def datetime_of(unix_ms: int) -> datetime:
-    return datetime.fromtimestamp(unix_ms / 1000, timezone.utc)
+    return datetime.fromtimestamp(unix_ms / 1000, UTC)
 
 
 def critical(kind: int, value: bytes) -> bytes:
@@ -389,7 +392,7 @@ class UnknownHost(Unavailable, socket.gaierror):
     """The host name could not be resolved."""
 
 
-class TimedOut(Unavailable, socket.timeout):
+class TimedOut(Unavailable, TimeoutError):
     """The server did not respond in time."""
 
 
@@ -404,7 +407,7 @@ class Untrusted(TlsFailed, ssl.SSLCertVerificationError):
 _WRAPPERS: list[tuple[type[OSError], type[Unavailable]]] = [
     (ssl.SSLCertVerificationError, Untrusted),
     (ssl.SSLError, TlsFailed),
-    (socket.timeout, TimedOut),
+    (TimeoutError, TimedOut),
     (socket.gaierror, UnknownHost),
 ]
 
@@ -464,13 +467,12 @@ def client_closed() -> Unavailable:
 
 # ---- _core/request.py
 
-T = TypeVar("T")
 RESPONSE_TIMEOUT = TIMEOUT_MS / 1000 + 10
 LONG_POLL = 20.0  # seconds that the server holds a claim or a read at the end of the log
 
 
 @dataclass
-class Request(Generic[T]):
+class Request[T]:
     """A request, with the rules for sending it again."""
 
     op: int
@@ -494,10 +496,10 @@ class Request(Generic[T]):
         return self.is_repeatable if self.is_call_repeatable is None else self.is_call_repeatable
 
 
-Operation = Generator[Request[Any], Any, T]
+type Operation[T] = Generator[Request[Any], Any, T]
 
 
-def send(request: Request[T]) -> Operation[T]:
+def send[T](request: Request[T]) -> Operation[T]:
     """The operation that consists of one request."""
     return cast(T, (yield request))
 
@@ -523,8 +525,8 @@ def outcomes(count: int) -> Callable[[Fields], bytes]:
 
 # ---- _core/admin.py
 
-GroupStart = Union[Literal["earliest", "latest"], int, datetime]
-Labels = Mapping[str, Optional[str]]
+GroupStart = Literal["earliest", "latest"] | int | datetime
+Labels = Mapping[str, str | None]
 _FROM_OFFSET_admin, _FROM_TIME = 0, 3
 _NAMED_STARTS = {"earliest": 1, "latest": 2}
 _DEAD_JOBS_PER_REQUEST_MAX = 2**32 - 1
@@ -977,7 +979,7 @@ def advise_forget(error: Error) -> None:
         error.args = (f"{error}; call client.forget(log) to use the offsets and ids of the new log",)
 
 
-def send_pinned(request: Request[T]) -> Operation[T]:
+def send_pinned[T](request: Request[T]) -> Operation[T]:
     try:
         return (yield from send(request))
     except Refused as error:
@@ -1023,13 +1025,12 @@ _COPY_PRODUCER = pack(">HQ", 2, 2**53 - 3)  # the epoch and producer id of a bat
 _new_encoder = functools.partial(json.JSONEncoder, separators=(",", ":"), allow_nan=False, ensure_ascii=False)
 _JSON = _new_encoder()
 
-Headers = Union[Mapping[str, Text], Iterable[Tuple[str, Text]]]
+Headers = Mapping[str, Text] | Iterable[tuple[str, Text]]
 
 
 class _RecordFields(NamedTuple):
-    # `typing.get_type_hints` evaluates these, and Python 3.8 cannot evaluate `bytes | None`.
-    value: Optional[bytes]  # noqa: UP045
-    key: Optional[bytes] = None  # noqa: UP045
+    value: bytes | None
+    key: bytes | None = None
     time: int = 0  # milliseconds since 1970, 0 = unknown
     offset: int = -1  # assigned by the log
 
@@ -1154,7 +1155,7 @@ def _split_records(packed: bytes, packing: int, count: int) -> list[bytes]:
     try:
         body = Fields(unpack_body(packed, packing))
         parts = [body.sized("I") for _ in range(count)]
-    except (DamagedBatch, struct.error, zlib.error):
+    except DamagedBatch, struct.error, zlib.error:
         return []
     return [] if body.left or any(len(data) < 9 or data[0] > 7 for data in parts) else parts
 
@@ -1387,7 +1388,7 @@ def _parse_group(fields: Fields) -> dict[str, Any]:
 
     def read(**layouts: str) -> None:
         """A name with a leading underscore skips its field."""
-        values = zip(layouts, fields.numbers("".join(layouts.values())))
+        values = zip(layouts, fields.numbers("".join(layouts.values())), strict=True)
         group.update({name: value for name, value in values if not name.startswith("_")})
 
     read(lease="I", max_attempts="H", delay="I", max_delay="I")
@@ -1505,7 +1506,7 @@ def _alter(log: str, settings: LogSettings) -> Operation[None]:
         yield from send(request)
 
 
-def _with_compaction(
+def _with_compaction[T](
     log: str, settings: LogSettings, apply: Callable[[LogSettings], Operation[T]]
 ) -> Operation[T]:
     """Applies the setting `compact`, and leaves the others to `apply`."""
@@ -1847,7 +1848,7 @@ def decode_result(result: Result) -> Any:
     if result.kind == ResultKind.JSON:
         try:
             return json.loads(result.data.decode())
-        except (ValueError, RecursionError):
+        except ValueError, RecursionError:
             return result.data
     return result.data if result.kind == ResultKind.BYTES else None
 
@@ -2335,7 +2336,7 @@ class Terms(NamedTuple):
     idle: float = 30.0
     cluster: bytes = ANY_CLUSTER
 
-    def payload_of(self, request: Request[T]) -> bytes:
+    def payload_of[T](self, request: Request[T]) -> bytes:
         """Returns the bytes to send. Raises Refused if this server cannot take the request."""
         payload = (request.jobs_payload if self.features & int(Feature.JOBS) else None) or request.payload
         if int(request.needs) & ~self.features:  # operators on an IntFlag are slow
@@ -2537,7 +2538,7 @@ class Router:
         is_cut_off = Code.NOT_LEADER <= error.code <= Code.LEADERSHIP_LOST and failing_for >= LEADERLESS_MAX
         return error.code == Code.SHUTTING_DOWN or (is_cut_off and self.failover.try_move(now))
 
-    def on_any_cluster(self, start: Callable[[], Operation[T]]) -> Operation[T]:
+    def on_any_cluster[T](self, start: Callable[[], Operation[T]]) -> Operation[T]:
         """Runs an operation that depends on no earlier state, even if the server has lost its data."""
         known = self.cluster
         try:
@@ -2590,7 +2591,7 @@ def _is_transient(failure: Exception) -> bool:
 
 # ---- _core/append.py
 
-Value = Union[Text, Dict[str, Any], List[Any], None]
+Value = Text | dict[str, Any] | list[Any] | None
 CONCURRENT_APPENDS_MAX = 64  # per client and log, because a log remembers a limited number of producers
 _TLV_KEY = 6
 _ACCEPTS_CANCELED = sized("ext", pack(">HHB", 9, 1, 1))  # not critical, so any server accepts it
@@ -2672,7 +2673,7 @@ class _LogIdentity:
         return pin != pins[1]
 
 
-def _on_current_log(store: Callable[[bytes], Operation[T]], pin: bytes) -> Operation[T]:
+def _on_current_log[T](store: Callable[[bytes], Operation[T]], pin: bytes) -> Operation[T]:
     try:
         return (yield from store(pin))
     except Refused as error:
@@ -2766,7 +2767,7 @@ class KeyedAppend:
 
 # ---- _core/read.py
 
-OnDamage = Optional[Callable[[DamagedBatch], object]]
+OnDamage = Callable[[DamagedBatch], object] | None
 _FROM_OFFSET_read, _FROM_EARLIEST, _FROM_END = range(3)
 
 
@@ -2776,7 +2777,7 @@ class FetchResponse(NamedTuple):
     batches: bytes
     log_start: int
     committed_end: int
-    prev_term: Optional[int]  # noqa: UP045 (None if the log cannot roll back)
+    prev_term: int | None  # None if the log cannot roll back
 
 
 class ReadHistory:
@@ -3000,8 +3001,8 @@ def _fetch(
 
 # ---- _core/keys.py
 
-Conditions = Union[Mapping[str, int], Mapping[bytes, int], Mapping[Text, int]]
-KeyStart = Union[int, Literal["earliest"], None]
+Conditions = Mapping[str, int] | Mapping[bytes, int] | Mapping[Text, int]
+KeyStart = int | Literal["earliest"] | None
 _CONDITIONS_MAX = 100
 LAST_OF_KEY = 2
 _DUPLICATE_keys = 1
@@ -3129,7 +3130,7 @@ def parse_key_page(fields: Fields) -> KeyPage:
 
 # ---- _core/follow.py
 
-FollowStart = Union[int, Literal["earliest", "latest"], None]
+FollowStart = int | Literal["earliest", "latest"] | None
 _TLV_MAX_WAIT = 3
 _KEY_WAIT_MS = 10_000
 _KEY_POLL_INTERVAL = 0.5  # seconds between reads from a server that cannot wait for a key
@@ -3315,7 +3316,7 @@ def _frames(error: BaseException) -> list[bytes]:
 
 # ---- _replacement.py
 
-OnLogReplaced = Optional[Callable[[str], object]]
+OnLogReplaced = Callable[[str], object] | None
 logger = logging.getLogger("sidelog")
 
 
@@ -3360,8 +3361,7 @@ def _refuse(is_granted: asyncio.Future[bool]) -> None:
 class Permits:
     """A semaphore that admits callers in order, and whose waits have a deadline.
 
-    `asyncio.wait_for` on an `asyncio.Semaphore` starts a task for each wait, and each release scans the
-    waiters. Together they cost half as much CPU time as the append that they admit.
+    An `asyncio.Semaphore` scans its waiters at each release, which is slow when many appends wait.
     """
 
     def __init__(self, count: int):
@@ -3541,7 +3541,7 @@ class Connection(asyncio.Protocol):
             self._flush()
             self._transport.abort()
 
-    async def exchange(
+    async def exchange[T](
         self,
         request: Request[T],
         limit: float,
@@ -3622,7 +3622,7 @@ class Connection(asyncio.Protocol):
         else:
             response.set_result(None)
 
-    def _parse(self, request: Request[T], outcome: bytes | Error) -> T:
+    def _parse[T](self, request: Request[T], outcome: bytes | Error) -> T:
         if isinstance(outcome, Error):
             raise outcome
         try:
@@ -3843,13 +3843,7 @@ def _can_start_thread() -> bool:
     if sys.is_finalizing():
         return False
     lock: Any = getattr(_threading, "_active_limbo_lock", None)
-    if hasattr(lock, "_is_owned"):
-        return not lock._is_owned()
-    if lock is not None and lock.locked():  # Python 3.8 records no owner, but another one releases it soon
-        if not lock.acquire(timeout=1):
-            return False
-        lock.release()
-    return True
+    return not (hasattr(lock, "_is_owned") and lock._is_owned())
 
 
 def can_wait_for_threads() -> bool:
@@ -3921,7 +3915,7 @@ class ThreadPool:
         self._idle: list[None] = []  # an item per idle thread; a finalizer could interrupt a lock's holder
         self._calls: queue.SimpleQueue[tuple[Callable[[], Any], Future[Any]] | None] = new_thread_queue()
 
-    def submit(
+    def submit[T](
         self, function: Callable[[], T], on_done: Callable[[Future[T]], object] | None = None
     ) -> Future[T]:
         """Only one thread may call this method. `on_done` runs in the function's thread."""
@@ -3955,7 +3949,7 @@ class ThreadPool:
                 future.set_result(result)
 
 
-async def in_thread(function: Callable[[], T]) -> T:
+async def in_thread[T](function: Callable[[], T]) -> T:
     if not _can_start_thread():
         return function()
     pool = ThreadPool(_DIAL_THREAD)
@@ -3966,7 +3960,6 @@ async def in_thread(function: Callable[[], T]) -> T:
 
 # ---- _io/tls.py
 
-_PARTIAL_CHAIN = 0x80000  # ssl.VERIFY_X509_PARTIAL_CHAIN, which Python 3.8 does not name
 _FILE_VARIABLES = ("DIR", "CA", "CERT", "KEY")
 _sources: weakref.WeakKeyDictionary[ssl.SSLContext, TlsFiles] = weakref.WeakKeyDictionary()
 
@@ -3985,8 +3978,6 @@ class TlsFiles:
         if self.folder and not ca and not self._find("client.pem", "tls.crt"):
             raise FileNotFoundError(f"{self.folder} has no ca.pem, ca.crt, client.pem or tls.crt")
         context = ssl.create_default_context(cafile=ca)
-        if ca:
-            context.verify_flags |= _PARTIAL_CHAIN  # cert-manager may write an intermediate CA to ca.crt
         self._load_certificate(context)
         context.set_alpn_protocols(["sidelog/1"])
         return context
@@ -4144,11 +4135,12 @@ class Dialer:
             connection.protocol.terms = finished.value
 
 
-async def _within(seconds: float, awaitable: Awaitable[T]) -> T:
+async def _within[T](seconds: float, awaitable: Awaitable[T]) -> T:
     try:
-        return await asyncio.wait_for(awaitable, seconds)
-    except asyncio.TimeoutError:
-        raise socket.timeout("timed out") from None
+        async with asyncio.timeout(seconds):
+            return await awaitable
+    except TimeoutError:
+        raise TimeoutError("timed out") from None
 
 
 async def _resolve(address: Address) -> list[tuple[int, Any]]:
@@ -4188,7 +4180,7 @@ async def _connect_socket(family: int, target: Any, timeout: float) -> socket.so
 
 # ---- _io/handoff.py
 
-class Handoff(Generic[T]):
+class Handoff[T]:
     """A value or an exception that one thread sets once, and for which any number of threads can wait."""
 
     def __init__(self) -> None:
@@ -4216,7 +4208,7 @@ class Handoff(Generic[T]):
         return cast(T, self._value)
 
 
-class LoopCall(Handoff[T]):
+class LoopCall[T](Handoff[T]):
     """A coroutine that runs at most once, even if it is sent to several loops."""
 
     def __init__(self, start: Callable[..., Coroutine[Any, Any, T]]):
@@ -4256,7 +4248,7 @@ class LoopCall(Handoff[T]):
         self.finish(task.result() if error is None else None, error)
 
 
-def run_on_loop(loop: asyncio.AbstractEventLoop, coroutine: Coroutine[Any, Any, T]) -> T:
+def run_on_loop[T](loop: asyncio.AbstractEventLoop, coroutine: Coroutine[Any, Any, T]) -> T:
     """Blocks until the loop of another thread has run the coroutine."""
     if not can_wait_for_threads():
         coroutine.close()
@@ -4374,17 +4366,13 @@ class JobWaits:
 
 
 async def _before(deadline: float, work: Awaitable[Any]) -> Any:
-    """Before Python 3.12, `asyncio.wait_for` can swallow a cancellation, so the wait would continue."""
-    if deadline == math.inf:
-        return await work
-    task = asyncio.ensure_future(work)
     try:
-        await asyncio.wait([task], timeout=deadline - time.monotonic())
-        if not task.done():
-            raise TimedOut(Code.TIMED_OUT, "the job's outcome was not reported in time", True)
-        return task.result()
-    finally:
-        task.cancel()
+        async with asyncio.timeout(None if deadline == math.inf else deadline - time.monotonic()) as limit:
+            return await work
+    except TimeoutError:
+        if not limit.expired():  # the request has raised its own TimedOut
+            raise
+        raise TimedOut(Code.TIMED_OUT, "the job's outcome was not reported in time", True) from None
 
 
 # ---- _io/session.py
@@ -4404,7 +4392,7 @@ async def holding(lock: asyncio.Lock, deadline: float) -> AsyncIterator[None]:
     limit = deadline - time.monotonic() if lock.locked() and deadline != math.inf else None
     try:
         await asyncio.wait_for(lock.acquire(), limit)
-    except asyncio.TimeoutError:
+    except TimeoutError:
         raise queue_timeout() from None
     try:
         yield
@@ -4429,10 +4417,10 @@ class Session:
             self._waits = JobWaits(self.call)
         return self._waits
 
-    async def call(self, request: Request[T]) -> T:
+    async def call[T](self, request: Request[T]) -> T:
         return (await self.call_linked(request))[0]
 
-    async def run(self, operation: Operation[T], deadline: float = math.inf) -> T:
+    async def run[T](self, operation: Operation[T], deadline: float = math.inf) -> T:
         try:
             request = next(operation)
             while True:
@@ -4446,7 +4434,7 @@ class Session:
         except StopIteration as finished:
             return cast(T, finished.value)
 
-    async def call_linked(
+    async def call_linked[T](
         self, request: Request[T], cancel: asyncio.Future[None] | None = None
     ) -> tuple[T, Connection]:
         """Returns the response and the connection that carried it. `cancel` ends a long poll and retries."""
@@ -4594,7 +4582,7 @@ class Background:
             self._run_here(call)
         return call.is_done
 
-    def run(self, call: LoopCall[T]) -> T:
+    def run[T](self, call: LoopCall[T]) -> T:
         try:
             self.complete(call)
         finally:
@@ -4663,7 +4651,7 @@ class CallSequence:
     def __reduce__(self) -> tuple[Any, ...]:
         return CallSequence, ()
 
-    def exclusively(self, action: Callable[[], T]) -> T:
+    def exclusively[T](self, action: Callable[[], T]) -> T:
         """Keeps other threads out while `action` calls `run`."""
         if can_wait_for_threads():
             with self._lock:
@@ -4675,7 +4663,7 @@ class CallSequence:
         finally:
             self._lock.release()
 
-    def run(self, background: Background, call: LoopCall[T], deadline: float) -> T:
+    def run[T](self, background: Background, call: LoopCall[T], deadline: float) -> T:
         self._calls[call] = None
         try:
             for earlier in self._calls.copy():
@@ -4699,7 +4687,7 @@ class _Sequenced:
     client: Client
     _sequence: CallSequence
 
-    def _run_next(self, operation: Operation[T], deadline: float) -> T:
+    def _run_next[T](self, operation: Operation[T], deadline: float) -> T:
         """The whole operation runs on the I/O thread, where no signal handler can interrupt it."""
         call: LoopCall[T] = LoopCall(lambda session: session.run(operation, deadline))
         return self._sequence.run(self.client._state.background, call, deadline)
@@ -4871,7 +4859,7 @@ class TableCaughtUp:
     loading: bool = False  # the log is a mirror that was loading, so keys may be missing or outdated
 
 
-TableEvent = Union[TableReset, TableRecord, TableCaughtUp]
+TableEvent = TableReset | TableRecord | TableCaughtUp
 
 
 class _LogRange(NamedTuple):
@@ -4884,7 +4872,7 @@ class _LogRange(NamedTuple):
 
 
 # The log's range at a start, the next batches, or None if the reader must start again.
-TableResponse = Union[_LogRange, bytes, None]
+TableResponse = _LogRange | bytes | None
 
 
 class TableState:
@@ -5154,7 +5142,7 @@ _WATCHED_INTERVAL = 0.5
 _ISOLATED_FROM_ATTEMPT = 3
 
 
-Ending = Union[Result, BaseException, None]  # what a handler has returned or raised
+Ending = Result | BaseException | None  # what a handler has returned or raised
 
 
 class Action(enum.IntEnum):
@@ -5370,7 +5358,7 @@ class BlockingDetector:
         return self._blocked >= _BLOCKED_MAX or now - self._step_began_at >= _BLOCKED_MAX
 
     @types.coroutine
-    def timed(self, coroutine: Coroutine[Any, Any, T]) -> Generator[Any, None, T]:
+    def timed[T](self, coroutine: Coroutine[Any, Any, T]) -> Generator[Any, None, T]:
         """Awaits the coroutine."""
         thrown: BaseException | None = None
         while True:
@@ -5685,7 +5673,7 @@ class Source:
     async def _send(self, batch: list[Settlement]) -> None:
         request = self._requests.settle(batch)
         outcomes = await self._session.call(request)
-        for settlement, outcome in zip(batch, outcomes):
+        for settlement, outcome in zip(batch, outcomes, strict=True):
             is_own_change = outcome == ALREADY_SETTLED and request.was_in_doubt
             if outcome != OK and not is_own_change and settlement.action != Action.RELEASE:
                 self._on_refusal(settlement.lease, outcome)
@@ -5699,7 +5687,7 @@ class Source:
             if not error.retriable:
                 self._give_up(leases, error)
             return False
-        for lease, outcome in zip(leases, outcomes):
+        for lease, outcome in zip(leases, outcomes, strict=True):
             if outcome == OK:
                 lease.renewed_at, lease.link = max(lease.renewed_at, sent_at), link
                 continue
@@ -5901,7 +5889,7 @@ class Attempt:
             work = start()
             value = await (self._detector.timed(work) if inspect.iscoroutine(work) else work)
             return self._result_of(value)
-        except (GeneratorExit, KeyboardInterrupt):
+        except GeneratorExit, KeyboardInterrupt:
             raise  # these are meant for the program, and do not come from the job
         except BaseException as error:  # a SystemExit that left the task would stop the loop
             return error
@@ -6143,10 +6131,6 @@ def _cancel_all_tasks() -> None:
 
 # ---- _client.py
 
-if TYPE_CHECKING:
-    from typing_extensions import Unpack
-
-
 class _ProcessState:
     """The part of a client that is valid in one process only."""
 
@@ -6166,7 +6150,7 @@ class _ProcessState:
         return self._permits[log]
 
 
-class _RouterAttribute(Generic[T]):
+class _RouterAttribute[T]:
     """Exposes an attribute of the client's router for reading and writing."""
 
     def __set_name__(self, owner: type, name: str) -> None:
@@ -6636,16 +6620,16 @@ class Client:
             self._own_state = _ProcessState(self._dialer, self._known, self._on_log_replaced)
         return self._own_state
 
-    def _wait(self, start: Callable[[Session], Coroutine[Any, Any, T]]) -> T:
+    def _wait[T](self, start: Callable[[Session], Coroutine[Any, Any, T]]) -> T:
         return self._state.background.run(LoopCall(start))
 
-    def _call(self, request: Request[T]) -> T:
+    def _call[T](self, request: Request[T]) -> T:
         return self._wait(lambda session: session.call(request))
 
-    def _run(self, operation: Operation[T], timeout: Duration | None) -> T:
+    def _run[T](self, operation: Operation[T], timeout: Duration | None) -> T:
         return self._run_until(operation, deadline_after(timeout))
 
-    def _run_until(self, operation: Operation[T], deadline: float) -> T:
+    def _run_until[T](self, operation: Operation[T], deadline: float) -> T:
         try:
             request = next(operation)
             while True:
@@ -6798,9 +6782,6 @@ class AsyncWorker:
 
 
 # ---- _async_client.py
-
-if TYPE_CHECKING:
-    from typing_extensions import Unpack
 
 _SHUTDOWN_TIMEOUT = 20.0  # shorter than the 30 seconds after which gunicorn and Kubernetes kill a process
 
@@ -7208,10 +7189,10 @@ class AsyncClient:
             for record in records:
                 yield record
 
-    async def _run(self, operation: Operation[T], timeout: Duration | None) -> T:
+    async def _run[T](self, operation: Operation[T], timeout: Duration | None) -> T:
         return await self._run_until(operation, deadline_after(timeout))
 
-    async def _run_until(self, operation: Operation[T], deadline: float) -> T:
+    async def _run_until[T](self, operation: Operation[T], deadline: float) -> T:
         return await self._state.session.run(operation, deadline)
 
 
@@ -7551,11 +7532,11 @@ class CancellationWatch:
         self._requests_at_start = _cancel_requests()
 
     def is_pending(self) -> bool:
-        """Includes a cancel that a child task has swallowed, but no inner timeout. It needs Python 3.11."""
+        """Includes a cancel that a child task has swallowed, but no inner timeout."""
         return _cancel_requests() > self._requests_at_start
 
     @types.coroutine
-    def run(self, work: Awaitable[T]) -> Generator[Any, None, T]:
+    def run[T](self, work: Awaitable[T]) -> Generator[Any, None, T]:
         """Awaits the work in the caller's task, whose context and cancel scopes it may rely on."""
         coroutine = _awaiting(work)
         thrown: BaseException | None = None
@@ -7572,17 +7553,18 @@ class CancellationWatch:
                 self.was_raised |= isinstance(error, asyncio.CancelledError)
 
 
-async def _awaiting(work: Awaitable[T]) -> T:
+async def _awaiting[T](work: Awaitable[T]) -> T:
     return await work
 
 
 def _cancel_requests() -> int:
-    return int(getattr(asyncio.current_task(), "cancelling", int)())
+    task = asyncio.current_task()
+    return 0 if task is None else task.cancelling()
 
 
 # ---- _tasks/guards.py
 
-LossPath = Tuple[Union[str, int, None], ...]  # None stands for every member of its container
+LossPath = tuple[str | int | None, ...]  # None stands for every member of its container
 OnUse = Callable[[str], BaseException]  # gets the name of what was lost, and returns the error to raise
 
 _DESCRIPTION_SIZE_MAX = 32 << 10  # a longer description uses wildcards, so that it fits into a header
@@ -7616,7 +7598,7 @@ class _GuardedKey(str):
         return str, (str(self),)
 
 
-class _GuardedDict(Dict[Any, Any]):
+class _GuardedDict(dict[Any, Any]):
     """A decoded dict that raises an error where the original object would have given another result."""
 
     def __init__(self, items: dict[Any, Any], on_use: OnUse, guards_iteration: bool):
@@ -7690,7 +7672,7 @@ class _GuardedDict(Dict[Any, Any]):
         return map(self._guarded, super().__iter__())
 
     def __reversed__(self) -> Iterator[Any]:
-        return reversed(list(self))
+        return iter(list(self)[::-1])
 
     def keys(self) -> Any:
         return collections.abc.KeysView(self)
@@ -8048,8 +8030,6 @@ class Enqueued:
     duplicate: bool = False  # an earlier call with this idempotency key has enqueued the job
 
 
-# FastAPI evaluates the annotations of a response, and Python 3.8 cannot evaluate `str | None`.
-# ruff: noqa: UP045
 @dataclass(frozen=True)
 class TaskStatus:
     """The state of a job.
@@ -8061,15 +8041,15 @@ class TaskStatus:
     id: str  # the permanent id, unless the job is still scheduled
     state: str
     attempts: int  # for a job that has ended, 0 means unknown
-    error: Optional[str]  # of the last failed attempt
+    error: str | None  # of the last failed attempt
     result: Any  # what the function returned, if the job is done and the queue keeps results
-    result_error: Optional[str]  # why the result is missing
-    due_at: Optional[datetime]  # of a scheduled job, or of the next retry
-    started_at: Optional[datetime]  # of the attempt that is running or has succeeded
-    ended_at: Optional[datetime]
-    worker: Optional[str]  # the worker that is running the job
-    offset: Optional[int]  # the offset of the job's record, once it is in the log
-    scheduled_id: Optional[int]  # only while the job has no offset
+    result_error: str | None  # why the result is missing
+    due_at: datetime | None  # of a scheduled job, or of the next retry
+    started_at: datetime | None  # of the attempt that is running or has succeeded
+    ended_at: datetime | None
+    worker: str | None  # the worker that is running the job
+    offset: int | None  # the offset of the job's record, once it is in the log
+    scheduled_id: int | None  # only while the job has no offset
 
 
 @dataclass(frozen=True)
@@ -8078,7 +8058,7 @@ class OutputEvent:
 
     type: Literal["value", "reset", "end"]
     value: Any = None
-    state: Optional[str] = None
+    state: str | None = None
 
 
 def task_status(ref: JobRef, job: JobStatus) -> TaskStatus:
@@ -8180,7 +8160,7 @@ def _emitted_value(record: Record) -> Any:
 
 # ---- _tasks/recorder.py
 
-StepNames = Tuple[str, ...]  # the steps inside which a call is made, the outermost first
+StepNames = tuple[str, ...]  # the steps inside which a call is made, the outermost first
 NOT_STORED: Any = object()
 _OUTSIDE_STEPS = ""  # no step has this name
 
@@ -8212,7 +8192,7 @@ class ReplayedStep(NamedTuple):
     enclosing: StepNames
 
 
-JournalChange = Union[EmittedValue, StepValue, StepFailure, ReplayedStep]
+JournalChange = EmittedValue | StepValue | StepFailure | ReplayedStep
 
 
 def superseded() -> Error:
@@ -8728,7 +8708,7 @@ class QueueSetup:
         yield from RetiredRuns(self.name, bytes.fromhex(info.uid), warn).delete_expired(retired)
 
 
-def unless_refused(operation: Operation[T], *codes: Code) -> Operation[T | None]:
+def unless_refused[T](operation: Operation[T], *codes: Code) -> Operation[T | None]:
     """Returns None if the server refuses the operation with one of these codes."""
     try:
         return (yield from operation)
@@ -9098,8 +9078,7 @@ def _causes_of(error: BaseException) -> dict[int, BaseException]:
         each = pending.pop()
         if each is not None and id(each) not in causes:
             causes[id(each)] = each
-            is_group = any(kind.__name__ == "BaseExceptionGroup" for kind in type(each).__mro__)
-            pending += [each.__cause__, *(getattr(each, "exceptions", ()) if is_group else ())]
+            pending += [each.__cause__, *(each.exceptions if isinstance(each, BaseExceptionGroup) else ())]
     return causes
 
 
@@ -9122,7 +9101,7 @@ class RunningStep:
         return any(step.has_failed for step in (self, *self.enclosing))
 
 
-StepScope = Tuple[RunningStep, ...]  # the steps that enclose the running code, the outermost first
+StepScope = tuple[RunningStep, ...]  # the steps that enclose the running code, the outermost first
 _current_scope: ContextVar[tuple[StepTracker, StepScope]] = ContextVar("sidelog_steps")
 
 
@@ -9280,11 +9259,6 @@ class StepTracker:
 
 # ---- _tasks/job.py
 
-if TYPE_CHECKING:
-    from typing_extensions import ParamSpec
-
-    P = ParamSpec("P")
-
 _VALUE_SIZE_MAX = 256 << 10
 _STEPS_WAIT_MAX = 60.0  # seconds for which a failed attempt waits for its running steps
 _STEPS_POLL_INTERVAL = 0.02
@@ -9304,7 +9278,7 @@ def lost_use(user: str, what: str, owner: str) -> Dead:
     return Dead(f"{user} used {what} of {owner}, which JSON does not keep; use plain data with string keys")
 
 
-def run_inline(coroutine: Awaitable[T]) -> T:
+def run_inline[T](coroutine: Awaitable[T]) -> T:
     """Runs a coroutine that never suspends, without an event loop."""
     try:
         next(coroutine.__await__())
@@ -9367,7 +9341,7 @@ class BaseTaskJob:
         steps, token = self._steps, self._steps.enter(())
         try:
             result = await self._resolve(function(*arguments))
-        except (GeneratorExit, KeyboardInterrupt):
+        except GeneratorExit, KeyboardInterrupt:
             steps.has_function_ended = steps.is_closed = True
             raise
         except BaseException as error:
@@ -9404,7 +9378,7 @@ class BaseTaskJob:
             return value
         try:
             return self._guard(value, decode_json(description.encode()), "its input")
-        except (ValueError, TypeError, LookupError, AttributeError, RecursionError):
+        except ValueError, TypeError, LookupError, AttributeError, RecursionError:
             problem = f"its header {LOST_HEADER} is malformed"
             raise Dead(f"the input of the task {self.task!r} is invalid: {problem}") from None
 
@@ -9553,7 +9527,7 @@ class BaseTaskJob:
             raise self._steps.fail((), failure)
         return value
 
-    async def _run_on(self, loop: asyncio.AbstractEventLoop, coroutine: Coroutine[Any, Any, T]) -> T:
+    async def _run_on[T](self, loop: asyncio.AbstractEventLoop, coroutine: Coroutine[Any, Any, T]) -> T:
         raise NotImplementedError
 
     async def _resolve(self, value: Any, step: RunningStep | None = None) -> Any:
@@ -9566,7 +9540,7 @@ class BaseTaskJob:
 class TaskJob(BaseTaskJob):
     """The second argument of a task that is declared with `def`."""
 
-    def step(self, name: str, function: Callable[P, T], /, *args: P.args, **kwargs: P.kwargs) -> T:
+    def step[**P, T](self, name: str, function: Callable[P, T], /, *args: P.args, **kwargs: P.kwargs) -> T:
         """Calls the function and stores its value, or returns the value that an earlier attempt stored.
 
         The value is always decoded from JSON. A step that was interrupted runs again; see `step_key`. If an
@@ -9579,7 +9553,7 @@ class TaskJob(BaseTaskJob):
         self._queue_value(value)
         run_inline(self._use_journal(lambda journal: journal.flush()))
 
-    async def _run_on(self, loop: asyncio.AbstractEventLoop, coroutine: Coroutine[Any, Any, T]) -> T:
+    async def _run_on[T](self, loop: asyncio.AbstractEventLoop, coroutine: Coroutine[Any, Any, T]) -> T:
         return run_on_loop(loop, coroutine)
 
     async def _sleep(self, seconds: float) -> None:
@@ -9593,29 +9567,22 @@ class TaskJob(BaseTaskJob):
         return value
 
 
-def _reported_as_async(function: T) -> T:
-    """Mocks and frameworks ask whether a function is async before they await its result."""
-    if sys.version_info >= (3, 12):
-        inspect.markcoroutinefunction(cast(Any, function))
-    else:
-        vars(function)["_is_coroutine"] = vars(asyncio.coroutines)["_is_coroutine"]
-    return function
-
-
 class AsyncTaskJob(BaseTaskJob):
     """The second argument of a task that is declared with `async def`."""
 
     @overload
-    async def step(
+    async def step[**P, T](
         self, name: str, function: Callable[P, Awaitable[T]], /, *args: P.args, **kwargs: P.kwargs
     ) -> T: ...
     @overload
-    async def step(self, name: str, function: Callable[P, T], /, *args: P.args, **kwargs: P.kwargs) -> T: ...
+    async def step[**P, T](
+        self, name: str, function: Callable[P, T], /, *args: P.args, **kwargs: P.kwargs
+    ) -> T: ...
     async def step(self, name: str, function: Callable[..., Any], /, *args: Any, **kwargs: Any) -> Any:
         """See `TaskJob.step`. The function runs on the event loop, and may return an awaitable."""
         return await self._step(name, function, args, kwargs)
 
-    @_reported_as_async
+    @inspect.markcoroutinefunction  # mocks and frameworks await only a function that is marked as async
     def emit(self, value: object) -> Coroutine[Any, Any, None]:
         """Appends a JSON value to the job's output, even if nobody awaits the call until it is stored."""
         try:
@@ -9629,7 +9596,7 @@ class AsyncTaskJob(BaseTaskJob):
             raise refusal
         await self._use_journal(lambda journal: journal.flush())
 
-    async def _run_on(self, loop: asyncio.AbstractEventLoop, coroutine: Coroutine[Any, Any, T]) -> T:
+    async def _run_on[T](self, loop: asyncio.AbstractEventLoop, coroutine: Coroutine[Any, Any, T]) -> T:
         if loop is asyncio.get_running_loop():
             return await coroutine
         return await asyncio.wrap_future(asyncio.run_coroutine_threadsafe(coroutine, loop))
@@ -9664,7 +9631,7 @@ _UNKNOWN_TASK_PATIENCE = 3600  # seconds in which a newer worker that knows the 
 class TaskDispatcher(Dispatcher):
     def __init__(self, queues: Sequence[BaseQueue[Any]]):
         self.logs = [each.name for each in queues]
-        self._queues = dict(zip(self.logs, queues))
+        self._queues = dict(zip(self.logs, queues, strict=True))
         self._is_testing = any(each._memory is not None for each in queues)
         self._reported: set[tuple[str, str]] = set()
         self._retired_runs: dict[str, RetiredRuns] = {}  # for each prepared log
@@ -9758,7 +9725,7 @@ class SharedBatch:
             await asyncio.sleep(0)  # an eager task factory starts this task before the first `add`
         self._room = 0
         callers = list(self._callers)
-        for caller, job in zip(callers, await store(list(self._callers.values()))):
+        for caller, job in zip(callers, await store(list(self._callers.values())), strict=True):
             if not caller.done():
                 caller.set_result(job)
 
@@ -9816,7 +9783,7 @@ class RemoteQueue:
             raise client_closed()
         return await self._store(self._append_batch, batch)
 
-    async def _store(
+    async def _store[T](
         self, append: Callable[[bytes, ProducerPool, T, list[Enqueued]], Operation[None]], content: T
     ) -> list[Enqueued]:
         jobs: list[Enqueued] = []
@@ -9870,7 +9837,7 @@ class RemoteQueue:
                 raise TimedOut(Code.TIMED_OUT, "the job is being appended to its queue; try again", True)
             await asyncio.sleep(0.05)
 
-    async def output(self, ref: JobRef) -> AsyncGenerator[list[OutputEvent], None]:
+    async def output(self, ref: JobRef) -> AsyncGenerator[list[OutputEvent]]:
         ref, _ = await self.wait(ref, lambda: 0)  # refuses a foreign id before any output is read
         with self._resolving(ref):
             ref, state = await self._locate(ref, lambda: math.inf)
@@ -9997,7 +9964,7 @@ class RemoteQueue:
         if self._session.router.cluster == ANY_CLUSTER:
             await self._session.connect(min(_STARTUP_WAIT, self._session.router.patience), self._deadline)
 
-    def _run(self, operation: Operation[T]) -> Awaitable[T]:
+    def _run[T](self, operation: Operation[T]) -> Awaitable[T]:
         return self._session.run(operation, self._deadline)
 
 
@@ -10106,8 +10073,6 @@ def _first_masked(secrets: list[tuple[str, Any]], dumped: object) -> str | None:
 
 NO_INPUT: Any = object()
 _DUMP_OPTIONS = {"mode": "json", "by_alias": True, "round_trip": True}
-# Python 3.14 evaluates annotations on demand, and this format tolerates names that are not defined yet.
-_SIGNATURE_OPTIONS: dict[str, Any] = {"annotation_format": 3} if sys.version_info >= (3, 14) else {}
 
 
 class TaskSignature:
@@ -10123,7 +10088,8 @@ class TaskSignature:
         self._name, self._function, self._given_schema = name, function, schema
         self._warn = warn
         self.is_async = any(map(inspect.iscoroutinefunction, (function, type(function).__call__)))
-        self._signature = inspect.signature(function, **_SIGNATURE_OPTIONS)
+        # This format tolerates names that are not defined yet.
+        self._signature = inspect.signature(function, annotation_format=Format.FORWARDREF)
         parameters = [each for each in self._signature.parameters.values() if each.kind < each.KEYWORD_ONLY]
         self._input = parameters[0] if parameters else None
         takes_job = any(each.default is each.empty or each.name == "job" for each in parameters[1:2])
@@ -10223,9 +10189,8 @@ class TaskSignature:
 
 def _may_be(parameter: inspect.Parameter, names: str) -> bool:
     """Compares the annotation's text, because its names may not be defined yet."""
-    annotation = parameter.annotation
-    return annotation is parameter.empty or bool(
-        re.search(rf"{names}|(Any|object'>|object)$", str(annotation))
+    return parameter.annotation is parameter.empty or bool(
+        re.search(rf"{names}|(Any|object'>|object)$", str(parameter.annotation))
     )
 
 
@@ -10277,12 +10242,10 @@ def encode_task_input(
 
 # ---- _tasks/task.py
 
-InputT = TypeVar("InputT")
-ResultT = TypeVar("ResultT")
-PlainFunction = Union[Callable[[InputT, TaskJob], ResultT], Callable[[InputT], ResultT]]
-AsyncFunction = Union[
-    Callable[[InputT, AsyncTaskJob], Awaitable[ResultT]], Callable[[InputT], Awaitable[ResultT]]
-]
+type PlainFunction[InputT, ResultT] = Callable[[InputT, TaskJob], ResultT] | Callable[[InputT], ResultT]
+type AsyncFunction[InputT, ResultT] = (
+    Callable[[InputT, AsyncTaskJob], Awaitable[ResultT]] | Callable[[InputT], Awaitable[ResultT]]
+)
 
 
 class TaskOptions(TypedDict, total=False):
@@ -10292,7 +10255,7 @@ class TaskOptions(TypedDict, total=False):
     schema: Callable[..., Any] | None  # a pydantic model, or a function that returns the input or raises
 
 
-class BaseTask(Generic[InputT, ResultT]):
+class BaseTask[InputT, ResultT]:
     def __init__(self, owner: BaseQueue[Any], function: Callable[..., Any], options: TaskOptions):
         if not callable(function) or isinstance(function, BaseTask):
             raise TypeError(f"a task must be a function, not {function!r}; pass a name as name=")
@@ -10344,12 +10307,14 @@ class BaseTask(Generic[InputT, ResultT]):
             return self._signature.dump_result(await job._run(self.function, arguments))
 
 
-def hooked(hook: Callable[[T], ContextManager[object]] | None, argument: T) -> ContextManager[object]:
+def hooked[T](
+    hook: Callable[[T], AbstractContextManager[object]] | None, argument: T
+) -> AbstractContextManager[object]:
     return contextlib.nullcontext() if hook is None else _without_suppression(hook(argument))
 
 
 @contextlib.contextmanager
-def _without_suppression(context: ContextManager[object]) -> Iterator[None]:
+def _without_suppression(context: AbstractContextManager[object]) -> Iterator[None]:
     """A hook that swallows an exception must not turn a failure into a success."""
     failure = None
     with context:
@@ -10519,7 +10484,7 @@ class MemoryQueue:
                 job.claim.lost.set()
         return job.recorded.state == "canceled"
 
-    async def output(self, ref: JobRef) -> AsyncGenerator[list[OutputEvent], None]:
+    async def output(self, ref: JobRef) -> AsyncGenerator[list[OutputEvent]]:
         yield [OutputEvent("value", value) for value in self.find(ref).recorded.output]
         _, job = await self.wait(ref, lambda: math.inf)
         yield [OutputEvent("end", state=job.state)]
@@ -10634,12 +10599,8 @@ class QueueTester:
 
 # ---- _tasks/base_queue.py
 
-if TYPE_CHECKING:
-    from typing_extensions import Unpack
-
-ClientT = TypeVar("ClientT")
 _WARNINGS_MAX = 1000
-_Backend = Union[RemoteQueue, MemoryQueue]
+_Backend = RemoteQueue | MemoryQueue
 
 
 class QueueWorkerOptions(TypedDict, total=False):
@@ -10653,7 +10614,7 @@ class QueueWorkerOptions(TypedDict, total=False):
     shutdown_timeout: Duration | None  # how long running jobs may continue after a stop
 
 
-class BaseQueue(abc.ABC, Generic[ClientT]):
+class BaseQueue[ClientT](abc.ABC):
     group = TASK_GROUP
     _client_type: type[ClientT]
 
@@ -10665,8 +10626,8 @@ class BaseQueue(abc.ABC, Generic[ClientT]):
         checkpoints: Duration | None = None,
         budget_bytes: int | None = None,
         idempotency_window: Duration | None = None,
-        around_enqueue: Callable[[EnqueueCall], ContextManager[object]] | None = None,
-        around_run: Callable[[TaskJob | AsyncTaskJob], ContextManager[object]] | None = None,
+        around_enqueue: Callable[[EnqueueCall], AbstractContextManager[object]] | None = None,
+        around_run: Callable[[TaskJob | AsyncTaskJob], AbstractContextManager[object]] | None = None,
         **settings: Unpack[GroupChanges],
     ):
         """Defines a queue without any I/O. Its first use creates its logs and its group.
@@ -10813,7 +10774,7 @@ class BaseQueue(abc.ABC, Generic[ClientT]):
     ) -> Callable[[], Awaitable[list[OutputEvent] | None]]:
         """Returns a function that reads the next events. asyncio closes the generator once it is dropped."""
         ref, deadline = decode_job_id(job_id), deadline_after(timeout)
-        pages: AsyncGenerator[list[OutputEvent], None] | None = None
+        pages: AsyncGenerator[list[OutputEvent]] | None = None
 
         async def read(backend: _Backend) -> list[OutputEvent] | None:
             nonlocal pages
@@ -10824,7 +10785,7 @@ class BaseQueue(abc.ABC, Generic[ClientT]):
 
         return lambda: self._call(read, deadline)
 
-    async def _call(self, call: Callable[[_Backend], Awaitable[T]], deadline: float) -> T:
+    async def _call[T](self, call: Callable[[_Backend], Awaitable[T]], deadline: float) -> T:
         async def on_session(session: Session) -> T:
             writer = self._writers.get(session) or self._writers.setdefault(session, QueueWriter())
             return await call(RemoteQueue(self._setup, writer, session, deadline))
@@ -10842,18 +10803,15 @@ class BaseQueue(abc.ABC, Generic[ClientT]):
     def _new_client(self) -> ClientT: ...
 
     @abc.abstractmethod
-    async def _on_session(self, call: Callable[[Session], Coroutine[Any, Any, T]]) -> T: ...
+    async def _on_session[T](self, call: Callable[[Session], Coroutine[Any, Any, T]]) -> T: ...
 
 
 # ---- _tasks/async_queue.py
 
-if TYPE_CHECKING:
-    from typing_extensions import Unpack
-
 _CHECK_TIMEOUT = 5.0
 
 
-class AsyncTask(BaseTask[InputT, ResultT]):
+class AsyncTask[InputT, ResultT](BaseTask[InputT, ResultT]):
     """A named function whose jobs a worker runs. `AsyncQueue.task` creates it."""
 
     async def enqueue(self, input: InputT = NO_INPUT, **options: Unpack[EnqueueOptions]) -> Enqueued:
@@ -10872,19 +10830,21 @@ class AsyncTask(BaseTask[InputT, ResultT]):
 
 class _AsyncTaskDecorator(typing.Protocol):
     @overload
-    def __call__(
+    def __call__[InputT, ResultT](
         self, function: AsyncFunction[InputT, ResultT], **options: Unpack[TaskOptions]
     ) -> AsyncTask[InputT, ResultT]: ...
     @overload
-    def __call__(
+    def __call__[InputT, ResultT](
         self, function: PlainFunction[InputT, ResultT], **options: Unpack[TaskOptions]
     ) -> AsyncTask[InputT, ResultT]: ...
     @overload
-    def __call__(
+    def __call__[T](
         self, function: Callable[[], Awaitable[T]], **options: Unpack[TaskOptions]
     ) -> AsyncTask[None, T]: ...
     @overload
-    def __call__(self, function: Callable[[], T], **options: Unpack[TaskOptions]) -> AsyncTask[None, T]: ...
+    def __call__[T](
+        self, function: Callable[[], T], **options: Unpack[TaskOptions]
+    ) -> AsyncTask[None, T]: ...
     @overload
     def __call__(self, **options: Unpack[TaskOptions]) -> _AsyncTaskDecorator: ...
 
@@ -10946,7 +10906,7 @@ class AsyncQueue(BaseQueue[AsyncClient]):
 
     def lifespan(
         self, **options: Unpack[QueueWorkerOptions]
-    ) -> Callable[[object], AsyncContextManager[None]]:
+    ) -> Callable[[object], AbstractAsyncContextManager[None]]:
         """Returns a lifespan for FastAPI or Starlette, which runs a worker while the application runs."""
 
         @contextlib.asynccontextmanager
@@ -10977,17 +10937,13 @@ class AsyncQueue(BaseQueue[AsyncClient]):
     def _new_client(self) -> AsyncClient:
         return AsyncClient()
 
-    async def _on_session(self, call: Callable[[Session], Coroutine[Any, Any, T]]) -> T:
+    async def _on_session[T](self, call: Callable[[Session], Coroutine[Any, Any, T]]) -> T:
         return await call(self.client._state.session)
 
 
 # ---- _tasks/blocking_queue.py
 
-if TYPE_CHECKING:
-    from typing_extensions import Unpack
-
-
-class Task(BaseTask[InputT, ResultT]):
+class Task[InputT, ResultT](BaseTask[InputT, ResultT]):
     """A named function whose jobs a worker runs. `Queue.task` creates it."""
 
     def enqueue(self, input: InputT = NO_INPUT, **options: Unpack[EnqueueOptions]) -> Enqueued:
@@ -11006,19 +10962,19 @@ class Task(BaseTask[InputT, ResultT]):
 
 class _TaskDecorator(typing.Protocol):
     @overload
-    def __call__(
+    def __call__[InputT, ResultT](
         self, function: AsyncFunction[InputT, ResultT], **options: Unpack[TaskOptions]
     ) -> Task[InputT, ResultT]: ...
     @overload
-    def __call__(
+    def __call__[InputT, ResultT](
         self, function: PlainFunction[InputT, ResultT], **options: Unpack[TaskOptions]
     ) -> Task[InputT, ResultT]: ...
     @overload
-    def __call__(
+    def __call__[T](
         self, function: Callable[[], Awaitable[T]], **options: Unpack[TaskOptions]
     ) -> Task[None, T]: ...
     @overload
-    def __call__(self, function: Callable[[], T], **options: Unpack[TaskOptions]) -> Task[None, T]: ...
+    def __call__[T](self, function: Callable[[], T], **options: Unpack[TaskOptions]) -> Task[None, T]: ...
     @overload
     def __call__(self, **options: Unpack[TaskOptions]) -> _TaskDecorator: ...
 
@@ -11084,7 +11040,7 @@ class Queue(BaseQueue[Client]):
     def _new_client(self) -> Client:
         return connect(wait=0)
 
-    async def _on_session(self, call: Callable[[Session], Coroutine[Any, Any, T]]) -> T:
+    async def _on_session[T](self, call: Callable[[Session], Coroutine[Any, Any, T]]) -> T:
         return self.client._wait(call)
 
 

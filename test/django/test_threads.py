@@ -38,6 +38,7 @@ def test_a_call_that_cannot_be_stored_is_refused(configure, manage):
         (threaded.call_in_pool.enqueue("pool_from_import", "emit"), "emit() cannot tell which task"),
         (threaded.step_in_process.enqueue("spawn"), "child process"),
         (threaded.step_in_process.enqueue("fork"), "child process"),
+        (threaded.step_in_process.enqueue("forkserver"), "child process"),
     ]
     for result, text in refusals:
         [error] = finished(result).errors

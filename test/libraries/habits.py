@@ -42,7 +42,7 @@ class Habits(unittest.TestCase):
         self.assertIn("no connection to 127.0.0.1", str(error))
 
     def test_a_silent_server_is_a_timeout_and_a_failed_handshake_an_ssl_error(self):
-        with socket.create_server(("127.0.0.1", 0)) as mute, self.assertRaises(socket.timeout):
+        with socket.create_server(("127.0.0.1", 0)) as mute, self.assertRaises(TimeoutError):
             address = f"127.0.0.1:{mute.getsockname()[1]}"
             sidelog.Producer(sidelog.Client(f"{address},{address}", None, 0.1), self.log)
         with self.assertRaises(ssl.SSLError) as caught:
@@ -59,8 +59,9 @@ class Habits(unittest.TestCase):
             run(operation, deadline)
             raise KeyboardInterrupt
 
-        with unittest.mock.patch.object(producer, "_run_next", lose_answer), self.assertRaises(
-            KeyboardInterrupt
+        with (
+            unittest.mock.patch.object(producer, "_run_next", lose_answer),
+            self.assertRaises(KeyboardInterrupt),
         ):
             producer.append([sidelog.Record(b"a")])
         with self.assertRaises(sidelog.Error) as caught:
@@ -101,7 +102,7 @@ class Habits(unittest.TestCase):
             ({"idempotency_key": ""}, "from 1 to 256"),
             ({"at": datetime.datetime(2030, 1, 1)}, "time zone"),
             ({"after": float("nan")}, "seconds or a timedelta"),
-            ({"after": 1, "at": datetime.datetime.now(datetime.timezone.utc)}, "not both"),
+            ({"after": 1, "at": datetime.datetime.now(datetime.UTC)}, "not both"),
         ]:
             with self.subTest(words), self.assertRaisesRegex((ValueError, TypeError), words):
                 self.client.append(self.log, **{"value": "a", **arguments})

@@ -74,7 +74,7 @@ def flood(client, log, threads):
 def append(client, log, value, options="{}"):
     options = json.loads(options)
     if "at" in options:
-        options["at"] = datetime.datetime.fromtimestamp(options["at"], datetime.timezone.utc)
+        options["at"] = datetime.datetime.fromtimestamp(options["at"], datetime.UTC)
     receipt = client.append(log, value, **options)
     place = ["offset", receipt.offset] if receipt.due is None else ["id", receipt.scheduled_id]
     say(*place, "duplicate" if receipt.duplicate else "new")

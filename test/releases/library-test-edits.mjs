@@ -13,6 +13,8 @@ const CHANGED_BEHAVIOR = [
   ['test/client/client.test.ts', 'outcomeUnknown && error.retriable', 'outcomeUnknown && !error.retriable'],
   // Since 0.11, a worker retires a cron that its code lacks, instead of warning about it.
   ['clients/python/tests/long/test_task_setup.py', `'the cron "echo"' in caplog.text and `, ''],
+  // Since 0.11, the Python library requires Python 3.15, so mypy cannot parse it as 3.8.
+  ['test/libraries/guides.test.ts', '--python-version 3.8', '--python-version 3.15'],
   // Since 0.11, a Python reader stores its start before its first read.
   [
     'test/libraries/examples/foreign.ts',

@@ -173,7 +173,7 @@ export function openFiles(pid: number): number | null {
 
 /** Whether a program is on the PATH. Python must also run, and be as recent as our library requires. */
 export function hasProgram(name: string): boolean {
-  if (name === 'python3') return spawnSync(name, ['-c', 'import sys; assert sys.version_info >= (3, 8)']).status === 0;
+  if (name === 'python3') return spawnSync(name, ['-c', 'import sys; assert sys.version_info >= (3, 15)']).status === 0;
   return (process.env['PATH'] ?? '').split(':').some((folder) => existsSync(join(folder, name)));
 }
 

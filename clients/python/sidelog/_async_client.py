@@ -6,8 +6,9 @@ import asyncio
 import os
 import ssl
 import time
+from collections.abc import AsyncIterator, Iterable, Sequence
 from datetime import datetime
-from typing import TYPE_CHECKING, Any, AsyncIterator, Iterable, Sequence
+from typing import Any, Unpack
 
 from ._async_worker import AsyncWorker
 from ._core import admin, compaction, cron, group_info, logs, scheduled, status
@@ -24,7 +25,7 @@ from ._core.logs import LogInfo, LogSettings
 from ._core.producer import ProducerState
 from ._core.read import Cursor, OnDamage, PositionState, ReadHistory, pin_of_log_uid
 from ._core.records import Headers, Record, encode
-from ._core.request import Operation, T
+from ._core.request import Operation
 from ._core.scheduled import ScheduledRecord, ScheduledStatus
 from ._core.status import JobStatus
 from ._core.wire import Duration, Text
@@ -35,9 +36,6 @@ from ._io.session import Session, countdown, deadline_after, holding
 from ._replacement import OnLogReplaced, notifier
 from ._tables import AsyncTableReader
 from ._work.state import WorkerOptions
-
-if TYPE_CHECKING:
-    from typing_extensions import Unpack
 
 _SHUTDOWN_TIMEOUT = 20.0  # shorter than the 30 seconds after which gunicorn and Kubernetes kill a process
 
@@ -445,10 +443,10 @@ class AsyncClient:
             for record in records:
                 yield record
 
-    async def _run(self, operation: Operation[T], timeout: Duration | None) -> T:
+    async def _run[T](self, operation: Operation[T], timeout: Duration | None) -> T:
         return await self._run_until(operation, deadline_after(timeout))
 
-    async def _run_until(self, operation: Operation[T], deadline: float) -> T:
+    async def _run_until[T](self, operation: Operation[T], deadline: float) -> T:
         return await self._state.session.run(operation, deadline)
 
 

@@ -7,8 +7,13 @@ import queue
 import ssl
 import threading
 import time
+from collections.abc import Callable, Coroutine, Iterable, Iterator, Sequence
 from datetime import datetime
-from typing import TYPE_CHECKING, Any, Callable, Coroutine, Generic, Iterable, Iterator, Sequence, cast
+from typing import (
+    Any,
+    Unpack,
+    cast,
+)
 
 from ._core import admin, compaction, cron, group_info, logs, scheduled, status
 from ._core.admin import GroupChanges, GroupSettings
@@ -24,7 +29,7 @@ from ._core.keys import BatchReceipt, Conditions, KeyedLogs, KeyHistory, KeyStar
 from ._core.logs import LogInfo, LogSettings
 from ._core.read import OnDamage, ReadHistory, pin_of_log_uid
 from ._core.records import Headers, Record, encode
-from ._core.request import Operation, Request, T
+from ._core.request import Operation, Request
 from ._core.routing import Router
 from ._core.scheduled import ScheduledRecord, ScheduledStatus
 from ._core.status import JobStatus
@@ -41,9 +46,6 @@ from ._replacement import OnLogReplaced, notifier
 from ._streams import KeyFollower, Position, consume
 from ._tables import TableReader
 from ._worker import Worker
-
-if TYPE_CHECKING:
-    from typing_extensions import Unpack
 
 
 class _ProcessState:
@@ -65,7 +67,7 @@ class _ProcessState:
         return self._permits[log]
 
 
-class _RouterAttribute(Generic[T]):
+class _RouterAttribute[T]:
     """Exposes an attribute of the client's router for reading and writing."""
 
     def __set_name__(self, owner: type, name: str) -> None:
@@ -535,16 +537,16 @@ class Client:
             self._own_state = _ProcessState(self._dialer, self._known, self._on_log_replaced)
         return self._own_state
 
-    def _wait(self, start: Callable[[Session], Coroutine[Any, Any, T]]) -> T:
+    def _wait[T](self, start: Callable[[Session], Coroutine[Any, Any, T]]) -> T:
         return self._state.background.run(LoopCall(start))
 
-    def _call(self, request: Request[T]) -> T:
+    def _call[T](self, request: Request[T]) -> T:
         return self._wait(lambda session: session.call(request))
 
-    def _run(self, operation: Operation[T], timeout: Duration | None) -> T:
+    def _run[T](self, operation: Operation[T], timeout: Duration | None) -> T:
         return self._run_until(operation, deadline_after(timeout))
 
-    def _run_until(self, operation: Operation[T], deadline: float) -> T:
+    def _run_until[T](self, operation: Operation[T], deadline: float) -> T:
         try:
             request = next(operation)
             while True:

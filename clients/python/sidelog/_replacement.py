@@ -3,9 +3,9 @@
 from __future__ import annotations
 
 import logging
-from typing import Callable, Optional
+from collections.abc import Callable
 
-OnLogReplaced = Optional[Callable[[str], object]]
+OnLogReplaced = Callable[[str], object] | None
 logger = logging.getLogger("sidelog")
 
 

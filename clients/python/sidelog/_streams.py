@@ -2,15 +2,16 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterable, Iterator
 from dataclasses import dataclass
-from typing import TYPE_CHECKING, Iterable, Iterator
+from typing import TYPE_CHECKING
 
 from ._core.errors import Error
 from ._core.follow import FollowStart, KeyFollowerState
 from ._core.producer import ProducerState, encoded_batches, note_stored
 from ._core.read import Cursor, OnDamage, PositionState
 from ._core.records import Record
-from ._core.request import Operation, T
+from ._core.request import Operation
 from ._core.wire import NO_EXT, Duration, Text
 from ._io.background import CallSequence
 from ._io.handoff import LoopCall
@@ -26,7 +27,7 @@ class _Sequenced:
     client: Client
     _sequence: CallSequence
 
-    def _run_next(self, operation: Operation[T], deadline: float) -> T:
+    def _run_next[T](self, operation: Operation[T], deadline: float) -> T:
         """The whole operation runs on the I/O thread, where no signal handler can interrupt it."""
         call: LoopCall[T] = LoopCall(lambda session: session.run(operation, deadline))
         return self._sequence.run(self.client._state.background, call, deadline)

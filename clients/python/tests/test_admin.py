@@ -103,7 +103,9 @@ def test_a_list_of_scheduled_records_continues_after_a_page(client, log, monkeyp
     monkeypatch.setattr("sidelog._core.scheduled._PAGE_SIZE", 2)
     ids = [client.append(log, [n], after=3600 + n).scheduled_id for n in range(5)]
     pending = client.list_scheduled(log)
-    assert [(each.scheduled_id, *each.record.json()) for each in pending] == list(zip(ids, range(5)))
+    assert [(each.scheduled_id, *each.record.json()) for each in pending] == list(
+        zip(ids, range(5), strict=True)
+    )
     assert client.list_scheduled(log, limit=3) == pending[:3]
     assert client.run_scheduled(log, ids[3])
     assert next(client.consume(log, follow=True)).json() == [3]

@@ -4,6 +4,7 @@ import asyncio
 import contextlib
 import struct
 import time
+from itertools import pairwise
 
 import pytest
 
@@ -90,6 +91,6 @@ def test_moves_slow_down_during_an_outage_and_are_immediate_again_after_it():
     failover = Failover(3)
     moved_at = [second for second in range(300) if failover.try_move(second)]
     assert moved_at[:3] == [0, 1, 2]
-    assert all(8 <= later - earlier <= 16 for earlier, later in zip(moved_at[12:], moved_at[13:]))
+    assert all(8 <= later - earlier <= 16 for earlier, later in pairwise(moved_at[12:]))
     assert failover.try_move(400) and failover.try_move(400)
     assert not Failover(1).try_move(0)

@@ -1,6 +1,6 @@
 import json
 import time
-from datetime import datetime, timezone
+from datetime import UTC, datetime
 from pathlib import Path
 
 import pytest
@@ -17,7 +17,7 @@ def test_sign_link_matches_the_vectors(vector):
         vector["log"],
         bytes.fromhex(vector["keyHex"]),
         secret=vector["secret"],
-        expires_at=datetime.fromtimestamp(vector["expires"], timezone.utc),
+        expires_at=datetime.fromtimestamp(vector["expires"], UTC),
         stream=vector["mode"] == "stream",
     )
     assert link == vector["link"]
@@ -38,7 +38,7 @@ def test_a_link_expires_after_valid_for(valid_for, seconds):
         {"secret": SECRET + " chat"},
         {"valid_for": 0},
         {"expires_at": datetime(2030, 1, 1)},
-        {"expires_at": datetime.now(timezone.utc), "valid_for": 1},
+        {"expires_at": datetime.now(UTC), "valid_for": 1},
     ],
 )
 def test_sign_link_rejects_bad_arguments_without_quoting_the_secret(change):

@@ -6,7 +6,7 @@ import os
 import queue
 import sys
 import threading
-from datetime import datetime, timedelta, timezone
+from datetime import UTC, datetime, timedelta
 
 import sidelog
 
@@ -144,7 +144,7 @@ class Capabilities:
     )
 
     def enqueue(self, at=None, **fields):
-        due = None if at is None else datetime.fromtimestamp(at / 1000, timezone.utc)
+        due = None if at is None else datetime.fromtimestamp(at / 1000, UTC)
         receipt = self.client.append(at=due, **arguments_of(fields))
         return {"offset": receipt.offset, "id": receipt.scheduled_id, "duplicate": receipt.duplicate}
 

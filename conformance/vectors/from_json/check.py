@@ -3,8 +3,6 @@
 Usage: check.py [protocol.json]
 """
 
-from __future__ import annotations
-
 import json
 import sys
 from pathlib import Path

@@ -1,11 +1,9 @@
 """Encodes and decodes layouts as protocol.json describes them. Values have the form that the vectors use."""
 
-from __future__ import annotations
-
 import re
-from typing import Any, Dict
+from typing import Any
 
-Json = Dict[str, Any]
+Json = dict[str, Any]
 
 
 class Invalid(Exception):

@@ -1,7 +1,5 @@
 """Encodes and decodes prefaces, frames and batches as protocol.json describes them."""
 
-from __future__ import annotations
-
 import gzip
 import zlib
 
@@ -130,7 +128,7 @@ class Messages(Fields):
             raise Invalid("attributes", "UNSUPPORTED_COMPRESSION")
         try:
             body = unpack(bytes.fromhex(batch["packed"]))
-        except (OSError, EOFError, zlib.error):
+        except OSError, EOFError, zlib.error:
             raise Invalid("packed") from None
         if len(body) != batch["raw_len"]:
             raise Invalid("raw_len")

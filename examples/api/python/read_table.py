@@ -1,6 +1,4 @@
 # Example of: Client.read_table
-from __future__ import annotations
-
 from datetime import timedelta
 
 import sidelog

@@ -1,5 +1,5 @@
 # The build context is the root of the repository, which contains the client library.
-FROM python:3.11-slim
+FROM python:3.15-slim
 WORKDIR /app
 COPY clients/python /tmp/sidelog
 COPY examples/apps/fastapi-jobs/requirements.txt ./

@@ -132,7 +132,7 @@ async def stop_early_async(context):
 def fall_back():
     try:
         outcome = step("charge", fail_once, current_job().id)
-    except (Declined, StepFailed):
+    except Declined, StepFailed:
         outcome = step("invoice", str, "invoiced")
     fail_once(f"snooze {current_job().id}")
     return outcome
@@ -142,7 +142,7 @@ def fall_back():
 async def fall_back_async():
     try:
         outcome = await astep("charge", fail_once, current_job().id)
-    except (Declined, StepFailed):
+    except Declined, StepFailed:
         outcome = await astep("invoice", str, "invoiced")
     fail_once(f"snooze {current_job().id}")
     return outcome

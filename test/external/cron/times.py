@@ -4,9 +4,9 @@ import itertools
 import json
 import sys
 from datetime import datetime, timedelta
+from zoneinfo import ZoneInfo, reset_tzpath
 
 from cronsim import CronSim, CronSimError
-from zoneinfo import ZoneInfo, reset_tzpath
 
 # Use the pinned tzdata package instead of the system's database.
 reset_tzpath([])

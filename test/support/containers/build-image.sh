@@ -26,7 +26,8 @@ make_stand_in() {
   root=$(buildah mount "$container")
   cp -a "$cache/debian/." "$root"
   chroot "$root" /usr/sbin/useradd --create-home --uid 1000 node
-  chroot "$root" /usr/bin/python3 -m venv /usr/local
+  cp -a "$cache/python" "$root/opt/python"
+  chroot "$root" /opt/python/bin/python3 -m venv /usr/local
   mkdir -p "$root"/usr/local/{etc,lib/node_modules}
   cp "$node" "$root/usr/local/bin/node"
   cp -r "$(npm root --global)/npm" "$root/usr/local/lib/node_modules"
@@ -49,7 +50,11 @@ remove_unused_images() {
 
 # Containers are left over only if an earlier build was killed.
 buildah rm --all
-buildah inspect --type image stand-in &> /dev/null || make_stand_in
+recipe=$(cat "$0" "$cache/python/fetched")
+if [[ $(cat "$store/stand-in-recipe" 2> /dev/null) != "$recipe" ]]; then
+  make_stand_in
+  echo "$recipe" > "$store/stand-in-recipe"
+fi
 remove_unused_images
 for base; do buildah tag "${base#*=}" "${base%%=*}"; done
 buildah build --pull-never --format docker --volume "$cache/packages:/packages" \

@@ -32,7 +32,7 @@ export interface Image {
 
 /** Whether this machine can build and run images. If not, the runner reports a skip with the reason. */
 export function hasContainers(): boolean {
-  const fetched = [join(CONTAINERS, 'debian'), NODE_26, COMPOSE_PROGRAM];
+  const fetched = [join(CONTAINERS, 'debian'), join(CONTAINERS, 'python/fetched'), NODE_26, COMPOSE_PROGRAM];
   const hasTools = hasProgram('buildah') && fetched.every((path) => existsSync(path));
   return (
     skipUnless(process.getuid?.() === 0 && canIsolate(), 'containers need root and namespaces') &&

@@ -3,8 +3,6 @@
 It parses the sources, because the fields of classes are documented in comments.
 """
 
-from __future__ import annotations
-
 import ast
 import io
 import json
@@ -33,7 +31,7 @@ def read_module(path: Path) -> None:
             table[token.start[0]] = token.string.lstrip("# ")
     module = ast.parse(source)
     for node in ast.walk(module):
-        if isinstance(node, (ast.Assign, ast.AnnAssign)):
+        if isinstance(node, (ast.Assign, ast.AnnAssign, ast.TypeAlias)):
             text, line = trailing.get(node.end_lineno, ""), node.lineno - 1
             while line in standalone:
                 text, line = f"{standalone[line]} {text}", line - 1
@@ -43,6 +41,8 @@ def read_module(path: Path) -> None:
             definitions[node.name] = node
         elif isinstance(node, ast.Assign):
             definitions[ast.unparse(node.targets[0])] = node
+        elif isinstance(node, ast.TypeAlias):
+            definitions[node.name.id] = node
 
 
 def exported_names(package: Path) -> list[str]:
@@ -60,11 +60,16 @@ def lineage(node: ast.ClassDef) -> Iterator[ast.ClassDef]:
     yield node
 
 
+def generic_name(node: ast.ClassDef | ast.FunctionDef | ast.AsyncFunctionDef) -> str:
+    parameters = ", ".join(map(ast.unparse, node.type_params))
+    return f"{node.name}[{parameters}]" if parameters else node.name
+
+
 def describe_function(node: ast.FunctionDef | ast.AsyncFunctionDef) -> Item:
     keyword = "async def" if isinstance(node, ast.AsyncFunctionDef) else "def"
     parameters = re.sub(r"^(self|cls)\b(, )?(/, )?", "", ast.unparse(node.args)).replace("=", " = ")
     returns = f" -> {ast.unparse(node.returns)}" if node.returns else ""
-    signature = f"{keyword} {node.name}({parameters}){returns}"
+    signature = f"{keyword} {generic_name(node)}({parameters}){returns}"
     return {"name": node.name, "doc": ast.get_docstring(node) or "", "signatures": [signature]}
 
 
@@ -119,7 +124,7 @@ def describe_class(node: ast.ClassDef) -> Item:
     return {
         "name": node.name,
         "doc": ast.get_docstring(node) or "",
-        "signatures": [f"class {node.name}({', '.join(bases)})".removesuffix("()")],
+        "signatures": [f"class {generic_name(node)}({', '.join(bases)})".removesuffix("()")],
         "fields": list(fields.values()),
         "methods": list(methods.values()),
     }

@@ -4,7 +4,8 @@ from __future__ import annotations
 
 import ipaddress
 import re
-from typing import NamedTuple, Sequence
+from collections.abc import Sequence
+from typing import NamedTuple
 
 DEFAULT_PORT = 8400
 _PORT_OF_SCHEME = {"sidelog": DEFAULT_PORT, "http": 80, "https": 443}

@@ -2,17 +2,18 @@
 
 from __future__ import annotations
 
+from collections.abc import Mapping
 from datetime import datetime
 from struct import pack
-from typing import Any, Literal, Mapping, Optional, TypedDict, Union
+from typing import Any, Literal, TypedDict
 
 from . import wire
 from .errors import Code, Refused
 from .request import Operation, Request, numbers, send
 from .wire import NO_EXT, U64_MAX, Duration, Feature, Fields, milliseconds, ranged, text
 
-GroupStart = Union[Literal["earliest", "latest"], int, datetime]
-Labels = Mapping[str, Optional[str]]
+GroupStart = Literal["earliest", "latest"] | int | datetime
+Labels = Mapping[str, str | None]
 _FROM_OFFSET, _FROM_TIME = 0, 3
 _NAMED_STARTS = {"earliest": 1, "latest": 2}
 _DEAD_JOBS_PER_REQUEST_MAX = 2**32 - 1

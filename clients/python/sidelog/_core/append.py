@@ -3,10 +3,11 @@
 from __future__ import annotations
 
 import uuid
+from collections.abc import Callable
 from dataclasses import dataclass
 from datetime import datetime
 from struct import pack
-from typing import Any, Callable, Dict, List, Union
+from typing import Any
 
 from . import wire
 from .errors import Code, Refused
@@ -14,12 +15,12 @@ from .fingerprint import untraced_fingerprint
 from .identity import KnownLogs, current_pin, pin_of_uid
 from .producer import ProducerPool
 from .records import Headers, Record, encode, encode_batch, encode_json
-from .request import Operation, Request, T, numbers, send
+from .request import Operation, Request, numbers, send
 from .routing import Router
 from .scheduled import idempotency_key_of
 from .wire import NO_EXT, NONE, Duration, Feature, Text, long_bytes, text, to_bytes
 
-Value = Union[Text, Dict[str, Any], List[Any], None]
+Value = Text | dict[str, Any] | list[Any] | None
 CONCURRENT_APPENDS_MAX = 64  # per client and log, because a log remembers a limited number of producers
 _TLV_KEY = 6
 _ACCEPTS_CANCELED = wire.sized("ext", pack(">HHB", 9, 1, 1))  # not critical, so any server accepts it
@@ -101,7 +102,7 @@ class _LogIdentity:
         return pin != pins[1]
 
 
-def _on_current_log(store: Callable[[bytes], Operation[T]], pin: bytes) -> Operation[T]:
+def _on_current_log[T](store: Callable[[bytes], Operation[T]], pin: bytes) -> Operation[T]:
     try:
         return (yield from store(pin))
     except Refused as error:

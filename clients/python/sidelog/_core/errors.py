@@ -159,7 +159,7 @@ class UnknownHost(Unavailable, socket.gaierror):
     """The host name could not be resolved."""
 
 
-class TimedOut(Unavailable, socket.timeout):
+class TimedOut(Unavailable, TimeoutError):
     """The server did not respond in time."""
 
 
@@ -174,7 +174,7 @@ class Untrusted(TlsFailed, ssl.SSLCertVerificationError):
 _WRAPPERS: list[tuple[type[OSError], type[Unavailable]]] = [
     (ssl.SSLCertVerificationError, Untrusted),
     (ssl.SSLError, TlsFailed),
-    (socket.timeout, TimedOut),
+    (TimeoutError, TimedOut),
     (socket.gaierror, UnknownHost),
 ]
 

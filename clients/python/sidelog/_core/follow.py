@@ -5,7 +5,7 @@ from __future__ import annotations
 import math
 from collections import deque
 from struct import pack
-from typing import Literal, Union
+from typing import Literal
 
 from . import wire
 from .errors import Code, Refused
@@ -16,7 +16,7 @@ from .records import Record
 from .request import Operation, Request
 from .wire import NO_EXT, U64_MAX, Feature, Text, long_bytes, ranged, text
 
-FollowStart = Union[int, Literal["earliest", "latest"], None]
+FollowStart = int | Literal["earliest", "latest"] | None
 _TLV_MAX_WAIT = 3
 _KEY_WAIT_MS = 10_000
 _KEY_POLL_INTERVAL = 0.5  # seconds between reads from a server that cannot wait for a key

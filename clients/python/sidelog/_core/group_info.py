@@ -113,7 +113,7 @@ def _parse_group(fields: Fields) -> dict[str, Any]:
 
     def read(**layouts: str) -> None:
         """A name with a leading underscore skips its field."""
-        values = zip(layouts, fields.numbers("".join(layouts.values())))
+        values = zip(layouts, fields.numbers("".join(layouts.values())), strict=True)
         group.update({name: value for name, value in values if not name.startswith("_")})
 
     read(lease="I", max_attempts="H", delay="I", max_delay="I")

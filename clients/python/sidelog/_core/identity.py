@@ -11,7 +11,7 @@ from bisect import bisect_right
 
 from . import wire
 from .errors import Code, Error, Refused
-from .request import Operation, Request, T, send
+from .request import Operation, Request, send
 from .rollback import TermRange
 from .wire import NO_EXT, Fields, text
 
@@ -140,7 +140,7 @@ def advise_forget(error: Error) -> None:
         error.args = (f"{error}; call client.forget(log) to use the offsets and ids of the new log",)
 
 
-def send_pinned(request: Request[T]) -> Operation[T]:
+def send_pinned[T](request: Request[T]) -> Operation[T]:
     try:
         return (yield from send(request))
     except Refused as error:

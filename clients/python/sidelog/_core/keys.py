@@ -3,9 +3,10 @@
 from __future__ import annotations
 
 import secrets
+from collections.abc import Iterable, Mapping
 from dataclasses import dataclass
 from struct import pack
-from typing import Iterable, Literal, Mapping, NamedTuple, Union
+from typing import Literal, NamedTuple
 
 from . import wire
 from .errors import Code, KeyChanged, Refused
@@ -27,8 +28,8 @@ from .wire import (
     to_bytes,
 )
 
-Conditions = Union[Mapping[str, int], Mapping[bytes, int], Mapping[Text, int]]
-KeyStart = Union[int, Literal["earliest"], None]
+Conditions = Mapping[str, int] | Mapping[bytes, int] | Mapping[Text, int]
+KeyStart = int | Literal["earliest"] | None
 _CONDITIONS_MAX = 100
 LAST_OF_KEY = 2
 _DUPLICATE = 1

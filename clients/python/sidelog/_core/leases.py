@@ -7,7 +7,7 @@ import math
 import typing
 from dataclasses import dataclass
 from struct import pack, unpack_from
-from typing import NamedTuple, Union
+from typing import NamedTuple
 
 from .job import ERROR_SIZE_MAX, Dead, Job, Retry, Snooze, error_text
 from .protocol import SILENCE
@@ -46,7 +46,7 @@ _WATCHED_INTERVAL = 0.5
 _ISOLATED_FROM_ATTEMPT = 3
 
 
-Ending = Union[Result, BaseException, None]  # what a handler has returned or raised
+Ending = Result | BaseException | None  # what a handler has returned or raised
 
 
 class Action(enum.IntEnum):

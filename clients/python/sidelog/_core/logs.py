@@ -2,15 +2,16 @@
 
 from __future__ import annotations
 
+from collections.abc import Callable, Sequence
 from dataclasses import dataclass, replace
 from datetime import datetime, timedelta
 from struct import pack
-from typing import Any, Callable, Sequence, TypedDict
+from typing import Any, TypedDict
 
 from . import compaction, wire
 from .errors import Code, Refused, refusal
 from .identity import KnownLogs, pin_of_uid, send_pinned
-from .request import Operation, Request, T, numbers, send
+from .request import Operation, Request, numbers, send
 from .wire import NO_EXT, NONE, U64_MAX, Duration, Feature, Fields, milliseconds, ranged, text
 
 _FSYNC = 1
@@ -111,7 +112,7 @@ def _alter(log: str, settings: LogSettings) -> Operation[None]:
         yield from send(request)
 
 
-def _with_compaction(
+def _with_compaction[T](
     log: str, settings: LogSettings, apply: Callable[[LogSettings], Operation[T]]
 ) -> Operation[T]:
     """Applies the setting `compact`, and leaves the others to `apply`."""

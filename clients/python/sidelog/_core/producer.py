@@ -4,8 +4,8 @@ from __future__ import annotations
 
 import os
 import uuid
+from collections.abc import Iterable, Iterator
 from struct import pack
-from typing import Iterable, Iterator
 
 from .errors import Code, Error, Refused, forbid_repeat
 from .records import BATCH_HEADER_SIZE, Record, encode, encode_batch

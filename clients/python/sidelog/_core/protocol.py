@@ -5,12 +5,13 @@ from __future__ import annotations
 import math
 import random
 import struct
+from collections.abc import Callable, Iterator
 from struct import pack, unpack_from
-from typing import Callable, Iterator, NamedTuple
+from typing import NamedTuple
 
 from . import wire
 from .errors import Code, Refused, refusal, violation
-from .request import Operation, Request, T, raw, send
+from .request import Operation, Request, raw, send
 from .wire import FATAL, MAX_FRAME, NO_EXT, RESPONSE, Feature, Fields, frame, long_bytes, sized, text
 
 PREFACE = b"\xfaSLGC\x01\x01\x00"
@@ -28,7 +29,7 @@ class Terms(NamedTuple):
     idle: float = 30.0
     cluster: bytes = ANY_CLUSTER
 
-    def payload_of(self, request: Request[T]) -> bytes:
+    def payload_of[T](self, request: Request[T]) -> bytes:
         """Returns the bytes to send. Raises Refused if this server cannot take the request."""
         payload = (request.jobs_payload if self.features & int(Feature.JOBS) else None) or request.payload
         if int(request.needs) & ~self.features:  # operators on an IntFlag are slow

@@ -4,8 +4,9 @@ from __future__ import annotations
 
 import math
 import re
+from collections.abc import Callable, Iterator
 from struct import pack, unpack_from
-from typing import Callable, Iterator, NamedTuple, Optional
+from typing import NamedTuple
 
 from .errors import Code, DamagedBatch, Error, Refused
 from .identity import KnownLogs, pin_of_uid
@@ -15,7 +16,7 @@ from .rollback import TermRange, reported_term, term_of_batch, with_prev_term
 from .routing import Router
 from .wire import FETCH, GET_POSITION, LINEARIZABLE, NO_EXT, NONE, PUT_POSITION, Fields, log_pin, ranged, text
 
-OnDamage = Optional[Callable[[DamagedBatch], object]]
+OnDamage = Callable[[DamagedBatch], object] | None
 _FROM_OFFSET, _FROM_EARLIEST, _FROM_END = range(3)
 
 
@@ -25,7 +26,7 @@ class FetchResponse(NamedTuple):
     batches: bytes
     log_start: int
     committed_end: int
-    prev_term: Optional[int]  # noqa: UP045 (None if the log cannot roll back)
+    prev_term: int | None  # None if the log cannot roll back
 
 
 class ReadHistory:

@@ -7,8 +7,9 @@ import functools
 import json
 import struct
 import zlib
+from collections.abc import Callable, Iterable, Mapping
 from struct import pack, unpack_from
-from typing import Any, Callable, Iterable, Mapping, NamedTuple, Optional, Tuple, Union
+from typing import Any, NamedTuple
 
 from .errors import Code, DamagedBatch
 from .wire import MAX_FRAME, Fields, Text, ranged, sized, text, to_bytes
@@ -20,13 +21,12 @@ _COPY_PRODUCER = pack(">HQ", 2, 2**53 - 3)  # the epoch and producer id of a bat
 _new_encoder = functools.partial(json.JSONEncoder, separators=(",", ":"), allow_nan=False, ensure_ascii=False)
 _JSON = _new_encoder()
 
-Headers = Union[Mapping[str, Text], Iterable[Tuple[str, Text]]]
+Headers = Mapping[str, Text] | Iterable[tuple[str, Text]]
 
 
 class _RecordFields(NamedTuple):
-    # `typing.get_type_hints` evaluates these, and Python 3.8 cannot evaluate `bytes | None`.
-    value: Optional[bytes]  # noqa: UP045
-    key: Optional[bytes] = None  # noqa: UP045
+    value: bytes | None
+    key: bytes | None = None
     time: int = 0  # milliseconds since 1970, 0 = unknown
     offset: int = -1  # assigned by the log
 
@@ -151,7 +151,7 @@ def _split_records(packed: bytes, packing: int, count: int) -> list[bytes]:
     try:
         body = Fields(unpack_body(packed, packing))
         parts = [body.sized("I") for _ in range(count)]
-    except (DamagedBatch, struct.error, zlib.error):
+    except DamagedBatch, struct.error, zlib.error:
         return []
     return [] if body.left or any(len(data) < 9 or data[0] > 7 for data in parts) else parts
 

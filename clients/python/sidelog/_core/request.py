@@ -3,18 +3,18 @@
 from __future__ import annotations
 
 import struct
+from collections.abc import Callable, Generator
 from dataclasses import dataclass
-from typing import Any, Callable, Generator, Generic, TypeVar, cast
+from typing import Any, cast
 
 from .wire import TIMEOUT_MS, Feature, Fields
 
-T = TypeVar("T")
 RESPONSE_TIMEOUT = TIMEOUT_MS / 1000 + 10
 LONG_POLL = 20.0  # seconds that the server holds a claim or a read at the end of the log
 
 
 @dataclass
-class Request(Generic[T]):
+class Request[T]:
     """A request, with the rules for sending it again."""
 
     op: int
@@ -38,10 +38,10 @@ class Request(Generic[T]):
         return self.is_repeatable if self.is_call_repeatable is None else self.is_call_repeatable
 
 
-Operation = Generator[Request[Any], Any, T]
+type Operation[T] = Generator[Request[Any], Any, T]
 
 
-def send(request: Request[T]) -> Operation[T]:
+def send[T](request: Request[T]) -> Operation[T]:
     """The operation that consists of one request."""
     return cast(T, (yield request))
 

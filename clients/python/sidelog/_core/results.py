@@ -54,6 +54,6 @@ def decode_result(result: Result) -> Any:
     if result.kind == ResultKind.JSON:
         try:
             return json.loads(result.data.decode())
-        except (ValueError, RecursionError):
+        except ValueError, RecursionError:
             return result.data
     return result.data if result.kind == ResultKind.BYTES else None

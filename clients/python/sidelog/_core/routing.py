@@ -5,13 +5,14 @@ from __future__ import annotations
 import math
 import random
 import ssl
-from typing import Any, Callable, Sequence
+from collections.abc import Callable, Sequence
+from typing import Any
 
 from .address import Address, parse_addresses
 from .errors import Code, ConnectionRefused, Error, Refused, Unavailable, wrap
 from .failover import LEADERLESS_MAX, Failover
 from .protocol import ANY_CLUSTER, Terms
-from .request import Operation, Request, T
+from .request import Operation, Request
 from .wire import REDIRECT
 
 
@@ -70,7 +71,7 @@ class Router:
         is_cut_off = Code.NOT_LEADER <= error.code <= Code.LEADERSHIP_LOST and failing_for >= LEADERLESS_MAX
         return error.code == Code.SHUTTING_DOWN or (is_cut_off and self.failover.try_move(now))
 
-    def on_any_cluster(self, start: Callable[[], Operation[T]]) -> Operation[T]:
+    def on_any_cluster[T](self, start: Callable[[], Operation[T]]) -> Operation[T]:
         """Runs an operation that depends on no earlier state, even if the server has lost its data."""
         known = self.cluster
         try:

@@ -10,7 +10,7 @@ import re
 from collections import deque
 from dataclasses import dataclass
 from struct import unpack_from
-from typing import Literal, NamedTuple, Union
+from typing import Literal, NamedTuple
 
 from .compaction import compaction_request, table_kind_request
 from .errors import Code, DamagedBatch, Refused, refusal, violation
@@ -56,7 +56,7 @@ class TableCaughtUp:
     loading: bool = False  # the log is a mirror that was loading, so keys may be missing or outdated
 
 
-TableEvent = Union[TableReset, TableRecord, TableCaughtUp]
+TableEvent = TableReset | TableRecord | TableCaughtUp
 
 
 class _LogRange(NamedTuple):
@@ -69,7 +69,7 @@ class _LogRange(NamedTuple):
 
 
 # The log's range at a start, the next batches, or None if the reader must start again.
-TableResponse = Union[_LogRange, bytes, None]
+TableResponse = _LogRange | bytes | None
 
 
 class TableState:

@@ -6,9 +6,10 @@ import enum
 import functools
 import math
 import struct
-from datetime import datetime, timedelta, timezone
+from collections.abc import Collection, Iterable
+from datetime import UTC, datetime, timedelta
 from struct import pack
-from typing import Any, Collection, Iterable, Union
+from typing import Any
 
 HELLO, AUTH, PING, GOAWAY, CANCEL, CREATE_LOG = 0x01, 0x02, 0x03, 0x04, 0x05, 0x11
 PRODUCE, INIT_PRODUCER, SCHEDULE, CANCEL_SCHEDULED, APPEND_ONCE = 0x20, 0x21, 0x24, 0x25, 0x28
@@ -36,8 +37,8 @@ MAX_FRAME = 64 << 20
 CRITICAL = 0x8000  # a bit of a TLV's type
 TLV_LOG_UID = 2
 
-Duration = Union[float, timedelta]  # a number means seconds
-Text = Union[str, bytes]
+Duration = float | timedelta  # a number means seconds
+Text = str | bytes
 
 
 class Feature(enum.IntFlag):
@@ -61,7 +62,7 @@ class Feature(enum.IntFlag):
     PREV_TERM = 131072
 
 
-@functools.lru_cache(maxsize=None)
+@functools.cache
 def _codec_of(layout: str) -> struct.Struct:
     return struct.Struct(f">{layout}")
 
@@ -161,7 +162,7 @@ def milliseconds(what: str, duration: Duration, days_max: float) -> int:
 
 
 def datetime_of(unix_ms: int) -> datetime:
-    return datetime.fromtimestamp(unix_ms / 1000, timezone.utc)
+    return datetime.fromtimestamp(unix_ms / 1000, UTC)
 
 
 def critical(kind: int, value: bytes) -> bytes:

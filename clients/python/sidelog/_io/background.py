@@ -10,10 +10,10 @@ import os
 import threading
 import time
 import weakref
-from typing import Any, Callable
+from collections.abc import Callable
+from typing import Any
 
 from .._core.errors import queue_timeout
-from .._core.request import T
 from .dialer import Dialer
 from .green import hidden_event_loop
 from .handoff import LoopCall
@@ -72,7 +72,7 @@ class Background:
             self._run_here(call)
         return call.is_done
 
-    def run(self, call: LoopCall[T]) -> T:
+    def run[T](self, call: LoopCall[T]) -> T:
         try:
             self.complete(call)
         finally:
@@ -141,7 +141,7 @@ class CallSequence:
     def __reduce__(self) -> tuple[Any, ...]:
         return CallSequence, ()
 
-    def exclusively(self, action: Callable[[], T]) -> T:
+    def exclusively[T](self, action: Callable[[], T]) -> T:
         """Keeps other threads out while `action` calls `run`."""
         if can_wait_for_threads():
             with self._lock:
@@ -153,7 +153,7 @@ class CallSequence:
         finally:
             self._lock.release()
 
-    def run(self, background: Background, call: LoopCall[T], deadline: float) -> T:
+    def run[T](self, background: Background, call: LoopCall[T], deadline: float) -> T:
         self._calls[call] = None
         try:
             for earlier in self._calls.copy():

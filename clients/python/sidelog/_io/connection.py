@@ -10,7 +10,7 @@ from typing import Any, cast
 from .._core.errors import Code, Error, Refused, TimedOut, Unavailable, clone, violation, wrap
 from .._core.failover import Failover
 from .._core.protocol import PREFACE, SILENCE, Protocol
-from .._core.request import Request, T
+from .._core.request import Request
 from .._core.wire import Fields
 from .window import APPEND_OPS, AppendWindow
 
@@ -99,7 +99,7 @@ class Connection(asyncio.Protocol):
             self._flush()
             self._transport.abort()
 
-    async def exchange(
+    async def exchange[T](
         self,
         request: Request[T],
         limit: float,
@@ -180,7 +180,7 @@ class Connection(asyncio.Protocol):
         else:
             response.set_result(None)
 
-    def _parse(self, request: Request[T], outcome: bytes | Error) -> T:
+    def _parse[T](self, request: Request[T], outcome: bytes | Error) -> T:
         if isinstance(outcome, Error):
             raise outcome
         try:

@@ -8,12 +8,12 @@ import os
 import socket
 import ssl
 import time
-from typing import Any, Awaitable, Sequence
+from collections.abc import Awaitable, Sequence
+from typing import Any
 
 from .._core.address import Address, is_ip_address, is_loopback, parse_address
 from .._core.errors import Error
 from .._core.protocol import SILENCE, handshake
-from .._core.request import T
 from .._core.routing import Router
 from .connection import Connection
 from .process import close_in_children
@@ -114,11 +114,12 @@ class Dialer:
             connection.protocol.terms = finished.value
 
 
-async def _within(seconds: float, awaitable: Awaitable[T]) -> T:
+async def _within[T](seconds: float, awaitable: Awaitable[T]) -> T:
     try:
-        return await asyncio.wait_for(awaitable, seconds)
-    except asyncio.TimeoutError:
-        raise socket.timeout("timed out") from None
+        async with asyncio.timeout(seconds):
+            return await awaitable
+    except TimeoutError:
+        raise TimeoutError("timed out") from None
 
 
 async def _resolve(address: Address) -> list[tuple[int, Any]]:

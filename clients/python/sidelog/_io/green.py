@@ -15,7 +15,8 @@ import queue
 import selectors
 import sys
 import threading
-from typing import Any, Callable, Iterator, NamedTuple
+from collections.abc import Callable, Iterator
+from typing import Any, NamedTuple
 
 _views: dict[object, _GreenletView] = {}  # by the greenlet that runs the loop
 _traced_threads: set[int] = set()

@@ -11,13 +11,13 @@ import asyncio
 import math
 import threading
 import time
-from typing import Any, Callable, Coroutine, Generic, cast
+from collections.abc import Callable, Coroutine
+from typing import Any, cast
 
-from .._core.request import T
 from .threads import call_on, can_wait_for_threads
 
 
-class Handoff(Generic[T]):
+class Handoff[T]:
     """A value or an exception that one thread sets once, and for which any number of threads can wait."""
 
     def __init__(self) -> None:
@@ -45,7 +45,7 @@ class Handoff(Generic[T]):
         return cast(T, self._value)
 
 
-class LoopCall(Handoff[T]):
+class LoopCall[T](Handoff[T]):
     """A coroutine that runs at most once, even if it is sent to several loops."""
 
     def __init__(self, start: Callable[..., Coroutine[Any, Any, T]]):
@@ -85,7 +85,7 @@ class LoopCall(Handoff[T]):
         self.finish(task.result() if error is None else None, error)
 
 
-def run_on_loop(loop: asyncio.AbstractEventLoop, coroutine: Coroutine[Any, Any, T]) -> T:
+def run_on_loop[T](loop: asyncio.AbstractEventLoop, coroutine: Coroutine[Any, Any, T]) -> T:
     """Blocks until the loop of another thread has run the coroutine."""
     if not can_wait_for_threads():
         coroutine.close()

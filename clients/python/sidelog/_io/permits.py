@@ -17,8 +17,7 @@ def _refuse(is_granted: asyncio.Future[bool]) -> None:
 class Permits:
     """A semaphore that admits callers in order, and whose waits have a deadline.
 
-    `asyncio.wait_for` on an `asyncio.Semaphore` starts a task for each wait, and each release scans the
-    waiters. Together they cost half as much CPU time as the append that they admit.
+    An `asyncio.Semaphore` scans its waiters at each release, which is slow when many appends wait.
     """
 
     def __init__(self, count: int):

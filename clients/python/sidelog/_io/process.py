@@ -9,7 +9,8 @@ import socket
 import sys
 import threading
 import weakref
-from typing import Any, Callable, Iterator
+from collections.abc import Callable, Iterator
+from typing import Any
 
 _STOP_SIGNALS = (signal.SIGINT, signal.SIGTERM)
 _sockets: weakref.WeakSet[socket.socket] = weakref.WeakSet()

@@ -6,10 +6,11 @@ import asyncio
 import contextlib
 import math
 import time
-from typing import Any, AsyncIterator, Callable, cast
+from collections.abc import AsyncIterator, Callable
+from typing import Any, cast
 
 from .._core.errors import Code, Error, TimedOut, client_closed, clone, forbid_repeat, queue_timeout, refusal
-from .._core.request import Operation, Request, T
+from .._core.request import Operation, Request
 from .._core.routing import RetryPolicy
 from .._core.wire import Duration, milliseconds
 from .connection import Connection
@@ -32,7 +33,7 @@ async def holding(lock: asyncio.Lock, deadline: float) -> AsyncIterator[None]:
     limit = deadline - time.monotonic() if lock.locked() and deadline != math.inf else None
     try:
         await asyncio.wait_for(lock.acquire(), limit)
-    except asyncio.TimeoutError:
+    except TimeoutError:
         raise queue_timeout() from None
     try:
         yield
@@ -57,10 +58,10 @@ class Session:
             self._waits = JobWaits(self.call)
         return self._waits
 
-    async def call(self, request: Request[T]) -> T:
+    async def call[T](self, request: Request[T]) -> T:
         return (await self.call_linked(request))[0]
 
-    async def run(self, operation: Operation[T], deadline: float = math.inf) -> T:
+    async def run[T](self, operation: Operation[T], deadline: float = math.inf) -> T:
         try:
             request = next(operation)
             while True:
@@ -74,7 +75,7 @@ class Session:
         except StopIteration as finished:
             return cast(T, finished.value)
 
-    async def call_linked(
+    async def call_linked[T](
         self, request: Request[T], cancel: asyncio.Future[None] | None = None
     ) -> tuple[T, Connection]:
         """Returns the response and the connection that carried it. `cancel` ends a long poll and retries."""

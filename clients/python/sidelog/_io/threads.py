@@ -7,10 +7,10 @@ import contextlib
 import queue
 import sys
 import threading
+from collections.abc import Callable
 from concurrent.futures import Future
-from typing import Any, Callable
+from typing import Any
 
-from .._core.request import T
 from .green import new_thread_loop, new_thread_queue
 
 IO_THREAD, _DIAL_THREAD = "sidelog-connection", "sidelog-dial"
@@ -22,13 +22,7 @@ def _can_start_thread() -> bool:
     if sys.is_finalizing():
         return False
     lock: Any = getattr(_threading, "_active_limbo_lock", None)
-    if hasattr(lock, "_is_owned"):
-        return not lock._is_owned()
-    if lock is not None and lock.locked():  # Python 3.8 records no owner, but another one releases it soon
-        if not lock.acquire(timeout=1):
-            return False
-        lock.release()
-    return True
+    return not (hasattr(lock, "_is_owned") and lock._is_owned())
 
 
 def can_wait_for_threads() -> bool:
@@ -100,7 +94,7 @@ class ThreadPool:
         self._idle: list[None] = []  # an item per idle thread; a finalizer could interrupt a lock's holder
         self._calls: queue.SimpleQueue[tuple[Callable[[], Any], Future[Any]] | None] = new_thread_queue()
 
-    def submit(
+    def submit[T](
         self, function: Callable[[], T], on_done: Callable[[Future[T]], object] | None = None
     ) -> Future[T]:
         """Only one thread may call this method. `on_done` runs in the function's thread."""
@@ -134,7 +128,7 @@ class ThreadPool:
                 future.set_result(result)
 
 
-async def in_thread(function: Callable[[], T]) -> T:
+async def in_thread[T](function: Callable[[], T]) -> T:
     if not _can_start_thread():
         return function()
     pool = ThreadPool(_DIAL_THREAD)

@@ -8,7 +8,6 @@ import ssl
 import weakref
 from dataclasses import dataclass
 
-_PARTIAL_CHAIN = 0x80000  # ssl.VERIFY_X509_PARTIAL_CHAIN, which Python 3.8 does not name
 _FILE_VARIABLES = ("DIR", "CA", "CERT", "KEY")
 _sources: weakref.WeakKeyDictionary[ssl.SSLContext, TlsFiles] = weakref.WeakKeyDictionary()
 
@@ -27,8 +26,6 @@ class TlsFiles:
         if self.folder and not ca and not self._find("client.pem", "tls.crt"):
             raise FileNotFoundError(f"{self.folder} has no ca.pem, ca.crt, client.pem or tls.crt")
         context = ssl.create_default_context(cafile=ca)
-        if ca:
-            context.verify_flags |= _PARTIAL_CHAIN  # cert-manager may write an intermediate CA to ca.crt
         self._load_certificate(context)
         context.set_alpn_protocols(["sidelog/1"])
         return context

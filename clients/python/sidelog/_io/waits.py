@@ -8,7 +8,8 @@ from __future__ import annotations
 import asyncio
 import math
 import time
-from typing import Any, Awaitable, Callable
+from collections.abc import Awaitable, Callable
+from typing import Any
 
 from .._core.errors import Code, Error, Refused, TimedOut, client_closed, clone
 from .._core.identity import advise_forget, pin_request
@@ -122,14 +123,10 @@ class JobWaits:
 
 
 async def _before(deadline: float, work: Awaitable[Any]) -> Any:
-    """Before Python 3.12, `asyncio.wait_for` can swallow a cancellation, so the wait would continue."""
-    if deadline == math.inf:
-        return await work
-    task = asyncio.ensure_future(work)
     try:
-        await asyncio.wait([task], timeout=deadline - time.monotonic())
-        if not task.done():
-            raise TimedOut(Code.TIMED_OUT, "the job's outcome was not reported in time", True)
-        return task.result()
-    finally:
-        task.cancel()
+        async with asyncio.timeout(None if deadline == math.inf else deadline - time.monotonic()) as limit:
+            return await work
+    except TimeoutError:
+        if not limit.expired():  # the request has raised its own TimedOut
+            raise
+        raise TimedOut(Code.TIMED_OUT, "the job's outcome was not reported in time", True) from None

@@ -5,15 +5,11 @@ from __future__ import annotations
 import contextlib
 import functools
 import typing
+from collections.abc import AsyncIterator, Awaitable, Callable, Coroutine, Iterable
+from contextlib import AbstractAsyncContextManager
 from typing import (
-    TYPE_CHECKING,
     Any,
-    AsyncContextManager,
-    AsyncIterator,
-    Awaitable,
-    Callable,
-    Coroutine,
-    Iterable,
+    Unpack,
     cast,
     overload,
 )
@@ -21,21 +17,17 @@ from typing import (
 from .._async_client import AsyncClient
 from .._async_worker import AsyncWorker
 from .._core.errors import Error
-from .._core.request import T
 from .._core.wire import Duration
 from .._io.session import Session, deadline_after
 from .base_queue import BaseQueue, QueueWorkerOptions
 from .signature import NO_INPUT
-from .task import AsyncFunction, BaseTask, InputT, PlainFunction, ResultT, TaskOptions
+from .task import AsyncFunction, BaseTask, PlainFunction, TaskOptions
 from .values import BatchOptions, Enqueued, EnqueueOptions, OutputEvent, TaskStatus
-
-if TYPE_CHECKING:
-    from typing_extensions import Unpack
 
 _CHECK_TIMEOUT = 5.0
 
 
-class AsyncTask(BaseTask[InputT, ResultT]):
+class AsyncTask[InputT, ResultT](BaseTask[InputT, ResultT]):
     """A named function whose jobs a worker runs. `AsyncQueue.task` creates it."""
 
     async def enqueue(self, input: InputT = NO_INPUT, **options: Unpack[EnqueueOptions]) -> Enqueued:
@@ -54,19 +46,21 @@ class AsyncTask(BaseTask[InputT, ResultT]):
 
 class _AsyncTaskDecorator(typing.Protocol):
     @overload
-    def __call__(
+    def __call__[InputT, ResultT](
         self, function: AsyncFunction[InputT, ResultT], **options: Unpack[TaskOptions]
     ) -> AsyncTask[InputT, ResultT]: ...
     @overload
-    def __call__(
+    def __call__[InputT, ResultT](
         self, function: PlainFunction[InputT, ResultT], **options: Unpack[TaskOptions]
     ) -> AsyncTask[InputT, ResultT]: ...
     @overload
-    def __call__(
+    def __call__[T](
         self, function: Callable[[], Awaitable[T]], **options: Unpack[TaskOptions]
     ) -> AsyncTask[None, T]: ...
     @overload
-    def __call__(self, function: Callable[[], T], **options: Unpack[TaskOptions]) -> AsyncTask[None, T]: ...
+    def __call__[T](
+        self, function: Callable[[], T], **options: Unpack[TaskOptions]
+    ) -> AsyncTask[None, T]: ...
     @overload
     def __call__(self, **options: Unpack[TaskOptions]) -> _AsyncTaskDecorator: ...
 
@@ -128,7 +122,7 @@ class AsyncQueue(BaseQueue[AsyncClient]):
 
     def lifespan(
         self, **options: Unpack[QueueWorkerOptions]
-    ) -> Callable[[object], AsyncContextManager[None]]:
+    ) -> Callable[[object], AbstractAsyncContextManager[None]]:
         """Returns a lifespan for FastAPI or Starlette, which runs a worker while the application runs."""
 
         @contextlib.asynccontextmanager
@@ -159,5 +153,5 @@ class AsyncQueue(BaseQueue[AsyncClient]):
     def _new_client(self) -> AsyncClient:
         return AsyncClient()
 
-    async def _on_session(self, call: Callable[[Session], Coroutine[Any, Any, T]]) -> T:
+    async def _on_session[T](self, call: Callable[[Session], Coroutine[Any, Any, T]]) -> T:
         return await call(self.client._state.session)

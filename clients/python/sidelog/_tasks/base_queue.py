@@ -6,30 +6,20 @@ import abc
 import contextlib
 import functools
 import weakref
+from collections.abc import AsyncGenerator, Awaitable, Callable, Coroutine, Iterable, Iterator, Sequence
+from contextlib import AbstractContextManager
 from dataclasses import replace
 from datetime import datetime
 from typing import (
-    TYPE_CHECKING,
     Any,
-    AsyncGenerator,
-    Awaitable,
-    Callable,
-    ContextManager,
-    Coroutine,
-    Generic,
-    Iterable,
-    Iterator,
-    Sequence,
     TypedDict,
-    TypeVar,
-    Union,
+    Unpack,
     cast,
 )
 
 from .._core import admin, logs
 from .._core.admin import GroupChanges
 from .._core.append import encode_append_options
-from .._core.request import T
 from .._core.status import RESPONSE_GRACE, result_in
 from .._core.wire import Duration, check_names, milliseconds
 from .._io.session import Session, countdown, deadline_after
@@ -55,12 +45,8 @@ from .values import (
     task_status,
 )
 
-if TYPE_CHECKING:
-    from typing_extensions import Unpack
-
-ClientT = TypeVar("ClientT")
 _WARNINGS_MAX = 1000
-_Backend = Union[RemoteQueue, MemoryQueue]
+_Backend = RemoteQueue | MemoryQueue
 
 
 class QueueWorkerOptions(TypedDict, total=False):
@@ -74,7 +60,7 @@ class QueueWorkerOptions(TypedDict, total=False):
     shutdown_timeout: Duration | None  # how long running jobs may continue after a stop
 
 
-class BaseQueue(abc.ABC, Generic[ClientT]):
+class BaseQueue[ClientT](abc.ABC):
     group = TASK_GROUP
     _client_type: type[ClientT]
 
@@ -86,8 +72,8 @@ class BaseQueue(abc.ABC, Generic[ClientT]):
         checkpoints: Duration | None = None,
         budget_bytes: int | None = None,
         idempotency_window: Duration | None = None,
-        around_enqueue: Callable[[EnqueueCall], ContextManager[object]] | None = None,
-        around_run: Callable[[TaskJob | AsyncTaskJob], ContextManager[object]] | None = None,
+        around_enqueue: Callable[[EnqueueCall], AbstractContextManager[object]] | None = None,
+        around_run: Callable[[TaskJob | AsyncTaskJob], AbstractContextManager[object]] | None = None,
         **settings: Unpack[GroupChanges],
     ):
         """Defines a queue without any I/O. Its first use creates its logs and its group.
@@ -234,7 +220,7 @@ class BaseQueue(abc.ABC, Generic[ClientT]):
     ) -> Callable[[], Awaitable[list[OutputEvent] | None]]:
         """Returns a function that reads the next events. asyncio closes the generator once it is dropped."""
         ref, deadline = decode_job_id(job_id), deadline_after(timeout)
-        pages: AsyncGenerator[list[OutputEvent], None] | None = None
+        pages: AsyncGenerator[list[OutputEvent]] | None = None
 
         async def read(backend: _Backend) -> list[OutputEvent] | None:
             nonlocal pages
@@ -245,7 +231,7 @@ class BaseQueue(abc.ABC, Generic[ClientT]):
 
         return lambda: self._call(read, deadline)
 
-    async def _call(self, call: Callable[[_Backend], Awaitable[T]], deadline: float) -> T:
+    async def _call[T](self, call: Callable[[_Backend], Awaitable[T]], deadline: float) -> T:
         async def on_session(session: Session) -> T:
             writer = self._writers.get(session) or self._writers.setdefault(session, QueueWriter())
             return await call(RemoteQueue(self._setup, writer, session, deadline))
@@ -263,4 +249,4 @@ class BaseQueue(abc.ABC, Generic[ClientT]):
     def _new_client(self) -> ClientT: ...
 
     @abc.abstractmethod
-    async def _on_session(self, call: Callable[[Session], Coroutine[Any, Any, T]]) -> T: ...
+    async def _on_session[T](self, call: Callable[[Session], Coroutine[Any, Any, T]]) -> T: ...

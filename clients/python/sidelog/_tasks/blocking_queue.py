@@ -4,24 +4,26 @@ from __future__ import annotations
 
 import functools
 import typing
-from typing import TYPE_CHECKING, Any, Awaitable, Callable, Coroutine, Iterable, Iterator, cast, overload
+from collections.abc import Awaitable, Callable, Coroutine, Iterable, Iterator
+from typing import (
+    Any,
+    Unpack,
+    cast,
+    overload,
+)
 
 from .._client import Client, connect
-from .._core.request import T
 from .._core.wire import Duration
 from .._io.session import Session
 from .._worker import Worker
 from .base_queue import BaseQueue, QueueWorkerOptions
 from .job import run_inline
 from .signature import NO_INPUT
-from .task import AsyncFunction, BaseTask, InputT, PlainFunction, ResultT, TaskOptions
+from .task import AsyncFunction, BaseTask, PlainFunction, TaskOptions
 from .values import BatchOptions, Enqueued, EnqueueOptions, OutputEvent, TaskStatus
 
-if TYPE_CHECKING:
-    from typing_extensions import Unpack
 
-
-class Task(BaseTask[InputT, ResultT]):
+class Task[InputT, ResultT](BaseTask[InputT, ResultT]):
     """A named function whose jobs a worker runs. `Queue.task` creates it."""
 
     def enqueue(self, input: InputT = NO_INPUT, **options: Unpack[EnqueueOptions]) -> Enqueued:
@@ -40,19 +42,19 @@ class Task(BaseTask[InputT, ResultT]):
 
 class _TaskDecorator(typing.Protocol):
     @overload
-    def __call__(
+    def __call__[InputT, ResultT](
         self, function: AsyncFunction[InputT, ResultT], **options: Unpack[TaskOptions]
     ) -> Task[InputT, ResultT]: ...
     @overload
-    def __call__(
+    def __call__[InputT, ResultT](
         self, function: PlainFunction[InputT, ResultT], **options: Unpack[TaskOptions]
     ) -> Task[InputT, ResultT]: ...
     @overload
-    def __call__(
+    def __call__[T](
         self, function: Callable[[], Awaitable[T]], **options: Unpack[TaskOptions]
     ) -> Task[None, T]: ...
     @overload
-    def __call__(self, function: Callable[[], T], **options: Unpack[TaskOptions]) -> Task[None, T]: ...
+    def __call__[T](self, function: Callable[[], T], **options: Unpack[TaskOptions]) -> Task[None, T]: ...
     @overload
     def __call__(self, **options: Unpack[TaskOptions]) -> _TaskDecorator: ...
 
@@ -118,5 +120,5 @@ class Queue(BaseQueue[Client]):
     def _new_client(self) -> Client:
         return connect(wait=0)
 
-    async def _on_session(self, call: Callable[[Session], Coroutine[Any, Any, T]]) -> T:
+    async def _on_session[T](self, call: Callable[[Session], Coroutine[Any, Any, T]]) -> T:
         return self.client._wait(call)

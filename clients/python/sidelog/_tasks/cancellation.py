@@ -4,9 +4,8 @@ from __future__ import annotations
 
 import asyncio
 import types
-from typing import Any, Awaitable, Generator, cast
-
-from .._core.request import T
+from collections.abc import Awaitable, Generator
+from typing import Any, cast
 
 
 class CancellationWatch:
@@ -17,11 +16,11 @@ class CancellationWatch:
         self._requests_at_start = _cancel_requests()
 
     def is_pending(self) -> bool:
-        """Includes a cancel that a child task has swallowed, but no inner timeout. It needs Python 3.11."""
+        """Includes a cancel that a child task has swallowed, but no inner timeout."""
         return _cancel_requests() > self._requests_at_start
 
     @types.coroutine
-    def run(self, work: Awaitable[T]) -> Generator[Any, None, T]:
+    def run[T](self, work: Awaitable[T]) -> Generator[Any, None, T]:
         """Awaits the work in the caller's task, whose context and cancel scopes it may rely on."""
         coroutine = _awaiting(work)
         thrown: BaseException | None = None
@@ -38,9 +37,10 @@ class CancellationWatch:
                 self.was_raised |= isinstance(error, asyncio.CancelledError)
 
 
-async def _awaiting(work: Awaitable[T]) -> T:
+async def _awaiting[T](work: Awaitable[T]) -> T:
     return await work
 
 
 def _cancel_requests() -> int:
-    return int(getattr(asyncio.current_task(), "cancelling", int)())
+    task = asyncio.current_task()
+    return 0 if task is None else task.cancelling()

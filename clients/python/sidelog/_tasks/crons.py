@@ -6,8 +6,9 @@ A cron without a mark is changed only if the code declares its name.
 from __future__ import annotations
 
 import re
+from collections.abc import Mapping
 from datetime import timedelta
-from typing import Mapping, NamedTuple
+from typing import NamedTuple
 
 from .._core import cron
 from .._core.cron import Cron

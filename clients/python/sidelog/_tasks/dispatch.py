@@ -5,7 +5,8 @@ from __future__ import annotations
 import asyncio
 import functools
 import time
-from typing import TYPE_CHECKING, Any, Sequence
+from collections.abc import Sequence
+from typing import TYPE_CHECKING, Any
 
 from .._core.identity import pin_of_uid, uid_of_pin
 from .._core.job import Dead, Handler, Job, Snooze
@@ -32,7 +33,7 @@ _UNKNOWN_TASK_PATIENCE = 3600  # seconds in which a newer worker that knows the 
 class TaskDispatcher(Dispatcher):
     def __init__(self, queues: Sequence[BaseQueue[Any]]):
         self.logs = [each.name for each in queues]
-        self._queues = dict(zip(self.logs, queues))
+        self._queues = dict(zip(self.logs, queues, strict=True))
         self._is_testing = any(each._memory is not None for each in queues)
         self._reported: set[tuple[str, str]] = set()
         self._retired_runs: dict[str, RetiredRuns] = {}  # for each prepared log

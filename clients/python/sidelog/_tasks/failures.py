@@ -7,7 +7,8 @@ stored it raises it.
 from __future__ import annotations
 
 import math
-from typing import Any, Container, NamedTuple
+from collections.abc import Container
+from typing import Any, NamedTuple
 
 from .._core.job import Dead
 from .recorder import StepFailure, StepNames
@@ -146,6 +147,5 @@ def _causes_of(error: BaseException) -> dict[int, BaseException]:
         each = pending.pop()
         if each is not None and id(each) not in causes:
             causes[id(each)] = each
-            is_group = any(kind.__name__ == "BaseExceptionGroup" for kind in type(each).__mro__)
-            pending += [each.__cause__, *(getattr(each, "exceptions", ()) if is_group else ())]
+            pending += [each.__cause__, *(each.exceptions if isinstance(each, BaseExceptionGroup) else ())]
     return causes

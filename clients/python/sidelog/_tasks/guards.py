@@ -10,11 +10,12 @@ import copy
 import dataclasses
 import json
 import re
-from typing import Any, Callable, Dict, Iterable, Iterator, NoReturn, Sequence, Tuple, Union
+from collections.abc import Callable, Iterable, Iterator, Sequence
+from typing import Any, NoReturn
 
 from .._core.records import encode_json
 
-LossPath = Tuple[Union[str, int, None], ...]  # None stands for every member of its container
+LossPath = tuple[str | int | None, ...]  # None stands for every member of its container
 OnUse = Callable[[str], BaseException]  # gets the name of what was lost, and returns the error to raise
 
 _DESCRIPTION_SIZE_MAX = 32 << 10  # a longer description uses wildcards, so that it fits into a header
@@ -48,7 +49,7 @@ class _GuardedKey(str):
         return str, (str(self),)
 
 
-class _GuardedDict(Dict[Any, Any]):
+class _GuardedDict(dict[Any, Any]):
     """A decoded dict that raises an error where the original object would have given another result."""
 
     def __init__(self, items: dict[Any, Any], on_use: OnUse, guards_iteration: bool):
@@ -122,7 +123,7 @@ class _GuardedDict(Dict[Any, Any]):
         return map(self._guarded, super().__iter__())
 
     def __reversed__(self) -> Iterator[Any]:
-        return reversed(list(self))
+        return iter(list(self)[::-1])
 
     def keys(self) -> Any:
         return collections.abc.KeysView(self)

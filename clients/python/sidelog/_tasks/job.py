@@ -5,14 +5,13 @@ from __future__ import annotations
 import asyncio
 import hashlib
 import inspect
-import sys
 import threading
 import time
-from typing import TYPE_CHECKING, Any, Awaitable, Callable, Coroutine, NamedTuple, cast, overload
+from collections.abc import Awaitable, Callable, Coroutine
+from typing import Any, NamedTuple, cast, overload
 
 from .._core.job import Dead, Job
 from .._core.records import encode_json
-from .._core.request import T
 from .._io.handoff import run_on_loop
 from .cancellation import CancellationWatch
 from .format import CRON_MARK_HEADER, LOST_HEADER, NONCE_HEADER, decode_json, header_text
@@ -21,11 +20,6 @@ from .ids import JobRef
 from .journal import Journal
 from .recorder import NOT_STORED, EmittedValue, StepFailure, StepValue
 from .steps import RunningStep, StepScope, StepTracker, leave_scope, names_of
-
-if TYPE_CHECKING:
-    from typing_extensions import ParamSpec
-
-    P = ParamSpec("P")
 
 _VALUE_SIZE_MAX = 256 << 10
 _STEPS_WAIT_MAX = 60.0  # seconds for which a failed attempt waits for its running steps
@@ -46,7 +40,7 @@ def lost_use(user: str, what: str, owner: str) -> Dead:
     return Dead(f"{user} used {what} of {owner}, which JSON does not keep; use plain data with string keys")
 
 
-def run_inline(coroutine: Awaitable[T]) -> T:
+def run_inline[T](coroutine: Awaitable[T]) -> T:
     """Runs a coroutine that never suspends, without an event loop."""
     try:
         next(coroutine.__await__())
@@ -109,7 +103,7 @@ class BaseTaskJob:
         steps, token = self._steps, self._steps.enter(())
         try:
             result = await self._resolve(function(*arguments))
-        except (GeneratorExit, KeyboardInterrupt):
+        except GeneratorExit, KeyboardInterrupt:
             steps.has_function_ended = steps.is_closed = True
             raise
         except BaseException as error:
@@ -146,7 +140,7 @@ class BaseTaskJob:
             return value
         try:
             return self._guard(value, decode_json(description.encode()), "its input")
-        except (ValueError, TypeError, LookupError, AttributeError, RecursionError):
+        except ValueError, TypeError, LookupError, AttributeError, RecursionError:
             problem = f"its header {LOST_HEADER} is malformed"
             raise Dead(f"the input of the task {self.task!r} is invalid: {problem}") from None
 
@@ -295,7 +289,7 @@ class BaseTaskJob:
             raise self._steps.fail((), failure)
         return value
 
-    async def _run_on(self, loop: asyncio.AbstractEventLoop, coroutine: Coroutine[Any, Any, T]) -> T:
+    async def _run_on[T](self, loop: asyncio.AbstractEventLoop, coroutine: Coroutine[Any, Any, T]) -> T:
         raise NotImplementedError
 
     async def _resolve(self, value: Any, step: RunningStep | None = None) -> Any:
@@ -308,7 +302,7 @@ class BaseTaskJob:
 class TaskJob(BaseTaskJob):
     """The second argument of a task that is declared with `def`."""
 
-    def step(self, name: str, function: Callable[P, T], /, *args: P.args, **kwargs: P.kwargs) -> T:
+    def step[**P, T](self, name: str, function: Callable[P, T], /, *args: P.args, **kwargs: P.kwargs) -> T:
         """Calls the function and stores its value, or returns the value that an earlier attempt stored.
 
         The value is always decoded from JSON. A step that was interrupted runs again; see `step_key`. If an
@@ -321,7 +315,7 @@ class TaskJob(BaseTaskJob):
         self._queue_value(value)
         run_inline(self._use_journal(lambda journal: journal.flush()))
 
-    async def _run_on(self, loop: asyncio.AbstractEventLoop, coroutine: Coroutine[Any, Any, T]) -> T:
+    async def _run_on[T](self, loop: asyncio.AbstractEventLoop, coroutine: Coroutine[Any, Any, T]) -> T:
         return run_on_loop(loop, coroutine)
 
     async def _sleep(self, seconds: float) -> None:
@@ -335,29 +329,22 @@ class TaskJob(BaseTaskJob):
         return value
 
 
-def _reported_as_async(function: T) -> T:
-    """Mocks and frameworks ask whether a function is async before they await its result."""
-    if sys.version_info >= (3, 12):
-        inspect.markcoroutinefunction(cast(Any, function))
-    else:
-        vars(function)["_is_coroutine"] = vars(asyncio.coroutines)["_is_coroutine"]
-    return function
-
-
 class AsyncTaskJob(BaseTaskJob):
     """The second argument of a task that is declared with `async def`."""
 
     @overload
-    async def step(
+    async def step[**P, T](
         self, name: str, function: Callable[P, Awaitable[T]], /, *args: P.args, **kwargs: P.kwargs
     ) -> T: ...
     @overload
-    async def step(self, name: str, function: Callable[P, T], /, *args: P.args, **kwargs: P.kwargs) -> T: ...
+    async def step[**P, T](
+        self, name: str, function: Callable[P, T], /, *args: P.args, **kwargs: P.kwargs
+    ) -> T: ...
     async def step(self, name: str, function: Callable[..., Any], /, *args: Any, **kwargs: Any) -> Any:
         """See `TaskJob.step`. The function runs on the event loop, and may return an awaitable."""
         return await self._step(name, function, args, kwargs)
 
-    @_reported_as_async
+    @inspect.markcoroutinefunction  # mocks and frameworks await only a function that is marked as async
     def emit(self, value: object) -> Coroutine[Any, Any, None]:
         """Appends a JSON value to the job's output, even if nobody awaits the call until it is stored."""
         try:
@@ -371,7 +358,7 @@ class AsyncTaskJob(BaseTaskJob):
             raise refusal
         await self._use_journal(lambda journal: journal.flush())
 
-    async def _run_on(self, loop: asyncio.AbstractEventLoop, coroutine: Coroutine[Any, Any, T]) -> T:
+    async def _run_on[T](self, loop: asyncio.AbstractEventLoop, coroutine: Coroutine[Any, Any, T]) -> T:
         if loop is asyncio.get_running_loop():
             return await coroutine
         return await asyncio.wrap_future(asyncio.run_coroutine_threadsafe(coroutine, loop))

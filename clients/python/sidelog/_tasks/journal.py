@@ -10,7 +10,8 @@ import collections
 import contextlib
 import time
 import typing
-from typing import Any, Awaitable, Callable
+from collections.abc import Awaitable, Callable
+from typing import Any
 
 from .._core.errors import Code, Error, KeyChanged
 from .._core.identity import KnownLogs, uid_of_pin

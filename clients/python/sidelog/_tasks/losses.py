@@ -8,7 +8,8 @@ from __future__ import annotations
 import collections
 import dataclasses
 import math
-from typing import Any, Iterable, Mapping, NamedTuple
+from collections.abc import Iterable, Mapping
+from typing import Any, NamedTuple
 
 from .._core.records import encode_json
 from .guards import LossPath, Omitted, members_of

@@ -6,7 +6,7 @@ fail once a newer attempt has written its mark. The caller must make only one ca
 
 from __future__ import annotations
 
-from typing import Any, NamedTuple, Tuple, Union
+from typing import Any, NamedTuple
 
 from .._core.errors import Code, Error, KeyChanged
 from .._core.job import Dead, Job
@@ -14,7 +14,7 @@ from .._core.records import Record, encode_json
 from .format import checkpoint_key_of, decode_json, output_key_of
 from .history import JobHistory, JournalStore, is_output_value
 
-StepNames = Tuple[str, ...]  # the steps inside which a call is made, the outermost first
+StepNames = tuple[str, ...]  # the steps inside which a call is made, the outermost first
 NOT_STORED: Any = object()
 _OUTSIDE_STEPS = ""  # no step has this name
 
@@ -46,7 +46,7 @@ class ReplayedStep(NamedTuple):
     enclosing: StepNames
 
 
-JournalChange = Union[EmittedValue, StepValue, StepFailure, ReplayedStep]
+JournalChange = EmittedValue | StepValue | StepFailure | ReplayedStep
 
 
 def superseded() -> Error:

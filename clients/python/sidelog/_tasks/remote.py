@@ -8,8 +8,9 @@ import functools
 import math
 import os
 import time
+from collections.abc import AsyncGenerator, Awaitable, Callable, Iterator
 from dataclasses import replace
-from typing import Any, AsyncGenerator, Awaitable, Callable, Iterator, cast
+from typing import Any, cast
 
 from .._core import scheduled, status
 from .._core.append import CONCURRENT_APPENDS_MAX, KeyedAppend
@@ -19,7 +20,7 @@ from .._core.identity import REPLACEMENT_CODES, KnownLogs, pin_of_uid
 from .._core.producer import ProducerPool, encoded_batches
 from .._core.protocol import ANY_CLUSTER
 from .._core.records import Record, encode
-from .._core.request import Operation, T
+from .._core.request import Operation
 from .._core.status import JobStatus
 from .._core.wire import NO_EXT
 from .._io.permits import Permits
@@ -74,7 +75,7 @@ class RemoteQueue:
             raise client_closed()
         return await self._store(self._append_batch, batch)
 
-    async def _store(
+    async def _store[T](
         self, append: Callable[[bytes, ProducerPool, T, list[Enqueued]], Operation[None]], content: T
     ) -> list[Enqueued]:
         jobs: list[Enqueued] = []
@@ -128,7 +129,7 @@ class RemoteQueue:
                 raise TimedOut(Code.TIMED_OUT, "the job is being appended to its queue; try again", True)
             await asyncio.sleep(0.05)
 
-    async def output(self, ref: JobRef) -> AsyncGenerator[list[OutputEvent], None]:
+    async def output(self, ref: JobRef) -> AsyncGenerator[list[OutputEvent]]:
         ref, _ = await self.wait(ref, lambda: 0)  # refuses a foreign id before any output is read
         with self._resolving(ref):
             ref, state = await self._locate(ref, lambda: math.inf)
@@ -255,5 +256,5 @@ class RemoteQueue:
         if self._session.router.cluster == ANY_CLUSTER:
             await self._session.connect(min(_STARTUP_WAIT, self._session.router.patience), self._deadline)
 
-    def _run(self, operation: Operation[T]) -> Awaitable[T]:
+    def _run[T](self, operation: Operation[T]) -> Awaitable[T]:
         return self._session.run(operation, self._deadline)

@@ -7,7 +7,8 @@ journal log, so it survives restarts, and neither an outage nor the run's age ad
 from __future__ import annotations
 
 import time
-from typing import Any, Iterable
+from collections.abc import Iterable
+from typing import Any
 
 from .._core import cron, logs, status
 from .._core.cron import Cron

@@ -6,9 +6,10 @@ Any process can finish a setup that another one has begun. Only a log that a que
 from __future__ import annotations
 
 import time
+from collections.abc import Mapping
 from dataclasses import dataclass, field
 from datetime import timedelta
-from typing import Any, Mapping
+from typing import Any
 
 from .._core import admin, group_info, logs
 from .._core.admin import GroupChanges
@@ -17,7 +18,7 @@ from .._core.identity import KnownLogs, pin_of_uid
 from .._core.logs import LogInfo, LogSettings
 from .._core.producer import ProducerPool
 from .._core.records import Record, encode
-from .._core.request import Operation, Request, T, raw, send
+from .._core.request import Operation, Request, raw, send
 from .._core.wire import DESCRIBE_BUDGET, Feature, milliseconds, text
 from .._work.dispatcher import Warn
 from .crons import DeclaredCron, apply_crons
@@ -205,7 +206,7 @@ class QueueSetup:
         yield from RetiredRuns(self.name, bytes.fromhex(info.uid), warn).delete_expired(retired)
 
 
-def unless_refused(operation: Operation[T], *codes: Code) -> Operation[T | None]:
+def unless_refused[T](operation: Operation[T], *codes: Code) -> Operation[T | None]:
     """Returns None if the server refuses the operation with one of these codes."""
     try:
         return (yield from operation)

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import asyncio
-from typing import Awaitable, Callable
+from collections.abc import Awaitable, Callable
 
 from .._core.errors import Error, clone
 from .._core.records import BATCH_HEADER_SIZE
@@ -40,7 +40,7 @@ class SharedBatch:
             await asyncio.sleep(0)  # an eager task factory starts this task before the first `add`
         self._room = 0
         callers = list(self._callers)
-        for caller, job in zip(callers, await store(list(self._callers.values()))):
+        for caller, job in zip(callers, await store(list(self._callers.values())), strict=True):
             if not caller.done():
                 caller.set_result(job)
 

@@ -9,7 +9,9 @@ import re
 import sys
 import types
 import typing
-from typing import Any, Callable
+from annotationlib import Format
+from collections.abc import Callable
+from typing import Any
 
 from .._core.job import Dead
 from .._core.records import encode_json
@@ -21,8 +23,6 @@ from .losses import find_losses, omitted_paths
 
 NO_INPUT: Any = object()
 _DUMP_OPTIONS = {"mode": "json", "by_alias": True, "round_trip": True}
-# Python 3.14 evaluates annotations on demand, and this format tolerates names that are not defined yet.
-_SIGNATURE_OPTIONS: dict[str, Any] = {"annotation_format": 3} if sys.version_info >= (3, 14) else {}
 
 
 class TaskSignature:
@@ -38,7 +38,8 @@ class TaskSignature:
         self._name, self._function, self._given_schema = name, function, schema
         self._warn = warn
         self.is_async = any(map(inspect.iscoroutinefunction, (function, type(function).__call__)))
-        self._signature = inspect.signature(function, **_SIGNATURE_OPTIONS)
+        # This format tolerates names that are not defined yet.
+        self._signature = inspect.signature(function, annotation_format=Format.FORWARDREF)
         parameters = [each for each in self._signature.parameters.values() if each.kind < each.KEYWORD_ONLY]
         self._input = parameters[0] if parameters else None
         takes_job = any(each.default is each.empty or each.name == "job" for each in parameters[1:2])
@@ -138,9 +139,8 @@ class TaskSignature:
 
 def _may_be(parameter: inspect.Parameter, names: str) -> bool:
     """Compares the annotation's text, because its names may not be defined yet."""
-    annotation = parameter.annotation
-    return annotation is parameter.empty or bool(
-        re.search(rf"{names}|(Any|object'>|object)$", str(annotation))
+    return parameter.annotation is parameter.empty or bool(
+        re.search(rf"{names}|(Any|object'>|object)$", str(parameter.annotation))
     )
 
 

@@ -6,8 +6,9 @@ import asyncio
 import contextlib
 import threading
 import typing
+from collections.abc import Iterator
 from contextvars import ContextVar
-from typing import Any, Iterator, Tuple
+from typing import Any
 
 from .._core.job import aborted
 from .failures import FailureTracker
@@ -31,7 +32,7 @@ class RunningStep:
         return any(step.has_failed for step in (self, *self.enclosing))
 
 
-StepScope = Tuple[RunningStep, ...]  # the steps that enclose the running code, the outermost first
+StepScope = tuple[RunningStep, ...]  # the steps that enclose the running code, the outermost first
 _current_scope: ContextVar[tuple[StepTracker, StepScope]] = ContextVar("sidelog_steps")
 
 

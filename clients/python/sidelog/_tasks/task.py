@@ -3,21 +3,15 @@
 from __future__ import annotations
 
 import contextlib
+from collections.abc import Awaitable, Callable, Iterator
+from contextlib import AbstractContextManager
 from typing import (
     TYPE_CHECKING,
     Any,
-    Awaitable,
-    Callable,
-    ContextManager,
-    Generic,
-    Iterator,
     TypedDict,
-    TypeVar,
-    Union,
 )
 
 from .._core.job import Job
-from .._core.request import T
 from .._core.wire import Duration, milliseconds
 from .crons import DeclaredCron
 from .format import TASK_GROUP, check_name, task_record
@@ -27,12 +21,10 @@ from .signature import NO_INPUT, TaskSignature
 if TYPE_CHECKING:
     from .base_queue import BaseQueue
 
-InputT = TypeVar("InputT")
-ResultT = TypeVar("ResultT")
-PlainFunction = Union[Callable[[InputT, TaskJob], ResultT], Callable[[InputT], ResultT]]
-AsyncFunction = Union[
-    Callable[[InputT, AsyncTaskJob], Awaitable[ResultT]], Callable[[InputT], Awaitable[ResultT]]
-]
+type PlainFunction[InputT, ResultT] = Callable[[InputT, TaskJob], ResultT] | Callable[[InputT], ResultT]
+type AsyncFunction[InputT, ResultT] = (
+    Callable[[InputT, AsyncTaskJob], Awaitable[ResultT]] | Callable[[InputT], Awaitable[ResultT]]
+)
 
 
 class TaskOptions(TypedDict, total=False):
@@ -42,7 +34,7 @@ class TaskOptions(TypedDict, total=False):
     schema: Callable[..., Any] | None  # a pydantic model, or a function that returns the input or raises
 
 
-class BaseTask(Generic[InputT, ResultT]):
+class BaseTask[InputT, ResultT]:
     def __init__(self, owner: BaseQueue[Any], function: Callable[..., Any], options: TaskOptions):
         if not callable(function) or isinstance(function, BaseTask):
             raise TypeError(f"a task must be a function, not {function!r}; pass a name as name=")
@@ -94,12 +86,14 @@ class BaseTask(Generic[InputT, ResultT]):
             return self._signature.dump_result(await job._run(self.function, arguments))
 
 
-def hooked(hook: Callable[[T], ContextManager[object]] | None, argument: T) -> ContextManager[object]:
+def hooked[T](
+    hook: Callable[[T], AbstractContextManager[object]] | None, argument: T
+) -> AbstractContextManager[object]:
     return contextlib.nullcontext() if hook is None else _without_suppression(hook(argument))
 
 
 @contextlib.contextmanager
-def _without_suppression(context: ContextManager[object]) -> Iterator[None]:
+def _without_suppression(context: AbstractContextManager[object]) -> Iterator[None]:
     """A hook that swallows an exception must not turn a failure into a success."""
     failure = None
     with context:

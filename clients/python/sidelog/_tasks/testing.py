@@ -10,9 +10,10 @@ import math
 import threading
 import time
 import uuid
+from collections.abc import AsyncGenerator, Awaitable, Callable
 from dataclasses import dataclass, field, replace
 from datetime import datetime
-from typing import Any, AsyncGenerator, Awaitable, Callable
+from typing import Any
 
 from .._core.errors import Code, refusal
 from .._core.job import Dead, Job, Snooze, error_text
@@ -102,7 +103,7 @@ class MemoryQueue:
                 job.claim.lost.set()
         return job.recorded.state == "canceled"
 
-    async def output(self, ref: JobRef) -> AsyncGenerator[list[OutputEvent], None]:
+    async def output(self, ref: JobRef) -> AsyncGenerator[list[OutputEvent]]:
         yield [OutputEvent("value", value) for value in self.find(ref).recorded.output]
         _, job = await self.wait(ref, lambda: math.inf)
         yield [OutputEvent("end", state=job.state)]

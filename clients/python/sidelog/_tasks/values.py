@@ -2,9 +2,10 @@
 
 from __future__ import annotations
 
+from collections.abc import Mapping
 from dataclasses import dataclass
 from datetime import datetime
-from typing import Any, Literal, Mapping, NamedTuple, Optional, TypedDict
+from typing import Any, Literal, NamedTuple, TypedDict
 
 from .._core.records import Record
 from .._core.status import JobStatus
@@ -58,8 +59,6 @@ class Enqueued:
     duplicate: bool = False  # an earlier call with this idempotency key has enqueued the job
 
 
-# FastAPI evaluates the annotations of a response, and Python 3.8 cannot evaluate `str | None`.
-# ruff: noqa: UP045
 @dataclass(frozen=True)
 class TaskStatus:
     """The state of a job.
@@ -71,15 +70,15 @@ class TaskStatus:
     id: str  # the permanent id, unless the job is still scheduled
     state: str
     attempts: int  # for a job that has ended, 0 means unknown
-    error: Optional[str]  # of the last failed attempt
+    error: str | None  # of the last failed attempt
     result: Any  # what the function returned, if the job is done and the queue keeps results
-    result_error: Optional[str]  # why the result is missing
-    due_at: Optional[datetime]  # of a scheduled job, or of the next retry
-    started_at: Optional[datetime]  # of the attempt that is running or has succeeded
-    ended_at: Optional[datetime]
-    worker: Optional[str]  # the worker that is running the job
-    offset: Optional[int]  # the offset of the job's record, once it is in the log
-    scheduled_id: Optional[int]  # only while the job has no offset
+    result_error: str | None  # why the result is missing
+    due_at: datetime | None  # of a scheduled job, or of the next retry
+    started_at: datetime | None  # of the attempt that is running or has succeeded
+    ended_at: datetime | None
+    worker: str | None  # the worker that is running the job
+    offset: int | None  # the offset of the job's record, once it is in the log
+    scheduled_id: int | None  # only while the job has no offset
 
 
 @dataclass(frozen=True)
@@ -88,7 +87,7 @@ class OutputEvent:
 
     type: Literal["value", "reset", "end"]
     value: Any = None
-    state: Optional[str] = None
+    state: str | None = None
 
 
 def task_status(ref: JobRef, job: JobStatus) -> TaskStatus:

@@ -5,9 +5,8 @@ from __future__ import annotations
 import math
 import time
 import types
-from typing import Any, Coroutine, Generator
-
-from .._core.request import T
+from collections.abc import Coroutine, Generator
+from typing import Any
 
 BLOCKING_ADVICE = (
     "an async handler blocks the event loop, so other jobs cannot run meanwhile; declare it with `def` "
@@ -30,7 +29,7 @@ class BlockingDetector:
         return self._blocked >= _BLOCKED_MAX or now - self._step_began_at >= _BLOCKED_MAX
 
     @types.coroutine
-    def timed(self, coroutine: Coroutine[Any, Any, T]) -> Generator[Any, None, T]:
+    def timed[T](self, coroutine: Coroutine[Any, Any, T]) -> Generator[Any, None, T]:
         """Awaits the coroutine."""
         thrown: BaseException | None = None
         while True:

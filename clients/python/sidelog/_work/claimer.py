@@ -5,8 +5,8 @@ from __future__ import annotations
 import asyncio
 import math
 import time
+from collections.abc import Callable
 from dataclasses import dataclass
-from typing import Callable
 
 from .._core.leases import Action, Lease, Settlement
 from .._core.request import LONG_POLL

@@ -5,7 +5,7 @@ from __future__ import annotations
 import abc
 import asyncio
 import typing
-from typing import Callable
+from collections.abc import Callable
 
 from .._core.job import Handler, Job
 from .._core.leases import Lease

@@ -5,7 +5,7 @@ from __future__ import annotations
 import asyncio
 import functools
 import time
-from typing import Awaitable, Callable
+from collections.abc import Awaitable, Callable
 
 from .._core.leases import Action, Ending, Lease, Settlement, settlement_for
 from .._core.results import ResultKind

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 import asyncio
 import inspect
+from collections.abc import Awaitable, Callable
 from concurrent.futures import Future
-from typing import Awaitable, Callable
 
 from .._core.job import Handler, aborted
 from .._core.leases import Ending, Lease
@@ -98,7 +98,7 @@ class Attempt:
             work = start()
             value = await (self._detector.timed(work) if inspect.iscoroutine(work) else work)
             return self._result_of(value)
-        except (GeneratorExit, KeyboardInterrupt):
+        except GeneratorExit, KeyboardInterrupt:
             raise  # these are meant for the program, and do not come from the job
         except BaseException as error:  # a SystemExit that left the task would stop the loop
             return error

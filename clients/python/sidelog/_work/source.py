@@ -6,7 +6,8 @@ import asyncio
 import functools
 import math
 import time
-from typing import Any, Callable
+from collections.abc import Callable
+from typing import Any
 
 from .._core.errors import Code, Error
 from .._core.identity import REPLACEMENT_CODES
@@ -213,7 +214,7 @@ class Source:
     async def _send(self, batch: list[Settlement]) -> None:
         request = self._requests.settle(batch)
         outcomes = await self._session.call(request)
-        for settlement, outcome in zip(batch, outcomes):
+        for settlement, outcome in zip(batch, outcomes, strict=True):
             is_own_change = outcome == ALREADY_SETTLED and request.was_in_doubt
             if outcome != OK and not is_own_change and settlement.action != Action.RELEASE:
                 self._on_refusal(settlement.lease, outcome)
@@ -227,7 +228,7 @@ class Source:
             if not error.retriable:
                 self._give_up(leases, error)
             return False
-        for lease, outcome in zip(leases, outcomes):
+        for lease, outcome in zip(leases, outcomes, strict=True):
             if outcome == OK:
                 lease.renewed_at, lease.link = max(lease.renewed_at, sent_at), link
                 continue

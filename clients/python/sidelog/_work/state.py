@@ -8,7 +8,7 @@ import math
 import os
 import socket
 import time
-from typing import Callable, Sequence
+from collections.abc import Callable, Sequence
 
 from .._core.errors import Error
 from .._core.job import Handler

@@ -5,7 +5,7 @@ from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
 from dataclasses import replace
-from datetime import datetime, timedelta, timezone
+from datetime import UTC, datetime, timedelta
 from functools import cached_property
 from typing import Any
 
@@ -68,7 +68,7 @@ class Backend(BaseTaskBackend):
 
     def enqueue(self, task: Task[..., Any], args: Sequence[Any], kwargs: Mapping[str, Any]) -> Result:
         self.validate_task(task)
-        now = datetime.now(timezone.utc)
+        now = datetime.now(UTC)
         run_after = now + task.run_after if isinstance(task.run_after, timedelta) else task.run_after
         call = Call(
             id=None,
@@ -77,7 +77,7 @@ class Backend(BaseTaskBackend):
             **encode_arguments(args, kwargs),
             key=current_key.get(),
             enqueued_at=now,
-            run_after=run_after and run_after.astimezone(timezone.utc),
+            run_after=run_after and run_after.astimezone(UTC),
         )
         result = result_of(task, self._submit(call))
         task_enqueued.send(type(self), task_result=result)

@@ -7,7 +7,7 @@ import json
 import re
 import secrets
 from dataclasses import dataclass, replace
-from datetime import datetime, timedelta, timezone
+from datetime import UTC, datetime, timedelta
 from typing import Any, NamedTuple
 
 from django.utils.json import normalize_json
@@ -76,7 +76,7 @@ class Call:
         """A job whose input is invalid has no arguments, but it still has a result."""
         try:
             arguments = parse_input(decode_json(record.value))
-        except (ValueError, RecursionError):
+        except ValueError, RecursionError:
             arguments = parse_input(None)
         times = times_in(arguments["id"] or "") or ResultTimes(0, 0)
         return cls(
@@ -92,7 +92,7 @@ class Call:
 
 
 def time_of(unix_ms: int) -> datetime:
-    return datetime.fromtimestamp(unix_ms / 1000, timezone.utc)
+    return datetime.fromtimestamp(unix_ms / 1000, UTC)
 
 
 def as_stored(value: Any) -> Any:

@@ -3,17 +3,15 @@
 
 from __future__ import annotations
 
-from typing import TypeVar, cast
+from typing import cast
 
 from django.core.management import CommandError
 from django.tasks import task_backends
 
 from ._backend import Backend
 
-BackendT = TypeVar("BackendT", bound=Backend)
 
-
-def backend_named(alias: str, kind: type[BackendT]) -> BackendT:
+def backend_named[BackendT: Backend](alias: str, kind: type[BackendT]) -> BackendT:
     if alias not in task_backends or not isinstance(task_backends[alias], kind):
         suitable = [name for name in task_backends if isinstance(task_backends[name], kind)]
         raise CommandError(

@@ -19,7 +19,7 @@ from django.tasks.base import TaskError
 from .. import Client, Code, Error, KeyChanged, KeyHistory, LogInfo, Record
 from .._core.logs import create_log_request
 from .._core.records import encode_json
-from .._core.request import T, send
+from .._core.request import send
 from .._core.wire import milliseconds
 from .._tasks.setup import unless_refused
 from ._call import Call, time_of
@@ -90,7 +90,7 @@ class HistoryLog:
         by_fence: dict[int, Attempt] = {}
         records = self._fetch(result_id).records if self._retain else []
         events = [record.json() for record in records]
-        for record, event in zip(records, events):
+        for record, event in zip(records, events, strict=True):
             if event["event"] == "enqueued":  # a worker may have written "started" first
                 history = history or History(Call.from_json(event["call"]), event["job"])
                 history.call = Call.from_json(event["call"])
@@ -135,7 +135,7 @@ class HistoryLog:
                 return KeyHistory([], 0, True)
             raise
 
-    def _retry_on(self, codes: tuple[Code, ...], call: Callable[[], T]) -> T:
+    def _retry_on[T](self, codes: tuple[Code, ...], call: Callable[[], T]) -> T:
         try:
             return call()
         except Error as error:

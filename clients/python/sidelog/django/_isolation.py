@@ -10,10 +10,8 @@ from contextvars import copy_context
 from django.core.cache import caches
 from django.urls import set_script_prefix
 
-from .._core.request import T
 
-
-def run_isolated(function: Callable[[], T], script_prefix: str) -> T:
+def run_isolated[T](function: Callable[[], T], script_prefix: str) -> T:
     """Django keeps this state in context variables, so it ends with a copy of the thread's context."""
     set_script_prefix(script_prefix)  # Django applies FORCE_SCRIPT_NAME only to the main thread
     # A cache client that is created in the copy would reconnect for every task.

@@ -4,12 +4,13 @@
 from __future__ import annotations
 
 import time
+from collections.abc import Coroutine
 from contextlib import suppress
 from dataclasses import replace
 from functools import partial
 from itertools import groupby
 from struct import pack
-from typing import TYPE_CHECKING, Any, Coroutine, cast
+from typing import TYPE_CHECKING, Any, cast
 
 from django.tasks import task_backends
 
@@ -109,7 +110,7 @@ class BackendQueue(Queue):
             ids = pack(f">H{len(numbers)}Q", len(numbers), *numbers)
             payload = wire.text(self.log) + flags + ids + pin_of_uid(log_uid)
             request = Request(op, payload, partial(_parse_outcomes, len(numbers)), wire.Feature.SCHEDULES)
-            for number, outcome in zip(numbers, self.client._run(send(request), self._timeout)):
+            for number, outcome in zip(numbers, self.client._run(send(request), self._timeout), strict=True):
                 if outcome == _NOT_PENDING:
                     not_pending.append(JobRef(log_uid, number, is_delayed=True).id)
         return not_pending

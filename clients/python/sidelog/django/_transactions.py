@@ -72,7 +72,9 @@ def _is_in_test_case(connection: Any) -> bool:
 def _outermost_savepoint(connection: Any) -> str | None:
     """A TestCase never commits, so the release of this savepoint stands for the application's commit."""
     outermost = None
-    for block, savepoint in zip(reversed(connection.atomic_blocks), reversed(connection.savepoint_ids)):
+    for block, savepoint in zip(
+        reversed(connection.atomic_blocks), reversed(connection.savepoint_ids), strict=False
+    ):
         if block._from_testcase:
             break
         outermost = savepoint or outermost

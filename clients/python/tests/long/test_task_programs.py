@@ -4,7 +4,6 @@ import subprocess
 import sys
 from datetime import date
 from pathlib import Path
-from typing import List, Optional
 
 import pytest
 
@@ -38,7 +37,7 @@ worker.join()
 """
 # With --strict, mypy reports an ignore comment whose error does not occur.
 TYPED = """
-from typing_extensions import assert_type
+from typing import assert_type
 from sidelog import AsyncQueue, AsyncTask, AsyncTaskJob, Queue, Task, TaskJob
 queue, async_queue = Queue("a"), AsyncQueue("b")
 def length(text: str) -> int: return len(text)
@@ -92,7 +91,7 @@ def test_annotated_pydantic_models_convert_the_input_and_the_result(queue, clien
         return Order(dueOn=order.due_on.replace(day=2))
 
     @queue.task
-    def postpone_all(orders: List[Order]) -> Optional[List[Order]]:
+    def postpone_all(orders: list[Order]) -> list[Order] | None:
         return list(map(postpone.function, orders))
 
     first, second = (Order(dueOn=date(2030, 1, day)) for day in (1, 2))

@@ -2,7 +2,7 @@
 
 import contextlib
 import dataclasses
-from typing import Any, Dict, List, Optional
+from typing import Any
 
 import pytest
 
@@ -12,8 +12,8 @@ pydantic = pytest.importorskip("pydantic")
 
 
 class Account(pydantic.BaseModel):
-    password: Optional[pydantic.SecretStr] = None
-    keys: Dict[str, List[pydantic.SecretBytes]] = {}
+    password: pydantic.SecretStr | None = None
+    keys: dict[str, list[pydantic.SecretBytes]] = {}
     note: str = ""
     dry_run: bool = pydantic.Field(False, exclude=True)
 
@@ -70,7 +70,7 @@ def test_a_secret_that_arrives_intact_is_accepted(tasks):
 
 def test_a_result_with_a_masked_secret_is_reported_as_missing(tasks):
     @tasks.task
-    def annotated() -> List[Account]:
+    def annotated() -> list[Account]:
         return [Account(password="hunter2")]
 
     jobs = [annotated.enqueue(), tasks.task(lambda: Account(password="hunter2"), name="bare").enqueue()]
@@ -113,7 +113,7 @@ def test_a_typed_result_never_gets_a_default_in_place_of_an_excluded_value(tasks
 
 def test_what_a_model_converts_back_is_no_loss(tasks):
     class Cart(pydantic.BaseModel):
-        prices: Dict[int, int]
+        prices: dict[int, int]
         untyped: dict = {}
         total: int = pydantic.Field(0, exclude=True)
 

@@ -5,7 +5,6 @@ test/client/tasks/scenarios/ has the behavior that Python shares with TypeScript
 
 import asyncio
 import contextlib
-import sys
 import threading
 import time
 from unittest import mock
@@ -13,8 +12,6 @@ from unittest import mock
 import pytest
 
 import sidelog
-
-needs_task_group = pytest.mark.skipif(sys.version_info < (3, 11), reason="TaskGroup needs Python 3.11")
 
 
 @pytest.fixture(params=["Queue", "AsyncQueue", "test mode"])
@@ -48,7 +45,6 @@ async def fail_once(job, started):
         raise OSError("the mail server is down")
 
 
-@needs_task_group
 @pytest.mark.parametrize("start", [lambda work: work, asyncio.ensure_future], ids=["inline", "child task"])
 def test_a_task_group_stores_a_shielded_step_but_not_one_that_it_has_cut_off(run, start):
     charges = []
@@ -82,7 +78,6 @@ def test_a_task_group_stores_a_shielded_step_but_not_one_that_it_has_cut_off(run
     assert (run(task).result, charges) == ("complete", [1])
 
 
-@needs_task_group
 def test_a_step_that_handles_its_own_timeout_is_stored_after_its_sibling_has_failed(run):
     async def task(_, job):
         started = asyncio.Event()

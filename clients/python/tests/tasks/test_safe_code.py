@@ -8,7 +8,6 @@ import contextlib
 import copy
 import json
 import pickle
-import sys
 import threading
 import time
 
@@ -101,7 +100,6 @@ def test_a_failure_that_is_raised_as_a_cause_is_voided():
     assert run(task).state == "done"
 
 
-@pytest.mark.skipif(sys.version_info < (3, 11), reason="TaskGroup needs Python 3.11")
 def test_a_cleanup_after_a_task_group_stores_neither_the_failure_nor_its_canceled_sibling():
     async def task(_, job):
         try:

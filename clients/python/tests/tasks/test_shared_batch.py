@@ -11,7 +11,7 @@ def test_concurrent_callers_get_their_own_ids_and_errors(queue, server):
     too_large = "x" * queue.client.max_batch
 
     async def enqueue_all():
-        asyncio.get_running_loop().set_task_factory(getattr(asyncio, "eager_task_factory", None))
+        asyncio.get_running_loop().set_task_factory(asyncio.eager_task_factory)
         async with sidelog.AsyncClient(server.address) as client:
             target = sidelog.AsyncQueue(queue.name, client=client)
             calls = [target.enqueue("head", each) for each in [inputs[0], too_large, *inputs[1:]]]

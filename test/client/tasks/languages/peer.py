@@ -2,7 +2,7 @@
 
 import json
 import sys
-from datetime import datetime, timezone
+from datetime import UTC, datetime
 
 import sidelog
 
@@ -101,9 +101,7 @@ def read_field(job_id, field):
 
 
 def link(job_id, secret, expires_ms):
-    return queue.link(
-        job_id, secret=secret, expires_at=datetime.fromtimestamp(expires_ms / 1000, timezone.utc)
-    )
+    return queue.link(job_id, secret=secret, expires_at=datetime.fromtimestamp(expires_ms / 1000, UTC))
 
 
 def enqueue_nan():

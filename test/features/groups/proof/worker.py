@@ -29,7 +29,7 @@ def post(path, body):
                 return json.loads(text)
             if answer.status not in (503, 504):
                 sys.exit(f"{answer.status} {text}")
-        except (OSError, http.client.HTTPException):
+        except OSError, http.client.HTTPException:
             pass
         finally:
             connection.close()
@@ -60,5 +60,8 @@ while True:
     outcomes = post("settle", [{"token": r["token"], "action": action} for r, action in results])["outcomes"]
     note(
         "settled",
-        [{"fence": r["fence"], "outcome": outcome, "at": now()} for r, outcome in zip(records, outcomes)],
+        [
+            {"fence": r["fence"], "outcome": outcome, "at": now()}
+            for r, outcome in zip(records, outcomes, strict=True)
+        ],
     )
