@@ -3978,6 +3978,8 @@ class TlsFiles:
         if self.folder and not ca and not self._find("client.pem", "tls.crt"):
             raise FileNotFoundError(f"{self.folder} has no ca.pem, ca.crt, client.pem or tls.crt")
         context = ssl.create_default_context(cafile=ca)
+        # The strict checks reject CAs that the other clients accept, such as those of `openssl req -x509`.
+        context.verify_flags &= ~ssl.VERIFY_X509_STRICT
         self._load_certificate(context)
         context.set_alpn_protocols(["sidelog/1"])
         return context
