@@ -46,7 +46,7 @@ class TaskSignature:
         self._count = bool(parameters) + takes_job
         try:
             self._signature.bind(*range(self._count))
-            if self._input is not None and "TaskJob" in str(self._input.annotation):
+            if self._input is not None and "TaskJob" in _annotation_text(self._input):
                 raise TypeError("the job must be its second parameter")
             if takes_job and parameters[1].name != "job" and not _may_be(parameters[1], "Job"):
                 raise TypeError(f"{parameters[1].name!r} would receive the job; combine inputs in a dict")
@@ -140,8 +140,13 @@ class TaskSignature:
 def _may_be(parameter: inspect.Parameter, names: str) -> bool:
     """Compares the annotation's text, because its names may not be defined yet."""
     return parameter.annotation is parameter.empty or bool(
-        re.search(rf"{names}|(Any|object'>|object)$", str(parameter.annotation))
+        re.search(rf"{names}|(Any|object'>|object)$", _annotation_text(parameter))
     )
+
+
+def _annotation_text(parameter: inspect.Parameter) -> str:
+    """An undefined name prints as a ForwardRef with the function's name, which must not match a type."""
+    return re.sub(r"ForwardRef\('(.*?)', owner=<.*?0x\w+>\)", r"\1", str(parameter.annotation))
 
 
 def _has_model(kind: Any) -> bool:

@@ -134,3 +134,16 @@ def test_nan_in_a_model_is_refused_or_guarded(tasks):
     with pytest.raises(ValueError, match="must be JSON"):
         task.enqueue(Reading(mean=float("nan")))
     assert "'details.max'" in outcome_of(tasks, task.enqueue(Reading(details={"max": float("inf")})))
+
+
+def test_an_unquoted_annotation_may_name_a_model_that_is_defined_after_the_task(tasks):
+    @tasks.task
+    def double(orders: list[Order]) -> Order | None:
+        return Order(count=2 * orders[0].count)
+
+    class Order(pydantic.BaseModel):
+        count: int
+
+    job = double.enqueue([Order(count=2)])
+    tasks.work(until_empty=True)
+    assert double.result(job.id, timeout=5) == Order(count=4)

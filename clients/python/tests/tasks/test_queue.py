@@ -247,3 +247,20 @@ async def test_a_task_that_dies_while_it_blocks_the_loop_is_logged(queue, caplog
     await blocked.work(until_empty=True)
     await blocked.close()
     assert "did not finish in the group's timeout" in caplog.text
+
+
+def test_a_parameter_is_recognized_by_its_undefined_type_and_not_by_the_functions_name(queue):
+    class TaskJobs:
+        def send(self, order: Order):  # noqa: F821
+            pass
+
+        def refund(self, order: Order, reason: Reason):  # noqa: F821
+            pass
+
+        def log(self, value: Any, context: TaskJob):  # noqa: F821
+            pass
+
+    queue.task(TaskJobs().send)
+    queue.task(TaskJobs().log).enqueue()
+    with pytest.raises(TypeError, match="'reason' would receive the job"):
+        queue.task(TaskJobs().refund)
