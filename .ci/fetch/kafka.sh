@@ -11,8 +11,16 @@ fetch_kafka_long() {
   fetch_kafka && fetch_kafka_jars && fetch_quix && (cd test/external/kafka/drivers/go && timeout 600 go mod download)
 }
 
+# Quix Streams requires confluent-kafka below 2.16, and rocksdict, which has no build for Python 3.15.
 fetch_quix() {
-  python_packages "$cache/kafka/quix" quixstreams==3.28.2 confluent-kafka==2.12.2
+  local folder=$cache/kafka/quix packages=(quixstreams==3.28.2 confluent-kafka==2.15.1) version
+  version=$(< test/external/kafka/drivers/python/.python-version)
+  is_fetched "$folder" "$version" "${packages[@]}" && return
+  has micromamba || { echo "Quix Streams needs Python $version, which comes from micromamba" && return 1; }
+  rm -rf "$folder"
+  timeout -k 10 300 micromamba create -y -q -p "$folder" --override-channels -c conda-forge "python=$version" pip &&
+    timeout 300 "$folder/bin/python" -m pip install -q --root-user-action ignore "${packages[@]}" &&
+    echo "$version ${packages[*]}" > "$folder/fetched"
 }
 
 # Apache Kafka's broker, Java client, console tools and Connect runtime. The POM pins their version.
