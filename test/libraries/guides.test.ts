@@ -51,7 +51,7 @@ test('Python: it installs with its types, and the code prints what the guide say
   writeFileSync(join(folder, 'pieces.py'), pieces.join(''));
   assert.is(await outputOf('python3 pieces.py', folder, env), promisedBy(pieces.join('')));
   assert.ok(existsSync(join(folder, 'packages/sidelog/py.typed')));
-  await outputOf(`'${TOOLS}/mypy' --strict --python-version 3.8 pieces.py packages/sidelog`, folder);
+  await outputOf(`'${TOOLS}/mypy' --strict --python-version 3.15 pieces.py packages/sidelog`, folder);
 });
 
 test('Go: it is a module, and the code prints what the guide says', async () => {

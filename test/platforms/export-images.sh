@@ -13,7 +13,7 @@ buildah() {
 container=$(buildah from --pull-never --format docker "$image")
 root=$(buildah mount "$container")
 rm -rf "${root:?}"/var/{cache/apt,lib/apt,lib/dpkg} "${root:?}"/usr/share/{doc,locale,man,info} \
-  "${root:?}"/usr/lib/{python*,*/gconv,*/perl-base} "${root:?}"/usr/local/lib/{node_modules,python*}
+  "${root:?}"/opt/python "${root:?}"/usr/lib/*/{gconv,perl-base} "${root:?}"/usr/local/lib/{node_modules,python*}
 buildah commit --quiet --rm --squash --format docker "$container" "docker-archive:$directory/sidelog.tar:sidelog:latest"
 
 container=$(buildah from scratch)

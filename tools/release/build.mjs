@@ -37,7 +37,7 @@ const ARTIFACTS = [npmPackage, wheel, goModule, executable, chart, site];
 const USAGE = `usage: npm run release
 
 Builds the current commit's npm package, wheel, Go module, executable, chart and site in build/release/.
-It needs git, tar, Python 3 with venv, Go, and access to their package registries.`;
+It needs git, tar, Python 3.15 with venv, Go, and access to their package registries.`;
 
 /** @returns {void} */
 function warnUnlessChecked() {

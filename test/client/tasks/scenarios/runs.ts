@@ -3,6 +3,7 @@ import { execFile } from 'node:child_process';
 import { resolve } from 'node:path';
 import { isDeepStrictEqual, promisify } from 'node:util';
 import * as assert from 'uvu/assert';
+import { skipUnlessInstalled } from '../../../support/sidecar.ts';
 import { openQueue } from '../queues.ts';
 import { Interpreter } from './interpreter.ts';
 import type { Observation, Scenario } from './language.ts';
@@ -42,6 +43,7 @@ export async function checkTypeScript(address: Address): Promise<void> {
 }
 
 export async function checkPython(address: Address, style: string, python = 'python3'): Promise<void> {
+  if (!skipUnlessInstalled('python3')) return;
   const scenarios = JSON.stringify(scenariosFor(address));
   const command = [
     '-B',
