@@ -1,6 +1,6 @@
 module sidelogtests
 
-go 1.22
+go 1.27
 
 require sidelog v0.0.0
 

@@ -1,6 +1,6 @@
 // A sidelog client in one file: it appends each record once, whatever breaks, and reads them back.
 //
-//   cc -O2 -o sidelog sidelog.c
+//   cc -std=c23 -O2 -o sidelog sidelog.c
 //   printf 'hello\nworld\n' | ./sidelog produce default
 //   ./sidelog consume default [FROM | --position NAME]
 //
@@ -14,7 +14,6 @@
 #include <netdb.h>
 #include <netinet/in.h>
 #include <netinet/tcp.h>
-#include <stdbool.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>

@@ -1,7 +1,7 @@
 //! A sidelog client in one file: it appends each record once, whatever breaks, and reads them back.
 //!
 //! ```sh
-//! rustc --edition 2021 -O sidelog.rs
+//! rustc --edition 2024 -O sidelog.rs
 //! printf 'hello\nworld\n' | ./sidelog produce default
 //! ./sidelog consume default [FROM | --position NAME]
 //! ```

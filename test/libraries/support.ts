@@ -25,7 +25,7 @@ export const GO: Language = {
   async build() {
     const folder = real.temporaryFolder();
     copyFileSync('test/libraries/program.go', join(folder, 'main.go'));
-    const module = `module program\ngo 1.22\nrequire sidelog v0.0.0\nreplace sidelog => "${LIBRARIES}/go"\n`;
+    const module = `module program\ngo 1.27\nrequire sidelog v0.0.0\nreplace sidelog => "${LIBRARIES}/go"\n`;
     writeFileSync(join(folder, 'go.mod'), module);
     // The race detector needs a C compiler. A race ends the program at once, which fails its test.
     await succeed(['go', 'build', '-C', folder, ...(real.hasProgram('cc') ? ['-race'] : [])]);

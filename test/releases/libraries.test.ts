@@ -35,6 +35,8 @@ const BUILDERS = {
     copyFileSync('test/releases/apps/app-0.4.go', join(folder, 'main.go'));
     const module = `module app\ngo 1.22\nrequire sidelog v0.0.0\nreplace sidelog => "${libraries}/go"\n`;
     writeFileSync(join(folder, 'go.mod'), module);
+    // The module has the `go` line of 0.10's examples. This documented upgrade step raises it to the library's.
+    await succeed(['env', 'GOPROXY=off', 'go', 'mod', 'tidy', '-C', folder]);
     await succeed(['env', 'GOPROXY=off', 'go', 'build', '-C', folder]);
     return [join(folder, 'app')];
   },

@@ -5,7 +5,7 @@ import { addTests, succeed } from './foreign.ts';
 const test = suite('libraries/examples/go');
 
 addTests(test, {
-  needs: { ask: ['go', 'version'], version: '1.22' },
+  needs: { ask: ['go', 'version'], version: '1.27' },
   async build(folder) {
     // The files of one program must lie in one folder.
     copyFileSync('examples/clients/sidelog.go', `${folder}/sidelog.go`);

@@ -18,7 +18,7 @@ async function compile({ file }) {
   copyFileSync('test/releases/mixed-load/go/main.go', join(folder, 'main.go'));
   writeFileSync(
     join(folder, 'go.mod'),
-    `module app\ngo 1.22\nrequire sidelog v0.0.0\nreplace sidelog => ${JSON.stringify(library)}\n`,
+    `module app\ngo 1.27\nrequire sidelog v0.0.0\nreplace sidelog => ${JSON.stringify(library)}\n`,
   );
   await promisify(execFile)('go', ['build', '-buildvcs=false', '-o', 'app'], { cwd: folder });
   return join(folder, 'app');

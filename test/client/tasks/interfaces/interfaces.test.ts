@@ -51,7 +51,7 @@ test("Go and TypeScript run each other's tasks", async () => {
   if (!skipUnless(hasProgram('go'), 'tasks in Go: there is no go')) return;
   const folder = temporaryFolder();
   copyFileSync('test/client/tasks/interfaces/main.go', join(folder, 'main.go'));
-  const module = `module program\ngo 1.22\nrequire sidelog v0.0.0\nreplace sidelog => "${LIBRARIES}/go"\n`;
+  const module = `module program\ngo 1.27\nrequire sidelog v0.0.0\nreplace sidelog => "${LIBRARIES}/go"\n`;
   writeFileSync(join(folder, 'go.mod'), module);
   await succeed(['go', 'build', '-C', folder]);
   const { queue, invoice, seen, command } = await start();
