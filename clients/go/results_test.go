@@ -2,6 +2,7 @@ package sidelog_test
 
 import (
 	"context"
+	"encoding/json/jsontext"
 	"errors"
 	"strings"
 	"testing"
@@ -74,5 +75,32 @@ func TestResultsNeedAGroupThatKeepsThemAndAHandlerThatReturnsThem(t *testing.T) 
 	if done.Outcome != sidelog.OutcomeDone || canceled.Outcome != sidelog.OutcomeCanceled ||
 		empty.ResultState != sidelog.ResultEmpty {
 		t.Errorf("%+v, %+v, %+v", done, canceled, empty)
+	}
+}
+
+type streamsJSON struct{ text string }
+
+func (s streamsJSON) MarshalJSONTo(encoder *jsontext.Encoder) error {
+	return encoder.WriteToken(jsontext.String(s.text))
+}
+
+type appendsText struct{ text string }
+
+func (a appendsText) AppendText(to []byte) ([]byte, error) { return append(to, a.text...), nil }
+
+func TestAResultCanEncodeItselfWithoutExportedFields(t *testing.T) {
+	client := newClient(t)
+	values := []any{streamsJSON{"a"}, appendsText{"a"}}
+	enqueue(t, client, "jobs", len(values))
+	must(t, client.EnsureGroup(ctx, "jobs", "g", sidelog.GroupSettings{Results: time.Minute}))
+	handler := sidelog.Returning(func(_ context.Context, job *sidelog.Job) ([]any, error) {
+		// The empty object makes the library search the result for content that JSON has omitted.
+		return []any{values[job.Offset], struct{}{}}, nil
+	})
+	must(t, client.Work(ctx, "jobs", "g", handler, untilEmpty))
+	for offset, value := range values {
+		if status := statusOf(t, client, "jobs", offset); string(status.Result) != `["a",{}]` {
+			t.Errorf("%T: the result is %q, and its error is %q", value, status.Result, status.ResultError)
+		}
 	}
 }

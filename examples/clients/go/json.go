@@ -85,7 +85,10 @@ func emptiedInStruct(value reflect.Value, visited map[reference]bool) reflect.Ty
 
 func encodesItself(kind reflect.Type) bool {
 	pointer := reflect.PointerTo(kind)
-	return pointer.Implements(reflect.TypeFor[json.Marshaler]()) ||
+	// An import of json/v2's MarshalerTo would break the builds that set GOEXPERIMENT=nojsonv2.
+	_, isMarshalerTo := pointer.MethodByName("MarshalJSONTo")
+	return isMarshalerTo || pointer.Implements(reflect.TypeFor[json.Marshaler]()) ||
+		pointer.Implements(reflect.TypeFor[encoding.TextAppender]()) ||
 		pointer.Implements(reflect.TypeFor[encoding.TextMarshaler]())
 }
 
