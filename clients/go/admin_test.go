@@ -107,7 +107,7 @@ func TestAJobHasItsAppendClaimAndSettlementTimes(t *testing.T) {
 
 func TestForgetAcceptsTheLogOfAReplacedServer(t *testing.T) {
 	t.Parallel()
-	address, stop := serve(t, "")
+	address, stop := serve(t, privateAddress())
 	client := connect(t, &sidelog.Client{Addresses: []string{address}})
 	enqueue(t, client, "jobs", 1)
 	stop()

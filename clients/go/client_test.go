@@ -38,7 +38,7 @@ func TestAddressForms(t *testing.T) {
 
 func TestOnlyAppendsContinueAfterAnEmptyRestart(t *testing.T) {
 	t.Parallel()
-	address, stop := serve(t, "")
+	address, stop := serve(t, privateAddress())
 	var notices atomic.Int32
 	client := connect(t, &sidelog.Client{Addresses: []string{address}, OnLogReplaced: func(string) { notices.Add(1) }})
 	_, err := client.Append(ctx, "default", job)

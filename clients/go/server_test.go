@@ -5,8 +5,10 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"fmt"
 	"io"
 	"log/slog"
+	"math/rand/v2"
 	"net"
 	"os"
 	"os/exec"
@@ -76,6 +78,12 @@ func serve(t *testing.T, address string, args ...string) (_ string, stop func())
 	var ready struct{ Address string }
 	must(t, json.NewDecoder(stdout).Decode(&ready))
 	return ready.Address, stop
+}
+
+// privateAddress selects a free port on a random loopback address, for a server that a test restarts. While that
+// server is down, another test's server or connection could take its port on 127.0.0.1.
+func privateAddress() string {
+	return fmt.Sprintf("127.%d.%d.%d:0", 1+rand.N(254), rand.N(256), 1+rand.N(254))
 }
 
 // connect waits until the server accepts requests from the client.

@@ -112,7 +112,7 @@ func TestATableReaderEndsWithItsContextItsClientOrAnError(t *testing.T) {
 func TestATableContinuesAfterARestartAndResetsInAReplacedLog(t *testing.T) {
 	t.Parallel()
 	data := t.TempDir()
-	address, stop := serve(t, "", "--data-dir", data)
+	address, stop := serve(t, privateAddress(), "--data-dir", data)
 	restart := func(data string) {
 		stop()
 		_, stop = serve(t, address, "--data-dir", data)
