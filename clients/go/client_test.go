@@ -53,13 +53,11 @@ func TestOnlyAppendsContinueAfterAnEmptyRestart(t *testing.T) {
 
 	var appends sync.WaitGroup
 	for _, options := range [][]sidelog.AppendOption{nil, nil, {sidelog.IdempotencyKey("k")}, {sidelog.After(time.Hour)}} {
-		appends.Add(1)
-		go func() {
-			defer appends.Done()
+		appends.Go(func() {
 			if _, err := client.Append(ctx, "default", job, options...); err != nil {
 				t.Error(err)
 			}
-		}()
+		})
 	}
 	appends.Wait()
 	if notices.Load() != 1 {

@@ -42,8 +42,8 @@ func TestAReadByKeyFollowsPagesAndGuardsAnAppend(t *testing.T) {
 
 	when := sidelog.Conditions{UnchangedSince: map[string]uint64{"a": count, "b": 2}, AppendID: 7}
 	_, err = client.AppendIf(ctx, "orders", when, keyed("a", "x"))
-	var changed *sidelog.KeyChangedError
-	if !errors.As(err, &changed) || *changed != (sidelog.KeyChangedError{Key: "b", Offset: 3}) {
+	changed, ok := errors.AsType[*sidelog.KeyChangedError](err)
+	if !ok || *changed != (sidelog.KeyChangedError{Key: "b", Offset: 3}) {
 		t.Errorf("got the error %v", err)
 	}
 	when.UnchangedSince["b"] = count
@@ -70,12 +70,10 @@ func TestConcurrentWritersLoseNoUpdate(t *testing.T) {
 	}
 	var writers sync.WaitGroup
 	for range 10 {
-		writers.Add(1)
-		go func() {
-			defer writers.Done()
+		writers.Go(func() {
 			for errors.Is(increment(), sidelog.KeyChanged) {
 			}
-		}()
+		})
 	}
 	writers.Wait()
 	history, err := client.FetchKey(ctx, "counters", "n", sidelog.FetchKeyOptions{})

@@ -71,7 +71,7 @@ const readerFaults = [
   request(
     'resumes-one-early',
     'read/cut-response read/temporary-error read/new-leader',
-    'var replaced *newClusterError',
+    'replaced, ok := errors.AsType',
     'if BUG && r.op == opFetch { rewind(r.payload) }; $&',
   ),
 ];
@@ -98,7 +98,7 @@ const positionFaults = [
   position(
     'store-error-ignored',
     'position/refused',
-    'var refusal *ServerError',
+    'refusal, ok := errors.AsType',
     'if BUG { return nil }; $&',
   ),
   position(
@@ -123,7 +123,7 @@ const positionFaults = [
   request(
     'sent-counts-as-stored',
     'position/lost-request',
-    'var replaced *newClusterError',
+    'replaced, ok := errors.AsType',
     'if BUG && r.op == opPutPosition { return nil }; $&',
   ),
 ];

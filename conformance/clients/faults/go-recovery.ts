@@ -9,7 +9,7 @@ const producer = inGo('producer');
 const work = inGo('work');
 
 const afterFailure = (name: string, cases: string, condition: string, action: string): ClientFault =>
-  request(name, cases, 'var replaced *newClusterError', `if BUG && ${condition} { ${action} }; $&`);
+  request(name, cases, 'replaced, ok := errors.AsType', `if BUG && ${condition} { ${action} }; $&`);
 
 const afterProduce = (name: string, cases: string, condition: string, action: string): ClientFault =>
   producer(
@@ -33,7 +33,7 @@ const connectionFaults = [
     'doubt-lasts-one-attempt',
     'append/refused-after-retries',
     'r.wasInDoubt, pause =',
-    'if BUG && refusal != nil { err = refusal }; $&',
+    'if refusal, ok := errors.AsType[*ServerError](err); BUG && ok { err = refusal }; $&',
   ),
   afterFailure(
     'reused-key-is-duplicate',

@@ -22,8 +22,7 @@ func pick[T any](isFaulty bool, faulty, correct T) T {
 }
 
 func rangeEnd(err error) uint64 {
-	var refusal *ServerError
-	errors.As(err, &refusal)
+	refusal, _ := errors.AsType[*ServerError](err)
 	return refusal.RangeEnd
 }
 

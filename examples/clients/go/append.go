@@ -120,9 +120,7 @@ func (p *producerPool) schedule(ctx context.Context, pin, body message, o append
 	key := o.key
 	if key == nil {
 		key = make([]byte, 16) // one of our own makes it safe to send again
-		if _, err := rand.Read(key); err != nil {
-			return Receipt{}, err
-		}
+		rand.Read(key)
 	}
 	ext := message{}.raw(pin).raw(critical(tlvKey, message{}.bytes(key))).raw(o.fingerprint)
 	if o.key != nil {

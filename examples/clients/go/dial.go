@@ -184,9 +184,9 @@ func dialMayPass(err error) bool {
 	if CodeOf(err) != "" {
 		return IsRetriable(err)
 	}
-	var certificate *tls.CertificateVerificationError
-	var address *net.AddrError
-	return !errors.As(err, &certificate) && !errors.As(err, &address)
+	_, isBadCertificate := errors.AsType[*tls.CertificateVerificationError](err)
+	_, isBadAddress := errors.AsType[*net.AddrError](err)
+	return !isBadCertificate && !isBadAddress
 }
 
 func (c *Client) dial(ctx context.Context, text string, expected clusterID) (*connection, error) {

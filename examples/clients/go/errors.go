@@ -71,8 +71,7 @@ var ErrOutcomeUnknown = errors.New("the outcome is unknown")
 
 // CodeOf returns the code of an error, or "" if it has none, as that of a context.
 func CodeOf(err error) Code {
-	var code Code
-	errors.As(err, &code)
+	code, _ := errors.AsType[Code](err)
 	return code
 }
 

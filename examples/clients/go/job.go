@@ -155,9 +155,7 @@ func attempt(ctx context.Context, handler Handler, job *Job, abandon <-chan stru
 	go runHandler(ctx, handler, job, results)
 	var timedOut <-chan time.Time
 	if deadline, ok := ctx.Deadline(); ok {
-		timer := time.NewTimer(time.Until(deadline) + timeoutGrace)
-		defer timer.Stop()
-		timedOut = timer.C
+		timedOut = time.After(time.Until(deadline) + timeoutGrace)
 	}
 	select {
 	case result := <-results:

@@ -146,9 +146,9 @@ func restoreFloats(value reflect.Value, visited map[reference]bool) {
 			restoreFloats(value.Index(i), visited)
 		}
 	case reflect.Struct:
-		for i := range value.NumField() {
-			if field := value.Type().Field(i); (field.IsExported() || field.Anonymous) && field.Tag.Get("json") != "-" {
-				restoreFloats(value.Field(i), visited)
+		for field, part := range value.Fields() {
+			if (field.IsExported() || field.Anonymous) && field.Tag.Get("json") != "-" {
+				restoreFloats(part, visited)
 			}
 		}
 	case reflect.Map:

@@ -105,8 +105,8 @@ func keyReadStart(from uint64, isLast bool) uint64 {
 
 // startAfter returns the log's start if err reports that retention has moved it past from.
 func startAfter(err error, from uint64) (start uint64, isTrimmed bool) {
-	var refusal *ServerError
-	if !errors.As(err, &refusal) || !errors.Is(refusal, OffsetOutOfRange) {
+	refusal, ok := errors.AsType[*ServerError](err)
+	if !ok || !errors.Is(refusal, OffsetOutOfRange) {
 		return 0, false
 	}
 	return refusal.RangeStart, refusal.RangeStart > from
@@ -208,8 +208,8 @@ func (c *Client) AppendIf(ctx context.Context, log string, when Conditions, reco
 
 // withChangedKey converts KEY_CHANGED, which proves that no attempt was stored, even one with an unknown outcome.
 func withChangedKey(err error, keys []string) error {
-	var refusal *ServerError
-	if !errors.As(err, &refusal) || !errors.Is(refusal, KeyChanged) {
+	refusal, ok := errors.AsType[*ServerError](err)
+	if !ok || !errors.Is(refusal, KeyChanged) {
 		return err
 	}
 	conflict := &reader{rest: []byte(refusal.conflict)}

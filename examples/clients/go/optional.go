@@ -2,8 +2,10 @@ package sidelog
 
 import "time"
 
-// Ptr returns a pointer to a value, for the fields of LogChanges and GroupChanges.
-func Ptr[T any](value T) *T { return &value }
+// Ptr returns a pointer to a value, for the fields of LogChanges and GroupChanges. It equals new(value).
+//
+//go:fix inline
+func Ptr[T any](value T) *T { return new(value) }
 
 func unlessZero[T comparable](value T) *T {
 	var zero T

@@ -90,12 +90,10 @@ func (p *producerPool) acquire(ctx context.Context) error {
 		return nil
 	default:
 	}
-	timer := time.NewTimer(p.client.patience())
-	defer timer.Stop()
 	select {
 	case p.permits <- struct{}{}:
 		return nil
-	case <-timer.C:
+	case <-time.After(p.client.patience()):
 		return temporary(TimedOut, "earlier appends to this log are still waiting for the server")
 	case <-ctx.Done():
 		return ctx.Err()

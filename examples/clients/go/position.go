@@ -126,8 +126,8 @@ func (p *Position) store(ctx context.Context, offset uint64, patience time.Durat
 		if errors.Is(err, ErrOutcomeUnknown) && !slices.Contains(p.inDoubt, offset) {
 			p.inDoubt = append(p.inDoubt, offset)
 		}
-		var refusal *ServerError
-		if !errors.As(err, &refusal) || !errors.Is(refusal, PositionMismatch) {
+		refusal, ok := errors.AsType[*ServerError](err)
+		if !ok || !errors.Is(refusal, PositionMismatch) {
 			return err
 		}
 		isOwn := slices.Contains(p.inDoubt, refusal.nextOffset)

@@ -58,8 +58,8 @@ func (c *Client) call(ctx context.Context, r *request) error {
 		if err == nil {
 			return nil
 		}
-		var replaced *newClusterError
-		if errors.As(err, &replaced) && r.acceptsNewCluster && !r.wasInDoubt && replaced.expected != (clusterID{}) {
+		replaced, ok := errors.AsType[*newClusterError](err)
+		if ok && r.acceptsNewCluster && !r.wasInDoubt && replaced.expected != (clusterID{}) {
 			c.forgetCluster(replaced.expected)
 			continue
 		}
@@ -70,8 +70,7 @@ func (c *Client) call(ctx context.Context, r *request) error {
 			failingSince = time.Now()
 		}
 		wait := rand.N(pause)
-		var refusal *ServerError
-		if errors.As(err, &refusal) {
+		if refusal, ok := errors.AsType[*ServerError](err); ok {
 			c.moveOnAfter(refusal, r.connection, time.Since(failingSince))
 			wait = cmp.Or(refusal.RetryAfter, wait)
 		}
@@ -191,10 +190,8 @@ func (c *connection) timeOut(ctx context.Context, s *slot) {
 
 // sleep returns false if the context has ended first.
 func sleep(ctx context.Context, d time.Duration) bool {
-	timer := time.NewTimer(d)
-	defer timer.Stop()
 	select {
-	case <-timer.C:
+	case <-time.After(d):
 		return true
 	case <-ctx.Done():
 		return false

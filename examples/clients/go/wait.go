@@ -85,8 +85,7 @@ func (l *waitLimiter) acquire(ctx context.Context, longPolls chan struct{}, paus
 		return longPolls, l.err()
 	default:
 	}
-	timer := time.NewTimer(pause)
-	defer timer.Stop()
+	pauseEnded := time.After(pause)
 	var shortPolls chan struct{}
 	for {
 		select {
@@ -94,7 +93,7 @@ func (l *waitLimiter) acquire(ctx context.Context, longPolls chan struct{}, paus
 			return longPolls, l.err()
 		case shortPolls <- struct{}{}:
 			return shortPolls, l.err()
-		case <-timer.C:
+		case <-pauseEnded:
 			shortPolls = l.shortPolls
 		case <-l.closed:
 			return nil, errClosed

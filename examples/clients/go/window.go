@@ -58,8 +58,7 @@ func (w *appendWindow) acquire(ctx context.Context, size int, patience time.Dura
 	}
 	w.countWaiting(1)
 	defer w.countWaiting(-1)
-	timer := time.NewTimer(patience)
-	defer timer.Stop()
+	timedOut := time.After(patience)
 	// A nil channel disables its case.
 	turn, freed := w.turn, chan struct{}(nil)
 	for freed == nil || !w.take(size, true) {
@@ -68,7 +67,7 @@ func (w *appendWindow) acquire(ctx context.Context, size int, patience time.Dura
 			defer func() { <-w.turn }()
 			turn, freed = nil, w.freed
 		case <-freed:
-		case <-timer.C:
+		case <-timedOut:
 			return temporary(TimedOut, "earlier appends are still waiting for the server")
 		case <-ctx.Done():
 			return ctx.Err()

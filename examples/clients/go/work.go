@@ -158,7 +158,7 @@ func (w *worker) pauseAfter(log string, err error) {
 	}
 	w.mu.Unlock()
 	pause := time.Second / 2
-	if refusal := (*ServerError)(nil); errors.As(err, &refusal) {
+	if refusal, ok := errors.AsType[*ServerError](err); ok {
 		pause = cmp.Or(refusal.RetryAfter, pause)
 	}
 	sleep(w.claiming, pause)

@@ -48,13 +48,11 @@ func enqueueRate(r request, send func() error) float64 {
 	var writers sync.WaitGroup
 	start := time.Now()
 	for range r.Concurrency {
-		writers.Add(1)
-		go func() {
-			defer writers.Done()
+		writers.Go(func() {
 			for sent.Add(1) <= int64(r.Jobs) {
 				check(send())
 			}
-		}()
+		})
 	}
 	writers.Wait()
 	return float64(r.Jobs) / time.Since(start).Seconds()

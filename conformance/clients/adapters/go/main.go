@@ -230,8 +230,8 @@ func run(c command, answer fields) error {
 }
 
 func rangeOf(err error) []uint64 {
-	var refusal *sidelog.ServerError
-	if !errors.As(err, &refusal) || refusal.RangeEnd == 0 {
+	refusal, ok := errors.AsType[*sidelog.ServerError](err)
+	if !ok || refusal.RangeEnd == 0 {
 		return nil
 	}
 	return []uint64{refusal.RangeStart, refusal.RangeEnd}
