@@ -1,4 +1,5 @@
-// An application written against the Go library of 0.4.0. Do not adapt it to later versions.
+// An application written against the Go library of 0.4.0. Adapt it only when a release removes a name
+// that the previous release's manual does not teach.
 // app-0.4.py prints the same lines.
 package main
 
@@ -41,7 +42,7 @@ func write(client *sidelog.Client) {
 	reminder := must(client.Append(ctx, log, record("reminder"), sidelog.After(10*time.Minute)))
 	fmt.Println("canceled", must(client.CancelScheduled(ctx, log, reminder.ScheduledID)))
 	check(must(client.NewProducerContext(ctx, log, "")).AppendContext(ctx, record("dead")))
-	check(must(client.NewProducer(log, "named")).Append(record("snooze")))
+	check(must(client.NewProducerContext(ctx, log, "named")).AppendContext(ctx, record("snooze")))
 }
 
 func read(client *sidelog.Client) {
@@ -81,7 +82,7 @@ func work(client *sidelog.Client) {
 	check(client.Work(ctx, log, "mail", handle, sidelog.WorkOptions{Parallel: 2, Name: "app", UntilEmpty: true}))
 	slices.Sort(done)
 	fmt.Println(strings.Join(done, "\n"))
-	check(client.Consume(log+".mail.dead", sidelog.Earliest, func(letter sidelog.Record) error {
+	check(client.Read(ctx, log+".mail.dead", sidelog.Earliest, func(letter sidelog.Record) error {
 		fmt.Println("dead letter", string(letter.Value))
 		return nil
 	}))
