@@ -4,7 +4,7 @@ import org.springframework.boot.SpringApplication;
 import org.springframework.boot.autoconfigure.SpringBootApplication;
 import org.springframework.context.annotation.Bean;
 import org.springframework.kafka.listener.DefaultErrorHandler;
-import org.springframework.kafka.support.converter.StringJsonMessageConverter;
+import org.springframework.kafka.support.converter.StringJacksonJsonMessageConverter;
 import org.springframework.util.backoff.FixedBackOff;
 
 /** Reads the hub's log into {@link Totals}. */
@@ -12,8 +12,8 @@ import org.springframework.util.backoff.FixedBackOff;
 public class OrderConsumer {
   /** A record that cannot be converted to an order is logged and skipped. */
   @Bean
-  StringJsonMessageConverter jsonConverter() {
-    return new StringJsonMessageConverter();
+  StringJacksonJsonMessageConverter jsonConverter() {
+    return new StringJacksonJsonMessageConverter();
   }
 
   /** Spring's default handler skips a record after ten failures, so a database outage would lose orders. */
