@@ -57,7 +57,7 @@ jobs:
     timeout-minutes: 60
     # The gate installs Debian's packages as root. Its tests mount file systems and create network namespaces.
     container:
-      image: node:20-bookworm
+      image: python:3.15-bookworm
       options: --init --privileged
     strategy:
       fail-fast: false
@@ -69,15 +69,28 @@ jobs:
         with:
           fetch-depth: 0
           persist-credentials: false
+      - uses: actions/setup-node@v5
+        with:
+          node-version: 26
+          package-manager-cache: false
       - uses: actions/setup-go@v6
         with:
-          go-version: '1.26'
+          go-version: '1.27'
           cache: false
+      # Debian's GCC and Rust are too old, so the tests of the C and Rust clients would skip.
+      - uses: dtolnay/rust-toolchain@master
+        with:
+          toolchain: '1.100'
+      - uses: mamba-org/setup-micromamba@v2
+        with:
+          environment-name: gcc
+          create-args: gcc=16
+          init-shell: none
       - name: Prepare the container
         run: |
           git config --system --add safe.directory '*'
           apt-get update -qq
-          apt-get install -qq -y --no-install-recommends python3-venv
+          echo "$MAMBA_ROOT_PREFIX/envs/gcc/bin" >> "$GITHUB_PATH"
       - run: .ci/run "$STEP"
         env:
           STEP: ${{ matrix.step }}

@@ -16,16 +16,20 @@ jobs:
     timeout-minutes: 150
     # The chaos test mounts a file system and creates network namespaces.
     container:
-      image: node:26-bookworm
+      image: python:3.15-bookworm
       options: --init --privileged
     steps:
       - uses: actions/checkout@v5
         with:
           persist-credentials: false
+      - uses: actions/setup-node@v5
+        with:
+          node-version: 26
+          package-manager-cache: false
       - name: Prepare the container
         run: |
           apt-get update -qq
-          apt-get install -qq -y --no-install-recommends iproute2 python3
+          apt-get install -qq -y --no-install-recommends iproute2
       - run: npm ci
       - run: npm run search -- --minutes 120
       - uses: actions/upload-artifact@v4
