@@ -93,6 +93,13 @@ const PATCHES_INTERNALS = [
   ['(self.client, "_call", lose_answer)', '(sidelog.Producer, "_run_next", lose_answer)'],
 ].map((edit) => ['test/libraries/habits.py', ...edit]);
 
+// Since 0.11, the Go library requires Go 1.27. `go mod tidy` makes this edit in an application's go.mod.
+const GO_VERSION = ['clients/go/go.mod', 'test/libraries/support.ts'].map((path) => [
+  path,
+  'go 1.22',
+  'go 1.27',
+]);
+
 export function editsOf() {
-  return [...CHANGED_BEHAVIOR, ...REMOVED_NAMES, ...USES_INTERNALS, ...PATCHES_INTERNALS];
+  return [...CHANGED_BEHAVIOR, ...REMOVED_NAMES, ...USES_INTERNALS, ...PATCHES_INTERNALS, ...GO_VERSION];
 }

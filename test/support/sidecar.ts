@@ -174,7 +174,15 @@ export function openFiles(pid: number): number | null {
 /** Whether a program is on the PATH. Python must also run, and be as recent as our library requires. */
 export function hasProgram(name: string): boolean {
   if (name === 'python3') return spawnSync(name, ['-c', 'import sys; assert sys.version_info >= (3, 15)']).status === 0;
+  if (name === 'go') return isVersionAtLeast(['go', 'version'], '1.27');
+  if (name === 'javac') return isVersionAtLeast(['javac', '--version'], '25');
   return (process.env['PATH'] ?? '').split(':').some((folder) => existsSync(join(folder, name)));
+}
+
+function isVersionAtLeast([program, ...args]: [string, ...string[]], oldest: string): boolean {
+  // Inside a module, an older `go` would try to download the toolchain that go.mod requires.
+  const { status, stdout } = spawnSync(program, args, { cwd: '/', encoding: 'utf8' });
+  return status === 0 && stdout.replace(/^\D+/, '').localeCompare(oldest, 'en', { numeric: true }) >= 0;
 }
 
 /** Returns whether all the programs are there. If they are not, the running test counts as skipped. */
