@@ -9,9 +9,10 @@ mkdir -p "${1:?$usage}" && cd "$1" && shift
 
 # jars_of POM FOLDER
 jars_of() {
-  [[ -f $2/complete ]] && return
+  cmp -s "$1" "$2/complete" && return
+  rm -rf "$2"
   timeout 600 mvn -B -q -f "$1" -Dmaven.repo.local="$PWD/maven" \
-    dependency:copy-dependencies -DoutputDirectory="$PWD/$2" && touch "$2/complete"
+    dependency:copy-dependencies -DoutputDirectory="$PWD/$2" && cp "$1" "$2/complete"
 }
 
 for name; do
