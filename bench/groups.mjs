@@ -83,7 +83,7 @@ async function prepare(admin, { port }, { log, open, backlog, byKey = false }) {
     log,
     Array.from({ length: open }, () => ({ key: 'stuck', value: 'held' })),
   );
-  for (let held = 0; held < (byKey ? 1 : open); ) {
+  for (let held = 0; held < (byKey ? 1 : open);) {
     held += (await admin.claim(log, 'g', { limit: 1000, maxWaitMs: 1000 })).length;
   }
   const total = Math.ceil(backlog / PRODUCE.B1.count);

@@ -65,7 +65,7 @@ async function measure(concurrency, createStep) {
   const latencies = [];
   const loop = async () => {
     const step = createStep();
-    for (let nowMs = beganMs; nowMs < beganMs + runMs; ) {
+    for (let nowMs = beganMs; nowMs < beganMs + runMs;) {
       const sentMs = nowMs;
       await step();
       nowMs = performance.now();

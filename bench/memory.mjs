@@ -207,7 +207,7 @@ async function measureStalled(name, kind, target) {
 
 /** Resolves when the server has used less than a tenth of a core for half a second. */
 async function untilIdle(node) {
-  for (let usedUs = Infinity; usedUs > 50_000; ) {
+  for (let usedUs = Infinity; usedUs > 50_000;) {
     const beforeUs = cpuMicroseconds(node);
     await delay(500);
     usedUs = cpuMicroseconds(node) - beforeUs;

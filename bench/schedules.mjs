@@ -58,7 +58,7 @@ function fill(client) {
 
 /** Resolves when the log has a record at this offset. */
 async function arrival(client, offset) {
-  for (let end = 0; end <= offset; ) {
+  for (let end = 0; end <= offset;) {
     const from = { offset: Math.min(offset, (await client.logs.describe(LOG)).committedEnd) };
     end = (await client.fetch(LOG, { from, maxBytes: 1, maxWaitMs: 1000 })).committedEnd;
   }

@@ -35,7 +35,7 @@ async function open(inFlight) {
   side.fill = (count) =>
     post(`http://${side.node.address}/v1/logs/bench/records`, Array(count).fill({ value: BODY }));
   await side.call('CreateQueue', { QueueName: 'bench', Attributes: { VisibilityTimeout: '43200' } });
-  for (let left = inFlight - 1; left > 0; ) {
+  for (let left = inFlight - 1; left > 0;) {
     const limit = Math.min(left, CLAIM_RECORDS);
     await side.fill(limit);
     const url = `http://${side.node.address}/v1/logs/bench/groups/sqs/claim?limit=${limit}`;

@@ -117,7 +117,7 @@ async function throughput(title, size, warmRounds) {
 async function wakeCase() {
   const results = await inTurns(sides, { rounds }, async ({ call }) => {
     const waits = [];
-    for (const endMs = performance.now() + runMs / 2; performance.now() < endMs; ) {
+    for (const endMs = performance.now() + runMs / 2; performance.now() < endMs;) {
       const receiving = call('ReceiveMessage', { WaitTimeSeconds: 20 });
       await delay(3);
       const beganMs = performance.now();

@@ -84,7 +84,7 @@ async function openRedis(program) {
       await client.expire(name, 600);
     },
     async read(name, writer) {
-      for (let count = 0, lastId = '0'; count < STREAM_RECORDS; ) {
+      for (let count = 0, lastId = '0'; count < STREAM_RECORDS;) {
         const [[, entries]] = await readers[writer].xread('BLOCK', 0, 'STREAMS', name, lastId);
         count += entries.length;
         [lastId] = entries.at(-1);

@@ -1,5 +1,5 @@
 # The programs of .ci/lint.mjs. Each function leaves its program on PATH.
-biome_version=2.6.11
+biome_version=2.6.13
 shellcheck_version=0.11.0
 actionlint_version=1.7.12
 biome_folder=$cache/biome-$biome_version

@@ -30,7 +30,7 @@ function forEach(count, concurrency, task) {
 
 /** Reads `count` records from the start of a log. */
 async function follow(client, log, count) {
-  for (let offset = 0; offset < count; ) {
+  for (let offset = 0; offset < count;) {
     ({ nextOffset: offset } = await client.fetch(log, { from: { offset }, maxWaitMs: 1000 }));
   }
 }

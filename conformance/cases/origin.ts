@@ -130,7 +130,7 @@ const rivals = define(
     await client.ok(OP, move(log, NONE, 0n));
     const send = async (size: number): Promise<void> => {
       const sender = await featured(t);
-      for (let at = 0; at < texts.length; ) {
+      for (let at = 0; at < texts.length;) {
         const some = texts.slice(at, at + size);
         const { error } = await sender.call(OP, move(log, BigInt(at), BigInt(at + some.length), ...some));
         const next = error === null ? at + some.length : Number(error.tlvs.next_offset ?? 0);

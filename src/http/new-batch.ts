@@ -95,7 +95,7 @@ export function linesOf(body: Buffer): RecordSource {
   if (mark === '1f8b') throw new HttpError(400, 'the body is compressed: add Content-Encoding: gzip');
   if (mark === 'fffe' || mark === 'feff') throw new HttpError(400, 'the body is UTF-16: send UTF-8');
   return (add) => {
-    for (let start = afterByteOrderMark(body); start < body.length; ) {
+    for (let start = afterByteOrderMark(body); start < body.length;) {
       const found = body.indexOf(NEWLINE, start);
       const end = found < 0 ? body.length : found;
       const hasReturn = found > start && body[found - 1] === RETURN;

@@ -116,7 +116,7 @@ export function stringBytes({ bytes, start, end }: JsonValue): Buffer | null {
   if (!written.includes(BACKSLASH)) return written;
   const meant = Buffer.allocUnsafe(written.length);
   let size = 0;
-  for (let at = 0; at < written.length; ) {
+  for (let at = 0; at < written.length;) {
     if (written[at] !== BACKSLASH) {
       meant[size++] = written[at++]!;
     } else if (written[at + 1] !== LETTER_U) {

@@ -91,7 +91,7 @@ export class RevocationExchange {
     if (this.#asking.has(nodeId)) return;
     this.#asking.add(nodeId);
     let count = 0;
-    for (let hasMore = true; hasMore; ) {
+    for (let hasMore = true; hasMore;) {
       const question = Buffer.from(JSON.stringify(this.#cursors.get(nodeId) ?? START));
       const answer = await ask(question).then(parseJson, ignoreError(CallError, null));
       if (!isPage(answer)) break;

@@ -160,7 +160,7 @@ async function jobs({ n, client, visitor }: Round): Promise<void> {
     Array.from({ length: 10 }, (_, i) => ({ key: `tenant-${n}-${i}`, value: PADDING })),
     { idempotencyKey: `jobs-${n}` },
   );
-  for (let done = 0; done < 10; ) {
+  for (let done = 0; done < 10;) {
     const claims = await visitor.claim('jobs', 'work', { limit: 10, maxWaitMs: 60_000, name: `worker-${n}` });
     assert.notEqual(claims.length, 0);
     await visitor.settle(

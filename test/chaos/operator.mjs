@@ -115,7 +115,7 @@ async function checkRecords() {
   const expected = [...acked];
   const found = new Map();
   const client = await connect({ address: members.map(({ address }) => address) });
-  for (let offset = 0, end = 1; offset < end; ) {
+  for (let offset = 0, end = 1; offset < end;) {
     const answer = await client.fetch(LOG, { from: { offset }, linearizable: true, maxBytes: 4 << 20 });
     for (const record of answer.records) found.set(record.offset, String(record.value));
     [offset, end] = [answer.nextOffset, answer.committedEnd];

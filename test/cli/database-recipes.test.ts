@@ -157,7 +157,7 @@ async function write(database, writer: number, random: Prng): Promise<string[]> 
 
 async function valuesOf(client): Promise<string[]> {
   const values: string[] = [];
-  for (let page = await client.fetch('orders'); page.records.length > 0; ) {
+  for (let page = await client.fetch('orders'); page.records.length > 0;) {
     values.push(...page.records.map(({ value }) => String(value)));
     page = await client.fetch('orders', { from: { offset: page.nextOffset } });
   }

@@ -62,7 +62,7 @@ function readSegment(path: string): Segment {
   const bytes = readFileSync(path);
   const firstIndex = segmentFirstIndex(basename(path));
   const entries: Entry[] = [];
-  for (let start = SEGMENT_HEAD_SIZE; start >= 0 && start < bytes.length; ) {
+  for (let start = SEGMENT_HEAD_SIZE; start >= 0 && start < bytes.length;) {
     if (batch.checkBatch(bytes, start, bytes.length) !== batch.BatchFault.OK) {
       start = bytes.indexOf(BATCH_MAGIC, start + 1);
       continue;

@@ -107,7 +107,7 @@ const acceptLoss = (dataDir) => sidelog('verify', '--data-dir', dataDir, '--acce
 /** Counts the readable records, as a consumer that skips the reported ranges. */
 async function countRecords(client, name) {
   let count = 0;
-  for (let next = 0; ; ) {
+  for (let next = 0; ;) {
     try {
       const { records, committedEnd, nextOffset } = await client.fetch(name, { from: { offset: next } });
       if (name === 'orders')

@@ -132,7 +132,7 @@ test('one fetch decompresses a bounded amount, and the next goes on from there',
     if (!producer.append({ value: Buffer.alloc(1e6, i) })) await producer.drained();
   await producer.close();
   const counts = [];
-  for (let offset = 0; offset < 40; ) {
+  for (let offset = 0; offset < 40;) {
     const { records, nextOffset } = await client.fetch('default', { from: { offset } });
     assert.ok(records.every(({ value }, i) => value[0] === offset + i));
     counts.push(records.length);

@@ -50,7 +50,7 @@ class Port {
   }
 
   pass(ms: number, stepMs = 500): void {
-    for (const endMs = this.#nowMs + ms; this.#nowMs < endMs; ) {
+    for (const endMs = this.#nowMs + ms; this.#nowMs < endMs;) {
       this.#nowMs += stepMs;
       this.gate.tick(this.#nowMs);
     }

@@ -44,7 +44,7 @@ async function queueOf({ address }, settings = {}, token = '') {
   };
   const fail = async (jobs, settlement = { action: 'dead' }) => {
     const base = await enqueue(jobs);
-    for (let left = jobs.length; left > 0; ) {
+    for (let left = jobs.length; left > 0;) {
       const { records } = await api('POST', '/claim?limit=1000&wait=10s');
       const failures = records.map(({ token, offset }) => ({
         token,

@@ -43,7 +43,7 @@ async function startCluster({ server, budgetMib }: Options) {
 /** Reads a log until `isWritten` and its end, and trims what it has read, so that the disk does not fill. */
 async function read(client: Client, log: string, writers: Writer[], isWritten: () => boolean): Promise<void> {
   const byName = new Map(writers.map((writer) => [writer.name, writer]));
-  for (let offset = 0, trimmed = 0; ; ) {
+  for (let offset = 0, trimmed = 0; ;) {
     const isLast = isWritten();
     const fetch = () => client.fetch(log, { from: { offset }, maxWaitMs: 500 });
     const page = await until(() =>

@@ -47,7 +47,7 @@ async function* framesOf(socket) {
 function addBatches(table, delivery) {
   const extAt = FRAME_HEADER_SIZE + 8;
   let nextOffset = 0;
-  for (let at = extAt + 2 + delivery.readUInt16BE(extAt); at < delivery.length; ) {
+  for (let at = extAt + 2 + delivery.readUInt16BE(extAt); at < delivery.length;) {
     const count = delivery.readUInt32BE(at + 48);
     nextOffset = Number(delivery.readBigUInt64BE(at + 24)) + count;
     at += BATCH_HEADER_SIZE;

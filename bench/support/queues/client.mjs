@@ -67,7 +67,7 @@ async function work() {
 async function wake() {
   const worker = queue.worker();
   const waits = [];
-  for (const endMs = performance.now() + runMs; performance.now() < endMs; ) {
+  for (const endMs = performance.now() + runMs; performance.now() < endMs;) {
     const claiming = worker.claim(1);
     await delay(1);
     const beganMs = performance.now();

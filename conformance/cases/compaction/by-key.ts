@@ -33,7 +33,7 @@ async function expectRead(
   const what = `the key "${request.key}" from ${start}${flags & READ_FLAGS.last ? ' with LAST' : ''}`;
   const hasBit = isBitActive(requests);
   const found: object[] = [];
-  for (let from = request.from; ; ) {
+  for (let from = request.from; ;) {
     const page = await requests.ok('FETCH_KEY', { ...request, flags, from });
     const isMarked = hasMarker(t, page.ext, FIRST_IS_COPY_TLV);
     t.ok(!isMarked || page.records.length > 0, `an empty page of ${what} has no TLV first_is_copy`);

@@ -57,7 +57,7 @@ export async function readKey(
   request: InputOf<'FETCH_KEY'>,
 ): Promise<KeyedRecord[]> {
   const all: KeyedRecord[] = [];
-  for (let from = request.from ?? NONE; ; ) {
+  for (let from = request.from ?? NONE; ;) {
     const { records, next_offset, committed_end } = await client.ok('FETCH_KEY', { ...request, from });
     const size = records.reduce((sum, { record }) => sum + record.length, 0);
     t.ok(

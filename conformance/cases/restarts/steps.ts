@@ -28,7 +28,7 @@ export async function fill(
   producer: string | null = null,
 ): Promise<void> {
   const sizeMax = Math.min(log.server.client.hello.max_batch, 200_000);
-  for (let left = mebibytes * MIB; left > 0; ) {
+  for (let left = mebibytes * MIB; left > 0;) {
     const size = log.random.between(sizeMax >> 1, sizeMax);
     const batch = largeBatch(log.random, size, Math.min(1_000, 1 + (Number(log.model.end) >> 3)));
     await (producer === null ? log.append(batch) : log.appendAs(producer, batch));

@@ -23,7 +23,7 @@ async function expectCrons(
   names: string[],
   record: Buffer | null,
 ): Promise<void> {
-  for (let seen = 0; seen < names.length; ) {
+  for (let seen = 0; seen < names.length;) {
     const page = await client.ok('LIST_CRONS', {
       log: named.log,
       flags: record ? WITH_RECORDS : 0,

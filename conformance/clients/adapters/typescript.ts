@@ -51,7 +51,7 @@ async function read({ log, from: offset, position, count }: Command): Promise<ob
       if (records.push(record) === count) break;
     }
   }
-  for (let isAtEnd = count !== undefined; !isAtEnd; ) {
+  for (let isAtEnd = count !== undefined; !isAtEnd;) {
     const got = await client.fetch(log, { from, onBadBatch });
     expected ??= got.startOffset;
     records.push(...got.records);

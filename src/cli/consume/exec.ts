@@ -32,7 +32,7 @@ export async function consumeInto(
   let prevTerm = lastTerm;
   const end = Math.min(plan.untilOffset, plan.follow ? Number.POSITIVE_INFINITY : committedEnd);
   const maxBytes = readers.shareOf(PORTION_SIZE);
-  for (let next = startOffset, stopAt = -1; next < end && stopAt < 0 && !readers.isStopped; ) {
+  for (let next = startOffset, stopAt = -1; next < end && stopAt < 0 && !readers.isStopped;) {
     const options = { from: { offset: next }, logUid, prevTerm, maxBytes, maxWaitMs: WAIT_MS };
     const records = (await readers.unlessStopped(client.fetch(plan.log, options)))?.records ?? [];
     await readers.inTurn(async () => {

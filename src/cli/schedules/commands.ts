@@ -127,7 +127,7 @@ async function eachPending(
   visit: (record: ScheduledRecord) => void,
 ): Promise<SchedulePage> {
   let after: SchedulePage['next'] | undefined;
-  for (let left = limit; ; ) {
+  for (let left = limit; ;) {
     const query = { limit: Math.min(left, SCHEDULED_AT_ONCE_MAX), after: after ?? undefined };
     const page = await client.schedules.list(log, query);
     page.records.forEach(visit);
@@ -219,7 +219,7 @@ async function cancelConfirmed(
     return client.schedules.cancelAll(log);
   }
   const pages: number[][] = [];
-  for (let page = await client.schedules.list(log, { limit: SCHEDULED_AT_ONCE_MAX }); ; ) {
+  for (let page = await client.schedules.list(log, { limit: SCHEDULED_AT_ONCE_MAX }); ;) {
     if (page.records.length > 0) pages.push(page.records.map(({ id }) => id));
     if (page.next === null) break;
     page = await client.schedules.list(log, { limit: SCHEDULED_AT_ONCE_MAX, after: page.next });

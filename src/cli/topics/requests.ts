@@ -75,7 +75,7 @@ export async function findTopicLogs(
 ): Promise<Map<string, TopicDescription>> {
   const found = new Map<string, TopicDescription>();
   try {
-    for (let after: string | null = ''; after !== null; ) {
+    for (let after: string | null = ''; after !== null;) {
       const query = new URLSearchParams({ prefix, after });
       const page: LogsPage = await fetchPage<LogsPage>(connectOptions(values), `/v1/logs?${query}`, 'logs');
       for (const { log, partitions, offlinePartitions, topic, partition } of page.logs) {

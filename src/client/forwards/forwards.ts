@@ -91,7 +91,7 @@ export class Forwards {
     checkName('name', name);
     const { timeoutMs = Number.POSITIVE_INFINITY } = checkOptions('options', options, WAIT);
     const endMs = performance.now() + timeoutMs;
-    for (let until = NONE; ; ) {
+    for (let until = NONE; ;) {
       const leftMs = Math.max(0, Math.ceil(endMs - performance.now()));
       const answer = await this.#ask<{ isDone: boolean; until: number; status: ForwardStatus }>(
         ForwardAction.WAIT,

@@ -22,7 +22,7 @@ export class Senders {
   /** Lists the senders, sorted by origin. Requires `consume` on the log. */
   async list(log: string): Promise<Sender[]> {
     const senders: Sender[] = [];
-    for (let after: string | null = ''; after !== null; ) {
+    for (let after: string | null = ''; after !== null;) {
       const page: SenderPage = await this.#ask(SenderAction.LIST, log, after);
       senders.push(...page.senders);
       after = page.next;

@@ -158,7 +158,7 @@ export class JournalWriter {
 
   /** The read must follow this attempt's mark, because an earlier attempt can emit until then. */
   async #hasOutputAfter(offset: number): Promise<boolean> {
-    for (let from = offset; from < this.#nextOffset; ) {
+    for (let from = offset; from < this.#nextOffset;) {
       const { records, nextOffset } = await this.#store.read(this.#outputKey, from, 1);
       if (records.length > 0) return true;
       from = nextOffset;

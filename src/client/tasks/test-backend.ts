@@ -132,7 +132,7 @@ export class TestBackend implements Backend {
   async *output(id: string, signal: AbortSignal): AsyncGenerator<OutputEvent> {
     const entry = this.#entries.get(id);
     const decoder = new OutputDecoder();
-    for (let next = 0; entry !== undefined; ) {
+    for (let next = 0; entry !== undefined;) {
       const record = this.#store.recordsOf(outputKeyOf(this.#logUid, entry.offset))[next];
       if (record !== undefined) {
         next += 1;

@@ -238,7 +238,7 @@ export class Requests {
     after: string | undefined,
     list: (store: ObjectStore, cursor: string | undefined) => Promise<Item[]>,
   ): AsyncGenerator<Item[]> {
-    for (let cursor = after; ; ) {
+    for (let cursor = after; ;) {
       const objects = await this.send('list', (store) => list(store, cursor));
       yield ownObjects(objects);
       if (objects.length < SCAN_OBJECTS) return;

@@ -105,7 +105,7 @@ export class Copier {
    */
   async flushTogether(bytes: number, write: (unchanged: ReadonlySet<number>) => void): Promise<void> {
     const { replica } = this.#run;
-    for (let candidates = this.#queued(); ; ) {
+    for (let candidates = this.#queued(); ;) {
       if (bytes > 0) await this.#awaitRoom(bytes);
       const { commitIndex } = replica;
       await this.#readChanges();

@@ -147,7 +147,7 @@ export class KeySpill {
 
   #append(partition: Partition, source: Buffer, start: number, end: number): void {
     partition.bytes += end - start;
-    for (let at = start; at < end; ) {
+    for (let at = start; at < end;) {
       const { chunk } = partition;
       let { used } = partition;
       while (at < end && used < chunk.length) chunk[used++] = source[at++]!;

@@ -81,7 +81,7 @@ export class KeyTable {
     const end = this.#usedWords;
     this.#usedWords = 0;
     this.#count = 0;
-    for (let entry = 0; entry < end; ) {
+    for (let entry = 0; entry < end;) {
       const next = entry + this.#wordsOf(entry);
       if (words[entry]! < hashEnd) {
         for (let at = entry; at < next; at++) words[this.#usedWords++] = words[at]!;

@@ -154,7 +154,7 @@ export class LiveKeyScan {
   /** Counts the keys with hashes from `#hashStart` up to `end`. Only a complete round advances `#hashStart`. */
   async #cover(source: KeySource, end: number): Promise<void> {
     const { table } = this;
-    for (let width = end - this.#hashStart; this.#hashStart < end; ) {
+    for (let width = end - this.#hashStart; this.#hashStart < end;) {
       this.#hashEnd = Math.min(end, this.#hashStart + width);
       await source(this.#setLatest, () => this.#run.pause());
       table.visitAll((bit, size) => this.#countLatest(bit, size));
@@ -203,7 +203,7 @@ export class LiveKeyScan {
     this.#blockEnd = 0;
     // Each read counts the whole log's sizes until a round is complete.
     if (this.#hashStart === 0) Object.assign(this.count, this.#emptyCount);
-    for (const scan = this.#run.scanFrom(this.start); scan.offset < end; ) {
+    for (const scan = this.#run.scanFrom(this.start); scan.offset < end;) {
       this.#run.requireLeading();
       await scan.step(end, (batch) => this.#add(batch, visit));
       await pause();

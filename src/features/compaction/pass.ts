@@ -38,7 +38,7 @@ export class Pass {
     const copier = this.#copier;
     const { start, passEnd } = this.#liveKeys;
     assert(start <= run.replica.logStart, 'a pass has scanned every record that it trims');
-    for (let offset = start; offset < passEnd; ) {
+    for (let offset = start; offset < passEnd;) {
       const end = Math.min(passEnd, this.#segmentWith(offset)?.nextOffset ?? passEnd);
       const scan = run.scanFrom(offset);
       const trim = emptyTrim();

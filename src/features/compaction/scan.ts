@@ -54,7 +54,7 @@ export class LogScan {
     if (this.#skipAcceptedGap(end, visit)) return;
     const { bytes, position } = await this.#read(end);
     const batch = this.#batch;
-    for (let at = 0; at < bytes.length && this.offset < end; ) {
+    for (let at = 0; at < bytes.length && this.offset < end;) {
       // All scans must see the same records, even if a lost file was put back.
       if (this.#skipAcceptedGap(end, visit)) return;
       const next = at + batches.batchSize(bytes, at);

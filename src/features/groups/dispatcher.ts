@@ -304,7 +304,7 @@ export class Dispatcher {
   /** Picks a suspect job that goes before all other jobs. Returns null if there is none. */
   #pickSuspect(claim: Claimant): Picked[] | null {
     const worker = claim.worker.id;
-    for (let row = this.schedule.nextSuspect(worker); row !== undefined && !this.#waitsInLane(row, claim); ) {
+    for (let row = this.schedule.nextSuspect(worker); row !== undefined && !this.#waitsInLane(row, claim);) {
       const record = this.#recordOf(row);
       if (record === 'later') return [];
       if (record !== 'never') {
@@ -418,7 +418,7 @@ export class Dispatcher {
     const count = Math.min(unseen, CLAIM_RECORDS_MAX, this.#leader.roomFor(group, leaving));
     const keys: number[] = [];
     const newKeys = new Set<number>();
-    for (let free = 0, bytes = 0; keys.length < count && free < wanted && bytes < CLAIM_BYTES_MAX; ) {
+    for (let free = 0, bytes = 0; keys.length < count && free < wanted && bytes < CLAIM_BYTES_MAX;) {
       const offset = group.next + keys.length;
       const record = records.peek(offset, READ_AHEAD_SIZE);
       if (record === null) {

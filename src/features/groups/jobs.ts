@@ -100,7 +100,7 @@ export class Jobs {
       const reached = this.#reachedBelow;
       const first = filter.hasState(JobState.WAITING) ? from : Math.max(from, reached);
       const below = filter.hasState(JobState.NOT_REACHED) ? end : Math.min(end, reached);
-      for (let at = group.nextUnopened(first); at < below && offsets.length < count; ) {
+      for (let at = group.nextUnopened(first); at < below && offsets.length < count;) {
         offsets.push(at);
         at = group.nextUnopened(at + 1);
       }

@@ -154,7 +154,7 @@ export class Run implements Part, FilterOwner {
   #lastBlockBefore(high: number, offset: number): number {
     const directory = this.#directory;
     let before = -1;
-    for (let after = this.blockCount; after - before > 1; ) {
+    for (let after = this.blockCount; after - before > 1;) {
       const middle = (before + after) >>> 1;
       const order = directory[middle * 2]! - high || directory[middle * 2 + 1]! - offset;
       if (order < 0) before = middle;
@@ -199,7 +199,7 @@ export class Run implements Part, FilterOwner {
 /** Returns the first row whose hash_high is at least `high`, or `count`. */
 function firstRowFrom(rows: Rows, count: number, high: number): number {
   let first = 0;
-  for (let end = count; first < end; ) {
+  for (let end = count; first < end;) {
     const middle = (first + end) >>> 1;
     if (rows.high(middle) < high) first = middle + 1;
     else end = middle;

@@ -51,7 +51,7 @@ export class Scanner {
 
   /** Indexes uncompressed entries that are in memory, until about `bytesMax` are done or `mayGrow` is false. */
   scanMemory(bytesMax: number, mayGrow: () => boolean): void {
-    for (let left = bytesMax; left > 0 && mayGrow(); ) {
+    for (let left = bytesMax; left > 0 && mayGrow();) {
       const stretch = this.#reader.borrow(this.nextIndex);
       if (stretch === null) return;
       const end = this.#addUncompressed(stretch, 0);
@@ -104,7 +104,7 @@ export class Scanner {
   async #addAll(stretch: Stretch): Promise<void> {
     const { bytes, position } = stretch;
     const table = this.#parts.active;
-    for (let at = this.#addUncompressed(stretch, 0); at < bytes.length && this.#parts.active === table; ) {
+    for (let at = this.#addUncompressed(stretch, 0); at < bytes.length && this.#parts.active === table;) {
       const batch = bytes.subarray(at, at + batchSize(bytes, at));
       const isUnchanged = this.#watchEnd();
       const records = await recordsOf(batch).catch(onlyProtocolError);

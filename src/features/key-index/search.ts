@@ -164,7 +164,7 @@ export class KeySearch {
 
   /** Returns the key's oldest record in [from, end), or null. */
   async first(from: number, end: number): Promise<Match | null> {
-    for (let at = from; at < end; ) {
+    for (let at = from; at < end;) {
       const { rows, reached } = await this.stepForward(at, end);
       const match = await this.#firstMatch(rows);
       if (match !== null) return match;
@@ -175,7 +175,7 @@ export class KeySearch {
 
   /** Returns the key's newest record in [from, end), or null. */
   async last(from: number, end: number): Promise<Match | null> {
-    for (let at = end; at > from; ) {
+    for (let at = end; at > from;) {
       const { rows, reached } = await this.stepBackward(from, at);
       const match = await this.#firstMatch(rows);
       if (match !== null) return match;

@@ -141,7 +141,7 @@ export class StreamLog {
       const { generation } = log;
       const older = this.#isUsable(known, end) ? known : this.nothing();
       const from = Math.max(older.searchedTo, this.replica.logStart);
-      for (let before = end; ; ) {
+      for (let before = end; ;) {
         const match = await this.#lastBefore(search, from, before, generation);
         if (match === null) return { ...older, searchedTo: end };
         const value = decode(match.batch);

@@ -31,7 +31,7 @@ export function sweep(copy: Copy, shared: SharedResources, run: CompactionRun): 
 async function deleteOldKeys(copy: Copy, run: CompactionRun, liveKeys: LiveKeyScan): Promise<void> {
   const { localBase } = copy.progress;
   const builder = new BatchBuilder();
-  for (const scan = run.scanFrom(liveKeys.start); scan.offset < liveKeys.count.end; ) {
+  for (const scan = run.scanFrom(liveKeys.start); scan.offset < liveKeys.count.end;) {
     await run.step(scan, liveKeys.count.end, ({ bytes, at, baseOffset, records }) => {
       if (baseOffset >= localBase && !isCopy(bytes, at)) return;
       for (let start = 0, offset = baseOffset; start < records.length; start = recordEnd(records, start)) {

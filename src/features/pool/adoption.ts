@@ -120,7 +120,7 @@ export class Adoption {
     const { clockMs, sleep } = this.#ports;
     const { signal } = this.#over;
     const startMs = clockMs();
-    for (let movedMs = startMs; ; ) {
+    for (let movedMs = startMs; ;) {
       const { unsent, obstacles } = await node.backlog();
       if (unsent !== this.unsent) movedMs = clockMs();
       this.unsent = unsent;

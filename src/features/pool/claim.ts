@@ -100,7 +100,7 @@ export class Claim {
   async #keep(): Promise<void> {
     const { signal } = this.#ended;
     const renewalMs = (): number => (this.#mayLookStale ? RETRY_MS : RENEW_MS);
-    for (let pauseMs = renewalMs(); ; ) {
+    for (let pauseMs = renewalMs(); ;) {
       await this.#ports.sleep(pauseMs, signal);
       if (signal.aborted) return;
       try {

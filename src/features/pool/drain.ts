@@ -42,7 +42,7 @@ export async function* drainInstances(
   const hasTimedOut = (stalledMs: number): boolean => stalledMs >= timeoutMs;
   const undecided = new Set(instances.map(({ instance }) => instance));
   const sightings = new Map<string, Sighting>();
-  for (let views = instances; ; ) {
+  for (let views = instances; ;) {
     const listedMs = ports.clockMs();
     for (const view of views.filter(({ instance }) => undecided.has(instance))) {
       if (signal.aborted) return;

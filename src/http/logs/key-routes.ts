@@ -119,7 +119,7 @@ function refuseOtherConditions(
 /** Returns the distinct keys of a batch that this server has built. Throws HttpError 400. */
 function keysIn(batch: Buffer): Buffer[] {
   const keys = new Map<string, Buffer>();
-  for (const reader = new RecordReader().reset(batch, BATCH_HEADER_SIZE, batch.length); reader.next(); ) {
+  for (const reader = new RecordReader().reset(batch, BATCH_HEADER_SIZE, batch.length); reader.next();) {
     const key = reader.key();
     if (key !== null) keys.set(key.toString('latin1'), key);
   }

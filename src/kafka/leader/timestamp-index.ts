@@ -123,7 +123,7 @@ function merged(first: Chunk, last: Chunk): Chunk {
 /** Looks for the wanted timestamp, and corrects the chunk if it has none. */
 async function reread(source: TimestampSource, chunk: Chunk, wanted: number): Promise<Stamped> {
   let timestamp = NONE;
-  for (let offset = chunk.start; offset < chunk.end; ) {
+  for (let offset = chunk.start; offset < chunk.end;) {
     source.checkDeadline();
     const scan = await source.scan(offset, chunk.end, wanted);
     if (scan.match !== NO_RECORD) return scan.match;

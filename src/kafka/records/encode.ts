@@ -158,7 +158,7 @@ class RecordEncoder {
   /** Lets the kernel encode the records from `start` on, and returns the position of the first that it leaves. */
   #writeRuns(records: Buffer, start: number, appendedMs: number): number {
     const baseMs = this.#baseTimestamp;
-    for (let at = start; ; ) {
+    for (let at = start; ;) {
       const run = encodeRun(records, at, this.count, baseMs, appendedMs);
       if (run === null) return at;
       if (this.#length + run.bytes.length > this.#output.capacity) this.#grow(run.bytes.length);
@@ -200,7 +200,7 @@ class RecordEncoder {
   #measureHeaders(): number {
     const { buffer, headersStart, headersEnd } = this.#reader;
     let size = 0;
-    for (let at = headersStart; at < headersEnd; ) {
+    for (let at = headersStart; at < headersEnd;) {
       const nameSize = readU16(buffer, at);
       const valueSize = readU16(buffer, at + 2 + nameSize);
       const end = at + 4 + nameSize + valueSize;

@@ -80,7 +80,7 @@ export class Borrower implements EntrySource {
     const suffix: Buffer[] = [];
     let room = bytesMax - prefix.bytes.length;
     // The size of a missing entry is unknown, so the entries after it can only be placed from the end.
-    for (let to = lastIndex, count = 1; to > prefix.nextIndex && room > 0; ) {
+    for (let to = lastIndex, count = 1; to > prefix.nextIndex && room > 0;) {
       const from = Math.max(prefix.nextIndex + 1, to - count + 1);
       const run = await this.#fetchRun(from, to, proof, room);
       if (run.nextIndex <= to && count === 1) break;
@@ -105,7 +105,7 @@ export class Borrower implements EntrySource {
     isWanted: (run: Buffer) => boolean,
   ): Promise<Buffer> {
     const proof = await this.#proofFor(range.lastIndex);
-    for (let from = range.firstIndex; from <= range.lastIndex && !this.isOver; ) {
+    for (let from = range.firstIndex; from <= range.lastIndex && !this.isOver;) {
       const found = await this.#borrow(from, range.lastIndex, proof, CatchUpKind.BorrowNext);
       if (batchEnd(found, 0, found.length) < 0 || batchIndex(found, 0) < from) break;
       const run = await this.#fetchRun(batchIndex(found, 0), range.lastIndex, proof, bytesMax);
@@ -147,7 +147,7 @@ export class Borrower implements EntrySource {
   async #proofFor(index: Index): Promise<Proof> {
     const { log } = this.#ports;
     const commitIndex = this.#ports.commitIndex();
-    for (let next = index + 1; next < log.lastIndex && !this.#isEnded; ) {
+    for (let next = index + 1; next < log.lastIndex && !this.#isEnded;) {
       try {
         const [entry] = (await log.read(next, 1, next)).buffers;
         if (entry === undefined) break;
@@ -165,7 +165,7 @@ export class Borrower implements EntrySource {
   async #fetchRun(firstIndex: Index, lastIndex: Index, proof: Proof, bytesMax: number): Promise<Run> {
     const parts: Buffer[] = [];
     let nextIndex = firstIndex;
-    for (let size = 0; nextIndex <= lastIndex && size < bytesMax && !this.isOver; ) {
+    for (let size = 0; nextIndex <= lastIndex && size < bytesMax && !this.isOver;) {
       const part = leadingEntries(await this.#borrow(nextIndex, lastIndex, proof), nextIndex, lastIndex);
       if (part.bytes.length === 0) break;
       parts.push(part.bytes);

@@ -67,7 +67,7 @@ export async function hasRecordsBefore(
 
 /** Returns the first readable entry in a range, or Infinity. Never rejects. */
 export async function firstIntactIndex(log: SegmentedLog, from: Index, to: Index): Promise<Index> {
-  for (let index = Math.max(from, log.firstIndex); index <= Math.min(to, log.lastIndex); ) {
+  for (let index = Math.max(from, log.firstIndex); index <= Math.min(to, log.lastIndex);) {
     try {
       await log.read(index, 1, index);
       return index;

@@ -70,7 +70,7 @@ export class OffsiteSource implements EntrySource {
   }
 
   async *#runs(range: DamageRange, bytesMax: number): AsyncGenerator<Run> {
-    for (let from = range.firstIndex; from <= range.lastIndex; ) {
+    for (let from = range.firstIndex; from <= range.lastIndex;) {
       const bytes = await this.#copy.read(this.#uid, from, range.lastIndex, bytesMax);
       if (bytes.length === 0 || this.isOver) return;
       for (let at = 0; at < bytes.length; at += batchSize(bytes, at)) from = batchIndex(bytes, at) + 1;

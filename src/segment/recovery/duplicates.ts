@@ -42,7 +42,7 @@ async function isDuplicate(
   const newest = (later.at(-1) ?? first).decoded.mark;
   // Without this file, the log would seem to end here.
   if (mark.hasSuccessor && newest?.hasSuccessor === false && newest.end.index === last.index) return false;
-  for (let holder: SegmentFile | undefined = first; holder?.decoded.head?.logUid.equals(head.logUid); ) {
+  for (let holder: SegmentFile | undefined = first; holder?.decoded.head?.logUid.equals(head.logUid);) {
     const end = await intactEnd(disk, holder, last.index);
     if (end === null) return false;
     if (end.index === last.index) return isSameEntry(end, last);

@@ -61,7 +61,7 @@ export async function rewriteKnownHeads(
   const firstIndexes = listSegments(await disk.list(directory));
   const rewritten = new Set<string>();
   // A rewritten mark determines the next head, so the heads are read again until nothing changes.
-  for (let count = -1; count < rewritten.size; ) {
+  for (let count = -1; count < rewritten.size;) {
     count = rewritten.size;
     const damage: DamageRange[] = [];
     const heads = await readHeads(disk, directory, logUid, firstIndexes, (range) => damage.push(range));

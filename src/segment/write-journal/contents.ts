@@ -156,7 +156,7 @@ function faultOf(path: string, image: FileImage | null, own: Header | null, firs
 /** Looks at every page, so that a corrupt frame does not hide the frames after it. */
 function framesIn(bytes: Buffer, layout: Layout): StoredFrame[] {
   const frames: StoredFrame[] = [];
-  for (let at = headerSize(layout); at < bytes.length; ) {
+  for (let at = headerSize(layout); at < bytes.length;) {
     const frame = decodeFrame(bytes, at, layout);
     if (frame !== null) frames.push({ number: frame.number, at, bytes: bytes.subarray(at, at + frame.size) });
     at += frame === null ? PAGE_SIZE : roundUpToPage(frame.size);

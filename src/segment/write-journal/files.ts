@@ -136,7 +136,7 @@ export async function removeWriteJournal(disk: Disk): Promise<void> {
 
 async function wipe(file: DiskFile, layout: Layout, from: number, to: number): Promise<void> {
   const filler = Buffer.alloc(Math.min(WIPE_SIZE, to - from), fillerOf(layout));
-  for (let at = from; at < to; ) {
+  for (let at = from; at < to;) {
     const writes: Promise<void>[] = [];
     for (; at < to && writes.length < WRITES_AT_ONCE; at += filler.length) {
       writes.push(file.write(filler, 0, Math.min(filler.length, to - at), at));

@@ -35,7 +35,7 @@ export class GuestQueue {
   /** Resolves when the append is admitted, or at the first tick at which it `isRefused` anyway. */
   async wait(nodeId: string, size: number, isRefused: () => boolean): Promise<void> {
     this.#count(nodeId, size);
-    for (const round = this.#round; round === this.#round && !isRefused(); ) await this.#changed.wait();
+    for (const round = this.#round; round === this.#round && !isRefused();) await this.#changed.wait();
     this.#count(nodeId, -size);
   }
 

@@ -118,7 +118,7 @@ async function createPartitions(
   const others = indexesBelow(head.settings.partitionCount!).filter((index) => !indexes.includes(index));
   const existing = others.flatMap((index) => findPartition(directory, head, index) ?? []);
   const isPromoted = (await mirrorRole(service, head)) === MirrorRole.PROMOTED;
-  for (let template = await templateOf(service, head); ; ) {
+  for (let template = await templateOf(service, head); ;) {
     if (template.stored.dropRead && indexes.at(-1)! >= head.settings.partitionCount!)
       await requireNoForward(service, head.name, existing);
     const groups = await service.asServer((logs) =>

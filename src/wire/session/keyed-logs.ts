@@ -57,7 +57,7 @@ export async function readRetained(
   const flags = FETCH_KEY_LINEARIZABLE | (last ? FETCH_KEY_LAST : 0);
   const records: KeyedRecord[] = [];
   // In a compacted log, only a read from the offset 0 or of the last record returns a copy.
-  for (let from = last ? NONE : 0; ; ) {
+  for (let from = last ? NONE : 0; ;) {
     try {
       const request = { log, logUid, key, flags, from, maxRecords: 0, maxBytes: 0 };
       const page = await logs.invoke(FETCH_KEY, request);

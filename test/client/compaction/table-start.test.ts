@@ -59,7 +59,7 @@ test('readTable starts at the table start, unless it can resume', async () => {
 test('HTTP reads the table from the table start, and every record from earliest', async () => {
   const { records, nextOffset, committedEnd } = (await api(`${LOG}/records?from=table&limit=100000`)).json;
   assertSkipsHistory(records[0].offset);
-  for (let from = nextOffset; from < committedEnd; ) {
+  for (let from = nextOffset; from < committedEnd;) {
     const page = (await api(`${LOG}/records?from=${from}&limit=100000`)).json;
     for (const record of page.records) records.push(record);
     from = page.nextOffset;

@@ -34,7 +34,7 @@ export class Site {
   }
 
   async settle() {
-    for (let before = -1; before !== this.#operations; ) {
+    for (let before = -1; before !== this.#operations;) {
       before = this.#operations;
       for (const site of [this, ...this.neighbors, this]) await site.world.settle();
     }
@@ -79,7 +79,7 @@ export class Site {
 
   async records(log = 'orders') {
     const records = [];
-    for (let start = { from: From.EARLIEST }; ; ) {
+    for (let start = { from: From.EARLIEST }; ;) {
       const read = await this.run(this.logs.read({ log }, start, { maxBytes: 2 ** 22, waitMs: 0 }));
       if (read.batches.length === 0) return records;
       const bytes = Buffer.concat(read.batches);

@@ -61,7 +61,7 @@ test('long lists come in pages that fit the smallest frame', async () => {
   await worker.settle(held.slice(150), AGAIN, { error: 'x'.repeat(1_000) });
   const offsets = [];
   for (const state of [JobState.DEAD, JobState.DELAYED]) {
-    for (let from = 0; from !== NONE; ) {
+    for (let from = 0; from !== NONE;) {
       const { jobs, next } = await ops.do('listJobs', { state, from, limit: 1_000 });
       assert.ok(jobs.length < 64);
       offsets.push(...offsetsOf(jobs));

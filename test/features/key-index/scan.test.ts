@@ -34,7 +34,7 @@ test('the error recommends a scan, and no command that would break the producer'
 
 test('an HTTP scan returns every retained match in bounded pages', async () => {
   const pages = [];
-  for (let page = { nextOffset: 'earliest' }; !page.upToDate; ) {
+  for (let page = { nextOffset: 'earliest' }; !page.upToDate;) {
     page = await get(`key=acme&scan=true&limit=2&from=${page.nextOffset}`);
     pages.push(page.records.map(({ offset }) => offset));
   }

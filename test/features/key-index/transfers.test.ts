@@ -81,7 +81,7 @@ function deleteIndexFiles({ dataDir }: { dataDir: string }): number {
 async function audit(client: Client): Promise<number[]> {
   const balances = new Map<string, number>();
   const stored: number[] = [];
-  for (let offset = 0, end = 1; offset < end; ) {
+  for (let offset = 0, end = 1; offset < end;) {
     const page = await client.fetch(LOG, { from: { offset }, linearizable: true });
     for (const record of page.records) {
       const { transfer: id, change, balance }: Entry = JSON.parse(String(record.value));

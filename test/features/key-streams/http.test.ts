@@ -96,7 +96,7 @@ test('a long stream is read in pages, and only the last one is up to date', asyn
   await http('PUT', 'app/long');
   for (const letter of 'abcde') await http('POST', 'app/long', letter.repeat(400_000));
   const pages: unknown[] = [];
-  for (let offset = '-1'; pages.length < 3; ) {
+  for (let offset = '-1'; pages.length < 3;) {
     const page = await http('GET', `app/long?offset=${offset}`);
     pages.push([page.text[0], page.text.length, page.headers.has('stream-up-to-date')]);
     offset = offsetOf(page);

@@ -27,7 +27,7 @@ export function valuesOf({ batches }: ReadResponse): string[] {
   const run = Buffer.concat(batches);
   for (let at = 0; at < run.length; at += batchSize(run, at)) {
     const batch = run.subarray(at, at + batchSize(run, at));
-    for (const record = new RecordReader().reset(batch, BATCH_HEADER_SIZE, batch.length); record.next(); ) {
+    for (const record = new RecordReader().reset(batch, BATCH_HEADER_SIZE, batch.length); record.next();) {
       if (record.value() !== null) values.push(String(record.value()));
     }
   }

@@ -78,7 +78,7 @@ test('list pages by due time, and cancel and run take a record out of it', async
   const { firstId: id } = await shop.add(['c', 'd', 'e'], 2 * MINUTE);
   await shop.add(['a', 'b'], MINUTE);
   const pages = [];
-  for (let page = { records: [], hasMore: true }; page.hasMore; ) {
+  for (let page = { records: [], hasMore: true }; page.hasMore;) {
     page = await shop.run(shop.schedules.list(JOBS, 2, page.records.at(-1)));
     pages.push(page.records.map(({ record }) => contentOf(record).value).join(''));
   }

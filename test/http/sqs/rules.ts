@@ -156,7 +156,7 @@ async function* fifoBatch({ sqs }: Clients) {
 
 /** Claims the next `count` messages of a queue, much faster than ReceiveMessage could. */
 async function holdMessages({ sqs, name }: Queue, count: number): Promise<void> {
-  for (let left = count; left > 0; ) {
+  for (let left = count; left > 0;) {
     const url = `http://${sqs.address}/v1/logs/${name}/groups/sqs/claim?limit=${Math.min(left, 1_000)}`;
     const body = await (await fetch(url, { method: 'POST' })).text();
     const { records = [] } = JSON.parse(body);

@@ -120,7 +120,7 @@ export class Table {
   async load(end?: number): Promise<string> {
     const until = end ?? (await this.offsetAt(LATEST));
     let all: DecodedRecord[] = [];
-    for (let offset = 0; offset < until; ) {
+    for (let offset = 0; offset < until;) {
       const { error, records, nextOffset } = await this.fetch(offset);
       assert.ok(error === 0 && nextOffset > offset, `error ${error} at offset ${offset}`);
       all = all.concat(records);

@@ -41,7 +41,7 @@ async function search({ node }: Table, timestamp: number) {
 
 async function readAll(topic: Table): Promise<Stamped[]> {
   const all: Stamped[] = [];
-  for (let [offset, end] = [await topic.offsetAt(EARLIEST), await topic.offsetAt(LATEST)]; offset < end; ) {
+  for (let [offset, end] = [await topic.offsetAt(EARLIEST), await topic.offsetAt(LATEST)]; offset < end;) {
     const { records, nextOffset } = await topic.fetch(offset);
     all.push(...records);
     offset = nextOffset;

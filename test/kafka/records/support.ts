@@ -51,7 +51,7 @@ export function assertRefused(work: () => unknown, code: number | 'malformed', t
 /** Bytes with repetitions at all distances, so that they compress into literals and matches. */
 export function compressible(prng: Prng, size: number): Buffer {
   const bytes = Buffer.alloc(size);
-  for (let at = 0; at < size; ) {
+  for (let at = 0; at < size;) {
     const end = Math.min(size, at + 1 + prng.next(prng.pick([4, 20, 300])));
     const distance = at > 0 && prng.chance(0.6) ? 1 + prng.next(Math.min(at, prng.pick([8, 70_000]))) : 0;
     for (; at < end; at++) bytes[at] = distance > 0 ? bytes[at - distance]! : prng.next(256);

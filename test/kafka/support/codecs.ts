@@ -20,7 +20,7 @@ function findSequences(raw: Buffer): Sequence[] {
   const seen = new Map<number, number>();
   const end = raw.length - LAST_LITERALS;
   let literalStart = 0;
-  for (let at = 0; at + MATCH_SIZE_MIN <= end; ) {
+  for (let at = 0; at + MATCH_SIZE_MIN <= end;) {
     const word = raw.readInt32LE(at);
     const distance = at - (seen.get(word) ?? -Infinity);
     seen.set(word, at);

@@ -33,7 +33,7 @@ function packed(values, { spoil = (_raw) => {}, extraLength = 0 }) {
 async function overHttp(edge) {
   const seen = [];
   const { nextOffset: end } = await edge.run(edge.logs.state({ log: 'orders' }));
-  for (let value = 0; value < end; ) {
+  for (let value = 0; value < end;) {
     const limits = { maxBytes: MIB, waitMs: 0 };
     const read = await edge.run(edge.logs.read({ log: 'orders' }, { from: From.OFFSET, value }, limits));
     value = await scan(read, Infinity, (record) => seen.push(shown(record.value(), record.headers()))).then(

@@ -46,7 +46,7 @@ async function jobsAfterRemedy(disk, world) {
   const jobs = [];
   for (const group of ['mail', 'audit']) {
     const worker = await Worker.of(next, {}, { group });
-    for (let count = -1; count < jobs.length; ) {
+    for (let count = -1; count < jobs.length;) {
       count = jobs.length;
       jobs.push(...((await worker.tryClaim({ maxRecords: 9 })).value?.records.map(textOf) ?? []));
     }

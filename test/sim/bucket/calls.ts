@@ -51,7 +51,7 @@ export async function read({ logs }: Life, log: string, count = Infinity): Promi
   const records = new Map<number, Placed>();
   let result = await logs.read({ log, logUid }, start, LIMITS);
   const { logStart } = result;
-  for (let end = result.startOffset; ; ) {
+  for (let end = result.startOffset; ;) {
     for (const bytes of result.batches) {
       for (let at = 0; at < bytes.length; at += batchSize(bytes, at)) {
         const offset = baseOffset(bytes, at);

@@ -132,7 +132,7 @@ export class CronWorld {
       maxWaitMs: 0,
     };
     const fetch = { op: Op.FETCH, request: messages.fetchRequest, response: messages.fetchResponse };
-    for (let end = Infinity; this.#readTo < end; ) {
+    for (let end = Infinity; this.#readTo < end;) {
       const page = await send(reader, fetch, { from: From.OFFSET, value: this.#readTo, ...limits });
       const walk = walkBatches(page.batches, 0, page.batches.length, this.#readTo);
       for (const span of walk.spans) {

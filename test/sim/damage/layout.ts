@@ -116,7 +116,7 @@ function parseSegment(
   const firstIndex = Number(path.slice(-24, -4));
   const uid = Buffer.from(path.split('/')[1]!, 'hex');
   const entries: Entry[] = [];
-  for (let start = HEAD_SIZE; start < bytes.length; ) {
+  for (let start = HEAD_SIZE; start < bytes.length;) {
     const end = batch.batchEnd(bytes, start, bytes.length);
     if (end < 0 || batch.checkBatch(bytes, start, end) !== 0) break;
     const index = batch.batchIndex(bytes, start);

@@ -14,7 +14,7 @@ const DENIALS: readonly number[] = [ErrorCode.OFFSET_OUT_OF_RANGE, ErrorCode.LOG
 export async function reportsLosses(apps: Apps, node: SimNode, ledger: Ledger): Promise<void> {
   const { name, end } = ledger;
   let isAfterLoss = false;
-  for (let offset = await startOf(apps, node, ledger); offset < end; ) {
+  for (let offset = await startOf(apps, node, ledger); offset < end;) {
     const outcome = await apps.read(node, ledger, offset);
     if (outcome === null) return;
     if (!outcome.ok && outcome.code === ErrorCode.DATA_LOSS) {

@@ -121,7 +121,7 @@ export class GroupWorld {
 
   async #deadJobs({ log, group }: Team): Promise<jobs.JobInfo[]> {
     const dead: jobs.JobInfo[] = [];
-    for (let from = 0; from !== NONE; ) {
+    for (let from = 0; from !== NONE;) {
       const request = { log, group, state: jobs.JobState.DEAD, from, limit: 0 };
       const page = await this.#admin.get(Op.LIST_JOBS, jobs.listJobsRequest, request, jobs.listJobsResponse);
       dead.push(...page.jobs);

@@ -30,7 +30,7 @@ export class Follower {
 
   async run(isStopping: () => boolean): Promise<void> {
     const { prng } = this.#stage;
-    for (let key = this.#drawKey(); !isStopping(); ) {
+    for (let key = this.#drawKey(); !isStopping();) {
       await this.#poll(key, prng.pick([1, 200, 3_000]));
       if (prng.chance(0.2)) key = this.#drawKey();
       if (prng.chance(0.5)) await this.#stage.sleep(prng.next(100));

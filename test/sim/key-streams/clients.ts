@@ -71,7 +71,7 @@ export class StreamClients {
     const values = Array.from({ length: prng.between(1, 3) }, (_, number) => `${prefix}.${number}`);
     const fields = { ...appending(key, values, { producer, closes: prng.chance(0.01) }), expectedId };
     let isCertain = true;
-    for (let responsesLeft = prng.pick([1, 1, 2]); responsesLeft > 0; ) {
+    for (let responsesLeft = prng.pick([1, 1, 2]); responsesLeft > 0;) {
       const response = await this.#change(key, fields);
       // An attempt without a response may still be executed after any later trim.
       isCertain &&= response !== null || history.log !== 'trimmed';

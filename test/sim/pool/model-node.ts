@@ -74,7 +74,7 @@ export class ModelNode {
   }
 
   async #forward(endpoint: Endpoint): Promise<void> {
-    for (let answer = 'accepted'; ; ) {
+    for (let answer = 'accepted'; ;) {
       await this.#host.sleep(answer === 'away' ? 30_000 : this.#unsent.size > 0 ? 200 : 8000);
       if (this.#isClosed || this.isFenced) return;
       const [record] = this.#unsent;

@@ -87,7 +87,7 @@ export function offsetAfter(error: unknown, offset: number): number {
 /** Reads a log, and skips the ranges that the server reports as lost. */
 export async function readAll(client: Client, log: string): Promise<LogRecord[]> {
   const records: LogRecord[] = [];
-  for (let offset = 0; offset < (await stateOf(client, log)).nextOffset; ) {
+  for (let offset = 0; offset < (await stateOf(client, log)).nextOffset;) {
     try {
       const start = { from: From.OFFSET, value: offset };
       const { batches } = await client.call((logs) =>

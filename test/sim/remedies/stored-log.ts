@@ -60,7 +60,7 @@ function entriesIn(disk: SimDisk, path: string): StoredEntry[] {
   const bytes = disk.contents(path);
   const markedEnd = writtenMarkEnd(disk.media.file(path)!);
   const entries: StoredEntry[] = [];
-  for (let start = HEAD_SIZE; start < bytes.length; ) {
+  for (let start = HEAD_SIZE; start < bytes.length;) {
     const end = batch.batchEnd(bytes, start, bytes.length);
     if (end < 0 || batch.checkBatch(bytes, start, end) !== 0) break;
     const isControl = batch.batchCount(bytes, start) === 0;

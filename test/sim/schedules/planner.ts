@@ -72,7 +72,7 @@ export class Planner {
     const idempotencyKey = isKeyed ? Buffer.from(name) : undefined;
     const batch = buildBatch(values.map((value) => ({ value })));
     const request = { log: this.#log, flags: wire.SCHEDULE_AFTER, time: afterMs, idempotencyKey, batch };
-    for (let isInDoubt = false; ; ) {
+    for (let isInDoubt = false; ;) {
       const checkDue = this.#watchWallClock(afterMs);
       const outcome = await this.#app.call(Op.SCHEDULE, wire.scheduleRequest, request, wire.scheduleResponse);
       if (outcome.ok) {

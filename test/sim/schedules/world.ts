@@ -155,7 +155,7 @@ export class ScheduleWorld {
       maxBytes: 1 << 19,
       maxWaitMs: 0,
     };
-    for (let end = Infinity; this.#readTo < end; ) {
+    for (let end = Infinity; this.#readTo < end;) {
       const request = { log: LOG, from: From.OFFSET, value: this.#readTo, ...limits };
       const { batches, committedEnd } = await this.#reader.get(
         Op.FETCH,

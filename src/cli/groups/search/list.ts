@@ -128,7 +128,7 @@ async function plainList(
   }
   const { client, log, group, count } = listing;
   const jobs: JobDescription[] = [];
-  for (let from: number | null = 0; from !== null && jobs.length < count; ) {
+  for (let from: number | null = 0; from !== null && jobs.length < count;) {
     const limit = Math.min(count - jobs.length, JOBS_LISTED_MAX);
     const page = await client.groups.listJobs(log, group, { state, from, limit });
     jobs.push(...page.jobs);
@@ -139,7 +139,7 @@ async function plainList(
 
 async function search({ client, log, group, count }: Listing, query: JobSearch): Promise<JobDescription[]> {
   const jobs: JobDescription[] = [];
-  for (let cursor: string | null | undefined; cursor !== null && jobs.length < count; ) {
+  for (let cursor: string | null | undefined; cursor !== null && jobs.length < count;) {
     const limit = Math.min(count - jobs.length, JOBS_LISTED_MAX);
     const page = await client.groups.findJobs(log, group, { ...query, cursor, limit });
     jobs.push(...page.jobs);

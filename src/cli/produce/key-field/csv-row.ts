@@ -20,7 +20,7 @@ export class CsvRow {
 
   /** Returns true if the line completes the row. Throws RangeError. */
   add(line: string): boolean {
-    for (let at = 0; at < line.length; ) {
+    for (let at = 0; at < line.length;) {
       at = this.#state === 'quoted' ? this.#readQuoted(line, at) : this.#readOutsideQuotes(line, at);
     }
     if (this.#state === 'quoted') {

@@ -89,7 +89,7 @@ export class ReusedEntries {
 
   async #compare(from: LogPoint, to: LogPoint, bytes: Buffer): Promise<boolean> {
     const extents: Extent[] = [];
-    for (let at = 0, point = from; point.index < to.index; ) {
+    for (let at = 0, point = from; point.index < to.index;) {
       const local = await this.#reader.read(point.index, to.index, Math.min(READ_SIZE, bytes.length - at));
       if (!local.bytes.equals(bytes.subarray(at, at + local.bytes.length))) {
         this.#differsAfterIndex = Math.min(this.#differsAfterIndex, point.index);
@@ -117,7 +117,7 @@ export class ReusedEntries {
 
   async #copy(sink: SegmentSink, extents: readonly Extent[]): Promise<void> {
     for (const { from, to } of extents) {
-      for (let point = from; point.index < to.index; ) {
+      for (let point = from; point.index < to.index;) {
         const { part, bytes } = await this.#reader.read(point.index, to.index, READ_SIZE);
         await sink.append(point, bytes);
         point = part.to;

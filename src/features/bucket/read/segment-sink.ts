@@ -48,7 +48,7 @@ export class SegmentSink {
   /** Appends complete batches that continue from `from`. Starts a new segment after a gap. */
   async append(from: LogPoint, bytes: Buffer): Promise<void> {
     if (this.#segment?.end.index !== from.index) await this.finish();
-    for (let start = 0, before = from; start < bytes.length; ) {
+    for (let start = 0, before = from; start < bytes.length;) {
       const isNew = this.#segment === null;
       this.#segment ??= {
         before,

@@ -64,7 +64,7 @@ async function readState(stored: StoredLog): Promise<{ state: ReplicaState; snap
 
 /** Reads a range, so that the log notes all damage in it. */
 async function readThrough(log: SegmentedLog, { firstIndex, lastIndex }: IndexRange): Promise<void> {
-  for (let index = firstIndex; index <= lastIndex; ) {
+  for (let index = firstIndex; index <= lastIndex;) {
     try {
       await log.check(Math.min(lastIndex, log.lastIndex), () => true, index);
       return;

@@ -97,7 +97,7 @@ export class Responder {
     check: () => Promise<void>,
     resetAtMs = (): number => -Infinity,
   ): Promise<void> {
-    for (let checkedAtMs = this.#nowMs; !this.#hasEnded; ) {
+    for (let checkedAtMs = this.#nowMs; !this.#hasEnded;) {
       const waitMs = Math.max(checkedAtMs, resetAtMs()) + periodMs - this.#nowMs;
       if (waitMs > 0) {
         await this.#alarm.sleep(waitMs);

@@ -22,7 +22,7 @@ export function requestPauses(traffic: Traffic, ledger: Ledger, pollMs: number):
   const signal = new TimedSignal(traffic, PAUSES, pollMs);
   let isDone = false;
   const run = async (): Promise<void> => {
-    for (let attempts = 0; !isDone; ) {
+    for (let attempts = 0; !isDone;) {
       const { number } = ledger;
       await alarm.sleep(REQUEST_INTERVAL_MS);
       if (isDone || ledger.number === number) continue;

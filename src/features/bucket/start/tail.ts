@@ -69,7 +69,7 @@ export async function copyTail(
   await disk.removeTree(directory);
   await disk.makeDirectory(directory);
   const sink = new SegmentSink({ disk, directory, uid, settings });
-  for (let { index } = from; index < end.index; ) {
+  for (let { index } = from; index < end.index;) {
     const { part, bytes } = await reader.read(index, end.index, READ_SIZE);
     await sink.append(part.from, bytes);
     index = part.to.index;

@@ -31,7 +31,7 @@ export class ObjectBuilder {
 
   /** Adds the entries after `afterIndex`, up to and including `toIndex`. Rejects with LocalReadError. */
   async addEntries(reader: LogReader, afterIndex: number, toIndex: number): Promise<void> {
-    for (let index = afterIndex; index < toIndex; ) {
+    for (let index = afterIndex; index < toIndex;) {
       await this.#makeRoom();
       const loaded = await reader.readOrSkip(index, toIndex, this.#sizeMax - this.#size);
       this.#push(loaded);

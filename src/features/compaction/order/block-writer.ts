@@ -165,7 +165,7 @@ export class BlockWriter {
     const rows = await readManifest(run.replica, block);
     const copies: Buffer[] = [];
     const end = block.start + block.count;
-    for (const scan = run.scanFrom(block.start); scan.offset < end; )
+    for (const scan = run.scanFrom(block.start); scan.offset < end;)
       await run.step(scan, end, ({ records }) => copies.push(Buffer.from(records)));
     const records = Buffer.concat(copies);
     let start = 0;

@@ -40,7 +40,7 @@ async function firstLetter(
   from: number,
   end: number,
 ): Promise<OwnLetter | null> {
-  for (let offset = from; offset < end; ) {
+  for (let offset = from; offset < end;) {
     const chunk = await letters.read(ref, offset);
     for (; offset < Math.min(chunk.end, end); offset++) {
       const letter = readLetter(group, chunk, offset);

@@ -143,7 +143,7 @@ class Redrive {
   }
 
   async *#waitingLetters(): AsyncGenerator<OwnLetter> {
-    for (let from = 0; from !== NONE; ) {
+    for (let from = 0; from !== NONE;) {
       const page: OwnLetter[] = [];
       from = await this.#dispatcher.waitingLetters.list(from, (letter) => {
         const fits = page.length < PAGE_LETTERS;

@@ -415,7 +415,7 @@ export class WaitingLetters {
     // since.
     this.#letters.cache.clear();
     if (scan.offset >= scan.end) this.#stageStep(scan, tally, this.#group.letters.progress.number, [], 0);
-    for (let shouldContinue = true; shouldContinue; ) {
+    for (let shouldContinue = true; shouldContinue;) {
       const chunk = await this.#readToHandle(scan, tally).catch((error: unknown) => {
         if (tally.handled === 0) throw error;
         return null;

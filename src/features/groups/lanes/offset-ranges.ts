@@ -86,7 +86,7 @@ export class OffsetRanges {
   /** Returns the position of the last range that starts at or below `offset`, or else of the first range. */
   #positionOf(offset: number): number {
     let low = this.#head / 2;
-    for (let high = this.#tail / 2 - 1; low < high; ) {
+    for (let high = this.#tail / 2 - 1; low < high;) {
       const middle = (low + high + 1) >>> 1;
       if (this.#base + this.#bounds[2 * middle]! <= offset) low = middle;
       else high = middle - 1;

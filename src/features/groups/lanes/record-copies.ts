@@ -42,7 +42,7 @@ export class RecordCopies {
 
   get(offset: number): StoredRecord | null {
     let low = 0;
-    for (let high = this.#count; low < high; ) {
+    for (let high = this.#count; low < high;) {
       const middle = (low + high) >>> 1;
       if (this.#offsets[middle]! < offset) low = middle + 1;
       else high = middle;

@@ -108,7 +108,7 @@ async function checkName(
 /** Whether the log's first intact record is a result of the group with this series, or the log has no intact record. */
 async function beginsWithResult(logs: Logs, log: string, series: string): Promise<boolean> {
   const { logStart, nextOffset } = await logs.confirmedState({ log });
-  for (let offset = logStart; offset < nextOffset; ) {
+  for (let offset = logStart; offset < nextOffset;) {
     try {
       const { batches } = await logs.read(
         { log },

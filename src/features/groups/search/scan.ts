@@ -86,7 +86,7 @@ export class PageScan {
 
   /** Returns a chunk that ends near `offset` and contains it. A log can only be read forward. */
   async #readBackward(letters: LetterView, offset: number): Promise<Chunk> {
-    for (let lowest = this.#cursor.letterFrom; ; ) {
+    for (let lowest = this.#cursor.letterFrom; ;) {
       const from = Math.max(lowest, offset + 1 - this.#lettersPerRead);
       const chunk = await letters.read(from);
       this.#lettersPerRead = chunk.end - from;

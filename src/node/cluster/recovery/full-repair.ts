@@ -17,7 +17,7 @@ const ROUNDS = 2;
 /** Resolves with the replica, which may still be damaged. Rejects with DiskError or ProtocolError. */
 export async function repairEveryEntry(parts: ClusterParts, slot: LogSlot): Promise<LogReplica> {
   await repair(parts, slot, findMissingFiles);
-  for (let from = 0; from < Infinity; ) {
+  for (let from = 0; from < Infinity;) {
     const damage = await repair(parts, slot, async (replica) => {
       const found = await findDamage(slot, replica, from);
       from = Math.max(from, found?.firstIndex ?? 0);

@@ -126,7 +126,7 @@ export class LogRecovery {
       const message = `the cluster has not reached active version ${ACTIVE_VERSION_MIN}: see sidelog cluster status`;
       throw new ProtocolError(ErrorCode.NO_LEADER, { message });
     }
-    for (let completeAtMs = clock.monotonicMs(); ; ) {
+    for (let completeAtMs = clock.monotonicMs(); ;) {
       const finding = await this.#examine(name);
       const nowMs = clock.monotonicMs();
       if (!finding.isIncomplete) completeAtMs = nowMs;

@@ -37,7 +37,7 @@ export class OffsetList<Item extends { readonly offset: number }> {
 
   /** Yields the items in offset order. Items may be added and deleted meanwhile. */
   *values(): IterableIterator<Item> {
-    for (let position = this.#first; position < this.#entries.length; ) {
+    for (let position = this.#first; position < this.#entries.length;) {
       const entry = this.#entries[position++]!;
       if (typeof entry === 'number') continue;
       yield entry;

@@ -124,7 +124,7 @@ export class OutcomeLedger {
 
   #firstEndingAfter(offset: number): number {
     let low = 0;
-    for (let high = this.#ranges.length; low < high; ) {
+    for (let high = this.#ranges.length; low < high;) {
       const middle = (low + high) >>> 1;
       if (this.#ranges[middle]!.end > offset) high = middle;
       else low = middle + 1;

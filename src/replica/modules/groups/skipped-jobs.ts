@@ -36,7 +36,7 @@ export class SkippedJobs {
 
   /** Returns the lowest skipped offset that is at least `from`, or Infinity. */
   firstFrom(from: number): number {
-    for (let page = this.#pages.firstFrom(pageOf(from)); page !== undefined; ) {
+    for (let page = this.#pages.firstFrom(pageOf(from)); page !== undefined;) {
       const start = page.offset * PAGE_JOBS;
       const bit = findBit(page, Math.max(0, from - start), true);
       if (bit < PAGE_JOBS) return start + bit;
@@ -47,7 +47,7 @@ export class SkippedJobs {
 
   /** Adds the offsets from `start` to before `end`. None of them may be skipped already. */
   add(start: number, end: number): void {
-    for (let from = start; from < end; ) {
+    for (let from = start; from < end;) {
       const page = this.#pages.get(pageOf(from)) ?? this.#addPage(pageOf(from));
       const count = Math.min(end - from, PAGE_JOBS - (from % PAGE_JOBS));
       flipBits(page, from % PAGE_JOBS, count);

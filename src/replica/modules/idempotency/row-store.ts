@@ -53,7 +53,7 @@ export class RowStore {
   /** Returns views of the rows from `start` up to `end`. */
   slices(start: number, end: number): Buffer[] {
     const slices: Buffer[] = [];
-    for (let number = start; number < end; ) {
+    for (let number = start; number < end;) {
       const slot = number % CHUNK_ROWS;
       const count = Math.min(CHUNK_ROWS - slot, end - number);
       slices.push(this.#chunkOf(number).subarray(slot * ROW_SIZE, (slot + count) * ROW_SIZE));
@@ -65,7 +65,7 @@ export class RowStore {
   /** Appends a copy of one or more rows. */
   append(rows: Buffer): void {
     const first = this.end;
-    for (let at = 0; at < rows.length; ) {
+    for (let at = 0; at < rows.length;) {
       if (this.#chunkIndexOf(this.end) === this.#chunks.length)
         this.#chunks.push(Buffer.alloc(AT_LINKS + CHUNK_ROWS * LINK_SIZE));
       const slot = this.end % CHUNK_ROWS;

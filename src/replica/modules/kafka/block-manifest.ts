@@ -71,7 +71,7 @@ function lostManifest(block: Block): ProtocolError {
 function decodeRows(entry: Buffer, block: Block): ManifestRow[] {
   const r = new Reader(entry, BATCH_HEADER_SIZE + 2, batchSize(entry, 0));
   const rows: ManifestRow[] = [];
-  for (let offset = block.first, timeMs = 0, nextCopy = block.start; r.remaining > 0; ) {
+  for (let offset = block.first, timeMs = 0, nextCopy = block.start; r.remaining > 0;) {
     const head = readVarint(r);
     offset += Math.floor(head / 4);
     if (head % 2 === 1) timeMs += readVarint(r);

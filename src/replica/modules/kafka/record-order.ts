@@ -178,7 +178,7 @@ export function kafkaRangeOf({ modules, nextOffset }: ReplicaState): KafkaRange 
 /** Returns the position of the first block that has `offset` or a later original offset. */
 export function blockIndexFrom(blocks: readonly Block[], offset: number): number {
   let low = 0;
-  for (let high = blocks.length; low < high; ) {
+  for (let high = blocks.length; low < high;) {
     const middle = (low + high) >>> 1;
     if (blocks[middle]!.last < offset) low = middle + 1;
     else high = middle;

@@ -71,7 +71,7 @@ export class ScheduleHistory implements ModuleState<HistoryChange> {
     for (let at = this.#start; at < this.#end; at += FIELDS) {
       const first = rows[at + FIRST_ID]!;
       let low = 0;
-      for (let high = sorted.length; low < high; ) {
+      for (let high = sorted.length; low < high;) {
         const middle = (low + high) >>> 1;
         if (sorted[middle]! < first) low = middle + 1;
         else high = middle;

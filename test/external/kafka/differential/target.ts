@@ -222,7 +222,7 @@ export class Target {
     const [start, end] = [(await offsetAt(-2)).offset, (await offsetAt(-1)).offset];
     const records: StoredRecord[] = [];
     const maxBytes = 1024 * 1024;
-    for (let offset = from; ; ) {
+    for (let offset = from; ;) {
       const topics = [{ name, partitions: [{ index, offset, maxBytes }] }];
       const page = await onlyPartition(() =>
         this.client.call(FETCH, { maxWaitMs: 0, minBytes: 0, maxBytes, topics }),

@@ -23,7 +23,7 @@ async function withSuspects(count, settings = {}) {
 }
 
 async function retryLater({ worker }, count) {
-  for (let left = count; left > 0; ) {
+  for (let left = count; left > 0;) {
     const records = await worker.claim(Math.min(left, 1_000));
     assert.ok(records.length > 0, `${left} jobs were not delivered`);
     await worker.settle(records, AGAIN, { delayMs: HOUR_MS });

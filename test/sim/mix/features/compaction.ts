@@ -105,7 +105,7 @@ export class Compaction implements Feature {
 async function readTable(logs: Logs): Promise<Map<string, string | null>> {
   const { logUid, logStart, nextOffset } = await logs.confirmedState({ log: LOG });
   const table = new Map<string, string | null>();
-  for (let offset = logStart; offset < nextOffset; ) {
+  for (let offset = logStart; offset < nextOffset;) {
     const start = { from: From.OFFSET, value: offset };
     // The local replica may lag behind the confirmed end, and simulated time passes only while the read waits.
     const { batches } = await logs.read({ log: LOG, logUid }, start, { maxBytes: 1 << 19, waitMs: 100 });

@@ -85,7 +85,7 @@ export class StepWorkload implements Workload {
 
 /** Repeats a request from the end of each range that is reported as lost, as docs/reference/keys.md advises. */
 async function skippingLosses<T>(request: (from: number) => Promise<T>): Promise<T> {
-  for (let from = 0; ; ) {
+  for (let from = 0; ;) {
     try {
       return await request(from);
     } catch (error) {
@@ -109,7 +109,7 @@ async function countStep(client: Client, value: string): Promise<number> {
     maxBytes: 0,
   };
   let [count, next] = [0, 0];
-  for (let end = Infinity; next < end; ) {
+  for (let end = Infinity; next < end;) {
     const page = await skippingLosses((from) =>
       client.invoke(FETCH_KEY, { ...request, from: Math.max(from, next) }),
     );
@@ -136,7 +136,7 @@ function readStream(site: RemedySite, key: string): Promise<string[]> {
       monotonicMs: () => site.nowMs,
     });
     const values: string[] = [];
-    for (let position = STREAM_START; ; ) {
+    for (let position = STREAM_START; ;) {
       const page = await reader.open(position);
       // A lost part is reported like a trimmed one, with the offset of the rest.
       if (page.outcome !== KeyOutcome.OK && page.outcome !== KeyOutcome.TRIMMED) break;
