@@ -24,7 +24,6 @@ const timestampOf = ({ clientTime, appendTime }: Stored): number => clientTime |
 
 export class KafkaReaders implements ClientWorld {
   readonly stage: Stage;
-  readonly hasCoordinator = true;
   readonly hasRollbackSince = (): boolean => false;
   readonly mayLosePosition = (): boolean => false;
   readonly #context: Context;

@@ -114,7 +114,7 @@ export class Consumer implements Reader {
     const { membership } = this.#member;
     const own = this.#options.commits
       .acknowledged(log)
-      .filter(({ isStamped, memberId }) => isStamped && memberId === membership.memberId);
+      .filter(({ memberId }) => memberId === membership.memberId);
     const older = own.findLast(({ generation }) => generation < membership.generation);
     if (older === undefined || own.at(-1)!.generation !== membership.generation) return;
     this.#link.note('commit from an older generation', log);
