@@ -266,7 +266,7 @@ for (const ending of ['replaced', 'purged']) {
     const { disk, quiet, frames } = await afterPowerCut();
     disk.corrupt(FILE, frames.at(-2).at + 100);
     const clock = { ms: 0 };
-    const journal = journalOn(disk, clock, () => true);
+    const journal = journalOn(disk, clock);
     journal.keepEarlier(await replay(disk));
     const passMinute = async () => {
       for (let count = 0; count < 6; count++) {

@@ -34,7 +34,6 @@ function contextOf(facts = {}, losses = [lossAt(10, true)]): SalvageContext {
       name: 'jobs',
       createdMs: 100,
       isCompacted: false,
-      activeVersion: 9,
       firstOffset: 0,
       nextOffset: 10,
       siblings: [],
