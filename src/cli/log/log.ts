@@ -2,17 +2,16 @@
 // lines for scripts, and sentences or tables on a terminal. `alter` and `buffer` ask before they delete anything.
 import type { CompactionStatus, LogAlteration, LogDescription } from '../../client/client.ts';
 import { Client, ErrorCode, SidelogError } from '../../client/client.ts';
-import { invoke } from '../../client/invoke.ts';
 import type { FullDescription } from '../../http/logs/log-settings.ts';
 import type { BufferPage } from '../../http/streams/stream-buffer.ts';
 import { exactDuration, exactSize, formatSize } from '../../text/units.ts';
-import { MIRROR_ROLE } from '../../wire/operations/mirrors.ts';
 import { CliError, Exit } from '../command.ts';
 import type { Command, CommandInput, ExitCode, OptionValues } from '../command.ts';
 import { compactionRows, compactionStatus, isCompacted } from '../compaction/describe.ts';
 import { type ListedLog, markCompacted } from '../compaction/listing.ts';
 import { CONNECTION_OPTIONS, connectOptions, withClient } from '../connection.ts';
 import { backlogOf } from './log-backlog.ts';
+import { MIRROR_COMMANDS } from './log-mirror.ts';
 import { ALTER_OPTIONS, alteration, BUFFER_OPTIONS, bufferChanges, CREATE_OPTIONS, createSettings } from './log-options.ts';
 import { makeStream, streamSettings, withStreamFacts } from './log-stream.ts';
 import { checkName, describeNow, offsetWithin, placeOperand } from '../operands.ts';
@@ -29,7 +28,7 @@ import { changeTopic, createTopic, findTopicLogs, growTopic, partitionChanges } 
 const YES_OPTION = { type: 'boolean', help: 'delete without confirmation' } as const;
 
 /** A command that runs with a connected client. */
-interface LogCommand extends Omit<Command, 'run'> {
+export interface LogCommand extends Omit<Command, 'run'> {
   /** Checks what was given before there is a connection; returns what to do with it. */
   prepare(input: CommandInput): (client: Client) => Promise<void>;
 }
@@ -162,18 +161,7 @@ const COMMANDS: readonly LogCommand[] = [
       printResult(values, { log, highestToken }, `Log "${log}" has no fence. A new token must exceed ${highestToken}.`);
     },
   },
-  {
-    name: 'log promote', operands: 'LOG', arity: [1, 1],
-    summary: 'end a mirror permanently, and make its log or topic writable', options: {},
-    details: 'It does not contact the source. Records that the mirror has not read yet never arrive.',
-    prepare: ({ values, operands: [log] }) => async (client) => {
-      const { warnings, sourceOffset } = await invoke(Client.contextOf(client), MIRROR_ROLE, { log: log!, promotes: 1 });
-      for (const warning of warnings) process.stderr.write(`sidelog: warning: ${warning}\n`);
-      const copied = sourceOffset === undefined ? [] : [`It lacks any records of its source from offset ${sourceOffset} on.`];
-      const sentence = `Promoted "${log}". It now accepts appends.`;
-      printResult(values, { log, promoted: true, sourceOffset }, sentence, ...copied);
-    },
-  },
+  ...MIRROR_COMMANDS,
   {
     name: 'log trim', operands: 'LOG OFFSET', arity: [2, 2],
     summary: 'delete the records before an offset; "end" deletes all', options: {},
