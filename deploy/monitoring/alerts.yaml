@@ -145,7 +145,7 @@ groups:
           summary: "{{ $labels.instance }} has found corrupt data since startup"
           description: >-
             Writes continue unless SidelogLogStopped fires too. Check the disk. A cluster repairs the
-            replica; for a single node see docs/reference/recovery.md.
+            replica; for a single node see docs/emergencies/damaged-records.md.
 
       - alert: SidelogScrubOverdue
         expr: sidelog_scrub_age_seconds > 8 * 86400
@@ -167,7 +167,7 @@ groups:
           summary: "{{ $labels.instance }} has returned {{ $labels.code }}"
           description: >-
             Those requests failed; others continue. Read the node's log. For DATA_LOSS see
-            docs/reference/recovery.md.
+            docs/emergencies/damaged-records.md.
 
       - alert: SidelogReaderFallsBehind
         expr: min_over_time(sidelog_position_lag_records[10m]) > max_over_time(sidelog_position_lag_records[10m] offset 15m) > 1000

@@ -30,9 +30,9 @@ test('upgrade, replace, move, make room, back up, restore and recover lose nothi
     ['operating/cluster', 'Replace a node'],
     ['operating/cluster', 'Add or remove a node'],
     ['reference/cluster', 'Move a data directory'],
-    ['operating/troubleshooting', 'The disk is full'],
+    ['emergencies/full-disk', 'Commands'],
     ['operating/backup'],
-    ['reference/recovery', 'Recover from a lost majority'],
+    ['emergencies/lost-majority', 'Commands'],
   ];
   const [upgrade, replace, rename, move, room, restore, recover] = sections.map(([page, heading]) =>
     blocksOf(`docs/${page}.md`, 'sh', heading).map(onHosts).join(''),

@@ -11,6 +11,7 @@ import { parseHtml } from './markdown.mjs';
 const AREAS = [
   [/^docs\/reference\/generated\//, 'Reference', 1.3],
   [/^docs\/(guides|operating)\//, 'Manual', 1.6],
+  [/^docs\/(emergencies\/|guarantees)/, 'Manual', 1],
   [/^docs\/(internals\/|architecture)/, 'Internals', 0.5],
   [/^docs\/(protocol|storage-format|conformance)/, 'Specification', 0.6],
   [/^docs\//, 'Reference', 1],

@@ -110,12 +110,12 @@ export const CLUSTER_EVENTS: EventTable = {
   },
   'called by a node with another history': {
     message: 'A caller expected a different node at this address.',
-    remedy: 'see "Split brain" in docs/reference/recovery.md',
+    remedy: 'see docs/emergencies/split-brain.md',
   },
   'node is out of service': {
     message: 'This node was removed, or conflicts with another cluster.',
     effect: 'this node accepts no writes and keeps its files',
-    remedy: 'see "Split brain" in docs/reference/recovery.md to rejoin, or to read its records',
+    remedy: 'see docs/emergencies/split-brain.md to rejoin, or to read its records',
   },
   'standing not stored yet': {
     message: 'Writing standing.json failed.',
@@ -153,12 +153,12 @@ export const CLUSTER_EVENTS: EventTable = {
   'replica differs from the leader': {
     message: 'The leader lacks entries that this replica committed.',
     effect: 'writes continue on the other replicas, which lack acknowledged records',
-    remedy: 'see "A host was rolled back" in docs/reference/recovery.md',
+    remedy: 'see docs/emergencies/rolled-back-node.md',
   },
   'replica set aside': {
     message: 'A replica that has diverged, or whose log was recovered, was moved to set-aside/.',
     effect: 'writes continue, without the records that were set aside',
-    remedy: 'read it with "sidelog restore --accept-loss", as docs/reference/recovery.md explains',
+    remedy: 'read it with "sidelog restore --accept-loss", as docs/emergencies/rolled-back-node.md explains',
   },
   'recovered with loss': {
     message: 'This is the first startup after "sidelog recover".',
