@@ -110,18 +110,30 @@ function canRollBack({ descriptor }: LogReplica): boolean {
 
 /**
  * The term of the record before `offset`, with which a reader can detect a later rollback. Returns undefined if the log
- * cannot roll back, and 0 if that record is gone, is damaged, or is in a closed segment, which was synced.
+ * cannot roll back, and 0 if that record is gone, is damaged, or is in a closed segment, which was synced. The term of
+ * the last record outlasts a trim, so that the end of a stream keeps its offset.
  */
 export function termBefore(replica: LogReplica, offset: number): number | undefined {
   if (!canRollBack(replica)) return undefined;
-  const { log } = replica;
-  if (offset <= lostBelow(replica) || offset > log.nextOffset) return 0;
+  const { log, state } = replica;
+  if (offset > log.nextOffset) return 0;
+  if (offset <= lostBelow(replica)) return offset === state.nextOffset ? state.lastRecordTerm : 0;
   try {
     return termOfRecord(log, offset - 1) ?? 0;
   } catch (error) {
     if (!(error instanceof ColdError)) throw error;
     return 0;
   }
+}
+
+/**
+ * Returns the offset at which a conditional append requires the log to end. If a rollback has replaced the record that
+ * the writer saw with `expectedTerm`, it returns an offset at which the log does not end.
+ */
+export function requiredEnd(replica: LogReplica, expectedOffset: number, expectedTerm = 0): number {
+  if (expectedTerm === 0) return expectedOffset;
+  const term = termBefore(replica, expectedOffset) || expectedTerm;
+  return term === expectedTerm ? expectedOffset : replica.overlay.nextOffset + 1;
 }
 
 /** Whether a rollback has removed the record before `offset`, which a reader saw with `prevTerm`. Throws ColdError. */

@@ -50,6 +50,7 @@ export class ReplicaState {
   appliedTime = 0;
   /** The offset that the next record gets: at appliedIndex, so of committed records only. */
   nextOffset = 0;
+  #lastRecordTerm = 0;
   /** First record that is kept. */
   logStart = 0;
   /** The highest token so far, which may be lifted (modules/lifted-fence.ts); 0 = none. */
@@ -130,6 +131,7 @@ export class ReplicaState {
     if (this.isSealed) throw this.#bad(index, 'records after the end of a deleted log');
     this.#advance(index, term, appendTime);
     this.nextOffset = nextOffset;
+    this.#lastRecordTerm = term;
     this.#noteOpen();
   }
 
@@ -151,7 +153,13 @@ export class ReplicaState {
     this.producers.record(producer, bodyCrc, count, this.nextOffset, appendTime, index);
     this.#advance(index, term, appendTime);
     this.nextOffset += count;
+    this.#lastRecordTerm = term;
     this.#noteOpen();
+  }
+
+  /** The term of the record before `nextOffset`. It is 0 if that record precedes the snapshot of this state. */
+  get lastRecordTerm(): number {
+    return this.#lastRecordTerm;
   }
 
   /** A record proves the stream open. A snapshot of a version that knew no reopening may say otherwise. */
@@ -166,6 +174,7 @@ export class ReplicaState {
     this.stream.apply(note);
     this.#advance(index, term, appendTime);
     this.nextOffset += count;
+    this.#lastRecordTerm = term;
   }
 
   /** Applies the data batch at `index` together with the changes that the entry before it has announced. */

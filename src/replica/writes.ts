@@ -20,7 +20,7 @@ import type { Session } from '../wire/session/ports.ts';
 import { appendStreamResponse, noteOf, Outcome } from '../wire/streams/stream.ts';
 import type { AlterBufferRequest, AppendStreamRequest } from '../wire/streams/stream.ts';
 import { type CommitDetails, metadataSizeOf } from './commit-details.ts';
-import { termBefore } from './read.ts';
+import { requiredEnd, termBefore } from './read.ts';
 import { RoomFor } from './context.ts';
 import { ControlType } from './control.ts';
 import { judgeFence, judgeInitProducer, judgePutPosition, judgeTrim, Judgment, refusalOptions } from './judge.ts';
@@ -114,7 +114,7 @@ export class LogWrites {
   }
 
   /** Appends what came over HTTP: records, a note, or both in one entry. */
-  appendStream(session: Session, id: number, { note: alone, batch, expectedOffset }: AppendStreamRequest, deadlineMs: number): void {
+  appendStream(session: Session, id: number, { note: alone, batch, expectedOffset, expectedTerm }: AppendStreamRequest, deadlineMs: number): void {
     const replica = this.#replica;
     const { overlay, context } = replica;
     if (this.#refusedByGroup(session, id, Op.APPEND_STREAM)) return;
@@ -123,7 +123,7 @@ export class LogWrites {
     if (fault !== 0) return this.#answer(session, id, Op.APPEND_STREAM, fault, replica.faultDetail(fault, batch, 0));
     const note = hasRecords ? noteOf(batch, 0) : alone;
     const producer = note.producer === null ? null : overlay.stream.find(note.producer.id);
-    const outcome = judgeStream(overlay.stream, note, overlay, expectedOffset);
+    const outcome = judgeStream(overlay.stream, note, overlay, requiredEnd(replica, expectedOffset, expectedTerm));
     if (outcome !== Outcome.APPENDED) {
       const slot = replica.pending.push(session, id, PendingKind.STREAM, deadlineMs, overlay.lastIndex, replica.group.requestRead());
       this.#fillStream(slot, outcome, producer);

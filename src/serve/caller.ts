@@ -239,8 +239,8 @@ export class Caller extends Exchange implements Logs {
     await this.append({ log }, { batch: Buffer.alloc(0), note: stream.NO_NOTE, expectedOffset: NONE });
   }
 
-  append(ref: LogRef, { batch, note, expectedOffset }: Append): Promise<AppendStreamResponse> {
-    const request = { log: ref.log, logUid: ref.logUid, batch, note, expectedOffset };
+  append(ref: LogRef, { batch, note, expectedOffset, expectedTerm }: Append): Promise<AppendStreamResponse> {
+    const request = { log: ref.log, logUid: ref.logUid, batch, note, expectedOffset, expectedTerm };
     // Creating and closing a stream are audited, so they go through the handlers.
     const replica =
       note.made === null && !note.closes ? this.#leaderHere(ref, Op.APPEND_STREAM, 'produce') : null;
@@ -265,8 +265,9 @@ export class Caller extends Exchange implements Logs {
     { log, logUid }: LogRef,
     batches: keys.KeyedBatch[],
     expectedOffset = NONE,
+    expectedTerm?: number,
   ): Promise<keys.AppendEachOnceResponse> {
-    const request = { log, logUid, batches, expectedOffset };
+    const request = { log, logUid, batches, expectedOffset, expectedTerm };
     return this.invoke(APPEND_EACH_ONCE, request);
   }
 

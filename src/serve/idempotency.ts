@@ -17,6 +17,7 @@ import {
 } from '../replica/idempotency.ts';
 import type { FirstAnswer } from '../replica/modules/idempotency/key-rows.ts';
 import { KEYS } from '../replica/modules/idempotency/keys.ts';
+import { requiredEnd, termBefore } from '../replica/read.ts';
 import type { LogReplica } from '../replica/replica.ts';
 import { ErrorCode } from '../wire/errors.ts';
 import type { AppendEachOnceResponse, KeyedBatch, KeyedReceipt } from '../wire/idempotency.ts';
@@ -82,7 +83,7 @@ function appendEachOnce(
   return append(
     replica,
     fields.batches,
-    { expectedOffset: fields.expectedOffset, fence: 0 },
+    { expectedOffset: requiredEnd(replica, fields.expectedOffset, fields.expectedTerm), fence: 0 },
     deadlineMs,
     isServer,
   );
@@ -142,7 +143,15 @@ async function append(
   }
   const receipts = outcome === Outcome.APPENDED ? store(replica, candidates, fresh) : [];
   const { nextOffset, stream } = overlay;
-  const answer = { outcome, closed: Number(stream.closed), nextOffset, logUid: replica.uid, receipts };
+  const lastTerm = termBefore(replica, receipts.at(-1)?.nextOffset ?? nextOffset);
+  const answer = {
+    outcome,
+    closed: Number(stream.closed),
+    nextOffset,
+    logUid: replica.uid,
+    receipts,
+    lastTerm,
+  };
   await (isStored ? modules.committed(deadlineMs) : modules.confirmed(deadlineMs));
   return answer;
 }

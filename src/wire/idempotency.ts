@@ -21,6 +21,7 @@ import {
 } from './layout.ts';
 import { BATCH_HEADER_SIZE } from './limits.ts';
 import { logUidTlv } from './messages.ts';
+import { expectedTermTlv, lastTermTlv } from './streams/stream.ts';
 
 export const IDEMPOTENCY_KEY_SIZE_MAX = 256;
 /** The default and the range of `--max-idempotency-keys`. A snapshot must have room for the maximum. */
@@ -84,7 +85,7 @@ export type KeyedBatch = Values<typeof keyedBatch>;
 
 export const appendEachOnceRequest = layout(
   { log: name, expectedOffset: u64OrNone, batches: list(keyedBatch) },
-  { logUid: logUidTlv },
+  { logUid: logUidTlv, expectedTerm: expectedTermTlv },
 );
 
 /** For a duplicate, the offsets and time are those of the original request. */
@@ -93,13 +94,10 @@ export type KeyedReceipt = Values<typeof keyedReceipt>;
 
 /**
  * `outcome` is defined in stream.ts. APPENDED comes with one receipt per batch, and a refusal with no
- * receipts.
+ * receipts. `lastTerm` belongs to the end of the last receipt, or to `nextOffset` if there is none.
  */
-export const appendEachOnceResponse = answer({
-  outcome: u8,
-  closed: u8,
-  nextOffset: u64,
-  logUid: id16,
-  receipts: list(keyedReceipt),
-});
+export const appendEachOnceResponse = answer(
+  { outcome: u8, closed: u8, nextOffset: u64, logUid: id16, receipts: list(keyedReceipt) },
+  { lastTerm: lastTermTlv },
+);
 export type AppendEachOnceResponse = Values<typeof appendEachOnceResponse>;

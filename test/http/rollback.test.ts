@@ -3,7 +3,7 @@ import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { withClient } from '../support/clients.ts';
 import { RollingLog } from '../support/rollback.ts';
-import { endAll } from '../support/sidecar.ts';
+import { endAll, serve } from '../support/sidecar.ts';
 
 const test = suite('http/rollback');
 
@@ -13,6 +13,14 @@ function send(log: RollingLog, path: string, init: RequestInit = {}): Promise<Re
   return fetch(`http://${log.address}/v1/${path}`, {
     ...init,
     headers: { Connection: 'close', ...init.headers },
+  });
+}
+
+function post(log: RollingLog, headers): Promise<Response> {
+  return send(log, 'stream/clicks', {
+    method: 'POST',
+    body: 'one',
+    headers: { 'Content-Type': 'text/plain', ...headers },
   });
 }
 
@@ -77,6 +85,42 @@ test('an empty read returns the offset that it was given, even after a trim', as
   const offset = await offsetOf(send(log, 'stream/clicks?offset=-1'));
   await withClient(log.address, (client) => client.logs.trim('clicks', 4));
   assert.is(await offsetOf(send(log, `stream/clicks?offset=${offset}`)), offset);
+});
+
+test('GET, HEAD and POST give the same offset for the end of a trimmed log, also after a restart', async () => {
+  const log = await RollingLog.start();
+  const head = () => offsetOf(send(log, 'stream/clicks', { method: 'HEAD' }));
+  const offset = await offsetOf(post(log, { 'Idempotency-Key': 'once' }));
+  assert.is(await head(), offset);
+  assert.is(await offsetOf(post(log, { 'Idempotency-Key': 'once' })), offset);
+  await withClient(log.address, (client) => client.logs.trim('clicks', 5));
+  assert.is(await head(), offset);
+  for (const start of ['-1', 'now'])
+    assert.is(await offsetOf(send(log, `stream/clicks?offset=${start}`)), offset);
+  const { dataDir, address } = log.server;
+  await log.server.end();
+  log.server = await serve({ dataDir, listen: address });
+  assert.is(await offsetOf(send(log, `stream/clicks?offset=${offset}`)), await head());
+  assert.is((await post(log, { 'Stream-Expected-Offset': offset })).status, 204);
+});
+
+test('a condition fails if a rollback has replaced the last record, although the log has the same end', async () => {
+  const log = await RollingLog.start();
+  const { headers } = await send(log, 'stream/clicks', { method: 'HEAD' });
+  const [offset, tag] = [headers.get('Stream-Next-Offset'), headers.get('ETag')];
+  await log.rollBack(['new1', 'new2', 'new3']);
+  for (const key of [{}, { 'Idempotency-Key': 'once' }]) {
+    const refusal = await post(log, { 'Stream-Expected-Offset': offset, ...key });
+    assert.is(refusal.status, 409);
+    assert.is((await post(log, { 'If-Match': tag, ...key })).status, 412);
+  }
+  assert.is(
+    (await send(log, 'stream/clicks', { method: 'HEAD', headers: { 'If-None-Match': tag } })).status,
+    200,
+  );
+  const current = (await send(log, 'stream/clicks', { method: 'HEAD' })).headers;
+  assert.match(current.get('Stream-Next-Offset'), /_0+4_/);
+  assert.is((await post(log, { 'If-Match': current.get('ETag') })).status, 204);
 });
 
 test.run();

@@ -96,12 +96,12 @@ async function appendWithKey(
   append: Append,
   idempotency: Idempotency,
 ): Promise<Appended> {
-  const { batch, expectedOffset } = append;
+  const { batch, expectedOffset, expectedTerm } = append;
   const hasNote = batch.length === 0 || isNoted(batch, 0);
   if (hasNote) return { ...(await logs.append(ref, append)), keyStatus: 'ignored', warning: WITH_NOTE };
   const { key: idempotencyKey, fingerprint } = idempotency;
   const batches = [{ idempotencyKey, fingerprint, batch }];
-  const { receipts, ...end } = await logs.appendOnce(ref, batches, expectedOffset);
+  const { receipts, ...end } = await logs.appendOnce(ref, batches, expectedOffset, expectedTerm);
   const answer = { ...end, epoch: NONE, seq: NONE };
   if (receipts[0] === undefined) return answer;
   const { duplicate, nextOffset } = receipts[0];

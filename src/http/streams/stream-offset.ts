@@ -51,8 +51,9 @@ export function formatTag(logUid: Buffer, start: number, end: number, closed: bo
 }
 
 /** Tests whether a tag is of an answer that reached the stream's present end, wherever it began. */
-export function tagsOf({ logUid, nextOffset, closed }: StreamInfo): (tag: string) => boolean {
-  return (tag) => tag.startsWith(prefixOf(logUid)) && tag.endsWith(`:${nextOffset}${closed ? ':closed' : ''}`);
+export function tagsOf({ logUid, nextOffset, lastTerm, closed }: StreamInfo): (tag: string) => boolean {
+  const hasSameTerm = (tag: string): boolean => !lastTerm || (prevTermOf(tag.split(':')[0]!) ?? lastTerm) === lastTerm;
+  return (tag) => tag.startsWith(prefixOf(logUid)) && tag.endsWith(`:${nextOffset}${closed ? ':closed' : ''}`) && hasSameTerm(tag);
 }
 
 /**

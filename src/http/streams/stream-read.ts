@@ -70,13 +70,9 @@ async function findStart({ logs, log }: Call, wanted: string): Promise<{ state: 
 
 /** At the end it waits up to `waitMs` for a record. */
 function readStream({ logs }: Call, state: LogState, start: ReadStart, limits: ReadLimits): Promise<ReadResult> {
-  return readCurrent(logs, state, start, limits).then(
-    // The log forgets a term after a trim, but an empty read must return the offset that it was given.
-    (read) => (read.prevTerm === 0 && start.prevTerm !== undefined ? { ...read, prevTerm: start.prevTerm } : read),
-    (error: unknown) => {
-      throw rangeError(error, start.value ?? 0, 'offset=-1');
-    },
-  );
+  return readCurrent(logs, state, start, limits).catch((error: unknown) => {
+    throw rangeError(error, start.value ?? 0, 'offset=-1');
+  });
 }
 
 /** An offset beyond the end is the client's mistake; one before the start was right once. */

@@ -18,7 +18,7 @@ import { batchOf } from '../new-batch.ts';
 import { NO_BODY } from '../body.ts';
 import { formatOf } from './stream-format.ts';
 import { closesStream, contentTypeOf, noteOf, propertiesOf, propertyHeaders, traceOf } from './stream-headers.ts';
-import { formatOffset, parseOffset, type StreamInfo, tagsOf } from './stream-offset.ts';
+import { formatOffset, parseOffset, prevTermOf, type StreamInfo, tagsOf } from './stream-offset.ts';
 import { digestOf } from '../../wire/idempotency.ts';
 import type { Appended } from '../logs/idempotency.ts';
 import { appendOnce, idempotencyOf, keyHeaders } from '../logs/idempotency.ts';
@@ -147,15 +147,16 @@ function appendFor(write: Write, state: LogState, body: Buffer, note: StreamNote
   const { headers } = write.request;
   const expected = headers['stream-expected-offset'];
   let expectedOffset = expected === undefined ? NONE : parseOffset(String(expected), state.logUid);
+  let expectedTerm = expected === undefined ? undefined : prevTermOf(String(expected));
   if (isConditional(headers)) {
     checkConditions(headers, tagsOf(state));
     // A tag names the log's end, which must still be the end when the entry is written.
-    if (expectedOffset === NONE && headers['if-match']?.includes('"')) expectedOffset = state.nextOffset;
+    if (expectedOffset === NONE && headers['if-match']?.includes('"')) [expectedOffset, expectedTerm] = [state.nextOffset, state.lastTerm];
   }
   if (body.length > 0) checkType(state.contentType, headers);
   const batch = body.length === 0 ? NO_BODY : batchFor(write, state.contentType, body, note);
   requireRecords(body, batch, note);
-  return { batch, note, expectedOffset };
+  return { batch, note, expectedOffset, expectedTerm };
 }
 
 /** Throws HttpError 400 for a POST without records, unless it has no body and closes the stream. */
@@ -202,7 +203,8 @@ export function refusalOf(answer: AppendStreamResponse, { producer }: StreamNote
       return new HttpError(409, 'Stream-Seq must be above the last one, as text', end, { code: 'SEQ_REUSED' });
     case Outcome.OFFSET_MISMATCH: {
       const facts = { code: 'OFFSET_MISMATCH', details: { nextOffset } };
-      return new HttpError(409, `the log does not end at the expected offset, but at ${nextOffset}`, end, facts);
+      const actual = answer.lastTerm ? end['Stream-Next-Offset'] : nextOffset;
+      return new HttpError(409, `the log does not end at the expected offset, but at ${actual}`, end, facts);
     }
     default: {
       const message = 'the log is fenced: only clients of the binary protocol can show its token';

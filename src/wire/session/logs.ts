@@ -101,6 +101,8 @@ export interface Append {
   readonly note: StreamNote;
   /** NONE matches any offset. */
   readonly expectedOffset: number;
+  /** The term of the record before `expectedOffset`. The append fails if a rollback has replaced that record. */
+  readonly expectedTerm?: number | undefined;
 }
 
 export type OriginAppend = Omit<AppendOriginRequest, 'log' | 'logUid'>;
@@ -202,7 +204,12 @@ export interface Logs {
    * all batches: see `outcome`. After an error with an unknown outcome, the first few batches may have been
    * stored.
    */
-  appendOnce(ref: LogRef, batches: KeyedBatch[], expectedOffset?: number): Promise<AppendEachOnceResponse>;
+  appendOnce(
+    ref: LogRef,
+    batches: KeyedBatch[],
+    expectedOffset?: number,
+    expectedTerm?: number,
+  ): Promise<AppendEachOnceResponse>;
   /** Appends and moves an origin's cursor in one step (wire/forwards/origin.ts). */
   appendOrigin(ref: LogRef, append: OriginAppend): Promise<AppendOriginResponse>;
   /** Lists the senders whose origins sort after `after`. */

@@ -115,12 +115,15 @@ export const Outcome = {
 } as const;
 export type Outcome = (typeof Outcome)[keyof typeof Outcome];
 
+/** The term of the record before `expectedOffset`, as a response has reported it. */
+export const expectedTermTlv = tlv(11, false, u64);
+
 /** `batch` empty: only the note counts; else the batch carries it. */
-export const appendStreamRequest = layoutWithTail({ log: name, expectedOffset: u64OrNone, note: streamNote }, { logUid: logUidTlv }, 'batch');
+export const appendStreamRequest = layoutWithTail({ log: name, expectedOffset: u64OrNone, note: streamNote }, { logUid: logUidTlv, expectedTerm: expectedTermTlv }, 'batch');
 export type AppendStreamRequest = Values<typeof appendStreamRequest>;
 
 /** The term of the record before the end that a response reports. Only a log without fsync has it; 0 = unknown. */
-const lastTermTlv = tlv(10, false, u64);
+export const lastTermTlv = tlv(10, false, u64);
 
 /** `epoch` and `seq`: the last accepted ones of this producer; NONE without one. */
 export const appendStreamResponse = answer(
