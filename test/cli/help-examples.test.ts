@@ -142,7 +142,11 @@ test("the guide's archive and export hold every record unchanged", async () => {
 });
 
 test('every command of the manual that saves or passes on records uses JSON', () => {
-  const pages = ['docs/guides/logs.md', 'docs/guides/edge.md', 'docs/emergencies/rolled-back-node.md'];
+  const pages = [
+    'docs/guides/logs.md',
+    'docs/operating/second-site.md',
+    'docs/emergencies/rolled-back-node.md',
+  ];
   const lines: string[] = pages.flatMap((page) => blocksOf(page, 'sh')).flatMap((block) => block.split('\n'));
   const saving = lines.filter((line) => /sidelog consume .*( > \w|--exec|\| sidelog)/.test(line));
   assert.ok(saving.length >= pages.length);

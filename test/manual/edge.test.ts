@@ -5,20 +5,10 @@ import { blocksOf, readersFolder, runScript } from '../support/manual.ts';
 import { freePort } from '../support/sidecar.ts';
 
 const test = suite('manual/edge');
-const HEADINGS = [
-  'Sales up, prices and commands down',
-  'A second site takes over',
-  'Going back',
-  "Replace a shop's disk",
-];
+const HEADINGS = ['Sales up, prices and commands down', 'Work offline', "Replace a shop's disk"];
 
-test('sales go up, prices and commands come down, and a second site takes over and hands back', async () => {
-  const ports = {
-    8400: await freePort(),
-    8401: await freePort(),
-    8402: await freePort(),
-    8403: await freePort(),
-  };
+test('sales go up, prices and commands come down, and a shop survives an outage and a new disk', async () => {
+  const ports = { 8400: await freePort(), 8401: await freePort() };
   const page = HEADINGS.flatMap((heading) => blocksOf('docs/guides/edge.md', 'sh', heading)).join('');
   const script = page.replace(/\b840\d\b/g, (port) => ports[port]);
   const { code, stdout, stderr } = await runScript(script, readersFolder());

@@ -1,4 +1,4 @@
-// The commands for a fleet in the edge guide, in their order, with three boxes and a hub on loopback.
+// The commands of the page on a fleet's certificates, in their order, with three boxes and a hub on loopback.
 import { cpSync } from 'node:fs';
 import { join } from 'node:path';
 import { suite } from 'uvu';
@@ -17,7 +17,7 @@ async function site() {
   const folder = readersFolder();
   const hub = `127.0.0.1:${await freePort()}`;
   const blocks = (heading) =>
-    blocksOf('docs/guides/edge.md', 'sh', heading).map((block) =>
+    blocksOf('docs/operating/fleet-certificates.md', 'sh', heading).map((block) =>
       block.replace('seq 100', 'seq 3').replace(/(hub\.example|0\.0\.0\.0):8400/g, hub),
     );
   const shell = async (script) => {
