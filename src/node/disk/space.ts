@@ -130,12 +130,13 @@ export class Space implements Room {
   }
 
   /**
-   * True when deleted logs must be removed before their time: the free bytes fall below the default reserve, or a write
-   * failed for want of something that deleting gives back. A larger --reserve only refuses records; it removes nothing.
+   * True when deleted logs must be removed before their time: the default reserve and the reserve for copies leave no
+   * room for a batch, or a write failed for want of something that deleting gives back. A larger --reserve only refuses
+   * records; it removes nothing.
    */
   get needsDeleting(): boolean {
     if (this.#shortage !== null && FREED_BY_DELETING.has(this.#shortage.code)) return true;
-    const beyondDefault = Math.max(0, this.#reserveBytes - this.#defaultReserve) + this.copyReserveBytes;
+    const beyondDefault = Math.max(0, this.#reserveBytes - this.#defaultReserve);
     return this.freeBytes < this.#keptBytes - beyondDefault + this.#options.maxBatchBytes;
   }
 
