@@ -19,6 +19,25 @@ groups:
             A single node accepts no writes; a cluster continues while it has a majority. Read the node's log,
             and restart it with its data directory.
 
+      # Kubernetes gives a new pod a new address, and a pod that is never scheduled is no target at all. This rule
+      # therefore watches the StatefulSet or Deployment, whose name is the pod's name without its suffix.
+      - alert: SidelogNoPod
+        expr: >-
+          group by (job, namespace, workload) (label_replace(
+          last_over_time(sidelog_info{pod=~".+-([0-9]{1,3}|[b-z2-9]{6,10}-[b-z2-9]{5})"}[1d])
+          unless on (job, instance) last_over_time(sidelog_node_holds_replicas[1d]) == 0,
+          "workload", "$1", "pod", "(.+)-([0-9]{1,3}|[b-z2-9]{6,10}-[b-z2-9]{5})"))
+          unless on (job, namespace, workload) label_replace(
+          sidelog_info or (up and on (job, instance) last_over_time(sidelog_info[1d])),
+          "workload", "$1", "pod", "(.+)-([0-9]{1,3}|[b-z2-9]{6,10}-[b-z2-9]{5})")
+        for: 10m
+        labels: { severity: critical }
+        annotations:
+          summary: "No pod of {{ $labels.namespace }}/{{ $labels.workload }} runs sidelog"
+          description: >-
+            Reads and writes fail. `kubectl describe pod` says why the new pod has not started. If you removed
+            the pods on purpose, silence this alert; it ends after a day.
+
       - alert: SidelogNodeUnheard
         expr: sidelog_peer_alive == 0
         for: 5m
@@ -169,8 +188,28 @@ groups:
             Those requests failed; others continue. Read the node's log. For DATA_LOSS see
             docs/emergencies/damaged-records.md.
 
+      # There is one alert for all replicas and partitions. A consumer that has lost records has its own alert.
+      - alert: SidelogReaderStopped
+        expr: >-
+          max by (job, log, position) (label_replace(max by (job, topic, position) (label_replace(
+          sidelog_position_oldest_age_seconds > 900 and changes(sidelog_position_offset[15m]) == 0
+          unless sidelog_position_lost_records > 0,
+          "topic", "$1", "log", "(.+?)([.]p[0-9]+)?")), "log", "$1", "topic", "(.+)"))
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "Consumer {{ $labels.position }} of {{ $labels.log }} has stopped, and has unread records"
+          description: >-
+            Its position has not moved for 15 minutes, and its oldest unread record is
+            {{ $value | humanizeDuration }} old. Writes continue. The consumer is not running, or keeps failing on one
+            record. `sidelog position list {{ $labels.log }}` shows its offset. If it is gone, delete its position.
+
+      # A position that does not move at all is left to SidelogReaderStopped.
       - alert: SidelogReaderFallsBehind
-        expr: min_over_time(sidelog_position_lag_records[10m]) > max_over_time(sidelog_position_lag_records[10m] offset 15m) > 1000
+        expr: >-
+          max by (job, log, position) (
+          min_over_time(sidelog_position_lag_records[10m]) > max_over_time(sidelog_position_lag_records[10m] offset 15m) > 1000
+          unless changes(sidelog_position_offset[15m]) == 0)
         for: 15m
         labels: { severity: warning }
         annotations:

@@ -33,7 +33,7 @@ import { monotonicMs } from './monotonic.ts';
 import type { Parts } from './parts.ts';
 import { channelOf } from './peering.ts';
 
-/** How long a scrape waits for Kafka's coordinator. */
+/** How long a scrape waits for Kafka's coordinator, and for the disk. */
 const SCRAPE_WAIT_MS = 1_000;
 
 const scrapeTimeout = (): Promise<void> => sleep(SCRAPE_WAIT_MS, undefined, { ref: false });
@@ -89,7 +89,11 @@ export class MainPort {
     this.api = new Api(apiPorts);
     const findUnread = (): Promise<UnreadRecords[]> => listUnreadRecords(service, scrapeTimeout);
     const metrics = async (): Promise<string> =>
-      (await import('../monitor/metrics/scrape.ts')).renderMetrics(this.#sidecar.facts(), findUnread);
+      (await import('../monitor/metrics/scrape.ts')).renderMetrics(
+        this.#sidecar.facts(),
+        findUnread,
+        scrapeTimeout,
+      );
     const probes = { notReady: sidecar.notReady, metrics };
     parts.probes.ports = probes;
     this.#http = createHttp(

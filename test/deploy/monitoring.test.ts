@@ -31,13 +31,14 @@ const WELL: Course = {
   sidelog_peer_alive: '1x60', sidelog_disk_free_bytes: '1e12x60', sidelog_fsync: '0+9x60',
   sidelog_event_loop: '0+9x60', sidelog_ready: '1x60', sidelog_cluster_well: '1x60',
   sidelog_cluster_logs: '0x60', sidelog_disk_oldest: '0x60', sidelog_position_lost: '0x60',
-  sidelog_kafka_unread: '0x60',
+  sidelog_kafka_unread: '0x60', sidelog_position_oldest: '0x60', sidelog_position_offset: '0+1x60',
   sidelog_forward_compacted: '_x60', sidelog_uptime: '86400+60x60',
   sidelog_forward_last_loss: '86400+60x60', sidelog_group_last_loss: '86400+60x60', sidelog_mirror_last_loss: '86400+60x60',
 };
 const slow = (histogram: string): Course => ({ [histogram]: '0x60', [`${histogram}_seconds_bucket{le="+Inf"`]: '0+9x60' });
 const forwardIn = (state: string): string => `sidelog_forward_state{log="out",forward="out",state="${state}"`;
 const unreadOf = (group: string): string => `sidelog_kafka_unread_records{log="topic.p${group === 'stopped' ? 1 : 0}",position="${group}"`;
+const STOPPED_READER: Course = { sidelog_position_offset: '7x60', sidelog_position_oldest: '0+60x60' };
 const pushIn = (state: string): string => `sidelog_push_state{log="out",group="mail",state="${state}"`;
 
 /** An hour, and the alerts that fire at its end. */
@@ -71,6 +72,12 @@ const HOURS: [Course, ...string[]][] = [
   [{ sidelog_scrub_age: '604800+60x60' }],
   [{ sidelog_scrub_age: '691200+60x60' }, 'ScrubOverdue'],
   [{ sidelog_position_lag: '0+100x60' }, 'ReaderFallsBehind'],
+  // A consumer that is stuck in a quiet log or in a busy one, one that reads old records, and one that was restarted.
+  [{ ...STOPPED_READER, sidelog_position_lag: '2x60' }, 'ReaderStopped'],
+  [{ ...STOPPED_READER, sidelog_position_lag: '0+100x60' }, 'ReaderStopped'],
+  [{ sidelog_position_oldest: '86400+60x60' }],
+  [{ sidelog_position_offset: '7x60', sidelog_position_oldest: '0x50 0+60x10' }],
+  [{ ...STOPPED_READER, 'sidelog_position_lost_records{log="default",position="reader"}': '3x60' }, 'ReaderLostRecords'],
   [{ [unreadOf('fetched')]: '500x60' }, 'KafkaGroupNotCommitting'],
   // A member that keeps crashing, and one that commits its first record.
   [{ [unreadOf('fetched')]: '500 500 stale '.repeat(20) + '500' }, 'KafkaGroupNotCommitting'],
@@ -244,9 +251,9 @@ async function samplesOfPool(): Promise<string> {
   return `${(await (await fetch(`http://${address}/metrics`)).text()).match(/^sidelog_pool_.*/gm)!.join('\n')}\n`;
 }
 
-/** The scraped series with this course. A code of error that it names is added, as the server does at the first such error. */
+/** The scraped series with this course. An error or a loss that it names is added, as the server does at the first one. */
 function seriesOf(course: Course): object[] {
-  const errors = Object.keys(course).filter((name) => name.startsWith('sidelog_errors_total'));
+  const errors = Object.keys(course).filter((name) => /^sidelog_(errors_total|position_lost_records)\{/.test(name));
   return [...scrape.match(/^\w.*$/gm)!, 'up 1', ...errors].map((line) => {
     const [, name, labels = '', value] = /^(\w+)(?:\{(.*)\})? ?(.*)$/.exec(line)!;
     const given = [...Object.entries(WELL), ...Object.entries(course)].findLast(([start]) => line.startsWith(start));
@@ -278,9 +285,53 @@ test('every metric and code that they name is one of the server', () => {
 
 judged('each alert fires for its trouble and no other, and none for a node that is well', () => {
   promtool('check', 'rules', ALERTS);
-  assert.equal([...new Set(HOURS.flatMap(([, ...alerts]) => alerts))].sort(), rules.match(/(?<=alert: Sidelog)\w+/g)!.sort());
+  assert.equal([...new Set(HOURS.flatMap(([, ...alerts]) => alerts)), 'NoPod'].sort(), rules.match(/(?<=alert: Sidelog)\w+/g)!.sort());
   const firing = 'group by (alertname) (ALERTS{alertstate="firing"})';
   evaluate(HOURS.map(([course, ...alerts]) => ({ course, expected: [[firing, alerts.map((alert) => `{alertname="Sidelog${alert}"}`)]] })));
+});
+
+/** Checks the labels of all alerts that fire after an hour of these series. */
+function expectAlerts(hours: [series: Course, ...alerts: string[]][]): void {
+  const file = join(temporaryFolder(), 'test.json');
+  const expr = 'group without (__name__, alertstate, severity, job) (ALERTS{alertstate="firing"})';
+  const tests = hours.map(([course, ...alerts]) => ({
+    interval: '1m',
+    input_series: Object.entries(course).map(([series, values]) => ({ series, values })),
+    promql_expr_test: [{ expr, eval_time: '60m', exp_samples: alerts.map((labels) => ({ labels, value: 1 })) }],
+  }));
+  writeFileSync(file, JSON.stringify({ rule_files: [ALERTS], tests }));
+  promtool('test', 'rules', file);
+}
+
+judged('a stopped consumer raises one alert for all replicas and partitions', () => {
+  const course = ['n1', 'n2', 'n3'].flatMap((node) => ['orders.p0', 'orders.p11'].flatMap((log) => {
+    const labels = `{job="j",instance="${node}",log="${log}",position="billing"}`;
+    return [[`sidelog_position_offset${labels}`, '7x60'], [`sidelog_position_oldest_age_seconds${labels}`, '0+60x60']];
+  }));
+  expectAlerts([[Object.fromEntries(course), '{alertname="SidelogReaderStopped",log="orders",position="billing"}']]);
+});
+
+judged('one alert fires when no pod of a StatefulSet or a Deployment is left', () => {
+  const labelsOf = (pod: string, address: number): string => `{job="j",namespace="shop",pod="${pod}",instance="${address}"}`;
+  const target = (pod: string, address: number, up: string, info = up): Course =>
+    ({ [`up${labelsOf(pod, address)}`]: up, [`sidelog_info${labelsOf(pod, address)}`]: info });
+  const [DELETED, STARTED] = ['1x20 stale', '_x25 1x35'];
+  const noPod = (workload: string): string => `{alertname="SidelogNoPod",namespace="shop",workload="${workload}"}`;
+  expectAlerts([
+    // The successor is never scheduled, never starts, or starts.
+    [target('queue-0', 1, DELETED), noPod('queue')],
+    [{ ...target('queue-0', 1, DELETED), ...target('queue-0', 2, '_x25 0x35', '_x60') }, noPod('queue')],
+    [{ ...target('queue-0', 1, DELETED), ...target('queue-0', 2, STARTED) }],
+    [{ ...target('queue-0', 1, DELETED), ...target('other-0', 2, '1x60') }, noPod('queue')],
+    [target('web-app-7d9f8b6c5d-x2k4q', 1, DELETED), noPod('web-app')],
+    [{ ...target('web-app-7d9f8b6c5d-x2k4q', 1, DELETED), ...target('web-app-5c6b7f9d84-24567', 2, STARTED) }],
+    // A cluster shrinks, a CronJob ends, and a node without replicas goes with its app.
+    [{ ...target('queue-3', 1, DELETED), ...target('queue-0', 2, '1x60') }],
+    [target('report-29971440-x2k4q', 1, DELETED)],
+    [{ ...target('web-0', 1, DELETED), [`sidelog_node_holds_replicas${labelsOf('web-0', 1)}`]: '0x20 stale' }],
+    // The pod keeps its address.
+    [target('queue-0', 1, '1x20 0x40', DELETED), '{alertname="SidelogDown",namespace="shop",pod="queue-0",instance="1"}'],
+  ]);
 });
 
 judged('each query of the dashboard finds series, with the labels of its legend', () => {

@@ -3,12 +3,13 @@ import { logLimitShare } from '../../node/logs/log-limit.ts';
 import type { LogSlot } from '../../node/logs/opener.ts';
 import { keyStatsOf } from '../../replica/idempotency.ts';
 import { ErrorCode } from '../../wire/errors.ts';
-import { nodeLags, overtakenPositions, slotBytes, slotsByName, stoppedLogs } from '../local-logs.ts';
+import { overtakenPositions, slotBytes, slotsByName, stoppedLogs } from '../local-logs.ts';
+import { type AgedPosition, isConsumer } from '../position-ages.ts';
 import type { SidecarFacts } from '../status.ts';
-import { metricsOf } from './table.ts';
+import { metricsOf, secondsOf } from './table.ts';
 
 /** A node may have millions of positions, and a scrape must stay small. */
-const LAGS_MAX = 1000;
+export const LAGS_MAX = 1000;
 
 export const LOG_METRICS = metricsOf(({ node }: SidecarFacts) => {
   const logs = slotsByName(node).map((slot) => ({
@@ -85,18 +86,31 @@ export const LOG_METRICS = metricsOf(({ node }: SidecarFacts) => {
     'Records readable in each log that has been open since startup.',
     ({ slot }) => recordCount(slot),
   )
-  .per(['log', 'position'], ({ node }) => nodeLags(node, LAGS_MAX))
-  .gauge(
-    'sidelog_position_lag_records',
-    `Records after a position, for the ${LAGS_MAX} positions furthest behind in logs opened since startup.`,
-    ({ lag }) => lag,
-  )
   .per(['log', 'position'], ({ node }) => overtakenPositions(node, LAGS_MAX))
   .gauge(
     'sidelog_position_lost_records',
     "Records that were deleted before a consumer read them, for the positions below their log's start. " +
       'It is 1 for a Kafka group that may have missed expired tombstones.',
     ({ lost }) => lost,
+  );
+
+export const POSITION_METRICS = metricsOf((positions: readonly AgedPosition[]) => positions)
+  .per(['log', 'position'], (positions) => positions)
+  .gauge(
+    'sidelog_position_lag_records',
+    `Records after a position, for the ${LAGS_MAX} positions furthest behind in logs opened since startup.`,
+    ({ lag }) => lag,
+  )
+  .per(['log', 'position'], (positions) => positions.filter(isConsumer))
+  .gauge(
+    'sidelog_position_offset',
+    "The next offset that a consumer reads, for the consumers' positions in sidelog_position_lag_records.",
+    ({ offset }) => offset,
+  )
+  .gauge(
+    'sidelog_position_oldest_age_seconds',
+    'Age of the oldest record that such a consumer has not read, or 0 if it has read all records.',
+    ({ oldestAgeMs }) => secondsOf(oldestAgeMs),
   );
 
 function recordCount(slot: LogSlot): number | null {
