@@ -8,7 +8,7 @@ import type { IncomingMessage, ServerResponse } from 'node:http';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { brotliDecompressSync } from 'node:zlib';
 import { countingHeadOf, topicRoleOf } from '../node/topics.ts';
-import type { LogSnapshot, PageEvent, RecordsEvent, Snapshot, Timing } from '../page/sight.ts';
+import type { LogSnapshot, PageEvent, RecordsEvent, Snapshot, Timing, UnreadView } from '../page/sight.ts';
 import { LATENCY_BOUNDS_MS } from '../replica/counters.ts';
 import type { Counters } from '../replica/counters.ts';
 import { KAFKA_GROUPS_LOG } from '../wire/hidden-logs.ts';
@@ -17,7 +17,7 @@ import { servedNameOf } from '../wire/partitions.ts';
 import { isScheduleLog, targetOf } from '../wire/schedules/schedule-log.ts';
 import type { ApiPorts } from './call.ts';
 import { RecordWindow } from './live-records.ts';
-import { LOGS_SHOWN, RemoteWork } from '../monitor/remote.ts';
+import { LOGS_SHOWN, RemoteWork, responseTimeout } from '../monitor/remote.ts';
 import { replicatedWork } from '../monitor/replicated-work.ts';
 import { slotsByName } from '../monitor/local-logs.ts';
 import { nodeStatus } from '../monitor/status.ts';
@@ -44,19 +44,22 @@ export function pageDocument(): { html: string; policy: string } {
 
 /** Returns the status with the text that this client may see, or the same object if there is nothing to add. */
 type StatusFor = (request: IncomingMessage, status: Status) => Status;
+type FindUnread = (startTimeout: () => Promise<unknown>) => Promise<readonly UnreadView[]>;
 type NodeSnapshot = Snapshot & { readonly status: Status };
 
 export class Live {
   readonly #ports: ApiPorts;
   readonly #facts: () => SidecarFacts;
   readonly #statusFor: StatusFor;
+  readonly #findUnread: FindUnread;
   /** The snapshot that `#last` encodes. */
   #snapshot: NodeSnapshot | null = null;
   readonly #viewers = new Set<(event: string) => void>();
   /** The last sight, for who comes before the next; '' = it is being made, null = nobody watches. */
   #last: string | null = null;
 
-  constructor(ports: ApiPorts, facts: () => SidecarFacts, statusFor: StatusFor) {
+  constructor(ports: ApiPorts, facts: () => SidecarFacts, statusFor: StatusFor, findUnread: FindUnread) {
+    this.#findUnread = findUnread;
     this.#statusFor = statusFor;
     this.#ports = ports;
     this.#facts = facts;
@@ -114,7 +117,8 @@ export class Live {
     while (this.#viewers.size > 0) {
       // First, so that no backlog is counted from an end that the logs' figures have not reached.
       if (node.cluster !== null) await remote.refresh(facts, elsewhere);
-      const sight = await sightOf(this.#facts(), remote);
+      const unread = await this.#findUnread(responseTimeout);
+      const sight = { ...(await sightOf(this.#facts(), remote)), unread };
       const others = sight.logs.filter(({ leader }) => leader !== sight.status.node);
       elsewhere = others.map(({ name }) => name).filter((name) => name !== CATALOG);
       this.#snapshot = sight;

@@ -61,3 +61,12 @@ export async function listUnreadRecords(
   const { findUnreadRecords } = await import('./lag/unread.ts');
   return findUnreadRecords(service, startTimeout());
 }
+
+/** For the dashboard. It also lists the consumers of other interfaces, and only partitions that have records. */
+export async function listAllUnreadRecords(
+  service: NodeService,
+  startTimeout: () => Promise<unknown>,
+): Promise<UnreadRecords[]> {
+  const { findAllUnreadRecords } = await import('./lag/unread.ts');
+  return findAllUnreadRecords(service, startTimeout());
+}

@@ -25,6 +25,8 @@ const SEARCHES_AT_ONCE = 16;
 /** How long an event waits for responses. A slower response appears in the next event. */
 const RESPONSE_TIMEOUT_MS = 200;
 
+export const responseTimeout = (): Promise<void> => sleep(RESPONSE_TIMEOUT_MS, undefined, { ref: false });
+
 /** What this node's replica of a log contains. Both lists are empty if the node has no replica. */
 export interface ReplicatedWork {
   readonly groups: readonly string[];
@@ -173,8 +175,7 @@ export class RemoteWork {
     const scheduledLogs = logs.filter(isScheduleLog).map(targetOf);
     const remote = { facts, service: this.#service, userLogs, scheduledLogs, replicated: this.#replicated };
     const responses = this.#views.flatMap((view) => view.refresh(remote));
-    const timeout = sleep(RESPONSE_TIMEOUT_MS, undefined, { ref: false });
-    await Promise.race([Promise.all(responses), timeout]);
+    await Promise.race([Promise.all(responses), responseTimeout()]);
   }
 
   merge(local: Status): ReportRows {

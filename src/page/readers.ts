@@ -18,7 +18,7 @@ import {
 import { duration, number, UNKNOWN } from './format.ts';
 import { statisticsOf, levels } from './history.ts';
 import { hrefOf, linkTo, logLink, type Route, routeTo } from './route.ts';
-import type { Snapshot } from './sight.ts';
+import type { Snapshot, UnreadView } from './sight.ts';
 import { recordLogsOf } from './topics.ts';
 
 /** The server reports at most this many positions, choosing those furthest behind. */
@@ -115,6 +115,10 @@ function lagsOf(log: string, position: string): Series {
   });
 }
 
+function unreadCells({ log, position, unread, isStartKnown }: UnreadView): Cell[] {
+  return [stacked(position, logLink(log)), 'none', `${isStartKnown ? '' : 'up to '}${number(unread)}`];
+}
+
 export function showPositions(snapshot: Snapshot, log: string): void {
   const { status } = snapshot;
   // Sort by name, so that rows keep their places.
@@ -122,19 +126,22 @@ export function showPositions(snapshot: Snapshot, log: string): void {
   // Skip the positions of forwards, which have their own table.
   const named = status.readers.filter(({ position }) => !position.includes(':'));
   const soft = new Set(status.softPositions);
-  const readers = ofTopic(snapshot, [...named, ...soft], log).sort((a, b) =>
+  const readers = ofTopic(snapshot, [...named, ...soft, ...(snapshot.unread ?? [])], log).sort((a, b) =>
     nameOf(a).localeCompare(nameOf(b)),
   );
   const isCut = status.readers.length >= POSITIONS_MAX;
   const title = isCut ? `Positions (the ${POSITIONS_MAX} furthest behind)` : 'Positions';
-  const lags = readers.map((reader) => lagsOf(reader.log, reader.position));
+  const lags = readers.map((reader) => ('unread' in reader ? [] : lagsOf(reader.log, reader.position)));
   const top = topOf(lags);
   const columns = [textColumn('Position'), numberColumn('Offset'), trendColumn('Behind', top)];
-  const rows = readers.map((reader, i) => [
-    stacked(soft.has(reader) ? `${reader.position} (soft)` : reader.position, logLink(reader.log)),
-    element('a', { href: hrefOf(routeTo(reader.log, reader.offset)) }, number(reader.offset)),
-    trend(lags[i]!, top),
-  ]);
+  const rows = readers.map((reader, i) => {
+    if ('unread' in reader) return unreadCells(reader);
+    return [
+      stacked(soft.has(reader) ? `${reader.position} (soft)` : reader.position, logLink(reader.log)),
+      element('a', { href: hrefOf(routeTo(reader.log, reader.offset)) }, number(reader.offset)),
+      trend(lags[i]!, top),
+    ];
+  });
   const command = element('code', {}, `sidelog consume ${log || 'LOG'} --position NAME`);
   if (rows.length > 0) showSection('readers', title, columns, rows);
   else show('readers', heading(title), small('This node has no positions. To store one, run ', command));

@@ -167,7 +167,17 @@ export interface ReportRows {
   readonly compactedLogs: readonly CompactionView[];
 }
 
+/** The records of a partition in which a consumer has no position. */
+export interface UnreadView {
+  readonly log: string;
+  readonly position: string;
+  readonly unread: number;
+  /** If it is false, `unread` is an upper bound. */
+  readonly isStartKnown: boolean;
+}
+
 export interface Snapshot extends ReportRows {
+  readonly unread?: readonly UnreadView[];
   readonly status: {
     readonly node: string;
     readonly version: string;

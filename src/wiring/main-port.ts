@@ -25,7 +25,7 @@ import { SocketOutput } from '../tls/stall-timer.ts';
 import { transportOf } from '../tls/transport.ts';
 import type { ErrorCode } from '../wire/errors.ts';
 import type { SessionConfig } from '../wire/session/ports.ts';
-import { listUnreadRecords } from '../kafka/service.ts';
+import { listAllUnreadRecords, listUnreadRecords } from '../kafka/service.ts';
 import type { UnreadRecords } from '../wire/operations/consumers.ts';
 import { httpPorts, sessionConfig } from './from-settings.ts';
 import type { KafkaPort } from './kafka.ts';
@@ -148,6 +148,7 @@ export class MainPort {
       ports,
       () => this.#sidecar.facts(),
       (request, status) => this.#statusFor(request, status),
+      (startTimeout) => listAllUnreadRecords(this.#parts.service, startTimeout),
     );
   }
 

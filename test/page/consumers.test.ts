@@ -58,10 +58,28 @@ test("a group's lag covers all partitions, and a plain log shows only the groups
   assert.equal((await (await fetch(`http://${address}/status`)).json()).compactedLogs, []);
 });
 
-inBrowser("a topic's screen lists the groups", async () => {
+test('a stopped consumer of another interface has unread records in an added partition', async () => {
+  const sidelog = async (...args: string[]): Promise<string> =>
+    (await run([...args, '--to', address])).stdout;
+  await sidelog('log', 'create', 'grown', '--partitions', '2');
+  for (const log of ['grown.p0', 'grown.p1']) await sidelog('position', 'put', log, 'export', '0');
+  await sidelog('log', 'alter', 'grown', '--partitions', '4');
+  for (const value of ['a', 'b']) await sidelog('produce', 'grown.p2', value);
+  const { consumerGroups } = JSON.parse(await sidelog('log', 'describe', 'grown'));
+  assert.match(consumerTable(consumerGroups), /\nexport +Empty +0 +up to 2 /);
+  assert.equal(consumerGroups[0].unreadPartitions, [{ partition: 2, startOffset: null, unread: 2 }]);
+  assert.not.match(await sidelog('position', 'list', 'grown'), '"offset":null');
+  assert.not.match(await (await fetch(`http://${address}/metrics`)).text(), /unread_records.*"export"/);
+});
+
+inBrowser("the overview shows unread partitions, and a topic's screen lists the groups", async () => {
   const browser = await Browser.start();
   try {
     await browser.open(`http://${address}/`);
+    await browser.sees(
+      '#readers',
+      /billing ?orders\.p0 2 1 .*billing ?orders\.p1 none up to 3 .*export ?grown\.p2 none up to 2/,
+    );
     await browser.click('orders');
     await browser.sees(
       '#consumers',

@@ -12,7 +12,7 @@ interface Row {
   /** Only the rows of a topic have these two fields. */
   readonly log?: string;
   readonly partition?: number;
-  /** These two are null where a Kafka group has not committed. */
+  /** These two are null where a consumer has no position. */
   readonly offset: number | null;
   readonly updated: number | null;
   readonly lag: number;
@@ -31,7 +31,9 @@ export function listPositions({ values, operands }: CommandInput): Promise<ExitC
     const stored = (await mapPartitions(partitions, (one) => storedRows(client, one))).flat();
     // Scripts rely on an offset in each line for a single log.
     const groups = isTopic || !wantsJson(values) ? await tryListConsumerGroups(values, log) : null;
-    const missing = (groups ?? []).flatMap((group) => uncommittedRows(group, partitions, stored));
+    // In JSON, only the lines of a Kafka group may lack an offset.
+    const listed = (groups ?? []).filter(({ kafka }) => kafka || !wantsJson(values));
+    const missing = listed.flatMap((group) => uncommittedRows(group, partitions, stored));
     const rows = [...stored, ...missing].filter(({ name }) => name === (wanted ?? name)).sort(compareRows);
     const none = wanted === undefined ? 'no positions' : `no position "${wanted}"`;
     printRows(values, rows, columnsOf(rows, isTopic, groups ?? []), `Log "${log}" has ${none}.`);

@@ -13,7 +13,8 @@ const LASTING_STATUSES = [400, 401, 403, 404];
 
 const UNREAD_NOTE =
   'UNREAD counts the records in partitions in which the group has not committed, and is not part of LAG.\n';
-const BOUND_NOTE = '"up to" includes the records that a consumer skips if it begins at the end.\n';
+const BOUND_NOTE =
+  '"up to" includes the records that a consumer skips if it begins at the end, or reads only some partitions.\n';
 
 /** Returns no groups if the server never lists them for this client. Rejects with CliError if it cannot do so now. */
 export async function listConsumerGroups(values: OptionValues, log: string): Promise<ConsumerGroup[]> {

@@ -13,7 +13,7 @@ import { lagOf } from './position-routes.ts';
 
 const PARTITIONS_AT_ONCE = 16;
 
-/** A partition in which a Kafka group has no position. */
+/** A partition in which a consumer has no position. */
 export interface UnreadPartition {
   readonly partition: number;
   /** Where the group's member began to read. If that is unknown, `unread` is an upper bound. */
@@ -91,7 +91,7 @@ async function listCommitted(logs: Logs, log: string): Promise<string[]> {
   return committed?.positions.map(({ group }) => group) ?? [];
 }
 
-/** Only a Kafka group is expected to read every partition. */
+/** A consumer of another interface may want only some partitions, so only those with records are listed for it. */
 function summarize(
   { starts, ...group }: ActiveGroup,
   kafka: boolean,
@@ -102,9 +102,10 @@ function summarize(
   for (const { index, state, positions } of states) {
     const position = positions.get(group.group);
     if (position !== undefined) lag += lagOf(position.offset, state);
-    if (position !== undefined || !kafka) continue;
+    if (position !== undefined) continue;
     const startOffset = starts.find((start) => start.index === index)?.offset ?? null;
-    unreadPartitions.push({ partition: index, startOffset, unread: unreadRecordsOf(startOffset, state) });
+    const unread = unreadRecordsOf(startOffset, state);
+    if (kafka || unread > 0) unreadPartitions.push({ partition: index, startOffset, unread });
   }
   const unread = unreadPartitions.reduce((sum, one) => sum + one.unread, 0);
   return { ...group, lag, kafka, unread, unreadPartitions };

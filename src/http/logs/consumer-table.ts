@@ -48,7 +48,9 @@ export const CONSUMER_ROUTES: RouteTable = {
           members: listOf(MEMBER),
           lag: count('The records after its positions, in the partitions in which it has one.'),
           kafka: flag('Whether it has members, or a position that a Kafka client has committed.'),
-          unread: count('The records in the other partitions. It is 0 unless this is a Kafka group.'),
+          unread: count(
+            'The records in the other partitions. It is an upper bound if a `startOffset` is null.',
+          ),
           unreadPartitions: listOf(UNREAD_PARTITION),
         }),
       ),

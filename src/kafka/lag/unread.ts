@@ -1,4 +1,6 @@
-// Counts, for the metrics, the records in this node's replicas in which a Kafka group has no position. It opens no log.
+// Counts, for the metrics and the dashboard, the records in this node's replicas in which a consumer has no position.
+// It opens no log.
+import type { Position } from '../../replica/positions.ts';
 import type { LogReplica } from '../../replica/replica.ts';
 import { kafkaRangeOf } from '../../replica/modules/kafka/record-order.ts';
 import type { NodeService } from '../../serve/service.ts';
@@ -13,6 +15,7 @@ import { isUnreachable } from '../topics/reachability.ts';
 
 /** A scrape must stay small. */
 const ROWS_MAX = 1000;
+const DASHBOARD_ROWS_MAX = 100;
 
 interface LocalPartition {
   readonly log: string;
@@ -23,21 +26,46 @@ interface LocalPartition {
 /** The known start in each partition, or null for a group without members. */
 type Starts = ReadonlyMap<number, number> | null;
 
-/** Resolves with no rows unless the coordinator responds before `timeout` resolves. */
+/** Lists Kafka's groups. Resolves with no rows unless the coordinator responds before `timeout` resolves. */
 export async function findUnreadRecords(
   service: NodeService,
   timeout: Promise<unknown>,
 ): Promise<UnreadRecords[]> {
-  if (!tracksFirstFetches(service) || isUnreachable(service.parts.directory, KAFKA_GROUPS_LOG)) return [];
-  const subscriptions = await service.asServer((logs) => {
+  const subscriptions = await findSubscriptions(service, timeout);
+  return subscriptions === null
+    ? []
+    : countUnread(service, subscriptions, ({ details }) => details !== undefined);
+}
+
+/** Lists the consumers of all interfaces. If the coordinator does not respond, every group counts as stopped. */
+export async function findAllUnreadRecords(
+  service: NodeService,
+  timeout: Promise<unknown>,
+): Promise<UnreadRecords[]> {
+  const rows = countUnread(service, (await findSubscriptions(service, timeout)) ?? [], () => true);
+  return rows.filter(({ unread }) => unread > 0).slice(0, DASHBOARD_ROWS_MAX);
+}
+
+async function findSubscriptions(
+  service: NodeService,
+  timeout: Promise<unknown>,
+): Promise<CallResponse<'subscriptions'> | null> {
+  if (!tracksFirstFetches(service) || isUnreachable(service.parts.directory, KAFKA_GROUPS_LOG)) return null;
+  return service.asServer((logs) => {
     const call = callOnce(logs, '', 'subscriptions', { topic: null }).catch(ignoreError(ProtocolError, null));
     return Promise.race([call, timeout.then(() => null)]);
   });
-  if (subscriptions === null) return [];
+}
+
+function countUnread(
+  service: NodeService,
+  subscriptions: CallResponse<'subscriptions'>,
+  isCounted: (position: Position) => boolean,
+): UnreadRecords[] {
   const running = runningGroupsByTopic(subscriptions);
   let rows: UnreadRecords[] = [];
   for (const [topic, partitions] of localTopics(service)) {
-    const groups = new Map([...committedGroups(partitions), ...(running.get(topic) ?? [])]);
+    const groups = new Map([...committedGroups(partitions, isCounted), ...(running.get(topic) ?? [])]);
     for (const partition of partitions) {
       for (const [group, starts] of groups) {
         if (!partition.replica.state.positions.get(group)) rows.push(rowOf(partition, group, starts));
@@ -65,12 +93,15 @@ function runningGroupsByTopic(
   return byTopic;
 }
 
-/** A position of another interface is left out, because its reader may want only that partition. */
-function committedGroups(partitions: readonly LocalPartition[]): Map<string, Starts> {
+function committedGroups(
+  partitions: readonly LocalPartition[],
+  isCounted: (position: Position) => boolean,
+): Map<string, Starts> {
   const groups = new Map<string, Starts>();
   if (partitions.length < 2) return groups;
   for (const { replica } of partitions) {
-    for (const { name, details } of replica.state.positions.values()) if (details) groups.set(name, null);
+    for (const position of replica.state.positions.values())
+      if (isCounted(position)) groups.set(position.name, null);
   }
   return groups;
 }

@@ -55,7 +55,7 @@ export const KAFKA_GROUPS = logOperation({
   audit: null,
 });
 
-/** The backlog of a Kafka group in a partition in which it has no position. */
+/** The backlog of a consumer in a partition in which it has no position. */
 export interface UnreadRecords {
   readonly log: string;
   readonly position: string;
