@@ -12,6 +12,7 @@ import type { FoundingRecord } from '../catalog/founding.ts';
 import type { PeerNode } from '../peers/peers.ts';
 import { parseJson } from '../wire/json-shapes.ts';
 import { BALLAST_PATH } from './disk/space.ts';
+import { finish, whyUnfinished } from './unfinished.ts';
 
 const PATH = 'node.json';
 const FORMAT_VERSION = 1;
@@ -113,10 +114,15 @@ export async function openIdentity(
  * Changes nothing. Rejects with IdentityError or DiskError.
  */
 export async function startupIdentity(disk: Disk, names: readonly string[]): Promise<NodeIdentity | null> {
+  refuseUnfinished(names);
   if (!names.includes(PATH)) {
     if (names.includes('backup.json')) throw new IdentityError('the data directory is a backup: "sidelog restore" makes a new one of it');
     if (names.includes('logs')) {
-      throw new IdentityError(`the data directory has logs but no ${PATH}: put the file back from a backup, or use another --data-dir`);
+      // Release 0.10 does not mark an unfinished restore.
+      throw new IdentityError(
+        `the data directory has logs but no ${PATH}: if "sidelog restore" was interrupted here, restore into an empty directory; ` +
+        'if a server has run here, put the file back from a backup',
+      );
     }
     return null;
   }
@@ -130,6 +136,12 @@ export async function startupIdentity(disk: Disk, names: readonly string[]): Pro
   });
   if (stored.isRecovering === true) throw new IdentityError('"sidelog recover" was interrupted here: run it again first');
   return stored;
+}
+
+/** `names` lists the directory. Throws IdentityError if a backup or a restore has not finished there. */
+export function refuseUnfinished(names: readonly string[]): void {
+  const problem = whyUnfinished(names);
+  if (problem !== '') throw new IdentityError(problem);
 }
 
 /** False when `work` failed because something, like room on the disk, is short. Rejects with any other DiskError. */
@@ -232,10 +244,19 @@ export function keepIdentity(disk: Disk, identity: NodeIdentity): Promise<NodeId
   return save(disk, identity);
 }
 
+/** Stores the first identity of a restored directory, which completes the restore. Rejects with DiskError. */
+export function finishRestore(disk: Disk, identity: NodeIdentity): Promise<void> {
+  return finish(disk, 'restore', encode(identity));
+}
+
 async function save(disk: Disk, identity: NodeIdentity): Promise<NodeIdentity> {
-  const format = versionOf(identity) > 1 ? FORMAT_WITH_VERSION : FORMAT_VERSION;
-  await replaceFile(disk, PATH, Buffer.from(`${withChecksum({ format, ...identity }, 2)}\n`));
+  await replaceFile(disk, PATH, encode(identity));
   return identity;
+}
+
+function encode(identity: NodeIdentity): Buffer {
+  const format = versionOf(identity) > 1 ? FORMAT_WITH_VERSION : FORMAT_VERSION;
+  return Buffer.from(`${withChecksum({ format, ...identity }, 2)}\n`);
 }
 
 function withChecksum(fields: object, indent: number): string {

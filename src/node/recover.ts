@@ -17,7 +17,7 @@ import { lacksGrowth } from '../wire/partitions.ts';
 import { ownUid } from './cluster/belonging.ts';
 import { LogFiles, LOGS, TRASH } from './logs/files.ts';
 import type { FoundLog } from './logs/files.ts';
-import { IdentityError, keepIdentity, readIdentity, versionOf } from './identity.ts';
+import { finishRestore, IdentityError, keepIdentity, readIdentity, versionOf } from './identity.ts';
 import type { NodeIdentity } from './identity.ts';
 import { loadSnapshot, previewLossOf, stateAt, tryAcceptLossOf } from './offline.ts';
 import { raiseFences } from './remedy/fences.ts';
@@ -61,6 +61,9 @@ export async function planRecovery({ disk, newId, nowMs, yieldTurn }: RecoverOpt
   const files = new LogFiles(disk);
   const catalogUid = ownUid(identity.clusterId);
   const hasCatalog = await disk.exists(`${LOGS}/${catalogUid}`);
+  if (!hasCatalog && identity.recoveredAfterStart === identity.startCount && identity.isRecovering !== true) {
+    throw new IdentityError('"sidelog recover" has already finished here: start this node, and the others with empty directories');
+  }
   if (!hasCatalog && identity.isRecovering !== true) throw new IdentityError('this node is in no cluster, so nothing is lost with other nodes; for damage there is "sidelog verify --accept-loss"');
   const catalog = hasCatalog ? await readCatalog(files, disk, catalogUid, yieldTurn) : new Catalog();
   const version = { activeVersion: Math.max(versionOf(identity), catalog.activeVersion, ACTIVE_VERSION_MIN) };
@@ -152,7 +155,7 @@ export async function becomeRestored(
   // Last, because no server starts without it.
   const { founding, ...ids } = foundedAlone(newId);
   const origin = { ...ids, ...(ofCluster ? { founding } : {}), activeVersion: Math.max(activeVersion, ACTIVE_VERSION_MIN) };
-  await keepIdentity(disk, { ...origin, startCount: 0, fresh: false, starts: [] });
+  await finishRestore(disk, { ...origin, startCount: 0, fresh: false, starts: [] });
 }
 
 /**

@@ -90,7 +90,7 @@ test('a slip overwrites nothing, and a backup that is damaged, short or unfinish
   const refuses = async (message: RegExp, ...args: string[]): Promise<void> => {
     const { code, stderr } = await run(args);
     assert.match(stderr, message);
-    assert.ok(code !== 0 && /^(EFFECT .*\n)*.*\n$/.test(stderr), stderr);
+    assert.ok(code !== 0 && /^((EFFECT|Not complete:) .*\n)*.*\n$/.test(stderr), stderr);
   };
   assert.is((await run(['backup', folder, '--data-dir', dataDir])).code, 0);
   assert.equal(readdirSync(folder).sort(), ['backup.json', 'logs', 'node.json.copy']);

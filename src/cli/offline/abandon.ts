@@ -1,5 +1,6 @@
 // `sidelog cluster abandon`: frees a node that has promised itself to a founder who is gone (catalog/founding.ts). Only a
 // person can know that: a founder that is merely silent may have founded the cluster.
+import type { Disk } from '../../index/disk.ts';
 import { isMember } from '../../node/cluster/belonging.ts';
 import { keepIdentity, readIdentity } from '../../node/identity.ts';
 import { CliError, Exit } from '../command.ts';
@@ -18,16 +19,20 @@ export const abandonCommand: Command = {
   },
   details: 'Use this on a node that never joined a cluster, when its log tells you to. The command deletes nothing.',
   run: ({ values }) => withDataDirectory(values, async (disk) => {
-    const identity = await readIdentity(disk);
-    if (await isMember(disk, identity)) throw new CliError('this node is in a cluster already; if the other nodes are permanently lost, see sidelog recover');
-    const { founding } = identity;
-    const abandoned = founding?.promise != null;
-    if (abandoned) {
-      await confirm(values, 'should the founder come back with its data directory, there may be two clusters');
-      await keepIdentity(disk, { ...identity, founding: { ...founding, promise: null } });
-    }
+    const abandoned = await abandonFounder(disk, () => confirm(values, 'should the founder come back with its data directory, there may be two clusters'));
     const waits = abandoned ? 'no longer waits for its founder' : 'waits for no founder, so nothing changed';
     printResult(values, { abandoned }, `This node ${waits}.`);
     return Exit.ok;
   }),
 };
+
+/** Resolves with false if the node waits for no founder. Rejects like `confirmed`, before anything is changed. */
+export async function abandonFounder(disk: Disk, confirmed: () => Promise<unknown>): Promise<boolean> {
+  const identity = await readIdentity(disk);
+  if (await isMember(disk, identity)) throw new CliError('this node is in a cluster already; if the other nodes are permanently lost, see sidelog recover');
+  const { founding } = identity;
+  if (founding?.promise == null) return false;
+  await confirmed();
+  await keepIdentity(disk, { ...identity, founding: { ...founding, promise: null } });
+  return true;
+}

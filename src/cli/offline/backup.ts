@@ -1,10 +1,10 @@
 // `sidelog backup` and `sidelog restore`. A backup is a folder with `logs/` as in a data directory, and `backup.json`,
 // which is written last and says where each log ends. It has no `node.json`, so no server starts on it.
 //
-// Invariants: both write only into a folder that was empty. A restored directory is a new node of a new cluster, and each
-// log has a new log_uid, so nobody takes it for the original.
-import { mkdirSync, readdirSync, readFileSync } from 'node:fs';
-import { join, resolve } from 'node:path';
+// Invariants: both write only into a new folder (new-folder.ts). A restored directory is a new node of a new cluster, and
+// each log has a new log_uid, so nobody takes it for the original.
+import { readFileSync } from 'node:fs';
+import { join } from 'node:path';
 import { setImmediate as yieldTurn, setTimeout as sleep } from 'node:timers/promises';
 import { replaceFile } from '../../index/disk.ts';
 import type { Disk } from '../../index/disk.ts';
@@ -14,17 +14,18 @@ import { ACTIVE_VERSION_MAX } from '../../node/active-version.ts';
 import { backUp } from '../../node/backup/back-up.ts';
 import { type BackupPart, type Combined, combineBackups } from '../../node/backup/combine.ts';
 import { nameOf, tryCopy } from '../../node/backup/copy-logs.ts';
-import type { CopiedLog } from '../../node/backup/copy-logs.ts';
-import { LogFiles, LOGS } from '../../node/logs/files.ts';
+import { LogFiles } from '../../node/logs/files.ts';
 import type { FoundLog } from '../../node/logs/files.ts';
 import { IdentityError, NewerDirectoryError, readIdentity, versionOf } from '../../node/identity.ts';
 import { previewLossOf, tryAcceptLossOf } from '../../node/offline.ts';
 import { LogListing } from '../../node/remedy/listing.ts';
 import { becomeRestored } from '../../node/recover.ts';
+import { finish } from '../../node/unfinished.ts';
 import { messageOf } from '../../segment/damage.ts';
 import { NodeDisk } from '../../segment/disk/node-disk.ts';
+import { mayBeHeld } from '../../segment/lock/lock.ts';
 import { count, id, listOf, oneOf, record } from '../../wire/json-shapes.ts';
-import { makeDurableDirectory } from '../../start/durable-directory.ts';
+import { printable } from '../../text/printable.ts';
 import { readInputFileSync } from '../../files/input-file.ts';
 import { isBucketUrl } from '../bucket/commands.ts';
 import { CliError, Exit } from '../command.ts';
@@ -32,34 +33,11 @@ import type { Command, CommandInput, ExitCode } from '../command.ts';
 import { counted, JSON_OPTION, printResult } from '../output/output.ts';
 import { writeStderr } from '../output/stdout.ts';
 import { DATA_DIR_OPTION, dataDirOf, existingDataDir, newId } from './data-directory.ts';
+import { CATALOG, FORMAT, FORMAT_WITH_VERSION, type Manifest, MANIFEST, MANIFEST_SIZE_MAX, readManifest } from './manifest.ts';
+import { fillNew } from './new-folder.ts';
 
-const MANIFEST = 'backup.json';
-/** In the backup of a cluster node. */
-const CATALOG = 'catalog.json';
-const MANIFEST_SIZE_MAX = 64 * 1024 * 1024;
-const FORMAT = 1;
-/** Of a manifest that has `activeVersion`. Builds that would pass over that field refuse this format. */
-const FORMAT_WITH_VERSION = 2;
 /** With less free space a replica may not have been able to write. */
 const FULL_BYTES = 4 * 1024 * 1024;
-
-interface Manifest {
-  readonly format: number;
-  /** When it began: what the node had by then is in it. */
-  readonly time: string;
-  readonly ofCluster: boolean;
-  /** Missing = 1. */
-  readonly activeVersion?: number | undefined;
-  readonly logs: CopiedLog[];
-  /** What is missing or damaged, a line each. */
-  readonly faults: string[];
-  /** What could not be checked, a line each. Missing in the backups of earlier releases. */
-  readonly warnings?: string[];
-  /** Why the node may have lacked acknowledged records. Such a backup is still consistent. */
-  readonly stale?: string;
-  /** What `restore` needs to combine this backup with those of other nodes. Missing in the backups of release 0.10. */
-  readonly part?: Pick<BackupPart, 'catalogIndex' | 'damagedUids' | 'isOrdered' | 'endedMs'>;
-}
 
 const isPart = record({ catalogIndex: count, damagedUids: listOf(id), isOrdered: oneOf(true, false), endedMs: count });
 
@@ -73,7 +51,8 @@ A record that moves between logs during the backup, as a dead letter or in a red
 Positions, job states and checkpoints are never newer than the records that their consumers appended to other logs.
 In a cluster, the command waits up to 30 s for a replica that lags.
 Exits 1 if a log is damaged, still lags, or is stored only on other nodes; the backup then contains all other logs.
-Also exits 1 if the data is stale, because the node is cut off from its cluster, was replaced, or is a bucket's standby.`,
+Also exits 1 if the data is stale, because the node is cut off from its cluster, was replaced, or is a bucket's standby.
+If the command is interrupted, run it again. "sidelog verify --data-dir FOLDER" checks a backup.`,
   },
   {
     name: 'restore', operands: 'FOLDER...', arity: [1, Infinity],
@@ -86,35 +65,18 @@ Also exits 1 if the data is stale, because the node is cut off from its cluster,
     },
     details: `The directory must be new or empty. It becomes a single node, which others may join. Each log gets a new log_uid, so that
 clients notice. A node of a running cluster needs no backup: start it with an empty directory.
-If no node has all logs, give the backups of all nodes of the cluster, and the command combines them.`,
+If no node has all logs, give the backups of all nodes of the cluster, and the command combines them.
+If the command is interrupted, run it again. Run as root, it gives the files to the owner of the empty directory.`,
   },
 ];
 
 async function backup({ values, operands: [folder] }: CommandInput): Promise<ExitCode> {
   const source = new NodeDisk(existingDataDir(values), 'heap');
-  const time = new Date().toISOString();
-  let advice = 'keep the one before, and try again or on another node';
-  const made = await fillNew(folder!, [source], async (target) => {
-    const onWait = (reason: string): void => void process.stderr.write(`sidelog: waiting for up to 30 s: ${reason}\n`);
-    const wasStandby = await source.exists(STANDBY_FILE);
-    const ports = { source, target, yieldTurn, sleep, monotonicMs: () => performance.now(), wallMs: Date.now, onWait };
-    const { catalog, catalogIndex, damagedUids, isOrdered, isPartial, staleness, ...copied } = await backUp(ports);
-    const isStandby = wasStandby || (await source.exists(STANDBY_FILE));
-    const stale = isStandby ? 'this node is a standby, and another node has taken over its bucket' : staleness;
-    const part = { catalogIndex, damagedUids, isOrdered, endedMs: Date.now() };
-    const manifest: Manifest = { format: FORMAT, time, ...copied, ...(stale !== '' && { stale }), ...(catalog !== null && { part }) };
-    if (catalog !== null) await replaceFile(target, CATALOG, catalog.encode());
-    if (isPartial) advice = 'back up the other nodes too, and give all of these backups to "sidelog restore"';
-    // A replica without room falls behind, while the others go on.
-    if ((catalog?.nodes.size ?? 0) > 1 && (await source.space()).freeBytes < FULL_BYTES) {
-      manifest.faults.push('the disk of this node is full, so its replicas may lack records that the others have');
-    }
-    // For a directory that loses only this file.
-    if (await source.exists('node.json')) await replaceFile(target, 'node.json.copy', readFileSync(join(source.root, 'node.json')));
-    const finished = withVersion(manifest, Math.max(catalog?.activeVersion ?? 1, await storedVersion(source)));
-    await replaceFile(target, MANIFEST, Buffer.from(`${JSON.stringify(finished)}\n`));
-    return finished;
-  });
+  const { made, isPartial } = await fillNew('backup', folder!, [source], (target) => writeBackup(source, target));
+  // Another attempt on a stopped node gives the same result.
+  const advice = isPartial || made.part?.isStopped === true
+    ? 'back up the other nodes too, and give all of these backups to "sidelog restore"'
+    : 'keep the one before, and try again or on another node';
   const records = made.logs.reduce((sum, { logStart, nextOffset }) => sum + nextOffset - logStart, 0);
   const copied = `${counted(made.logs.length, 'log')} with ${counted(records, 'record')}`;
   printResult(values, made, `Copied ${copied} to ${folder}.`, ...made.faults.map(missing));
@@ -122,6 +84,30 @@ async function backup({ values, operands: [folder] }: CommandInput): Promise<Exi
   if (made.faults.length > 0) throw new CliError(`the backup is not whole: ${made.stale ?? made.faults[0]}; ${advice}`);
   if (made.stale !== undefined) throw new CliError(`the backup may lack acknowledged records: ${made.stale}; ${advice}`);
   return Exit.ok;
+}
+
+/** The part of `backup` that writes. `isPartial` means that some logs have no replica on this node. */
+export async function writeBackup(source: NodeDisk, target: Disk): Promise<{ made: Manifest; isPartial: boolean }> {
+  const time = new Date().toISOString();
+  const onWait = (reason: string): void => void process.stderr.write(`sidelog: waiting for up to 30 s: ${reason}\n`);
+  const wasStandby = await source.exists(STANDBY_FILE);
+  const isStopped = !(await mayBeHeld(source.root));
+  const ports = { source, target, yieldTurn, sleep, monotonicMs: () => performance.now(), wallMs: Date.now, onWait, isStopped };
+  const { catalog, catalogIndex, damagedUids, isOrdered, isPartial, staleness, ...copied } = await backUp(ports);
+  const isStandby = wasStandby || (await source.exists(STANDBY_FILE));
+  const stale = isStandby ? 'this node is a standby, and another node has taken over its bucket' : staleness;
+  const part = { catalogIndex, damagedUids, isOrdered, isStopped, endedMs: Date.now() };
+  const manifest: Manifest = { format: FORMAT, time, ...copied, ...(stale !== '' && { stale }), ...(catalog !== null && { part }) };
+  if (catalog !== null) await replaceFile(target, CATALOG, catalog.encode());
+  // A replica without room falls behind, while the others go on.
+  if ((catalog?.nodes.size ?? 0) > 1 && (await source.space()).freeBytes < FULL_BYTES) {
+    manifest.faults.push('the disk of this node is full, so its replicas may lack records that the others have');
+  }
+  // For a directory that loses only this file.
+  if (await source.exists('node.json')) await replaceFile(target, 'node.json.copy', readFileSync(join(source.root, 'node.json')));
+  const made = withVersion(manifest, Math.max(catalog?.activeVersion ?? 1, await storedVersion(source)));
+  await finish(target, 'backup', Buffer.from(`${JSON.stringify(made)}\n`));
+  return { made, isPartial };
 }
 
 /** Read after the logs, since it may rise meanwhile. If it cannot be read, only the newest one is safe. */
@@ -139,32 +125,52 @@ function withVersion(manifest: Manifest, activeVersion: number): Manifest {
   return activeVersion > 1 ? { ...manifest, format: FORMAT_WITH_VERSION, activeVersion } : manifest;
 }
 
-async function restore({ values, operands: folders }: CommandInput): Promise<ExitCode> {
+interface Backups {
+  readonly manifests: readonly Manifest[];
+  readonly sources: readonly NodeDisk[];
+  /** Null for a single backup. */
+  readonly parts: readonly BackupPart[] | null;
+}
+
+/** Throws CliError. */
+export function openBackups(folders: readonly string[]): Backups {
   const manifests = folders.map(readManifest);
   const parts = folders.length > 1 ? readParts(folders, manifests) : null;
-  const time = manifests.map((manifest) => manifest.time).sort()[0]!;
-  const sources = folders.map((folder) => new NodeDisk(folder, 'heap'));
+  return { manifests, parts, sources: folders.map((folder) => new NodeDisk(folder, 'heap')) };
+}
+
+/** The part of `restore` that writes. `effects` says what the accepted loss has cost. */
+export async function writeRestored(
+  { manifests, sources, parts }: Backups, target: Disk, acceptsLoss: boolean,
+): Promise<Combined & { effects: string[] }> {
+  const copied = parts === null
+    ? await copyBackup(manifests[0]!, sources[0]!, target)
+    : { ...(await combineBackups({ target, yieldTurn, sleep }, parts)), version: Math.max(...manifests.map((one) => one.activeVersion ?? 1)) };
+  const { faults, version } = copied;
   const effects: string[] = [];
-  const { restored, faults, warnings } = await fillNew(dataDirOf(values), sources, async (target) => {
-    const copied = parts === null
-      ? await copyBackup(manifests[0]!, sources[0]!, target)
-      : { ...(await combineBackups({ target, yieldTurn, sleep }, parts)), version: Math.max(...manifests.map((one) => one.activeVersion ?? 1)) };
-    const { faults, version } = copied;
-    const acceptsLoss = values['accept-loss'] === true;
-    const listing = new LogListing(target);
-    for (const found of faults.length > 0 ? await listing.logs() : []) {
-      const lines = acceptsLoss
-        ? await tryAcceptLossOf(found, target, yieldTurn, true, listing)
-        : await previewLossOf(found, target, yieldTurn, listing);
-      effects.push(...lines.map((line) => `${nameOf(found)}: ${line}`));
-    }
-    if (faults.length > 0 && !acceptsLoss) {
-      for (const line of effects) writeStderr(`EFFECT ${line}\n`);
-      throw new CliError(`nothing was restored: ${faults[0]}; take another backup, or the rest of this one with --accept-loss`);
-    }
-    await becomeRestored(target, manifests[0]!.ofCluster, newId, version, Date.now());
-    return copied;
-  });
+  const listing = new LogListing(target);
+  for (const found of faults.length > 0 ? await listing.logs() : []) {
+    const lines = acceptsLoss
+      ? await tryAcceptLossOf(found, target, yieldTurn, true, listing)
+      : await previewLossOf(found, target, yieldTurn, listing);
+    effects.push(...lines.map((line) => `${nameOf(found)}: ${line}`));
+  }
+  if (faults.length > 0 && !acceptsLoss) {
+    // The error names the first fault, and --accept-loss would accept the others too.
+    for (const fault of faults.slice(1)) writeStderr(`${printable(missing(fault))}\n`);
+    for (const line of effects) writeStderr(`EFFECT ${line}\n`);
+    throw new CliError(`nothing was restored: ${faults[0]}; use another backup, or add --accept-loss to restore this data as it is`);
+  }
+  await becomeRestored(target, manifests[0]!.ofCluster, newId, version, Date.now());
+  return { ...copied, effects };
+}
+
+async function restore({ values, operands: folders }: CommandInput): Promise<ExitCode> {
+  const backups = openBackups(folders);
+  const { manifests, sources } = backups;
+  const time = manifests.map((manifest) => manifest.time).sort()[0]!;
+  const fill = (target: Disk): ReturnType<typeof writeRestored> => writeRestored(backups, target, values['accept-loss'] === true);
+  const { restored, faults, warnings, effects } = await fillNew('restore', dataDirOf(values), sources, fill);
   const stale = manifests.flatMap((one, i) => (one.stale === undefined ? [] : `${folders[i]} may lack acknowledged records: ${one.stale}`));
   for (const warning of [...stale, ...warnings]) writeStderr(`sidelog: warning: ${warning}\n`);
   const done = `Restored ${counted(restored.length, 'log')} as of ${time} into ${dataDirOf(values)}.`;
@@ -217,42 +223,9 @@ function undeleted(found: FoundLog): FoundLog {
 async function restoreFromBucket(input: CommandInput): Promise<ExitCode> {
   if (input.operands.length > 1) throw new CliError('a bucket cannot be combined with another backup: give only its URL', Exit.usage);
   const actions = await import('../bucket/actions.ts');
-  return actions.restore(input, (fill) => fillNew(dataDirOf(input.values), [{ root: 'the bucket' }], fill));
+  return actions.restore(input, (fill) => fillNew('restore', dataDirOf(input.values), [{ root: 'the bucket' }], fill));
 }
 
 function missing(fault: string): string {
   return `Not complete: ${fault}.`;
-}
-
-function readManifest(folder: string): Manifest {
-  try {
-    const manifest = JSON.parse(readInputFileSync(join(folder, MANIFEST), MANIFEST_SIZE_MAX).toString()) as Manifest;
-    const { format, activeVersion = 1 } = manifest;
-    const isKnownVersion = Number.isInteger(activeVersion) && activeVersion <= ACTIVE_VERSION_MAX;
-    const isKnown = (format === FORMAT || format === FORMAT_WITH_VERSION) && isKnownVersion;
-    if (isKnown && Array.isArray(manifest.faults) && manifest.logs.every(({ logUid }) => logUid)) return manifest;
-    throw new Error(`${MANIFEST} is of another version`);
-  } catch (error) {
-    throw new CliError(`${folder} is no finished backup (${messageOf(error)}): give a folder that "sidelog backup" has made`, Exit.usage);
-  }
-}
-
-/** Runs `fill` on a folder that is new or empty, and removes the copied logs when that fails. Throws CliError. */
-async function fillNew<T>(path: string, sources: readonly Pick<NodeDisk, 'root'>[], fill: (target: Disk) => Promise<T>): Promise<T> {
-  const outer = sources.find(({ root }) => `${resolve(path)}/`.startsWith(`${resolve(root)}/`));
-  if (outer !== undefined) throw new CliError(`${path} lies in ${outer.root}: give a folder elsewhere`, Exit.usage);
-  try {
-    makeDurableDirectory(path);
-    if (readdirSync(path).some((name) => name !== 'lost+found')) throw new CliError(`${path} is not empty, and nothing is overwritten: give a new folder`, Exit.usage);
-    // Of two commands at once, one fails here.
-    mkdirSync(join(path, LOGS), 0o700);
-    const target = new NodeDisk(path, 'heap');
-    return await fill(target).catch(async (error: unknown) => {
-      await target.removeTree(LOGS);
-      throw error;
-    });
-  } catch (error) {
-    if ((error as NodeJS.ErrnoException).code === undefined) throw error;
-    throw new CliError(`nothing was copied from ${sources.map(({ root }) => root).join(', ')} to ${path}: ${messageOf(error)}`, Exit.failed, { cause: error });
-  }
 }

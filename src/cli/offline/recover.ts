@@ -4,6 +4,7 @@ import { appendFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { environmentName } from '../../start/config.ts';
 import { planRecovery } from '../../node/recover.ts';
+import { createAs, otherOwnerOf, type Owner } from '../../segment/disk/owner.ts';
 import { syncParentDirectory } from '../../start/durable-directory.ts';
 import { CliError, Exit } from '../command.ts';
 import type { Command } from '../command.ts';
@@ -30,7 +31,7 @@ node are lost. Each log gets a new log_uid, so that clients notice.`,
     if (isDone) {
       const file = (values['audit-log'] as string | undefined) ?? (process.env[environmentName('auditLog')] || join(disk.root, 'audit.log'));
       // First, so that it never happens without a trace.
-      audit(file, { dataDir: disk.root, kept, lost });
+      audit(file, otherOwnerOf(disk.root), { dataDir: disk.root, kept, lost });
       for (const line of await carryOut()) process.stderr.write(`sidelog: ${line}\n`);
       process.stderr.write(`sidelog: LOSS ACCEPTED, and noted in ${file}: what only the other nodes had is gone. Start them only with empty directories\n`);
     }
@@ -62,11 +63,12 @@ node are lost. Each log gets a new log_uid, so that clients notice.`,
 };
 
 /** Appends a synced line in the form of the server's audit log. Throws CliError. */
-function audit(file: string, facts: object): void {
+function audit(file: string, owner: Owner | null, facts: object): void {
   const subject = process.env['SUDO_USER'] ?? process.env['USER'];
   const entry = { time: new Date().toISOString(), event: 'loss accepted', subject, uid: process.getuid?.(), op: 'RECOVER', ...facts };
   try {
-    appendFileSync(file, `${JSON.stringify(entry)}\n`, { mode: 0o600, flush: true });
+    // The server may append to the same file.
+    createAs(owner, () => appendFileSync(file, `${JSON.stringify(entry)}\n`, { mode: 0o600, flush: true }));
     syncParentDirectory(file);
   } catch (error) {
     throw new CliError(`nothing was changed, because it cannot be noted (${(error as Error).message}): give another --audit-log`);

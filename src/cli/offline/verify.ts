@@ -1,7 +1,9 @@
 // `sidelog verify`: reads every byte of a data directory and checks every checksum and index entry. Each
 // finding is one line with file, position and offsets; the exit code tells whether there was any.
+import { existsSync } from 'node:fs';
+import { join } from 'node:path';
 import { setImmediate as yieldTurn } from 'node:timers/promises';
-import { DiskError } from '../../index/disk.ts';
+import { type Disk, DiskError } from '../../index/disk.ts';
 import { BUCKET_NOTE } from '../../node/bucket-note.ts';
 import { IdentityError, raiseToMinimum, readIdentity } from '../../node/identity.ts';
 import { checkLog, excuseUnbegun, findLogs, findMissing, giveUpMissing, tryAcceptLossOf } from '../../node/offline.ts';
@@ -11,19 +13,21 @@ import { readJournal } from '../../node/logs/unbegun.ts';
 import { replayWriteJournal } from '../../node/write-journal/startup-replay.ts';
 import { describeDamage, messageOf } from '../../segment/damage.ts';
 import { JOURNAL_PATHS } from '../../segment/raft-state/journal.ts';
-import type { NodeDisk } from '../../segment/disk/node-disk.ts';
+import { NodeDisk } from '../../segment/disk/node-disk.ts';
 import { JournalOverlay } from '../../segment/write-journal/overlay.ts';
 import { formatSize } from '../../text/units.ts';
-import { Exit } from '../command.ts';
+import { CliError, Exit } from '../command.ts';
 import type { Command, ExitCode, OptionValues } from '../command.ts';
-import { DATA_DIR_OPTION, withDataDirectory } from './data-directory.ts';
-import { isStdoutGone, printJson, writeStdout } from '../output/stdout.ts';
+import { DATA_DIR_OPTION, dataDirOf, withDataDirectory } from './data-directory.ts';
+import { MANIFEST, type Manifest, readManifest } from './manifest.ts';
+import { isStdoutGone, printJson, writeStderr, writeStdout } from '../output/stdout.ts';
 import { Progress } from '../output/terminal.ts';
+import { faultsOfBackup } from './verify-backup.ts';
 import type { DirectoryBucket } from './verify-bucket.ts';
 
 export const verifyCommand: Command = {
   name: 'verify',
-  summary: 'check every checksum and index entry of a data directory',
+  summary: 'check every checksum and index entry of a data directory or a backup',
   options: {
     'data-dir': DATA_DIR_OPTION,
     'repair-index': { type: 'boolean', help: 'rebuild index files that disagree with their segment' },
@@ -35,15 +39,17 @@ accepted, and 1 otherwise. Each finding names the file, the position in it and t
 The command never truncates a log: damaged records stay unreadable, and later ones stay readable.
 Without --accept-loss, lines that begin with EFFECT say what accepting would lose or repeat.
 If the directory has a bucket, --accept-loss first fetches the damaged records from there. It needs the
-node's credentials for that, and accepts only the loss of records that the bucket lacks too.`,
-  run: ({ values }) => withDataDirectory(values, async (disk) => {
+node's credentials for that, and accepts only the loss of records that the bucket lacks too.
+If --data-dir is a backup, the command also checks that every log is complete, and changes nothing.`,
+  run: ({ values }) => (isBackup(dataDirOf(values)) ? verifyBackup(values) : withDataDirectory(values, async (disk) => {
     const needsBucket = values['accept-loss'] === true && (await disk.exists(BUCKET_NOTE));
     const bucket = needsBucket ? new (await import('./verify-bucket.ts')).DirectoryBucket(disk) : null;
-    return verify(disk, values, bucket).finally(() => bucket?.close());
-  }),
+    return verify(disk, values, bucket, null).finally(() => bucket?.close());
+  })),
 };
 
 const NOT_ACCEPTED = 'the loss is not accepted, because';
+const BAD_BACKUP = 'use another backup, or restore the intact part of this one with "sidelog restore --accept-loss"';
 const FETCHED = 'damaged entries were replaced with those of the bucket';
 
 interface Finding {
@@ -60,11 +66,56 @@ interface Finding {
   readonly repaired?: boolean;
 }
 
-async function verify(disk: NodeDisk, values: OptionValues, bucket: DirectoryBucket | null): Promise<ExitCode> {
+function isBackup(path: string): boolean {
+  return existsSync(join(path, MANIFEST)) && !existsSync(join(path, 'node.json'));
+}
+
+/** Writes nothing, not even a lock, because no server runs on a backup. */
+async function verifyBackup(values: OptionValues): Promise<ExitCode> {
+  const path = dataDirOf(values);
+  if (values['accept-loss'] === true || values['repair-index'] === true) {
+    const advice = '"sidelog restore" rebuilds its indexes, and with --accept-loss it restores a damaged backup';
+    throw new CliError(`${path} is a backup, which verify does not change: ${advice}`, Exit.usage);
+  }
+  const manifest = readManifest(path);
+  if (manifest.stale !== undefined) writeStderr(`sidelog: warning: ${path} may lack acknowledged records: ${manifest.stale}\n`);
+  return verify(new NodeDisk(path, 'heap'), values, null, manifest).catch((error: unknown) => {
+    throw error instanceof DiskError ? new CliError(`--data-dir ${path}: ${messageOf(error)}`) : error;
+  });
+}
+
+type Say = (line: string) => Promise<void> | null;
+
+interface Checked {
+  readonly findings: Finding[];
+  readonly accepted: string[];
+  readonly checks: LogCheck[];
+}
+
+/** `manifest` is that of a backup, or null for a data directory. */
+async function verify(disk: NodeDisk, values: OptionValues, bucket: DirectoryBucket | null, manifest: Manifest | null): Promise<ExitCode> {
+  const say: Say = (line) => (values['json'] === true ? null : writeStdout(`${line}\n`));
+  const checked = await checkDirectory(disk, values, say, bucket, manifest !== null);
+  if (checked === null) return Exit.failed;
+  const { findings, accepted, checks } = checked;
+  for (const fault of manifest === null ? [] : await faultsOfBackup(disk, manifest, checks)) {
+    await say(`INCOMPLETE ${fault.message}`);
+    findings.push({ ...fault, kind: 'file', settled: false });
+  }
+  const open = findings.filter(({ settled }) => !settled).length;
+  if (values['json'] === true) printJson({ ok: open === 0, dataDir: disk.root, findings, accepted, logs: checks.map(summary) });
+  else if (manifest === null) await say(open === 0 ? verdictOf(findings) : `findings: ${open}`);
+  else await say(open === 0 ? `the backup of ${manifest.time} is complete, and every checksum holds` : `findings: ${open}; ${BAD_BACKUP}`);
+  return open === 0 ? Exit.ok : Exit.failed;
+}
+
+/** Checks the files, and makes the repairs that `values` ask for. Resolves with null if nobody reads the output. */
+export async function checkDirectory(
+  disk: Disk, values: OptionValues, say: Say, bucket: DirectoryBucket | null = null, ofBackup = false,
+): Promise<Checked | null> {
   const acceptsLoss = values['accept-loss'] === true;
   const mends = acceptsLoss || values['repair-index'] === true;
-  const say = (line: string): Promise<void> | null => (values['json'] === true ? null : writeStdout(`${line}\n`));
-  const findings = await checkNodeFiles(disk, acceptsLoss);
+  const findings = ofBackup ? [] : await checkNodeFiles(disk, acceptsLoss);
   const accepted: string[] = [];
   const checks: LogCheck[] = [];
   for (const finding of findings) await say(`DAMAGE ${finding.message}`);
@@ -73,7 +124,7 @@ async function verify(disk: NodeDisk, values: OptionValues, bucket: DirectoryBuc
   const listing = new LogListing(disk);
   for (const found of await findLogs(disk)) {
     // Nobody reads the rest, and without it the result is unknown. Repairs are still done.
-    if (isStdoutGone() && !mends) return Exit.failed;
+    if (isStdoutGone() && !mends) return null;
     const options: OfflineOptions = {
       disk: replayed, yieldTurn, listing, repairIndex: values['repair-index'] === true,
       progress: (log, done, total) => progress.update(`bytes of ${log} checked`, done, done, total === 0 ? 1 : done / total),
@@ -83,7 +134,7 @@ async function verify(disk: NodeDisk, values: OptionValues, bucket: DirectoryBuc
     const given = accepts ? await tryAcceptLossOf(found, disk, yieldTurn, false, listing) : [];
     const checked = await checkLog(found, options);
     progress.end();
-    const check = await excuseUnbegun(checked, found, disk);
+    const check = ofBackup ? asInBackup(checked) : await excuseUnbegun(checked, found, disk);
     const ofLog = findingsOf(check, accepts);
     const log = check.name || check.uid;
     if (isRepaired) ofLog.unshift({ log, kind: 'file', message: FETCHED, settled: true, repaired: true });
@@ -98,10 +149,12 @@ async function verify(disk: NodeDisk, values: OptionValues, bucket: DirectoryBuc
   }
   // The journal was kept for the losses that are accepted now.
   if (acceptsLoss) await replayWriteJournal(disk, () => {}, { acceptsLoss });
-  const open = findings.filter(({ settled }) => !settled).length;
-  if (values['json'] === true) printJson({ ok: open === 0, dataDir: disk.root, findings, accepted, logs: checks.map(summary) });
-  else await say(open === 0 ? verdictOf(findings) : `findings: ${open}`);
-  return open === 0 ? Exit.ok : Exit.failed;
+  return { findings, accepted, checks };
+}
+
+/** No other replica repairs a backup, and a restore does not read its indexes. */
+function asInBackup({ report, ...check }: LogCheck): LogCheck {
+  return { ...check, hasPeers: false, report: report && { ...report, index: [] } };
 }
 
 /** The last line, if every finding is settled. */
@@ -110,7 +163,7 @@ function verdictOf(findings: readonly Finding[]): string {
   return 'the loss is accepted; the damaged ranges above stay unreadable until they are trimmed or repaired';
 }
 
-async function checkNodeFiles(disk: NodeDisk, acceptsLoss: boolean): Promise<Finding[]> {
+async function checkNodeFiles(disk: Disk, acceptsLoss: boolean): Promise<Finding[]> {
   const findings: Finding[] = [];
   const fault = (message: string, settled = false): void => void findings.push({ log: '', kind: 'file', message, settled });
   const identity = await readIdentity(disk).catch((error: unknown) => {

@@ -2,7 +2,7 @@
 //
 // A log gets the records of its newest copy, and the newest progress that is known to be older than the chosen end of
 // every other log. A backup is a *witness* for that if it has the other log, and if it either has the same or later
-// progress itself, or began after that progress was copied.
+// progress itself, or was taken from a running node after that progress was copied.
 import type { CopiedLog } from './copy-logs.ts';
 import { isJournalLog } from './progress.ts';
 
@@ -16,6 +16,8 @@ export interface NodeBackup {
   /** Whether its own progress is older than its own records. */
   readonly isOrdered: boolean;
   readonly isStale: boolean;
+  /** No server ran on the directory, as on a disk snapshot, so its data is older than `beganMs`. */
+  readonly isStopped?: boolean;
   readonly beganMs: number;
   readonly endedMs: number;
 }
@@ -97,7 +99,8 @@ function choose<Backup extends NodeBackup>(
       const hasProgress = log.some(
         (other) => other.backup === backup && indexOf(other) >= indexOf(candidate),
       );
-      const isLater = !backup.isStale && backup.beganMs >= candidate.backup.endedMs + CLOCK_SKEW_MS;
+      const isCurrent = !backup.isStale && backup.isStopped !== true;
+      const isLater = isCurrent && backup.beganMs >= candidate.backup.endedMs + CLOCK_SKEW_MS;
       return (backup.isOrdered && hasProgress) || isLater;
     });
     return (
@@ -106,7 +109,9 @@ function choose<Backup extends NodeBackup>(
   };
   const records = log[0]!;
   // A copy from before the log's first consumer would silently lose its groups.
-  const usable = log.filter((candidate) => indexOf(candidate) > 0 || indexOf(records) === 0);
+  const withConsumers = log.filter((candidate) => indexOf(candidate) > 0 || indexOf(records) === 0);
+  // A disk snapshot may be days older than the records, so its progress would silently repeat days of work.
+  const usable = withConsumers.filter((one) => !one.backup.isStopped || indexOf(one) >= indexOf(records));
   const progress = usable.sort((a, b) => indexOf(b) - indexOf(a)).find(isOrdered);
   return { records, progress: progress ?? records, isOrdered: progress !== undefined };
 }

@@ -94,7 +94,9 @@ async function copyChoice(
     }
   }
   if (!isOrdered || progress !== records) {
-    const remedy = `add a second backup of each node, taken at least ${CLOCK_SKEW_MS / 1000} s after the first ones`;
+    const remedy = records.backup.isStopped
+      ? 'they stored progress just before the node stopped, and that work will not be repeated'
+      : `add a second backup of each node, taken at least ${CLOCK_SKEW_MS / 1000} s after the first ones`;
     faults.push(`the consumers of log "${log}" may be ahead of their output in other logs (${remedy})`);
   }
   const copy = newest && (await tryCopy({ ...ports, source: records.backup.disk }, newest, faults, 1));

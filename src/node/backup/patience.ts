@@ -13,6 +13,8 @@ export interface BackupPorts extends CopyPorts {
   readonly monotonicMs: () => number;
   /** The host's wall clock. Without it, the backup does not notice that the server has crashed. */
   readonly wallMs?: () => number;
+  /** No server runs on the source, so no replica will catch up. */
+  readonly isStopped?: boolean;
   /** Called once if the backup has to wait for a replica. */
   readonly onWait?: (reason: string) => void;
 }
@@ -27,7 +29,7 @@ export class Patience {
   }
 
   awaits(kind: GapKind): boolean {
-    return this.#waitedMs < WAIT_MS[kind];
+    return this.#ports.isStopped !== true && this.#waitedMs < WAIT_MS[kind];
   }
 
   /** Pauses, and then runs `retry`, whose duration also counts as waiting. */

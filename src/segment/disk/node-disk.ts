@@ -12,6 +12,7 @@ import { Descriptors } from './node-disk-descriptors.ts';
 import { diskError, loadMmap, MirrorMapping, mmapIsSafeOn, MmapMapping, writeSyncWhole } from './node-disk-map.ts';
 import type { Mmap, NodeMapping } from './node-disk-map.ts';
 import { blockSizeOf } from './node-disk-space.ts';
+import { createAs, type Owner } from './owner.ts';
 
 export type IndexBackend = 'auto' | 'mmap' | 'heap';
 
@@ -31,13 +32,15 @@ export class NodeDisk implements Disk {
   readonly #mmap: Mmap | null;
   readonly #base: string;
   readonly #descriptors: Descriptors;
+  readonly #owner: Owner | null;
 
   /**
    * `root` must exist. `base` is another path to the same directory, which stays valid when `root` is moved
    * (DirectoryLock.stablePath). Backend 'auto' takes mmap if this Node has it and the file system overwrites blocks in
-   * place; 'mmap' throws an Error when there is none.
+   * place; 'mmap' throws an Error when there is none. New files and folders belong to `owner`, and creating them blocks.
    */
-  constructor(root: string, backend: IndexBackend = 'auto', base?: string, descriptors = new Descriptors()) {
+  constructor(root: string, backend: IndexBackend = 'auto', base?: string, descriptors = new Descriptors(), owner: Owner | null = null) {
+    this.#owner = owner;
     this.#descriptors = descriptors;
     this.root = fs.realpathSync(root);
     this.#base = base ?? this.root;
@@ -55,7 +58,10 @@ export class NodeDisk implements Disk {
 
   async open(path: string, mode: 'read' | 'write' | 'create'): Promise<DiskFile> {
     const flags = mode === 'read' ? 'r' : mode === 'write' ? 'r+' : 'wx+';
-    const fd = await this.#descriptors.open(path, () => this.#call<number>('open', path, (at, done) => fs.open(at, flags, FILE_MODE, done)));
+    const open = (): Promise<number> => (mode === 'create' && this.#owner !== null
+      ? this.#createAsOwner('open', path, (at) => fs.openSync(at, flags, FILE_MODE))
+      : this.#call('open', path, (at, done) => fs.open(at, flags, FILE_MODE, done)));
+    const fd = await this.#descriptors.open(path, open);
     return new NodeFile(fd, path, this.#mmap, this.#descriptors);
   }
 
@@ -77,6 +83,7 @@ export class NodeDisk implements Disk {
   }
 
   makeDirectory(path: string): Promise<void> {
+    if (this.#owner !== null) return this.#createAsOwner('makeDirectory', path, (at) => fs.mkdirSync(at, DIRECTORY_MODE));
     return this.#call('makeDirectory', path, (at, done) => fs.mkdir(at, DIRECTORY_MODE, done));
   }
 
@@ -112,6 +119,15 @@ export class NodeDisk implements Disk {
 
   #resolve(path: string): string {
     return join(this.#base, checkDiskPath(path));
+  }
+
+  async #createAsOwner<T>(name: string, path: string, create: (at: string) => T): Promise<T> {
+    const at = this.#resolve(path);
+    try {
+      return createAs(this.#owner, () => create(at));
+    } catch (error) {
+      throw diskError(error as NodeJS.ErrnoException, name, path);
+    }
   }
 
   #call<T>(

@@ -16,6 +16,7 @@ import { hostname } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { tryOr } from '../../wire/errors.ts';
+import { createAs, type Owner as FileOwner } from '../disk/owner.ts';
 import type { LockHolder } from './lock-holds.ts';
 import { CannotLockError, DirectoryInUseError } from './lock-holds.ts';
 
@@ -66,6 +67,7 @@ interface Found {
 export class DirectoryLease {
   readonly #directory: string;
   readonly #path: string;
+  readonly #fileOwner: FileOwner | null;
   #own: Owner;
   /**
    * True while this process has its record in the file. It stays false on a local file system where the file
@@ -82,7 +84,13 @@ export class DirectoryLease {
    * `stablePath` is the path used to access `directory`, which appears only in messages. Only tests pass
    * `mount`.
    */
-  constructor(directory: string, stablePath: string, mount = mountOf(stablePath)) {
+  constructor(
+    directory: string,
+    stablePath: string,
+    mount = mountOf(stablePath),
+    fileOwner: FileOwner | null = null,
+  ) {
+    this.#fileOwner = fileOwner;
     this.#directory = directory;
     this.#path = join(stablePath, FILE_NAME);
     const token = randomBytes(8).toString('hex');
@@ -233,7 +241,7 @@ export class DirectoryLease {
   #openToWrite(isNew: boolean): number {
     const { O_RDWR, O_NOFOLLOW } = fs.constants;
     try {
-      return fs.openSync(this.#path, isNew ? 'wx' : O_RDWR | O_NOFOLLOW);
+      return createAs(this.#fileOwner, () => fs.openSync(this.#path, isNew ? 'wx' : O_RDWR | O_NOFOLLOW));
     } catch (error) {
       const { code } = error as NodeJS.ErrnoException;
       if (code === 'EEXIST') throw this.#inUse(this.#read()?.owner ?? UNKNOWN);

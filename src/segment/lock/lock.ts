@@ -19,6 +19,7 @@ import type { Server } from 'node:net';
 import { hostname } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
+import { createAs, type Owner } from '../disk/owner.ts';
 import { askSocket, CannotLockError, DirectoryInUseError, FlockResult, tryFlock } from './lock-holds.ts';
 import type { Asked, LockHolder } from './lock-holds.ts';
 import { DirectoryLease } from './lock-lease.ts';
@@ -38,6 +39,8 @@ const RETRIES_MAX = 80;
 const MISSING_MS = 1_000;
 
 export interface LockOptions {
+  /** The lock's files belong to this user, whose server must be able to take over after a kill. */
+  owner?: Owner | null;
   /** Tests only: waits before each step, to try every order of the steps of several starters. */
   beforeStep?: (step: string) => Promise<void>;
   /** Tests only: without flock, as on a file system that has none. */
@@ -45,6 +48,11 @@ export interface LockOptions {
   settleMs?: number;
   /** Tests only: as if the directory were on a shared file system, and this were one of its mounts. */
   mount?: string;
+}
+
+/** Whether an entry of a directory belongs to its lock. */
+export function isLockFile(name: string): boolean {
+  return name === LOCK_NAME || name.startsWith(`${LOCK_NAME}.`);
 }
 
 /**
@@ -60,6 +68,12 @@ export async function lockDirectory(directory: string, options: LockOptions = {}
     await lock.abandon();
     throw error;
   }
+}
+
+/** False only if no process holds the directory. Changes nothing. */
+export async function mayBeHeld(directory: string): Promise<boolean> {
+  const lock = new DirectoryLock(fs.realpathSync(directory), {});
+  return lock.mayHaveHolder().finally(() => lock.abandon());
 }
 
 export class DirectoryLock {
@@ -84,7 +98,7 @@ export class DirectoryLock {
     this.#identity = identityOf(fs.fstatSync(this.#directoryFd, { bigint: true }));
     const byDescriptor = `/proc/self/fd/${this.#directoryFd}`;
     this.stablePath = process.platform === 'linux' && fs.existsSync(byDescriptor) ? byDescriptor : directory;
-    this.lease = new DirectoryLease(directory, this.stablePath, options.mount);
+    this.lease = new DirectoryLease(directory, this.stablePath, options.mount, options.owner);
   }
 
   /** Name and address for processes that want the lock too. */
@@ -152,6 +166,12 @@ export class DirectoryLock {
     }
   }
 
+  /** Used by mayBeHeld. The socket of a holder on another host looks dead, and a long path cannot be connected to. */
+  async mayHaveHolder(): Promise<boolean> {
+    if (this.lease.isShared || Buffer.byteLength(this.#at(LOCK_NAME)) > SOCKET_PATH_BYTES_MAX) return true;
+    return typeof (await this.#ask(LOCK_NAME)) !== 'string';
+  }
+
   /** Used by lockDirectory. */
   async take(): Promise<void> {
     await this.#takeFlock();
@@ -216,7 +236,7 @@ export class DirectoryLock {
       });
       await new Promise<void>((resolve, reject) => {
         server.once('error', reject);
-        server.listen(this.#socketPath(this.#newName), resolve);
+        createAs(this.#options.owner ?? null, () => server.listen(this.#socketPath(this.#newName), resolve));
       });
       server.on('error', () => {});
       server.unref();
@@ -350,7 +370,7 @@ export class DirectoryLock {
 
   /** Whether the directory has more than lock files. */
   #isUsed(): boolean {
-    return fs.readdirSync(this.stablePath).some((name) => name !== LOCK_NAME && !name.startsWith(`${LOCK_NAME}.`));
+    return fs.readdirSync(this.stablePath).some((name) => !isLockFile(name));
   }
 
   #ask(name: string): Promise<'dead' | 'gone' | Asked> {

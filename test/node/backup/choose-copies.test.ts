@@ -47,6 +47,13 @@ test('logs without a common node are ordered only by a later backup that is not 
   assert.is(withInvoices({ beganMs: 2_000 }), 'orders a a!');
   assert.is(withInvoices({ beganMs: 20_000 }), 'orders a a');
   assert.is(withInvoices({ beganMs: 20_000, isStale: true }), 'orders a a!');
+  assert.is(withInvoices({ beganMs: 20_000, isStopped: true }), 'orders a a!');
+});
+
+test('the progress of an old disk snapshot does not replace newer progress', () => {
+  const older = backup('a', { orders: [5, 5], invoices: [3] }, { isStopped: true });
+  const newer = backup('b', { orders: [9, 9], invoices: [4] }, { isStopped: true, isOrdered: false });
+  assert.equal(choose(older, newer), ['orders b b!', 'invoices b b']);
 });
 
 test('a backup that is not ordered itself is no witness', () => {

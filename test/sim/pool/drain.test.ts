@@ -68,8 +68,8 @@ async function drain(site: Site, host = new Host(site)) {
     isOver = true;
   };
   void run();
-  await site.pass(3 * STALE_MS, () => isOver);
-  assert.ok(isOver, 'the drain ends');
+  await site.pass(3 * STALE_MS, () => isOver || host.isDead);
+  assert.ok(isOver || host.isDead, 'the drain ends');
   return { delivered, outcomes, elapsedMs: site.nowMs - startMs };
 }
 
@@ -80,6 +80,24 @@ test('the drain waits for a killed instance, and delivers its backlog', async ()
   const { delivered, outcomes, elapsedMs } = await drain(site);
   assert.equal([delivered, outcomes], [['owed'], ['drained']]);
   assert.ok(elapsedMs < STALE_MS - 100_000 + SLACK_MS);
+});
+
+test('a drain that is killed at any request can be repeated', async () => {
+  for (let lastCall = 1, wasKilled = true; wasKilled; lastCall++) {
+    const site = new Site(new Prng(SEED));
+    (await startMember(site, 'owed')).isDead = true;
+    await site.pass(STALE_MS);
+    const host = new Host(site);
+    let calls = 0;
+    host.onCall = () => {
+      if (++calls === lastCall) host.isDead = true;
+    };
+    const first = await drain(site, host);
+    wasKilled = host.isDead;
+    const second = await drain(site);
+    assert.ok([...first.delivered, ...second.delivered].includes('owed'), `killed at request ${lastCall}`);
+    assert.equal(await drain(site).then(({ outcomes }) => outcomes), []);
+  }
 });
 
 test('the drain uses its own clock if the store does not tell its time', async () => {

@@ -2,7 +2,7 @@
 import type { Disk } from '../../../index/disk.ts';
 import { HOW_TO_LEAVE } from '../../../node/bucket-note.ts';
 import { isMember } from '../../../node/cluster/belonging.ts';
-import { findIdentity, type NodeIdentity } from '../../../node/identity.ts';
+import { findIdentity, type NodeIdentity, refuseUnfinished } from '../../../node/identity.ts';
 import { findKeptLog } from '../../../node/kept-logs.ts';
 import { BucketError } from '../errors.ts';
 import { takeInventory } from '../local/inventory.ts';
@@ -28,6 +28,7 @@ export async function checkDirectory(
   disk: Disk,
   url: string,
 ): Promise<{ note: NoteFile; identity: NodeIdentity | null }> {
+  refuseUnfinished(await disk.list(''));
   const note = await NoteFile.read(disk, url);
   if (note.current !== null && note.current.url !== url) {
     throw new BucketError(`the data directory belongs to ${note.current.url}. ${HOW_TO_LEAVE}`);
