@@ -9,6 +9,9 @@ imagePullSecrets: []
 # 1, 3 or 5, or any number for a pool. You can raise it at any time. Before you lower it, see README.md.
 replicas: 3
 
+# Stops all servers at once. The pods keep their volumes, for a restore or a recovery (docs/emergencies/kubernetes.md).
+maintenance: false
+
 rollout:
   # After an upgrade a job replaces the pods, each only while all others are ready.
   # It has a role for these pods alone. Without it they stay as they are until you delete them, one at a time.

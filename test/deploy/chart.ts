@@ -5,6 +5,8 @@ import type { ChildProcess } from 'node:child_process';
 import { mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { shareLoopbackPort } from '../support/network.ts';
+import { copyDirectory } from '../support/rollback.ts';
+import { quoted } from '../support/shell.ts';
 import { exitOf, run, spawnSidelog, temporaryFolder } from '../support/sidecar.ts';
 import type { RunOptions, RunResult } from '../support/sidecar.ts';
 
@@ -14,7 +16,8 @@ type ProbeName = 'startupProbe' | 'readinessProbe' | 'livenessProbe';
 interface Container extends Record<ProbeName, { httpGet: { path: string; port: number } }> {
   name: string;
   image: string;
-  args: string[];
+  command?: string[];
+  args?: string[];
   env: { name: string; value?: string }[];
   envFrom?: { secretRef: { name: string } }[];
   restartPolicy?: string;
@@ -142,7 +145,7 @@ export class Pod {
   readonly name: string;
   address = '';
   log = '';
-  readonly #container: Container;
+  #container: Container;
   readonly #hosts: string;
   readonly #fromSecrets: Texts = {};
   /** Stands for the container's `/`. */
@@ -178,7 +181,8 @@ export class Pod {
     ip(`-n ${this.#netns} addr add ${this.address}${family === 4 ? '/24' : '/64 nodad'} dev eth0`);
     ip(`-n ${this.#netns} link set eth0 up`);
     for (const port of sharedPorts) await shareLoopbackPort(this.#netns, port);
-    this.#process = spawnSidelog(this.#container.args.map((arg) => this.#expand(arg)), this.#inside);
+    const { command: program, args = [] } = this.#container;
+    this.#process = spawnSidelog(args.map((arg) => this.#expand(arg)), { ...this.#inside, program });
     this.#process.stderr!.on('data', (chunk: Buffer) => (this.log += String(chunk)));
   }
 
@@ -189,9 +193,37 @@ export class Pod {
     return code;
   }
 
-  wipe(): void {
-    rmSync(`${this.#root}/data`, { recursive: true });
-    mkdirSync(`${this.#root}/data`);
+  /** The next start runs the container of `release`. The volume and the secrets stay, as in `helm upgrade`. */
+  upgrade(release: Release): void {
+    this.#container = release.container;
+  }
+
+  /** The folder that stands for the pod's volume. */
+  get #volume(): string {
+    return `${this.#root}/data`;
+  }
+
+  /** A bash command that runs its script's arguments in this pod, as `kubectl exec` does. */
+  get execCommand(): string {
+    const variables = Object.entries(this.#inside.env!).map(([name, value]) => `${name}=${quoted(value)}`);
+    const withHosts = quoted(`mount --bind ${this.#hosts} /etc/hosts && exec "$0" "$@"`);
+    return `${variables.join(' ')} ip netns exec ${this.#netns} unshare --mount sh -c ${withHosts} "\${@//\\/data/${this.#volume}}"`;
+  }
+
+  /** Returns a folder with what a disk snapshot of the running pod's volume would have. */
+  snapshot(): string {
+    const folder = temporaryFolder();
+    this.#process!.kill('SIGSTOP');
+    copyDirectory(this.#volume, folder);
+    this.#process!.kill('SIGCONT');
+    return folder;
+  }
+
+  /** Replaces the volume with an empty one, or with one from a snapshot. */
+  wipe(snapshot?: string): void {
+    rmSync(this.#volume, { recursive: true });
+    mkdirSync(this.#volume);
+    if (snapshot !== undefined) copyDirectory(snapshot, this.#volume);
   }
 
   /** Runs `sidelog ARGS` as `kubectl exec` does; with `env: {}` as another container of the pod. */
@@ -210,6 +242,7 @@ export class Pod {
   async ready(): Promise<void> {
     const deadlineMs = performance.now() + 90_000;
     for (const probe of ['startupProbe', 'livenessProbe', 'readinessProbe'] as const) {
+      if (this.#container[probe] === undefined) continue;
       const { port, path } = this.#container[probe].httpGet;
       while ((await this.get(port, path)) !== 200) {
         if (this.#process!.exitCode !== null || performance.now() > deadlineMs) throw new Error(`${probe} of ${this.name} fails: ${this.log}`);

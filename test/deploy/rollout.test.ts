@@ -9,16 +9,17 @@ const test = suite('deploy/rollout');
 const { conversionOf, nextStep } = await import(pathToFileURL(resolve('deploy/helm/files/rollout.mjs')).href);
 
 const STATES = ['ready', 'unready', 'crashed', 'terminating'];
+const MAINTENANCE = { 'sidelog/maintenance': 'true' };
 
 /** Such as 'old ready' or 'new crashed'. */
 function podOf(text: string, ordinal: number) {
   if (text === 'missing') return null;
   const [revision, state] = text.split(' ');
-  const isReady = state === 'ready' || state === 'terminating';
+  const isReady = ['ready', 'terminating', 'maintenance'].includes(state);
   return {
     metadata: {
       name: `log-${ordinal}`,
-      labels: { 'controller-revision-hash': revision },
+      labels: { 'controller-revision-hash': revision, ...(state === 'maintenance' && MAINTENANCE) },
       ...(state === 'terminating' && { deletionTimestamp: '2030-01-01T00:00:00Z' }),
     },
     status: {
@@ -30,9 +31,10 @@ function podOf(text: string, ordinal: number) {
   };
 }
 
-function stepFor(pods: string[], status = {}): string {
+function stepFor(pods: string[], status = {}, labels = {}): string {
   const set = {
     metadata: { name: 'log', generation: 2 },
+    spec: { template: { metadata: { labels } } },
     status: { observedGeneration: 2, updateRevision: 'new', availableReplicas: pods.length, ...status },
   };
   const { done, evict, remove } = nextStep(set, pods.map(podOf));
@@ -70,6 +72,19 @@ test('an upgrade that mends broken pods reaches them, and one that breaks a pod 
   assert.is(stepFor(['old crashed', 'old crashed', 'old ready']), 'remove log-1');
   assert.is(stepFor(['old unready', 'old unready', 'old unready']), 'remove log-2');
   assert.is(stepFor(['old ready', 'old ready', 'new crashed']), 'wait');
+});
+
+test('maintenance begins and ends for all pods, whichever of them are down', () => {
+  const entering = (...pods: string[]): string => stepFor(pods, {}, MAINTENANCE);
+  assert.is(entering('old ready', 'old ready', 'old terminating'), 'remove log-1');
+  assert.is(entering('old unready', 'old unready', 'new maintenance'), 'remove log-1');
+  assert.is(entering('old ready', 'missing', 'new crashed'), 'remove log-0');
+  assert.is(entering('new maintenance', 'new maintenance', 'missing'), 'wait');
+  assert.is(entering('new maintenance', 'new maintenance', 'new maintenance'), 'done');
+
+  assert.is(stepFor(['old maintenance', 'old maintenance', 'new unready']), 'remove log-1');
+  assert.is(stepFor(['old maintenance', 'old ready', 'old ready']), 'remove log-0');
+  assert.is(stepFor(['new unready', 'new ready', 'new ready']), 'wait');
 });
 
 test('a rolling update is turned into OnDelete, and the job keeps no claim to the field', () => {

@@ -14,6 +14,9 @@ const isReady = (pod) =>
   pod.metadata.deletionTimestamp === undefined &&
   (pod.status.conditions ?? []).some(({ type, status }) => type === 'Ready' && status === 'True');
 
+/** Takes a pod, or the template of the pods. In maintenance, a pod is ready although it runs no server. */
+const isInMaintenance = ({ metadata }) => metadata.labels['sidelog/maintenance'] === 'true';
+
 /** An unready server may still vote. */
 function hasRunningServer({ status }) {
   const containers = [...(status.initContainerStatuses ?? []), ...(status.containerStatuses ?? [])];
@@ -33,6 +36,10 @@ export function nextStep(set, pods) {
   // An upgrade may be the cure for a broken pod. It is replaced where that takes nothing more away.
   const costsNothing = (pod) => !hasRunningServer(pod) || down.length === 1 || down.length === pods.length;
   const isLeaving = (pod) => pod?.metadata.deletionTimestamp !== undefined;
+  // Maintenance stops all servers at once, and afterwards none can become ready without the others.
+  const isSwitching = (pod) => isInMaintenance(set.spec.template) || isInMaintenance(pod);
+  const switching = pods.findLast((pod) => isOutdated(pod) && !isLeaving(pod) && isSwitching(pod));
+  if (switching !== undefined) return { remove: switching };
   const broken = down.findLast((pod) => isOutdated(pod) && !isLeaving(pod) && costsNothing(pod));
   if (broken !== undefined) return { remove: broken };
   if (down.length > 0) {

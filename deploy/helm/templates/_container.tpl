@@ -1,7 +1,12 @@
 {{- define "sidelog.container" -}}
+{{- $inMaintenance := include "sidelog.inMaintenance" . -}}
 - name: sidelog
   image: {{ include "sidelog.image" . }}
   imagePullPolicy: {{ .Values.image.pullPolicy }}
+  {{- if $inMaintenance }}
+  # Process 1 of a container ignores SIGTERM unless it has a handler.
+  command: [sh, -c, 'trap "exit 0" TERM INT; echo "maintenance is set, so no server runs"; while sleep 1; do :; done']
+  {{- else }}
   args:
     - serve
     - --config=/etc/sidelog/config/settings.json
@@ -41,6 +46,7 @@
     {{- else if (.Values.kafka).advertise }}
     {{- fail "kafka.advertise: also set kafka.enabled" }}
     {{- end }}
+  {{- end }}
   env:
     - { name: POD, valueFrom: { fieldRef: { fieldPath: metadata.name } } }
     # Not flags, so that the commands of `kubectl exec` have them too.
@@ -68,6 +74,8 @@
     {{- if .Values.metrics.enabled }}
     - { name: sidelog-metrics, containerPort: 9400 }
     {{- end }}
+  {{- /* Without probes, a pod in maintenance is ready, so that Helm and Kubernetes can wait for it and replace it. */}}
+  {{- if not $inMaintenance }}
   {{- if .Values.app.containers }}
   restartPolicy: Always
   {{- end }}
@@ -85,6 +93,7 @@
     httpGet: { path: /livez, port: 8400 }
     timeoutSeconds: 5
     failureThreshold: 6
+  {{- end }}
   resources: {{ toJson .Values.resources }}
   securityContext: {{ include "sidelog.securityContext" . }}
   volumeMounts:

@@ -39,6 +39,14 @@ app.kubernetes.io/managed-by: {{ .Release.Service }}
 {{ if and (dig "enabled" true (.Values.rollout | default dict)) (gt (int .Values.replicas) 1) (not (include "sidelog.bucket" .)) }}yes{{ end }}
 {{- end }}
 
+{{/* Not empty when the pods start with their volumes, but without a server. */}}
+{{- define "sidelog.inMaintenance" -}}
+{{- if .Values.maintenance }}
+{{- if include "sidelog.bucket" . }}{{ fail "maintenance: pods with a bucket have no volumes to work on; see docs/operating/bucket.md" }}{{ end -}}
+yes
+{{- end }}
+{{- end }}
+
 {{/* The number of pods of an installed StatefulSet that still has a rolling update; empty for any other. */}}
 {{- define "sidelog.podsToHold" -}}
 {{- if include "sidelog.hasRollout" . }}

@@ -1,5 +1,6 @@
 {{- $name := include "sidelog.name" . -}}
 {{- $bucket := include "sidelog.bucket" . -}}
+{{- $inMaintenance := include "sidelog.inMaintenance" . -}}
 apiVersion: apps/v1
 kind: {{ empty $bucket | ternary "StatefulSet" "Deployment" }}
 {{ include "sidelog.metadata" (list . "") }}
@@ -41,6 +42,9 @@ spec:
       labels:
         {{- include "sidelog.selector" . | nindent 8 }}
         {{- include "sidelog.extraLabels" (list .Values.commonLabels .Values.podLabels) | indent 8 }}
+        {{- if $inMaintenance }}
+        sidelog/maintenance: "true"
+        {{- end }}
       annotations:
         # Other settings need a restart. Certificates and policy do not.
         checksum/settings: {{ include "sidelog.settings" . | sha256sum | quote }}
@@ -79,7 +83,7 @@ spec:
                   matchLabels:
                     {{- include "sidelog.selector" . | nindent 20 }}
         {{- end }}
-      {{- if .Values.app.containers }}
+      {{- if and .Values.app.containers (not $inMaintenance) }}
       initContainers:
         {{- include "sidelog.container" . | nindent 8 }}
       containers:
