@@ -32,15 +32,16 @@ test('upgrade, replace, move, make room, back up, restore and recover lose nothi
     ['reference/cluster', 'Move a data directory'],
     ['emergencies/full-disk', 'Commands'],
     ['operating/backup'],
+    ['emergencies/restore-a-backup', 'Commands'],
     ['emergencies/lost-majority', 'Commands'],
   ];
-  const [upgrade, replace, rename, move, room, restore, recover] = sections.map(([page, heading]) =>
+  const [upgrade, replace, rename, move, room, backUp, restore, recover] = sections.map(([page, heading]) =>
     blocksOf(`docs/${page}.md`, 'sh', heading).map(onHosts).join(''),
   );
   const { nodes, secret } = await TestCluster.prepare(4);
   const lose = 'kill -9 $(cat b.pid c.pid); wait $(cat b.pid c.pid) || true; rm -r b c\n';
   const healthy = 'sidelog cluster status --wait\n';
-  const steps = ['', upgrade, replace, move, room, restore + healthy, lose + recover + healthy, rename];
+  const steps = ['', upgrade, replace, move, room, backUp + restore + healthy, lose + recover + healthy, rename];
   const script = `
     sidelog() { "$NODE" "$BUILT" "$@"; }
     launch() {
@@ -61,6 +62,7 @@ test('upgrade, replace, move, make room, back up, restore and recover lose nothi
     }
     runuser() { shift 3; "$@"; }
     chown() { test -d $3; }
+    install() { shift 7; mkdir "$1"; }
     holds() {
       seq $1 | sidelog produce default --resume test --timeout 2m | grep '"records":1,'
       until [ "$(sidelog consume default --to $a)" = "$(seq $1)" ]; do sleep 0.2; done
