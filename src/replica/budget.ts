@@ -3,6 +3,7 @@
 //
 // Invariant: the budget refuses records and nothing else, so a full log can always be read, passed and trimmed.
 import { RoomFor } from './context.ts';
+import { isArchive } from './modules/described-positions.ts';
 import { FORWARDS } from './modules/forwards/forwards.ts';
 import { SKIPPED_RANGES } from './modules/skipped-ranges.ts';
 import type { LogReplica } from './replica.ts';
@@ -67,12 +68,14 @@ const RETAINED_SHARE = 0.75;
 /**
  * For a leader: the offset up to which drop-read may delete records despite the log's retention. A forward turns on
  * drop-read without being asked, so a retention that the application declares takes precedence until room is needed.
+ * A mirror that only its source's readers have read also keeps its records until then.
  */
 export function droppableOffset(replica: LogReplica): number {
-  const { context, descriptor, overlay, log, logStart } = replica;
+  const { context, descriptor, overlay, state, log, logStart } = replica;
   const { retainMs, retainBytes } = descriptor.settings;
   const hasRetention = retainMs !== 0 || retainBytes !== 0;
-  if (!hasRetention || !overlay.modules.has(FORWARDS) || context.space.isLow === true) return Infinity;
+  const keepsRead = (hasRetention && overlay.modules.has(FORWARDS)) || isArchive(state.modules, state.positions.size);
+  if (!keepsRead || context.space.isLow === true) return Infinity;
   const bytesMax = RETAINED_SHARE * (overlay.stream.rules.budgetBytes || Infinity);
   const retained = log.segmentSummaries().filter(({ nextOffset }) => nextOffset > logStart);
   return startOfNewest(retained, bytesMax);

@@ -146,6 +146,8 @@ export interface ReplicaContext {
   isNamedByMirror?: (log: Pick<LogDescriptor, 'name' | 'settings'>) => boolean;
   /** What the log's mirror in this node's settings knows: its source's URL, and why it may lack records, or ''. */
   describeMirror?: (replica: LogReplica) => { readonly source: string; readonly trouble: string } | null;
+  /** Creates a cron of a promoted log's description. Rejects with ProtocolError. */
+  createDescribedCron?: (replica: LogReplica, name: string) => Promise<void>;
   /** Called when a replica becomes the leader, before it appends any entry. */
   onLeading?: (replica: LogReplica) => void;
   /** The notes that features add to this node's part of the cluster's status. */

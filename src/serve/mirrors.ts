@@ -1,6 +1,7 @@
 // Handles MIRROR_ROLE. A promotion needs neither the source nor the mirror's settings.
 import { findHead } from '../node/topics.ts';
 import { requireWritable } from '../replica/admission.ts';
+import { awaitsForwards } from '../replica/modules/described-positions.ts';
 import { COPIED_POSITIONS, MIRROR, NO_PROGRESS, roleOf } from '../replica/modules/mirror.ts';
 import { MIRROR_HISTORY, spansOf } from '../replica/modules/mirror-history.ts';
 import type { ModuleStates } from '../replica/modules/states.ts';
@@ -17,7 +18,8 @@ export const MIRROR_HANDLERS: Handlers = handler(MIRROR_ROLE, async (request, re
   const { mirrorRole, promotePartitions } = await import('./topics/mirrors.ts');
   const { modules, overlay, descriptor, context } = replica;
   const { service } = request;
-  const { log, promotes } = request.fields;
+  const { log, promotes, wantsReport } = request.fields;
+  const promotion = promotes ? await import('./promotion/promotion.ts') : null;
   const head = promotes && !request.isServer ? findHead(service.parts.directory, descriptor) : null;
   if (head !== null && (context.isNamedByMirror?.(head.log) || (await mirrorRole(service, head.log))))
     throw invalidTopic(`${log} is a partition: promote the topic ${head.log.name}`);
@@ -27,6 +29,7 @@ export const MIRROR_HANDLERS: Handlers = handler(MIRROR_ROLE, async (request, re
     return { ...describeRole(replica, replica.state), source };
   requireWritable(replica);
   const warnings = promotes ? warningsOf(replica) : [];
+  if (promotion !== null) warnings.push(...promotion.beginPromotion(replica));
   // A partition may have no mark yet when its head is promoted.
   if (promotes && (overlay.isMirror || request.isServer)) {
     modules.stage(MIRROR, { ...(modules.view(MIRROR).current ?? NO_PROGRESS), role: MirrorRole.PROMOTED });
@@ -38,9 +41,13 @@ export const MIRROR_HANDLERS: Handlers = handler(MIRROR_ROLE, async (request, re
     ? modules.committed(deadlineMs)
     : modules.confirmed(deadlineMs));
   if (promotes && role === MirrorRole.NONE) throw invalidTopic(`${log} is not a mirror`);
-  if (promotes && descriptor.settings.partitionCount !== undefined)
-    warnings.push(...(await promotePartitions(service, descriptor)));
-  return { ...description, warnings, source };
+  if (promotion === null) return { ...description, source };
+  const promoted =
+    descriptor.settings.partitionCount === undefined
+      ? await promotion.finishPromotion(service, replica)
+      : promotion.joinPartitions(await promotePartitions(service, descriptor));
+  warnings.push(...promoted.warnings);
+  return { ...description, warnings, source, report: wantsReport && promoted.report };
 });
 
 function describeRole(
@@ -77,6 +84,7 @@ function releaseSourceReaders(replica: LogReplica): string[] {
   const { name: log, overlay, modules, writes } = replica;
   const offset = overlay.positions.get(SOURCE_READERS);
   if (offset === NONE || !modules.view(COPIED_POSITIONS).names.has(SOURCE_READERS)) return [];
+  if (awaitsForwards(overlay.modules)) return [];
   if (offset < overlay.nextOffset) return [explainSourceReaders(log, offset)];
   writes.stagePosition(SOURCE_READERS, NONE);
   writes.flushPositions();

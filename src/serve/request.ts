@@ -9,7 +9,7 @@ import { ProtocolError } from '../wire/errors.ts';
 import type * as declared from '../wire/operation.ts';
 import { evaluate } from '../wire/operation.ts';
 import type { Op } from '../wire/ops.ts';
-import type { Client } from './client.ts';
+import { type Client, Errand } from './client.ts';
 import type { Audited, Handlers, NodeService } from './service.ts';
 import type { WithLog } from './tasks.ts';
 import { lacksVersion, withVersion } from './version.ts';
@@ -106,6 +106,21 @@ export class LogRequest<Fields extends declared.LogFields, Response> implements 
       if (reply !== undefined) this.respond(reply);
     };
     service.withLog(client, op, id, fields.log, fields.logUid, this.permission, run, this.#audit);
+  }
+
+  /**
+   * Returns the log's location if the request comes from a local client and must be forwarded, otherwise
+   * null.
+   */
+  placeElsewhere(): Place | null {
+    const { service, client, op, fields } = this;
+    const { session } = client;
+    if (service.parts.directory.cluster === null || session.isForwarded || session instanceof Errand)
+      return null;
+    const place = service.find(fields.log, fields.logUid?.toString('hex') ?? null);
+    if (place === null || !service.parts.policy.allows(session.identity, this.permission, fields.log))
+      return null;
+    return service.forwarder.mustPass(op, place) ? place : null;
   }
 
   /** Sends the response, or the ProtocolError with which the promise rejects. */

@@ -152,6 +152,8 @@ const OPS = {
   ABANDON_LOG: { code: 0x75, kind: REQUEST, feature: 0, route: 'here', effect: 'change' },
   /** Private: `sidelog log promote`. */
   MIRROR_ROLE: { code: 0x09, kind: REQUEST, feature: 0, route: 'leader-state', effect: 'change' },
+  /** Private: a mirror follows its source's readers (operations/mirror-readers.ts). */
+  DESCRIBE_READERS: { code: 0x08, kind: REQUEST, feature: 0, route: 'replica', effect: 'none' },
   /** Private: a mirror or a node sets a soft position (operations/soft-positions.ts). */
   SOFT_POSITION: { code: 0x0a, kind: REQUEST, feature: 0, route: 'leader-state', effect: 'change' },
   /** Private: `sidelog log unfence`. */

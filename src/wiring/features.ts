@@ -7,6 +7,7 @@ import type { Alarm } from '../features/cron/stats.ts';
 import { GroupService } from '../features/groups/service.ts';
 import { KeyIndexService } from '../features/key-index/service.ts';
 import { KeyStreamService } from '../features/key-streams/service.ts';
+import { READER_HANDLERS } from '../features/mirrors/readers/handlers.ts';
 import { addKafkaOnDemand } from '../kafka/service.ts';
 import { LossWatch } from '../node/loss-watch.ts';
 import type { Node } from '../node/node.ts';
@@ -36,6 +37,7 @@ export function attachFeatures(node: Node, service: NodeService, alarm: Alarm | 
   service.addHandlers(SENDER_HANDLERS);
   service.addHandlers(HANDOFF_HANDLERS);
   service.addHandlers(MIRROR_HANDLERS);
+  service.addHandlers(READER_HANDLERS);
   service.addHandlers(SOFT_POSITION_HANDLERS);
   addKafkaOnDemand(service);
   const senders = new SenderWatch(node);

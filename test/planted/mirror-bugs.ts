@@ -98,8 +98,8 @@ export const mirrorBugs: readonly Patch[] = [
     replace: "MUT('takeover-forgets-earlier-source') ? [] : (role?.lineage?.spans ?? [])",
   },
   {
-    file: 'src/features/mirrors/positions.ts',
-    find: 'offset === Infinity ?',
-    replace: "offset === Infinity || MUT('standby-drops-jobs') ?",
+    file: 'src/replica/modules/described-readers.ts',
+    find: "'offset' in reader) lowest",
+    replace: "'offset' in reader && !MUT('standby-drops-jobs')) lowest",
   },
 ];

@@ -24,6 +24,7 @@ import * as schedules from '../../src/wire/schedules/schedules.ts';
 import { SOFT_POSITION } from '../../src/wire/operations/soft-positions.ts';
 import { SenderAction, sendersRequest } from '../../src/wire/forwards/senders.ts';
 import { encode, records } from '../replica/support.ts';
+import { DESCRIBE_READERS } from '../../src/wire/operations/mirror-readers.ts';
 import { MIRROR_ROLE } from '../../src/wire/operations/mirrors.ts';
 
 export const ALL = ['read', 'produce', 'consume', 'admin'] as const;
@@ -128,6 +129,7 @@ export const REQUESTS: Readonly<Partial<Record<keyof typeof Op, Case>>> = {
   DELETE_CRON: ask('admin', cron.namedCronRequest, { name: 'c' }),
   DELETE_GROUP: ask('admin', groups.deleteGroupRequest, { group }),
   MIRROR_ROLE: ask('admin', MIRROR_ROLE.request, { promotes: 1 }),
+  DESCRIBE_READERS: ask('read', DESCRIBE_READERS.request, { feed: 0, version: 0, waitMs: 0, isLinearizable: false, withMirrorPositions: false }),
   SOFT_POSITION: ask('consume', SOFT_POSITION.request, { name: 'p', reader: 0, action: 0, offset: 0 }),
   UNFENCE: ask('admin', deleteLogRequest, {}),
   RECOVER_LOG: ask('admin', recoverLogRequest, {}),

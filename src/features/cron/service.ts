@@ -55,6 +55,8 @@ export class CronService implements LeaderService<CronLeader> {
   constructor(service: NodeService, node: Node) {
     this.#node = node;
     node.leaderWork.add(this);
+    node.context.createDescribedCron = async (replica, name) =>
+      (await this.#load()).createDescribed(this.#callOn(replica, service.deadline()), name);
     service.addHandlers({
       ...this.#handler(SET_CRON, (engine) => engine.set),
       ...this.#handler(DELETE_CRON, (engine) => engine.remove),

@@ -3,6 +3,9 @@
 // Invariants: every record that the position passes is counted as sent, dead, lost or discarded. A dead
 // record also counts as lost if its dead letter is deleted while it is queued for resending. A change
 // carries the row that it was based on, and is dropped if another change came first.
+import { releaseForward } from '../../replica/modules/described-positions.ts';
+import { uncreated } from '../../replica/modules/described-readers.ts';
+import { ReaderKind } from '../../wire/operations/mirror-readers.ts';
 import { isDeepStrictEqual } from 'node:util';
 import { ACCEPTED_LOSS, replayStartOf } from '../../replica/modules/accepted-loss.ts';
 import type { RedriveState } from '../../replica/modules/forwards/forward-redrive.ts';
@@ -111,9 +114,13 @@ export class ForwardPosition {
     return this.redrive;
   }
 
-  /** Creates the position at the start of the log, unless it exists. */
+  /** Creates the position unless it exists: at the start of the log, or where a promoted log keeps records for it. */
   create(): void {
-    if (this.#find() !== undefined) return;
+    if (this.#find() === undefined) this.#createRow();
+    releaseForward(this.#replica, this.#name);
+  }
+
+  #createRow(): void {
     if (isCompacted(this.#replica)) throw notWhileCompacted(this.#replica.name, AS_SOURCE);
     requireNoGrowth(this.#replica);
     const { logStart, descriptor, context, state, log } = this.#replica;
@@ -121,7 +128,9 @@ export class ForwardPosition {
     // A recent loss may have destroyed every entry of this forward.
     const mayHaveExisted =
       state.modules.has(ACCEPTED_LOSS) && replayStartOf(state.modules) + 1 >= log.firstIndex;
-    const row = newForwardRow(descriptor.uid, this.#name, mayHaveExisted ? salvagedSeries(id) : id, logStart);
+    const described = uncreated(this.#replica, ReaderKind.FORWARD, this.#name);
+    const start = Math.max(logStart, described?.reader.offset ?? 0);
+    const row = newForwardRow(descriptor.uid, this.#name, mayHaveExisted ? salvagedSeries(id) : id, start);
     this.#stage({ kind: ForwardChangeKind.PUT, row });
   }
 

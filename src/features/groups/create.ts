@@ -2,6 +2,7 @@
 import { isDeepStrictEqual } from 'node:util';
 import { RoomFor } from '../../replica/context.ts';
 import { isCompacted, notWhileCompacted } from '../../replica/modules/compaction/compaction.ts';
+import { Outcome, settle, uncreated } from '../../replica/modules/described-readers.ts';
 import { type Fairness, GroupChangeType } from '../../replica/modules/groups/group-changes.ts';
 import { type GroupRows, usesFairness } from '../../replica/modules/groups/group-rows.ts';
 import { GROUPS } from '../../replica/modules/groups/groups.ts';
@@ -16,6 +17,7 @@ import { GROUPS_MAX } from '../../wire/groups/groups.ts';
 import { isDefaultDeadLog } from '../../wire/groups/log-names.ts';
 import type { ResponseOf } from '../../wire/operation.ts';
 import type { CREATE_GROUP } from '../../wire/operations/groups.ts';
+import { ReaderKind } from '../../wire/operations/mirror-readers.ts';
 import { Durability, From, Op } from '../../wire/ops.ts';
 import { prepareDeadLog, prepareDefaultDeadLog } from './dead-letters/dead-log.ts';
 import { refusalOf, refuseByState, stageChange } from './leader.ts';
@@ -63,8 +65,8 @@ async function create(creation: Creation): Promise<Response> {
   if (late !== null) return answerByState(creation, late);
   const { logStart, nextOffset } = replica.overlay;
   const named = asked.from === From.EARLIEST ? logStart : asked.from === From.NEXT ? nextOffset : value;
-  const resumed = asked.isDefaultStart && replica.modules.view(GROUPS).deleted.offsetOf(asked.group);
-  const start = resumed ?? named;
+  const start = (asked.isDefaultStart && defaultStartOf(replica, asked.group)) ?? named;
+  settleDescribed(request, replica);
   const series = replica.context.randomBytes(SERIES_SIZE).toString('hex');
   const copy = replica.modules.view(GROUPS).get(asked.group);
   if (copy !== undefined) {
@@ -94,6 +96,20 @@ async function create(creation: Creation): Promise<Response> {
   const knowsBacklog = request.op === Op.DEFINE_GROUP || request.fields.wantsBacklog;
   const backlog = knowsBacklog && nextOffset > group.next ? nextOffset - group.next : undefined;
   return { created: 1, backlog };
+}
+
+/** A group continues where that of a promoted log's source was, or where a deleted group of its name stopped. */
+function defaultStartOf(replica: LogReplica, group: string): number | undefined {
+  const described = uncreated(replica, ReaderKind.GROUP, group);
+  return described?.reader.offset ?? replica.modules.view(GROUPS).deleted.offsetOf(group);
+}
+
+/** The group must be created in the same turn. It then shares an entry with the end of its described row. */
+function settleDescribed({ fields, isServer }: Request, replica: LogReplica): void {
+  const described = uncreated(replica, ReaderKind.GROUP, fields.group);
+  if (described === undefined) return;
+  replica.modules.flushNow();
+  settle(replica, described, isServer ? Outcome.CREATED : Outcome.KEPT);
 }
 
 /** Prepares the dead-letter log, and returns the configuration with that log's name. */

@@ -1,10 +1,8 @@
 // The steps that requests about groups add to serve/request.ts: checking the leader and finding the group.
 import { partitionOfLog } from '../../node/topics.ts';
-import type { Place } from '../../node/directory.ts';
 import type { RoomFor } from '../../replica/context.ts';
 import { GROUPS } from '../../replica/modules/groups/groups.ts';
 import type { LogReplica } from '../../replica/replica.ts';
-import { Errand } from '../../serve/client.ts';
 import { type Incoming, LogRequest, type Reply } from '../../serve/request.ts';
 import { mayReadRecords } from '../../serve/permissions/sources.ts';
 import { ErrorCode, ProtocolError } from '../../wire/errors.ts';
@@ -43,21 +41,6 @@ export class GroupRequest<Fields extends LogFields, Response = unknown> extends 
   /** Whether the client may see text that quotes this log's records. */
   mayRead(replica: LogReplica): boolean {
     return mayReadRecords(this.service.parts.policy, this.client.session.identity, replica);
-  }
-
-  /**
-   * Returns the log's location if the request comes from a local client and must be forwarded, otherwise
-   * null.
-   */
-  placeElsewhere(): Place | null {
-    const { service, client, op, fields } = this;
-    const { session } = client;
-    if (service.parts.directory.cluster === null || session.isForwarded || session instanceof Errand)
-      return null;
-    const place = service.find(fields.log, fields.logUid?.toString('hex') ?? null);
-    if (place === null || !service.parts.policy.allows(session.identity, this.permission, fields.log))
-      return null;
-    return service.forwarder.mustPass(op, place) ? place : null;
   }
 
   /** Runs `work` if this node leads the log, accepts writes and has `room` on its disk. */

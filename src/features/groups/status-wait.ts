@@ -1,9 +1,10 @@
-// A JOB_STATUS request that waits for a job's outcome. The connection treats it like a long-polling FETCH.
+// A request that waits for a change of state, such as JOB_STATUS for a job's outcome.
+// The connection treats it like a long-polling FETCH.
 import type { Client, Fetching } from '../../serve/client.ts';
 import type { NodeService } from '../../serve/service.ts';
 import { NOT_QUEUED, type Waiting } from '../../serve/tasks.ts';
 import { ErrorCode, type ErrorOptions } from '../../wire/errors.ts';
-import { Op } from '../../wire/ops.ts';
+import type { Op } from '../../wire/ops.ts';
 
 export class StatusWait implements Fetching, Waiting {
   bucket = NOT_QUEUED;
@@ -13,19 +14,25 @@ export class StatusWait implements Fetching, Waiting {
   isAbandoned = false;
   readonly #service: NodeService;
   readonly #client: Client;
+  readonly #op: Op;
   readonly #id: number;
   #untilMs: number;
   #wake: (() => void) | null = null;
 
   /** The caller must call `end`. */
-  constructor({ service, client, id }: { service: NodeService; client: Client; id: number }, waitMs: number) {
+  constructor(
+    { service, client, op, id }: { service: NodeService; client: Client; op: Op; id: number },
+    waitMs: number,
+    kind: 'fetch' | 'key' = 'fetch',
+  ) {
     this.#service = service;
     this.#client = client;
+    this.#op = op;
     this.#id = id;
     this.#untilMs = service.clockMs + waitMs;
     client.fetches.set(id, this);
     if (waitMs === 0) return;
-    this.waiting = client.session.toWaiting(id, 'fetch');
+    this.waiting = client.session.toWaiting(id, kind);
     if (!this.waiting) this.fail(ErrorCode.TOO_MANY_INFLIGHT, { limit: client.waitsMax });
   }
 
@@ -60,7 +67,7 @@ export class StatusWait implements Fetching, Waiting {
 
   fail(code: ErrorCode, options: ErrorOptions = {}): void {
     this.drop();
-    this.#client.fail(this.#id, Op.JOB_STATUS, code, options);
+    this.#client.fail(this.#id, this.#op, code, options);
   }
 
   end(): void {

@@ -1,9 +1,10 @@
-// Copies the source's positions into a plain mirror.
+// Shows the source's positions in a plain mirror. They come from its description, or from a source that has none.
 //
 // Invariant: drop-read never deletes a record here that a reader of the source still needs.
 import { COPIED_POSITIONS } from '../../replica/modules/mirror.ts';
+import { assert } from '../../wire/assert.ts';
 import { NONE } from '../../wire/limits.ts';
-import { SOURCE_READERS } from '../../wire/operations/mirrors.ts';
+import { MirrorRole, SOURCE_READERS } from '../../wire/operations/mirrors.ts';
 import type { Copy } from './copy.ts';
 import type { SourceLog } from './source.ts';
 
@@ -12,7 +13,7 @@ interface Position {
   readonly offset: number;
 }
 
-/** `own` is the mirror's position at the source, which is not copied. */
+/** For a source without a description. `own` is the mirror's position there, which is not copied. */
 export async function copyPositions(copy: Copy, source: SourceLog, own: string | null): Promise<void> {
   const listed = (await source.positions()).filter(({ name }) => name !== own);
   if (!copy.replica.overlay.stream.rules.dropRead) return store(copy, listed);
@@ -44,19 +45,33 @@ async function neededByOlderSource(
   return Math.max(0, sourceBase + copy.replica.overlay.logStart - localBase);
 }
 
+/** Translates a reader's offset in the source. The result is at most the mirror's end. */
+export function localOffsetOf(copy: Copy, offset: number): number {
+  const { next, sourceBase, localBase, isTable } = copy.progress;
+  const { logStart, nextOffset } = copy.replica.overlay;
+  // The place of an offset in a table or before the last jump is unknown, so its reader starts over.
+  const local = isTable || offset < sourceBase ? logStart : localBase + Math.min(offset, next) - sourceBase;
+  return Math.min(local, nextOffset);
+}
+
+function store(copy: Copy, listed: readonly Position[]): void {
+  storePositions(
+    copy,
+    listed.map(({ name, offset }) => ({ name, offset: localOffsetOf(copy, offset) })),
+  );
+}
+
 /** Makes the copied positions equal to `wanted`, except for those that a local client has written. */
-function store(copy: Copy, wanted: readonly Position[]): void {
+export function storePositions(copy: Copy, wanted: readonly Position[]): void {
   const { modules, overlay, writes, state } = copy.replica;
-  const { next, sourceBase, localBase } = copy.progress;
+  assert(copy.progress.role === MirrorRole.MIRROR, 'only a mirror copies positions');
   const { names } = modules.view(COPIED_POSITIONS);
   const { dropRead } = overlay.stream.rules;
   // An added partition has a position at 0 for each reader of its topic, including the local ones.
   const deleted = new Set([...names].filter((name) => !dropRead || overlay.positions.get(name) !== 0));
   if (names.has(SOURCE_READERS)) deleted.add(SOURCE_READERS);
-  for (const { name, offset } of wanted) {
+  for (const { name, offset: local } of wanted) {
     deleted.delete(name);
-    // The place of an offset before the last jump is unknown, so its reader starts over.
-    const local = offset < sourceBase ? overlay.logStart : localBase + Math.min(offset, next) - sourceBase;
     const current = overlay.positions.get(name);
     const mayWrite = current === NONE ? overlay.positions.size < state.positions.limit : names.has(name);
     if (!mayWrite || current === local) continue;

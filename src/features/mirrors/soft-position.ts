@@ -26,6 +26,7 @@ export class SourceHold {
   /** The offset that the source has, or NONE if it has no soft position for this mirror. */
   #reported = NONE;
   #renewAtMs = 0;
+  #marked = { next: NONE, untilMs: 0 };
 
   constructor(mirror: Mirror, copy: Copy, source: SourceLog) {
     this.#mirror = mirror;
@@ -54,6 +55,14 @@ export class SourceHold {
     const exists = await this.#source.changeSoftPosition(this.#name, SoftAction.MOVE, next);
     this.#reported = exists ? next : NONE;
     this.#renewAtMs = clockMs + (exists ? RENEW_EVERY_MS : RETRY_MS);
+  }
+
+  /** Tells the source that the position belongs to a mirror. It forgets that with the position, so this is repeated. */
+  async mark(position: string, next: number): Promise<void> {
+    const { clockMs } = this.#mirror.service;
+    if (next === this.#marked.next || clockMs < this.#marked.untilMs) return;
+    await this.#source.changeSoftPosition(position, SoftAction.MARK, 0);
+    this.#marked = { next, untilMs: clockMs + RENEW_EVERY_MS };
   }
 
   /** Deletes the soft position of a mirror that has been given a `position` since. */

@@ -5,9 +5,10 @@ import { ErrorCode, ProtocolError } from '../../wire/errors.ts';
 import type { Layout, Values } from '../../wire/layout.ts';
 import { NONE } from '../../wire/limits.ts';
 import * as messages from '../../wire/messages.ts';
-import type { ResponseOf } from '../../wire/operation.ts';
+import type { FieldsOf, ResponseOf } from '../../wire/operation.ts';
 import { DESCRIBE_BUDGET } from '../../wire/operations/budget.ts';
 import { DESCRIBE_COMPACTION } from '../../wire/operations/compaction.ts';
+import { DESCRIBE_READERS, type ReadersResponse } from '../../wire/operations/mirror-readers.ts';
 import { MIRROR_ROLE, type RoleResponse } from '../../wire/operations/mirrors.ts';
 import { SOFT_POSITION, type SoftAction, SoftReader } from '../../wire/operations/soft-positions.ts';
 import { FETCH_LINEARIZABLE, From, Op } from '../../wire/ops.ts';
@@ -23,9 +24,9 @@ export const UNKNOWN_BATCH_SIZE = 1024 * 1024;
 
 const DAMAGED = 'the source is damaged: restore it, or trim past the damage';
 
+const UNSUPPORTED: readonly number[] = [ErrorCode.UNKNOWN_OP, ErrorCode.UNSUPPORTED_FEATURE];
 const WITHOUT_SOFT_POSITION: readonly number[] = [
-  ErrorCode.UNKNOWN_OP,
-  ErrorCode.UNSUPPORTED_FEATURE,
+  ...UNSUPPORTED,
   ErrorCode.LOG_STOPPED,
   ErrorCode.FORBIDDEN,
   ErrorCode.STORAGE_FULL,
@@ -105,6 +106,13 @@ export class SourceLog {
     return frame === undefined ? null : response.read(new Reader(frame));
   }
 
+  /** Resolves with null if the source runs release 0.10, or is below active version 10. */
+  async readers(fields: Omit<FieldsOf<typeof DESCRIBE_READERS>, 'log'>): Promise<ReadersResponse | null> {
+    const { op, request, response } = DESCRIBE_READERS;
+    const [frame] = await this.#frames(op, request, fields);
+    return frame === undefined ? null : response.read(new Reader(frame));
+  }
+
   async positions(): Promise<messages.PositionInfo[]> {
     const frames = await this.#frames(Op.LIST_POSITIONS, messages.listPositionsRequest, {});
     return frames.flatMap((frame) => messages.listPositionsResponse.read(new Reader(frame)).positions);
@@ -136,6 +144,7 @@ export class SourceLog {
       const { status, code, message } = error;
       if (op === Op.PUT_POSITION && status === ErrorCode.STORAGE_FULL) return [];
       if (op === Op.MIRROR_ROLE && status === ErrorCode.UNSUPPORTED_FEATURE) return [];
+      if (op === Op.DESCRIBE_READERS && UNSUPPORTED.includes(status)) return [];
       if (op === Op.SOFT_POSITION && status === ErrorCode.FORBIDDEN) this.#mayConsume = false;
       if (op === Op.SOFT_POSITION && WITHOUT_SOFT_POSITION.includes(status)) return [];
       if (status === ErrorCode.DATA_LOSS) throw new ForwardError('held', `${DAMAGED}; ${message}`);

@@ -11,6 +11,7 @@ import type { MirrorStatus } from '../../wire/statistics.ts';
 import { agesOf, storedAges } from './ages.ts';
 import { limitsOf, optionsToKeepAsMuch, ownLimits } from './limits.ts';
 import type { Mirrors } from './mirrors.ts';
+import { warnOfRefusal, warnOfUnfinishedPromotion } from './readers/warnings.ts';
 import type { MirrorSettings, MirrorTask } from './task.ts';
 
 const UNKNOWN = {
@@ -54,7 +55,10 @@ function statusOf(replica: LogReplica, mirrors: Mirrors | null): MirrorStatus | 
   const { name: log, descriptor, group, condition } = replica;
   const stored = currentOf(replica.state.modules, MIRROR);
   const settings = mirrors?.mirrorOf(descriptor);
-  const keptWarning = stored?.role === MirrorRole.PROMOTED ? warnOfKeptRecords(replica) : '';
+  const keptWarning =
+    stored?.role === MirrorRole.PROMOTED
+      ? warnOfUnfinishedPromotion(replica) || warnOfKeptRecords(replica)
+      : '';
   if (settings === undefined && stored?.role !== MirrorRole.MIRROR && keptWarning === '') return null;
   const { role, next, lost, loadEnd } = stored ?? NO_PROGRESS;
   const task = mirrors?.tasks.get(replica);
@@ -70,7 +74,7 @@ function statusOf(replica: LogReplica, mirrors: Mirrors | null): MirrorStatus | 
   if (condition.writes !== 0) return { ...status, staleMs, state: 'retrying', lastError: condition.message };
   if (task === undefined || task.loop.isStopped) return { ...status, staleMs };
   const state = loadEnd !== NONE ? 'loading' : task.behind === null ? 'starting' : 'following';
-  const warning = warnOfLimits(settings, task);
+  const warning = warnOfLimits(settings, task) || warnOfRefusal(settings.log, task);
   return { ...status, staleMs, state, behind: task.behind, warning, ...task.loop.failure };
 }
 

@@ -19,6 +19,7 @@ import { agesOf } from './ages.ts';
 import { Copy } from './copy.ts';
 import { PAGE_SIZE_MIN, type PageMemory, type Reservation } from './page-memory.ts';
 import { copyPositions } from './positions.ts';
+import { ReaderFollower } from './readers/follower.ts';
 import { OPEN_LOAD, resume, startLoad } from './resume.ts';
 import { RetryLoop } from './retry-loop.ts';
 import { adopt, alignSettings, alignTopic } from './setup.ts';
@@ -33,7 +34,7 @@ const WAIT_MS = 60_000;
 /** How often a mirror asks for new records while the node has no memory for its long poll. */
 const POLL_EVERY_MS = 200;
 const POSITIONS_EVERY_MS = 2_000;
-/** How often a head reads its source's settings. A standby, which polls for positions anyway, does the same. */
+/** How often a head reads its source's settings. A mirror with `copyPositions` does the same. */
 const PARTITIONS_EVERY_MS = 10_000;
 /** How often a mirror reads its source's settings, and stores the time at which it was current. */
 const SETTINGS_EVERY_MS = 600_000;
@@ -48,6 +49,8 @@ export interface MirrorSettings {
   /** The position that shows the mirror's progress at the source, and holds back its drop-read. */
   readonly position: string | null;
   readonly copiesPositions: boolean;
+  /** The mirror stores no description of its source's readers. */
+  readonly ignoresReaders?: boolean;
 }
 
 /** What the tasks of one `--mirror` share. */
@@ -67,6 +70,7 @@ export class MirrorTask implements LeaderTask {
   /** The number of offsets that the source is ahead, or null while its end is unknown. */
   behind: number | null = null;
   readonly copy: Copy;
+  readonly readers: ReaderFollower;
   readonly #mirror: Mirror;
   /** The monotonic time at which the mirror last had every record, or null. */
   #currentAtMs: number | null;
@@ -83,6 +87,7 @@ export class MirrorTask implements LeaderTask {
     this.loop = new RetryLoop(mirror.service, replica.name);
     this.#mirror = mirror;
     this.copy = new Copy(mirror.service, replica);
+    this.readers = new ReaderFollower(mirror, this.copy);
     const { clock } = replica.context;
     const currentMs = currentOf(replica.overlay.modules, MIRROR)?.currentMs ?? 0;
     const ageMs = agesOf(replica).ageMs(currentMs);
@@ -104,8 +109,14 @@ export class MirrorTask implements LeaderTask {
       : Math.max(0, Math.floor(clock.monotonicMs() - this.#currentAtMs));
   }
 
+  /** See `ReaderFollower.refresh`. A topic's head has no readers. */
+  async refreshReaders(): Promise<void> {
+    if (this.copy.replica.descriptor.settings.partitionCount === undefined) await this.readers.refresh();
+  }
+
   tick(): void {
     this.#sweep?.tick();
+    this.readers.tick();
     if (roleOf(this.copy.replica.overlay.modules) === MirrorRole.PROMOTED) this.stop();
   }
 
@@ -113,6 +124,7 @@ export class MirrorTask implements LeaderTask {
     if (!this.loop.isStopped) this.copy.replica.unpin();
     this.copy.isStopped = true;
     this.loop.stop();
+    this.readers.end();
     this.#sweep?.stop();
   }
 
@@ -129,6 +141,7 @@ export class MirrorTask implements LeaderTask {
           : this.#followTopic(source);
       });
     } finally {
+      this.readers.end();
       this.behind = null;
       this.#pageSize = PAGE_SIZE_MIN;
       this.#prevTerm = undefined;
@@ -147,7 +160,9 @@ export class MirrorTask implements LeaderTask {
   async #follow(source: SourceLog): Promise<void> {
     const [mirror, copy] = [this.#mirror, this.copy];
     const { service, position, copiesPositions } = mirror;
+    this.readers.suspend();
     await resume(mirror, copy, source);
+    await this.readers.begin(source);
     const hold = new SourceHold(mirror, copy, source);
     hold.storeId();
     const settingsEveryMs = copiesPositions ? PARTITIONS_EVERY_MS : SETTINGS_EVERY_MS;
@@ -170,14 +185,16 @@ export class MirrorTask implements LeaderTask {
         )
           reported = next;
         if (position === null) await hold.advance(next);
-        else if (reported !== NONE) await hold.release();
-        if (copiesPositions) await copyPositions(copy, source, position);
+        else if (reported !== NONE) await Promise.all([hold.release(), hold.mark(position, next)]);
+        if (this.readers.mustListPositions) await copyPositions(copy, source, position);
         positionsAtMs = service.clockMs + POSITIONS_EVERY_MS;
       }
-      const owesPositions = copiesPositions || (position === null ? hold.isBehind(next) : reported !== next);
+      const owesPositions =
+        this.readers.mustListPositions || (position === null ? hold.isBehind(next) : reported !== next);
+      const waitMs = owesPositions ? POSITIONS_EVERY_MS : Math.min(WAIT_MS, settingsEveryMs);
       if (loadEnd !== NONE && next >= loadEnd) await this.#finishLoad(source);
       else if (loadEnd === OPEN_LOAD && this.behind === 0) await this.#awaitLoadOfSource(source);
-      else if (this.behind === 0) await this.#awaitPage(source, owesPositions ? POSITIONS_EVERY_MS : WAIT_MS);
+      else if (this.behind === 0) await this.#awaitPage(source, waitMs);
       else await this.#catchUp(source);
     }
   }

@@ -18,7 +18,7 @@ export interface ModuleState<Change> {
   /** Called when the records below `logStart` have been trimmed. */
   trimmed?(logStart: number): void;
   /** Called when an entry has set or deleted these named positions. */
-  positionsUpdated?(updates: readonly { readonly name: string }[]): void;
+  positionsUpdated?(updates: readonly { readonly name: string; readonly offset: number }[]): void;
   /** Equal states write equal bytes. */
   write(w: Writer): void;
   /** The bytes that follow those of `write`, for a state that is too large to copy. They must never change. */

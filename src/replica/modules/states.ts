@@ -27,6 +27,8 @@ import { KEY_INDEX } from './key-index.ts';
 import { KEYS } from './idempotency/keys.ts';
 import { COPIED_POSITIONS, MIRROR, MIRROR_ID } from './mirror.ts';
 import { MIRROR_HISTORY } from './mirror-history.ts';
+import { MIRROR_POSITIONS } from './mirror-positions.ts';
+import { DESCRIBED_READERS } from './described-readers.ts';
 import { LIFTED_FENCE } from './lifted-fence.ts';
 import type { AnyModule, ModuleState, StateModule } from './module.ts';
 import { FORWARD_GAPS } from './forwards/gaps.ts';
@@ -70,6 +72,8 @@ export const MODULES: readonly AnyModule[] = [
   MIRROR_HISTORY,
   SOFT_POSITIONS,
   MIRROR_ID,
+  DESCRIBED_READERS,
+  MIRROR_POSITIONS,
 ];
 
 const SECTION_HEAD_SIZE = 5;
@@ -111,9 +115,13 @@ export class ModuleStates {
 
   /** The lowest offset that any module still needs; Infinity = none. */
   get lowestOffset(): number {
+    return this.lowestOffsetWithout(null);
+  }
+
+  lowestOffsetWithout(ignored: AnyModule | null): number {
     let lowest = Infinity;
-    for (const { lowestOffset = NONE } of this.#states.values()) {
-      if (lowestOffset !== NONE) lowest = Math.min(lowest, lowestOffset);
+    for (const [module, { lowestOffset = NONE }] of this.#states) {
+      if (module !== ignored && lowestOffset !== NONE) lowest = Math.min(lowest, lowestOffset);
     }
     return lowest;
   }

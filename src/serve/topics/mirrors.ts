@@ -1,6 +1,6 @@
 // Keeps the logs of a mirrored topic in one role. The functions reject with ProtocolError.
 import type { LogFacts } from '../../node/directory.ts';
-import { MIRROR_ROLE, MirrorRole } from '../../wire/operations/mirrors.ts';
+import { MIRROR_ROLE, MirrorRole, type RoleResponse } from '../../wire/operations/mirrors.ts';
 import type { NodeService } from '../service.ts';
 import { confirmedHead, existingPartitions } from './logs.ts';
 import { invalidTopic } from './refusals.ts';
@@ -10,16 +10,15 @@ export async function mirrorRole(service: NodeService, log: LogFacts): Promise<M
   return (await service.asServer((logs) => logs.invoke(MIRROR_ROLE, { ...refOf(log), promotes: 0 }))).role;
 }
 
-/** Resolves with the warnings. */
-export async function promote(service: NodeService, log: LogFacts): Promise<readonly string[]> {
-  const request = { ...refOf(log), promotes: 1 } as const;
-  return (await service.asServer((logs) => logs.invoke(MIRROR_ROLE, request))).warnings;
+export function promote(service: NodeService, log: LogFacts): Promise<RoleResponse> {
+  const request = { ...refOf(log), promotes: 1, wantsReport: true } as const;
+  return service.asServer((logs) => logs.invoke(MIRROR_ROLE, request));
 }
 
-export async function promotePartitions(service: NodeService, head: LogFacts): Promise<string[]> {
+export async function promotePartitions(service: NodeService, head: LogFacts): Promise<RoleResponse[]> {
   const { directory } = service.parts;
   const partitions = existingPartitions(directory, (await confirmedHead(directory, head)).log);
-  return (await Promise.all(partitions.map(({ log }) => promote(service, log)))).flat();
+  return Promise.all(partitions.map(({ log }) => promote(service, log)));
 }
 
 /** A mirrored topic gets its partitions from its source. */

@@ -1,10 +1,13 @@
 // The private op with which `sidelog log promote` ends a mirror, and with which a node or a mirror asks about a log.
+import { Reader } from '../bytes.ts';
 import {
-  answer,
+  answerWithTail,
+  type Layout,
   bool,
   hexId,
   layout,
   list,
+  marker,
   listOf,
   name,
   oneOf,
@@ -19,6 +22,7 @@ import {
 import { logUidTlv } from '../messages.ts';
 import { logOperation } from '../operation.ts';
 import { Op } from '../ops.ts';
+import { type PromotionReport, promotionReport } from './mirror-readers.ts';
 
 /** These numbers are also stored. PROMOTED is permanent. */
 export const MirrorRole = { NONE: 0, MIRROR: 1, PROMOTED: 2 } as const;
@@ -34,7 +38,7 @@ export type Span = Readonly<Values<typeof spanCodec>>;
 /** `end` is the log's end at the time of the spans. With `tracksRestores`, they include the log's own earlier uids. */
 const lineageCodec = struct({ end: u64, tracksRestores: bool, spans: list(spanCodec) });
 
-const roleResponse = answer(
+const roleFields = answerWithTail(
   { role: oneOf(...Object.values(MirrorRole)), sourceUid: str, warnings: listOf(str) },
   {
     lineage: tlv(1, false, { write: lineageCodec.write, read: (r) => lineageCodec.read(r) }),
@@ -47,13 +51,26 @@ const roleResponse = answer(
     /** The source's URL, if the leader's settings have one. */
     source: tlv(5, false, str),
   },
+  'tail',
 );
-export type RoleResponse = Values<typeof roleResponse>;
+export type RoleResponse = Omit<Values<typeof roleFields>, 'tail'> & { report?: PromotionReport | undefined };
+
+/** A report can exceed the limit of TLVs, so it follows them. It is sent only if the request asks for it. */
+const roleResponse: Layout<RoleResponse> = {
+  write(w, { report, ...fields }, grease) {
+    roleFields.write(w, { ...fields, tail: Buffer.alloc(0) }, grease);
+    if (report !== undefined) promotionReport.write(w, report);
+  },
+  read(r) {
+    const { tail, ...fields } = roleFields.read(r);
+    return tail.length === 0 ? fields : { ...fields, report: promotionReport.read(new Reader(tail)) };
+  },
+};
 
 /** Returns the log's committed role, and can promote it first. The promotion of a head includes its partitions. */
 export const MIRROR_ROLE = logOperation({
   op: Op.MIRROR_ROLE,
-  request: layout({ log: name, promotes: oneOf(0, 1) }, { logUid: logUidTlv }),
+  request: layout({ log: name, promotes: oneOf(0, 1) }, { logUid: logUidTlv, wantsReport: marker(3, false) }),
   response: roleResponse,
   permission: ({ promotes }) => (promotes === 1 ? 'manage' : 'describe'),
   version: null,

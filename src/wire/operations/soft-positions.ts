@@ -17,6 +17,8 @@ export const SoftAction = {
   /** Creates the soft position at `offset`, or moves it there. */
   MOVE: 1,
   DELETE: 2,
+  /** Records that the ordinary position of this name belongs to a mirror. */
+  MARK: 3,
 } as const;
 export type SoftAction = (typeof SoftAction)[keyof typeof SoftAction];
 

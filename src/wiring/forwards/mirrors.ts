@@ -46,6 +46,7 @@ export function prepareMirrors(settings: Settings): PreparedMirrors {
         followsReplaced,
         position: values.log('position') ?? null,
         copiesPositions: values.flag('copyPositions'),
+        ignoresReaders: given.values.copyPositions !== undefined && !values.flag('copyPositions'),
       };
     } catch (error) {
       throw error instanceof RangeError ? new SettingError(`${options.source}: ${error.message}`) : error;

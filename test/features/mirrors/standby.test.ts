@@ -47,39 +47,60 @@ function positionOf(site: Site, name: string): Promise<number | null> {
 
 const notesOf = async (site: Site): Promise<string> => (await site.status()).notes.join('\n');
 
-test("a promoted standby keeps its source's unfinished jobs until the operator releases them", async () => {
-  const [hub, site] = await startPair('--drop-read', ...STANDBY);
-  await hub.user.lines('group create events ship');
-  await hub.append('events', 'done', 'a', 'b');
-  await finish(hub, 1);
-  await hub.user.lines('position put events audit end');
-  await untilPositions(site, { audit: 3, 'source-readers': 1 });
-  await hub.server.end();
-  const { stderr } = await site.user.run('log promote events');
-  assert.match(stderr, 'keeps its records from offset 1 on');
-  await site.restart([]);
-  assert.equal((await site.values('events')).slice(-2), ['a', 'b']);
-  assert.match(await notesOf(site), 'position put events source-readers none');
-  await site.user.lines('group create events ship --from 1');
-  await site.user.lines('position put events source-readers none');
-  assert.is(await notesOf(site), '');
-  await finish(site, 2);
-  await until(async () => (await site.values('events')).length === 0, PATIENCE_MS);
-});
+/** Release 0.10 sends no description, so the standby learns only the lowest offset of its groups. */
+async function startPairWithOldSource(program: string[]): Promise<[Site, Site]> {
+  const hub = await Site.start([], { program, ownProcess: true });
+  await hub.user.lines('log create events --drop-read');
+  const site = await Site.start(mirrorFlags(hub.address, 'events', ...STANDBY));
+  await site.untilState('events', 'following');
+  return [hub, site];
+}
 
-test('a standby deletes finished jobs, and its promotion leaves no position that keeps nothing', async () => {
-  const [hub, site] = await startPair('--drop-read', ...STANDBY);
-  await hub.user.lines('group create events ship');
-  await hub.append('events', 'a');
-  await finish(hub, 1);
-  await untilPositions(site, { 'source-readers': 1 });
-  await until(async () => (await site.values('events')).length === 0, PATIENCE_MS);
-  assert.match(
-    (await site.user.run('log promote events')).stderr,
-    'lacks the groups and forwards of its source',
-  );
-  await untilPositions(site, {});
-});
+testEachRelease(
+  test,
+  'a promoted standby keeps the unfinished jobs of release 0.10 until the operator releases them',
+  async ({ program }) => {
+    const [hub, site] = await startPairWithOldSource(program);
+    await hub.user.lines('group create events ship');
+    await hub.append('events', 'done', 'a', 'b');
+    await finish(hub, 1);
+    await hub.user.lines('position put events audit end');
+    await untilPositions(site, { audit: 3, 'source-readers': 1 });
+    assert.match(await notesOf(site), 'the source does not describe its readers');
+    await hub.server.end();
+    const { stderr } = await site.user.run('log promote events');
+    assert.match(stderr, 'keeps its records from offset 1 on');
+    assert.match(stderr, 'has no description');
+    await site.restart([]);
+    assert.equal((await site.values('events')).slice(-2), ['a', 'b']);
+    assert.match(await notesOf(site), 'position put events source-readers none');
+    await site.user.lines('group create events ship --from 1');
+    await site.user.lines('position put events source-readers none');
+    assert.is(await notesOf(site), '');
+    await finish(site, 2);
+    await until(async () => (await site.values('events')).length === 0, PATIENCE_MS);
+  },
+  isLatest,
+);
+
+testEachRelease(
+  test,
+  'a standby of release 0.10 deletes finished jobs, and its promotion leaves no position that keeps nothing',
+  async ({ program }) => {
+    const [hub, site] = await startPairWithOldSource(program);
+    await hub.user.lines('group create events ship');
+    await hub.append('events', 'a');
+    await finish(hub, 1);
+    await untilPositions(site, { 'source-readers': 1 });
+    await until(async () => (await site.values('events')).length === 0, PATIENCE_MS);
+    assert.match(
+      (await site.user.run('log promote events')).stderr,
+      'lacks the groups and forwards of its source',
+    );
+    await untilPositions(site, {});
+  },
+  isLatest,
+);
 
 testEachRelease(
   test,

@@ -22,16 +22,16 @@ const progressFields = {
   plannedAt: u64,
 };
 const progressCodec = struct({ name, ...progressFields });
-const rowCodec = struct({ ...cronDefinitionFields, record: keptBytes, ...progressFields });
+export const cronRowCodec = struct({ ...cronDefinitionFields, record: keptBytes, ...progressFields });
 const overlapCodec = struct({ name, offsets: listOf(u64) });
 
 export type CronProgress = Values<typeof progressCodec>;
-export type CronRow = Readonly<Values<typeof rowCodec>>;
+export type CronRow = Readonly<Values<typeof cronRowCodec>>;
 
 export const CronChangeType = { SET: 1, ADVANCE: 2, DELETE: 3, OVERLAP: 4 } as const;
 
 const cronChange = variants('type', {
-  [CronChangeType.SET]: struct({ row: rowCodec }),
+  [CronChangeType.SET]: struct({ row: cronRowCodec }),
   [CronChangeType.ADVANCE]: struct({ progress: progressCodec }),
   [CronChangeType.DELETE]: struct({ name: str }),
   [CronChangeType.OVERLAP]: overlapCodec,
@@ -80,13 +80,13 @@ export class CronTable implements ModuleState<CronChange> {
   }
 
   write(w: Writer): void {
-    writeList(w, [...this.#rows.values()], rowCodec.write);
+    writeList(w, [...this.#rows.values()], cronRowCodec.write);
     const overlaps = Array.from(this.#overlaps, ([name, offsets]) => ({ name, offsets }));
     if (overlaps.length > 0) writeList(w, overlaps, overlapCodec.write);
   }
 
   read(r: Reader): void {
-    for (const row of readList(r, 'crons', rowCodec.read)) this.#rows.set(row.name, row);
+    for (const row of readList(r, 'crons', cronRowCodec.read)) this.#rows.set(row.name, row);
     if (r.remaining === 0) return;
     for (const { name, offsets } of readList(r, 'overlaps', overlapCodec.read))
       this.#overlaps.set(name, offsets);

@@ -3,6 +3,7 @@ import type { SalvageRule } from '../rule.ts';
 import { COMPACTION_RULE } from './compaction.ts';
 import { CRONS_RULE } from './crons.ts';
 import { DEFINITIONS_RULE } from './definitions.ts';
+import { DESCRIBED_READERS_RULE } from './described-readers.ts';
 import { FORWARDS_RULE } from './forwards.ts';
 import { KAFKA_PRODUCERS_RULE } from './kafka-producers.ts';
 import { KEY_INDEX_RULE } from './key-index.ts';
@@ -32,6 +33,7 @@ export const RULES: readonly SalvageRule[] = [
   FORWARDS_RULE,
   SKIPPED_RANGES_RULE,
   MIRROR_RULE,
+  DESCRIBED_READERS_RULE,
   SCHEDULES_RULE,
   CRONS_RULE,
   GROUPS_RULE,

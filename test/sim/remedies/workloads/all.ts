@@ -9,6 +9,7 @@ import { PositionWorkload } from './positions.ts';
 import { ProducerWorkload } from './producers.ts';
 import { ScheduleWorkload } from './schedules.ts';
 import { SoftPositionWorkload } from './soft-positions.ts';
+import { StandbyWorkload } from './standby.ts';
 import { StepWorkload } from './steps.ts';
 import { TableWorkload } from './tables.ts';
 import { TopicWorkload } from './topics.ts';
@@ -29,5 +30,6 @@ export function allWorkloads(): Workload[] {
     new MirrorWorkload('mirrored-log', false),
     new MirrorWorkload('mirrored-keys', true),
     new SoftPositionWorkload(),
+    new StandbyWorkload(),
   ];
 }

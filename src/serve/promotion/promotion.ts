@@ -1,0 +1,45 @@
+// The steps with which a promotion creates the readers that the mirror has described (replica/modules/described-readers.ts).
+import { requireWritable } from '../../replica/admission.ts';
+import { DESCRIBED_READERS, summaryOf } from '../../replica/modules/described-readers.ts';
+import type { LogReplica } from '../../replica/replica.ts';
+import type { PromotionReport } from '../../wire/operations/mirror-readers.ts';
+import type { RoleResponse } from '../../wire/operations/mirrors.ts';
+import type { NodeService } from '../service.ts';
+import { createGroupsAndCrons } from './create.ts';
+import { createPositions } from './positions.ts';
+import { joinReports, NO_REPORT, reportOf, warningsAboutReaders } from './report.ts';
+
+export interface Promoted {
+  readonly warnings: readonly string[];
+  readonly report: PromotionReport;
+}
+
+/** Call it in the turn that stages the new role, and before that. Returns the warnings. */
+export function beginPromotion(replica: LogReplica): string[] {
+  const { name: log, overlay, descriptor, state } = replica;
+  if (summaryOf(overlay.modules) !== undefined) createPositions(replica);
+  else if (overlay.isMirror && descriptor.settings.partitionCount === undefined) {
+    const lacking =
+      state.positions.size > 0 ? 'groups and crons, and perhaps positions' : 'positions, groups and crons';
+    return [`${log} has no description of its source's readers, so it lacks their ${lacking}`];
+  }
+  return [];
+}
+
+/** Call it once the new role is committed. Rejects with ProtocolError. */
+export async function finishPromotion(service: NodeService, replica: LogReplica): Promise<Promoted> {
+  if (!replica.state.modules.has(DESCRIBED_READERS)) return { warnings: [], report: NO_REPORT };
+  replica.pin();
+  try {
+    const refusals = await createGroupsAndCrons(service, replica);
+    requireWritable(replica);
+    return { warnings: [...refusals, ...warningsAboutReaders(replica)], report: reportOf(replica) };
+  } finally {
+    replica.unpin();
+  }
+}
+
+export function joinPartitions(responses: readonly RoleResponse[]): Promoted {
+  const reports = responses.map(({ report }) => report ?? NO_REPORT);
+  return { warnings: responses.flatMap(({ warnings }) => warnings), report: joinReports(reports) };
+}
