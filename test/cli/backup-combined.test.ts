@@ -86,6 +86,12 @@ test('a missing log, and progress that nothing orders, need --accept-loss', asyn
     /nothing was restored: the consumers of log "a" may be ahead/,
   );
   assert.is((await restore(...folders, '--accept-loss')).code, 0);
+  const advice = 'restore it together with the backups of the other nodes';
+  assert.match((await restore(folders[0]!)).stderr, advice);
+  assert.match(
+    (await run(['verify', '--data-dir', folders[0]!])).stdout,
+    new RegExp(`^INCOMPLETE .*only on other nodes[^]*${advice}`, 'm'),
+  );
 
   const single = fresh();
   await run(['backup', single, '--data-dir', (await serve()).dataDir]);

@@ -33,7 +33,9 @@ import type { Command, CommandInput, ExitCode } from '../command.ts';
 import { counted, JSON_OPTION, printResult } from '../output/output.ts';
 import { writeStderr } from '../output/stdout.ts';
 import { DATA_DIR_OPTION, dataDirOf, existingDataDir, newId } from './data-directory.ts';
-import { CATALOG, FORMAT, FORMAT_WITH_VERSION, type Manifest, MANIFEST, MANIFEST_SIZE_MAX, readManifest } from './manifest.ts';
+import {
+  alternativeTo, CATALOG, FORMAT, FORMAT_WITH_VERSION, type Manifest, MANIFEST, MANIFEST_SIZE_MAX, readManifest,
+} from './manifest.ts';
 import { fillNew } from './new-folder.ts';
 
 /** With less free space a replica may not have been able to write. */
@@ -159,7 +161,8 @@ export async function writeRestored(
     // The error names the first fault, and --accept-loss would accept the others too.
     for (const fault of faults.slice(1)) writeStderr(`${printable(missing(fault))}\n`);
     for (const line of effects) writeStderr(`EFFECT ${line}\n`);
-    throw new CliError(`nothing was restored: ${faults[0]}; use another backup, or add --accept-loss to restore this data as it is`);
+    const alternative = parts === null ? alternativeTo(manifests[0]!) : 'use other backups';
+    throw new CliError(`nothing was restored: ${faults[0]}; ${alternative}, or add --accept-loss to restore this data as it is`);
   }
   await becomeRestored(target, manifests[0]!.ofCluster, newId, version, Date.now());
   return { ...copied, effects };

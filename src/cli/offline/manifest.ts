@@ -60,3 +60,10 @@ export function readManifest(folder: string): Manifest {
     );
   }
 }
+
+/** The better choice than accepting the faults of this backup. Another node may have what a cluster node's backup lacks. */
+export function alternativeTo({ part }: Manifest): string {
+  return part === undefined
+    ? 'use another backup'
+    : 'restore it together with the backups of the other nodes';
+}

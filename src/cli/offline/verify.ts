@@ -15,11 +15,12 @@ import { describeDamage, messageOf } from '../../segment/damage.ts';
 import { JOURNAL_PATHS } from '../../segment/raft-state/journal.ts';
 import { NodeDisk } from '../../segment/disk/node-disk.ts';
 import { JournalOverlay } from '../../segment/write-journal/overlay.ts';
+import { printable } from '../../text/printable.ts';
 import { formatSize } from '../../text/units.ts';
 import { CliError, Exit } from '../command.ts';
 import type { Command, ExitCode, OptionValues } from '../command.ts';
 import { DATA_DIR_OPTION, dataDirOf, withDataDirectory } from './data-directory.ts';
-import { MANIFEST, type Manifest, readManifest } from './manifest.ts';
+import { alternativeTo, MANIFEST, type Manifest, readManifest } from './manifest.ts';
 import { isStdoutGone, printJson, writeStderr, writeStdout } from '../output/stdout.ts';
 import { Progress } from '../output/terminal.ts';
 import { faultsOfBackup } from './verify-backup.ts';
@@ -49,7 +50,6 @@ If --data-dir is a backup, the command also checks that every log is complete, a
 };
 
 const NOT_ACCEPTED = 'the loss is not accepted, because';
-const BAD_BACKUP = 'use another backup, or restore the intact part of this one with "sidelog restore --accept-loss"';
 const FETCHED = 'damaged entries were replaced with those of the bucket';
 
 interface Finding {
@@ -99,13 +99,14 @@ async function verify(disk: NodeDisk, values: OptionValues, bucket: DirectoryBuc
   if (checked === null) return Exit.failed;
   const { findings, accepted, checks } = checked;
   for (const fault of manifest === null ? [] : await faultsOfBackup(disk, manifest, checks)) {
-    await say(`INCOMPLETE ${fault.message}`);
+    await say(`INCOMPLETE ${printable(fault.message)}`);
     findings.push({ ...fault, kind: 'file', settled: false });
   }
   const open = findings.filter(({ settled }) => !settled).length;
   if (values['json'] === true) printJson({ ok: open === 0, dataDir: disk.root, findings, accepted, logs: checks.map(summary) });
   else if (manifest === null) await say(open === 0 ? verdictOf(findings) : `findings: ${open}`);
-  else await say(open === 0 ? `the backup of ${manifest.time} is complete, and every checksum holds` : `findings: ${open}; ${BAD_BACKUP}`);
+  else if (open === 0) await say(`the backup of ${manifest.time} is complete, and every checksum holds`);
+  else await say(`findings: ${open}; ${alternativeTo(manifest)}, or restore it as it is with "sidelog restore --accept-loss"`);
   return open === 0 ? Exit.ok : Exit.failed;
 }
 
