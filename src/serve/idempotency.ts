@@ -144,14 +144,8 @@ async function append(
   const receipts = outcome === Outcome.APPENDED ? store(replica, candidates, fresh) : [];
   const { nextOffset, stream } = overlay;
   const lastTerm = termBefore(replica, receipts.at(-1)?.nextOffset ?? nextOffset);
-  const answer = {
-    outcome,
-    closed: Number(stream.closed),
-    nextOffset,
-    logUid: replica.uid,
-    receipts,
-    lastTerm,
-  };
+  const closed = Number(stream.closed);
+  const answer = { outcome, closed, nextOffset, logUid: replica.uid, receipts, lastTerm };
   await (isStored ? modules.committed(deadlineMs) : modules.confirmed(deadlineMs));
   return answer;
 }

@@ -108,6 +108,7 @@ export interface MirrorStatus {
   readonly source: string;
   readonly extra: number;
   readonly passedOver: number | null;
+  readonly deletedKeys: number;
   readonly replacedAgoMs: number | null;
   readonly warning: string;
 }

@@ -7,7 +7,7 @@ import { ForwardError } from '../forwards/retries.ts';
 import { isLatestOfKey, isSameRecord } from './compare.ts';
 import { type Copy, OVERTAKEN } from './copy.ts';
 import { type Contact, followReplaced } from './replacement.ts';
-import { alignSettings } from './setup.ts';
+import { alignSettings, keepOrStartOver } from './setup.ts';
 import type { SourceLog } from './source.ts';
 import type { Mirror } from './task.ts';
 
@@ -32,7 +32,9 @@ export async function resume(mirror: Mirror, copy: Copy, source: SourceLog): Pro
   // The uid must not count as evidence once the source has trimmed the records that differ.
   if (!isSame && old.sourceUid === sourceUid) copy.store({ sourceUid: '' });
   if (isReplaced && !mirror.followsReplaced) {
-    const remedy = `set onReplaced=follow, or promote or delete ${mirror.log}`;
+    const steps = `${mirror.copiesPositions ? 'remove copyPositions and ' : ''}set onReplaced=follow`;
+    const effect = old.isTable ? ', which deletes the keys that the source lacks' : '';
+    const remedy = `${keepOrStartOver(mirror)}, or ${steps}${effect}`;
     throw new ForwardError(
       'held',
       `the source was recreated or restored, and may lack mirrored records: ${remedy}`,
@@ -42,6 +44,7 @@ export async function resume(mirror: Mirror, copy: Copy, source: SourceLog): Pro
   if (!isSame && settings.mirrorLoading && !settings.compact && committedEnd === 0)
     throw new ForwardError('retrying', 'the source is a mirror that has not reached its own source yet');
   await alignSettings(mirror, copy, settings);
+  if (settings.compact && isReplaced) copy.noteReplacement(false, 0);
   if (settings.compact) await resumeTable(copy, contact, isSame);
   else await resumePlain(mirror, copy, contact, isSame);
   if (isReplaced) context.logEvent('warn', 'mirror follows a replaced log', { log });

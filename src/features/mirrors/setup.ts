@@ -12,7 +12,7 @@ import { partitionName } from '../../wire/partitions.ts';
 import { DEFAULT_SETTINGS } from '../../wire/session/logs.ts';
 import { ForwardError } from '../forwards/retries.ts';
 import type { Copy } from './copy.ts';
-import { limitsOf, ownLimits } from './limits.ts';
+import { limitsOf, raiseLimits } from './limits.ts';
 import type { SourceLog, SourceSettings } from './source.ts';
 import type { Mirror } from './task.ts';
 
@@ -31,7 +31,7 @@ export async function adopt({ log, logs, service }: Mirror, copy: Copy): Promise
   const { name, descriptor, overlay } = copy.replica;
   const refusal = new ForwardError(
     'held',
-    `${log} has records of its own: delete it, or mirror to another name`,
+    `${log} has records of its own: mirror to another name, or delete it if you no longer need them`,
   );
   requireFsync(copy.replica, 'lose mirrored records');
   let role: MirrorRole = MirrorRole.MIRROR;
@@ -50,6 +50,14 @@ export async function adopt({ log, logs, service }: Mirror, copy: Copy): Promise
   await copy.committed();
 }
 
+/** The advice for a mirror whose source no longer matches it. The mirror may have the only copy of its records. */
+export function keepOrStartOver({ log }: Mirror): string {
+  return (
+    `if the source has lost its data, take over with "sidelog log promote ${log}"; ` +
+    'otherwise mirror the source to another name'
+  );
+}
+
 /** The source's settings must belong to the history that the mirror follows. */
 export async function alignSettings(mirror: Mirror, copy: Copy, source: SourceSettings): Promise<void> {
   const { replica } = copy;
@@ -58,7 +66,7 @@ export async function alignSettings(mirror: Mirror, copy: Copy, source: SourceSe
   if (source.compact && mirror.copiesPositions)
     throw new ForwardError('held', 'the positions of a compacted log cannot be copied: remove copyPositions');
   if (!source.compact && isCompacted(replica))
-    throw new ForwardError('held', `${log} is compacted, but its source is not: delete ${mirror.log}`);
+    throw new ForwardError('held', `${log} is compacted, but its source is not: ${keepOrStartOver(mirror)}`);
   // A partition gets its first settings from its head.
   const isNew = copy.progress.sourceUid === '' && overlay.nextOffset === 0 && log === mirror.log;
   if (isNew && source.keyIndex && !hasKeyIndex(overlay.modules))
@@ -72,13 +80,14 @@ export async function alignSettings(mirror: Mirror, copy: Copy, source: SourceSe
       { budgetBytes: source.budgetBytes, dropRead: source.dropRead === 1 },
     );
   copy.sourceSettings = source;
-  if (copy.history.inherited === null)
-    copy.remember({ inherited: isNew ? limitsOf(source) : ownLimits(replica) });
   // A longer retention time would keep erased values for longer than the source does.
   const limitMs = Math.min(retainMs || Infinity, source.retainMs);
-  if (!source.compact || (isCompacted(replica) && retainMs === limitMs)) return;
-  const table = { compact: true, retainMs: limitMs, retainBytes: 0, dropRead: false };
-  await mirror.logs.alter({ log, logUid }, { ...table, compressions: UNCOMPRESSED_ONLY });
+  if (source.compact && !(isCompacted(replica) && retainMs === limitMs)) {
+    const table = { compact: true, retainMs: limitMs, retainBytes: 0, dropRead: false };
+    await mirror.logs.alter({ log, logUid }, { ...table, compressions: UNCOMPRESSED_ONLY });
+  }
+  // A partition has the limits of its head.
+  if (log === mirror.log) await raiseLimits(mirror.logs, copy, limitsOf(source));
 }
 
 /** Gives a head the settings and the partitions of its source. */
@@ -86,7 +95,7 @@ export async function alignTopic(mirror: Mirror, copy: Copy, source: SourceLog):
   const { name: log, uid: logUid } = copy.replica;
   const settings = await source.describe();
   if (settings.partitions === undefined)
-    throw new ForwardError('held', `${log} is a topic, but its source is not`);
+    throw new ForwardError('held', `${log} is a topic, but its source is not: ${keepOrStartOver(mirror)}`);
   const [known, sourceUid] = [copy.progress.sourceUid, settings.logUid.toString('hex')];
   const count = copy.replica.descriptor.settings.partitionCount!;
   // A head has no records to compare, so its partitions decide whether another uid has the same history.

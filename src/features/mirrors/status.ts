@@ -25,6 +25,7 @@ const UNKNOWN = {
   source: '',
   extra: 0,
   passedOver: null,
+  deletedKeys: 0,
   replacedAgoMs: null,
   warning: '',
 } as const;
@@ -82,10 +83,9 @@ function replacementOf(replica: LogReplica, task: MirrorTask | undefined): Parti
   const replacement = currentOf(replica.state.modules, MIRROR_HISTORY)?.replacement ?? task?.copy.replacement;
   if (!replacement) return {};
   const { atMs, isExact, records } = replacement;
-  return {
-    replacedAgoMs: agesOf(replica).ageMs(atMs),
-    ...(isExact ? { extra: records } : { passedOver: records }),
-  };
+  const replacedAgoMs = agesOf(replica).ageMs(atMs);
+  if (currentOf(replica.state.modules, MIRROR)?.isTable) return records === 0 ? {} : { replacedAgoMs, deletedKeys: records };
+  return { replacedAgoMs, ...(isExact ? { extra: records } : { passedOver: records }) };
 }
 
 function warnOfKeptRecords({ name, state: { modules, positions } }: LogReplica): string {
@@ -94,15 +94,10 @@ function warnOfKeptRecords({ name, state: { modules, positions } }: LogReplica):
   return position ? `the promoted log ${explainSourceReaders(name, position.offset)}` : '';
 }
 
-/** A standby must keep what its source keeps. Any other mirror may have lower limits on purpose. */
+/** A mirror with `copyPositions=true` must keep what its source keeps. Any other may have lower limits on purpose. */
 function warnOfLimits({ log, copiesPositions }: MirrorSettings, { copy }: MirrorTask): string {
-  if (copy.sourceSettings === null) return '';
-  const options = optionsToKeepAsMuch({
-    own: ownLimits(copy.replica),
-    source: limitsOf(copy.sourceSettings),
-    inherited: copiesPositions ? null : copy.history.inherited,
-    isTable: copy.sourceSettings.compact === true,
-  });
+  if (!copiesPositions || copy.sourceSettings === null) return '';
+  const options = optionsToKeepAsMuch(ownLimits(copy.replica), limitsOf(copy.sourceSettings));
   const remedy = `run "sidelog log alter ${log} ${options.join(' ')}"`;
   return options.length === 0 ? '' : `the mirror ${log} keeps less than its source: ${remedy}`;
 }

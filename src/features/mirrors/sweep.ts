@@ -24,6 +24,8 @@ export function sweep(copy: Copy, shared: SharedResources, run: CompactionRun): 
       if (liveKeys.start > copy.progress.localBase) return;
       await deleteOldKeys(copy, run, liveKeys);
       copy.store({ loadEnd: NONE });
+      const { replacement } = copy.history;
+      if (replacement?.isExact === false) copy.noteReplacement(true, replacement.records);
     },
   );
 }
@@ -36,11 +38,19 @@ async function deleteOldKeys(copy: Copy, run: CompactionRun, liveKeys: LiveKeySc
       if (baseOffset >= localBase && !isCopy(bytes, at)) return;
       for (let start = 0, offset = baseOffset; start < records.length; start = recordEnd(records, start)) {
         if (!liveKeys.isLive(offset++)) continue;
-        if (builder.size + recordEnd(records, start) - start > BATCH_SIZE) copy.store({}, builder);
+        if (builder.size + recordEnd(records, start) - start > BATCH_SIZE) storeTombstones(copy, builder);
         builder.add({ key: keyedRecordAt(records, start)!.key()!, value: null });
       }
     });
     await run.committed();
   }
+  storeTombstones(copy, builder);
+}
+
+/** Counts the keys, if the load follows a replaced source. */
+function storeTombstones(copy: Copy, builder: BatchBuilder): void {
+  const { count } = builder;
   copy.store({}, builder);
+  const { replacement } = copy.history;
+  if (replacement?.isExact === false) copy.noteReplacement(false, replacement.records + count);
 }

@@ -16,9 +16,15 @@ export type Limits = Readonly<Values<typeof limitsCodec>>;
 const replacementCodec = struct({
   /** In Unix time. */
   atMs: u64,
-  /** False if the mirror chose its offset by append time, so that it may have missed or repeated records. */
+  /**
+   * False if the mirror chose its offset by append time, so that it may have missed or repeated records. For a table,
+   * it is false until the load from the new source has ended.
+   */
   isExact: bool,
-  /** If it is exact, the mirror's records that the new source lacks. Otherwise the records that it passed over. */
+  /**
+   * If it is exact, the mirror's records that the new source lacks. Otherwise the records that it passed over. For a
+   * table, it is the number of keys that the load has deleted.
+   */
   records: u64,
 });
 export type Replacement = Readonly<Values<typeof replacementCodec>>;

@@ -215,22 +215,6 @@ test('a promotion warns of a mirror that is retrying, behind or without its sett
   );
 });
 
-test('status reports a mirror that keeps less than its source now does, unless that was chosen', async () => {
-  const [hub, shop] = await startPair('--retain-time 1d --budget 64MiB');
-  const standby = await Site.start(mirrorFlags(hub.address, 'events', ...STANDBY));
-  await standby.untilState('events', 'following');
-  await hub.user.lines('log alter events --retain-time 7d --budget unlimited');
-  await shop.restart();
-  const command = 'log alter events --retain-time 7d --budget unlimited';
-  const note = `the mirror events keeps less than its source: run "sidelog ${command}"`;
-  for (const site of [shop, standby]) await until(async () => (await notesOf(site)) === note, PATIENCE_MS);
-  for (const site of [shop, standby])
-    await site.user.lines('log alter events --retain-time 2d --budget 32MiB --yes');
-  assert.equal([await notesOf(shop), await notesOf(standby)], ['', note]);
-  await standby.user.lines(command);
-  assert.is(await notesOf(standby), '');
-});
-
 test("log describe shows a mirror's source until the promotion", async () => {
   const [hub, site] = await startPair();
   const describe = async (): Promise<unknown> => (await site.user.json('log describe events'))[0]['mirror'];

@@ -45,10 +45,16 @@ test('a recreated source deletes no key until the operator decides', async () =>
   await hub.user.lines('log delete events');
   await hub.user.lines('log create events --compact --retain-time 1h');
   await hub.put('events', { milk: '2' });
-  await gateway.untilState('events', 'held');
+  const advice = /take over with "sidelog log promote events".*follow, which deletes the keys that the source lacks$/;
+  await gateway.untilState('events', 'held', advice);
   assert.equal(await gateway.table('events'), { tea: '1' });
   await gateway.restart(mirrorFlags(hub.address, 'events', 'onReplaced=follow'));
   await untilTable(gateway, { milk: '2' });
+  await gateway.restart(mirrorFlags(hub.address, 'events', 'onReplaced=follow'));
+  assert.is((await gateway.untilState('events', 'following')).deletedKeys, 1);
+  assert.equal((await gateway.status()).notes, [
+    'the mirror events has followed a replaced source: it deleted 1 key that the source lacks',
+  ]);
   assert.is((await gateway.ask((client) => client.logs.settings('events'))).retainMs, 3_600_000);
   await gateway.restart(mirrorFlags(hub.address, 'events', 'copyPositions=true'));
   await gateway.untilState('events', 'held', /remove copyPositions/);

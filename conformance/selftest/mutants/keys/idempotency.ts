@@ -70,7 +70,7 @@ export const idempotencyMutants: readonly Fault[] = [
   {
     faults: { 'idempotency-ack-before-commit': 'APPEND_ONCE is acknowledged before its commit' },
     file: 'src/serve/idempotency.ts',
-    find: 'logUid: replica.uid, receipts };',
-    replace: "logUid: replica.uid, receipts }; if (MUT('idempotency-ack-before-commit')) return answer;",
+    find: 'receipts, lastTerm };',
+    replace: "receipts, lastTerm }; if (MUT('idempotency-ack-before-commit')) return answer;",
   },
 ];
